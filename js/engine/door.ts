@@ -112,7 +112,11 @@ export class Door {
     } catch {
       // Workers have no chance at module scope: there it is drawn, as the time is, at the first command.
     }
-    this.engine = new glue.Door(seed?.[0] ?? 0, seed?.[1] ?? 0, this.now(), options.databases ?? 16, options.memoryLimit ?? 0, options.sentinel ?? false);
+    this.engine = new glue.Door(seed?.[0] ?? 0, seed?.[1] ?? 0, this.now(), {
+      databases: Number(options.databases ?? 16),
+      memoryLimit: Number(options.memoryLimit ?? 0),
+      sentinel: Boolean(options.sentinel),
+    });
     if (options.scriptSteps !== undefined) this.engine.set_script_steps(options.scriptSteps);
     this.address = this.engine.address();
     this.shared = this.exports.door_words(this.address) >>> 2;
@@ -467,8 +471,7 @@ export class Door {
 
   /** Reads the text of a configuration file; throws when its quotes do not fit. */
   readDirectives(text: Uint8Array): Directive[] {
-    const found = this.guard(() => this.engine!.read_directives(text) as [number, string, Uint8Array[]][]);
-    return found.map(([line, name, args]) => ({ line, name, args }));
+    return this.guard(() => this.engine!.read_directives(text));
   }
 
   /** Closes a session; nothing happens when the engine is closed or lost. */
@@ -558,8 +561,7 @@ export class Door {
 
   /** Ends the recovery: what happens from here on is kept. */
   endRecovery(): Recovered {
-    const [found, keys, snapshotAt, effects, bytes, object, offset, cut, ...lost] = this.guard(() => this.engine!.end_recovery(this.now()));
-    return { found, keys, snapshotAt, effects, bytes, ms: 0, ...(cut > 0 ? { cut: { object, offset, bytes: cut } } : {}), lost };
+    return { ...this.guard(() => this.engine!.end_recovery(this.now())), ms: 0 };
   }
 
   /** The next write that need not wait for the objects that the store still flushes, with whether it is to be durable. No operation asks for a sync. */
@@ -615,8 +617,7 @@ export class Door {
 
   /** Figures of the engine. */
   figures(): Figures {
-    const [keys, commands, sessions, hits, misses, expired] = this.guard(() => this.engine!.figures()) as [number, number, number, number, number, number];
-    return { keys, commands, sessions, hits, misses, expired };
+    return this.guard(() => this.engine!.figures());
   }
 }
 

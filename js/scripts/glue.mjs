@@ -11,9 +11,10 @@
 /**
  * What is not needed here: the tool's asynchronous start with what is left of it once that is gone; help for browsers
  * without encodeInto, which none has been for years, and for those that decode two gigabytes through this door; speed
- * for texts, of which only few and short ones come this way; and the freeing of an engine that was let go of without close(), where its whole instance goes with it.
+ * for texts, of which only few and short ones come this way; a printer of any value, for errors about options that the facade has checked;
+ * and the freeing of an engine that was let go of without close(), where its whole instance goes with it.
  */
-const dropped = new Set(["__wbg_load", "__wbg_init", "__wbg_init_once", "__wbg_init_promise", "initSync", "__wbg_finalize_init", "passStringToWasm0", "wasmModule", "cachedTextDecoder", "decodeText", "MAX_SAFARI_DECODE_BYTES", "numBytesDecoded", "DoorFinalization"]);
+const dropped = new Set(["__wbg_load", "__wbg_init", "__wbg_init_once", "__wbg_init_promise", "initSync", "__wbg_finalize_init", "passStringToWasm0", "wasmModule", "cachedTextDecoder", "decodeText", "MAX_SAFARI_DECODE_BYTES", "numBytesDecoded", "DoorFinalization", "debugString"]);
 const droppedLines = /^(?:if \(!\('encodeInto'|if \(Symbol\.dispose\)|cachedTextDecoder\.decode\(\))/;
 
 /** What stands in the place of some of that. */
@@ -27,6 +28,7 @@ function passStringToWasm0(text, malloc) {
     WASM_VECTOR_LEN = bytes.length;
     return ptr;
 }
+const debugString = String;
 let wasm;
 function initSync({ module }) {
     wasm = new WebAssembly.Instance(module, __wbg_get_imports()).exports;

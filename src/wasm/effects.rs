@@ -1,7 +1,7 @@
 //! The effect stream through the door, for pages that show what is written to a log.
 
+use super::shapes::{shown, Bytes, Effect};
 use super::Door;
-use js_sys::{Array, Uint8Array};
 use wasm_bindgen::prelude::*;
 
 #[wasm_bindgen]
@@ -11,21 +11,15 @@ impl Door {
         self.inner.engine.record_effects(wanted);
     }
 
-    /// The effects since the last call, by unit: `[number of the first, [database, ...arguments], ...]`.
-    pub fn take_effects(&mut self) -> Array {
-        let units = self.inner.engine.take_effects().into_iter();
-        units
-            .map(|unit| {
-                let all = Array::of1(&JsValue::from(unit.first as f64));
-                for effect in unit.effects {
-                    let words = Array::of1(&JsValue::from(effect.db as u32));
-                    for word in &effect.argv {
-                        words.push(&Uint8Array::from(&word[..]));
-                    }
-                    all.push(&words);
-                }
-                all
-            })
-            .collect()
+    /// The effects since the last call: a list of them for each unit.
+    pub fn take_effects(&mut self) -> JsValue {
+        let units = self.inner.engine.take_effects();
+        let lists = units.iter().map(|unit| {
+            let effects = unit.effects.iter();
+            effects
+                .map(|one| Effect { db: one.db as f64, words: one.argv.iter().map(|word| Bytes(word)).collect() })
+                .collect()
+        });
+        shown(&lists.collect::<Vec<Vec<_>>>())
     }
 }

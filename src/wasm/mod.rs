@@ -16,6 +16,7 @@ mod allocator;
 mod files;
 mod effects;
 mod lane;
+mod shapes;
 mod slots;
 mod storage;
 
@@ -27,6 +28,7 @@ use crate::resp::{Args, Span};
 use js_sys::{Array, Uint8Array};
 use lane::Lane;
 pub use lane::{door_read, door_run, door_words};
+use shapes::{shown, Bytes, Directive, Figures, Options};
 use std::cell::RefCell;
 use wasm_bindgen::prelude::*;
 
@@ -82,26 +84,19 @@ thread_local! {
 
 #[wasm_bindgen]
 impl Door {
-    /// Makes an engine with a seed in two halves, at `now` (ms since 1970), with so many databases, in an instance whose
-    /// memory may come to `memory_limit` bytes (0 for as many as there can be). `is_sentinel` makes it one, in builds that have that.
+    /// Makes an engine with a seed in two halves, at `now` (ms since 1970). Throws where `options` are no `Options`.
     #[wasm_bindgen(constructor)]
-    pub fn new(
-        seed_high: u32,
-        seed_low: u32,
-        now: f64,
-        databases: usize,
-        memory_limit: f64,
-        is_sentinel: bool,
-    ) -> Door {
+    pub fn new(seed_high: u32, seed_low: u32, now: f64, options: JsValue) -> Result<Door, JsValue> {
+        let Options { databases, memory_limit, sentinel } = serde_wasm_bindgen::from_value(options)?;
         std::panic::set_hook(Box::new(|info| PANIC.with_borrow_mut(|text| *text = info.to_string())));
         let setup = Setup {
             seed: (seed_high as u64) << 32 | seed_low as u64,
             now_us: micros(now),
-            databases: databases.clamp(1, 1 << 16),
+            databases: (databases as usize).clamp(1, 1 << 16),
         };
         allocator::set_ceiling(memory_limit as usize);
         allocator::begin();
-        let mut engine = Engine::new(crate::catalog::table_of(is_sentinel), setup);
+        let mut engine = Engine::new(crate::catalog::table_of(sentinel), setup);
         engine.set_entropy(fill_with_chance);
         engine.set_stopwatch(Some(stopwatch));
         let mut request = Vec::new();
@@ -119,7 +114,7 @@ impl Door {
         });
         inner.engine.set_memory_source(Some(allocator::usage));
         inner.engine.set_ground(allocator::ground());
-        Door { inner }
+        Ok(Door { inner })
     }
 
     /// Gives the engine the seed and the instant that it was made without.
@@ -247,33 +242,31 @@ impl Door {
         self.inner.engine.is_parameter_idle(name)
     }
 
-    /// Reads a configuration file: `[line, name, [bytes, ...]]` for each directive. Throws when its quotes do not fit.
-    pub fn read_directives(&self, text: &[u8]) -> Result<Array, JsError> {
+    /// Reads a configuration file: its directives. Throws when its quotes do not fit.
+    pub fn read_directives(&self, text: &[u8]) -> Result<JsValue, JsError> {
         let directives = crate::engine::read_directives(text).map_err(|text| JsError::new(&text))?;
-        let list = Array::new();
-        for one in directives {
-            let args = Array::new();
-            for arg in one.args {
-                args.push(&Uint8Array::from(arg.as_slice()));
-            }
-            list.push(&Array::of3(&(one.line as f64).into(), &one.name.into(), &args));
-        }
-        Ok(list)
+        let lines = directives.iter().map(|one| Directive {
+            line: one.line as f64,
+            name: &one.name,
+            args: one.args.iter().map(|arg| Bytes(arg)).collect(),
+        });
+        Ok(shown(&lines.collect::<Vec<_>>()))
     }
 
     /// Figures: keys, commands, sessions, reads that found their key and that did not, keys that expired.
-    pub fn figures(&mut self) -> Array {
+    pub fn figures(&mut self) -> JsValue {
         self.inner.take_counts();
         let engine = &self.inner.engine;
         let space = &engine.keyspace;
         let keys: usize = (0..space.databases()).map(|db| space.database(db).len()).sum();
-        let (keys, sessions) = (keys as u64, engine.sessions().count() as u64);
-        let stats = &space.stats;
-        let list = Array::new();
-        for count in [keys, engine.stats.commands, sessions, stats.hits, stats.misses, stats.expired] {
-            list.push(&(count as f64).into());
-        }
-        list
+        shown(&Figures {
+            keys: keys as f64,
+            commands: engine.stats.commands as f64,
+            sessions: engine.sessions().count() as f64,
+            hits: space.stats.hits as f64,
+            misses: space.stats.misses as f64,
+            expired: space.stats.expired as f64,
+        })
     }
 }
 

@@ -1,5 +1,6 @@
 //! Persistence through the door: the host reads objects for a recovery, and then carries out one write after the other.
 
+use super::shapes::{shown, Recovered};
 use super::{at, micros, Door};
 use crate::catalog::numbers::{operation, store as flag, want as bit};
 use crate::engine::SessionId;
@@ -99,25 +100,10 @@ impl Door {
         })
     }
 
-    /// Ends the recovery: from here on what happens is kept. Answers what was loaded: `[found, keys, time of the snapshot,
-    /// effects, bytes, cut object, offset, bytes cut, lost, lost, ...]`.
-    pub fn end_recovery(&mut self, now: f64) -> Array {
-        let list = Array::new();
-        if let Some(recovery) = self.inner.recovery.take() {
-            let report = self.inner.engine.end_recovery(recovery, micros(now));
-            let (object, offset, cut) = report.cut.unwrap_or_default();
-            list.push(&report.found.into());
-            for number in [report.keys, report.snapshot_at as u64, report.effects, report.bytes] {
-                list.push(&(number as f64).into());
-            }
-            list.push(&object.into());
-            list.push(&(offset as f64).into());
-            list.push(&(cut as f64).into());
-            for damaged in report.lost {
-                list.push(&damaged.to_string().into());
-            }
-        }
-        list
+    /// Ends the recovery: from here on what happens is kept. Answers what was loaded.
+    pub fn end_recovery(&mut self, now: f64) -> JsValue {
+        let Some(recovery) = self.inner.recovery.take() else { return JsValue::UNDEFINED };
+        shown(&Recovered::from(self.inner.engine.end_recovery(recovery, micros(now))))
     }
 
     /// The next write: `[durable, kind, name, bytes, kind, name, bytes, ...]`, kinds being those of [`operation`];

@@ -10,7 +10,8 @@ use wasm_bindgen_test::wasm_bindgen_test;
 const NOW: f64 = 1_700_000_000_000.0;
 
 fn open(databases: usize) -> Door {
-    Door::new(1, 2, NOW, databases, 0.0, false)
+    let options = format!(r#"{{"databases":{databases},"memoryLimit":0,"sentinel":false}}"#);
+    Door::new(1, 2, NOW, js_sys::JSON::parse(&options).unwrap()).unwrap()
 }
 
 /// Puts arguments into the shared buffers, as the facade does.
@@ -94,7 +95,7 @@ fn large_arguments_get_room_and_figures_are_true() {
     let big = "x".repeat(3 << 20);
     assert_eq!(call(door, session, &["SET", "big", &big], NOW), "+OK\r\n");
     assert_eq!(call(door, session, &["STRLEN", "big"], NOW), format!(":{}\r\n", big.len()));
-    assert_eq!(owner.figures().get(0), 1, "keys");
+    assert_eq!(js_sys::Reflect::get(&owner.figures(), &"keys".into()).unwrap(), 1);
 }
 
 /// The words that both sides write: see src/wasm/lane.rs.

@@ -171,8 +171,8 @@ export class World extends Machine {
   /** Takes over the effects that are new. */
   note() {
     const units = this.db.instance.door.rarely((engine) => engine.take_effects());
-    for (const [, ...effects] of units) {
-      this.units.push({ number: this.units.length + 1, at: this.now, effects: effects.map(([db, ...words]) => ({ db, text: words.map((word) => decoder.decode(word)).join(" ") })) });
+    for (const effects of units) {
+      this.units.push({ number: this.units.length + 1, at: this.now, effects: effects.map(({ db, words }) => ({ db, text: words.map((word) => decoder.decode(word)).join(" ") })) });
     }
     if (this.disk.flushes > this.#flushes) this.safe = this.units.length;
     this.#flushes = this.disk.flushes;

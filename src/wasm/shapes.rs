@@ -1,0 +1,94 @@
+//! What crosses the door, has a shape and is not hot: options, reports, statistics, views. serde-wasm-bindgen carries them as plain
+//! objects, so both sides use names instead of positions. Counts are `f64`: a `u64` beyond 2^53 would be refused.
+
+use crate::persist::Report;
+use serde::{Deserialize, Serialize, Serializer};
+use wasm_bindgen::prelude::*;
+
+/// A shape as JavaScript gets it.
+pub(super) fn shown(shape: &impl Serialize) -> JsValue {
+    // Only wide integers and maps can be refused, and no shape has one.
+    serde_wasm_bindgen::to_value(shape).unwrap_or_default()
+}
+
+/// What an engine is made with.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Options {
+    pub databases: f64,
+    /// Bytes that the instance's memory may come to; 0 for as many as there can be.
+    pub memory_limit: f64,
+    /// Makes it a sentinel, in builds that have that.
+    pub sentinel: bool,
+}
+
+/// Bytes, which become a `Uint8Array`.
+pub(super) struct Bytes<'a>(pub &'a [u8]);
+
+impl Serialize for Bytes<'_> {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        to.serialize_bytes(self.0)
+    }
+}
+
+/// One line of a configuration file.
+#[derive(Serialize)]
+pub(super) struct Directive<'a> {
+    pub line: f64,
+    pub name: &'a str,
+    pub args: Vec<Bytes<'a>>,
+}
+
+/// Statistics: `Figures` of js/engine/door.ts.
+#[derive(Serialize)]
+pub(super) struct Figures {
+    pub keys: f64,
+    pub commands: f64,
+    pub sessions: f64,
+    pub hits: f64,
+    pub misses: f64,
+    pub expired: f64,
+}
+
+/// One command of the effect stream.
+#[derive(Serialize)]
+pub(super) struct Effect<'a> {
+    pub db: f64,
+    pub words: Vec<Bytes<'a>>,
+}
+
+/// What a recovery found: `Recovered` of js/engine/recovered.ts.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Recovered {
+    found: bool,
+    keys: f64,
+    snapshot_at: f64,
+    effects: f64,
+    bytes: f64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cut: Option<Cut>,
+    lost: Vec<String>,
+}
+
+#[derive(Serialize)]
+struct Cut {
+    object: String,
+    offset: f64,
+    bytes: f64,
+}
+
+impl From<Report> for Recovered {
+    fn from(report: Report) -> Self {
+        let cut = report.cut.filter(|&(_, _, bytes)| bytes > 0);
+        Recovered {
+            found: report.found,
+            keys: report.keys as f64,
+            snapshot_at: report.snapshot_at as f64,
+            effects: report.effects as f64,
+            bytes: report.bytes as f64,
+            cut: cut.map(|(object, offset, bytes)| Cut { object, offset: offset as f64, bytes: bytes as f64 }),
+            lost: report.lost.iter().map(ToString::to_string).collect(),
+        }
+    }
+}
