@@ -329,16 +329,16 @@ impl Quick {
             self.remove_range(index, 1);
             return self.insert(index, element, fill);
         }
-        let size = self.change(at, |node| match node {
+        let is_large = self.change(at, |node| match node {
             Node::Pack(pack) => {
                 let here = pack.seek(offset as i64).expect("an offset in the node");
                 pack.replace(here, element);
-                pack.byte_len()
+                pack.exceeds(2 * fill.bytes)
             }
-            Node::Plain(_) => 0,
+            Node::Plain(_) => false,
         });
         // Replacing small elements by larger ones must not grow a node without bound.
-        if size > 2 * fill.bytes {
+        if is_large {
             self.split(at, offset + 1);
             self.split(at, offset);
             let own = if offset > 0 { at + 1 } else { at };

@@ -158,6 +158,12 @@ pub(super) fn decode(bytes: &[u8], at: usize) -> (Item<'_>, usize) {
 pub(super) fn validate(bytes: &[u8]) -> Option<usize> {
     let (mut at, mut count) = (0, 0);
     while at < bytes.len() {
+        // Most entries are short text, whose backlen is one byte.
+        let size = 1 + (bytes[at] & 63);
+        if bytes[at] & 0xC0 == 0x80 && bytes.get(at + size as usize) == Some(&size) {
+            (at, count) = (at + size as usize + 1, count + 1);
+            continue;
+        }
         let left = bytes.len() - at;
         let (head, length) = match bytes[at] {
             0..=0x7F => (1, 0),
@@ -245,9 +251,11 @@ impl<'a> Encoded<'a> {
 pub(super) fn relace(bytes: &[u8], laced: bool, into: bool, out: &mut Vec<u8>) {
     let mut at = 0;
     while at < bytes.len() {
-        let size = step(bytes, at, false);
+        let size = hop(bytes, at, false);
         append(out, &bytes[at..at + size]);
-        if into {
+        if into && size < 128 {
+            out.push(size as u8);
+        } else if into {
             let (foot, count) = backlen(size);
             foot[..count].iter().for_each(|&byte| out.push(byte));
         }

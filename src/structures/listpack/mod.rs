@@ -150,6 +150,13 @@ impl Listpack {
         HEADER + 1 + self.buffer.len() + if self.is_laced() { 0 } else { self.lacing() }
     }
 
+    /// Whether [`byte_len`](Self::byte_len) is above a limit. O(1) unless it is near.
+    pub fn exceeds(&self, limit: usize) -> bool {
+        // A backlen takes one byte, and at most one more for each 128 of its entry.
+        let most = HEADER + 1 + self.buffer.len() + self.len() + self.buffer.len() / 128;
+        most > limit && self.byte_len() > limit
+    }
+
     /// Bytes of the backlens that are left out.
     #[inline(never)]
     fn lacing(&self) -> usize {
@@ -242,8 +249,8 @@ impl Listpack {
         let (bytes, laced) = (self.buffer.entries(), self.is_laced());
         if index <= count / 2 || !laced {
             let mut at = 0;
-            for _ in 0..index {
-                at += step(bytes, at, laced);
+            for _ in 0..index as usize {
+                at += hop(bytes, at, laced);
             }
             Some(at)
         } else {
