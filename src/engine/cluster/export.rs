@@ -60,6 +60,15 @@ pub(in crate::engine) struct Handover {
     pub(super) moves: Vec<super::moves::Move>,
 }
 
+impl Handover {
+    /// Has the keys of some slots deleted. `dropped` is never an empty set: the search for its next segment would not end.
+    fn begin_dropping(&mut self, slots: &SlotSet) {
+        if !slots.is_empty() {
+            self.dropped.get_or_insert_default().set_all(slots, true);
+        }
+    }
+}
+
 impl Engine {
     /// Takes the map of slots from the host. It makes this engine a node of a cluster without a bus.
     pub fn set_slots(&mut self, map: &SlotMap) -> Result<(), Fault> {
@@ -234,7 +243,7 @@ impl Engine {
         if let Some(slot) = slots.iter().find(|&slot| is_mine(slot)) {
             return Err(Fault::made(format!("ERR Slot {slot} is this node's: its keys are not deleted")));
         }
-        self.handover.dropped.get_or_insert_default().set_all(slots, true);
+        self.handover.begin_dropping(slots);
         Ok(())
     }
 
@@ -246,9 +255,7 @@ impl Engine {
         let is_foreign =
             |slot: &u16| cluster.owner(*slot).is_some_and(|node| node.key != ME) && cluster.moves(*slot).1.is_none();
         let foreign: SlotSet = slots.iter().filter(is_foreign).map(|slot| (slot, slot)).collect();
-        if !foreign.is_empty() {
-            self.handover.dropped.get_or_insert_default().set_all(&foreign, true);
-        }
+        self.handover.begin_dropping(&foreign);
     }
 
     /// Whether the keys of a slot are being deleted: they are there no more for who asks.
@@ -363,7 +370,7 @@ impl Engine {
             at += taken;
             let args = parser.args(rest);
             if args.is(0, "flushdb") {
-                self.handover.dropped.get_or_insert_default().set_all(slots, true);
+                self.handover.begin_dropping(slots);
                 continue;
             }
             if !args.is(0, "restore") && !args.is(0, "del") {

@@ -53,6 +53,17 @@ fn write(engine: &mut Engine, id: u32, rng: &mut Rng) {
 }
 
 #[test]
+fn no_slots_leave_nothing_to_delete() {
+    let ([mut here, mut there], mut batch) = (pair(), Vec::new());
+    let export = here.begin_export(SlotSet::default()).unwrap();
+    here.export_keys(export, 0, 100, &mut batch).unwrap();
+    let import = there.begin_import_of_slots(SlotSet::default()).unwrap();
+    there.import_keys(import, &batch).unwrap();
+    there.drop_slots(&SlotSet::default()).unwrap();
+    assert!(!there.is_dropping());
+}
+
+#[test]
 fn keys_move_while_they_are_written() {
     for seed in 0..40 {
         let ([mut here, mut there], mut rng) = (pair(), Rng::new(seed));
