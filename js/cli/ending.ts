@@ -5,6 +5,16 @@ import type { Instance } from "../database/instance.js";
 /** Ends the process with an exit code; why is said first. */
 export type End = (why: string, code: number) => Promise<void>;
 
+/** Is told that the process is asked to end, and a line for the log. */
+export type Signalled = (signal: "SIGINT" | "SIGTERM", why: string) => void;
+
+/** Listens to the process' signals. Only one thread may: whoever hears of a signal twice ends at once, unsaved. */
+export function onSignals(signalled: Signalled): void {
+  process.on("SIGINT", () => signalled("SIGINT", "stopping: interrupted"));
+  process.on("SIGTERM", () => signalled("SIGTERM", "stopping: asked to end"));
+  withNpx(() => signalled("SIGTERM", "stopping: npx was asked to end"));
+}
+
 /** What an end needs. */
 export interface Ending {
   db: Cachelet;
@@ -17,13 +27,15 @@ export interface Ending {
   forget(): void;
   /** Told when the end was called off. */
   stays?(): void;
+  /** How it hears of signals. */
+  signals: typeof onSignals;
 }
 
 /** Between two looks at replicas that lag behind, in milliseconds. */
 const LOOK = 20;
 
 /** Has signals and SHUTDOWN end the process; answers what else may end it. */
-export function arrangeEnd({ db, say, explain, close, forget, stays }: Ending): End {
+export function arrangeEnd({ db, say, explain, close, forget, stays, signals }: Ending): End {
   const { instance } = db;
   let isEnding = false;
   /** What cannot be written ends no server, as in Redis: clients are served until then. */
@@ -63,17 +75,14 @@ export function arrangeEnd({ db, say, explain, close, forget, stays }: Ending): 
     say("Cachelet is now ready to exit, bye bye...");
     process.exit(code);
   };
-  const signalled = (signal: "sigint" | "sigterm", why: string) => {
-    if (!isEnding && !instance.closed) instance.door.rarely((engine) => engine.end_as(`shutdown-on-${signal}`));
-    void end(why, 0);
-  };
   // Before anybody can connect. Said again and again until it is done or called off.
   instance.onShutdown = () => {
     if (!isEnding) void end("stopping: a client said SHUTDOWN", 0);
   };
-  process.on("SIGINT", () => signalled("sigint", "stopping: interrupted"));
-  process.on("SIGTERM", () => signalled("sigterm", "stopping: asked to end"));
-  withNpx(() => signalled("sigterm", "stopping: npx was asked to end"));
+  signals((signal, why) => {
+    if (!isEnding && !instance.closed) instance.door.rarely((engine) => engine.end_as(`shutdown-on-${signal.toLowerCase()}`));
+    void end(why, 0);
+  });
   return end;
 }
 

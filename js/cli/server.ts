@@ -6,7 +6,7 @@ import { StorageError } from "../errors/index.js";
 import { openStore } from "../database/persistence.js";
 import { type Server, serve, type ServeOptions, UnsafeAddressError } from "../server/index.js";
 import { files as storeIn } from "../storage/files.js";
-import { arrangeEnd } from "./ending.js";
+import { arrangeEnd, onSignals } from "./ending.js";
 import { serverFiles } from "./server-files.js";
 import type { supervisor } from "./supervisor.js";
 import { type HostSettings, UsageError } from "./options.js";
@@ -29,6 +29,8 @@ export interface Surroundings {
   files?: (files: ReturnType<typeof serverFiles>) => ReturnType<typeof serverFiles>;
   /** Told when an end was called off. */
   stays?: () => void;
+  /** How it hears of signals, where another thread listens to them. */
+  signals?: typeof onSignals;
   /** Whoever had the storage is known to be gone. */
   takeOver?: boolean;
 }
@@ -70,7 +72,7 @@ function loadUsers(db: Cachelet): void {
   }
 }
 
-async function run(db: Cachelet, settings: HostSettings, secured: Secured | undefined, { say, stays, takeOver = false }: Surroundings, about: typeof kept): Promise<void> {
+async function run(db: Cachelet, settings: HostSettings, secured: Secured | undefined, { say, stays, signals = onSignals, takeOver = false }: Surroundings, about: typeof kept): Promise<void> {
   if (secured) {
     db.instance.dialSecured = async (host, port) => {
       try {
@@ -86,6 +88,7 @@ async function run(db: Cachelet, settings: HostSettings, secured: Secured | unde
     db,
     say,
     explain,
+    signals,
     // Its listeners may still be on their way.
     close: async () => (await starting?.catch(() => undefined))?.close(),
     forget: () => settings.pidfile && attempt(() => rmSync(settings.pidfile, { force: true })),

@@ -1,13 +1,15 @@
 // `cachelet serve --workers 4`: a thread for each node of a cluster. This one starts them, joins them, replaces those that die, and ends
-// them. Between each other they are nodes like all others, over the ports of their bus, so that nodes elsewhere can join them.
+// them. They reach each other by MessagePort (worker-links.ts), and listen on the ports of their bus for nodes elsewhere.
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import process from "node:process";
 import { resolve } from "node:path";
 import { Worker } from "node:worker_threads";
 import type { Arg, Reply } from "../engine/resp.js";
 import { assemble, type ClusterNode, heirOf, settled } from "./assemble.js";
+import { onSignals } from "./ending.js";
 import { type Options, optionsOf, UsageError } from "./options.js";
 import type { Say } from "./server.js";
+import { type Call, hangUp, type Siblings } from "./worker-links.js";
 
 /** What a thread is started with. */
 export interface Start {
@@ -15,13 +17,16 @@ export interface Start {
   options: Options;
   /** Its storage was another thread's, which is gone. */
   takeOver: boolean;
+  /** Its number among them. */
+  index: number;
+  siblings: Siblings;
 }
 
-/** What a thread is told: to run a command, or of a signal. */
-export type Order = { id: number; args: Arg[] } | { signal: "SIGINT" | "SIGTERM" };
+/** What a thread is told: to run a command; of a signal, of a call, of a worker that is gone. */
+export type Order = { id: number; args: Arg[] } | { signal: "SIGINT" | "SIGTERM" } | { call: Call } | { gone: number };
 
 /** What a thread tells. */
-export type Notice = { say: string } | { ready: true } | { failed: string } | { stays: true } | { id: number; reply: Reply } | { id: number; error: string };
+export type Notice = { say: string } | { ready: true } | { failed: string } | { stays: true } | { call: Call } | { id: number; reply: Reply } | { id: number; error: string };
 
 /** Before the second start of a thread that dies again and again, in milliseconds: twice as long each time, up to the most. */
 const PAUSE = 500;
@@ -30,6 +35,15 @@ const MOST = 30_000;
 /** How long a thread has to live for its next death to be a new one, in milliseconds. */
 const LIVED = 60_000;
 
+/** What a node has of the whole. */
+interface Whole {
+  say: Say;
+  siblings(): Siblings;
+  called(call: Call): void;
+  stays(): void;
+  ended(node: WorkerNode, code: number): void;
+}
+
 /** A node, in whichever thread it is now. */
 class WorkerNode implements ClusterNode {
   id = "";
@@ -37,12 +51,17 @@ class WorkerNode implements ClusterNode {
   /** It was told to end. */
   isTold = false;
   #thread: Worker | undefined;
+  #isReady = false;
   #started = 0;
   #deaths = 0;
   #last = 0;
   readonly #asked = new Map<number, { done(reply: Reply): void; fail(error: Error): void }>();
 
-  constructor(readonly name: string, readonly options: Options, readonly events: { say: Say; stays(): void; ended(node: WorkerNode, code: number): void }) {}
+  constructor(readonly index: number, readonly options: Options, readonly events: Whole) {}
+
+  get name(): string {
+    return `worker ${this.index + 1}`;
+  }
 
   get port(): number {
     return Number(this.options.settings.port);
@@ -58,20 +77,20 @@ class WorkerNode implements ClusterNode {
 
   /** Starts its thread; resolves when it serves, and rejects with what was wrong when it ends before that. */
   async start(module: WebAssembly.Module, takeOver = false): Promise<void> {
-    const workerData: Start = { module, options: this.options, takeOver };
+    const workerData: Start = { module, options: this.options, takeOver, index: this.index, siblings: this.events.siblings() };
     const thread = new Worker(new URL("./worker.js", import.meta.url), { workerData });
     this.#thread = thread;
     this.#started = Date.now();
     this.isTold = this.isCurrent = false;
-    let isReady = false;
     await new Promise<void>((done, fail) => {
       let why = "it ended";
       thread.on("message", (notice: Notice) => {
         if ("say" in notice) this.events.say(`${this.name}: ${notice.say}`);
         else if ("failed" in notice) why = notice.failed;
         else if ("stays" in notice) this.events.stays();
+        else if ("call" in notice) this.events.called(notice.call);
         else if ("ready" in notice) {
-          isReady = true;
+          this.#isReady = true;
           done();
         } else {
           const asked = this.#asked.get(notice.id);
@@ -85,7 +104,8 @@ class WorkerNode implements ClusterNode {
         this.#thread = undefined;
         for (const { fail } of this.#asked.values()) fail(new Error(`${this.name} is gone`));
         this.#asked.clear();
-        if (!isReady) fail(new UsageError(why));
+        if (!this.#isReady) fail(new UsageError(why));
+        this.#isReady = false;
         this.events.ended(this, code);
       });
     });
@@ -105,6 +125,17 @@ class WorkerNode implements ClusterNode {
   signal(signal: "SIGINT" | "SIGTERM"): void {
     this.isTold = true;
     this.#order({ signal });
+  }
+
+  /** Hands it another worker's call, which is refused until it serves. */
+  answer(call: Call): void {
+    if (this.#isReady) this.#thread?.postMessage({ call } satisfies Order, [call.channel]);
+    else hangUp(call.channel);
+  }
+
+  /** Tells it that another worker's thread is gone. */
+  lose({ index }: WorkerNode): void {
+    this.#order({ gone: index });
   }
 
   #order(order: Order): void {
@@ -158,8 +189,10 @@ export async function serveWorkers(module: WebAssembly.Module, options: Options,
       if (!isEnding) say(`${node.name} is not there yet: ${(error as Error).message}`);
     }
   };
-  const events = {
+  const events: Whole = {
     say,
+    siblings: () => ({ host, nodes: nodes.map(({ port, bus }) => ({ port, bus })) }),
+    called: (call) => nodes[call.to]!.answer(call),
     // One cannot write what it has to: the server goes on, the others with it.
     stays() {
       if (!isEnding) return;
@@ -167,6 +200,7 @@ export async function serveWorkers(module: WebAssembly.Module, options: Options,
       for (const node of nodes) if (!node.isThere) void replace(node);
     },
     ended(node: WorkerNode, code: number) {
+      for (const other of nodes) other.lose(node);
       if (!isServing && !isEnding) return;
       if (isEnding) {
         worst = Math.max(worst, code);
@@ -180,10 +214,9 @@ export async function serveWorkers(module: WebAssembly.Module, options: Options,
   };
   const nodes = Array.from({ length: workers }, (_, worker) => {
     mkdirSync(folderOf(worker), { recursive: true });
-    return new WorkerNode(`worker ${worker + 1}`, optionsOf(options, worker, folderOf(worker)), events);
+    return new WorkerNode(worker, optionsOf(options, worker, folderOf(worker)), events);
   });
-  process.on("SIGINT", () => end("stopping: interrupted", "SIGINT"));
-  process.on("SIGTERM", () => end("stopping: asked to end"));
+  onSignals((signal, why) => end(why, signal));
   try {
     await Promise.all(nodes.map((node) => node.start(module)));
     // One that dies from here on is replaced.

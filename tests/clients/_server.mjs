@@ -22,7 +22,7 @@ export async function freePort() {
 /** The first of so many ports one after another that nobody listens on, nor on those `ahead` of them. */
 async function freePorts(count, ahead, from) {
   for (;;) {
-    const first = from + Math.floor(Math.random() * 9_000);
+    const first = from + Math.floor(Math.random() * 3_000);
     const wanted = [...new Set(Array.from({ length: count }, (_, at) => first + at).flatMap((port) => [port, port + ahead]))];
     const taken = await Promise.all(
       wanted.map(
@@ -39,8 +39,8 @@ async function freePorts(count, ahead, from) {
 
 /** Starts `cachelet serve`; resolves when it has printed its addresses. `before` stands before all options. `runner` is what runs the program: Node by default. `workers` are threads that are a cluster. */
 export async function startServer({ args: more = [], before = [], runner = [process.execPath], env = {}, workers = 0 } = {}) {
-  // The bus is 10,000 ahead.
-  const [port, httpPort] = workers > 0 ? [await freePorts(workers, 10_000, 20_000), await freePorts(workers, 0, 40_000)] : [await freePort(), await freePort()];
+  // The bus is 10,000 ahead. All are below the ports that the system gives to connections.
+  const [port, httpPort] = workers > 0 ? [await freePorts(workers, 10_000, 12_000), await freePorts(workers, 0, 16_000)] : [await freePort(), await freePort()];
   const args = workers > 0 ? ["--workers", String(workers), ...more] : more;
   const [command, ...options] = runner;
   const child = spawn(command, [...options, cli, "serve", ...before, "--port", String(port), "--http-port", String(httpPort), ...args], {

@@ -6,7 +6,7 @@ import { Cluster } from "ioredis";
 import { createCluster } from "redis";
 import { folder } from "./_redis.mjs";
 import { until } from "./_replicas.mjs";
-import { cli, Raw, startServer } from "./_server.mjs";
+import { cli, Raw, root, startServer } from "./_server.mjs";
 import { spawnSync } from "node:child_process";
 
 const closing = [];
@@ -89,6 +89,36 @@ test("a worker that dies comes back with what it stored", async () => {
   await until("it is there again", () => /worker 1 died[^]*worker 1 is there again/.test(server.output()));
   assert.equal(await server.stop(), 0);
 });
+
+for (const [runtime, runner] of [["Node", [process.execPath]], ["Deno", [`${root}node_modules/.bin/deno`, "run", "--allow-all"]]]) {
+  test(`${runtime}: one signal is heard once, and every worker writes its last snapshot`, async () => {
+    const options = { runner, workers: 2, args: ["--dir", folder(), "--appendonly", "no", "--save", "3600 1"] };
+    for (const count of [1, 2]) {
+      const server = await startServer(options);
+      closing.push(() => server.stop("SIGKILL"));
+      const io = clusterClient(server);
+      assert.deepEqual(await Promise.all(names.map((name) => io.incr(name))), names.map(() => count));
+      io.disconnect();
+      assert.equal(await server.stop(), 0);
+    }
+  });
+
+  test(`${runtime}: workers reach each other without sockets, with their password, and with more bytes than a link takes at once`, async () => {
+    const server = await startServer({ runner, workers: 2, args: ["--cluster-replicas", "1", "--dir", folder(), "--requirepass", "secret", "--masterauth", "secret"] });
+    closing.push(() => server.stop("SIGKILL"));
+    const [master, replica] = await Promise.all([0, 1].map((worker) => Raw.open(server.port + worker)));
+    for (const raw of [master, replica]) {
+      closing.push(() => raw.close());
+      await raw.call("AUTH", "secret");
+    }
+    assert.match(await master.call("CLIENT", "LIST", "TYPE", "replica"), / addr=127\.0\.0\.1:0 /);
+    for (let i = 0; i < 5; i++) await master.call("APPEND", "large", "x".repeat(1_000_000));
+    assert.equal(await master.call("WAIT", 1, 60_000), 1);
+    await replica.call("READONLY");
+    assert.equal(await replica.call("STRLEN", "large"), 5_000_000);
+    assert.equal(await server.stop(), 0);
+  });
+}
 
 test("a replica takes the place of a worker that dies while clients write: what WAIT acknowledged is there, kept in memory alone", async () => {
   const server = await start(4, "--cluster-replicas", 1, "--dir", folder(), "--enable-debug-command", "yes");
