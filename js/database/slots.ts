@@ -49,6 +49,7 @@ export interface SlotImport {
   end(): void;
 }
 
+/** An RPC between Durable Objects carries 32 MiB, and the other side has a batch in memory twice. */
 const BATCH = 1 << 20;
 
 const text = (slots: readonly SlotRange[]) => slots.map(([first, last]) => `${first}-${last}`).join(" ");
@@ -123,5 +124,15 @@ export class Slots {
   /** Deletes the keys of slots that the map gives to others, a slice at a time and without events. */
   drop(slots: readonly SlotRange[]): void {
     this.#ask((engine) => engine.drop_slots(text(slots)));
+  }
+
+  /** Whether keys are left of what is to be deleted. */
+  get isDropping(): boolean {
+    return this.#ask((engine) => engine.is_dropping());
+  }
+
+  /** How many keys there are in some slots. */
+  count(slots: readonly SlotRange[]): number {
+    return this.#ask((engine) => engine.keys_in_slots(text(slots)));
   }
 }

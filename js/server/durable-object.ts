@@ -26,6 +26,7 @@ import { Rest } from "./rest.js";
 import { refusedUpgrade, SUBPROTOCOL } from "./websocket.js";
 
 export { cluster, type Cluster, type ClusterCost, type ClusterOptions, type ClusterStatus } from "./cluster/client.js";
+export type { Region } from "./cluster/regions.js";
 export { cacheletClient, type CacheletStub } from "./durable-object-client.js";
 
 /** What is used of an object's `ctx`. */
@@ -233,6 +234,12 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
         env,
         id: ctx.id,
         instance: db.instance,
+        openInMemory: () => {
+          const { instance } = openSync({ memoryLimit: this.memoryLimit, config: { maxmemory: 0 } });
+          // A timer would keep the object awake.
+          instance.onSchedule = () => {};
+          return instance;
+        },
         run: (commands, resp2) => this.#run(commands, 0, resp2),
         answer,
         ringBy: (at) => this.#ringBy(at),

@@ -79,10 +79,11 @@ export function events(db: Cachelet, password: string | undefined, name: string,
   );
 }
 
-const errorOf = (why: string) => `event: error\ndata: ${why}\n\n`;
+/** An error as an event. */
+export const errorOf = (why: string) => `event: error\ndata: ${why}\n\n`;
 
 /** One message as an event. Its lines become lines of data, which the receiving side joins again. */
-function eventOf(parts: readonly Reply[]): string {
+export function eventOf(parts: readonly Reply[]): string {
   const text = parts.map((part) => (part === null ? "" : String(part))).join(",");
   return `data: ${text.replace(/\r\n|\r|\n/g, "\ndata: ")}\n\n`;
 }

@@ -67,7 +67,117 @@ async function places(env, name, shards) {
   return found;
 }
 
+/** The binding as another isolate has it, which knows nothing yet. */
+const elsewhere = (env) => ({ idFromName: (name) => env.CACHE.idFromName(name), get: (...args) => env.CACHE.get(...args) });
+
+/** Reads until a replica answers by itself. */
+async function fromReplica(client, key) {
+  for (;;) {
+    const before = client.cost().requests;
+    const value = await client.get(key);
+    if (client.cost().requests === before + 1) return value;
+    await pause(5);
+  }
+}
+
+async function resize(cache, shards) {
+  await cache.reshard(shards);
+  await settled(cache);
+}
+
+const letters = [..."abcdefgh"];
+
 const works = {
+  async order(env) {
+    const options = { name: "order", shards: 1 };
+    await resize(cluster(env.CACHE, options), 3);
+    const late = () => cluster(elsewhere(env), options);
+    same(await late().pipeline().set("a", 1).flushdb().set("b", 2).dbsize().set("c", 3).exec(), ["OK", "OK", "OK", 1, "OK"]);
+    same(await late().mget("a", "b", "c"), [null, "2", "3"]);
+    const one = late();
+    await Promise.all([one.flushdb(), one.set("b", 4)]);
+    same(await one.mget("b", "c"), ["4", null]);
+  },
+  async functions(env) {
+    const options = { name: "functions", shards: 1 };
+    const cache = cluster(env.CACHE, options);
+    const library = (name) => "#!lua name=" + name + "\\nredis.register_function('" + name + "', function(keys) return keys[1] end)";
+    const everywhere = (name) => Promise.all(letters.map((key) => cache.call("FCALL", name, 1, key).catch((error) => error.message)));
+    await cache.functionLoad(library("first"));
+    await resize(cache, 3);
+    same(await everywhere("first"), letters);
+    same(await cluster(elsewhere(env), options).functionLoad(library("second")), "second");
+    await resize(cache, 1);
+    await cache.functionDelete("first");
+    await resize(cache, 3);
+    same([await everywhere("first"), await everywhere("second")], [letters.map(() => "ERR Function not found"), letters]);
+  },
+  async messages(env) {
+    const cache = cluster(env.CACHE, { name: "messages", shards: 4 });
+    let begun = 0;
+    const heard = await cache.subscribe(letters, undefined, { begun: () => begun++ });
+    await Promise.all(letters.map((name) => cache.publish(name, name.repeat(1_500_000))));
+    for (const _ of letters) {
+      const { channel, message } = (await heard.next()).value;
+      same(message === channel.repeat(1_500_000), true);
+    }
+    same(begun, 1);
+    heard.unsubscribe();
+  },
+  async replicas(env) {
+    const options = { name: "replicas", shards: 1, locationHint: "weur" };
+    const cache = cluster(env.CACHE, options);
+    const reader = (readFrom, maxStale = 3_600_000) => cluster(env.CACHE, { ...options, readFrom, maxStale });
+    const visitor = (continent, longitude) => new Request("http://visitor/", { cf: { continent, longitude } });
+    // More than one batch.
+    const noise = () => crypto.getRandomValues(new Uint8Array(60_000));
+    for (let i = 0; i < 50; i++) await cache.set("noise:" + i, noise());
+    await cache.set("a", "old");
+    same(await fromReplica(reader("apac"), "a"), "old");
+    await cache.set("a", "new");
+    same(await reader("apac").exists(Array.from({ length: 50 }, (_, i) => "noise:" + i)), 50);
+    same([await reader(visitor("AS", "139.7")).get("a"), await reader(visitor("EU", "2.3")).get("a")], ["old", "new"]);
+    same(await reader("apac").transaction("a", async (client, multi) => multi.echo(await client.get("a"))), ["new"]);
+    const writer = reader("apac");
+    same([...(await Promise.all([writer.set("a", "own"), writer.get("a")])), await writer.get("a")], ["OK", "own", "own"]);
+    await pause(20);
+    same(await reader("apac", 10).get("a"), "own");
+    same(await env.CACHE.getByName("replicas:0@apac").call("DBSIZE"), 0);
+    for (const wrong of [["mars"], ["apac", 0]]) same(await (async () => reader(...wrong))().catch((error) => error.name), "RangeError");
+  },
+  /** Pairs of keys that are written together, and read in another region. */
+  async staleness(env) {
+    const [options, maxStale] = [{ name: "staleness", shards: 2 }, 400];
+    const cache = cluster(env.CACHE, options);
+    const reader = cluster(elsewhere(env), { ...options, readFrom: "oc", maxStale });
+    const written = [];
+    let [isOver, behind] = [false, 0];
+    const play = async () => {
+      for (let number = 1; !isOver; number++) {
+        await pause(2);
+        const tag = "{" + letters[number % 8] + "}";
+        if ((await codeOf(cache.mset({ [tag + 1]: number, [tag + 2]: number }))) === "none") written.push({ tag, number, at: Date.now() });
+        const due = written.findLast((one) => one.tag === tag && one.at < Date.now() - maxStale)?.number ?? 0;
+        const pair = await reader.mget(tag + 1, tag + 2).catch(() => undefined);
+        if (!pair) continue;
+        if (pair[0] !== pair[1] || Number(pair[0]) < due) throw new Error(show({ pair, due }));
+        if (Number(pair[0]) < number) behind++;
+      }
+    };
+    const end = (name) => env.CACHE.getByName("staleness:" + name).fall().catch(() => {});
+    const disturb = async () => {
+      for (const step of [() => {}, () => resize(cache, 4), () => end("0"), () => end("1@oc"), () => resize(cache, 1)]) {
+        await step();
+        await pause(2 * maxStale);
+        for (const before = behind; behind === before; ) await pause(10);
+      }
+      isOver = true;
+    };
+    await Promise.all([play(), disturb()]);
+    await cache.flushdb();
+    await pause(maxStale + 1);
+    same(await fromReplica(reader, "{a}1"), null);
+  },
   async typed(env) {
     const cache = cluster(env.CACHE, { name: "typed", shards: 4 });
     same(await cache.set("a", "1"), "OK");
@@ -123,9 +233,7 @@ const works = {
   async born(env) {
     const first = cluster(env.CACHE, { name: "born", shards: 2 });
     await first.mset({ a: 1, b: 2, c: 3, d: 4 });
-    // As another isolate has it, which knows nothing yet.
-    const elsewhere = { idFromName: (name) => env.CACHE.idFromName(name), get: (...args) => env.CACHE.get(...args) };
-    const later = cluster(elsewhere, { name: "born", shards: 32 });
+    const later = cluster(elsewhere(env), { name: "born", shards: 32 });
     same(await later.mget("a", "b", "c", "d"), ["1", "2", "3", "4"]);
     same([await later.dbsize(), (await later.status()).shards.length], [4, 2]);
   },
@@ -234,6 +342,11 @@ async function work(name, options = {}) {
 test("commands, pipelines, transactions and scripts over several objects, one request to each", () => work("typed"));
 test("waits and subscriptions, which go with their slots", () => work("waits"));
 test("another number of shards in the code splits nothing", () => work("born"));
+test("a client with an old table keeps the order of FLUSHDB and what follows it", () => work("order"));
+test("new shards have the cluster's functions, and none that were deleted", () => work("functions"));
+test("long messages of several shards arrive whole, and a subscription begins once", () => work("messages"));
+test("replicas answer reads in their region; a client sees its own writes and what it watches", () => work("replicas"));
+test("a replica's answer is whole and no older than maxStale while shards come and go and objects end", () => work("staleness"));
 
 describe("doors of the whole cluster", () => {
   const redis = new Redis({ url, token: TOKEN, enableTelemetry: false });
@@ -247,10 +360,19 @@ describe("doors of the whole cluster", () => {
   });
   test("@upstash/ratelimit", async () => {
     // It has several keys for a visitor, which have to share a slot.
-    const limit = new Ratelimit({ redis, limiter: Ratelimit.slidingWindow(3, "60 s"), ephemeralCache: false });
+    const limit = new Ratelimit({ redis, limiter: Ratelimit.slidingWindow(3, "1000 d"), ephemeralCache: false });
     const answers = [];
     for (let i = 0; i < 5; i++) answers.push((await limit.limit("{visitor}")).success);
     assert.deepEqual(answers, [true, true, true, false, false]);
+  });
+  test("@upstash/redis subscribes", { timeout: 90_000 }, async () => {
+    for (const [subscribe, kind, channel] of [[() => redis.subscribe(["news"]), "message", "news"], [() => redis.psubscribe(["room:*"]), "pmessage", "room:7"]]) {
+      const subscriber = subscribe();
+      const heard = new Promise((resolve) => subscriber.on(kind, resolve));
+      while ((await redis.publish(channel, { text: "hello" })) === 0);
+      assert.deepEqual((await heard).message, { text: "hello" });
+      await subscriber.unsubscribe();
+    }
   });
   test("RESP over WebSocket", async () => {
     assert.equal((await Peer.open(port, { path: "/" })).status, 401);

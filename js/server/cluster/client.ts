@@ -1,18 +1,24 @@
 // The client of a cluster of Durable Objects. It finds the shard of a key by itself: with the table that the cluster was born with, or
 // the newest one that any answer brought. A command costs one request to one object; a pipeline one to each shard that it touches.
 import type { Connection, Transport } from "../../database/connection.js";
-import { isForAll, keySlot, Scatter, slotOf } from "../../client/scatter.js";
-import { word } from "../../client/marks.js";
+import { isForAll, Scatter, slotOf } from "../../client/scatter.js";
+import { isMarked, word } from "../../client/marks.js";
 import { type Executor, Portable } from "../../client/portable.js";
-import { Decoder, encodeCommand, type Reply } from "../../engine/resp.js";
+import type { Reply } from "../../engine/resp.js";
 import type { Arg } from "../../engine/types.js";
 import { ClosedError, ReplyError } from "../../errors/index.js";
-import { type CacheletStub, RemoteExecutor } from "../durable-object-client.js";
+import { READS } from "../../generated/reads.js";
+import { RemoteExecutor } from "../durable-object-client.js";
 import { bodyOf } from "../request.js";
-import { type ClusterName, type MemberCalls, type MemberStub, type ObjectNamespace, stubOf } from "./member.js";
+import { Listening } from "./listening.js";
+import { type ObjectNamespace, stubOf } from "./member.js";
+import { type Region, regionOf } from "./regions.js";
 import { answerRest } from "./rest.js";
 import { upgrade } from "./socket.js";
-import { checkShards, ownersOf, rangesOf, shardsOf, type SlotTable, tableAtBirth } from "./table.js";
+import { checkShards, rangesOf, shardsOf } from "./table.js";
+import { type ClusterCost, ShardStub, View } from "./view.js";
+
+export type { ClusterCost } from "./view.js";
 
 /** What a cluster is. */
 export interface ClusterOptions {
@@ -26,14 +32,10 @@ export interface ClusterOptions {
   jurisdiction?: string;
   /** The token that requests to {@link Cluster.fetch} need; `null` asks for none. */
   token?: string | null;
-}
-
-/** What a client has cost, as Cloudflare counts. */
-export interface ClusterCost {
-  /** Requests to objects. A session that stays, for a subscription or a wait, is one. */
-  requests: number;
-  /** Commands in them. */
-  commands: number;
+  /** Reads from replicas in this region, as `apac`, or in the region of a request's visitor. In that of `locationHint` the shards answer. */
+  readFrom?: Region | Request;
+  /** How old the keys of a replica may be, in milliseconds; 1,000 by default. */
+  maxStale?: number;
 }
 
 /** How a cluster is. */
@@ -47,116 +49,25 @@ export interface ClusterStatus {
   moves: { from: number; to: number; slots: number; problem?: string }[];
 }
 
-/** What is known of a cluster in this isolate. */
-class Known {
-  table!: SlotTable;
-  owners!: Uint16Array;
-  /** All that have slots. */
-  shards!: readonly number[];
-  /** Rises when slots turn out to be elsewhere. */
-  changes = 0;
-
-  /** @param shards how many it may have been born with: the first answer says what is so */
-  constructor(shards: number) {
-    this.#take({ ...tableAtBirth(shards), epoch: -1 });
-  }
-
-  #take(table: SlotTable): void {
-    this.table = table;
-    this.owners = ownersOf(table);
-    this.shards = [...new Set(table.runs.map(([shard]) => shard))].sort((a, b) => a - b);
-  }
-
-  learn(table: SlotTable | undefined): void {
-    if (!table || table.epoch <= this.table.epoch) return;
-    if (String(table.runs) !== String(this.table.runs)) this.changes++;
-    this.#take(table);
-  }
-}
-
-/** Plain data, so requests may share it. */
-const known = new WeakMap<ObjectNamespace, Map<string, Known>>();
-
-function knownOf(namespace: ObjectNamespace, { name, jurisdiction, shards }: ClusterName): Known {
-  const clusters = known.get(namespace) ?? new Map<string, Known>();
-  known.set(namespace, clusters);
-  const key = `${jurisdiction ?? ""} ${name}`;
-  const there = clusters.get(key) ?? new Known(shards);
-  clusters.set(key, there);
-  return there;
-}
-
-/** A cluster as one client sees it. */
-class View {
-  readonly cost: ClusterCost = { requests: 0, commands: 0 };
-  readonly known: Known;
-
-  constructor(readonly namespace: ObjectNamespace, readonly cluster: ClusterName) {
-    this.known = knownOf(namespace, cluster);
-  }
-
-  /** Asks the map. */
-  ask<M extends "table" | "reshard" | "progress">(call: M, ...args: Parameters<MemberCalls[M]>): ReturnType<MemberCalls[M]> {
-    this.cost.requests++;
-    return stubOf(this.namespace, this.cluster, "map").cacheletCluster(this.cluster, call, ...args);
-  }
-
-  async refresh(): Promise<void> {
-    this.known.learn(await this.ask("table"));
-  }
-}
-
-/** A shard as a client of one object sees it. */
-class ShardStub implements CacheletStub {
-  /**
-   * What is asked of one stub arrives in order, and one whose object has ended is of no use any more: so it is kept while it has something to
-   * answer.
-   */
-  #stub: MemberStub | undefined;
-  #open = 0;
-
-  constructor(readonly view: View, readonly index: number, readonly resp2: boolean) {}
-
-  async execute(commands: readonly (readonly Arg[])[]): Promise<Uint8Array | ReadableStream<Uint8Array>> {
-    const { view } = this;
-    view.cost.requests++;
-    view.cost.commands += commands.length;
-    this.#stub ??= stubOf(view.namespace, view.cluster, this.index);
-    this.#open++;
-    try {
-      const { replies, table } = await this.#stub.cacheletCluster(view.cluster, "run", this.index, { commands, epoch: view.known.table.epoch, resp2: this.resp2 });
-      view.known.learn(table);
-      return replies;
-    } finally {
-      if (--this.#open === 0) this.#stub = undefined;
-    }
-  }
-
-  attach(write: (bytes: Uint8Array) => void, ended: () => void): unknown {
-    return this.listen([], write, ended);
-  }
-
-  /** The same, to be ended when one of these slots goes elsewhere; without any when one that the shard has does. */
-  listen(slots: readonly number[] | undefined, write: (bytes: Uint8Array) => void, ended: () => void): unknown {
-    const { namespace, cluster, known, cost } = this.view;
-    cost.requests++;
-    return stubOf(namespace, cluster, this.index).cacheletAttach(cluster, this.index, known.table.epoch, slots, write, ended);
-  }
-
-  async durable(): Promise<void> {
-    this.view.cost.requests++;
-    await stubOf(this.view.namespace, this.view.cluster, this.index).durable();
-  }
-}
-
 /** Most times that a command is sent after its slot. */
 const TRIES = 16;
+
+/** What any copy of the keys answers alike. */
+const reads = new Set([...READS.split(" "), "mget", "exists"]);
+
+/** Whether a command depends on which shards there are. */
+const isForCluster = (args: readonly Arg[]) => isForAll(args) || word(args[0]) === "scan";
 
 export class ClusterExecutor implements Executor {
   readonly #view: View;
   readonly #resp2: boolean;
   readonly #scatter: Scatter<number>;
   readonly #shards = new Map<number, RemoteExecutor>();
+  readonly #replicas = new Map<number, RemoteExecutor>();
+  /** It has state at shards, as watched keys: what it reads has to be theirs. */
+  #hasState = false;
+  /** Resolves when the commands for the whole cluster that are on their way will be repeated no more. */
+  #barrier: Promise<unknown> | undefined;
   /** The subscription that was opened last. */
   #listening: Listening | undefined;
   #isClosed = false;
@@ -168,15 +79,21 @@ export class ClusterExecutor implements Executor {
     this.#scatter = new Scatter({
       owner: (slot) => view.known.owners[slot]!,
       all: () => view.known.shards,
-      send: (shard, commands, atomic, binary) => this.#shard(shard).batch(commands, atomic, binary),
+      send: (...sending) => this.#send(...sending),
       moved: (error, shard) => this.#isMoved(error, shard),
     });
   }
 
-  #shard(index: number): RemoteExecutor {
-    const there = this.#shards.get(index) ?? new RemoteExecutor(new ShardStub(this.#view, index, this.#resp2), false, this.#resp2);
-    this.#shards.set(index, there);
-    return there;
+  #send(shard: number, commands: readonly (readonly Arg[])[], atomic: boolean, binary: boolean): Promise<Reply[] | null> {
+    const view = this.#view;
+    this.#hasState ||= commands.some((args) => isMarked(args, "state"));
+    const isRead = commands.every((args) => reads.has(word(args[0])));
+    const replicas = isRead && !atomic && !this.#hasState && !view.isAhead(shard) ? view.replicas : undefined;
+    const executors = replicas ? this.#replicas : this.#shards;
+    const there = executors.get(shard) ?? new RemoteExecutor(new ShardStub(view, shard, this.#resp2, replicas), false, this.#resp2);
+    executors.set(shard, there);
+    const request = there.batch(commands, atomic, binary);
+    return isRead ? request : view.writing(shard, request);
   }
 
   /** Whether it is known by now who has a slot that a shard has not. As a rule the answer has said so. */
@@ -195,19 +112,38 @@ export class ClusterExecutor implements Executor {
 
   async batch(commands: readonly (readonly Arg[])[], atomic: boolean, binary: boolean): Promise<Reply[] | null> {
     if (this.#isClosed) throw new ClosedError("this client");
-    if (atomic) return this.#scatter.transaction(commands, binary);
-    const { known } = this.#view;
-    let { changes } = known;
-    const replies = await this.#scatter.run(commands, binary);
-    // Who asked all shards by an old table has not asked those that came since.
-    while (changes !== known.changes) {
-      ({ changes } = known);
-      const again = commands.flatMap((args, at) => (isForAll(args) || word(args[0]) === "scan" ? [at] : []));
-      if (again.length === 0) break;
-      const renewed = await this.#scatter.run(again.map((at) => commands[at]!), binary);
-      again.forEach((at, place) => (replies[at] = renewed[place]!));
+    const isBarrier = !atomic && commands.some(isForCluster);
+    const run = () => (atomic ? this.#scatter.transaction(commands, binary) : isBarrier ? this.#inParts(commands, binary) : this.#scatter.run(commands, binary));
+    const replies = this.#barrier ? this.#barrier.then(run) : run();
+    if (isBarrier) {
+      const barrier = (this.#barrier = replies.catch(() => {}));
+      void barrier.then(() => this.#barrier === barrier && (this.#barrier = undefined));
     }
     return replies;
+  }
+
+  /** A command for the whole cluster may be repeated, so those behind it wait: a second FLUSHDB would delete what they wrote. */
+  async #inParts(commands: readonly (readonly Arg[])[], binary: boolean): Promise<Reply[]> {
+    const { known } = this.#view;
+    const parts: Reply[][] = [];
+    let from = 0;
+    for (const [at, args] of commands.entries()) {
+      if (!isForCluster(args)) continue;
+      // An object that is no shard any more has other libraries, and a shard that was asked before refuses the repetition.
+      const isOfLibraries = word(args[0]) === "function";
+      if (isOfLibraries) await this.#view.refresh();
+      let { changes } = known;
+      const replies = await this.#scatter.run(commands.slice(from, at + 1), binary);
+      // Who asked all shards by an old table has not asked those that came since.
+      while (changes !== known.changes) {
+        ({ changes } = known);
+        const [renewed] = await this.#scatter.run([args], binary);
+        if (!isOfLibraries) replies[at - from] = renewed!;
+      }
+      parts.push(replies);
+      from = at + 1;
+    }
+    return [...parts, await this.#scatter.run(commands.slice(from), binary)].flat();
   }
 
   /** A wait has a session of its own at the shard of its keys. */
@@ -223,7 +159,7 @@ export class ClusterExecutor implements Executor {
         signal?.addEventListener("abort", abort);
       });
       try {
-        return await Promise.race([session.run(args, binary), aborted]);
+        return await this.#view.writing(shard, Promise.race([session.run(args, binary), aborted]));
       } catch (error) {
         if (!(error instanceof ReplyError && error.code === "MOVED") || tries === TRIES || !(await this.#isMoved(error, shard))) throw error;
       } finally {
@@ -260,83 +196,6 @@ export class ClusterExecutor implements Executor {
   async close(): Promise<void> {
     this.#isClosed = true;
     await Promise.all([...this.#shards.values()].map((shard) => shard.close()));
-  }
-}
-
-/** A subscription: at the shards of its channels, and where patterns are listened to at all. */
-class Listening implements Connection {
-  readonly #view: View;
-  readonly #transport: Transport;
-  #args: readonly Arg[] | undefined;
-  #lines: Connection[] = [];
-  #arrived: Promise<unknown> = Promise.resolve();
-  #isOpen = true;
-
-  constructor(view: View, transport: Transport) {
-    this.#view = view;
-    this.#transport = transport;
-  }
-
-  receive(bytes: Uint8Array): void {
-    const decoder = new Decoder().reset(bytes);
-    decoder.binary = true;
-    this.#args = decoder.read() as Arg[];
-    this.#open();
-  }
-
-  #open(): void {
-    const [command, ...names] = this.#args!;
-    const { owners, shards } = this.#view.known;
-    const isForAll = /^p/i.test(new TextDecoder().decode(command as Uint8Array));
-    const lines = new Map<number, Arg[]>(isForAll ? shards.map((shard) => [shard, names]) : []);
-    if (!isForAll) for (const name of names) lines.set(owners[keySlot(name)]!, [...(lines.get(owners[keySlot(name)]!) ?? []), name]);
-    const sessions: RemoteExecutor[] = [];
-    for (const [shard, names] of lines) {
-      const stub = new ShardStub(this.#view, shard, false);
-      const session = new RemoteExecutor({
-        execute: stub.execute.bind(stub),
-        durable: stub.durable.bind(stub),
-        attach: (write, ended) => stub.listen(isForAll ? undefined : names.map(keySlot), write, ended),
-      }, true);
-      const line = session.connect({
-        write: (bytes) => this.#transport.write(bytes),
-        close: () => {
-          // One that was not closed here has to be looked for elsewhere.
-          if (this.#lines.includes(line)) void this.#again();
-        },
-      });
-      this.#lines.push(line);
-      line.receive(encodeCommand([command!, ...names]));
-      sessions.push(session);
-    }
-    this.#arrived = Promise.all(sessions.map((session) => session.arrived()));
-  }
-
-  /** Resolves when all shards listen. */
-  async arrived(): Promise<void> {
-    await this.#arrived;
-  }
-
-  #shut(): void {
-    for (const line of this.#lines.splice(0)) line.close();
-  }
-
-  async #again(): Promise<void> {
-    this.#shut();
-    try {
-      await this.#view.refresh();
-      if (this.#isOpen) this.#open();
-    } catch {
-      this.#isOpen = false;
-      this.#transport.close();
-    }
-  }
-
-  drained(): void {}
-
-  close(): void {
-    this.#isOpen = false;
-    this.#shut();
   }
 }
 
@@ -404,9 +263,12 @@ export class Cluster extends Portable {
  *     const cache = cluster(env.CACHE, { shards: 16 });
  *     await cache.mget("a", "b");
  */
-export function cluster(namespace: unknown, { shards, name = "cache", locationHint, jurisdiction, token }: ClusterOptions): Cluster {
+export function cluster(namespace: unknown, { shards, name = "cache", locationHint, jurisdiction, token, readFrom, maxStale = 1_000 }: ClusterOptions): Cluster {
   checkShards(shards);
-  if (typeof name !== "string" || name === "" || /[\s:]/.test(name)) throw new TypeError(`a cluster's name is a word without colons, not ${JSON.stringify(name)}`);
+  if (typeof name !== "string" || name === "" || /[\s:,]/.test(name)) throw new TypeError(`a cluster's name is a word without colons and commas, not ${JSON.stringify(name)}`);
   if (typeof (namespace as ObjectNamespace | undefined)?.idFromName !== "function") throw new TypeError("cluster takes a binding to Durable Objects, as env.CACHE");
-  return new Cluster(new View(namespace as ObjectNamespace, { name, shards, ...(locationHint === undefined ? {} : { locationHint }), ...(jurisdiction === undefined ? {} : { jurisdiction }) }), token);
+  if (!(Number.isFinite(maxStale) && maxStale > 0)) throw new RangeError(`maxStale takes a number of milliseconds above 0, not ${maxStale}`);
+  const region = readFrom && regionOf(readFrom);
+  const replicas = region && region !== locationHint ? { region, maxStale } : undefined;
+  return new Cluster(new View(namespace as ObjectNamespace, { name, shards, ...(locationHint === undefined ? {} : { locationHint }), ...(jurisdiction === undefined ? {} : { jurisdiction }) }, replicas), token);
 }

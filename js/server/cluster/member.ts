@@ -1,6 +1,6 @@
-// What a Durable Object is in a cluster: one of its shards, or the map. It is told by its first caller, and remembers.
+// What a Durable Object is in a cluster: one of its shards, the map, or a read replica. It is told by its first caller.
 //
-//   name:0 … name:N-1    the shards, each with an engine        name:map    the table of slots
+//   name:0 … name:N-1    the shards, each with an engine        name:map    the table of slots        name:0@apac    a replica, which stores nothing
 //
 // Its state is a row beside the database's, written in the transaction of the turn: what was taken over and the note of it are stored
 // together, and nobody hears of either before.
@@ -14,6 +14,8 @@ import { ReplyError } from "../../errors/index.js";
 import type { ObjectStorage } from "../../storage/durable-object.js";
 import { encodeReply } from "../encode-reply.js";
 import { ClusterMap, type MapState } from "./map.js";
+import type { Region } from "./regions.js";
+import { Feeds, type Position, ReadReplica, type Update } from "./replica.js";
 import { type Batch, type Pull, Shard, type ShardState } from "./shard.js";
 import { EngineSlots } from "./slots.js";
 import { ownersOf, type Range, rangesOf, type SlotTable } from "./table.js";
@@ -47,6 +49,8 @@ export interface Run {
 export interface Ran {
   readonly replies: Uint8Array | ReadableStream<Uint8Array>;
   readonly table?: SlotTable;
+  /** A replica had to ask its shard. */
+  readonly isPassedOn?: true;
 }
 
 /** How a shard is. */
@@ -66,6 +70,8 @@ export interface Progress {
 /** What is asked of an object of a cluster. */
 export interface MemberCalls {
   run(index: number, run: Run): Promise<Ran>;
+  read(index: number, run: Run, region: Region, maxStale: number): Promise<Ran>;
+  update(index: number, region: Region, position: Position): Promise<Update>;
   figures(index: number): Promise<ShardFigures>;
   learn(index: number, table: SlotTable): Promise<boolean>;
   take(index: number, table: SlotTable, move: number): Promise<number | undefined>;
@@ -83,11 +89,12 @@ export interface MemberStub {
   durable(): Promise<void>;
 }
 
-/** The object of a cluster that is a shard, or the map. */
-export function stubOf(namespace: ObjectNamespace, cluster: ClusterName, which: number | "map"): MemberStub {
-  const { name, locationHint, jurisdiction } = cluster;
+/** The object of a cluster that is a shard, its replica in a region, or the map. */
+export function stubOf(namespace: ObjectNamespace, cluster: ClusterName, which: number | "map", region?: Region): MemberStub {
+  const { name, jurisdiction } = cluster;
+  const locationHint = region ?? cluster.locationHint;
   const place = jurisdiction === undefined ? namespace : namespace.jurisdiction(jurisdiction);
-  return place.get(place.idFromName(`${name}:${which}`), locationHint === undefined ? {} : { locationHint }) as MemberStub;
+  return place.get(place.idFromName(`${name}:${which}${region ? `@${region}` : ""}`), locationHint === undefined ? {} : { locationHint }) as MemberStub;
 }
 
 /** The binding by which objects of a class reach each other. */
@@ -111,6 +118,8 @@ export interface MemberHost {
   readonly env: unknown;
   readonly id: unknown;
   readonly instance: Instance;
+  /** Opens another engine, which stores and evicts nothing. */
+  openInMemory(): Instance;
   /** Runs commands in a session of their own: the reply of each. */
   run(commands: readonly (readonly Arg[])[], resp2: boolean): Promise<Uint8Array[]>;
   /** What an answer may carry. */
@@ -150,6 +159,12 @@ const HELD = "-TRYAGAIN ";
 
 const startsWith = (reply: Uint8Array, text: string) => reply.length >= text.length && [...text].every((letter, at) => reply[at] === letter.charCodeAt(0));
 
+function decoded(reply: Uint8Array): Reply {
+  const decoder = new Decoder().reset(reply);
+  decoder.binary = true;
+  return decoder.read();
+}
+
 /** A listener that has to look for its channels elsewhere when slots move. */
 interface Listening {
   /** What they need of the shard's slots. */
@@ -164,6 +179,8 @@ export class Member implements MemberCalls {
   #map: ClusterMap | undefined;
   #shard: Shard | undefined;
   #slots: EngineSlots | undefined;
+  #feeds: Feeds | undefined;
+  #replica: ReadReplica | undefined;
   #first: Promise<Shard> | undefined;
   readonly #listening = new Set<Listening>();
 
@@ -223,12 +240,26 @@ export class Member implements MemberCalls {
         load: () => this.#kept.shard,
         save: (shard) => this.#save({ shard }),
         map: { table: () => map().cacheletCluster(cluster, "table"), fence: (move, attempt) => map().cacheletCluster(cluster, "fence", move, attempt) },
-        pull: (shard, table, pull) => this.#other(shard).cacheletCluster(cluster, "pull", shard, table, pull),
+        pull: (shard, table, pull) => this.#pullFrom(shard, table, pull),
         pause: (milliseconds) => new Promise((wake) => setTimeout(wake, milliseconds)),
         random: () => crypto.randomUUID(),
       },
       first,
     );
+  }
+
+  /** A shard without slots hears no FUNCTION LOAD: it gets the libraries with its first ones. */
+  async #pullFrom(other: number, table: SlotTable, pull: Pull): Promise<Batch | undefined> {
+    const batch = await this.#other(other).cacheletCluster(this.#cluster, "pull", other, table, pull);
+    const shard = this.#shard!;
+    if (batch?.functions && rangesOf(shard.table, shard.index).length === 0) await this.#call("FUNCTION", "RESTORE", batch.functions, "FLUSH");
+    return batch;
+  }
+
+  async #call(...args: Arg[]): Promise<Reply> {
+    const reply = decoded((await this.#host.run([args], false))[0]!);
+    if (reply instanceof ReplyError) throw reply;
+    return reply;
   }
 
   /** The shard that this object is. A new one asks the map once whether the cluster has it, and what is its own. */
@@ -250,6 +281,7 @@ export class Member implements MemberCalls {
   async run(index: number, { commands, epoch, resp2 }: Run): Promise<Ran> {
     const shard = await this.#asShard(index);
     await shard.meet(epoch);
+    this.#feeds?.prune();
     const replies = await this.#host.run(commands, resp2);
     const isWhole = /^multi$/i.test(String(commands[0]?.[0]));
     // What is held is on its way to another shard, or it stays: that is known in a moment.
@@ -262,8 +294,27 @@ export class Member implements MemberCalls {
       held.forEach((at, place) => (replies[at] = again[place]!));
     }
     if (shard.hasOthers) commands.forEach((args, at) => (replies[at] = this.#own(args, replies[at]!, shard)));
-    const { table } = shard;
+    return this.#ran(replies, shard.table, epoch);
+  }
+
+  #ran(replies: readonly Uint8Array[], table: SlotTable, epoch: number): Ran {
     return { replies: this.#host.answer(replies), ...(table.epoch > epoch ? { table } : {}) };
+  }
+
+  async read(index: number, run: Run, region: Region, maxStale: number): Promise<Ran> {
+    const cluster = this.#cluster;
+    this.#replica ??= new ReadReplica(this.#host.openInMemory(), cluster.name, index, (position) => this.#other(index).cacheletCluster(cluster, "update", index, region, position));
+    const found = this.#replica.read(run.commands, run.epoch, run.resp2, maxStale);
+    if (found) return this.#ran(found.replies, found.table, run.epoch);
+    const { replies, table } = await this.#other(index).cacheletCluster(cluster, "run", index, run);
+    return { replies, ...(table ? { table } : {}), isPassedOn: true };
+  }
+
+  async update(index: number, region: Region, position: Position): Promise<Update> {
+    const shard = await this.#asShard(index);
+    // Slots that are held may be written elsewhere by now.
+    for (let held = shard.settled; held; held = shard.settled) await held;
+    return (this.#feeds ??= new Feeds(this.#host.instance)).next(region, position, shard.table, index);
   }
 
   /** What tells of all keys, for those that are served here: others are on their way, or left behind, and counted elsewhere. */
@@ -272,11 +323,9 @@ export class Member implements MemberCalls {
     if (reply[0] === 0x2d) return reply;
     if (name === "dbsize") return encode(`:${this.#slots!.count(rangesOf(table, index))}\r\n`);
     if (name !== "keys" && name !== "scan") return reply;
-    const decoder = new Decoder().reset(reply);
-    decoder.binary = true;
     const owners = ownersOf(table);
     const keep = (keys: Reply) => (keys as Uint8Array[]).filter((key) => owners[keySlot(key)] === index);
-    const found = decoder.read() as Reply[];
+    const found = decoded(reply) as Reply[];
     return concat(encodeReply(name === "keys" ? keep(found) : [found[0]!, keep(found[1]!)]));
   }
 
@@ -315,7 +364,8 @@ export class Member implements MemberCalls {
   }
 
   async pull(index: number, table: SlotTable, pull: Pull): Promise<Batch | undefined> {
-    return (await this.#asShard(index, table)).give(table, pull);
+    const batch = (await this.#asShard(index, table)).give(table, pull);
+    return batch?.attempt === undefined ? batch : { ...batch, functions: (await this.#call("FUNCTION", "DUMP")) as Uint8Array };
   }
 
   async table(): Promise<SlotTable> {

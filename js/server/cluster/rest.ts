@@ -11,7 +11,8 @@ import { encodeReply } from "../encode-reply.js";
 import { isForeign, isSecret } from "../guard.js";
 import { BodyReader, itemOf } from "../json.js";
 import { type Answer, type Call, queryOf, tokenOf } from "../request.js";
-import { ABOUT, failure, inPath, json, nameOf, OCTETS, refusal, refuseSession, SYNCED, TEXT, textOf } from "../rest-protocol.js";
+import { ABOUT, EVENTS, failure, inPath, json, nameOf, OCTETS, refusal, refuseSession, SYNCED, TEXT, textOf } from "../rest-protocol.js";
+import { events } from "./events.js";
 
 const NO_BYTES = new Uint8Array();
 
@@ -60,6 +61,8 @@ async function answerCommands(call: Call, token: string | null, executor: Execut
     const all = refused.map((error) => error ?? replies.shift()!);
     return isRaw ? { status: 200, headers: OCTETS, body: raw(all) } : json(200, `[${all.map((reply) => itemOf(reply, base64)).join(",")}]`);
   }
+
+  if (/^\/p?subscribe\//.test(endpoint)) return { status: 200, headers: EVENTS, body: events(executor, inPath(path, NO_BYTES, [])) };
 
   const args: Arg[] = path === "/" || path === "" ? new BodyReader(textOf(body), "command").command() : inPath(path, body, query);
   const refused = refuse(args);

@@ -26,6 +26,8 @@ export interface Batch {
   readonly isNearEnd: boolean;
   /** Nothing is left behind this batch, and nothing is added: the attempt that may be committed. */
   readonly attempt?: number;
+  /** With the attempt: the libraries of functions, as FUNCTION DUMP has them. */
+  readonly functions?: Uint8Array;
 }
 
 /** What is asked for: the batch behind those that are stored. */
