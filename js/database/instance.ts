@@ -355,7 +355,8 @@ class Session implements Connection {
       }
       const bytes = door.output(this.id, BLOCK);
       if (bytes.length === 0) break;
-      written += bytes.length;
+      // A piece of a replica's snapshot is short, and a millisecond's work.
+      written += Math.max(bytes.length, TURN / 8);
       door.sent(this.id, bytes.length);
       this.#full = !this.transport.write(bytes);
     }

@@ -739,7 +739,8 @@ impl Engine {
         self.serve_waits();
         more |= self.drop_some();
         more |= self.keyspace.free_some(2000);
-        self.keep_snapshot(|persist, space| persist.tick(space));
+        let commands = self.stats.commands;
+        self.keep_snapshot(|persist, space| persist.tick(space, commands));
         self.serve_store_waits(None);
         self.tick_replication();
         self.tick_cluster();

@@ -32,6 +32,30 @@ fn settle(engine: &mut Engine) {
 }
 
 #[test]
+fn a_snapshot_leaves_most_ticks_to_clients_that_send_commands() {
+    let ticks = |is_busy: bool| {
+        let (mut engine, a) = kept(&[]);
+        (0..20_000).for_each(|key| drop(ask(&mut engine, a, &format!("SET key:{key} value:{key}"))));
+        ask(&mut engine, a, "BGSAVE");
+        let is_done = |_: &u32| {
+            if is_busy {
+                ask(&mut engine, a, "GET key:1");
+            }
+            engine.tick();
+            while let Some(write) = engine.next_write(0) {
+                if write.operations.iter().any(|(_, name, _)| name == MANIFEST) {
+                    return true;
+                }
+                engine.wrote(Ok(()));
+            }
+            false
+        };
+        (1..1000).find(is_done).expect("it ends")
+    };
+    assert!(ticks(true) > 2 * ticks(false));
+}
+
+#[test]
 fn snapshots_are_begun_scheduled_and_refused_in_redis_words() {
     let (mut engine, a) = kept(&[]);
     assert_eq!(ask(&mut engine, a, "BGSAVE NOW"), "-ERR syntax error\r\n");

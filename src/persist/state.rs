@@ -131,11 +131,16 @@ enum Phase {
     Naming,
 }
 
-/// Bytes of a snapshot's slice, taken between two commands: well below a millisecond's work.
+/// Bytes of a snapshot's slice, taken between two commands: about a millisecond's work.
 const SLICE: usize = 48 << 10;
 
-/// The same while somebody waits for it: about two milliseconds' work.
+/// The same while somebody waits for it.
 const HURRIED: usize = 4 * SLICE;
+
+/// While clients send commands, and ticks come within [`SOON`] milliseconds, one tick of so many takes a slice. A slice with each would
+/// leave clients a fifth of the thread.
+const SHARED: u8 = 3;
+const SOON: i64 = 5;
 
 /// Bytes of chunks that may wait for the store before taking pauses.
 const QUEUED: usize = 1 << 20;
@@ -222,6 +227,10 @@ pub struct Persistence {
     /// Objects of the snapshot that are to be written, and those that are not needed any more.
     chunks: Vec<(String, Vec<u8>)>,
     allowance: usize,
+    /// When the last tick was, and how many commands had run by then.
+    last_tick: (i64, u64),
+    /// Ticks that were left to clients since the last slice.
+    yielded: u8,
     /// SAVE waits for it.
     is_waited_for: bool,
     deletes: Vec<String>,
@@ -281,6 +290,8 @@ impl Default for Persistence {
             again: None,
             chunks: Vec::new(),
             allowance: 0,
+            last_tick: (0, 0),
+            yielded: 0,
             is_waited_for: false,
             deletes: Vec::new(),
             deletions: 0,

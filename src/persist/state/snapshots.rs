@@ -2,7 +2,7 @@
 
 use super::{
     Fsync, Past, Persistence, Phase, Reason, Step, CHUNK, DELETIONS, FILE_DELETIONS, HURRIED, LARGE_CHUNK, PIECES,
-    QUEUED, RETRY, SAVE_RETRY, SLICE,
+    QUEUED, RETRY, SAVE_RETRY, SHARED, SLICE, SOON,
 };
 use crate::keyspace::{Cut, Keyspace, Lost};
 use crate::persist::manifest::{names, Chunk, Manifest};
@@ -153,19 +153,22 @@ impl Persistence {
         is_early
     }
 
-    /// Does what time asks for: slices of a snapshot, save points, rewrites.
-    pub fn tick(&mut self, space: &mut Keyspace) {
+    /// Does what time asks for: slices of a snapshot, save points, rewrites. `commands` have run so far.
+    pub fn tick(&mut self, space: &mut Keyspace, commands: u64) {
         if self.store.is_none() {
             return;
         }
         let now = space.now();
         self.heed_clock(now);
+        let (then, before) = std::mem::replace(&mut self.last_tick, (now, commands));
+        let is_shared = commands != before && now - then <= SOON && !self.is_waited_for;
         let most = if self.store.is_some_and(|store| store.appends) { FILE_DELETIONS } else { DELETIONS };
         self.deletions = if self.deletes_alone() { self.deletes.len().min(most) } else { 0 };
         match self.plan {
             Some(_) => {
                 let queued: usize = self.chunks.iter().map(|chunk| chunk.1.len()).sum();
-                if queued < QUEUED {
+                self.yielded = if is_shared { (self.yielded + 1) % SHARED } else { 0 };
+                if queued < QUEUED && self.yielded == 0 {
                     self.take_some(space, if self.is_waited_for { HURRIED } else { SLICE });
                 }
                 self.allowance = self.allowance.max(2 * SLICE);

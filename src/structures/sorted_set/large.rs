@@ -90,7 +90,7 @@ impl Large {
     #[inline]
     fn tidy(&mut self) {
         if self.has_dead() {
-            self.purge(4);
+            self.purge(2);
         }
     }
 
