@@ -147,7 +147,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
     const { ctx } = this;
     const following = (this.#following = this.cacheletReplicaOf ? new Following(this.cacheletReplicaOf, this.cacheletCatchUp) : undefined);
     const db = openSync({
-      storage: durableObject(ctx.storage),
+      storage: durableObject(ctx.storage, { onRollback: (why) => ctx.abort(why) }),
       config: { appendfsync: "always", ...following?.config, ...this.config },
       ...(following ? { prepared: following.prepared } : {}),
       memoryLimit: this.memoryLimit,

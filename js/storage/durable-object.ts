@@ -12,6 +12,9 @@
 // Cloudflare sees to it that an object runs in one place, and that what an instance writes after it was replaced fails: only
 // a second open within the instance has to be refused here. Alarms and all other keys and tables are left alone.
 //
+// A turn's transaction can fail after its writes have returned, as on a full disk, and workerd may commit the next turn before it ends the
+// object. That would leave a hole in the log. So each write first looks whether the row that was written last is there.
+//
 // An object ceases to exist while nothing is in its storage, so the table is made with the first write. `deleteAll` takes it
 // along; the database must then forget what it holds, and nothing else says so: the method is watched.
 import { StorageError } from "../errors/index.js";
@@ -24,6 +27,9 @@ const limits: Limits = { object: 8 << 20, operations: 1_000, bytes: 32 << 20 };
 const PART = 1_900_000;
 const TAIL = 900;
 
+/** Bytes at a row's beginning that tell it from the one it replaced, with its length: a frame has its checksum there. */
+const HEAD = 64;
+
 /** What is used of a Durable Object's `ctx.storage`. */
 export interface ObjectStorage {
   deleteAll?(...options: never[]): Promise<void>;
@@ -33,9 +39,12 @@ export interface ObjectStorage {
 
 const owners = new Owners<ObjectStorage, SqlStore>();
 
-/** Objects in a Durable Object's own storage: `durableObject(ctx.storage)`. */
-export function durableObject(storage: ObjectStorage): InstantStorage {
-  return owners.storage(storage, "Durable Object storage", () => new SqlStore(storage));
+/**
+ * Objects in a Durable Object's own storage: `durableObject(ctx.storage)`. Once a write was rolled back, the store takes no more, and
+ * calls `onRollback`: `ctx.abort` there has the object start again with what is stored.
+ */
+export function durableObject(storage: ObjectStorage, { onRollback }: { onRollback?: (why: string) => void } = {}): InstantStorage {
+  return owners.storage(storage, "Durable Object storage", () => new SqlStore(storage, onRollback));
 }
 
 /** Who is told when a storage was emptied. */
@@ -66,16 +75,23 @@ class SqlStore implements Store {
   readonly #storage: ObjectStorage;
   /** The last part of objects that were appended to. */
   readonly #tails = new Map<string, { part: number; bytes: Uint8Array }>();
+  /** The row that was written last, unless it was deleted since. */
+  #last: [name: string, part: number, length: number, head: Uint8Array] | undefined;
+  readonly #onRollback: ((why: string) => void) | undefined;
   #isClosed = false;
 
-  constructor(storage: ObjectStorage) {
+  constructor(storage: ObjectStorage, onRollback: ((why: string) => void) | undefined) {
+    this.#onRollback = onRollback;
     this.#storage = storage;
+    // What `deleteAll` takes was not rolled back.
+    this.onEmptied(() => {});
   }
 
   onEmptied(listener: (done: Promise<void>) => void): void {
     watch(this.#storage, (done) => {
       if (this.#isClosed) return;
       this.#tails.clear();
+      this.#last = undefined;
       listener(done);
     });
   }
@@ -143,17 +159,33 @@ class SqlStore implements Store {
   write(operations: readonly Operation[]): void {
     this.sync();
     check(this, operations);
+    this.#checkLast();
+    const last = this.#last;
     const work = () => {
       for (const operation of operations) {
         if (operation.kind === "append") this.#append(operation.name, operation.bytes);
         else {
           this.#tails.delete(operation.name);
+          if (this.#last?.[0] === operation.name) this.#last = undefined;
           this.#rows("DELETE FROM cachelet WHERE name = ?", operation.name);
           if (operation.kind === "put") this.#insert(operation.name, 0, operation.bytes);
         }
       }
     };
-    this.#try(() => this.#storage.transactionSync(work));
+    try {
+      this.#try(() => this.#storage.transactionSync(work));
+    } catch (error) {
+      this.#last = last;
+      throw error;
+    }
+  }
+
+  #checkLast(): void {
+    const query = `SELECT 1 FROM cachelet WHERE name = ? AND part = ? AND length(bytes) = ? AND hex(substr(bytes, 1, ${HEAD})) = hex(?)`;
+    if (!this.#last || this.#read(query, ...this.#last).length > 0) return;
+    const why = `${this.description}: an earlier write was rolled back, so the object has to start again`;
+    this.#onRollback?.(why);
+    throw new StorageError(why);
   }
 
   /** Writes bytes as parts from `first` on; the number of the part behind them. */
@@ -161,7 +193,9 @@ class SqlStore implements Store {
     let part = first;
     let at = 0;
     do {
-      this.#rows("INSERT OR REPLACE INTO cachelet VALUES (?, ?, ?)", name, part++, bytes.subarray(at, at + PART));
+      const piece = bytes.subarray(at, at + PART);
+      this.#rows("INSERT OR REPLACE INTO cachelet VALUES (?, ?, ?)", name, part, piece);
+      this.#last = [name, part++, piece.length, piece.slice(0, HEAD)];
       at += PART;
     } while (at < bytes.length);
     return part;

@@ -54,6 +54,14 @@ const works = {
     for (let i = 0; i < times; i++) this.db.incr("n");
     return this.db.get("n");
   },
+  /** As a commit that fails does it: the store has said that it is written. */
+  async rollBack() {
+    await this.ctx.storage.transaction(async (transaction) => {
+      this.db.set("gone", "x".repeat(2000));
+      await this.db.durable();
+      transaction.rollback();
+    });
+  },
   countAndFall(times) {
     for (let i = 0; i < times; i++) this.db.incr("n");
     return scheduler.wait(0).then(() => this.ctx.abort("on purpose"));
@@ -151,6 +159,15 @@ test("a database in an object of one's own goes on empty likewise", async () => 
   await run("SET", "new", "2");
   await assert.rejects(run("fall"), /on purpose/);
   assert.deepEqual([await run("GET", "old"), await run("GET", "new")], [null, "2"]);
+});
+
+test("nothing is written behind a write that was rolled back: the object starts again, and its log has no hole", async () => {
+  const run = object("rolled back");
+  await run("SET", "before", "1");
+  await run("rollBack");
+  await assert.rejects(run("SET", "behind", "1"), /rolled back/);
+  assert.deepEqual(await run("MGET", "before", "gone", "behind"), ["1", null, null]);
+  assert.equal(await run("INCR", "before"), 2);
 });
 
 test("an object that is only asked stores nothing", async () => {
