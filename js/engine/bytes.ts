@@ -6,11 +6,13 @@ const tag = (value: unknown): string => Object.prototype.toString.call(value);
 export const isBytes = (value: unknown): value is Uint8Array => value instanceof Uint8Array || (ArrayBuffer.isView(value) && tag(value) === "[object Uint8Array]");
 
 /** What Node and Deno have and Workers may lack. */
-declare const Buffer: undefined | { from(buffer: ArrayBufferLike, start: number, length: number): { toString(encoding: "base64"): string } };
+type WithBuffer = { Buffer?: { from(buffer: ArrayBufferLike, start: number, length: number): { toString(encoding: "base64"): string } } };
 
 /** Bytes as base64. */
 export function toBase64(bytes: Uint8Array): string {
-  if (typeof Buffer !== "undefined") return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("base64");
+  // Not by its bare name, for which Parcel wants a polyfill.
+  const { Buffer } = globalThis as WithBuffer;
+  if (Buffer) return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("base64");
   let text = "";
   for (let at = 0; at < bytes.length; at += 8192) text += String.fromCharCode(...bytes.subarray(at, at + 8192));
   return btoa(text);

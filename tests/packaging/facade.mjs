@@ -29,5 +29,11 @@ for (const condition of conditions) {
   if (!fits) failed++;
   console.log(`${fits ? "ok  " : "FAIL"} ${condition.padEnd(8)} ${(contents.length / 1024).toFixed(1)} KB minified, ${(gzip / 1024).toFixed(1)} KB gzip of ${BUDGET / 1024}`);
 }
-console.log(`${conditions.length - failed} passed, ${failed} failed, 0 skipped`);
+
+// Parcel wants a polyfill for each global of Node that a file names, also in code that is never used.
+const named = await build({ entryPoints: [entry], bundle: true, write: false, format: "esm", treeShaking: false, conditions: ["browser"], define: { Buffer: "GLOBAL_OF_NODE", process: "GLOBAL_OF_NODE" }, external: ["*.wasm"], logLevel: "error" });
+const line = /.*GLOBAL_OF_NODE.*/.exec(named.outputFiles[0].text)?.[0];
+if (line) failed++;
+console.log(`${line ? "FAIL" : "ok  "} code for browsers names no global of Node ${line ?? ""}`);
+console.log(`${conditions.length + 1 - failed} passed, ${failed} failed, 0 skipped`);
 process.exitCode = failed > 0 ? 1 : 0;
