@@ -1,11 +1,12 @@
 // The real redis-server and its benchmark tool, and Cachelet's own server as a process.
 import { execFileSync, spawn } from "node:child_process";
 import { mkdtempSync, readFileSync } from "node:fs";
-import { createConnection, createServer } from "node:net";
+import { createConnection } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { redisProgram } from "../../js/scripts/servers.mjs";
+import { freePort } from "../js/ports.mjs";
 
 const redisServer = redisProgram("redis-server");
 const redisBenchmark = redisProgram("redis-benchmark");
@@ -21,16 +22,7 @@ export function haveRedis() {
   }
 }
 
-/** A port nobody listens on. */
-export function freePort() {
-  return new Promise((resolve, reject) => {
-    const server = createServer().once("error", reject);
-    server.listen(0, "127.0.0.1", () => {
-      const { port } = server.address();
-      server.close(() => resolve(port));
-    });
-  });
-}
+export { freePort };
 
 async function whenListening(port, child) {
   for (let tries = 0; tries < 200; tries++) {
@@ -63,24 +55,25 @@ export function processorTimeOf(pid) {
 }
 
 /** redis-server without persistence on a free port. */
-export async function startRedis() {
+export async function startRedis(options = []) {
   const port = await freePort();
-  return start(redisServer, ["--bind", "127.0.0.1", "--port", String(port), "--save", "", "--appendonly", "no"], port);
+  return start(redisServer, ["--bind", "127.0.0.1", "--port", String(port), "--save", "", "--appendonly", "no", ...options], port);
 }
 
 /** `cachelet serve` on a free port. */
-export async function startCachelet() {
+export async function startCachelet(options = []) {
   const port = await freePort();
-  return start(process.execPath, [join(root, "dist/cli.js"), "serve", "--port", String(port), "--http-port", String(await freePort())], port);
+  return start(process.execPath, [join(root, "dist/cli.js"), "serve", "--port", String(port), "--http-port", String(await freePort()), ...options], port);
 }
 
 /** Requests a second that redis-benchmark gets with one command, given as words, in which `__rand_int__` stands for a number below `keys`, and `{tag}` in a `cluster` for one of its nodes. */
 export function redisBenchmarkCommand(port, { command, pipeline, requests, keys, clients = 50, cluster = false }) {
   const args = [...(cluster ? ["--cluster"] : []), "-p", port, "-P", pipeline, "-n", requests, "-c", clients, "-r", keys, "--csv", ...command];
   const text = execFileSync(redisBenchmark, args.map(String), { encoding: "utf8", stdio: ["ignore", "pipe", "ignore"] });
-  const figure = /^"[^"]*","([\d.]+)"/m.exec(text.replace(/^"test".*$/m, ""));
+  const figure = /^"[^"]*","([\d.]+|inf)"/m.exec(text.replace(/^"test".*$/m, ""));
   if (!figure) throw new Error(`redis-benchmark printed no figures:\n${text}`);
-  return Number(figure[1]);
+  // Less than a millisecond for all requests.
+  return figure[1] === "inf" ? Infinity : Number(figure[1]);
 }
 
 /** Requests a second that redis-benchmark gets: `{ SET, GET }`. */

@@ -2,45 +2,19 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { connect, createServer } from "node:net";
+import { connect } from "node:net";
 import { fileURLToPath } from "node:url";
 import { Decoder, encodeCommand } from "../../dist/engine/resp.js";
+import { freePort } from "../js/ports.mjs";
 
 export const root = fileURLToPath(new URL("../..", import.meta.url));
 export const cli = `${root}dist/cli.js`;
 
-/** A port that nobody listens on. */
-export async function freePort() {
-  const server = createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const { port } = server.address();
-  server.close();
-  await once(server, "close");
-  return port;
-}
-
-/** The first of so many ports one after another that nobody listens on, nor on those `ahead` of them. */
-async function freePorts(count, ahead, from) {
-  for (;;) {
-    const first = from + Math.floor(Math.random() * 3_000);
-    const wanted = [...new Set(Array.from({ length: count }, (_, at) => first + at).flatMap((port) => [port, port + ahead]))];
-    const taken = await Promise.all(
-      wanted.map(
-        (port) =>
-          new Promise((answer) => {
-            const server = createServer().listen(port, "127.0.0.1");
-            server.on("error", () => answer(true)).on("listening", () => server.close(() => answer(false)));
-          }),
-      ),
-    );
-    if (!taken.includes(true)) return first;
-  }
-}
+export { freePort };
 
 /** Starts `cachelet serve`; resolves when it has printed its addresses. `before` stands before all options. `runner` is what runs the program: Node by default. `workers` are threads that are a cluster. */
 export async function startServer({ args: more = [], before = [], runner = [process.execPath], env = {}, workers = 0 } = {}) {
-  // The bus is 10,000 ahead. All are below the ports that the system gives to connections.
-  const [port, httpPort] = workers > 0 ? [await freePorts(workers, 10_000, 12_000), await freePorts(workers, 0, 16_000)] : [await freePort(), await freePort()];
+  const [port, httpPort] = [await freePort(workers || 1), await freePort(workers || 1)];
   const args = workers > 0 ? ["--workers", String(workers), ...more] : more;
   const [command, ...options] = runner;
   const child = spawn(command, [...options, cli, "serve", ...before, "--port", String(port), "--http-port", String(httpPort), ...args], {

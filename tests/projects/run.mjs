@@ -9,6 +9,7 @@ import { gzipSync } from "node:zlib";
 import { filesBelow } from "../../js/scripts/shell.mjs";
 import { launch } from "../js/chromium.mjs";
 import { installed } from "../js/package.mjs";
+import { freePort } from "../js/ports.mjs";
 import { kinds } from "./kinds.mjs";
 
 const WANTED = "PONG 1";
@@ -123,14 +124,6 @@ export async function served(folder, command, visit) {
   } finally {
     running.end();
   }
-}
-
-async function freePort() {
-  const server = createServer();
-  await new Promise((done) => server.listen(0, "127.0.0.1", done));
-  const { port } = server.address();
-  await new Promise((done) => server.close(done));
-  return port;
 }
 
 /** What a page's title comes to. */

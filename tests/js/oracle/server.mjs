@@ -2,22 +2,13 @@
 
 import { spawn } from "node:child_process";
 import { mkdtemp, rm } from "node:fs/promises";
-import net from "node:net";
 import { once } from "node:events";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { redisProgram } from "../../../js/scripts/servers.mjs";
+import { freePort } from "../ports.mjs";
 import { Connection } from "./player.mjs";
-
-async function freePort() {
-  const server = net.createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const { port } = server.address();
-  server.close();
-  await once(server, "close");
-  return port;
-}
 
 /** Starts redis-server, or one that takes its options, and waits until it answers; { port, name, version, stop() }. */
 export async function startRedis(program = redisProgram("redis-server"), ...options) {
