@@ -1,5 +1,8 @@
 //! Whole clusters in one thread, with a clock of their own: nodes crash, stand still and lose each other, and what happens follows
-//! from a seed. Whatever happens, no epoch has two winners of an election, and who is left in peace agrees on whose each slot is.
+//! from a seed. Whatever happens, nobody votes twice in an epoch, and who is left in peace agrees on whose each slot is.
+//!
+//! An epoch has one winner, with one exception that lies in Redis' protocol. A partition can hide a failover from one side. The old master
+//! then votes there and its successor on the other side, so there are more voters than masters, and two majorities.
 
 use crate::bytes::crc16::SLOTS;
 use crate::bytes::Rng;
@@ -26,6 +29,8 @@ struct Disks {
     files: BTreeMap<usize, Vec<u8>>,
     /// By epoch: who won an election in it.
     winners: BTreeMap<String, usize>,
+    /// By epoch: who voted in it.
+    voters: BTreeMap<String, Vec<usize>>,
     fault: Option<String>,
 }
 
@@ -46,11 +51,20 @@ fn files(what: &str, text: &[u8]) -> Option<Result<Vec<u8>, String>> {
 
 fn log(_: u8, text: &[u8]) {
     let text = String::from_utf8_lossy(text);
+    if let Some(epoch) = text.strip_prefix("Failover auth granted ").and_then(|rest| rest.rsplit(' ').next()) {
+        return DISKS.with_borrow_mut(|disks| {
+            let voters = disks.voters.entry(epoch.to_owned()).or_default();
+            if voters.contains(&disks.current) {
+                disks.fault = Some(format!("node {} voted twice in epoch {epoch}", disks.current));
+            }
+            voters.push(disks.current);
+        });
+    }
     let Some(epoch) = text.strip_prefix("configEpoch set to ").and_then(|rest| rest.split(' ').next()) else { return };
     DISKS.with_borrow_mut(|disks| {
         let winner = disks.current;
         let other = disks.winners.insert(epoch.to_owned(), winner).filter(|&other| other != winner);
-        if let Some(other) = other {
+        if let Some(other) = other.filter(|_| disks.voters.get(epoch).map_or(0, Vec::len) <= MASTERS) {
             disks.fault = Some(format!("nodes {other} and {winner} won in epoch {epoch}"));
         }
     });
@@ -219,6 +233,38 @@ impl World {
         self.clients[at] = self.nodes[at].open(false);
     }
 
+    /// A node crashes without its disk, and begins as a stranger. Answers who it was.
+    fn wipe(&mut self, at: usize) -> String {
+        let id = self.id(at);
+        DISKS.with_borrow_mut(|disks| disks.files.remove(&at));
+        self.crash(at);
+        id
+    }
+
+    fn id(&mut self, at: usize) -> String {
+        self.tell(at, "CLUSTER MYID").lines().nth(1).unwrap_or_default().to_owned()
+    }
+
+    /// What an administrator does about that: all forget who it was, it joins again, and gets the slots that nobody has.
+    fn replace(&mut self, at: usize, id: &str) {
+        self.pass(12 * TIMEOUT);
+        for other in (0..NODES).filter(|&other| other != at) {
+            let forget = format!("CLUSTER FORGET {id}");
+            if self.tell(other, &forget).contains("my master") {
+                assert_eq!(self.tell(other, "CLUSTER FAILOVER TAKEOVER"), "+OK\r\n");
+                self.tell(other, &forget);
+            }
+            self.tell(at, &format!("CLUSTER MEET 127.0.0.1 {}", PORT + other as u16));
+        }
+        self.pass(4 * TIMEOUT);
+        let free = self.owners(at).into_iter().enumerate().filter(|(_, owner)| owner.is_none());
+        let slots: String = free.map(|(slot, _)| format!(" {slot}")).collect();
+        if !slots.is_empty() {
+            assert_eq!(self.tell(at, &format!("CLUSTER ADDSLOTS{slots}")), "+OK\r\n");
+            self.tell(at, "CLUSTER BUMPEPOCH");
+        }
+    }
+
     /// Whose each slot is, as a node sees it.
     pub(super) fn owners(&self, at: usize) -> Vec<Option<crate::cluster::NodeId>> {
         let cluster = self.nodes[at].cluster.as_ref().expect("a node");
@@ -241,8 +287,7 @@ impl World {
             (0..NODES).all(|at| world.tell(at, "CLUSTER INFO").contains("known_nodes:6\r\ncluster_size:3"))
         });
         for at in MASTERS..NODES {
-            let id = self.tell(at - MASTERS, "CLUSTER MYID");
-            let id = id.lines().nth(1).unwrap_or_default().to_owned();
+            let id = self.id(at - MASTERS);
             assert_eq!(self.tell(at, &format!("CLUSTER REPLICATE {id}")), "+OK\r\n");
         }
         self.until("all are served", |world| {
@@ -271,9 +316,10 @@ impl World {
 fn run(seed: u64) {
     let mut world = World::new(seed);
     world.begin();
+    let mut wiped = None;
     for _ in 0..6 {
         let at = world.rng.below(NODES);
-        match world.rng.below(6) {
+        match world.rng.below(7) {
             0 => world.stands[at] = world.now + 500 + world.rng.below(3000) as i64,
             1 => world.crash(at),
             2 => {
@@ -283,6 +329,7 @@ fn run(seed: u64) {
             }
             3 => world.sides.fill(0),
             4 => drop(world.tell(at, "CLUSTER FAILOVER")),
+            5 if wiped.is_none() => wiped = Some((at, world.wipe(at))),
             _ if !world.wires.is_empty() => {
                 let place = world.rng.below(world.wires.len());
                 world.cut(place);
@@ -293,6 +340,9 @@ fn run(seed: u64) {
         world.pass(millis);
     }
     world.sides.fill(0);
+    if let Some((at, id)) = wiped {
+        world.replace(at, &id);
+    }
     world.until("all agree on one owner for each slot", |world| {
         let first = world.owners(0);
         let is_served = first.iter().all(Option::is_some);
@@ -309,6 +359,12 @@ fn an_epoch_has_one_winner_and_a_slot_one_owner() {
     (first..first + number("CACHELET_SEEDS").unwrap_or(20)).for_each(run);
 }
 
+#[test]
+fn a_cluster_settles_after_an_old_master_and_its_successor_both_voted() {
+    run(3693);
+    DISKS.with_borrow(|disks| assert!(disks.voters.values().any(|voters| voters.len() > MASTERS), "find another seed"));
+}
+
 /// A client more at a node.
 pub(super) fn client(world: &mut World, at: usize) -> SessionId {
     world.at(at).open(false)
@@ -322,7 +378,7 @@ pub(super) fn say(world: &mut World, at: usize, client: SessionId, line: &str) -
 pub(super) fn begun() -> (World, [String; NODES]) {
     let mut world = World::new(1);
     world.begin();
-    let ids = std::array::from_fn(|at| world.tell(at, "CLUSTER MYID").lines().nth(1).unwrap_or_default().to_owned());
+    let ids = std::array::from_fn(|at| world.id(at));
     (world, ids)
 }
 
