@@ -1,15 +1,17 @@
 // Replication with real servers: Cachelet and redis-server follow each other, in chains, over links that are cut, and hold the same
 // data once they are still.
 import assert from "node:assert/strict";
-import { existsSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
-import { oldRedis } from "../../js/scripts/servers.mjs";
-import { Advice, cacheDir, onCi } from "../../js/scripts/shell.mjs";
+import { oldRedis, serverPrograms } from "../../js/scripts/servers.mjs";
+import { Advice, onCi } from "../../js/scripts/shell.mjs";
 import { folder } from "./_redis.mjs";
 import { connected, follow, served, settled, standing, until, write, writer } from "./_replicas.mjs";
 
+const valkey = await serverPrograms("valkey").catch((error) => error);
+const old = await oldRedis().catch((error) => error);
 const { redis, cachelet } = served();
 const seed = Number(process.env.CACHELET_SEED ?? 1);
 
@@ -164,22 +166,43 @@ test("a master hands over to its replica, and follows it", async () => {
   await settled(master, replica);
 });
 
-// Fetched by `npm run oracle -- --server valkey`.
-const valkey = join(cacheDir, "valkey-8.1.8/bin/valkey-server");
-if (existsSync(valkey)) {
-  test("Valkey follows, and is followed", async () => {
-    const { redis: other } = served(valkey);
-    const chain = [await cachelet(), await other(), await cachelet()];
-    for (let at = 1; at < chain.length; at++) await follow(chain[at], chain[at - 1]);
-    await writeTo(chain[0], seed + 130, 1000, { timedFields: false });
-    await settled(...chain);
-  });
+test("what WAIT 1 acknowledged is at the replica with the highest offset when the master is killed", async () => {
+  const [master, ...replicas] = [await cachelet(), await cachelet(), await redis()];
+  for (const replica of replicas) await follow(replica, master);
+  let acknowledged = 0;
+  const count = async () => {
+    for (;;) {
+      const number = Number(await master.call("INCR", "n"));
+      if ((await master.call("WAIT", 1, 1000)) !== "0") acknowledged = number;
+    }
+  };
+  // It ends with its connection.
+  void count().catch(() => {});
+  await until("writes are acknowledged", () => acknowledged > 100);
+  await master.stop("SIGKILL");
+  const offsets = await Promise.all(replicas.map(async (replica) => Number((await standing(replica)).slave_repl_offset)));
+  const heir = replicas[offsets.indexOf(Math.max(...offsets))];
+  await heir.call("REPLICAOF", "NO", "ONE");
+  assert.ok(Number(await heir.call("INCR", "n")) > acknowledged);
+});
+
+/** Why a test is skipped whose server this machine cannot have. */
+function lackOf(name, found) {
+  const lack = found instanceof Advice && !onCi && `${name}: ${found.message}`;
+  if (lack) console.log(`SKIPPED: ${lack}`);
+  return lack;
 }
 
-const old = await oldRedis().catch((error) => error);
-const lack = old instanceof Advice && !onCi ? `redis-server 7.0: ${old.message}` : false;
-if (lack) console.log(`SKIPPED: ${lack}`);
-test("redis-server 7.0 follows, and is followed", { skip: lack }, async () => {
+test("Valkey follows, and is followed", { skip: lackOf("Valkey", valkey) }, async () => {
+  if (valkey instanceof Error) throw valkey;
+  const { redis: other } = served(join(valkey, "valkey-server"));
+  const chain = [await cachelet(), await other(), await cachelet()];
+  for (let at = 1; at < chain.length; at++) await follow(chain[at], chain[at - 1]);
+  await writeTo(chain[0], seed + 130, 1000, { timedFields: false });
+  await settled(...chain);
+});
+
+test("redis-server 7.0 follows, and is followed", { skip: lackOf("redis-server 7.0", old) }, async () => {
   if (old instanceof Error) throw old;
   const { redis: older } = served(old);
   // Their digests have scores in other digits: the ends of a chain are compared. The last one has the middle one's snapshot.

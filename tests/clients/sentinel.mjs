@@ -75,21 +75,23 @@ function writers(ports) {
   };
 }
 
-test("ioredis, node-redis and redis-py go on writing when the master is killed", async () => {
-  const master = await redis();
-  for (const replica of [await redis(), await cachelet()]) await follow(replica, master);
-  const sentinels = await group(["cachelet", "cachelet", "cachelet"], master, { replicas: 2 });
-  const clients = writers(sentinels.map(({ port }) => port));
-  try {
-    await clients.goOn();
-    await master.stop("SIGKILL");
-    const port = await switched(sentinels, master.port);
-    await clients.goOn();
-    assert.match(await roleOf(port), /role:master/);
-  } finally {
-    clients.stop();
-  }
-});
+for (const [kind, startMaster] of [["cachelet", redis], ["redis", cachelet]]) {
+  test(`ioredis, node-redis and redis-py go on writing when the master is killed: three ${kind} sentinels`, async () => {
+    const master = await startMaster();
+    for (const replica of [await startMaster(), await cachelet()]) await follow(replica, master);
+    const sentinels = await group([kind, kind, kind], master, { replicas: 2 });
+    const clients = writers(sentinels.map(({ port }) => port));
+    try {
+      await clients.goOn();
+      await master.stop("SIGKILL");
+      const port = await switched(sentinels, master.port);
+      await clients.goOn();
+      assert.match(await roleOf(port), /role:master/);
+    } finally {
+      clients.stop();
+    }
+  });
+}
 
 test("one sentinel beside two real ones: a Cachelet master that stood still is replaced, and follows when it comes back", async () => {
   const secret = ["--requirepass", "secret", "--masterauth", "secret"];
