@@ -11,7 +11,7 @@ const TOGETHER = 500;
 
 /** Least processor time that a measurement takes, in milliseconds: it is told in steps of ten. */
 const LEAST = 200;
-const MOST_CALLS = 100_000;
+const MOST_CALLS = 500_000;
 
 const encode = (argv) => `*${argv.length}\r\n${argv.map((arg) => `$${String(arg).length}\r\n${arg}\r\n`).join("")}`;
 

@@ -21,6 +21,7 @@ const sections = {
   eviction: () => import("./eviction.mjs"),
   traces: () => import("./sizes.mjs"),
   growth: () => import("./growth.mjs"),
+  neighbours: () => import("./neighbours.mjs"),
   churn: () => import("./churn.mjs"),
   memory: () => import("./memory.mjs"),
   persistence: () => import("./persistence.mjs"),

@@ -1,12 +1,24 @@
 // `cachelet serve --workers` under redis-benchmark: processor time of a GET over TCP with one and two workers, to redis-server's.
+// And the time from a worker's death to the first write that its replica accepts.
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { startServer } from "../clients/_server.mjs";
+import { Raw, startServer } from "../clients/_server.mjs";
 import { median, ratio, table } from "./measure.mjs";
 import { haveRedis, processorTimeOf, redisBenchmarkCommand, startRedis } from "./peers.mjs";
 
 const ROUNDS = 3;
+
+async function failover(folder) {
+  const server = await startServer({ workers: 2, args: ["--cluster-replicas", "1", "--enable-debug-command", "yes", "--dir", mkdtempSync(join(folder, "pair-"))] });
+  const [master, replica] = [await Raw.open(server.port), await Raw.open(server.port + 1)];
+  const begun = performance.now();
+  master.send("DEBUG PANIC\r\n");
+  while ((await replica.call("SET", "k", "v")) !== "OK") await new Promise((wake) => setTimeout(wake, 1));
+  const took = performance.now() - begun;
+  await server.stop("SIGKILL");
+  return took;
+}
 
 export async function run() {
   if (!haveRedis()) {
@@ -39,6 +51,8 @@ export async function run() {
   table(rows);
   redis.stop();
   await Promise.all([one.stop(), two.stop()]);
+  results.failover = median([await failover(folder), await failover(folder), await failover(folder)]);
+  console.log(`from a death to the first accepted write: ${results.failover.toFixed(0)} ms`);
   rmSync(folder, { recursive: true, force: true });
   return results;
 }

@@ -122,51 +122,6 @@ fn programs_print_what_lua_prints() {
     assert_eq!(failed, 0, "lines differ");
 }
 
-/// Programs that are timed, here and by a real Lua: `cargo test --profile bench --test lua -- --ignored --nocapture`.
-const TIMED: [(&str, &str); 6] = [
-    ("add", include_str!("../bench/lua/add.lua")),
-    ("fib", include_str!("../bench/lua/fib.lua")),
-    ("sort", include_str!("../bench/lua/sort.lua")),
-    ("concat", include_str!("../bench/lua/concat.lua")),
-    ("gsub", include_str!("../bench/lua/gsub.lua")),
-    ("tables", include_str!("../bench/lua/tables.lua")),
-];
-
-/// Seconds that this thread has had a processor, as `os.clock` tells it: other work on the machine does not count.
-fn processor_time() -> f64 {
-    let text = std::fs::read_to_string("/proc/thread-self/schedstat").expect("Linux");
-    text.split(' ').next().and_then(|nanoseconds| nanoseconds.parse::<f64>().ok()).expect("a number") / 1e9
-}
-
-#[test]
-#[ignore = "a bench"]
-fn programs_are_timed_beside_lua() {
-    let lua = std::env::var("CACHELET_LUA").unwrap_or("lua5.1".to_owned());
-    for (name, program) in TIMED {
-        // In turns, the least of several: a real Lua tells its own time.
-        let clocked = format!(
-            "local begin = os.clock() local result = (function() {program} end)() print(result, os.clock() - begin)"
-        );
-        let (mut ours, mut real) = (f64::MAX, f64::MAX);
-        for _ in 0..5 {
-            let begin = processor_time();
-            let mut machine = Machine::new(1 << 28);
-            let chunk = machine.load(program.as_bytes(), b"=timed").expect("it compiles");
-            machine.start(chunk, &[]);
-            while let Outcome::OutOfSteps = machine.run(1_000_000) {}
-            ours = ours.min(processor_time() - begin);
-            let result = machine.text(machine.results()[0]);
-
-            let output = Command::new(&lua).args(["-e", &clocked]).output().expect("a Lua 5.1").stdout;
-            let output = String::from_utf8(output).expect("text");
-            let (answer, seconds) = output.trim().split_once('\t').expect("two values");
-            assert_eq!(answer.as_bytes(), result, "{name}");
-            real = real.min(seconds.parse().expect("seconds"));
-        }
-        println!("{name}: {:.1} ms, lua5.1 {:.1} ms, ratio {:.2}", ours * 1e3, real * 1e3, ours / real);
-    }
-}
-
 /// A redis-server of this test's own, which ends with it.
 struct Server {
     child: Child,

@@ -1,0 +1,25 @@
+// What each family of commands weighs: the engine's gzip size, less that of a build without the family. Each is a build of its own, of
+// about two minutes: `node tests/bench/weights.mjs scripts cluster,sentinel` weighs the features of Cargo.toml that are named.
+import { execFileSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { gzipSync } from "node:zlib";
+import { readManifest } from "../../js/scripts/manifest.mjs";
+import { root } from "../../js/scripts/shell.mjs";
+import { wasmBindgen, wasmEnv, wasmRust } from "../../js/scripts/toolchain.mjs";
+
+const manifest = readManifest();
+const rust = await wasmRust();
+const { tool } = await wasmBindgen(rust);
+const folder = join(root, "target/weights");
+const all = JSON.parse(/^default = (.*)$/m.exec(readFileSync(join(root, "Cargo.toml"), "utf8"))[1]);
+const weigh = (path) => gzipSync(readFileSync(path), { level: 9 }).length / 1024;
+const whole = weigh(join(root, "dist/wasm/cachelet.wasm"));
+
+for (const families of process.argv.slice(2)) {
+  const { target } = manifest.rustc;
+  const features = all.filter((name) => !families.split(",").includes(name));
+  execFileSync(rust.cargo, ["build", "--lib", "--release", "--target", target, "--target-dir", folder, "--no-default-features", "--features", features.join(",")], { cwd: root, env: wasmEnv(rust), stdio: "pipe" });
+  execFileSync(tool, ["--target", manifest.build.target, ...manifest["wasm-bindgen"].flags, "--out-dir", folder, join(folder, target, "release/cachelet.wasm")]);
+  console.log(`${families}: ${(whole - weigh(join(folder, "cachelet_bg.wasm"))).toFixed(1)} KB of ${whole.toFixed(1)}`);
+}
