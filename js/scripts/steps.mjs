@@ -77,8 +77,11 @@ async function perform(step, tools, kept) {
   return result;
 }
 
-/** Run a program, passing on what it prints and counting the tests in it. */
-export async function command(file, args, env) {
+/**
+ * Run a program, passing on what it prints and counting the tests in it. One that fails with the words `falseStart` has run no test,
+ * and is started once more.
+ */
+export async function command(file, args, env, falseStart) {
   // A process group of its own, so that what a hanging suite has started ends with it.
   const child = spawn(file, args, { cwd: root, env, stdio: ["ignore", "pipe", "pipe"], detached: true });
   const end = (signal) => {
@@ -113,6 +116,10 @@ export async function command(file, args, env) {
   process.off("SIGINT", interrupted).off("SIGTERM", interrupted).off("exit", atExit);
   end("SIGKILL");
 
+  if (code !== 0 && falseStart && output.includes(falseStart)) {
+    print(process.stdout, `${falseStart}: it is started once more\n`);
+    return command(file, args, env);
+  }
   if (code === 77) throw new Skip(output.trimEnd().split("\n").at(-1) || "it says it cannot run here");
   const counts = count(output);
   if (counts.passed + counts.failed + counts.skipped === 0 && code === 0) counts.passed = 1;

@@ -120,7 +120,7 @@ async function wasmTests(tools, env) {
   const metadata = JSON.parse(ask(rust.cargo, ["metadata", "--no-deps", "--format-version", "1"], { cwd: root, env: full }) ?? "null");
   const tests = metadata?.packages[0].targets.filter((one) => one.kind.includes("test") && one.src_path.startsWith(join(root, "tests/wasm"))) ?? [];
   if (tests.length === 0) throw new Advice("cargo knows no test below tests/wasm: give it a main.rs, or a [[test]] in Cargo.toml.");
-  return command(rust.cargo, ["test", "--target", "wasm32-unknown-unknown", ...tests.flatMap((one) => ["--test", one.name])], full);
+  return command(rust.cargo, ["test", "--target", "wasm32-unknown-unknown", ...tests.flatMap((one) => ["--test", one.name])], full, "failed to create a Chrome session");
 }
 
 /** The driver's settings: no sandbox, because CI runs as root; no calls home, because it may have no internet. */

@@ -13,11 +13,18 @@ const quiet = ["quic", "background-networking", "component-update", "sync"].map(
 
 const args = ["--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--no-first-run", ...quiet];
 
+/** Chromium now and then crashes while it starts, before it has seen a page. */
+const started = (start) =>
+  start().catch((error) => {
+    console.log(`Chromium did not start, and is started once more: ${error.message.split("\n")[0]}`);
+    return start();
+  });
+
 /** Starts the browser. */
-export const launch = () => chromium.launch({ executablePath, args });
+export const launch = () => started(() => chromium.launch({ executablePath, args }));
 
 /** Starts it with a profile in a folder, on the disk: without one it keeps what pages store in memory. */
-export const launchIn = (profile) => chromium.launchPersistentContext(profile, { executablePath, args });
+export const launchIn = (profile) => started(() => chromium.launchPersistentContext(profile, { executablePath, args }));
 
 /** Something that Playwright has no call for. */
 const session = async (page, method, params) => (await page.context().newCDPSession(page)).send(method, params);
@@ -39,7 +46,9 @@ export const freeze = (page, is) => session(page, "Page.setWebLifecycleState", {
  * The same, as a program that can be killed: `kill` ends it as a crash does, with everything it has started.
  * @returns {Promise<{ context: import("playwright-core").BrowserContext, kill: () => Promise<void> }>}
  */
-export async function startIn(profile) {
+export const startIn = (profile) => started(() => spawnIn(profile));
+
+async function spawnIn(profile) {
   const child = spawn(executablePath, [...args, "--headless=new", `--user-data-dir=${profile}`, "--remote-debugging-port=0", "about:blank"], { stdio: ["ignore", "ignore", "pipe"], detached: true });
   const end = () => {
     try {
