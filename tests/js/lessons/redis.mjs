@@ -21,7 +21,8 @@ export class Servers {
   call(name, ...args) {
     Atomics.store(this.#signal, 0, 0);
     this.port.postMessage([name, ...args]);
-    Atomics.wait(this.#signal, 0, 0);
+    // The notice of the call before can come this late.
+    while (Atomics.load(this.#signal, 0) === 0) Atomics.wait(this.#signal, 0, 0);
     const { error, value } = receiveMessageOnPort(this.port).message;
     if (error) throw new Error(error);
     return value;
