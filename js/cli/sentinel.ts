@@ -163,7 +163,11 @@ class Scripts {
       if ((code === 1 || signal > 0) && script.retries < TRIES) {
         const delay = script.retry * 2 ** script.retries++;
         script.at = Date.now() + delay;
-        setTimeout(() => this.#run(), delay).unref();
+        setTimeout(() => {
+          // A timer can ring before the clock shows its time, and no other would follow.
+          script.at = Math.min(script.at, Date.now());
+          this.#run();
+        }, delay).unref();
       } else {
         this.#all = this.#all.filter((other) => other !== script);
         if (code !== 0 || signal > 0) this.tell(3, "-script-error", `${path} ${signal} ${code}`);
