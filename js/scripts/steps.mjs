@@ -9,6 +9,7 @@ import { availableParallelism } from "node:os";
 import { Advice, onCi, root, say } from "./shell.mjs";
 
 const stepLimit = 10 * 60_000;
+const excerptLines = 12;
 
 /** Thrown by a step that this machine cannot run. */
 export class Skip extends Error {}
@@ -53,7 +54,10 @@ async function perform(step, tools, kept) {
   const result = empty(step);
   if (step.when && !step.when()) return { ...result, state: "absent" };
   const printed = [];
-  const print = (stream, text) => (kept ? printed.push([stream, text]) : stream.write(text));
+  const print = (stream, text) => {
+    printed.push([stream, text]);
+    if (!kept) stream.write(text);
+  };
   if (kept) say(`${step.name} begins`);
   print(process.stdout, `\n--- ${step.name}\n`);
   const start = performance.now();
@@ -73,8 +77,17 @@ async function perform(step, tools, kept) {
   }
   result.ms = performance.now() - start;
   if (result.why) print(process.stdout, `${result.state}: ${result.why}\n`);
-  for (const [stream, text] of printed) stream.write(text);
+  if (kept) for (const [stream, text] of printed) stream.write(text);
+  if (result.state === "failed") result.excerpt = excerpt(printed.map(([, text]) => text).join(""));
   return result;
+}
+
+/** What a failed step printed from its first failure on; its last lines where it names none. */
+function excerpt(output) {
+  const lines = output.split("\n").filter((line) => !/^\s*($|---$|duration_ms:|failureType:)/.test(line));
+  const first = lines.findIndex((line) => /^\s*(FAIL |not ok |✖ |thread .* panicked)/.test(line));
+  const chosen = first < 0 ? lines.slice(-excerptLines) : lines.slice(first, first + excerptLines);
+  return chosen.map((line) => `  ${line.trim().slice(0, 200)}\n`).join("");
 }
 
 /**
@@ -152,7 +165,7 @@ function count(output) {
   return counts;
 }
 
-/** Print the table and the line of totals, `ms` being the time on the clock; returns the exit code. */
+/** Print the table, what failed, and the line of totals, `ms` being the time on the clock; returns the exit code. */
 export function summary(results, ms) {
   const ran = results.filter(({ state }) => state !== "absent");
   const width = Math.max(...ran.map(({ name }) => name.length));
@@ -165,6 +178,10 @@ export function summary(results, ms) {
     const mark = { passed: "ok  ", failed: "FAIL", skipped: "SKIP" }[result.state];
     process.stdout.write(`${mark}  ${result.name.padEnd(width)}  ${(result.ms / 1000).toFixed(1).padStart(6)} s  ${counts}${why}\n`);
   }
+  // The end of a log may be all that is kept of it.
+  const failed = ran.filter(({ excerpt }) => excerpt);
+  for (const { name, excerpt } of failed) process.stdout.write(`\n${name}:\n${excerpt}`);
+  if (failed.length > 0) process.stdout.write(`\nfailed: ${failed.map(({ name }) => name).join(", ")}\n`);
   const seconds = Math.round(ms / 1000);
   process.stdout.write(`\n${Math.floor(seconds / 60)} min ${seconds % 60} s\n${total.passed} passed, ${total.failed} failed, ${total.skipped} skipped\n`);
   if (ran.some(({ state }) => state === "skipped")) say("some steps were SKIPPED, as named above: this run does not prove everything");

@@ -49,7 +49,9 @@ export async function run(suites, cachelet, runtime) {
           // Some browsers' stacks do not say what happened.
           const stack = String(error?.stack ?? "");
           const told = stack.includes(error?.message) ? stack : `${error}\n${stack}`;
-          counts.failures.push(`${suite}: ${name}\n  ${told.split("\n").slice(0, 8).join("\n  ")}`);
+          // A lost engine's cause says in which function it trapped.
+          const cause = error?.cause?.stack?.split("\n", 3).map((line) => `cause: ${line}`) ?? [];
+          counts.failures.push([`${suite}: ${name}`, ...told.split("\n", 8), ...cause].join("\n  "));
         }
       } finally {
         clearTimeout(timer);
