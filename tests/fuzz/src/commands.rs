@@ -135,22 +135,36 @@ fn known() -> &'static [Known] {
 }
 
 /// What is left of the input; zeros behind its end.
-struct Input<'a>(&'a [u8]);
+pub struct Input<'a>(pub &'a [u8]);
 
 impl<'a> Input<'a> {
-    fn byte(&mut self) -> usize {
+    /// The next byte.
+    pub fn byte(&mut self) -> usize {
         let Some((first, rest)) = self.0.split_first() else { return 0 };
         self.0 = rest;
         usize::from(*first)
     }
 
-    fn bytes(&mut self, most: usize) -> &'a [u8] {
+    /// The next bytes.
+    pub fn bytes(&mut self, most: usize) -> &'a [u8] {
         let (taken, rest) = self.0.split_at(most.min(self.0.len()));
         self.0 = rest;
         taken
     }
 
-    fn argument(&mut self, words: &[&str]) -> Vec<u8> {
+    /// Any command, with arguments.
+    pub fn command(&mut self) -> Vec<Vec<u8>> {
+        let which = self.byte() << 8 | self.byte();
+        let command = &known()[which % known().len()];
+        let mut words: Vec<Vec<u8>> = command.name.iter().map(|&word| word.into()).collect();
+        for _ in 0..self.byte() % 9 {
+            words.push(self.argument(&command.words));
+        }
+        words
+    }
+
+    /// One argument, which may be one of `words`.
+    pub fn argument(&mut self, words: &[&str]) -> Vec<u8> {
         match self.byte() % 8 {
             0 if !words.is_empty() => words[self.byte() % words.len()].into(),
             1 => {
@@ -172,7 +186,8 @@ impl<'a> Input<'a> {
     }
 }
 
-fn run_words(engine: &mut Engine, id: SessionId, words: &[Vec<u8>]) {
+/// Runs a command; session 0 is the one in this program.
+pub fn run_words(engine: &mut Engine, id: SessionId, words: &[Vec<u8>]) {
     let (mut bytes, mut spans) = (Vec::new(), Vec::new());
     for word in words {
         spans.push(Span { start: bytes.len() as u32, len: word.len() as u32 });
@@ -203,7 +218,7 @@ pub fn run(data: &[u8]) {
         let words: Vec<Vec<u8>> = line.split(' ').map(|word| word.into()).collect();
         run_words(&mut engine, sessions[0], &words);
     }
-    let (known, mut input, mut now) = (known(), Input(data), START);
+    let (mut input, mut now) = (Input(data), START);
     for _ in 0..64 {
         if input.0.is_empty() {
             break;
@@ -215,13 +230,7 @@ pub fn run(data: &[u8]) {
             engine.tick();
         }
         let at = whose % sessions.len();
-        let which = input.byte() << 8 | input.byte();
-        let command = &known[which % known.len()];
-        let mut words: Vec<Vec<u8>> = command.name.iter().map(|&word| word.into()).collect();
-        for _ in 0..input.byte() % 9 {
-            words.push(input.argument(&command.words));
-        }
-        run_words(&mut engine, sessions[at], &words);
+        run_words(&mut engine, sessions[at], &input.command());
         if engine.session(sessions[at]).is_none() || engine.is_to_close(sessions[at]) {
             engine.close(sessions[at]);
             sessions[at] = engine.open(at == 0);
@@ -229,6 +238,12 @@ pub fn run(data: &[u8]) {
     }
     engine.tick();
     sessions.into_iter().for_each(|id| engine.close(id));
+    // Nobody answers where REPLICAOF or MIGRATE call.
+    while let Some(id) = engine.next_listed() {
+        if engine.next_dial(id).is_some() {
+            engine.close(id);
+        }
+    }
     super::serves_the_next(&mut engine);
     assert_eq!(engine.sessions().count(), 0);
 }

@@ -4,7 +4,9 @@
 pub mod allocations;
 pub mod commands;
 pub mod files;
+pub mod groups;
 pub mod hyperloglogs;
+mod network;
 pub mod patterns;
 pub mod payloads;
 pub mod requests;
@@ -33,6 +35,7 @@ pub struct Target {
 pub const TARGETS: &[Target] = &[
     Target { name: "requests", run: requests::run, seeds: requests::seeds },
     Target { name: "commands", run: commands::run, seeds: commands::seeds },
+    Target { name: "groups", run: groups::run, seeds: groups::seeds },
     Target { name: "payloads", run: payloads::any, seeds: payloads::body_seeds },
     Target { name: "files", run: files::run, seeds: files::seeds },
     Target { name: "packed", run: payloads::packed, seeds: payloads::packed_seeds },

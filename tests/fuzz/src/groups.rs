@@ -1,0 +1,188 @@
+//! What servers say to each other: replication, the cluster's bus, and sentinels. A working group gets odd orders, damaged
+//! messages and broken connections. No engine may trap, and each still answers.
+
+use super::commands::{run_words, Input};
+use super::network::{Damage, Network};
+use cachelet::engine::Engine;
+
+const SERVER: [(&str, &str); 2] = [("proto-max-bulk-len", "1mb"), ("repl-diskless-sync-delay", "0")];
+
+/// Orders, in which `IP` and `ID` stand for those of some engine, and `?` for any argument.
+const REPLICATION: &[&str] = &[
+    "SET b ?",
+    "SET b 1 PX ?",
+    "PUBLISH a ?",
+    "REPLICAOF IP 6379",
+    "REPLICAOF NO ONE",
+    "FAILOVER",
+    "FAILOVER TO IP 6379 FORCE TIMEOUT ?",
+    "FAILOVER ABORT",
+    "PSYNC ? ?",
+    "SYNC",
+    "REPLCONF ACK ?",
+    "WAIT ? ?",
+    "MIGRATE IP 6379 b 0 ?",
+    "MULTI",
+    "EXEC",
+    "INFO",
+];
+const CLUSTER: &[&str] = &[
+    "SET b ?",
+    "PUBLISH a ?",
+    "SPUBLISH b ?",
+    "FLUSHALL",
+    "CLUSTER MEET IP 6379",
+    "CLUSTER MEET IP ? ?",
+    "CLUSTER FORGET ID",
+    "CLUSTER REPLICATE ID",
+    "CLUSTER FAILOVER",
+    "CLUSTER FAILOVER FORCE",
+    "CLUSTER FAILOVER TAKEOVER",
+    "CLUSTER RESET HARD",
+    "CLUSTER BUMPEPOCH",
+    "CLUSTER DELSLOTSRANGE ? ?",
+    "CLUSTER SETSLOT 3300 MIGRATING ID",
+    "CLUSTER SETSLOT 3300 IMPORTING ID",
+    "CLUSTER SETSLOT 3300 NODE ID",
+    "CLUSTER MIGRATESLOTS SLOTSRANGE 3300 3301 NODE ID",
+    "MIGRATE IP 6379 b 0 ?",
+    "CLUSTER NODES",
+    "CLUSTER SHARDS",
+    "CLUSTER SLOTS",
+];
+const SENTINEL: &[&str] = &[
+    "REPLICAOF IP 6379",
+    "REPLICAOF NO ONE",
+    "SENTINEL FAILOVER main",
+    "SENTINEL RESET *",
+    "SENTINEL REMOVE main",
+    "SENTINEL MONITOR ? IP 6379 ?",
+    "SENTINEL SET main down-after-milliseconds ?",
+    "SENTINEL SET main failover-timeout ?",
+    "SENTINEL SET main parallel-syncs ? quorum ?",
+    "SENTINEL IS-MASTER-DOWN-BY-ADDR IP 6379 ? ?",
+    "SENTINEL DEBUG PING-PERIOD ? INFO-PERIOD ?",
+    "SENTINEL MASTERS",
+    "SENTINEL REPLICAS main",
+    "SENTINEL SENTINELS main",
+];
+
+/// What a new client is answered.
+fn ask(engine: &mut Engine, line: &str) -> String {
+    let id = engine.open(false);
+    engine.receive(id, format!("{line}\r\n").as_bytes());
+    let reply = String::from_utf8_lossy(engine.output(id)).into_owned();
+    engine.close(id);
+    reply
+}
+
+/// Lets time pass until an engine's reply has these words.
+fn until(network: &mut Network, at: usize, line: &str, wanted: &str) {
+    for _ in 0..50 {
+        if ask(&mut network.engines[at], line).contains(wanted) {
+            return;
+        }
+        network.pass(200);
+    }
+    panic!("{line} never says {wanted}");
+}
+
+fn node_id(engine: &mut Engine) -> String {
+    ask(engine, "CLUSTER MYID").lines().last().unwrap_or_default().into()
+}
+
+/// A master, and replicas that each follow the one before.
+fn chain(length: usize) -> Network {
+    let mut network = Network::default();
+    (0..length).for_each(|_| network.start(false, &SERVER));
+    until(&mut network, 0, "SET b there", "OK");
+    for at in 1..length {
+        until(&mut network, at, &format!("REPLICAOF 10.0.0.{} 6379", at - 1), "OK");
+        until(&mut network, at, "GET b", "there");
+    }
+    network
+}
+
+/// Two masters, and a replica of the first.
+fn cluster() -> Network {
+    let mut network = Network::default();
+    let config = [SERVER, [("cluster-enabled", "yes"), ("cluster-node-timeout", "2000")]].concat();
+    (0..3).for_each(|_| network.start(false, &config));
+    let replicate = format!("REPLICATE {}", node_id(&mut network.engines[0]));
+    let meet = "MEET 10.0.0.0 6379";
+    let lines = [(0, "ADDSLOTSRANGE 0 8191"), (1, "ADDSLOTSRANGE 8192 16383"), (1, meet), (2, meet), (2, &replicate)];
+    for (at, line) in lines {
+        until(&mut network, at, &format!("CLUSTER {line}"), "OK");
+    }
+    until(&mut network, 0, "SET b there", "OK");
+    network
+}
+
+/// A master, its replica, and two sentinels.
+fn watched() -> Network {
+    let mut network = chain(2);
+    for at in [2, 3] {
+        network.start(true, &[]);
+        until(&mut network, at, "SENTINEL MONITOR main 10.0.0.0 6379 2", "OK");
+        until(&mut network, at, "SENTINEL SET main down-after-milliseconds 2000", "OK");
+    }
+    until(&mut network, 2, "INFO sentinel", "slaves=1,sentinels=2");
+    network
+}
+
+/// One of the orders, filled in.
+fn order(orders: &[&str], input: &mut Input, engines: &mut [Engine]) -> Vec<Vec<u8>> {
+    let line = orders[input.byte() % orders.len()];
+    let filled = line.split(' ').map(|word| match word {
+        "?" => input.argument(&[]),
+        "IP" => format!("10.0.0.{}", input.byte() % engines.len()).into(),
+        "ID" => node_id(&mut engines[input.byte() % engines.len()]).into(),
+        _ => word.into(),
+    });
+    filled.collect()
+}
+
+/// The first byte chooses the group; the rest is what happens to it.
+pub fn run(data: &[u8]) {
+    let mut input = Input(data);
+    let (mut network, orders) = match input.byte() % 3 {
+        0 => (chain(3), REPLICATION),
+        1 => (cluster(), CLUSTER),
+        _ => (watched(), SENTINEL),
+    };
+    let mut clients: Vec<_> = network.engines.iter_mut().map(|engine| engine.open(false)).collect();
+    for _ in 0..48 {
+        if input.0.is_empty() {
+            break;
+        }
+        let (what, which) = (input.byte() % 10, input.byte());
+        let at = which % clients.len();
+        match what {
+            0 => network.cut(which),
+            1 => network.paused = (network.paused != Some(at)).then_some(at),
+            2 => (0..4).for_each(|_| network.pass(4 * which as i64)),
+            3 | 4 => {
+                let at = input.byte() << 8 | input.byte();
+                network.damage.push(Damage { spared: which % 16, at, bytes: input.argument(&[]) });
+            }
+            _ => {
+                let words = if what == 5 { input.command() } else { order(orders, &mut input, &mut network.engines) };
+                let engine = &mut network.engines[at];
+                if engine.is_to_close(clients[at]) {
+                    engine.close(clients[at]);
+                    clients[at] = engine.open(false);
+                }
+                run_words(engine, clients[at], &words);
+            }
+        }
+        network.pass(100);
+    }
+    for engine in &mut network.engines {
+        assert_ne!(ask(engine, "PING"), "");
+    }
+}
+
+/// Some steps for each group; the fuzzer finds the others.
+pub fn seeds() -> Vec<Vec<u8>> {
+    super::commands::seeds()
+}

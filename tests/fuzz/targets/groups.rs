@@ -1,0 +1,4 @@
+//! Replicas, cluster nodes and sentinels whose messages are damaged.
+#![no_main]
+
+libfuzzer_sys::fuzz_target!(|data: &[u8]| cachelet_fuzz::groups::run(data));
