@@ -59,9 +59,9 @@ for (const [where, runner] of [["Node", [process.execPath]], ["Deno", [deno, "ru
         }),
       );
     }
-    // Some may still be on their way in when the first look finds nobody.
-    await until("sessions are left", async () => (await sessions()) === few && (await good.call("PUBSUB", "NUMSUB", "x"))[1] === 0);
-    await new Promise((go) => setTimeout(go, 200));
+    // Connections are accepted in order: behind a new one that is served, none is still on its way in.
+    await isServed();
+    await until("sessions are left", async () => (await sessions()) === few);
     assert.deepEqual([await sessions(), await good.call("PUBSUB", "NUMSUB", "x")], [few, ["x", 0]]);
     assert.match(await good.call("INFO", "clients"), /blocked_clients:0/);
     assert.ok(server.memory() - before < 150 * MB, `${server.memory() - before} bytes are left behind`);
