@@ -1,5 +1,5 @@
-// Runtimes compile again what runs often. WebKitGTK 2.50 then forgot some keys of a build made without optimisation for size: one in
-// some thousand, where a look-up went to a second group of its table.
+// Runtimes compile again what runs often. WebKitGTK 2.50 then forgets keys of a quick build: where a `select` tests a 64-bit value for
+// zero, its register allocator may copy only the lower half. A failure that goes away with JSC_airUseGreedyRegAlloc=0 is of this kind.
 const COUNT = 20_000;
 
 export default (test) => {
