@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { after, afterEach, test } from "node:test";
 import { Redis } from "ioredis";
 import { createSentinel } from "redis";
+import { cableTo } from "./_cable.mjs";
 import { pythonWith, redisPy } from "./_python.mjs";
 import { folder, Link } from "./_redis.mjs";
 import { connected, follow, served, standing } from "./_replicas.mjs";
@@ -108,6 +109,27 @@ test("one sentinel beside two real ones: a Cachelet master that stood still is r
     const info = await roleOf(master.port, "secret");
     return info.includes("role:slave") && info.includes(`master_port:${replica.port}`) && info.includes("master_link_status:up");
   });
+});
+
+test("a master that is cut off is replaced; back again it follows, drops what it took meanwhile, and its clients move", async () => {
+  const [master, replica] = [await cachelet(), await cachelet()];
+  const cable = await cableTo(master.port);
+  running.push(cable);
+  await master.call("CONFIG", "SET", "replica-announce-port", cable.port);
+  await master.call("SET", "order", "shared");
+  await follow(replica, cable);
+  const sentinels = await group(["cachelet", "cachelet", "redis"], cable, { replicas: 1 });
+  const clients = writers(sentinels.map(({ port }) => port));
+  running.push(clients);
+  await clients.goOn();
+  cable.cut();
+  assert.equal(await switched(sentinels, cable.port), replica.port);
+  assert.equal(await master.call("SET", "order", "alone"), "OK");
+  cable.mend();
+  await until("the old master follows", async () => (await roleOf(master.port)).includes(`master_port:${replica.port}\r\nmaster_link_status:up`));
+  await clients.goOn();
+  const reader = new Redis(master.port, "127.0.0.1");
+  assert.equal(await reader.get("order").finally(() => reader.disconnect()), "shared");
 });
 
 test("what a sentinel knows outlives it, and without a majority nobody is promoted", async () => {
