@@ -81,7 +81,9 @@ async function spawnIn(profile) {
  * A page here has `evaluate` and `close` as there, `show`, and `freeze(is)`.
  * @returns {Promise<{ page: (url: string) => Promise<object>, kill: () => Promise<void> }>}
  */
-export async function pipedIn(profile) {
+export const pipedIn = (profile) => started(() => pipeIn(profile));
+
+async function pipeIn(profile) {
   const stdio = ["ignore", "ignore", "ignore", "pipe", "pipe"];
   const child = spawn(executablePath, [...args, "--headless=new", `--user-data-dir=${profile}`, "--remote-debugging-pipe", "about:blank"], { stdio, detached: true });
   const end = () => {
@@ -94,6 +96,8 @@ export async function pipedIn(profile) {
   process.once("exit", end);
   const gone = new Promise((done) => child.once("close", done));
   const waiting = new Map();
+  void gone.then(() => waiting.forEach((answer) => answer({ error: { message: "the browser is gone" } })));
+  for (const pipe of child.stdio.slice(3)) pipe.on("error", () => {});
   let [last, held] = [0, ""];
   child.stdio[4].setEncoding("utf8").on("data", (text) => {
     const messages = (held + text).split("\0");
@@ -132,5 +136,6 @@ export async function pipedIn(profile) {
     process.off("exit", end);
     await gone;
   };
+  await send("Browser.getVersion");
   return { page, kill };
 }
