@@ -21,3 +21,8 @@ export function encodeReply(reply: Reply, resp2 = false): Uint8Array[] {
   const names = Object.keys(reply);
   return [encode(`%${names.length}\r\n`), ...names.flatMap((name) => [...encodeReply(encode(name), resp2), ...encodeReply(reply[name]!, resp2)])];
 }
+
+/** What a server says unasked: a push in RESP3, an array in RESP2. */
+export function encodePush(items: Reply[], resp2 = false): Uint8Array[] {
+  return [encode(`${resp2 ? "*" : ">"}${items.length}\r\n`), ...items.flatMap((item) => encodeReply(item, resp2))];
+}

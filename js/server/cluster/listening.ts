@@ -6,7 +6,7 @@ import type { Connection, Transport } from "../../database/connection.js";
 import { concat, Decoder, encodeCommand, type Reply } from "../../engine/resp.js";
 import type { Arg } from "../../engine/types.js";
 import { RemoteExecutor } from "../durable-object-client.js";
-import { encodeReply } from "../encode-reply.js";
+import { encodePush, encodeReply } from "../encode-reply.js";
 import { ShardStub, type View } from "./view.js";
 
 /** A subscription: at the shards of its channels, and where patterns are listened to at all. */
@@ -66,9 +66,7 @@ export class Listening implements Connection {
   }
 
   #pass(reply: Reply, isPush: boolean): void {
-    const bytes = concat(encodeReply(reply));
-    if (isPush) bytes[0] = 0x3e;
-    this.#transport.write(bytes);
+    this.#transport.write(concat(isPush && Array.isArray(reply) ? encodePush(reply) : encodeReply(reply)));
   }
 
   /** Resolves when all shards listen. */

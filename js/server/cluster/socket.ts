@@ -8,7 +8,7 @@ import { concat, Decoder, encodeCommand, type Reply } from "../../engine/resp.js
 import { encode } from "../../engine/text.js";
 import type { Arg } from "../../engine/types.js";
 import { ReplyError } from "../../errors/index.js";
-import { encodeReply } from "../encode-reply.js";
+import { encodePush, encodeReply } from "../encode-reply.js";
 import { refusedUpgrade, SUBPROTOCOL } from "../websocket.js";
 
 type Args = readonly Arg[];
@@ -251,9 +251,7 @@ export class ClusterSession {
   #count = (kind: string) => [...this.#listening.keys()].filter((key) => key.startsWith("s ") === (kind === "s")).length;
 
   #push(items: Reply[]): void {
-    const bytes = concat(encodeReply(items, this.#resp2));
-    if (!this.#resp2) bytes[0] = 0x3e;
-    if (this.#isOpen) this.#write(bytes);
+    if (this.#isOpen) this.#write(concat(encodePush(items, this.#resp2)));
   }
 }
 
