@@ -46,7 +46,7 @@ impl Cluster {
         let mut all = node.slots.clone();
         all.set_all(slots, true);
         // It was agreed, whatever epoch this node has come to meanwhile.
-        self.take_slots(key, epoch.max(own + 1), &all);
+        self.take_slots(key, epoch.max(own.saturating_add(1)), &all);
         self.judge_state();
     }
 
@@ -59,7 +59,7 @@ impl Cluster {
     /// Has this node's slots count more than what anybody else may say of them.
     pub fn reclaim(&mut self) {
         // Above the one in which that node may have taken them without a word.
-        self.begin_epoch(self.epoch + 1);
+        self.begin_epoch(self.epoch.saturating_add(1));
         self.announce(false);
     }
 }

@@ -15,10 +15,11 @@ impl Master {
         if self.down.is_none() || self.stage != Stage::None {
             return false;
         }
-        if core.now - self.started < 2 * self.options.failover_timeout {
+        let left = self.options.failover_timeout.saturating_mul(2).saturating_sub(core.now - self.started);
+        if left > 0 {
             if !self.is_delay_told {
                 self.is_delay_told = true;
-                let seconds = (self.started + 2 * self.options.failover_timeout - core.now) / 1000;
+                let seconds = left / 1000;
                 core.note(format!("the next failover of {} waits for {seconds} seconds", self.name));
             }
             return false;
@@ -28,7 +29,7 @@ impl Master {
     }
 
     fn begin(&mut self, core: &mut Core) {
-        core.epoch += 1;
+        core.epoch = core.epoch.saturating_add(1);
         core.event(WARNING, "+new-epoch", core.epoch.to_string());
         self.enter(core, Stage::WaitStart);
         self.event(core, WARNING, "+try-failover", Who::Master, "");
@@ -120,7 +121,7 @@ impl Master {
                 && now - replica.available <= 5 * ping
                 && replica.priority != 0
                 && now - replica.info_at <= fresh
-                && replica.link_down <= down_for + 10 * self.options.down_after
+                && replica.link_down <= self.options.down_after.saturating_mul(10).saturating_add(down_for)
         };
         let rank = |replica: &Node| {
             let name = (replica.run_id.is_empty(), replica.run_id.to_ascii_lowercase());

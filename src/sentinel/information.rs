@@ -23,7 +23,7 @@ impl Master {
                     node.run_id = value.into();
                 }
                 "role" => is_master = Some(value == "master"),
-                "master_link_down_since_seconds" => node.link_down = number() * 1000,
+                "master_link_down_since_seconds" => node.link_down = number().saturating_mul(1000),
                 "master_host" if node.master_host != value => {
                     (node.master_host, node.master_since) = (value.into(), now);
                 }

@@ -186,7 +186,8 @@ impl Core {
     }
 
     fn time(&self, which: usize) -> i64 {
-        self.timing.0[which]
+        // SENTINEL DEBUG takes any number; sums and multiples of these must fit.
+        self.timing.0[which].min(i64::MAX / 16)
     }
 
     /// Milliseconds that a script may take, and until one that failed is tried again.

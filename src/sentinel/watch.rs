@@ -98,7 +98,7 @@ impl Master {
             awaited => now - awaited,
         };
         // A master that says it is a replica is none, however well it answers.
-        let is_demoted = node.kind == Kind::Master && !node.is_master && now - node.role_since > down_after + 2 * info;
+        let is_demoted = node.kind == Kind::Master && !node.is_master && now - node.role_since - 2 * info > down_after;
         let is_down =
             silent > down_after || is_demoted || node.rebooted.is_some_and(|since| reboot > 0 && now - since > reboot);
         if is_down == node.down.is_some() {
