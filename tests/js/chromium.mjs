@@ -3,6 +3,7 @@
 import { spawn } from "node:child_process";
 import { chromium } from "playwright-core";
 import { find } from "../../js/scripts/shell.mjs";
+import { ending } from "./pages.mjs";
 
 const executablePath = process.env.CACHELET_CHROMIUM ?? find("chromium", "chromium-browser", "google-chrome");
 if (!executablePath) {
@@ -50,15 +51,7 @@ export const startIn = (profile) => started(() => spawnIn(profile));
 
 async function spawnIn(profile) {
   const child = spawn(executablePath, [...args, "--headless=new", `--user-data-dir=${profile}`, "--remote-debugging-port=0", "about:blank"], { stdio: ["ignore", "ignore", "pipe"], detached: true });
-  const end = () => {
-    try {
-      process.kill(-child.pid, "SIGKILL");
-    } catch {
-      // It is gone.
-    }
-  };
-  process.once("exit", end);
-  const gone = new Promise((done) => child.once("close", done));
+  const { gone, kill } = ending(child);
   let told = "";
   for await (const text of child.stderr.setEncoding("utf8").iterator({ destroyOnReturn: false })) {
     told += text;
@@ -66,11 +59,6 @@ async function spawnIn(profile) {
     if (!address) continue;
     child.stderr.resume();
     const browser = await chromium.connectOverCDP(address);
-    const kill = async () => {
-      end();
-      process.off("exit", end);
-      await gone;
-    };
     return { context: browser.contexts()[0], kill };
   }
   throw new Error(`Chromium did not start: ${told}`);
@@ -86,15 +74,7 @@ export const pipedIn = (profile) => started(() => pipeIn(profile));
 async function pipeIn(profile) {
   const stdio = ["ignore", "ignore", "ignore", "pipe", "pipe"];
   const child = spawn(executablePath, [...args, "--headless=new", `--user-data-dir=${profile}`, "--remote-debugging-pipe", "about:blank"], { stdio, detached: true });
-  const end = () => {
-    try {
-      process.kill(-child.pid, "SIGKILL");
-    } catch {
-      // It is gone.
-    }
-  };
-  process.once("exit", end);
-  const gone = new Promise((done) => child.once("close", done));
+  const { gone, kill } = ending(child);
   const waiting = new Map();
   void gone.then(() => waiting.forEach((answer) => answer({ error: { message: "the browser is gone" } })));
   for (const pipe of child.stdio.slice(3)) pipe.on("error", () => {});
@@ -130,11 +110,6 @@ async function pipeIn(profile) {
       show: () => send("Target.activateTarget", { targetId }),
       freeze: (is) => send("Page.setWebLifecycleState", { state: is ? "frozen" : "active" }, sessionId),
     };
-  };
-  const kill = async () => {
-    end();
-    process.off("exit", end);
-    await gone;
   };
   await send("Browser.getVersion");
   return { page, kill };
