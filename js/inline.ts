@@ -34,5 +34,8 @@ export function openSync(options: OpenOptions = {}): Cachelet {
 
 /** Opens a database. */
 export async function open(options: OpenOptions = {}): Promise<Cachelet> {
-  return kept(await openStored(options.module ?? (compiled ??= await WebAssembly.compile(engineBytes())), options), options);
+  return kept(
+    await openStored(options.module ?? (compiled ??= await WebAssembly.compile(engineBytes())), options),
+    options,
+  );
 }

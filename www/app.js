@@ -38,7 +38,17 @@ function found(world, console) {
 }
 
 /** A keyspace without a task: it has a disk and a log, as most servers do. */
-const FREE = { id: "", title: "Free keyspace", chapter: "", idea: "", view: "keys", server: ["--save", '""', "--appendonly", "yes", "--appendfsync", "everysec"], given: [], steps: [], notes: [] };
+const FREE = {
+  id: "",
+  title: "Free keyspace",
+  chapter: "",
+  idea: "",
+  view: "keys",
+  server: ["--save", '""', "--appendonly", "yes", "--appendfsync", "everysec"],
+  given: [],
+  steps: [],
+  notes: [],
+};
 const all = lessons.map(([id, text]) => readLesson(id, text));
 const lessonOf = (id) => all.find((lesson) => lesson.id === id) ?? FREE;
 
@@ -73,14 +83,20 @@ class App {
 
   constructor(open) {
     this.open = open;
-    this.console = new Console((line, console) => this.type(line, console), (console) => this.interrupt(console), () => this.play.isDone && this.act.next());
+    this.console = new Console(
+      (line, console) => this.type(line, console),
+      (console) => this.interrupt(console),
+      () => this.play.isDone && this.act.next(),
+    );
     this.console.onChoose = () => this.refresh();
     this.cards = new Cards($("cards"), all);
     this.chooseView = listenToTabs((view) => {
       this.view = view;
       if (this.play) this.refresh();
     });
-    const { lesson, entries } = framed ? { lesson: framed.get("lesson"), entries: framed.getAll("given").map((line) => ["type", "A", line]) } : kept();
+    const { lesson, entries } = framed
+      ? { lesson: framed.get("lesson"), entries: framed.getAll("given").map((line) => ["type", "A", line]) }
+      : kept();
     this.isReady = this.load(lessonOf(lesson), entries);
   }
 
@@ -109,7 +125,8 @@ class App {
     document.body.classList.toggle("beside", isBeside);
     document.body.classList.toggle("both", window.top !== window && (isBeside || lesson === FREE));
     this.#greet(false);
-    for (const tab of $("tabs").children) tab.hidden = (tab.id === "tab-nodes") !== Boolean(lesson.group) && tab.id !== "tab-keys";
+    for (const tab of $("tabs").children)
+      tab.hidden = (tab.id === "tab-nodes") !== Boolean(lesson.group) && tab.id !== "tab-keys";
     this.view = lesson.view;
     this.seek(entries.length, "");
     for (const button of $("consoles").children) button.classList.remove("news");
@@ -127,7 +144,12 @@ class App {
   seek(at, console = this.console.active) {
     this.play?.close();
     this.at = at;
-    this.play = Play.replay(this.open, this.lesson, structuredClone(this.entries.slice(0, at)), this.lesson.group && this.group.Group);
+    this.play = Play.replay(
+      this.open,
+      this.lesson,
+      structuredClone(this.entries.slice(0, at)),
+      this.lesson.group && this.group.Group,
+    );
     this.play.onShow = (what) => this.console.show(what);
     this.console.choose(console || this.play.world.consoles[0], this.play);
     this.before = undefined;
@@ -216,19 +238,45 @@ class App {
     this.found = found(play.world, active);
     if (isAct) {
       // A phone that shows the keys has no room for replies.
-      const reply = document.body.classList.contains("looking") && isNarrow.matches ? play.world.replies.at(-1)?.text.slice(0, 60) : "";
-      $("changes").textContent = [reply, play.world.events.slice(this.told).at(-1)?.text ?? changes(this.found, this.before)].filter(Boolean).join(" · ");
+      const reply =
+        document.body.classList.contains("looking") && isNarrow.matches
+          ? play.world.replies.at(-1)?.text.slice(0, 60)
+          : "";
+      $("changes").textContent = [
+        reply,
+        play.world.events.slice(this.told).at(-1)?.text ?? changes(this.found, this.before),
+      ]
+        .filter(Boolean)
+        .join(" · ");
     }
-    if (this.lesson !== FREE) render(task(play, { solution: this.solution, act: this.act, number: all.indexOf(this.lesson) + 1, done: all.map(({ id }) => this.done.has(id)) }), $("task"));
+    if (this.lesson !== FREE)
+      render(
+        task(play, {
+          solution: this.solution,
+          act: this.act,
+          number: all.indexOf(this.lesson) + 1,
+          done: all.map(({ id }) => this.done.has(id)),
+        }),
+        $("task"),
+      );
     if (isAct) $("task").querySelector(".hint, .praise")?.scrollIntoView({ block: "nearest" });
     // The lesson above it may have grown.
     if (isAtEnd) log.scrollTop = log.scrollHeight;
     const { total, trouble } = this.found;
     const keys = () => (trouble ? html`<p class="empty">${trouble}</p>` : keyspace(this.found, this.before));
-    const views = { nodes: () => this.group.nodes(play.world), keys, memory: () => (trouble ? keys() : memory(play.world, this.found)), log: () => effects(play.world) };
+    const views = {
+      nodes: () => this.group.nodes(play.world),
+      keys,
+      memory: () => (trouble ? keys() : memory(play.world, this.found)),
+      log: () => effects(play.world),
+    };
     render(views[this.view](), $("view"));
-    render(time(play, { at: this.at, console: active, entries: this.entries, futures: this.futures.length, act: this.act }), $("time"));
-    $("figures").textContent = `${total.toLocaleString("en")} ${total === 1 ? "key" : "keys"}, ${(play.world.memory / 1048576).toFixed(1)} MB`;
+    render(
+      time(play, { at: this.at, console: active, entries: this.entries, futures: this.futures.length, act: this.act }),
+      $("time"),
+    );
+    $("figures").textContent =
+      `${total.toLocaleString("en")} ${total === 1 ? "key" : "keys"}, ${(play.world.memory / 1048576).toFixed(1)} MB`;
     this.console.refresh(play.world.stateOf(active));
     // Whoever pressed a button that is gone now goes on typing.
     if (focused && focused !== document.body && (!focused.isConnected || focused.disabled)) this.#toPrompt();
@@ -245,22 +293,33 @@ class App {
     if (is === this.isGreeting) return;
     this.isGreeting = is;
     const next = all.find(({ id }) => !this.done.has(id));
-    const text = this.done.size === 0
-      ? html`<b>New to Redis?</b> ${all.length} short lessons teach it by doing, on a server that runs in this page.`
-      : html`<b>Welcome back.</b> ${this.done.size} of ${all.length} lessons are done.`;
-    render(is ? html`<p>${text} <button class="main" @click=${() => this.#begin(next)}>${this.done.size === 0 ? "Start the first lesson" : `Go on: ${next.title}`}</button></p>` : html``, $("shared"));
+    const text =
+      this.done.size === 0
+        ? html`<b>New to Redis?</b> ${all.length} short lessons teach it by doing, on a server that runs in this page.`
+        : html`<b>Welcome back.</b> ${this.done.size} of ${all.length} lessons are done.`;
+    render(
+      is
+        ? html`<p>${text} <button class="main" @click=${() => this.#begin(next)}>${this.done.size === 0 ? "Start the first lesson" : `Go on: ${next.title}`}</button></p>`
+        : html``,
+      $("shared"),
+    );
   }
 
   /** Shows which lessons are done. */
   #mark() {
-    for (const option of $("lesson").options) option.textContent = option.textContent.replace(/^✓ /, "").replace(/^/, this.done.has(option.value) ? "✓ " : "");
+    for (const option of $("lesson").options)
+      option.textContent = option.textContent.replace(/^✓ /, "").replace(/^/, this.done.has(option.value) ? "✓ " : "");
   }
 
   start() {
     const chapters = Map.groupBy ? Map.groupBy(all, ({ chapter }) => chapter) : new Map([["Lessons", all]]);
     for (const [chapter, inside] of chapters) {
       const group = Object.assign(document.createElement("optgroup"), { label: chapter });
-      group.append(...inside.map(({ id, title }) => new Option(`${all.findIndex((lesson) => lesson.id === id) + 1}. ${title}`, id)));
+      group.append(
+        ...inside.map(
+          ({ id, title }) => new Option(`${all.findIndex((lesson) => lesson.id === id) + 1}. ${title}`, id),
+        ),
+      );
       $("lesson").append(group);
     }
     $("lesson").value = this.lesson.id;
@@ -272,13 +331,24 @@ class App {
     });
     $("share").addEventListener("click", async () => {
       const link = await writeLink(this.lesson.id, this.entries.slice(0, this.at));
-      await navigator.clipboard.writeText(link).then(() => ($("share").textContent = "Link copied"), () => prompt("The link:", link));
+      await navigator.clipboard.writeText(link).then(
+        () => ($("share").textContent = "Link copied"),
+        () => prompt("The link:", link),
+      );
     });
     // Time goes on while somebody looks.
     setInterval(() => {
-      if (document.visibilityState === "visible" && !this.lesson.isStill && this.at === this.entries.length) this.do(["flow", 1000]);
+      if (document.visibilityState === "visible" && !this.lesson.isStill && this.at === this.entries.length)
+        this.do(["flow", 1000]);
     }, 1000);
-    if (this.lesson === FREE && this.entries.length === 0 && this.done.size < all.length && window.top === window && !location.hash) this.#greet(true);
+    if (
+      this.lesson === FREE &&
+      this.entries.length === 0 &&
+      this.done.size < all.length &&
+      window.top === window &&
+      !location.hash
+    )
+      this.#greet(true);
     addEventListener("hashchange", () => this.#offer());
     this.#offer();
     this.console.catchUp(window.early.splice(0));
@@ -295,9 +365,12 @@ class App {
       history.replaceState(undefined, "", location.pathname);
       if (run) this.load(lessonOf(shared.lesson), shared.entries);
     };
-    render(html`<p>This link brings ${lines.length} lines along. They run in this page, on keys of their own, in the place of what is here.
+    render(
+      html`<p>This link brings ${lines.length} lines along. They run in this page, on keys of their own, in the place of what is here.
       <button class="main" @click=${() => answer(true)}>Run them</button> <button @click=${() => answer(false)}>Leave it</button></p>
-      <details><summary>What they are</summary><pre>${lines.slice(0, 200).join("\n")}</pre></details>`, $("shared"));
+      <details><summary>What they are</summary><pre>${lines.slice(0, 200).join("\n")}</pre></details>`,
+      $("shared"),
+    );
   }
 }
 
@@ -310,4 +383,11 @@ await app.isReady;
 app.start();
 if ("serviceWorker" in navigator && !framed) navigator.serviceWorker.register("offline.js").catch(() => {});
 // A static host answers no PING; the server that runs commands does, or asks for its password.
-fetch("/ping").then(({ headers, status }) => ($("inside-server").hidden = !((status === 200 || status === 401) && /json/.test(headers.get("content-type") ?? ""))), () => {});
+fetch("/ping").then(
+  ({ headers, status }) =>
+    ($("inside-server").hidden = !(
+      (status === 200 || status === 401) &&
+      /json/.test(headers.get("content-type") ?? "")
+    )),
+  () => {},
+);

@@ -5,7 +5,15 @@ const NAME = `cachelet-${VERSION}`;
 addEventListener("install", (event) => event.waitUntil(caches.open(NAME).then((cache) => cache.addAll(FILES))));
 
 addEventListener("activate", (event) =>
-  event.waitUntil(caches.keys().then((names) => Promise.all(names.filter((name) => name.startsWith("cachelet-") && name !== NAME).map((name) => caches.delete(name))))),
+  event.waitUntil(
+    caches
+      .keys()
+      .then((names) =>
+        Promise.all(
+          names.filter((name) => name.startsWith("cachelet-") && name !== NAME).map((name) => caches.delete(name)),
+        ),
+      ),
+  ),
 );
 
 addEventListener("fetch", (event) => {
@@ -13,5 +21,9 @@ addEventListener("fetch", (event) => {
   if (request.method !== "GET" || !request.url.startsWith(registration.scope)) return;
   const isFixed = /-\w{8}\.\w+$/.test(new URL(request.url).pathname);
   const kept = () => caches.match(request, { ignoreSearch: true });
-  event.respondWith(isFixed ? kept().then((found) => found ?? fetch(request)) : fetch(request).catch(async () => (await kept()) ?? Response.error()));
+  event.respondWith(
+    isFixed
+      ? kept().then((found) => found ?? fetch(request))
+      : fetch(request).catch(async () => (await kept()) ?? Response.error()),
+  );
 });

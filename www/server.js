@@ -15,7 +15,14 @@ const decoder = new TextDecoder();
 const PAUSE = 2000;
 
 /** What a console shows and knows, as the playground's machine has it. */
-const play = { shown: [], world: { consoles: ["A", "B"], states: { A: { db: 0, tx: false }, B: { db: 0, tx: false } }, stateOf: (name) => play.world.states[name] } };
+const play = {
+  shown: [],
+  world: {
+    consoles: ["A", "B"],
+    states: { A: { db: 0, tx: false }, B: { db: 0, tx: false } },
+    stateOf: (name) => play.world.states[name],
+  },
+};
 const links = new Map();
 let credentials;
 let pattern = "";
@@ -35,7 +42,7 @@ const linkOf = async (name) => links.get(name) ?? connect(name);
 
 /** Asks for a password until the server takes one. */
 async function signIn(link) {
-  for (let refused = ""; ; ) {
+  for (let refused = ""; ;) {
     const reply = await link.call(credentials ? ["AUTH", ...credentials] : ["PING"]);
     if (reply.type !== "error") return;
     if (credentials) refused = textOf(reply);
@@ -47,11 +54,17 @@ function ask(refused) {
   $("refused").textContent = refused;
   $("login").showModal();
   return new Promise((done) =>
-    $("login").querySelector("form").addEventListener("submit", ({ target }) => {
-      const { user, password } = Object.fromEntries(new FormData(target));
-      target.elements.password.value = "";
-      done([user || "default", password]);
-    }, { once: true }),
+    $("login")
+      .querySelector("form")
+      .addEventListener(
+        "submit",
+        ({ target }) => {
+          const { user, password } = Object.fromEntries(new FormData(target));
+          target.elements.password.value = "";
+          done([user || "default", password]);
+        },
+        { once: true },
+      ),
   );
 }
 
@@ -90,7 +103,17 @@ const table = (heads, rows) =>
     ? html`<p class="empty">Nothing yet.</p>`
     : html`<table class="wide"><thead><tr>${heads.map((head) => html`<th scope="col">${head}</th>`)}</tr></thead><tbody>${rows.map((row) => html`<tr>${row.map((cell) => html`<td>${cell}</td>`)}</tr>`)}</tbody></table>`;
 
-const MEMORY = ["used_memory_human", "used_memory_peak_human", "maxmemory_human", "maxmemory_policy", "evicted_keys", "expired_keys", "keyspace_hits", "keyspace_misses", "mem_fragmentation_ratio"];
+const MEMORY = [
+  "used_memory_human",
+  "used_memory_peak_human",
+  "maxmemory_human",
+  "maxmemory_policy",
+  "evicted_keys",
+  "expired_keys",
+  "keyspace_hits",
+  "keyspace_misses",
+  "mem_fragmentation_ratio",
+];
 
 const views = {
   keys: async (link) => {
@@ -101,8 +124,25 @@ const views = {
     const fields = await info(link);
     return html`<dl class="figures">${MEMORY.filter((name) => fields.has(name)).map((name) => html`<dt>${name}</dt><dd>${fields.get(name)}</dd>`)}</dl>`;
   },
-  slow: async (link) => table(["When", "ms", "Command"], (await slow(link)).map(({ at, ms, line }) => [new Date(at).toLocaleTimeString(), ms.toFixed(1), line.slice(0, 200)])),
-  clients: async (link) => table(["Address", "Name", "Last command", "Idle"], (await clients(link)).map(({ addr, name, cmd, idle }) => [addr === "?:0" ? "in the server" : addr, name, cmd, `${idle} s`])),
+  slow: async (link) =>
+    table(
+      ["When", "ms", "Command"],
+      (await slow(link)).map(({ at, ms, line }) => [
+        new Date(at).toLocaleTimeString(),
+        ms.toFixed(1),
+        line.slice(0, 200),
+      ]),
+    ),
+  clients: async (link) =>
+    table(
+      ["Address", "Name", "Last command", "Idle"],
+      (await clients(link)).map(({ addr, name, cmd, idle }) => [
+        addr === "?:0" ? "in the server" : addr,
+        name,
+        cmd,
+        `${idle} s`,
+      ]),
+    ),
 };
 
 function find(event) {
@@ -122,7 +162,8 @@ function refresh() {
       const drawn = await views[shown](link);
       if (shown === view) render(drawn, $("view"));
       const fields = await info(link);
-      $("figures").textContent = `${fields.get("redis_version") ?? ""}, ${fields.get("connected_clients")} clients, ${Number(fields.get("total_commands_processed")).toLocaleString("en")} commands so far`;
+      $("figures").textContent =
+        `${fields.get("redis_version") ?? ""}, ${fields.get("connected_clients")} clients, ${Number(fields.get("total_commands_processed")).toLocaleString("en")} commands so far`;
     } catch (error) {
       render(html`<p class="empty">${error.message}</p>`, $("view"));
     } finally {

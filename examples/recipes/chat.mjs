@@ -4,10 +4,12 @@
 /** @param {import("cachelet").Portable} db */
 export function chatRoom(db, name = "lobby", { kept = 1000 } = {}) {
   const key = `chat:${name}`;
-  const read = (/** @type {[string, string[]][]} */ entries) => entries.map(([id, [, from, , text]]) => ({ id, from, text, at: new Date(Number(id.split("-")[0])) }));
+  const read = (/** @type {[string, string[]][]} */ entries) =>
+    entries.map(([id, [, from, , text]]) => ({ id, from, text, at: new Date(Number(id.split("-")[0])) }));
   return {
     /** Says something; answers the message's id. */
-    say: (/** @type {string} */ from, /** @type {string} */ text) => db.call("XADD", key, "MAXLEN", "~", kept, "*", "from", from, "text", text),
+    say: (/** @type {string} */ from, /** @type {string} */ text) =>
+      db.call("XADD", key, "MAXLEN", "~", kept, "*", "from", from, "text", text),
     /** The last messages, oldest first, and then each that comes, until the signal is given. */
     async *listen(/** @type {AbortSignal} */ signal, last = 20) {
       let after = "0";

@@ -12,6 +12,10 @@ export function fixedWindow(db, { limit = 100, seconds = 60, prefix = "fixed:" }
   /** Counts a request of somebody. */
   return async (/** @type {string} */ who) => {
     const [made, left] = /** @type {number[]} */ (await count(prefix + who, seconds));
-    return { allowed: made <= limit, remaining: Math.max(limit - made, 0), retryAfter: made <= limit ? 0 : left / 1000 };
+    return {
+      allowed: made <= limit,
+      remaining: Math.max(limit - made, 0),
+      retryAfter: made <= limit ? 0 : left / 1000,
+    };
   };
 }

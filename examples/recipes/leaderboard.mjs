@@ -3,10 +3,12 @@
 
 /** @param {import("cachelet").Portable} db */
 export function leaderboard(db, key = "leaderboard") {
-  const named = (/** @type {[string, number][]} */ entries, first = 0) => entries.map(([player, score], at) => ({ place: first + at + 1, player, score }));
+  const named = (/** @type {[string, number][]} */ entries, first = 0) =>
+    entries.map(([player, score], at) => ({ place: first + at + 1, player, score }));
   return {
     /** Adds points; answers the player's score. */
-    add: async (/** @type {string} */ player, /** @type {number} */ points) => Number(await db.zincrby(key, points, player)),
+    add: async (/** @type {string} */ player, /** @type {number} */ points) =>
+      Number(await db.zincrby(key, points, player)),
     /** The best, from the first place on. */
     top: async (count = 10) => named(await db.zrange(key, 0, count - 1, { rev: true, withscores: true })),
     /** A player among the neighbours above and below; empty for one who has no score. */

@@ -19,7 +19,9 @@ export function slidingWindow(db, { limit = 100, seconds = 60, prefix = "sliding
   );
   /** Asks for a request of somebody; a refused one does not count. */
   return async (/** @type {string} */ who) => {
-    const [allowed, remaining, wait] = /** @type {number[]} */ (await take(prefix + who, limit, seconds, crypto.randomUUID()));
+    const [allowed, remaining, wait] = /** @type {number[]} */ (
+      await take(prefix + who, limit, seconds, crypto.randomUUID())
+    );
     return { allowed: allowed === 1, remaining, retryAfter: wait / 1000 };
   };
 }

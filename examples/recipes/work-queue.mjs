@@ -31,8 +31,10 @@ export function workQueue(db, { name = "jobs", patience = 60_000 } = {}) {
   };
   /** Waits for a job that nobody has had yet. */
   async function news(/** @type {AbortSignal} */ signal) {
-    return db.xreadgroup("workers", "any", { [name]: ">" }, { count: 1, block: Math.min(patience, 5000), signal }).catch((error) => {
-      if (!signal.aborted) throw error;
-    });
+    return db
+      .xreadgroup("workers", "any", { [name]: ">" }, { count: 1, block: Math.min(patience, 5000), signal })
+      .catch((error) => {
+        if (!signal.aborted) throw error;
+      });
   }
 }

@@ -9,6 +9,9 @@ const UNITS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 export function milliseconds(given: Duration, name: string): number {
   const [, count, unit] = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(String(given)) ?? [];
   const ms = typeof given === "number" ? given : Number(count) * UNITS[unit as keyof typeof UNITS];
-  if (!(ms >= 0)) throw new RangeError(`${name} is a number of milliseconds or a text like "30s", "5m", "2h", "7d", not ${JSON.stringify(given)}`);
+  if (!(ms >= 0))
+    throw new RangeError(
+      `${name} is a number of milliseconds or a text like "30s", "5m", "2h", "7d", not ${JSON.stringify(given)}`,
+    );
   return ms === Infinity ? ms : Math.ceil(ms);
 }

@@ -150,14 +150,17 @@ export class Cache {
   async #write(key: string, value: unknown, options: Settled, stamps: Stamps): Promise<void> {
     const text = this.#text(value, options, stamps);
     const writing = this.#db.multi().del(`${this.#prefix}l:${key}`);
-    await (text ? writing.set(`${this.#prefix}k:${key}`, text.text, text.expiry) : writing.del(`${this.#prefix}k:${key}`)).exec();
+    await (
+      text ? writing.set(`${this.#prefix}k:${key}`, text.text, text.expiry) : writing.del(`${this.#prefix}k:${key}`)
+    ).exec();
     // Whoever asks from now on is not to be given what was asked for before.
     this.#calls.delete(key);
   }
 
   /** Removes values; what is being loaded for these keys is not kept either. */
   async delete(...keys: string[]): Promise<void> {
-    if (keys.length > 0) await this.#db.del(keys.flatMap((key) => [`${this.#prefix}k:${key}`, `${this.#prefix}l:${key}`]));
+    if (keys.length > 0)
+      await this.#db.del(keys.flatMap((key) => [`${this.#prefix}k:${key}`, `${this.#prefix}l:${key}`]));
     for (const key of keys) this.#calls.delete(key);
   }
 
@@ -211,7 +214,11 @@ export class Cache {
     const token = crypto.randomUUID();
     let stamps: Stamps | undefined;
     try {
-      for (let pause = 2; (await this.#db.set(lock, token, { nx: true, px: this.#lockTtl })) === null; pause = Math.min(2 * pause, 100)) {
+      for (
+        let pause = 2;
+        (await this.#db.set(lock, token, { nx: true, px: this.#lockTtl })) === null;
+        pause = Math.min(2 * pause, 100)
+      ) {
         if (isSpare) return undefined;
         await new Promise((wake) => setTimeout(wake, pause));
         const found = await this.#read(key, options.tags ?? [], false, true);
@@ -230,7 +237,12 @@ export class Cache {
       this.#failed(error, key);
       await this.#free(lock, token);
     }
-    const beat = stamps && setInterval(() => void this.#owned(lock, token, (multi) => multi.pexpire(lock, this.#lockTtl)).catch(() => {}), this.#lockTtl / 3);
+    const beat =
+      stamps &&
+      setInterval(
+        () => void this.#owned(lock, token, (multi) => multi.pexpire(lock, this.#lockTtl)).catch(() => {}),
+        this.#lockTtl / 3,
+      );
     try {
       this.#stats.loads++;
       const value = await this.#inTime(key, load);
@@ -248,7 +260,11 @@ export class Cache {
   async #inTime(key: string, load: () => unknown): Promise<unknown> {
     let timer: ReturnType<typeof setTimeout> | undefined;
     const late = new Promise((_, fail) => {
-      const error = () => new DOMException(`the load of ${JSON.stringify(key)} took longer than loadTimeout, ${this.#loadTimeout} ms`, "TimeoutError");
+      const error = () =>
+        new DOMException(
+          `the load of ${JSON.stringify(key)} took longer than loadTimeout, ${this.#loadTimeout} ms`,
+          "TimeoutError",
+        );
       timer = setTimeout(() => fail(error()), this.#loadTimeout);
     });
     try {
@@ -259,7 +275,14 @@ export class Cache {
   }
 
   /** Keeps what was loaded, unless the key was written or deleted meanwhile; frees the lock. */
-  async #keep(key: string, lock: string, token: string, value: unknown, options: EntryOptions, stamps: Stamps): Promise<void> {
+  async #keep(
+    key: string,
+    lock: string,
+    token: string,
+    value: unknown,
+    options: EntryOptions,
+    stamps: Stamps,
+  ): Promise<void> {
     try {
       const name = `${this.#prefix}k:${key}`;
       const known = settled(options, value);
@@ -267,7 +290,9 @@ export class Cache {
       // Now it is known how long the tags have to last.
       if (text && known !== options) await this.#stamps(known);
       // Where nothing is to be kept, a stale value is over, too.
-      await this.#owned(lock, token, (multi) => (text ? multi.set(name, text.text, text.expiry) : multi.del(name)).del(lock));
+      await this.#owned(lock, token, (multi) =>
+        (text ? multi.set(name, text.text, text.expiry) : multi.del(name)).del(lock),
+      );
     } catch (error) {
       this.#failed(error, key);
       await this.#free(lock, token);
@@ -280,8 +305,14 @@ export class Cache {
   }
 
   /** Does something while a lock is ours. */
-  async #owned(lock: string, token: string, write: (multi: ReturnType<Portable["multi"]>) => { exec(): Promise<unknown> }): Promise<void> {
-    await this.#db.transaction(lock, async (client, multi) => ((await client.get(lock)) === token ? write(multi as ReturnType<Portable["multi"]>) : null));
+  async #owned(
+    lock: string,
+    token: string,
+    write: (multi: ReturnType<Portable["multi"]>) => { exec(): Promise<unknown> },
+  ): Promise<void> {
+    await this.#db.transaction(lock, async (client, multi) =>
+      (await client.get(lock)) === token ? write(multi as ReturnType<Portable["multi"]>) : null,
+    );
   }
 
   /** The value of a key, unless one of its tags has ended. `tags` are those that it is expected to have: they are read in the same trip. */
@@ -336,7 +367,11 @@ export class Cache {
   }
 
   /** What is kept of a value, and for how long; nothing for what is not to be kept. */
-  #text(value: unknown, { ttl, stale = 0, jitter = 0 }: Settled, stamps: Stamps): { text: string; expiry: { px?: number } } | undefined {
+  #text(
+    value: unknown,
+    { ttl, stale = 0, jitter = 0 }: Settled,
+    stamps: Stamps,
+  ): { text: string; expiry: { px?: number } } | undefined {
     const good = milliseconds(ttl ?? Infinity, "ttl");
     if (value === undefined || good === 0) return undefined;
     const extra = good === Infinity ? 0 : milliseconds(stale, "stale");
@@ -368,8 +403,10 @@ function settled(options: EntryOptions, value: unknown): Settled {
 /** Throws for options that mean nothing, before anything is done with them. */
 function check({ ttl, stale, jitter }: EntryOptions): void {
   if (ttl !== undefined && typeof ttl !== "function") milliseconds(ttl, "ttl");
-  if (stale !== undefined && milliseconds(stale, "stale") === Infinity) throw new RangeError("stale is to end: leave ttl out for values that are always good");
-  if (jitter !== undefined && !(jitter >= 0 && jitter <= 1)) throw new RangeError(`jitter is a part of the ttl, from 0 to 1, not ${jitter}`);
+  if (stale !== undefined && milliseconds(stale, "stale") === Infinity)
+    throw new RangeError("stale is to end: leave ttl out for values that are always good");
+  if (jitter !== undefined && !(jitter >= 0 && jitter <= 1))
+    throw new RangeError(`jitter is a part of the ttl, from 0 to 1, not ${jitter}`);
 }
 
 /**

@@ -52,7 +52,8 @@ export class KeyvStore {
 
   async setMany(entries: Entry[]): Promise<boolean[]> {
     const pipeline = this.#db.pipeline();
-    for (const { key, value, ttl } of entries) pipeline.set(this.#name(key), value, ttl ? { px: Math.max(Math.ceil(ttl), 1) } : {});
+    for (const { key, value, ttl } of entries)
+      pipeline.set(this.#name(key), value, ttl ? { px: Math.max(Math.ceil(ttl), 1) } : {});
     if (entries.length > 0) await pipeline.exec();
     return entries.map(() => true);
   }
@@ -82,7 +83,8 @@ export class KeyvStore {
   async *iterator(namespace?: string): AsyncGenerator<[key: string, value: string], void, undefined> {
     for await (const keys of matching(this.#db, this.#match(namespace))) {
       const values = await this.#db.mget(keys);
-      for (const [at, value] of values.entries()) if (value !== null) yield [keys[at]!.slice(this.#prefix.length), value];
+      for (const [at, value] of values.entries())
+        if (value !== null) yield [keys[at]!.slice(this.#prefix.length), value];
     }
   }
 

@@ -20,7 +20,11 @@ export function unstorageDriver(db: Cachelet | Portable, options: UnstorageOptio
   const client = portableOf(db);
   const base = `${(options.base ?? "storage").replace(/:$/, "")}:`;
   const match = (below = "") => `${literally(base + below)}*`;
-  const set = async (key: string, value: string | Uint8Array, { ttl = options.ttl }: CallOptions = {}): Promise<void> => {
+  const set = async (
+    key: string,
+    value: string | Uint8Array,
+    { ttl = options.ttl }: CallOptions = {},
+  ): Promise<void> => {
     await client.set(base + key, value, ttl ? { px: Math.max(Math.ceil(ttl * 1000), 1) } : {});
   };
   return {
@@ -36,7 +40,8 @@ export function unstorageDriver(db: Cachelet | Portable, options: UnstorageOptio
     },
     getItemRaw: (key: string): Promise<Uint8Array | null> => client.binary().get(base + key),
     setItem: set,
-    setItemRaw: (key: string, value: unknown, call?: CallOptions): Promise<void> => set(key, value instanceof ArrayBuffer ? new Uint8Array(value) : (value as Uint8Array), call),
+    setItemRaw: (key: string, value: unknown, call?: CallOptions): Promise<void> =>
+      set(key, value instanceof ArrayBuffer ? new Uint8Array(value) : (value as Uint8Array), call),
     removeItem: async (key: string): Promise<void> => void (await client.unlink(base + key)),
     getMeta: async (key: string): Promise<{ ttl?: number } | null> => {
       const left = await client.pttl(base + key);

@@ -30,21 +30,35 @@ const LOOK = 50;
 
 /** What a node knows of its cluster; itself first. */
 async function viewOf(node: ClusterNode): Promise<Line[]> {
-  const lines = String(await node.ask("CLUSTER", "NODES")).trim().split("\n").map((line): Line => {
-    const [id = "", address = "", flags = "", master = "", , , , link, ...slots] = line.split(" ");
-    const ranges = slots.filter((range) => !range.startsWith("[")).map((range): [number, number] => [parseInt(range), parseInt(range.slice(range.indexOf("-") + 1))]);
-    return { id, port: Number(/:(\d+)@/.exec(address)?.[1]), flags: flags.split(","), isLinked: link === "connected", master, slots: ranges };
-  });
+  const lines = String(await node.ask("CLUSTER", "NODES"))
+    .trim()
+    .split("\n")
+    .map((line): Line => {
+      const [id = "", address = "", flags = "", master = "", , , , link, ...slots] = line.split(" ");
+      const ranges = slots
+        .filter((range) => !range.startsWith("["))
+        .map((range): [number, number] => [parseInt(range), parseInt(range.slice(range.indexOf("-") + 1))]);
+      return {
+        id,
+        port: Number(/:(\d+)@/.exec(address)?.[1]),
+        flags: flags.split(","),
+        isLinked: link === "connected",
+        master,
+        slots: ranges,
+      };
+    });
   return lines.sort((a, b) => Number(b.flags.includes("myself")) - Number(a.flags.includes("myself")));
 }
 
 /** Waits for a state; false when it does not come. */
 async function comes(is: () => Promise<boolean>): Promise<boolean> {
-  for (const end = Date.now() + PATIENCE; Date.now() < end; await new Promise((wake) => setTimeout(wake, LOOK))) if (await is()) return true;
+  for (const end = Date.now() + PATIENCE; Date.now() < end; await new Promise((wake) => setTimeout(wake, LOOK)))
+    if (await is()) return true;
   return false;
 }
 
-const all = async (nodes: readonly ClusterNode[], is: (node: ClusterNode) => Promise<boolean>) => (await Promise.all(nodes.map(is))).every(Boolean);
+const all = async (nodes: readonly ClusterNode[], is: (node: ClusterNode) => Promise<boolean>) =>
+  (await Promise.all(nodes.map(is))).every(Boolean);
 
 /** Joins nodes to one cluster: slots that nobody has go to the first ones, the others follow them. What is done already stays. Answers what is to be said of it. */
 export async function assemble(nodes: readonly ClusterNode[], replicas: number, host: string): Promise<string[]> {
@@ -56,10 +70,12 @@ export async function assemble(nodes: readonly ClusterNode[], replicas: number, 
   for (const [at, node] of nodes.entries()) {
     const [me, ...others] = views[at]!;
     // Possible only while it knows nobody. Those with the same would find that out by themselves, one after another.
-    if (others.length === 0 && me!.slots.length === 0) await node.ask("CLUSTER", "SET-CONFIG-EPOCH", at + 1).catch(() => {});
+    if (others.length === 0 && me!.slots.length === 0)
+      await node.ask("CLUSTER", "SET-CONFIG-EPOCH", at + 1).catch(() => {});
     if (at >= masters || !me!.flags.includes("master") || me!.slots.length > 0) continue;
     const free: number[] = [];
-    for (let slot = Math.ceil((SLOTS * at) / masters); slot < (SLOTS * (at + 1)) / masters; slot++) if (!taken[slot]) free.push(slot);
+    for (let slot = Math.ceil((SLOTS * at) / masters); slot < (SLOTS * (at + 1)) / masters; slot++)
+      if (!taken[slot]) free.push(slot);
     if (free.length > 0) await node.ask("CLUSTER", "ADDSLOTS", ...free);
   }
 
@@ -70,21 +86,33 @@ export async function assemble(nodes: readonly ClusterNode[], replicas: number, 
   };
   if (!(await all(nodes, knowAll))) {
     // All that know each other at old ports do so at once.
-    for (const [at, node] of nodes.entries()) for (const { port, bus } of nodes.slice(at + 1)) await node.ask("CLUSTER", "MEET", host, port, bus);
-    if (!(await comes(() => all(nodes, knowAll)))) notes.push("the workers do not all reach each other yet: CLUSTER NODES says which");
+    for (const [at, node] of nodes.entries())
+      for (const { port, bus } of nodes.slice(at + 1)) await node.ask("CLUSTER", "MEET", host, port, bus);
+    if (!(await comes(() => all(nodes, knowAll))))
+      notes.push("the workers do not all reach each other yet: CLUSTER NODES says which");
   }
 
   if (replicas > 0) await follow(nodes);
-  if (!(await all(nodes, (node) => settled(node)))) notes.push("the cluster does not serve all slots yet: CLUSTER INFO and CLUSTER NODES say why");
-  const empty = (await Promise.all(nodes.map(viewOf))).filter(([me]) => me!.flags.includes("master") && me!.slots.length === 0).length;
-  if (empty > 0) notes.push(`${empty} of the workers have no slots: redis-cli --cluster rebalance ${host}:${nodes[0]!.port} --cluster-use-empty-masters gives them some`);
+  if (!(await all(nodes, (node) => settled(node))))
+    notes.push("the cluster does not serve all slots yet: CLUSTER INFO and CLUSTER NODES say why");
+  const empty = (await Promise.all(nodes.map(viewOf))).filter(
+    ([me]) => me!.flags.includes("master") && me!.slots.length === 0,
+  ).length;
+  if (empty > 0)
+    notes.push(
+      `${empty} of the workers have no slots: redis-cli --cluster rebalance ${host}:${nodes[0]!.port} --cluster-use-empty-masters gives them some`,
+    );
   return notes;
 }
 
 /** Has masters without slots follow those that have some, each the one with the fewest replicas. */
 async function follow(nodes: readonly ClusterNode[]): Promise<void> {
   const mine = (await Promise.all(nodes.map(viewOf))).map(([me]) => me!);
-  const counts = new Map(mine.filter(({ slots }) => slots.length > 0).map(({ id }) => [id, mine.filter(({ master }) => master === id).length]));
+  const counts = new Map(
+    mine
+      .filter(({ slots }) => slots.length > 0)
+      .map(({ id }) => [id, mine.filter(({ master }) => master === id).length]),
+  );
   for (const [at, node] of nodes.entries()) {
     if (!mine[at]!.flags.includes("master") || mine[at]!.slots.length > 0) continue;
     const [master] = [...counts].sort(([, a], [, b]) => a - b)[0] ?? [];
@@ -97,8 +125,13 @@ async function follow(nodes: readonly ClusterNode[]): Promise<void> {
 /** Waits until a node serves, or has the data of the master that it follows; a replica where it is to be one. */
 export async function settled(node: ClusterNode, isReplica = false): Promise<boolean> {
   return (node.isCurrent = await comes(async () => {
-    const [info, state] = (await Promise.all([node.ask("INFO", "replication"), node.ask("CLUSTER", "INFO")])).map(String);
-    return state!.startsWith("cluster_state:ok") && (/^master_link_status:up/m.test(info!) || (!isReplica && /^role:master/m.test(info!)));
+    const [info, state] = (await Promise.all([node.ask("INFO", "replication"), node.ask("CLUSTER", "INFO")])).map(
+      String,
+    );
+    return (
+      state!.startsWith("cluster_state:ok") &&
+      (/^master_link_status:up/m.test(info!) || (!isReplica && /^role:master/m.test(info!)))
+    );
   }));
 }
 

@@ -40,25 +40,55 @@ export function standard(): ClientOptions {
 
 /** A number on a command line. */
 export function numeric(option: string, text: string, most: number): number {
-  return /^\d+(\.\d+)?$/.test(text) && Number(text) <= most ? Number(text) : usage(`${option} takes a number up to ${most}`);
+  return /^\d+(\.\d+)?$/.test(text) && Number(text) <= most
+    ? Number(text)
+    : usage(`${option} takes a number up to ${most}`);
 }
 
 /** Takes an option that says where a server is and who asks; false if it is another. */
 export function connecting(option: string, value: () => string, options: ClientOptions): boolean {
   switch (option) {
-    case "-h": case "--host": options.host = value(); return true;
-    case "-p": case "--port": options.port = numeric(option, value(), 65535); return true;
-    case "-a": case "--pass": options.password = value(); return true;
-    case "--user": options.user = value(); return true;
-    case "-u": address(value(), options); return true;
-    case "-s": options.socket = value(); return true;
-    case "--tls": options.tls ??= {}; return true;
-    case "--cacert": options.tls = { ...options.tls, ca: pem(option, value()) }; return true;
-    case "--cert": options.tls = { ...options.tls, cert: pem(option, value()) }; return true;
-    case "--key": options.tls = { ...options.tls, key: pem(option, value()) }; return true;
-    case "--sni": options.tls = { ...options.tls, servername: value() }; return true;
-    case "--insecure": options.tls = { ...options.tls, rejectUnauthorized: false }; return true;
-    default: return false;
+    case "-h":
+    case "--host":
+      options.host = value();
+      return true;
+    case "-p":
+    case "--port":
+      options.port = numeric(option, value(), 65535);
+      return true;
+    case "-a":
+    case "--pass":
+      options.password = value();
+      return true;
+    case "--user":
+      options.user = value();
+      return true;
+    case "-u":
+      address(value(), options);
+      return true;
+    case "-s":
+      options.socket = value();
+      return true;
+    case "--tls":
+      options.tls ??= {};
+      return true;
+    case "--cacert":
+      options.tls = { ...options.tls, ca: pem(option, value()) };
+      return true;
+    case "--cert":
+      options.tls = { ...options.tls, cert: pem(option, value()) };
+      return true;
+    case "--key":
+      options.tls = { ...options.tls, key: pem(option, value()) };
+      return true;
+    case "--sni":
+      options.tls = { ...options.tls, servername: value() };
+      return true;
+    case "--insecure":
+      options.tls = { ...options.tls, rejectUnauthorized: false };
+      return true;
+    default:
+      return false;
   }
 }
 
@@ -95,7 +125,8 @@ function address(text: string, options: ClientOptions): void {
 export async function open(options: ClientOptions): Promise<Wire> {
   const wire = await Wire.connect(options);
   const login: string[][] = [];
-  if (options.password) login.push(options.user ? ["AUTH", options.user, options.password] : ["AUTH", options.password]);
+  if (options.password)
+    login.push(options.user ? ["AUTH", options.user, options.password] : ["AUTH", options.password]);
   if (options.protocol) login.push(["HELLO", String(options.protocol)]);
   if (options.db) login.push(["SELECT", String(options.db)]);
   for (const command of login) {
@@ -112,7 +143,13 @@ export const LISTENING = /^[ps]?subscribe$|^monitor$/i;
 export type Show = (line: string | Uint8Array) => void;
 
 /** Runs one command and prints its reply; false when that is an error. After SUBSCRIBE it prints what comes, until `ended`. */
-export async function perform(wire: Wire, args: readonly (string | Uint8Array)[], show: Show, raw: boolean, ended: Promise<unknown>): Promise<boolean> {
+export async function perform(
+  wire: Wire,
+  args: readonly (string | Uint8Array)[],
+  show: Show,
+  raw: boolean,
+  ended: Promise<unknown>,
+): Promise<boolean> {
   const out = raw || answersText(args) ? printRaw : print;
   wire.onPush = (push) => show(out(push));
   if (LISTENING.test(String(args[0])) && typeof args[0] === "string") {

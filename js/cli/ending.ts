@@ -80,7 +80,8 @@ export function arrangeEnd({ db, say, explain, close, forget, stays, signals }: 
     if (!isEnding) void end("stopping: a client said SHUTDOWN", 0);
   };
   signals((signal, why) => {
-    if (!isEnding && !instance.closed) instance.door.rarely((engine) => engine.end_as(`shutdown-on-${signal.toLowerCase()}`));
+    if (!isEnding && !instance.closed)
+      instance.door.rarely((engine) => engine.end_as(`shutdown-on-${signal.toLowerCase()}`));
     void end(why, 0);
   });
   return end;

@@ -157,7 +157,10 @@ async function feed(db: Cachelet, url: URL, begun: () => void): Promise<never> {
     },
     closed: (why) => fail(new Error(`${url.host}: ${why}`)),
   });
-  if (toLogin > 0) socket.send(encodeCommand(["AUTH", decodeURIComponent(url.username) || "default", decodeURIComponent(url.password)]));
+  if (toLogin > 0)
+    socket.send(
+      encodeCommand(["AUTH", decodeURIComponent(url.username) || "default", decodeURIComponent(url.password)]),
+    );
   socket.send(encodeCommand(["REPLCONF", "FEED", 1]));
   const confirming = setInterval(() => connection?.receive(encodeCommand(["REPLCONF", "ACK", 0])), CONFIRM);
   return ended.finally(() => {

@@ -19,7 +19,8 @@ export async function healthcheckCommand(args: readonly string[]): Promise<numbe
         process.stdout.write(HELP);
         return 0;
       }
-      if (!connecting(option, () => args[++at] ?? usage(`${option} takes a value`), options)) usage(`there is no option ${option}; see cachelet healthcheck --help`);
+      if (!connecting(option, () => args[++at] ?? usage(`${option} takes a value`), options))
+        usage(`there is no option ${option}; see cachelet healthcheck --help`);
     }
     const wire = await Wire.connect(options);
     const reply = await wire.call(["PING"]);

@@ -17,12 +17,18 @@ interface Count<T> {
 }
 
 /** Before the first line, and between two, in milliseconds. */
-const FIRST = 500, NEXT = 100;
+const FIRST = 500,
+  NEXT = 100;
 
 const WIDTH = 20;
 
 /** Passes items on as they come. On a terminal, a line says how far they have come; it is gone at the end. */
-export async function* watched<T>(items: AsyncIterable<T> | Iterable<T>, { label, total, unit, of }: Count<NoInfer<T>>, out: Terminal = process.stderr, now = () => performance.now()): AsyncGenerator<T> {
+export async function* watched<T>(
+  items: AsyncIterable<T> | Iterable<T>,
+  { label, total, unit, of }: Count<NoInfer<T>>,
+  out: Terminal = process.stderr,
+  now = () => performance.now(),
+): AsyncGenerator<T> {
   if (!out.isTTY) return yield* items;
   const begun = now();
   let at = begun + FIRST;
@@ -38,7 +44,9 @@ export async function* watched<T>(items: AsyncIterable<T> | Iterable<T>, { label
       const part = Math.min(1, count / total);
       const bar = "#".repeat(Math.round(WIDTH * part)).padEnd(WIDTH, ".");
       const told = total > 0 ? `[${bar}] ${Math.floor(100 * part)} %` : `${Math.round(count)} ${unit}`;
-      out.write(`\r${label}  ${told}  ${Math.round(rate)} ${unit}/s${total > 0 ? `  ${Math.ceil(Math.max(0, total - count) / rate)} s left` : ""}\x1b[K`);
+      out.write(
+        `\r${label}  ${told}  ${Math.round(rate)} ${unit}/s${total > 0 ? `  ${Math.ceil(Math.max(0, total - count) / rate)} s left` : ""}\x1b[K`,
+      );
     }
   } finally {
     out.write("\r\x1b[K");

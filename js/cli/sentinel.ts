@@ -27,7 +27,10 @@ export function sentinelFiles(config: string, say: (text: string) => void, tell:
     switch (what) {
       case "sentinel save":
         try {
-          const lines = decoder.decode(text).split("\n").map((line) => line.split("\0"));
+          const lines = decoder
+            .decode(text)
+            .split("\n")
+            .map((line) => line.split("\0"));
           replaceFile(config, encode(merged(decoder.decode(textOf(readFileSync(config))), lines)));
           return new Uint8Array();
         } catch (error) {
@@ -36,7 +39,9 @@ export function sentinelFiles(config: string, say: (text: string) => void, tell:
       case "sentinel script":
         const [patience, retry, ...words] = decoder.decode(text).split("\0");
         // The engine waits for this answer: what becomes of the script is told it afterwards.
-        queueMicrotask(() => scripts.add({ words, patience: Number(patience), retry: Number(retry), retries: 0, at: Date.now() }));
+        queueMicrotask(() =>
+          scripts.add({ words, patience: Number(patience), retry: Number(retry), retries: 0, at: Date.now() }),
+        );
         return new Uint8Array();
       case "sentinel scripts":
         return encode(scripts.list());
@@ -50,7 +55,8 @@ export function sentinelFiles(config: string, say: (text: string) => void, tell:
 
 /** Fails where a sentinel could not keep what it knows. */
 export function checkConfig(path: string): void {
-  if (path === "") throw new UsageError("a sentinel needs a configuration file: cachelet serve sentinel.conf --sentinel");
+  if (path === "")
+    throw new UsageError("a sentinel needs a configuration file: cachelet serve sentinel.conf --sentinel");
   try {
     accessSync(path, access.R_OK | access.W_OK);
   } catch (error) {
@@ -89,14 +95,17 @@ export function merged(text: string, lines: readonly string[][]): string {
     const about = subject(shown);
     own.set(about, [...(own.get(about) ?? []), `sentinel ${shown.join(" ")}`]);
   }
-  const kept = text.replace(/\n+$/, "").split("\n").flatMap((line) => {
-    const words = wordsOf(line);
-    if (!words) return [line];
-    const about = subject(words);
-    const found = own.get(about) ?? [];
-    own.delete(about);
-    return found;
-  });
+  const kept = text
+    .replace(/\n+$/, "")
+    .split("\n")
+    .flatMap((line) => {
+      const words = wordsOf(line);
+      if (!words) return [line];
+      const about = subject(words);
+      const found = own.get(about) ?? [];
+      own.delete(about);
+      return found;
+    });
   return `${[...kept, ...[...own.values()].flat()].join("\n")}\n`;
 }
 
@@ -130,7 +139,14 @@ class Scripts {
   /** A line for each: its state, process, milliseconds and tries, and its words, parted by tabs. */
   list(): string {
     const plain = (word: string) => word.replace(/[\t\n]/g, " ");
-    const line = ({ words, retries, at, child }: Script) => [child ? "running" : "scheduled", child?.pid ?? 0, Math.max(child ? Date.now() - at : at - Date.now(), 0), retries, ...words.map(plain)].join("\t");
+    const line = ({ words, retries, at, child }: Script) =>
+      [
+        child ? "running" : "scheduled",
+        child?.pid ?? 0,
+        Math.max(child ? Date.now() - at : at - Date.now(), 0),
+        retries,
+        ...words.map(plain),
+      ].join("\t");
     return this.#all.map(line).join("\n");
   }
 

@@ -1,6 +1,17 @@
 // What the engine asks of its server: the files beside its data, users (`aclfile`) and configuration, for ACL SAVE, ACL LOAD and CONFIG
 // REWRITE; a node's view of its cluster; and what INFO says of the process.
-import { closeSync, existsSync, fsyncSync, openSync, readFileSync, realpathSync, renameSync, rmSync, statSync, writeSync } from "node:fs";
+import {
+  closeSync,
+  existsSync,
+  fsyncSync,
+  openSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeSync,
+} from "node:fs";
 import { machine, release, type } from "node:os";
 import { dirname } from "node:path";
 import { performance } from "node:perf_hooks";
@@ -19,7 +30,16 @@ interface Parameter {
 }
 
 /** Parameters whose value is several words. */
-const WORDS = new Set(["save", "client-output-buffer-limit", "bind-source-addr", "ignore-warnings", "latency-tracking-info-percentiles", "oom-score-adj-values", "shutdown-on-sigint", "shutdown-on-sigterm"]);
+const WORDS = new Set([
+  "save",
+  "client-output-buffer-limit",
+  "bind-source-addr",
+  "ignore-warnings",
+  "latency-tracking-info-percentiles",
+  "oom-score-adj-values",
+  "shutdown-on-sigint",
+  "shutdown-on-sigterm",
+]);
 
 const decoder = new TextDecoder();
 
@@ -47,7 +67,10 @@ export function serverFiles(around: Surroundings): (what: string, text: Uint8Arr
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, Number(decoder.decode(text)) * 1000 || 0);
       return new Uint8Array();
     }
-    if (what === "info") return encode([...processInfo(decoder.decode(text), around), ...(decoder.decode(text) === "stats" ? turns() : [])].join("\n"));
+    if (what === "info")
+      return encode(
+        [...processInfo(decoder.decode(text), around), ...(decoder.decode(text) === "stats" ? turns() : [])].join("\n"),
+      );
     if (what === "tls") return renewed(around.tls, decoder.decode(text).split("\0"));
     if (what.startsWith("store")) return fromStore(around.store(), what, decoder.decode(text));
     const path = what === "config rewrite" ? config : what.startsWith("cluster") ? cluster : users;
@@ -55,7 +78,12 @@ export function serverFiles(around: Surroundings): (what: string, text: Uint8Arr
     try {
       if (what === "acl load") return textOf(readFileSync(path));
       if (what === "cluster load") return existsSync(path) ? readFileSync(path) : new Uint8Array();
-      replaceFile(path, what === "acl save" || what === "cluster save" ? text : encode(rewritten(decoder.decode(textOf(readFileSync(path))), parametersOf(text), users !== "")));
+      replaceFile(
+        path,
+        what === "acl save" || what === "cluster save"
+          ? text
+          : encode(rewritten(decoder.decode(textOf(readFileSync(path))), parametersOf(text), users !== "")),
+      );
       return new Uint8Array();
     } catch (error) {
       const { code, message } = error as NodeJS.ErrnoException;
@@ -67,16 +95,30 @@ export function serverFiles(around: Surroundings): (what: string, text: Uint8Arr
 
 /** What a section of INFO says of this process. */
 function processInfo(section: string, { config, supervisor, settings }: Surroundings): string[] {
-  if (section === "server") return [`os:${type()} ${release()} ${machine()}`, `process_id:${process.pid}`, `executable:${process.argv[1] ?? ""}`, `config_file:${config}`, `process_supervised:${supervisor}`, ...listeners(settings)];
+  if (section === "server")
+    return [
+      `os:${type()} ${release()} ${machine()}`,
+      `process_id:${process.pid}`,
+      `executable:${process.argv[1] ?? ""}`,
+      `config_file:${config}`,
+      `process_supervised:${supervisor}`,
+      ...listeners(settings),
+    ];
   if (section !== "cpu") return [];
   const { system, user } = process.cpuUsage();
-  return Object.entries({ sys: system, user }).flatMap(([name, micros]) => ["", "_main_thread"].map((part) => `used_cpu_${name}${part}:${(micros / 1e6).toFixed(6)}`));
+  return Object.entries({ sys: system, user }).flatMap(([name, micros]) =>
+    ["", "_main_thread"].map((part) => `used_cpu_${name}${part}:${(micros / 1e6).toFixed(6)}`),
+  );
 }
 
 /** A line for each kind of port: its number is the kind's, as in Redis. */
 function listeners({ port, tlsPort, unixSocket, bind }: HostSettings): string[] {
   const hosts = bind.map((host) => `bind=${host}`).join();
-  const kinds = [Number(port) > 0 && `name=tcp,${hosts},port=${port}`, unixSocket && `name=unix,bind=${unixSocket}`, tlsPort > 0 && `name=tls,${hosts},port=${tlsPort}`];
+  const kinds = [
+    Number(port) > 0 && `name=tcp,${hosts},port=${port}`,
+    unixSocket && `name=unix,bind=${unixSocket}`,
+    tlsPort > 0 && `name=tls,${hosts},port=${tlsPort}`,
+  ];
   return kinds.flatMap((line, at) => (line ? [`listener${at}:${line}`] : []));
 }
 
@@ -85,7 +127,11 @@ function eventLoop(): () => string[] {
   type Look = [at: number, cycles: number, micros: number];
   const look = (): Look => {
     const { uvMetricsInfo } = performance.nodeTiming as { uvMetricsInfo?: { loopCount: number } };
-    return [performance.now(), uvMetricsInfo?.loopCount ?? 0, Math.round(performance.eventLoopUtilization().active * 1000)];
+    return [
+      performance.now(),
+      uvMetricsInfo?.loopCount ?? 0,
+      Math.round(performance.eventLoopUtilization().active * 1000),
+    ];
   };
   let before: Look = [0, 0, 0];
   let last = before;
@@ -94,7 +140,12 @@ function eventLoop(): () => string[] {
     if (now[0] - last[0] >= 1000) [before, last] = [last, now];
     const [passed, cycles, micros] = now.map((value, at) => value - before[at]!) as Look;
     if (now[1] === 0) return [];
-    return [`eventloop_cycles:${now[1]}`, `eventloop_duration_sum:${now[2]}`, `instantaneous_eventloop_cycles_per_sec:${Math.round((cycles * 1000) / passed)}`, `instantaneous_eventloop_duration_usec:${Math.round(micros / Math.max(cycles, 1))}`];
+    return [
+      `eventloop_cycles:${now[1]}`,
+      `eventloop_duration_sum:${now[2]}`,
+      `instantaneous_eventloop_cycles_per_sec:${Math.round((cycles * 1000) / passed)}`,
+      `instantaneous_eventloop_duration_usec:${Math.round(micros / Math.max(cycles, 1))}`,
+    ];
   };
 }
 
@@ -122,7 +173,7 @@ export function replaceFile(link: string, bytes: Uint8Array): void {
   const file = openSync(part, "w", existsSync(path) ? statSync(path).mode & 0o777 : 0o600);
   try {
     try {
-      for (let done = 0; done < bytes.length; ) done += writeSync(file, bytes, done);
+      for (let done = 0; done < bytes.length;) done += writeSync(file, bytes, done);
       fsyncSync(file);
     } finally {
       closeSync(file);
@@ -144,10 +195,14 @@ export function replaceFile(link: string, bytes: Uint8Array): void {
 
 function parametersOf(text: Uint8Array): Parameter[] {
   const parameters: Parameter[] = [];
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     const name = text.indexOf(0, at);
     const end = text.indexOf(0, name + 1);
-    parameters.push({ name: decoder.decode(text.subarray(at + 1, name)), value: text.subarray(name + 1, end), isDefault: text[at] === 0x3d });
+    parameters.push({
+      name: decoder.decode(text.subarray(at + 1, name)),
+      value: text.subarray(name + 1, end),
+      isDefault: text[at] === 0x3d,
+    });
     at = end + 1;
   }
   return parameters;
@@ -176,7 +231,9 @@ function rewritten(text: string, parameters: readonly Parameter[], usersApart: b
     written.add(name);
     return own.map((line) => line.replace(/^=/, ""));
   });
-  const missing = [...lines].filter(([name]) => !written.has(name)).flatMap(([, own]) => own.filter((line) => !line.startsWith("=")));
+  const missing = [...lines]
+    .filter(([name]) => !written.has(name))
+    .flatMap(([, own]) => own.filter((line) => !line.startsWith("=")));
   while (kept.at(-1) === "") kept.pop();
   if (missing.length > 0 && !text.includes(GENERATED)) kept.push("", GENERATED);
   return `${[...kept, ...missing].join("\n")}\n`;
@@ -185,12 +242,15 @@ function rewritten(text: string, parameters: readonly Parameter[], usersApart: b
 const GENERATED = "# Generated by CONFIG REWRITE";
 
 /** A word as it stands in a configuration: in quotes where it would be read as something else. */
-const quoted = (word: Uint8Array) => (word.length > 0 && word.every((byte) => byte > 0x20 && byte < 0x7f && byte !== 0x22 && byte !== 0x27 && byte !== 0x5c) ? decoder.decode(word) : quote(word));
+const quoted = (word: Uint8Array) =>
+  word.length > 0 && word.every((byte) => byte > 0x20 && byte < 0x7f && byte !== 0x22 && byte !== 0x27 && byte !== 0x5c)
+    ? decoder.decode(word)
+    : quote(word);
 
 function wordsOf(value: Uint8Array): string {
   if (value.length === 0) return '""';
   const words: string[] = [];
-  for (let at = 0; at <= value.length; ) {
+  for (let at = 0; at <= value.length;) {
     const space = value.indexOf(0x20, at);
     const end = space < 0 ? value.length : space;
     words.push(quoted(value.subarray(at, end)));

@@ -19,7 +19,8 @@ const MOST = 2 ** 32;
 export type Say = (text: string, level?: number) => void;
 
 /** A line of the log, which shows how important it is as redis-server's do. */
-export const marked = (text: string, level?: number): string => (level === undefined ? text : `${".-*#"[level]} ${text}`);
+export const marked = (text: string, level?: number): string =>
+  level === undefined ? text : `${".-*#"[level]} ${text}`;
 
 /** What a server's start is given beside its settings. */
 export interface Surroundings {
@@ -42,17 +43,37 @@ export async function startServer(db: Cachelet, settings: HostSettings, surround
   const users = settings.aclFile && resolve(settings.aclFile);
   const tls = Object.fromEntries(Object.entries(settings.given).filter(([name]) => name.startsWith("tls-")));
   const replicates = instance.door.rarely((engine) => engine.parameter("tls-replication")) ?? "no";
-  const secured = settings.tlsPort || tls["tls-cert-file"] || replicates === "yes" ? new (await import("./tls.js")).Secured({ ...tls, "tls-replication": replicates }) : undefined;
+  const secured =
+    settings.tlsPort || tls["tls-cert-file"] || replicates === "yes"
+      ? new (await import("./tls.js")).Secured({ ...tls, "tls-replication": replicates })
+      : undefined;
   const cluster = settings.clusterPort ? resolve(settings.clusterFile) : "";
-  const files = serverFiles({ config: settings.configFile, users, cluster, supervisor: watcher, settings, store: () => instance.persistence?.store, ...(secured ? { tls: secured } : {}) });
+  const files = serverFiles({
+    config: settings.configFile,
+    users,
+    cluster,
+    supervisor: watcher,
+    settings,
+    store: () => instance.persistence?.store,
+    ...(secured ? { tls: secured } : {}),
+  });
   instance.door.setFiles(more?.(files) ?? files);
   instance.door.rarely((engine) => engine.set_log((level: number, text: string) => say(text, level)));
   if (users) loadUsers(db);
   // Who it is must outlive it.
   if (more) db.call("SENTINEL", "FLUSHCONFIG");
   const limit = Number(instance.door.rarely((engine) => engine.parameter("maxmemory")));
-  if (limit > MOST) say(`maxmemory ${limit} is more than WebAssembly can have: memory ends at ${MOST} bytes, and eviction begins there`);
-  await run(db, settings, secured, surroundings, more ? () => [`a sentinel, ${db.call("SENTINEL", "MYID")}: what it knows is kept in ${settings.configFile}`] : kept);
+  if (limit > MOST)
+    say(
+      `maxmemory ${limit} is more than WebAssembly can have: memory ends at ${MOST} bytes, and eviction begins there`,
+    );
+  await run(
+    db,
+    settings,
+    secured,
+    surroundings,
+    more ? () => [`a sentinel, ${db.call("SENTINEL", "MYID")}: what it knows is kept in ${settings.configFile}`] : kept,
+  );
 }
 
 /** Writes what nobody may be there to read. */
@@ -72,7 +93,13 @@ function loadUsers(db: Cachelet): void {
   }
 }
 
-async function run(db: Cachelet, settings: HostSettings, secured: Secured | undefined, { say, stays, signals = onSignals, takeOver = false }: Surroundings, about: typeof kept): Promise<void> {
+async function run(
+  db: Cachelet,
+  settings: HostSettings,
+  secured: Secured | undefined,
+  { say, stays, signals = onSignals, takeOver = false }: Surroundings,
+  about: typeof kept,
+): Promise<void> {
   if (secured) {
     db.instance.dialSecured = async (host, port) => {
       try {
@@ -134,15 +161,22 @@ async function run(db: Cachelet, settings: HostSettings, secured: Secured | unde
   if (settings.pidfile) writeFileSync(settings.pidfile, `${process.pid}\n`);
 
   for (const line of about(db, settings)) say(`  ${line}`);
-  for (const { host, port } of server.resp) say(`  RESP  ${port ? `${host}:${port}` : host}${port && port === settings.tlsPort ? "  (TLS)" : ""}`);
+  for (const { host, port } of server.resp)
+    say(`  RESP  ${port ? `${host}:${port}` : host}${port && port === settings.tlsPort ? "  (TLS)" : ""}`);
   if (settings.clusterPort) say(`  a cluster's node, whose bus is port ${settings.clusterPort}`);
-  for (const { host, port } of server.http) say(`  HTTP  http://${host.includes(":") ? `[${host}]` : host}:${port}/  (REST, WebSocket, console)`);
+  for (const { host, port } of server.http)
+    say(`  HTTP  http://${host.includes(":") ? `[${host}]` : host}:${port}/  (REST, WebSocket, console)`);
   if (noHttp) say(`  no HTTP: ${noHttp}`);
   if (settings.ignored.length > 0) say(`  parameters that say nothing here: ${settings.ignored.join(", ")}`);
 }
 
 /** Reads the database back. Clients are served from the beginning, and answered LOADING; a cluster's node is silent until it has its data. */
-async function load(db: Cachelet, { storage, recover, given, clusterPort }: HostSettings, takeOver: boolean, listen: () => Promise<Server>): Promise<void> {
+async function load(
+  db: Cachelet,
+  { storage, recover, given, clusterPort }: HostSettings,
+  takeOver: boolean,
+  listen: () => Promise<Server>,
+): Promise<void> {
   let server: Server | undefined;
   let refused: unknown;
   const onLoading = async () => {
@@ -154,7 +188,12 @@ async function load(db: Cachelet, { storage, recover, given, clusterPort }: Host
     }
   };
   try {
-    await openStore(db.instance, storeIn(resolve(storage)), { recover, takeOver, config: given, ...(clusterPort ? {} : { onLoading }) });
+    await openStore(db.instance, storeIn(resolve(storage)), {
+      recover,
+      takeOver,
+      config: given,
+      ...(clusterPort ? {} : { onLoading }),
+    });
   } catch (error) {
     await server?.close();
     // Whoever closed the database meanwhile ends the process.
@@ -169,13 +208,21 @@ function kept(db: Cachelet, settings: HostSettings): string[] {
   if (!recovered) return ["kept in memory alone; --storage FOLDER or --appendonly yes keeps it on the disk"];
   const get = (name: string) => (db.call("CONFIG", "GET", name) as Record<string, string>)[name]!;
   const log = get("appendonly") === "yes" ? `append log, appendfsync ${get("appendfsync")}` : "no append log";
-  const lines = [`kept in ${resolve(settings.storage)}: ${log}; ${get("save") ? `snapshots, save ${get("save")}` : "no save points"}`];
+  const lines = [
+    `kept in ${resolve(settings.storage)}: ${log}; ${get("save") ? `snapshots, save ${get("save")}` : "no save points"}`,
+  ];
   const { found, keys, snapshotAt, effects, bytes, ms, cut, lost } = recovered;
   if (found) {
-    const snapshot = snapshotAt > 0 ? `${keys} keys in the snapshot of ${new Date(snapshotAt).toISOString()}` : "no snapshot";
-    lines.push(`found ${snapshot}, ${effects} changes in the log: ${db.instance.figures().keys} keys of ${bytes} bytes, in ${Math.round(ms)} ms`);
+    const snapshot =
+      snapshotAt > 0 ? `${keys} keys in the snapshot of ${new Date(snapshotAt).toISOString()}` : "no snapshot";
+    lines.push(
+      `found ${snapshot}, ${effects} changes in the log: ${db.instance.figures().keys} keys of ${bytes} bytes, in ${Math.round(ms)} ms`,
+    );
   }
-  if (cut) lines.push(`cut off: the torn end of ${cut.object}, ${cut.bytes} bytes from byte ${cut.offset} on, as a crash leaves it`);
+  if (cut)
+    lines.push(
+      `cut off: the torn end of ${cut.object}, ${cut.bytes} bytes from byte ${cut.offset} on, as a crash leaves it`,
+    );
   for (const what of lost) lines.push(`lost: ${what}`);
   return lines;
 }
@@ -184,9 +231,14 @@ function kept(db: Cachelet, settings: HostSettings): string[] {
 export function explain(error: unknown): string {
   if (error instanceof UsageError || error instanceof UnsafeAddressError) return error.message;
   const { code, message, address, port } = error as Error & { code?: string; address?: string; port?: number };
-  if (error instanceof StorageError) return message.replace('Opened with recover "salvage"', "Started with --recover salvage");
-  if (code === "EADDRINUSE") return port === undefined || port < 0 ? `${address} is taken by another program` : `Failed listening on port ${port}: ${address}:${port} is taken by another program; choose another with --port or --http-port`;
-  if (code === "EACCES") return `${address}:${port} may not be opened by this user; choose another with --port or --http-port`;
+  if (error instanceof StorageError)
+    return message.replace('Opened with recover "salvage"', "Started with --recover salvage");
+  if (code === "EADDRINUSE")
+    return port === undefined || port < 0
+      ? `${address} is taken by another program`
+      : `Failed listening on port ${port}: ${address}:${port} is taken by another program; choose another with --port or --http-port`;
+  if (code === "EACCES")
+    return `${address}:${port} may not be opened by this user; choose another with --port or --http-port`;
   if (code === "EADDRNOTAVAIL") return `${address} is not an address of this machine`;
   return message ?? String(error);
 }

@@ -7,7 +7,11 @@ import type { Writable } from "node:stream";
 const SEVERITIES = ["debug", "info", "notice", "warning"];
 
 /** What writes lines into the system's log. `failed` is told once why it does not. */
-export function systemLog(ident: string, facility: string, failed: (why: string) => void): (text: string, level: number) => void {
+export function systemLog(
+  ident: string,
+  facility: string,
+  failed: (why: string) => void,
+): (text: string, level: number) => void {
   const loggers = new Map<string, Writable>();
   let isLost = false;
   const lose = (why: string) => {
@@ -16,7 +20,9 @@ export function systemLog(ident: string, facility: string, failed: (why: string)
   };
   const start = (severity: string): Writable => {
     // Not every logger can be told the process, and all take it in this form.
-    const child = spawn("logger", ["-t", `${ident}[${process.pid}]`, "-p", `${facility}.${severity}`], { stdio: ["pipe", "ignore", "ignore"] });
+    const child = spawn("logger", ["-t", `${ident}[${process.pid}]`, "-p", `${facility}.${severity}`], {
+      stdio: ["pipe", "ignore", "ignore"],
+    });
     child.on("error", (error: NodeJS.ErrnoException) => lose(error.code === "ENOENT" ? "is missing" : error.message));
     child.on("exit", (code, signal) => lose(`ended with ${signal ?? code}`));
     child.stdin.on("error", () => {});

@@ -29,7 +29,7 @@ export class Secured {
     const options = this.listeners.length > 0 ? tlsOptions(given) : undefined;
     const dial = replicates === "yes" ? securedDial(given) : undefined;
     for (const { renew } of this.listeners) renew!(options!);
-    (this.#given = given), (this.#dial = dial);
+    ((this.#given = given), (this.#dial = dial));
   }
 
   /** What the port takes. */
@@ -46,14 +46,25 @@ export class Secured {
  */
 function securedDial(given: Readonly<Record<string, string>>): Dial {
   const own: Record<string, string> = given["tls-client-cert-file"]
-    ? { "tls-cert-file": given["tls-client-cert-file"], "tls-key-file": given["tls-client-key-file"] ?? "", "tls-key-file-pass": given["tls-client-key-file-pass"] ?? "" }
+    ? {
+        "tls-cert-file": given["tls-client-cert-file"],
+        "tls-key-file": given["tls-client-key-file"] ?? "",
+        "tls-key-file-pass": given["tls-client-key-file-pass"] ?? "",
+      }
     : {};
-  const { clients: _, preferServerCiphers: __, ...options } = tlsOptions({ ...given, ...own, "tls-auth-clients": "yes" });
+  const {
+    clients: _,
+    preferServerCiphers: __,
+    ...options
+  } = tlsOptions({ ...given, ...own, "tls-auth-clients": "yes" });
   return async (host, port) => {
     const socket = connect({ host, port, ...(options as object), checkServerIdentity: () => undefined });
     await new Promise<void>((done, fail) => socket.once("secureConnect", done).once("error", fail));
     socket.setNoDelay(true);
-    const addresses = [`${socket.remoteAddress}:${socket.remotePort}`, `${socket.localAddress}:${socket.localPort}`] as const;
+    const addresses = [
+      `${socket.remoteAddress}:${socket.remotePort}`,
+      `${socket.localAddress}:${socket.localPort}`,
+    ] as const;
     return { ...streamOf(socket, Duplex.toWeb), addresses };
   };
 }
@@ -74,14 +85,24 @@ export function tlsOptions(given: Readonly<Record<string, string>>): TlsOptions 
   const ca = given["tls-ca-cert-file"] ? [read("tls-ca-cert-file")] : [];
   const folder = given["tls-ca-cert-dir"];
   if (folder) for (const file of readdirSync(folder)) ca.push(read("tls-ca-cert-dir", join(folder, file)));
-  const clients = CLIENTS[(text("tls-auth-clients") || "yes") as keyof typeof CLIENTS] ?? fail("tls-auth-clients", "is yes, no or optional");
-  if (clients !== "none" && ca.length === 0) fail("tls-auth-clients", "clients show a certificate unless it is no, which takes a tls-ca-cert-file or tls-ca-cert-dir");
+  const clients =
+    CLIENTS[(text("tls-auth-clients") || "yes") as keyof typeof CLIENTS] ??
+    fail("tls-auth-clients", "is yes, no or optional");
+  if (clients !== "none" && ca.length === 0)
+    fail(
+      "tls-auth-clients",
+      "clients show a certificate unless it is no, which takes a tls-ca-cert-file or tls-ca-cert-dir",
+    );
 
   const versions = (text("tls-protocols") || "tlsv1.2 tlsv1.3").split(/\s+/).sort();
-  if (versions.some((version) => version !== "tlsv1.2" && version !== "tlsv1.3")) fail("tls-protocols", "are TLSv1.2 and TLSv1.3");
+  if (versions.some((version) => version !== "tlsv1.2" && version !== "tlsv1.3"))
+    fail("tls-protocols", "are TLSv1.2 and TLSv1.3");
   const named = (version: string) => version.replace("tls", "TLS") as "TLSv1.2" | "TLSv1.3";
   // Redis has a list for each of the two versions, OpenSSL's names tell them apart.
-  const usual = (isNew: boolean) => DEFAULT_CIPHERS.split(":").filter((name) => name.startsWith("TLS_") === isNew).join(":");
+  const usual = (isNew: boolean) =>
+    DEFAULT_CIPHERS.split(":")
+      .filter((name) => name.startsWith("TLS_") === isNew)
+      .join(":");
   return {
     cert: read("tls-cert-file"),
     key: read("tls-key-file"),

@@ -5,7 +5,11 @@ import { request as secure } from "node:https";
 import type { Socket } from "node:net";
 
 const GUID = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
-const CONTINUATION = 0, BINARY = 2, CLOSE = 8, PING = 9, PONG = 10;
+const CONTINUATION = 0,
+  BINARY = 2,
+  CLOSE = 8,
+  PING = 9,
+  PONG = 10;
 
 /** Most bytes of a frame that is taken: what comes here is short. */
 const LONGEST = 1 << 20;
@@ -111,14 +115,24 @@ export class WebSocketClient {
 }
 
 /** Connects to a `ws://` or `wss://` address. Rejects with a {@link RefusedError} where trying again is no use. */
-export function connectWebSocket(url: URL, headers: Record<string, string>, listener: Listener): Promise<WebSocketClient> {
+export function connectWebSocket(
+  url: URL,
+  headers: Record<string, string>,
+  listener: Listener,
+): Promise<WebSocketClient> {
   const key = randomBytes(16).toString("base64");
   const address = new URL(url);
   address.protocol = url.protocol === "wss:" ? "https:" : "http:";
   address.username = address.password = "";
   return new Promise((done, fail) => {
     const request = (url.protocol === "wss:" ? secure : plain)(address, {
-      headers: { ...headers, connection: "Upgrade", upgrade: "websocket", "sec-websocket-key": key, "sec-websocket-version": "13" },
+      headers: {
+        ...headers,
+        connection: "Upgrade",
+        upgrade: "websocket",
+        "sec-websocket-key": key,
+        "sec-websocket-version": "13",
+      },
       timeout: LOOK,
     });
     request.on("timeout", () => request.destroy(new Error(`${url.host} does not answer`)));
@@ -130,7 +144,12 @@ export function connectWebSocket(url: URL, headers: Record<string, string>, list
       fail(statusCode >= 400 && statusCode < 500 && statusCode !== 429 ? new RefusedError(text) : new Error(text));
     });
     request.on("upgrade", (response: IncomingMessage, socket: Socket, head: Buffer) => {
-      if (response.headers["sec-websocket-accept"] !== createHash("sha1").update(key + GUID).digest("base64")) {
+      if (
+        response.headers["sec-websocket-accept"] !==
+        createHash("sha1")
+          .update(key + GUID)
+          .digest("base64")
+      ) {
         socket.destroy();
         return fail(new RefusedError(`${url.host} speaks no WebSocket`));
       }

@@ -36,7 +36,8 @@ export class WorkerLinks {
     this.#siblings = siblings;
     const dial = instance.join;
     instance.join = (host, port, connection, connected) => {
-      const to = host === siblings.host ? siblings.nodes.findIndex((node) => node.port === port || node.bus === port) : -1;
+      const to =
+        host === siblings.host ? siblings.nodes.findIndex((node) => node.port === port || node.bus === port) : -1;
       if (to < 0) return dial(host, port, connection, connected);
       const { port1, port2 } = new MessageChannel();
       send({ from, to, port, channel: port2 });
@@ -50,7 +51,10 @@ export class WorkerLinks {
     if (this.#instance.closed) return hangUp(channel);
     const { host, nodes } = this.#siblings;
     const peer = { address: `${host}:0`, local: `${host}:${port}`, node: port === nodes[to]!.bus };
-    const connection: Connection = this.#instance.connect(this.#transport(channel, from, () => connection), peer);
+    const connection: Connection = this.#instance.connect(
+      this.#transport(channel, from, () => connection),
+      peer,
+    );
   }
 
   /** Ends the links to a worker whose thread is gone. */

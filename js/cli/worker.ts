@@ -20,7 +20,9 @@ try {
   // How this platform connects to others.
   await ("Deno" in globalThis ? import("../platform/deno.js") : import("../platform/node.js"));
   const db = new Cachelet(new Instance(module));
-  const links = new WorkerLinks(db.instance, siblings, index, (call) => port.postMessage({ call } satisfies Notice, [call.channel]));
+  const links = new WorkerLinks(db.instance, siblings, index, (call) =>
+    port.postMessage({ call } satisfies Notice, [call.channel]),
+  );
   port.on("message", (order: Order) => {
     if ("call" in order) return links.accept(order.call);
     if ("gone" in order) return links.lose(order.gone);
@@ -33,7 +35,13 @@ try {
     }
   });
   const settings = configured(options, db.instance.door);
-  await startServer(db, settings, { say: (text, level) => tell({ say: marked(text, level) }), watcher: "no", takeOver, signals, stays: () => tell({ stays: true }) });
+  await startServer(db, settings, {
+    say: (text, level) => tell({ say: marked(text, level) }),
+    watcher: "no",
+    takeOver,
+    signals,
+    stays: () => tell({ stays: true }),
+  });
   tell({ ready: true });
 } catch (error) {
   tell({ failed: explain(error) });

@@ -26,7 +26,14 @@ export interface Start {
 export type Order = { id: number; args: Arg[] } | { signal: "SIGINT" | "SIGTERM" } | { call: Call } | { gone: number };
 
 /** What a thread tells. */
-export type Notice = { say: string } | { ready: true } | { failed: string } | { stays: true } | { call: Call } | { id: number; reply: Reply } | { id: number; error: string };
+export type Notice =
+  | { say: string }
+  | { ready: true }
+  | { failed: string }
+  | { stays: true }
+  | { call: Call }
+  | { id: number; reply: Reply }
+  | { id: number; error: string };
 
 /** Before the second start of a thread that dies again and again, in milliseconds: twice as long each time, up to the most. */
 const PAUSE = 500;
@@ -57,7 +64,11 @@ class WorkerNode implements ClusterNode {
   #last = 0;
   readonly #asked = new Map<number, { done(reply: Reply): void; fail(error: Error): void }>();
 
-  constructor(readonly index: number, readonly options: Options, readonly events: Whole) {}
+  constructor(
+    readonly index: number,
+    readonly options: Options,
+    readonly events: Whole,
+  ) {}
 
   get name(): string {
     return `worker ${this.index + 1}`;
@@ -77,7 +88,13 @@ class WorkerNode implements ClusterNode {
 
   /** Starts its thread; resolves when it serves, and rejects with what was wrong when it ends before that. */
   async start(module: WebAssembly.Module, takeOver = false): Promise<void> {
-    const workerData: Start = { module, options: this.options, takeOver, index: this.index, siblings: this.events.siblings() };
+    const workerData: Start = {
+      module,
+      options: this.options,
+      takeOver,
+      index: this.index,
+      siblings: this.events.siblings(),
+    };
     const thread = new Worker(new URL("./worker.js", import.meta.url), { workerData });
     this.#thread = thread;
     this.#started = Date.now();
@@ -156,9 +173,11 @@ export async function serveWorkers(module: WebAssembly.Module, options: Options,
   const { workers, replicas, storage, pidfile, bind } = options.settings;
   const root = resolve(storage || ".");
   // Where they meet is how clients are told of them: no address that stands for all.
-  const host = bind.find((address) => /^[\d.]+$|^[\da-f:]+$/i.test(address) && !/^[0.:]+$/.test(address)) ?? "127.0.0.1";
+  const host =
+    bind.find((address) => /^[\d.]+$|^[\da-f:]+$/i.test(address) && !/^[0.:]+$/.test(address)) ?? "127.0.0.1";
   const folderOf = (worker: number) => resolve(root, `worker-${worker + 1}`);
-  if (existsSync(`${folderOf(workers)}/nodes.conf`)) throw new UsageError(`${root} is of more than ${workers} workers: their slots would have no node`);
+  if (existsSync(`${folderOf(workers)}/nodes.conf`))
+    throw new UsageError(`${root} is of more than ${workers} workers: their slots would have no node`);
   let isServing = false;
   let isEnding = false;
   let worst = 0;
@@ -177,8 +196,15 @@ export async function serveWorkers(module: WebAssembly.Module, options: Options,
   };
   const replace = async (node: WorkerNode) => {
     // Without storage it would come back empty, and its replicas would follow it there: one of them takes its place first.
-    const heir = await heirOf(node, nodes.filter(({ isThere }) => isThere));
-    if (heir) await heir.ask("CLUSTER", "FAILOVER", "TAKEOVER").then(() => say(`${heir.name} took the place of ${node.name}`), () => {});
+    const heir = await heirOf(
+      node,
+      nodes.filter(({ isThere }) => isThere),
+    );
+    if (heir)
+      await heir.ask("CLUSTER", "FAILOVER", "TAKEOVER").then(
+        () => say(`${heir.name} took the place of ${node.name}`),
+        () => {},
+      );
     await node.rest();
     if (isEnding || node.isThere) return;
     try {
@@ -231,6 +257,11 @@ export async function serveWorkers(module: WebAssembly.Module, options: Options,
   }
   if (pidfile) writeFileSync(pidfile, `${process.pid}\n`);
   const { port, httpPort } = nodes[0]!.options.settings;
-  say(`  RESP  ${host}:${port} to ${Number(port) + workers - 1}: a cluster, for cluster clients; others are answered MOVED for most keys`);
-  if (Number(httpPort) > 0) say(`  HTTP  http://${host}:${httpPort}/ to ${Number(httpPort) + workers - 1}: each has the keys and the figures of one worker`);
+  say(
+    `  RESP  ${host}:${port} to ${Number(port) + workers - 1}: a cluster, for cluster clients; others are answered MOVED for most keys`,
+  );
+  if (Number(httpPort) > 0)
+    say(
+      `  HTTP  http://${host}:${httpPort}/ to ${Number(httpPort) + workers - 1}: each has the keys and the figures of one worker`,
+    );
 }

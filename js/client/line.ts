@@ -13,7 +13,11 @@ export interface Line {
 /** A session of commands with their replies. */
 export interface Session {
   /** Runs commands, as a transaction where `atomic`; errors are among the replies. Answers at once the number of the sending. */
-  perform(commands: readonly (readonly Arg[])[], atomic: boolean, binary: boolean): { number: number; done: Promise<Reply[] | null> };
+  perform(
+    commands: readonly (readonly Arg[])[],
+    atomic: boolean,
+    binary: boolean,
+  ): { number: number; done: Promise<Reply[] | null> };
   close(): void;
 }
 
@@ -47,7 +51,11 @@ export class LineSession implements Session {
     first.resolve(first.replies);
   }
 
-  perform(commands: readonly (readonly Arg[])[], atomic: boolean, binary: boolean): { number: number; done: Promise<Reply[] | null> } {
+  perform(
+    commands: readonly (readonly Arg[])[],
+    atomic: boolean,
+    binary: boolean,
+  ): { number: number; done: Promise<Reply[] | null> } {
     const wire = atomic ? [["MULTI"], ...commands, ["EXEC"]] : commands;
     if (wire.length === 0) return { number: 0, done: Promise.resolve([]) };
     const bytes = wire.length === 1 ? encodeCommand(wire[0]!) : concat(wire.map((args) => encodeCommand(args)));

@@ -32,7 +32,9 @@ export function isMarked(args: readonly Arg[], mark: Mark): boolean {
 /** Whether a command may hold a secret, so that it must not be kept: wherever a word stands that comes before one. */
 export function hasSecret(args: readonly Arg[]): boolean {
   const name = word(args[0]);
-  const [rule, first] = Object.hasOwn(SECRETS, name) ? [SECRETS[name]!, 1] : [SECRETS[`${name}|${word(args[1])}`] ?? "", 2];
+  const [rule, first] = Object.hasOwn(SECRETS, name)
+    ? [SECRETS[name]!, 1]
+    : [SECRETS[`${name}|${word(args[1])}`] ?? "", 2];
   if (rule === "*") return args.length > first;
   const words = rule.split(" ").filter((_, index) => index % 2 === 1);
   return args.slice(first, -1).some((arg) => words.some((one) => one !== "" && one.toLowerCase() === word(arg)));

@@ -60,10 +60,15 @@ export function openWith(module: WebAssembly.Module, options: OpenOptions = {}):
 }
 
 /** Opens a database on a compiled engine, and reads back what its storage has. */
-export async function openStored(module: WebAssembly.Module, { replicaOf, ...options }: OpenOptions): Promise<Cachelet> {
+export async function openStored(
+  module: WebAssembly.Module,
+  { replicaOf, ...options }: OpenOptions,
+): Promise<Cachelet> {
   if (replicaOf !== undefined) {
     const { openReplica } = await import("./replica.js");
-    return openReplica(replicaOf, (config) => openStored(module, { ...options, config: { ...options.config, ...config } }));
+    return openReplica(replicaOf, (config) =>
+      openStored(module, { ...options, config: { ...options.config, ...config } }),
+    );
   }
   if (!options.storage) return openWith(module, options);
   const instance = prepare(module, options);

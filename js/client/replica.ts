@@ -19,16 +19,31 @@ const WAIT = 60_000;
 /** Reads a master's address, `redis://user:password@host:port`. */
 export function masterAt(address: string): Master {
   const url = URL.canParse(address) ? new URL(address) : undefined;
-  if (url?.protocol !== "redis:" || !url.hostname || url.pathname.length > 1) throw new RangeError(`replicaOf: "${address.replace(/\/\/.*@/s, "//…@")}" does not look like redis://user:password@host:port`);
+  if (url?.protocol !== "redis:" || !url.hostname || url.pathname.length > 1)
+    throw new RangeError(
+      `replicaOf: "${address.replace(/\/\/.*@/s, "//…@")}" does not look like redis://user:password@host:port`,
+    );
   const host = url.hostname.replace(/^\[(.*)\]$/, "$1");
-  return { host, port: Number(url.port || 6379), user: decodeURIComponent(url.username), password: decodeURIComponent(url.password) };
+  return {
+    host,
+    port: Number(url.port || 6379),
+    user: decodeURIComponent(url.username),
+    password: decodeURIComponent(url.password),
+  };
 }
 
 /** The settings with which a database follows a master. */
-export const settingsFor = (master: Master): Record<string, string> => ({ masteruser: master.user, masterauth: master.password, replicaof: `${master.host} ${master.port}` });
+export const settingsFor = (master: Master): Record<string, string> => ({
+  masteruser: master.user,
+  masterauth: master.password,
+  replicaof: `${master.host} ${master.port}`,
+});
 
 /** Opens a database that follows the master at `address`: `open` is given the settings for that. Resolves when it has the master's data. */
-export async function openReplica(address: string, open: (config: Record<string, string>) => Promise<Cachelet>): Promise<Cachelet> {
+export async function openReplica(
+  address: string,
+  open: (config: Record<string, string>) => Promise<Cachelet>,
+): Promise<Cachelet> {
   const master = masterAt(address);
   const db = await open(settingsFor(master));
   const arrivals = new Arrivals(db.instance);
@@ -48,7 +63,10 @@ export class Arrivals {
   readonly #waiting = new Set<() => void>();
 
   /** `inTurns` says that the link to the master is there now and then, and while somebody needs it. */
-  constructor(instance: Instance, readonly inTurns = false) {
+  constructor(
+    instance: Instance,
+    readonly inTurns = false,
+  ) {
     this.#instance = instance;
     this.#session = instance.door.open(true);
     instance.heard = () => this.#waiting.forEach((look) => look());
@@ -86,7 +104,10 @@ export class Arrivals {
   async first({ host, port }: Master, db: Cachelet): Promise<void> {
     const hasData = db.recovered?.found ?? false;
     await this.reached(0, PATIENCE).catch((error: unknown) => {
-      if (!hasData) throw new Error(`the master at ${host}:${port} gave no data within ${PATIENCE / 1000} seconds`, { cause: error });
+      if (!hasData)
+        throw new Error(`the master at ${host}:${port} gave no data within ${PATIENCE / 1000} seconds`, {
+          cause: error,
+        });
     });
   }
 
@@ -110,13 +131,16 @@ export class Arrivals {
 }
 
 /** Whether a command was refused because this is a replica. */
-export const isRefused = (error: unknown) => error instanceof ReplyError && (error.code === "READONLY" || (error.cause as ReplyError | undefined)?.code === "READONLY");
+export const isRefused = (error: unknown) =>
+  error instanceof ReplyError &&
+  (error.code === "READONLY" || (error.cause as ReplyError | undefined)?.code === "READONLY");
 
 /** What concerns more than this database. */
 const PASSED = /^(publish|spublish|watch|unwatch)$/i;
 
 /** Whether some of these commands are the master's, whatever they would be answered here. */
-export const concernsMaster = (commands: readonly (readonly Arg[])[]) => commands.some(([name]) => PASSED.test(String(name)));
+export const concernsMaster = (commands: readonly (readonly Arg[])[]) =>
+  commands.some(([name]) => PASSED.test(String(name)));
 
 /** Runs commands here, or at the master. */
 export class ReplicaExecutor extends LocalExecutor {
@@ -147,7 +171,11 @@ export class ReplicaExecutor extends LocalExecutor {
     return reply!;
   }
 
-  override async batch(commands: readonly (readonly Arg[])[], atomic: boolean, binary: boolean): Promise<Reply[] | null> {
+  override async batch(
+    commands: readonly (readonly Arg[])[],
+    atomic: boolean,
+    binary: boolean,
+  ): Promise<Reply[] | null> {
     if (!this.#watches && !concernsMaster(commands)) {
       try {
         const replies = await super.batch(commands, atomic, binary);
@@ -199,12 +227,14 @@ export class ReplicaExecutor extends LocalExecutor {
 
   /** Asks the master; resolves when what that changed is here. */
   async #ask(there: Upstream, commands: readonly (readonly Arg[])[], binary: boolean): Promise<Reply[]> {
-    if (there.database !== this.database) void there.ask(["SELECT", (there.database = this.database)], false).catch(() => {});
+    if (there.database !== this.database)
+      void there.ask(["SELECT", (there.database = this.database)], false).catch(() => {});
     const replies = commands.map((args) => there.ask(args, binary));
     const role = there.ask(["ROLE"], false);
     const all = await Promise.all([...replies, role]);
     const place = all.pop() as Reply[] | ReplyError;
-    if (!(place instanceof ReplyError)) await this.arrivals.reached(Number(place[0] === "master" ? place[1] : place[4]));
+    if (!(place instanceof ReplyError))
+      await this.arrivals.reached(Number(place[0] === "master" ? place[1] : place[4]));
     return all;
   }
 

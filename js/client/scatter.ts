@@ -63,7 +63,8 @@ export function keySlot(key: Arg): number {
   const close = open < 0 ? -1 : bytes.indexOf(0x7d, open);
   const isTagged = close > open + 1;
   let crc = 0;
-  for (let at = isTagged ? open + 1 : 0, end = isTagged ? close : bytes.length; at < end; at++) crc = ((crc << 8) & 0xffff) ^ crcs[(crc >> 8) ^ bytes[at]!]!;
+  for (let at = isTagged ? open + 1 : 0, end = isTagged ? close : bytes.length; at < end; at++)
+    crc = ((crc << 8) & 0xffff) ^ crcs[(crc >> 8) ^ bytes[at]!]!;
   return crc & 16383;
 }
 
@@ -74,7 +75,8 @@ const CONTAINER = "|";
 function byName(table: Readonly<Record<string, string>>): Map<string, string> {
   const groups = new Map<string, string>();
   for (const [group, names] of Object.entries(table)) {
-    for (const name of names.split(" ")) groups.set(name, group).set(name.replace(/\|.*/, ""), name.includes("|") ? CONTAINER : group);
+    for (const name of names.split(" "))
+      groups.set(name, group).set(name.replace(/\|.*/, ""), name.includes("|") ? CONTAINER : group);
   }
   return groups;
 }
@@ -96,18 +98,27 @@ export function keysOf(args: Args): number[] {
     const [, after, from, isCount, rest] = /^(?:([A-Z]+)>)?(-?\d+)(#?),?(.*)$/.exec(place)!;
     let first = Number(from);
     if (after) {
-      const found = args.map((arg) => (isBytes(arg) ? arg.length : String(arg).length) === after.length && word(arg) === after.toLowerCase());
+      const found = args.map(
+        (arg) => (isBytes(arg) ? arg.length : String(arg).length) === after.length && word(arg) === after.toLowerCase(),
+      );
       const at = first < 0 ? found.lastIndexOf(true, args.length + first) : found.indexOf(true, first);
       if (at < 0) continue;
       first = at + 1;
     }
-    const [last, step, share = 1] = isCount ? [0, Number(rest)] : (rest!.split(",").map(Number) as [number, number, number?]);
+    const [last, step, share = 1] = isCount
+      ? [0, Number(rest)]
+      : (rest!.split(",").map(Number) as [number, number, number?]);
     if (isCount) {
       // A number that is none is the node's to complain of.
       const count = Number(word(args[first]));
       for (let key = first + 1, i = 0; i < count && key < args.length; i++, key += step) keys.push(key);
     } else {
-      const end = last >= 0 ? first + last : share > 1 ? first + Math.floor((args.length - first) / share) + last : args.length + last;
+      const end =
+        last >= 0
+          ? first + last
+          : share > 1
+            ? first + Math.floor((args.length - first) / share) + last
+            : args.length + last;
       for (let key = first; key <= end && key < args.length; key += step) keys.push(key);
     }
   }
@@ -139,7 +150,10 @@ const sum = (replies: Reply[]) => {
 };
 
 /** The least reply; of lists the least of each place. */
-const least = (replies: Reply[]): Reply => replies.reduce((one, other) => (Array.isArray(one) ? one.map((item, at) => least([item, (other as Reply[])[at]!])) : other! < one! ? other : one));
+const least = (replies: Reply[]): Reply =>
+  replies.reduce((one, other) =>
+    Array.isArray(one) ? one.map((item, at) => least([item, (other as Reply[])[at]!])) : other! < one! ? other : one,
+  );
 
 /** What becomes of the replies of several nodes, none of which is an error. */
 const JOINS: Readonly<Record<string, (replies: Reply[]) => Reply>> = {
@@ -173,7 +187,10 @@ export class Scatter<N> {
         return { parts: [], join: () => error };
       }
     });
-    await this.#deliver(plans.flatMap(({ parts }) => parts), binary);
+    await this.#deliver(
+      plans.flatMap(({ parts }) => parts),
+      binary,
+    );
     return plans.map(({ parts, join }) => join(parts.map(({ reply }) => reply!)));
   }
 
@@ -201,7 +218,12 @@ export class Scatter<N> {
   }
 
   async #isMoved(reply: Reply | undefined, node: N): Promise<boolean> {
-    return reply instanceof ReplyError && reply.code === "MOVED" && this.#nodes.moved !== undefined && this.#nodes.moved(reply, node);
+    return (
+      reply instanceof ReplyError &&
+      reply.code === "MOVED" &&
+      this.#nodes.moved !== undefined &&
+      this.#nodes.moved(reply, node)
+    );
   }
 
   /** Has each part answered by its node, or by the one that it says serves the slot now. */
@@ -217,7 +239,12 @@ export class Scatter<N> {
       const again: Part<N>[] = [];
       await Promise.all(
         [...batches].map(async ([node, batch]) => {
-          const replies = (await this.#nodes.send(node, batch.map(({ args }) => args), false, binary))!;
+          const replies = (await this.#nodes.send(
+            node,
+            batch.map(({ args }) => args),
+            false,
+            binary,
+          ))!;
           for (const [at, part] of batch.entries()) {
             part.reply = replies[at]!;
             if (part.slot !== undefined && tries < TRIES && (await this.#isMoved(part.reply, node))) again.push(part);
@@ -232,8 +259,10 @@ export class Scatter<N> {
     const name = word(args[0]);
     const first = () => this.#nodes.all()[0]!;
     const whole = (part: Omit<Part<N>, "args">): Plan<N> => ({ parts: [{ ...part, args }], join: ([reply]) => reply! });
-    if (name === "multi" || name === "exec" || name === "discard") throw new ReplyError(`ERR ${name.toUpperCase()} needs a connection to one node: multi() gathers a transaction`);
-    if ((name === "select" && /^[1-9]\d*$/.test(word(args[1]))) || name === "swapdb" || name === "move") throw new ReplyError(`ERR ${name.toUpperCase()} is not allowed in cluster mode`);
+    if (name === "multi" || name === "exec" || name === "discard")
+      throw new ReplyError(`ERR ${name.toUpperCase()} needs a connection to one node: multi() gathers a transaction`);
+    if ((name === "select" && /^[1-9]\d*$/.test(word(args[1]))) || name === "swapdb" || name === "move")
+      throw new ReplyError(`ERR ${name.toUpperCase()} is not allowed in cluster mode`);
     if (name === "scan" && args.length > 1) return this.#scan(args, binary);
     if (name === "unwatch" && this.#watched !== undefined) {
       const slot = this.#watched;
@@ -245,7 +274,10 @@ export class Scatter<N> {
     if (keys.length === 0) {
       // What tells of one node tells of the first.
       if (policy === undefined || (policy === "special" && !isMarked(args, "allKeys"))) return whole({ node: first() });
-      return joined(this.#nodes.all().map((node) => ({ args, node })), policy);
+      return joined(
+        this.#nodes.all().map((node) => ({ args, node })),
+        policy,
+      );
     }
     if (policy !== undefined) return split(args, keys, policy);
     const slot = slotOf(args)!;
@@ -268,7 +300,8 @@ export class Scatter<N> {
       join([reply]) {
         if (!Array.isArray(reply)) return reply!;
         const left = BigInt(word(reply[0] as Arg));
-        const next = left !== 0n ? left | (BigInt(at) << CURSOR_BITS) : at + 1 < nodes.length ? BigInt(at + 1) << CURSOR_BITS : 0n;
+        const next =
+          left !== 0n ? left | (BigInt(at) << CURSOR_BITS) : at + 1 < nodes.length ? BigInt(at + 1) << CURSOR_BITS : 0n;
         return [binary ? encode(String(next)) : String(next), reply[1]!];
       },
     };
@@ -282,7 +315,7 @@ function joined<N>(parts: readonly Part<N>[], policy: string): Plan<N> {
     join(replies) {
       const error = replies.find((reply) => reply instanceof ReplyError);
       if (policy === "one_succeeded") return replies.find((reply) => !(reply instanceof ReplyError)) ?? error!;
-      return error ?? (JOINS[policy]?.(replies) ?? replies[0]!);
+      return error ?? JOINS[policy]?.(replies) ?? replies[0]!;
     },
   };
 }
@@ -291,7 +324,8 @@ function joined<N>(parts: readonly Part<N>[], policy: string): Plan<N> {
 function split<N>(args: Args, keys: readonly number[], policy: string): Plan<N> {
   // A value stands behind each key of MSET.
   const step = keys.length > 1 ? keys[1]! - keys[0]! : args.length - keys[0]!;
-  if ((args.length - keys[0]!) % step !== 0) throw new ReplyError(`ERR wrong number of arguments for '${word(args[0])}' command`);
+  if ((args.length - keys[0]!) % step !== 0)
+    throw new ReplyError(`ERR wrong number of arguments for '${word(args[0])}' command`);
   const slots = new Map<number, { args: Arg[]; places: number[] }>();
   keys.forEach((at, place) => {
     const slot = keySlot(args[at]!);
@@ -308,7 +342,9 @@ function split<N>(args: Args, keys: readonly number[], policy: string): Plan<N> 
       const error = replies.find((reply) => reply instanceof ReplyError);
       if (error) return error;
       const all: Reply[] = [];
-      parts.forEach(({ places }, part) => places.forEach((place, at) => (all[place] = (replies[part] as Reply[])[at]!)));
+      parts.forEach(({ places }, part) =>
+        places.forEach((place, at) => (all[place] = (replies[part] as Reply[])[at]!)),
+      );
       return all;
     },
   };

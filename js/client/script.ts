@@ -9,7 +9,11 @@ export interface ScriptOptions<K extends number = number> {
 }
 
 /** The arguments of a script: its keys, and any others. */
-export type ScriptArgs<K extends number, T extends Arg[] = []> = number extends K ? Arg[] : T["length"] extends K ? [...T, ...Arg[]] : ScriptArgs<K, [...T, Arg]>;
+export type ScriptArgs<K extends number, T extends Arg[] = []> = number extends K
+  ? Arg[]
+  : T["length"] extends K
+    ? [...T, ...Arg[]]
+    : ScriptArgs<K, [...T, Arg]>;
 
 /** A script as a function. `R` is what it answers. */
 export type Script<K extends number = number> = <R = Reply>(...args: ScriptArgs<K>) => R;
@@ -18,4 +22,5 @@ export type Script<K extends number = number> = <R = Reply>(...args: ScriptArgs<
 export type PromisedScript<K extends number = number> = <R = Reply>(...args: ScriptArgs<K>) => Promise<R>;
 
 /** Whether an error says that the server does not know the script, and not one of the script's own. */
-export const isUnknown = (error: unknown): boolean => (error as Error).message.startsWith("NOSCRIPT No matching script");
+export const isUnknown = (error: unknown): boolean =>
+  (error as Error).message.startsWith("NOSCRIPT No matching script");

@@ -15,10 +15,19 @@ export interface Master {
 }
 
 /** The first command of a session, which says who asks. */
-const greeting = ({ user, password }: Master): Arg[] => ["HELLO", 3, ...(password ? ["AUTH", user || "default", password] : [])];
+const greeting = ({ user, password }: Master): Arg[] => [
+  "HELLO",
+  3,
+  ...(password ? ["AUTH", user || "default", password] : []),
+];
 
 /** A session for who speaks RESP3 itself: what comes behind the greeting goes to `take`. Ended, too, for who is not let in. */
-export function lineTo(dial: Dial | undefined, master: Master, take: (bytes: Uint8Array) => void, ended: () => void): Transport {
+export function lineTo(
+  dial: Dial | undefined,
+  master: Master,
+  take: (bytes: Uint8Array) => void,
+  ended: () => void,
+): Transport {
   let held: Uint8Array | undefined = new Uint8Array();
   const receive = (bytes: Uint8Array) => {
     if (!held) return take(bytes);
@@ -50,7 +59,11 @@ export class Upstream implements Connection {
 
   /** @param pushed is told of what comes without having been asked for */
   constructor(dial: Dial | undefined, master: Master, pushed: (push: Reply) => void = () => {}) {
-    this.#inbox = new Inbox(false, (reply, isPush) => (isPush ? pushed(reply) : this.#take(reply)), () => this.#end());
+    this.#inbox = new Inbox(
+      false,
+      (reply, isPush) => (isPush ? pushed(reply) : this.#take(reply)),
+      () => this.#end(),
+    );
     this.#transport = link(dial, master.host, master.port, this);
     this.greeting = this.ask(greeting(master), false);
     // Whoever is not let in hears of it by what is asked next, too, where the server has a password.

@@ -5,14 +5,19 @@ import { checkParts, partOf } from "./index.js";
 import { type FromThread, host, type ToThread } from "./thread.js";
 
 /** What is used of a dedicated worker's scope. */
-const scope = globalThis as unknown as { postMessage(message: FromThread): void; onmessage: (event: MessageEvent<ToThread>) => void };
+const scope = globalThis as unknown as {
+  postMessage(message: FromThread): void;
+  onmessage: (event: MessageEvent<ToThread>) => void;
+};
 
 const take = host(
   (message) => scope.postMessage(message),
   async ({ module, config, storage, part, parts }) => {
     if (storage === undefined) return openStored(module, { config });
     const prefix = `cachelet:${storage}/`;
-    const names = (await indexedDB.databases()).flatMap(({ name }) => (name?.startsWith(prefix) ? [name.slice(prefix.length)] : []));
+    const names = (await indexedDB.databases()).flatMap(({ name }) =>
+      name?.startsWith(prefix) ? [name.slice(prefix.length)] : [],
+    );
     checkParts(names, parts, storage);
     return openStored(module, { config, storage: databaseIn(`${storage}/${partOf(part, parts)}`) });
   },

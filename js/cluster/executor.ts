@@ -12,7 +12,8 @@ import type { Thread } from "./thread.js";
 const SLOTS = 16384;
 
 /** Who has the keys of a slot. */
-const ownerOf = (threads: readonly Thread[], slot: number): Thread => threads[Math.floor((slot * threads.length) / SLOTS)]!;
+const ownerOf = (threads: readonly Thread[], slot: number): Thread =>
+  threads[Math.floor((slot * threads.length) / SLOTS)]!;
 
 /** One session at all threads. */
 export class ClusterExecutor implements Executor {
@@ -116,11 +117,15 @@ class Router implements Connection {
     const answer = (text: string) => void (this.#isOver || this.#transport.write(encode(text)));
     const refuse = (error: Error) => answer(`-${error instanceof ReplyError ? "" : "ERR "}${error.message}\r\n`);
     // A message is published at one thread, whichever that is.
-    if (/^P?SUBSCRIBE$/i.test(String(args[0]))) for (const thread of this.#threads) this.#line(thread).send(bytes.slice());
+    if (/^P?SUBSCRIBE$/i.test(String(args[0])))
+      for (const thread of this.#threads) this.#line(thread).send(bytes.slice());
     else if (isForAll(args)) {
       // It may take its time: on sessions of its own.
       const executor = new ClusterExecutor(this.#threads);
-      executor.run(args, false).then((reply) => answer(wire(reply)), refuse).finally(() => executor.close());
+      executor
+        .run(args, false)
+        .then((reply) => answer(wire(reply)), refuse)
+        .finally(() => executor.close());
     } else {
       try {
         this.#line(ownerOf(this.#threads, slotOf(args) ?? 0)).send(bytes);
@@ -134,11 +139,14 @@ class Router implements Connection {
   #line(thread: Thread): ReturnType<Thread["line"]> {
     const there = this.#lines.get(thread);
     if (there) return there;
-    const line = thread.line(whole((bytes) => void this.#transport.write(bytes)), () => {
-      if (this.#isOver) return;
-      this.close();
-      this.#end(thread.error);
-    });
+    const line = thread.line(
+      whole((bytes) => void this.#transport.write(bytes)),
+      () => {
+        if (this.#isOver) return;
+        this.close();
+        this.#end(thread.error);
+      },
+    );
     this.#lines.set(thread, line);
     return line;
   }
@@ -152,7 +160,10 @@ class Router implements Connection {
 }
 
 /** A reply of WAIT, WAITAOF or SAVE as it is sent. */
-const wire = (reply: Reply): string => (Array.isArray(reply) ? `*${reply.length}\r\n${reply.map(wire).join("")}` : `${typeof reply === "number" ? ":" : "+"}${reply}\r\n`);
+const wire = (reply: Reply): string =>
+  Array.isArray(reply)
+    ? `*${reply.length}\r\n${reply.map(wire).join("")}`
+    : `${typeof reply === "number" ? ":" : "+"}${reply}\r\n`;
 
 /** Passes on what is whole: between two parts of a message another thread's would be a part of it. */
 function whole(take: (bytes: Uint8Array) => void): (bytes: Uint8Array) => void {

@@ -19,22 +19,37 @@ export interface ClusterOptions {
 }
 
 /** Starts a thread; `hear` takes what it says, `lost` is told when it is gone. */
-export type Spawn = (hear: (message: FromThread) => void, lost: (error: unknown) => void) => { say(message: ToThread): void; end(): unknown };
+export type Spawn = (
+  hear: (message: FromThread) => void,
+  lost: (error: unknown) => void,
+) => { say(message: ToThread): void; end(): unknown };
 
 /** Opens a cluster on threads that `spawn` starts. */
-export async function openOn({ workers: parts, storage, config = {} }: ClusterOptions, module: () => Promise<WebAssembly.Module>, spawn: Spawn): Promise<Portable> {
-  if (!Number.isInteger(parts) || parts < 1 || parts > 1024) throw new RangeError(`workers is a number from 1 to 1024, not ${parts}`);
+export async function openOn(
+  { workers: parts, storage, config = {} }: ClusterOptions,
+  module: () => Promise<WebAssembly.Module>,
+  spawn: Spawn,
+): Promise<Portable> {
+  if (!Number.isInteger(parts) || parts < 1 || parts > 1024)
+    throw new RangeError(`workers is a number from 1 to 1024, not ${parts}`);
   const compiled = await module();
   const threads: Thread[] = [];
   const ends: (() => unknown)[] = [];
   const end = () => Promise.all(ends.map((end) => end()));
   for (let part = 1; part <= parts; part++) {
     const thread: Thread = new Thread((message) => worker.say(message));
-    const worker = spawn((message) => thread.hear(message), (error) => thread.lose(error));
+    const worker = spawn(
+      (message) => thread.hear(message),
+      (error) => thread.lose(error),
+    );
     threads.push(thread);
     ends.push(() => worker.end());
   }
-  const done = await Promise.allSettled(threads.map((thread, at) => thread.ask("open", { module: compiled, config: { databases: 1, ...config }, storage, part: at + 1, parts })));
+  const done = await Promise.allSettled(
+    threads.map((thread, at) =>
+      thread.ask("open", { module: compiled, config: { databases: 1, ...config }, storage, part: at + 1, parts }),
+    ),
+  );
   const failed = done.find(({ status }) => status === "rejected") as PromiseRejectedResult | undefined;
   if (failed) {
     await Promise.allSettled(threads.map((thread) => thread.ask("close")));
@@ -58,6 +73,7 @@ export const partOf = (part: number, parts: number): string => `${part}-of-${par
 export function checkParts(names: readonly string[], parts: number, storage: string): void {
   for (const name of names) {
     const of = /^\d+-of-(\d+)$/.exec(name)?.[1];
-    if (of !== undefined && Number(of) !== parts) throw new RangeError(`${storage} was stored by ${of} workers: open it with as many, not with ${parts}`);
+    if (of !== undefined && Number(of) !== parts)
+      throw new RangeError(`${storage} was stored by ${of} workers: open it with as many, not with ${parts}`);
   }
 }

@@ -108,7 +108,10 @@ export class Thread {
 const HELLO = encodeCommand(["HELLO", 3]);
 
 /** The thread's side; answers what takes the program's messages. */
-export function host(say: (message: FromThread) => void, open: (opening: Opening) => Promise<Cachelet>): (message: ToThread) => void {
+export function host(
+  say: (message: FromThread) => void,
+  open: (opening: Opening) => Promise<Cachelet>,
+): (message: ToThread) => void {
   const sessions = new Map<number, Connection>();
   let db: Cachelet | undefined;
   const obey = async ({ order, opening }: Question) => {
@@ -119,7 +122,10 @@ export function host(say: (message: FromThread) => void, open: (opening: Opening
   return (message) => {
     if (!Array.isArray(message)) {
       const { id } = message;
-      obey(message).then(() => say({ id }), ({ name, message }: Error) => say({ id, error: { name, message } }));
+      obey(message).then(
+        () => say({ id }),
+        ({ name, message }: Error) => say({ id, error: { name, message } }),
+      );
       return;
     }
     const [id, bytes, isNew] = message;

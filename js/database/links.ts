@@ -14,7 +14,12 @@ export interface ByteStream {
 export type Dial = (host: string, port: number) => ByteStream | Promise<ByteStream>;
 
 /** Connects a session's other side, whose bytes it hands in; tells the addresses, `ip:port`, where they are known. */
-export type Join = (host: string, port: number, connection: Connection, connected: (other: string, own: string) => void) => Transport;
+export type Join = (
+  host: string,
+  port: number,
+  connection: Connection,
+  connected: (other: string, own: string) => void,
+) => Transport;
 
 let platform: Dial = () => Promise.reject(new Error("this platform connects to nobody: open the database with `dial`"));
 
@@ -24,7 +29,13 @@ export function setDial(dial: Dial): void {
 }
 
 /** Connects a session's transport by `dial`; what is written before that waits. `connected` is told the addresses. */
-export function link(dial: Dial | undefined, host: string, port: number, connection: Connection, connected: (other: string, own: string) => void = () => {}): Transport {
+export function link(
+  dial: Dial | undefined,
+  host: string,
+  port: number,
+  connection: Connection,
+  connected: (other: string, own: string) => void = () => {},
+): Transport {
   const lost = () => connection.close();
   const stream = Promise.resolve().then(() => (dial ?? platform)(host, port));
   stream.then(({ addresses }) => addresses && connected(...addresses)).catch(() => {});
@@ -61,5 +72,8 @@ export function streamTo(instance: { connect(transport: Transport): Connection }
     cancel: () => connection.close(),
   });
   const close = () => connection.close();
-  return { readable, writable: new WritableStream<Uint8Array>({ write: (bytes) => connection.receive(bytes), close, abort: close }) };
+  return {
+    readable,
+    writable: new WritableStream<Uint8Array>({ write: (bytes) => connection.receive(bytes), close, abort: close }),
+  };
 }

@@ -66,7 +66,7 @@ export class Network {
 
   /** Lets so many milliseconds pass. */
   pass(ms: number): void {
-    for (const until = this.now + ms; ; ) {
+    for (const until = this.now + ms; ;) {
       this.settle();
       const next = Math.max(Math.min(...this.#running().map(wanted)), this.now + ROUND);
       this.now = Math.min(next, until);
@@ -103,7 +103,13 @@ export class Network {
     return [...this.#servers.values()].filter(({ instance }) => !instance.closed);
   }
 
-  #call(from: string, to: string, port: number, caller: Connection, connected: (other: string, own: string) => void): Transport {
+  #call(
+    from: string,
+    to: string,
+    port: number,
+    caller: Connection,
+    connected: (other: string, own: string) => void,
+  ): Transport {
     const send = (arrive: () => void) => void this.#sent.push({ from, to, arrive });
     const answer = (arrive: () => void) => void this.#sent.push({ from: to, to: from, arrive });
     let called: Connection | undefined;

@@ -39,11 +39,15 @@ export function isApart(instance: Instance, context?: RequestContext): boolean {
   if (!isWorkers || instance.persistence?.store.hold) return false;
   const isHere = first.get(instance) ?? border();
   first.set(instance, isHere);
-  return !isHere() || typeof (context as { passThroughOnException?: unknown } | undefined)?.passThroughOnException === "function";
+  return (
+    !isHere() ||
+    typeof (context as { passThroughOnException?: unknown } | undefined)?.passThroughOnException === "function"
+  );
 }
 
 /** Why such requests are refused. */
-export const APART = "WebSockets and subscriptions need a Durable Object here: a Worker's request cannot send what another one publishes. Use CacheletObject of cachelet/durable-object";
+export const APART =
+  "WebSockets and subscriptions need a Durable Object here: a Worker's request cannot send what another one publishes. Use CacheletObject of cachelet/durable-object";
 
 /** The same, as short as the end of a WebSocket wants it. */
 export const APART_SHORT = "this needs a Durable Object: a Worker's request cannot send what another one publishes";
@@ -72,7 +76,9 @@ const PATIENCE = 30_000;
  *     const database = share((env) => open({ storage: workersKV(env.KV) }));
  *     const db = await database(ctx, env);
  */
-export function share<T, A extends any[]>(open: (...args: A) => T | Promise<T>): (context?: RequestContext, ...args: A) => Promise<T> {
+export function share<T, A extends any[]>(
+  open: (...args: A) => T | Promise<T>,
+): (context?: RequestContext, ...args: A) => Promise<T> {
   type Opening = { begun: number; value?: { of: T }; error?: { of: unknown } };
   let shared: Opening | undefined;
   const begin = (context: RequestContext | undefined, args: A): Promise<T> => {

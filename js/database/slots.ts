@@ -81,7 +81,8 @@ export class Slots {
    */
   set({ epoch, nodes }: SlotMap): void {
     const strange = nodes.find(({ name }) => !/^[^\s,]+$/.test(name));
-    if (strange) throw new TypeError(`${JSON.stringify(strange.name)} cannot name a node: it is empty, or has a space or a comma`);
+    if (strange)
+      throw new TypeError(`${JSON.stringify(strange.name)} cannot name a node: it is empty, or has a space or a comma`);
     const lines = nodes.map(({ name, slots }) => `${name} ${text(slots)}`).join("\n");
     this.#ask((engine) => engine.set_slots(epoch, lines));
   }

@@ -78,7 +78,8 @@ class Waiters {
     this.#isServing = true;
     try {
       const id = connection?.id;
-      if (id !== undefined) instance.work(() => instance.door.rarely((engine) => engine.ask_again(id, instance.door.now())));
+      if (id !== undefined)
+        instance.work(() => instance.door.rarely((engine) => engine.ask_again(id, instance.door.now())));
     } finally {
       this.#isServing = false;
     }

@@ -40,7 +40,10 @@ function connector(reach: (options: Options) => Cachelet): Connector {
     }
 
     async connect(): Promise<EngineSocket> {
-      return (this.#socket = new EngineSocket(reach(this.#options).instance, this.#options.tls ? "secureConnect" : "connect"));
+      return (this.#socket = new EngineSocket(
+        reach(this.#options).instance,
+        this.#options.tls ? "secureConnect" : "connect",
+      ));
     }
 
     disconnect(): void {
@@ -93,4 +96,11 @@ export const Cluster: typeof ClusterClient = new Proxy(ClusterClient, {
 });
 export type Cluster = ClusterClient;
 
-const own = { Redis, default: Redis, Cluster, createClient: (...args: []) => new Redis(...args), connectionTo, serverAt };
+const own = {
+  Redis,
+  default: Redis,
+  Cluster,
+  createClient: (...args: []) => new Redis(...args),
+  connectionTo,
+  serverAt,
+};

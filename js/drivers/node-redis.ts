@@ -34,7 +34,8 @@ function located(given: unknown): object {
   const server = serverAt(url ?? path ?? addressOf(host, port));
   const password = from?.password ? decodeURIComponent(from.password) : options.password;
   // A password without a name is sent in a way that servers without one refuse.
-  const username = (from?.username ? decodeURIComponent(from.username) : options.username) || (password ? "default" : undefined);
+  const username =
+    (from?.username ? decodeURIComponent(from.username) : options.username) || (password ? "default" : undefined);
   server.admit(username, password);
   const database = /^\/\d+$/.test(from?.pathname ?? "") ? Number(from!.pathname.slice(1)) : undefined;
   const { host: _, port: __, tls, ...socket } = { tls: undefined, ...options.socket };
@@ -47,14 +48,17 @@ function located(given: unknown): object {
 }
 
 const refuse = (): never => {
-  throw new TypeError("servers inside the process are neither a cluster nor watched by Sentinel: use createClient of cachelet/node-redis in its place");
+  throw new TypeError(
+    "servers inside the process are neither a cluster nor watched by Sentinel: use createClient of cachelet/node-redis in its place",
+  );
 };
 
 /** `createClient` of node-redis, whose clients reach a server inside this process; see {@link serverAt}. */
 export const createClient = ((options) => redis.createClient(located(options))) as typeof redis.createClient;
 
 /** `createClientPool` of node-redis, likewise. */
-export const createClientPool = ((options, pool) => redis.createClientPool(located(options), pool)) as typeof redis.createClientPool;
+export const createClientPool = ((options, pool) =>
+  redis.createClientPool(located(options), pool)) as typeof redis.createClientPool;
 
 /** Refuses: the addresses of a real cluster are not for tests. */
 export const createCluster = refuse as typeof redis.createCluster;

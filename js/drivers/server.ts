@@ -17,7 +17,8 @@ export class LocalServer {
 
   /** Moves its time ahead: keys expire, and commands that wait come to their end. The program's own clock stays. */
   advance(ms: number): void {
-    if (!(ms >= 0 && ms <= Number.MAX_SAFE_INTEGER)) throw new RangeError(`time moves ahead by a number of milliseconds, not by ${ms}`);
+    if (!(ms >= 0 && ms <= Number.MAX_SAFE_INTEGER))
+      throw new RangeError(`time moves ahead by a number of milliseconds, not by ${ms}`);
     this.#ahead += Math.floor(ms);
     this.db.instance.tick();
     this.db.instance.arrange(true);
@@ -49,13 +50,15 @@ const KEY = Symbol.for("cachelet.servers");
 const servers = ((globalThis as { [KEY]?: Map<string, LocalServer> })[KEY] ??= new Map<string, LocalServer>());
 
 /** The address of a host and a port. */
-export const addressOf = (host = "", port: number | string = 6379): string => `${host.includes(":") ? `[${host}]` : host}:${port}`;
+export const addressOf = (host = "", port: number | string = 6379): string =>
+  `${host.includes(":") ? `[${host}]` : host}:${port}`;
 
 /** An address as clients write it, as the name of a server: `127.0.0.1:6379` for `localhost`. */
 function named(given: string): string {
   const address = given.replace(/^unix:\/\/[^/]*/, "");
   if (address.startsWith("/")) return address;
-  const [, , host = "", port = "6379"] = /^(?:rediss?:\/\/)?([^@/]*@)?(\[[^\]]*\]|[^:/?]*)(?::(\d+))?/i.exec(address) ?? [];
+  const [, , host = "", port = "6379"] =
+    /^(?:rediss?:\/\/)?([^@/]*@)?(\[[^\]]*\]|[^:/?]*)(?::(\d+))?/i.exec(address) ?? [];
   const name = host.replace(/^\[(.*)\]$/, "$1").toLowerCase();
   return `${["", "localhost", "::1"].includes(name) ? "127.0.0.1" : name}:${port}`;
 }

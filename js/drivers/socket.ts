@@ -50,7 +50,10 @@ function tidy(folder: string): void {
     // One that is younger may be about to listen.
     if (Date.now() - (lstatSync(path, { throwIfNoEntry: false })?.mtimeMs ?? Infinity) < AGE) continue;
     const socket = connect(path, () => socket.destroy());
-    socket.on("error", ({ code }: Error & { code?: string }) => code === "ECONNREFUSED" && rmSync(path, { force: true }));
+    socket.on(
+      "error",
+      ({ code }: Error & { code?: string }) => code === "ECONNREFUSED" && rmSync(path, { force: true }),
+    );
     socket.unref();
   }
 }

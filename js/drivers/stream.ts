@@ -84,7 +84,12 @@ export class EngineSocket extends Duplex {
   }
 
   override _writev(chunks: { chunk: Buffer }[], done: (error?: Error | null) => void): void {
-    nextTurn(() => this.#send(chunks.map(({ chunk }) => chunk), done));
+    nextTurn(() =>
+      this.#send(
+        chunks.map(({ chunk }) => chunk),
+        done,
+      ),
+    );
   }
 
   #send(chunks: Buffer[], done: (error?: Error | null) => void): void {

@@ -3,10 +3,13 @@
 const tag = (value: unknown): string => Object.prototype.toString.call(value);
 
 /** Whether a value is a Uint8Array, of whichever realm; Node's Buffer is one. */
-export const isBytes = (value: unknown): value is Uint8Array => value instanceof Uint8Array || (ArrayBuffer.isView(value) && tag(value) === "[object Uint8Array]");
+export const isBytes = (value: unknown): value is Uint8Array =>
+  value instanceof Uint8Array || (ArrayBuffer.isView(value) && tag(value) === "[object Uint8Array]");
 
 /** What Node and Deno have and Workers may lack. */
-type WithBuffer = { Buffer?: { from(buffer: ArrayBufferLike, start: number, length: number): { toString(encoding: "base64"): string } } };
+type WithBuffer = {
+  Buffer?: { from(buffer: ArrayBufferLike, start: number, length: number): { toString(encoding: "base64"): string } };
+};
 
 /** Bytes as base64. */
 export function toBase64(bytes: Uint8Array): string {

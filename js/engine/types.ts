@@ -28,7 +28,9 @@ export type Trim<T> = T | readonly [operator: "=" | "~", threshold: T];
 export type OneOf<T> = { [K in keyof T]: { [P in K]?: T[P] } & { [P in Exclude<keyof T, K>]?: undefined } }[keyof T];
 
 /** One of these options. */
-export type ExactlyOne<T> = { [K in keyof T]: { [P in K]: T[P] } & { [P in Exclude<keyof T, K>]?: undefined } }[keyof T];
+export type ExactlyOne<T> = {
+  [K in keyof T]: { [P in K]: T[P] } & { [P in Exclude<keyof T, K>]?: undefined };
+}[keyof T];
 
 /** What every command that may wait takes. */
 export interface WaitOptions {

@@ -93,11 +93,15 @@ export class Session {
 
   /** @internal Keeps what has changed. Answers the cookie's new value, empty for none; undefined where it stays as it is. */
   async end(db: Portable, prefix: string, ttl: number, isDue: boolean): Promise<string | undefined> {
-    const texts = new Map([...this.#values].map(([name, value]) => [name, JSON.stringify(value) as string | undefined]));
+    const texts = new Map(
+      [...this.#values].map(([name, value]) => [name, JSON.stringify(value) as string | undefined]),
+    );
     const wasThere = Object.keys(this.#kept).length > 0;
     if (wasThere && this.#former === undefined) {
       const names = new Set([...Object.keys(this.#kept), ...texts.keys()]);
-      const changes = [...names].filter((name) => texts.get(name) !== this.#kept[name]).flatMap((name) => [name, texts.get(name) ?? ""]);
+      const changes = [...names]
+        .filter((name) => texts.get(name) !== this.#kept[name])
+        .flatMap((name) => [name, texts.get(name) ?? ""]);
       if (changes.length === 0 && !isDue) return undefined;
       const isThere = await db.call("EVAL", CHANGE, 1, prefix + this.#id, isDue ? ttl : 0, ...changes);
       return isDue && isThere === 1 ? this.#id : undefined;
@@ -105,7 +109,11 @@ export class Session {
     if (wasThere) await db.unlink(prefix + this.#former!);
     const fields = [...texts].filter((field): field is [string, string] => field[1] !== undefined);
     if (fields.length === 0) return wasThere ? "" : undefined;
-    await db.multi().hset(prefix + this.#id, Object.fromEntries(fields)).pexpire(prefix + this.#id, ttl).exec();
+    await db
+      .multi()
+      .hset(prefix + this.#id, Object.fromEntries(fields))
+      .pexpire(prefix + this.#id, ttl)
+      .exec();
     return this.#id;
   }
 }
@@ -121,16 +129,27 @@ export class Session {
 export function session(db: Database, options: SessionOptions = {}): MiddlewareHandler<SessionEnv> {
   const { cookie = "session", path = "/", domain, sameSite = "Lax", secure = true, prefix = "hono:session:" } = options;
   const ttl = milliseconds(options.ttl ?? "30m", "ttl");
-  if (ttl < 1000 || ttl === Infinity) throw new RangeError("ttl is a second or more, and ends: a session that does not can be stolen for ever");
-  if (!/^[\w-]+$/.test(cookie) || /[\s;,]/.test(path + (domain ?? ""))) throw new RangeError(`these make no cookie: ${JSON.stringify({ cookie, path, domain })}`);
+  if (ttl < 1000 || ttl === Infinity)
+    throw new RangeError("ttl is a second or more, and ends: a session that does not can be stolen for ever");
+  if (!/^[\w-]+$/.test(cookie) || /[\s;,]/.test(path + (domain ?? "")))
+    throw new RangeError(`these make no cookie: ${JSON.stringify({ cookie, path, domain })}`);
   const attributes = `Path=${path}${domain ? `; Domain=${domain}` : ""}; HttpOnly; SameSite=${sameSite}${secure ? "; Secure" : ""}`;
 
   return async function session(c, next) {
     const client = portableOf(typeof db === "function" ? db(c) : db);
-    const sent = (c.req.header("Cookie") ?? "").split(";").map((pair) => pair.trim().split("=")).find(([name]) => name === cookie)?.[1];
+    const sent = (c.req.header("Cookie") ?? "")
+      .split(";")
+      .map((pair) => pair.trim().split("="))
+      .find(([name]) => name === cookie)?.[1];
     // What is no id of ours is not looked up, and an id that is not there is not taken over.
     const id = /^[\da-f-]{36}$/.test(sent ?? "") ? sent : undefined;
-    const [kept, left] = id ? await client.pipeline().hgetall(prefix + id).pttl(prefix + id).exec() : [{}, 0];
+    const [kept, left] = id
+      ? await client
+          .pipeline()
+          .hgetall(prefix + id)
+          .pttl(prefix + id)
+          .exec()
+      : [{}, 0];
     const isThere = Object.keys(kept).length > 0;
     const current = new Session(isThere ? id : undefined, kept);
     c.set("session", current);
@@ -138,7 +157,10 @@ export function session(db: Database, options: SessionOptions = {}): MiddlewareH
     const value = await current.end(client, prefix, ttl, isThere && left < ttl * (1 - RENEWED));
     // A connection that becomes a WebSocket has its headers already.
     if (c.res.status === 101) return;
-    if (value !== undefined) c.header("Set-Cookie", `${cookie}=${value}; Max-Age=${value ? Math.ceil(ttl / 1000) : 0}; ${attributes}`, { append: true });
+    if (value !== undefined)
+      c.header("Set-Cookie", `${cookie}=${value}; Max-Age=${value ? Math.ceil(ttl / 1000) : 0}; ${attributes}`, {
+        append: true,
+      });
     if (current.isUsed) c.header("Vary", "Cookie", { append: true });
   };
 }

@@ -45,7 +45,9 @@ interface Kept {
 
 /** What is in a header's list of words. */
 const words = (value: string | readonly string[] | null | undefined): string[] =>
-  (typeof value === "string" ? value.split(",") : (value ?? [])).map((word) => word.trim().toLowerCase()).filter(Boolean);
+  (typeof value === "string" ? value.split(",") : (value ?? []))
+    .map((word) => word.trim().toLowerCase())
+    .filter(Boolean);
 
 /** Has a promise go on behind the response; only Workers have to be told. */
 function inBackground(c: Context, work: Promise<unknown>): void {
@@ -111,17 +113,32 @@ function response({ status, headers, body, isBytes, at }: Kept): Response {
  * ```
  */
 export function cache(db: Database, options: ResponseCacheOptions = {}): MiddlewareHandler {
-  const { ttl = "1m", prefix = "hono:cache:", maxBytes = 1 << 20, cacheControl, cacheableStatusCodes = [200], keyGenerator, tags, onError } = options;
+  const {
+    ttl = "1m",
+    prefix = "hono:cache:",
+    maxBytes = 1 << 20,
+    cacheControl,
+    cacheableStatusCodes = [200],
+    keyGenerator,
+    tags,
+    onError,
+  } = options;
   milliseconds(ttl, "ttl");
   const vary = words(options.vary);
-  if (vary.includes("*")) throw new RangeError('a response that varies by "*" is never the same: vary names request headers');
+  if (vary.includes("*"))
+    throw new RangeError('a response that varies by "*" is never the same: vary names request headers');
   const made = (db: Cachelet | Portable) => new Cache(db, { prefix, ...(onError && { onError }) });
   const shared = typeof db === "function" ? undefined : made(db);
 
   /** Whether the response is the same for all who ask with the same headers. */
   function isForAll(c: Context): boolean {
     const { headers, status } = c.res;
-    if (!cacheableStatusCodes.includes(status) || headers.has("Set-Cookie") || (c.get("session") as { isUsed?: boolean } | undefined)?.isUsed) return false;
+    if (
+      !cacheableStatusCodes.includes(status) ||
+      headers.has("Set-Cookie") ||
+      (c.get("session") as { isUsed?: boolean } | undefined)?.isUsed
+    )
+      return false;
     if (/(?:^|,)\s*(?:private|no-store|no-cache)\s*(?:[=,]|$)/i.test(headers.get("Cache-Control") ?? "")) return false;
     // Events go on for as long as somebody listens.
     if (/^text\/event-stream/i.test(headers.get("Content-Type") ?? "")) return false;
@@ -132,7 +149,10 @@ export function cache(db: Database, options: ResponseCacheOptions = {}): Middlew
 
   return async function cache(c, next) {
     if (c.req.method !== "GET" || c.req.raw.headers.has("Authorization")) return next();
-    const key = JSON.stringify([keyGenerator ? await keyGenerator(c) : c.req.url, ...vary.map((name) => c.req.raw.headers.get(name) ?? "")]);
+    const key = JSON.stringify([
+      keyGenerator ? await keyGenerator(c) : c.req.url,
+      ...vary.map((name) => c.req.raw.headers.get(name) ?? ""),
+    ]);
     let keep: ((value: Kept) => Promise<void>) | undefined;
     try {
       const store = shared ?? made((db as (c: Context) => Cachelet | Portable)(c));
@@ -158,6 +178,9 @@ export function cache(db: Database, options: ResponseCacheOptions = {}): Middlew
       const text = textOf(bytes);
       await keep({ status, headers, body: text ?? toBase64(bytes), isBytes: text === undefined, at });
     };
-    inBackground(c, keeping().catch((error: unknown) => onError?.(error, key)));
+    inBackground(
+      c,
+      keeping().catch((error: unknown) => onError?.(error, key)),
+    );
   };
 }

@@ -99,12 +99,14 @@ class Store {
     this.#prefix = options.prefix ?? "next:";
     this.#ttl = milliseconds(options.ttl ?? "30d", "ttl");
     this.#timeout = milliseconds(options.timeout ?? "2s", "timeout");
-    if (this.#ttl === Infinity || this.#ttl === 0) throw new RangeError("ttl is to end: nobody else removes what is never asked for again");
+    if (this.#ttl === Infinity || this.#ttl === 0)
+      throw new RangeError("ttl is to end: nobody else removes what is never asked for again");
   }
 
   #open(): Promise<Portable> {
     if (this.#opened) return this.#opened;
-    const opening = (async () => portableOf(await (typeof this.#database === "function" ? this.#database() : this.#database)))();
+    const opening = (async () =>
+      portableOf(await (typeof this.#database === "function" ? this.#database() : this.#database)))();
     this.#opened = opening;
     // The next one tries again.
     opening.catch(() => (this.#opened = undefined));
@@ -115,7 +117,10 @@ class Store {
   async ask<T>(work: (db: Portable) => Promise<T>): Promise<T> {
     let timer: ReturnType<typeof setTimeout> | undefined;
     const late = new Promise<never>((_, fail) => {
-      timer = setTimeout(() => fail(new DOMException(`the database did not answer within ${this.#timeout} ms`, "TimeoutError")), Math.min(this.#timeout, 0x7fffffff));
+      timer = setTimeout(
+        () => fail(new DOMException(`the database did not answer within ${this.#timeout} ms`, "TimeoutError")),
+        Math.min(this.#timeout, 0x7fffffff),
+      );
     });
     try {
       return await Promise.race([this.#open().then(work), late]);
@@ -150,21 +155,30 @@ class Store {
   async fitness(tags: readonly string[], at: number): Promise<"good" | "stale" | "dead"> {
     const names = [...new Set(tags)];
     // One by one, so that a client that keeps what it read need not ask.
-    const found = await this.try((db) => Promise.all(names.map((tag) => db.hmget(`${this.#prefix}tag:${tag}`, ["dead", "stale", "until"]))));
+    const found = await this.try((db) =>
+      Promise.all(names.map((tag) => db.hmget(`${this.#prefix}tag:${tag}`, ["dead", "stale", "until"]))),
+    );
     if (!found) return "dead";
     const isStale = found.filter(([, stale]) => Number(stale) > at);
-    if (found.some(([dead]) => Number(dead) > at) || isStale.some(([, , until]) => until !== null && Number(until) <= Date.now())) return "dead";
+    if (
+      found.some(([dead]) => Number(dead) > at) ||
+      isStale.some(([, , until]) => until !== null && Number(until) <= Date.now())
+    )
+      return "dead";
     return isStale.length > 0 ? "stale" : "good";
   }
 
   /** Notes for all instances that values with these tags are over. A failure is for who asked for it to see. */
   async revalidate(tags: readonly string[], durations?: Durations): Promise<void> {
     const now = Date.now();
-    const fields: Record<string, number> = durations ? { stale: now, ...(durations.expire === undefined ? {} : { until: Math.ceil(now + durations.expire * 1000) }) } : { dead: now };
+    const fields: Record<string, number> = durations
+      ? { stale: now, ...(durations.expire === undefined ? {} : { until: Math.ceil(now + durations.expire * 1000) }) }
+      : { dead: now };
     await this.ask(async (db) => {
       const multi = db.multi();
       // A little longer than all that was made before.
-      for (const tag of tags) multi.hset(`${this.#prefix}tag:${tag}`, fields).pexpire(`${this.#prefix}tag:${tag}`, this.#ttl + 60_000);
+      for (const tag of tags)
+        multi.hset(`${this.#prefix}tag:${tag}`, fields).pexpire(`${this.#prefix}tag:${tag}`, this.#ttl + 60_000);
       if (tags.length > 0) await multi.exec();
     });
   }
@@ -211,20 +225,32 @@ export function cacheHandler(database: Database, options: NextCacheOptions = {})
       if (!found) return null;
       const { value, lastModified, cacheControl } = found;
       const named = value?.headers?.[TAGS];
-      const tags = isData ? [...(value?.tags ?? []), ...(about.tags ?? []), ...(about.softTags ?? [])] : typeof named === "string" ? named.split(",") : [];
+      const tags = isData
+        ? [...(value?.tags ?? []), ...(about.tags ?? []), ...(about.softTags ?? [])]
+        : typeof named === "string"
+          ? named.split(",")
+          : [];
       const fitness = await store.fitness(tags, lastModified);
       if (fitness === "dead") return null;
       if (fitness === "good") return found;
       // Next has no word for what is stale by its tags: it is given an age at which it is made anew.
       if (isData) return { value, lastModified: LONG_AGO };
-      return { value, lastModified: Math.min(lastModified, Date.now() - 2000), cacheControl: { ...cacheControl, revalidate: 1 } };
+      return {
+        value,
+        lastModified: Math.min(lastModified, Date.now() - 2000),
+        cacheControl: { ...cacheControl, revalidate: 1 },
+      };
     }
 
     async set(key: string, value: Value | null, about: About = {}): Promise<void> {
       const isPage = !about.fetchCache && value?.kind !== "FETCH" && value?.kind !== "IMAGE";
       const kept = value?.kind === "FETCH" ? { ...value, tags: about.tags ?? value.tags ?? [] } : value;
       const { cacheControl } = about;
-      await store.write(this.#name(key, isPage), { lastModified: Date.now(), value: kept, ...(cacheControl && { cacheControl }) } satisfies Found, cacheControl?.expire);
+      await store.write(
+        this.#name(key, isPage),
+        { lastModified: Date.now(), value: kept, ...(cacheControl && { cacheControl }) } satisfies Found,
+        cacheControl?.expire,
+      );
     }
 
     async revalidateTag(tags: string | string[], durations?: Durations): Promise<void> {

@@ -17,7 +17,8 @@ export interface KeyOptions<D, T> {
 const AGAIN = 1_000;
 
 /** Whether two values look the same. */
-const isSame = (a: unknown, b: unknown): boolean => Object.is(a, b) || (typeof a === "object" && typeof b === "object" && JSON.stringify(a) === JSON.stringify(b));
+const isSame = (a: unknown, b: unknown): boolean =>
+  Object.is(a, b) || (typeof a === "object" && typeof b === "object" && JSON.stringify(a) === JSON.stringify(b));
 
 /** Has a database tell of changed keys, beside what it tells already. That costs nothing while nobody listens. */
 async function tell(db: Cachelet | Portable): Promise<void> {
@@ -119,12 +120,20 @@ class Live<D extends Cachelet | Portable, T> {
  * const cart = useKey(db, "cart", { read: (db, key) => db.hgetall(key) });
  * ```
  */
-export function useKey<D extends Cachelet | Portable, T = string | null>(db: D | null | undefined, key: string, options: KeyOptions<D, T> = {}): Awaited<T> | undefined {
+export function useKey<D extends Cachelet | Portable, T = string | null>(
+  db: D | null | undefined,
+  key: string,
+  options: KeyOptions<D, T> = {},
+): Awaited<T> | undefined {
   const read = options.read ?? ((db: D, key: string) => db.get(key) as T | Promise<T>);
   const { initial } = options;
   // Another value to begin with makes no other key.
   const live = useMemo(() => new Live<D, T>(db ?? undefined, key, initial as T | undefined, read), [db, key]);
   live.read = read;
   const listen = useCallback((changed: () => void) => live.listen(changed), [live]);
-  return useSyncExternalStore(listen, () => live.get(), () => initial as T | undefined) as Awaited<T> | undefined;
+  return useSyncExternalStore(
+    listen,
+    () => live.get(),
+    () => initial as T | undefined,
+  ) as Awaited<T> | undefined;
 }

@@ -63,7 +63,10 @@ export class RemoteExecutor implements Executor {
     this.#there = there;
     const quietly = (...args: Arg[]) => there.ask(args, false).catch(() => null);
     this.#selected = this.database === 0 ? undefined : quietly("SELECT", this.database);
-    if (this.#place.kept > 0) void quietly("CLIENT", "TRACKING", "ON").then((reply) => (this.#isTracked = reply === "OK" && this.#there === there));
+    if (this.#place.kept > 0)
+      void quietly("CLIENT", "TRACKING", "ON").then(
+        (reply) => (this.#isTracked = reply === "OK" && this.#there === there),
+      );
     return there;
   }
 
@@ -95,7 +98,10 @@ export class RemoteExecutor implements Executor {
   async run(args: readonly Arg[], binary: boolean): Promise<Reply> {
     const there = this.#line();
     const name = `${args[0]} ${args[1]}`;
-    if (TAKEN.test(name)) throw new TypeError(`${name.trim().toUpperCase()} would take the connection of this client: use another one for it`);
+    if (TAKEN.test(name))
+      throw new TypeError(
+        `${name.trim().toUpperCase()} would take the connection of this client: use another one for it`,
+      );
     const reply = await (this.#known(there, args, binary) ?? this.#ask(there, args, binary));
     if (reply instanceof ReplyError) throw reply;
     if (/^(?:un)?watch /i.test(name)) this.#watches = /^w/i.test(name);

@@ -20,8 +20,12 @@ export interface RemoteOptions {
 function dialer(isSecure: boolean): Dial {
   return async (host, port) => {
     const { Duplex } = await import("node:stream");
-    const socket = isSecure ? (await import("node:tls")).connect({ host, port, servername: host }) : (await import("node:net")).connect({ host, port, noDelay: true });
-    await new Promise<void>((done, fail) => socket.once(isSecure ? "secureConnect" : "connect", done).once("error", fail));
+    const socket = isSecure
+      ? (await import("node:tls")).connect({ host, port, servername: host })
+      : (await import("node:net")).connect({ host, port, noDelay: true });
+    await new Promise<void>((done, fail) =>
+      socket.once(isSecure ? "secureConnect" : "connect", done).once("error", fail),
+    );
     return streamOf(socket, Duplex.toWeb);
   };
 }
@@ -30,10 +34,15 @@ function dialer(isSecure: boolean): Dial {
  * Connects to a server, `redis://user:password@host:port/database`, or `rediss:` for TLS. Rejects when it does not let this client in.
  * A reply that was read before costs no trip, as long as its key has not changed.
  */
-export async function connect(url: string, { kept = 10_000, keptBytes = 64 * 2 ** 20, dial }: RemoteOptions = {}): Promise<Portable> {
+export async function connect(
+  url: string,
+  { kept = 10_000, keptBytes = 64 * 2 ** 20, dial }: RemoteOptions = {},
+): Promise<Portable> {
   const at = URL.canParse(url) ? new URL(url) : undefined;
   if (!at || !/^rediss?:$/.test(at.protocol) || !at.hostname || !/^\/?\d*$/.test(at.pathname)) {
-    throw new RangeError(`"${url.replace(/\/\/.*@/s, "//…@")}" does not look like redis://user:password@host:port/database`);
+    throw new RangeError(
+      `"${url.replace(/\/\/.*@/s, "//…@")}" does not look like redis://user:password@host:port/database`,
+    );
   }
   if (!(kept >= 0)) throw new RangeError(`kept is a number of replies, not ${kept}`);
   if (!(keptBytes >= 0)) throw new RangeError(`keptBytes is a number of bytes, not ${keptBytes}`);

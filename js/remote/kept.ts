@@ -108,7 +108,9 @@ export class Kept {
     const name = String(args[0]).toLowerCase();
     if (reads.has(name) || this.#entries.size === 0) return;
     if (sweeps.has(name)) this.clear();
-    else for (const arg of args) this.forget(typeof arg === "object" ? new TextDecoder().decode(arg as Uint8Array) : String(arg));
+    else
+      for (const arg of args)
+        this.forget(typeof arg === "object" ? new TextDecoder().decode(arg as Uint8Array) : String(arg));
   }
 
   clear(): void {

@@ -5,7 +5,8 @@ import { dirname, join, relative } from "node:path";
 import { transform } from "esbuild";
 import { filesBelow } from "./shell.mjs";
 
-const elsewhere = /^(?:cjs|cli|site|tabs|reference|\.stamps)[\\/]|^cli\.|^(?:platform|slim)[\\/](?:browser|deno|workerd)\.|^cluster[\\/](?:browser|node-worker)|^server[\\/]durable-object/;
+const elsewhere =
+  /^(?:cjs|cli|site|tabs|reference|\.stamps)[\\/]|^cli\.|^(?:platform|slim)[\\/](?:browser|deno|workerd)\.|^cluster[\\/](?:browser|node-worker)|^server[\\/]durable-object/;
 
 /** Whoever requires has files, and bundlers take the modules: the engine need not be packed a second time. */
 const beside = `exports.engineBytes = () => require("node:fs").readFileSync(require("node:path").join(__dirname, "../../wasm/cachelet.wasm"));\n`;
@@ -17,7 +18,8 @@ export async function commonjs(dist) {
   for (const file of files) {
     const [from, to] = [join(dist, file), join(out, file)];
     mkdirSync(dirname(to), { recursive: true });
-    if (file.endsWith(".js")) writeFileSync(to, await required(readFileSync(from, "utf8"), relative(dirname(to), from)));
+    if (file.endsWith(".js"))
+      writeFileSync(to, await required(readFileSync(from, "utf8"), relative(dirname(to), from)));
     else copyFileSync(from, to);
   }
   writeFileSync(join(out, "wasm/packed.js"), beside);
@@ -28,8 +30,17 @@ export async function commonjs(dist) {
 /** A module as CommonJS; `original` is the way to it from there, and what it finds files by. */
 async function required(source, original) {
   const path = JSON.stringify(original.replaceAll("\\", "/"));
-  const banner = source.includes("import.meta.url") ? `const cachelet_url = require("node:url").pathToFileURL(require("node:path").join(__dirname, ${path})).href;` : "";
-  const { code } = await transform(source, { format: "cjs", platform: "node", target: "node20", charset: "utf8", define: { "import.meta.url": "cachelet_url" }, banner });
+  const banner = source.includes("import.meta.url")
+    ? `const cachelet_url = require("node:url").pathToFileURL(require("node:path").join(__dirname, ${path})).href;`
+    : "";
+  const { code } = await transform(source, {
+    format: "cjs",
+    platform: "node",
+    target: "node20",
+    charset: "utf8",
+    define: { "import.meta.url": "cachelet_url" },
+    banner,
+  });
   return replacing(source, code);
 }
 

@@ -8,7 +8,15 @@ export async function packed(wasm) {
   const contents = `import { gunzipSync } from "fflate";
 const text = "${text}";
 export const engineBytes = () => gunzipSync(Uint8Array.from(atob(text), (letter) => letter.charCodeAt(0)));`;
-  const { outputFiles } = await build({ stdin: { contents, resolveDir: import.meta.dirname ?? "." }, bundle: true, write: false, format: "esm", minify: true, target: "es2022", charset: "ascii" });
+  const { outputFiles } = await build({
+    stdin: { contents, resolveDir: import.meta.dirname ?? "." },
+    bundle: true,
+    write: false,
+    format: "esm",
+    minify: true,
+    target: "es2022",
+    charset: "ascii",
+  });
   return `// Written by js/scripts/build.mjs: the engine, packed. It is unpacked by fflate, (c) Arjun Barrett, MIT licence.
 ${outputFiles[0].text}`;
 }

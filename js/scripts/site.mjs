@@ -28,8 +28,13 @@ const lessons = {
     onResolve({ filter: /^lessons$/ }, () => ({ path: "lessons", namespace: "lessons" }));
     onLoad({ filter: /.*/, namespace: "lessons" }, () => {
       const folder = join(www, "lessons");
-      const files = readdirSync(folder).filter((file) => /^\d.*\.md$/.test(file)).sort();
-      return { contents: JSON.stringify(files.map((file) => [file.slice(0, -3), readFileSync(join(folder, file), "utf8")])), loader: "json" };
+      const files = readdirSync(folder)
+        .filter((file) => /^\d.*\.md$/.test(file))
+        .sort();
+      return {
+        contents: JSON.stringify(files.map((file) => [file.slice(0, -3), readFileSync(join(folder, file), "utf8")])),
+        loader: "json",
+      };
     });
   },
 };
@@ -54,23 +59,41 @@ export async function site() {
   };
   const bundle = async (entries, define) => {
     const { metafile } = await build({ ...options, entryPoints: entries.map((file) => join(www, file)), define });
-    return (name) => Object.keys(metafile.outputs).find((path) => metafile.outputs[path].entryPoint === `www/${name}`).split("/").at(-1);
+    return (name) =>
+      Object.keys(metafile.outputs)
+        .find((path) => metafile.outputs[path].entryPoint === `www/${name}`)
+        .split("/")
+        .at(-1);
   };
   // Bundled by itself: parts that it shared with the page would be a request more for everybody.
   const group = (await bundle(["group.js"], {}))("group.js");
-  const made = await bundle(["app.js", "server.js", "app.css"], { ENGINE: JSON.stringify(engine), GROUP: JSON.stringify(group) });
-  const named = (page) => readFileSync(join(www, page), "utf8").replace(/(?<==")(?:app\.css|app\.js|server\.js)(?=")/g, made);
+  const made = await bundle(["app.js", "server.js", "app.css"], {
+    ENGINE: JSON.stringify(engine),
+    GROUP: JSON.stringify(group),
+  });
+  const named = (page) =>
+    readFileSync(join(www, page), "utf8").replace(/(?<==")(?:app\.css|app\.js|server\.js)(?=")/g, made);
   const commands = JSON.parse(readFileSync(join(root, "js/generated/commands.json"), "utf8"));
-  writeFileSync(join(out, "commands.json"), JSON.stringify(commands.map(({ name, summary, syntax, since, cost }) => ({ name, summary, syntax, since, cost }))));
+  writeFileSync(
+    join(out, "commands.json"),
+    JSON.stringify(commands.map(({ name, summary, syntax, since, cost }) => ({ name, summary, syntax, since, cost }))),
+  );
   const preload = `<link rel="preload" as="fetch" type="application/wasm" crossorigin href="${engine}" />`;
   writeFileSync(join(out, "index.html"), named("index.html").replace("  </head>", `    ${preload}\n  </head>`));
   writeFileSync(join(out, "server.html"), named("server.html"));
-  for (const file of ["base.css", "element.js", "reference.css", "reference.js"]) copyFileSync(join(www, file), join(out, file));
+  for (const file of ["base.css", "element.js", "reference.css", "reference.js"])
+    copyFileSync(join(www, file), join(out, file));
   writeFileSync(join(out, "reference.html"), await render());
   const files = readdirSync(out).filter((file) => file !== "offline.js");
-  const version = fingerprint([], files.map((file) => `dist/site/${file}`)).slice(0, 12);
+  const version = fingerprint(
+    [],
+    files.map((file) => `dist/site/${file}`),
+  ).slice(0, 12);
   const worker = readFileSync(join(www, "offline.js"), "utf8");
-  writeFileSync(join(out, "offline.js"), `const VERSION = "${version}";\nconst FILES = ${JSON.stringify(["./", ...files.filter((file) => file !== "index.html")])};\n${worker}`);
+  writeFileSync(
+    join(out, "offline.js"),
+    `const VERSION = "${version}";\nconst FILES = ${JSON.stringify(["./", ...files.filter((file) => file !== "index.html")])};\n${worker}`,
+  );
   return [...files, "offline.js"].map((file) => `dist/site/${file}`);
 }
 

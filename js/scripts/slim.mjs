@@ -6,12 +6,14 @@ import { join } from "node:path";
 export function slim(dist) {
   mkdirSync(join(dist, "slim"), { recursive: true });
   return ["browser", "bundled", "deno", "node", "workerd"].flatMap((platform) =>
-    [".js", ".d.ts"].filter((end) => platform !== "bundled" || end === ".d.ts").map((end) => {
-      const text = readFileSync(join(dist, "platform", platform + end), "utf8");
-      const to = join(dist, "slim", platform + end);
-      const own = platform === "bundled" ? text : text.replaceAll('"./', '"../platform/');
-      writeFileSync(to, own.replaceAll("../index.js", "../slim.js").replaceAll("cachelet.wasm", "slim.wasm"));
-      return to;
-    }),
+    [".js", ".d.ts"]
+      .filter((end) => platform !== "bundled" || end === ".d.ts")
+      .map((end) => {
+        const text = readFileSync(join(dist, "platform", platform + end), "utf8");
+        const to = join(dist, "slim", platform + end);
+        const own = platform === "bundled" ? text : text.replaceAll('"./', '"../platform/');
+        writeFileSync(to, own.replaceAll("../index.js", "../slim.js").replaceAll("cachelet.wasm", "slim.wasm"));
+        return to;
+      }),
   );
 }

@@ -24,7 +24,9 @@ export async function performAll(steps, tools) {
   const waiting = [...steps];
   const running = new Set();
   const builder = steps.find((step) => step.builds);
-  const isReady = (step) => !(step.built && !results.has(builder)) && ![...running].some(({ turn }) => turn !== undefined && turn === step.turn);
+  const isReady = (step) =>
+    !(step.built && !results.has(builder)) &&
+    ![...running].some(({ turn }) => turn !== undefined && turn === step.turn);
   await new Promise((done) => {
     const next = () => {
       if (results.size === steps.length) return done();
@@ -34,7 +36,9 @@ export async function performAll(steps, tools) {
         const [step] = waiting.splice(at, 1);
         running.add(step);
         const isLost = step.built && results.get(builder).state === "failed";
-        const result = isLost ? { ...empty(step), state: "failed", why: "not run: the build failed", failed: 1 } : perform(step, tools, lanes > 1);
+        const result = isLost
+          ? { ...empty(step), state: "failed", why: "not run: the build failed", failed: 1 }
+          : perform(step, tools, lanes > 1);
         Promise.resolve(result).then((result) => {
           running.delete(step);
           results.set(step, result);
@@ -67,12 +71,21 @@ async function perform(step, tools, kept) {
     Object.assign(result, await printer.run(print, step.run));
   } catch (error) {
     if (error instanceof Skip) Object.assign(result, { state: "skipped", why: error.message });
-    else Object.assign(result, { state: "failed", why: error instanceof Advice ? error.message : String(error.stack ?? error) });
+    else
+      Object.assign(result, {
+        state: "failed",
+        why: error instanceof Advice ? error.message : String(error.stack ?? error),
+      });
   }
   if (result.failed > 0) result.state = "failed";
   if (result.state === "failed" && result.failed === 0) result.failed = 1;
   if (result.state === "skipped") {
-    if (onCi) Object.assign(result, { state: "failed", failed: result.failed + 1, why: `skipped, which CI does not allow: ${result.why}` });
+    if (onCi)
+      Object.assign(result, {
+        state: "failed",
+        failed: result.failed + 1,
+        why: `skipped, which CI does not allow: ${result.why}`,
+      });
     else result.skipped += 1;
   }
   result.ms = performance.now() - start;
@@ -117,7 +130,10 @@ export async function command(file, args, env, falseStart) {
 
   const print = printer.getStore();
   let output = "";
-  for (const [stream, terminal] of [[child.stdout, process.stdout], [child.stderr, process.stderr]]) {
+  for (const [stream, terminal] of [
+    [child.stdout, process.stdout],
+    [child.stderr, process.stderr],
+  ]) {
     stream.setEncoding("utf8");
     stream.on("data", (text) => {
       output += text;
@@ -143,7 +159,9 @@ export async function command(file, args, env, falseStart) {
 /** A check that either holds or does not, whatever it prints. */
 export async function single(running) {
   const { state = "passed", why = "" } = await running;
-  return state === "failed" ? { state, why, passed: 0, failed: 1, skipped: 0 } : { state, why, passed: 1, failed: 0, skipped: 0 };
+  return state === "failed"
+    ? { state, why, passed: 0, failed: 1, skipped: 0 }
+    : { state, why, passed: 1, failed: 0, skipped: 0 };
 }
 
 /** The tests that a runner's output reports, summed over all its summaries. */
@@ -153,13 +171,20 @@ function count(output) {
   for (const line of output.replace(/\x1b\[[\d;]*m/g, "").split("\n")) {
     let found;
     if ((found = /^(?:#|ℹ) (pass|fail|cancelled|skipped|todo) (\d+)$/.exec(line))) {
-      add({ pass: "passed", fail: "failed", cancelled: "failed", skipped: "skipped", todo: "skipped" }[found[1]], found[2]);
+      add(
+        { pass: "passed", fail: "failed", cancelled: "failed", skipped: "skipped", todo: "skipped" }[found[1]],
+        found[2],
+      );
     } else if ((found = /^test result: \w+\. (\d+) passed; (\d+) failed; (\d+) ignored/.exec(line))) {
-      add("passed", found[1]), add("failed", found[2]), add("skipped", found[3]);
-    } else if ((found = /^(?:ok|FAILED) \| (\d+) passed(?: \(.*?\))? \| (\d+) failed(?: \(.*?\))?(?: \| (\d+) ignored)?/.exec(line))) {
-      add("passed", found[1]), add("failed", found[2]), add("skipped", found[3]);
+      (add("passed", found[1]), add("failed", found[2]), add("skipped", found[3]));
+    } else if (
+      (found = /^(?:ok|FAILED) \| (\d+) passed(?: \(.*?\))? \| (\d+) failed(?: \(.*?\))?(?: \| (\d+) ignored)?/.exec(
+        line,
+      ))
+    ) {
+      (add("passed", found[1]), add("failed", found[2]), add("skipped", found[3]));
     } else if ((found = /^(\d+) passed, (\d+) failed, (\d+) skipped$/.exec(line))) {
-      add("passed", found[1]), add("failed", found[2]), add("skipped", found[3]);
+      (add("passed", found[1]), add("failed", found[2]), add("skipped", found[3]));
     }
   }
   return counts;
@@ -176,14 +201,19 @@ export function summary(results, ms) {
     const counts = `${result.passed} passed${result.failed ? `, ${result.failed} failed` : ""}${result.skipped ? `, ${result.skipped} skipped` : ""}`;
     const why = result.why ? `  ${result.why.split("\n", 1)[0]}` : "";
     const mark = { passed: "ok  ", failed: "FAIL", skipped: "SKIP" }[result.state];
-    process.stdout.write(`${mark}  ${result.name.padEnd(width)}  ${(result.ms / 1000).toFixed(1).padStart(6)} s  ${counts}${why}\n`);
+    process.stdout.write(
+      `${mark}  ${result.name.padEnd(width)}  ${(result.ms / 1000).toFixed(1).padStart(6)} s  ${counts}${why}\n`,
+    );
   }
   // The end of a log may be all that is kept of it.
   const failed = ran.filter(({ excerpt }) => excerpt);
   for (const { name, excerpt } of failed) process.stdout.write(`\n${name}:\n${excerpt}`);
   if (failed.length > 0) process.stdout.write(`\nfailed: ${failed.map(({ name }) => name).join(", ")}\n`);
   const seconds = Math.round(ms / 1000);
-  process.stdout.write(`\n${Math.floor(seconds / 60)} min ${seconds % 60} s\n${total.passed} passed, ${total.failed} failed, ${total.skipped} skipped\n`);
-  if (ran.some(({ state }) => state === "skipped")) say("some steps were SKIPPED, as named above: this run does not prove everything");
+  process.stdout.write(
+    `\n${Math.floor(seconds / 60)} min ${seconds % 60} s\n${total.passed} passed, ${total.failed} failed, ${total.skipped} skipped\n`,
+  );
+  if (ran.some(({ state }) => state === "skipped"))
+    say("some steps were SKIPPED, as named above: this run does not prove everything");
   return ran.some(({ state }) => state === "failed") ? 1 : 0;
 }

@@ -6,7 +6,8 @@ import type { Answer, Call } from "./request.js";
 export const READABLE = { "access-control-allow-origin": "*", "access-control-expose-headers": "upstash-sync-token" };
 
 /** Whether a browser only asks for leave: the request itself is to come. */
-export const isPreflight = ({ method, header }: Call): boolean => method === "OPTIONS" && header("access-control-request-method") !== null;
+export const isPreflight = ({ method, header }: Call): boolean =>
+  method === "OPTIONS" && header("access-control-request-method") !== null;
 
 /** Gives leave, for a day. */
 export const preflight = ({ header }: Call): Answer => ({

@@ -10,16 +10,26 @@ const LINE = encode("\r\n");
 export function encodeReply(reply: Reply, resp2 = false): Uint8Array[] {
   if (isBytes(reply)) return [encode(`$${reply.length}\r\n`), reply, LINE];
   if (reply instanceof ReplyError) return [encode(`-${reply.message}\r\n`)];
-  if (Array.isArray(reply)) return [encode(`*${reply.length}\r\n`), ...reply.flatMap((item) => encodeReply(item, resp2))];
+  if (Array.isArray(reply))
+    return [encode(`*${reply.length}\r\n`), ...reply.flatMap((item) => encodeReply(item, resp2))];
   switch (typeof reply) {
-    case "string": return [encode(`+${reply}\r\n`)];
-    case "number": return [encode(Number.isSafeInteger(reply) ? `:${reply}\r\n` : `,${String(reply).replace("Infinity", "inf")}\r\n`)];
-    case "bigint": return [encode(`:${reply}\r\n`)];
-    case "boolean": return [encode(reply ? "#t\r\n" : "#f\r\n")];
+    case "string":
+      return [encode(`+${reply}\r\n`)];
+    case "number":
+      return [
+        encode(Number.isSafeInteger(reply) ? `:${reply}\r\n` : `,${String(reply).replace("Infinity", "inf")}\r\n`),
+      ];
+    case "bigint":
+      return [encode(`:${reply}\r\n`)];
+    case "boolean":
+      return [encode(reply ? "#t\r\n" : "#f\r\n")];
   }
   if (reply === null) return [encode(resp2 ? "$-1\r\n" : "_\r\n")];
   const names = Object.keys(reply);
-  return [encode(`%${names.length}\r\n`), ...names.flatMap((name) => [...encodeReply(encode(name), resp2), ...encodeReply(reply[name]!, resp2)])];
+  return [
+    encode(`%${names.length}\r\n`),
+    ...names.flatMap((name) => [...encodeReply(encode(name), resp2), ...encodeReply(reply[name]!, resp2)]),
+  ];
 }
 
 /** What a server says unasked: a push in RESP3, an array in RESP2. */

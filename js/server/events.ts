@@ -9,7 +9,12 @@ import { soon } from "../engine/timers.js";
 const encoder = new TextEncoder();
 
 /** Subscribes by the command `name`: as the default user with that password, or as nobody, who may hear everything. */
-export function events(db: Cachelet, password: string | undefined, name: string, channels: readonly Arg[]): ReadableStream<Uint8Array> {
+export function events(
+  db: Cachelet,
+  password: string | undefined,
+  name: string,
+  channels: readonly Arg[],
+): ReadableStream<Uint8Array> {
   let connection: Connection | undefined;
   const isHere = border();
   let isLost = false;
@@ -63,7 +68,11 @@ export function events(db: Cachelet, password: string | undefined, name: string,
         connection = db.instance.connect(transport, { trusted: password === undefined });
         if (password !== undefined) connection.receive(encodeCommand(["AUTH", "default", password]));
         connection.receive(encodeCommand([name, ...channels]));
-        if (!db.instance.persistence?.store.hold) rest = watchFor(() => isLost, () => leave(`ERR ${APART}`));
+        if (!db.instance.persistence?.store.hold)
+          rest = watchFor(
+            () => isLost,
+            () => leave(`ERR ${APART}`),
+          );
       },
       pull() {
         connection?.drained();

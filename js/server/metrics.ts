@@ -54,30 +54,53 @@ reply_buffer_expands:reply_buffer_expands_total acl_access_denied_auth:acl_acces
 acl_access_denied_key:acl_access_denied_key_total acl_access_denied_channel:acl_access_denied_channel_total`;
 
 /** Fields that every instance is described by. */
-const LABELS = ["role", "redis_version", "redis_build_id", "redis_mode", "os", "maxmemory_policy", "tcp_port", "run_id", "process_id", "master_replid"];
+const LABELS = [
+  "role",
+  "redis_version",
+  "redis_build_id",
+  "redis_mode",
+  "os",
+  "maxmemory_policy",
+  "tcp_port",
+  "run_id",
+  "process_id",
+  "master_replid",
+];
 
 type Kind = "gauge" | "counter" | "summary";
 
 let names: Map<string, readonly [name: string, kind: Kind]> | undefined;
 
 function namesOf(table: string, kind: Kind): [string, [string, Kind]][] {
-  return table.trim().split(/\s+/).map((entry) => {
-    const [field, name = field] = entry.split(":") as [string, string?];
-    return [field, [name, kind]];
-  });
+  return table
+    .trim()
+    .split(/\s+/)
+    .map((entry) => {
+      const [field, name = field] = entry.split(":") as [string, string?];
+      return [field, [name, kind]];
+    });
 }
 
 /** `a=1,b=2` as an object. */
-const partsOf = (text: string) => Object.fromEntries(text.split(",").map((part) => part.split("=") as [string, string]));
+const partsOf = (text: string) =>
+  Object.fromEntries(text.split(",").map((part) => part.split("=") as [string, string]));
 
 /** Figures by name: Prometheus wants those of one name together. */
 class Page {
   readonly #lines = new Map<string, string>();
 
-  add(name: string, kind: Kind, value: number | string | undefined, labels: Readonly<Record<string, string>> = {}, suffix = ""): void {
+  add(
+    name: string,
+    kind: Kind,
+    value: number | string | undefined,
+    labels: Readonly<Record<string, string>> = {},
+    suffix = "",
+  ): void {
     const number = value === "ok" ? 1 : value === "err" ? 0 : Number(value);
     if (Number.isNaN(number)) return;
-    const text = Object.entries(labels).map(([label, of]) => `${label}="${of.replace(/[\\"]/g, "\\$&").replaceAll("\n", "\\n")}"`).join(",");
+    const text = Object.entries(labels)
+      .map(([label, of]) => `${label}="${of.replace(/[\\"]/g, "\\$&").replaceAll("\n", "\\n")}"`)
+      .join(",");
     const before = this.#lines.get(name) ?? `# TYPE redis_${name} ${kind}\n`;
     this.#lines.set(name, `${before}redis_${name}${suffix}${text && `{${text}}`} ${number}\n`);
   }
@@ -117,7 +140,13 @@ export function metrics(call: (...args: string[]) => Reply, now: number): string
 }
 
 /** Figures of a command, an error or a database. */
-function described(page: Page, group: string, which: string, parts: Record<string, string>, calls: Record<string, Record<string, string>>): void {
+function described(
+  page: Page,
+  group: string,
+  which: string,
+  parts: Record<string, string>,
+  calls: Record<string, Record<string, string>>,
+): void {
   if (group === "cmdstat") {
     calls[which] = parts;
     const labels = { cmd: which };
@@ -126,7 +155,8 @@ function described(page: Page, group: string, which: string, parts: Record<strin
     page.add("commands_rejected_calls_total", "counter", parts["rejected_calls"], labels);
     page.add("commands_failed_calls_total", "counter", parts["failed_calls"], labels);
   } else if (group === "latency_percentiles_usec") {
-    for (const [name, value] of Object.entries(parts)) page.add(group, "summary", value, { cmd: which, quantile: name.slice(1) });
+    for (const [name, value] of Object.entries(parts))
+      page.add(group, "summary", value, { cmd: which, quantile: name.slice(1) });
     page.add(group, "summary", calls[which]?.["usec"], { cmd: which }, "_sum");
     page.add(group, "summary", calls[which]?.["calls"], { cmd: which }, "_count");
   } else if (group === "errorstat") {

@@ -35,7 +35,8 @@ export class Following {
   }
 
   /** Sees to an instance before it is opened. */
-  readonly prepared = (instance: Instance): void => instance.door.rarely((engine) => engine.follow_in_turns(this.#pause));
+  readonly prepared = (instance: Instance): void =>
+    instance.door.rarely((engine) => engine.follow_in_turns(this.#pause));
 
   /** Resolves when there is data, where it can be asked for. */
   async begin(db: Cachelet): Promise<void> {

@@ -57,10 +57,18 @@ export function tooLong(most: number, length: number): BadBody {
 }
 
 /** `_token` of the query, or what the Authorization header holds. */
-export function tokenOf(call: { header(name: string): string | null }, query: readonly [string, string][]): string | undefined {
+export function tokenOf(
+  call: { header(name: string): string | null },
+  query: readonly [string, string][],
+): string | undefined {
   const inQuery = query.find(([name]) => name === "_token")?.[1];
   if (inQuery) return inQuery;
-  return call.header("authorization")?.replace(/^bearer\s+/i, "").trim() || undefined;
+  return (
+    call
+      .header("authorization")
+      ?.replace(/^bearer\s+/i, "")
+      .trim() || undefined
+  );
 }
 
 /** The parameters of a query, in order; one without `=` has an empty value. */

@@ -21,7 +21,9 @@ export function nameOf(args: readonly Arg[]): string {
 /** The refusal of a command that needs a connection which stays; undefined where it needs none. */
 export function refuseSession(args: readonly Arg[], mayWait: boolean): ReplyError | undefined {
   if (!(mayWait && waits(args)) && !isMarked(args, "session")) return undefined;
-  return new ReplyError(`ERR Command is not available: '${nameOf(args).toUpperCase().slice(0, 128)}'. It needs a connection that stays: use RESP over TCP or WebSocket`);
+  return new ReplyError(
+    `ERR Command is not available: '${nameOf(args).toUpperCase().slice(0, 128)}'. It needs a connection that stays: use RESP over TCP or WebSocket`,
+  );
 }
 
 /** Whether a command that may wait is one that always does, or is told to by its option BLOCK. */
@@ -59,7 +61,8 @@ function percentDecoded(text: string): Arg {
     const bytes = encoder.encode(text);
     let to = 0;
     for (let at = 0; at < bytes.length; at++) {
-      const digits = bytes[at] === 0x25 ? /^[0-9a-f]{2}$/i.exec(String.fromCharCode(bytes[at + 1] ?? 0, bytes[at + 2] ?? 0)) : null;
+      const digits =
+        bytes[at] === 0x25 ? /^[0-9a-f]{2}$/i.exec(String.fromCharCode(bytes[at + 1] ?? 0, bytes[at + 2] ?? 0)) : null;
       bytes[to++] = digits ? Number.parseInt(digits[0], 16) : bytes[at]!;
       if (digits) at += 2;
     }

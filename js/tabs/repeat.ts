@@ -11,7 +11,12 @@ export const nameOf = (args: readonly Arg[]): string => String(args[0]).toUpperC
 const kinds = new Map<string, "reads" | "writes" | "other">();
 
 /** Whether commands without a reply may be sent again: see {@link InterruptedError}. */
-export async function mayRepeat(commands: readonly (readonly Arg[])[], number: number, loss: Loss | undefined, place: Place): Promise<boolean> {
+export async function mayRepeat(
+  commands: readonly (readonly Arg[])[],
+  number: number,
+  loss: Loss | undefined,
+  place: Place,
+): Promise<boolean> {
   // They had not come.
   if (loss && number > loss.taken) return true;
   const wanted = [...new Set(commands.filter((args) => !isMarked(args, "repeats")).map(nameOf))];

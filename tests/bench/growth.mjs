@@ -42,8 +42,18 @@ const GROUPS = [
     fill: (from, count) => [["RPUSH", "k", ...elements(from, count, (i) => `element:${i}`)]],
     calls: {
       "LINDEX in the middle of a list": (size, i) => ["LINDEX", "k", Math.floor(size / 2) + (i % 1000)],
-      "LSET in the middle of a list": (size, i) => ["LSET", "k", Math.floor(size / 2) + (i % 1000), `element:${i % 1000}`],
-      "LRANGE of ten in the middle of a list": (size) => ["LRANGE", "k", Math.floor(size / 2), Math.floor(size / 2) + 9],
+      "LSET in the middle of a list": (size, i) => [
+        "LSET",
+        "k",
+        Math.floor(size / 2) + (i % 1000),
+        `element:${i % 1000}`,
+      ],
+      "LRANGE of ten in the middle of a list": (size) => [
+        "LRANGE",
+        "k",
+        Math.floor(size / 2),
+        Math.floor(size / 2) + 9,
+      ],
     },
   },
   {
@@ -58,7 +68,10 @@ const GROUPS = [
     fill: (from, count) => elements(from, count, (i) => [["XADD", "k", `${i + 1}-1`, "f", i]]),
     calls: { "XPENDING of ten of a stream's pending entries": () => ["XPENDING", "k", "g", "-", "+", 10] },
     before: {
-      "XPENDING of ten of a stream's pending entries": (size) => [["XGROUP", "CREATE", "k", "g", 0], ["XREADGROUP", "GROUP", "g", "c", "COUNT", size, "STREAMS", "k", ">"]],
+      "XPENDING of ten of a stream's pending entries": (size) => [
+        ["XGROUP", "CREATE", "k", "g", 0],
+        ["XREADGROUP", "GROUP", "g", "c", "COUNT", size, "STREAMS", "k", ">"],
+      ],
     },
   },
   {
@@ -86,7 +99,8 @@ async function measure(server, size, { fill, calls, before = {} }) {
   await client.run([["FLUSHALL"]]);
   for (let at = 0; at < size; at += TOGETHER * 20) {
     const commands = [];
-    for (let from = at; from < Math.min(at + TOGETHER * 20, size); from += TOGETHER) commands.push(...fill(from, Math.min(TOGETHER, size - from)));
+    for (let from = at; from < Math.min(at + TOGETHER * 20, size); from += TOGETHER)
+      commands.push(...fill(from, Math.min(TOGETHER, size - from)));
     await client.run(commands);
   }
   const costs = {};
@@ -116,7 +130,10 @@ export async function run() {
   }
   table([
     ["processor time to redis-server's, by items", ...SIZES.map((size) => size.toLocaleString("en"))],
-    ...Object.entries(results).map(([name, sizes]) => [name, ...SIZES.map((size) => (sizes[size].ours / sizes[size].theirs).toFixed(2))]),
+    ...Object.entries(results).map(([name, sizes]) => [
+      name,
+      ...SIZES.map((size) => (sizes[size].ours / sizes[size].theirs).toFixed(2)),
+    ]),
   ]);
   return results;
 }

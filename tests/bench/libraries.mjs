@@ -24,13 +24,24 @@ const PEERS = { cacheable: "2.5.0", bentocache: "1.6.1" };
 async function peers(folder) {
   writeFileSync(join(folder, "package.json"), "{}");
   const wanted = Object.entries(PEERS).map(([name, version]) => `${name}@${version}`);
-  const { status, stderr } = spawnSync("npm", ["install", "--prefer-offline", "--ignore-scripts", ...wanted], { cwd: folder, encoding: "utf8", shell: process.platform === "win32" });
+  const { status, stderr } = spawnSync("npm", ["install", "--prefer-offline", "--ignore-scripts", ...wanted], {
+    cwd: folder,
+    encoding: "utf8",
+    shell: process.platform === "win32",
+  });
   if (status !== 0) throw new Error(`the peers cannot be installed:\n${stderr}`);
   const found = createRequire(join(folder, "here.js"));
   const load = (name) => import(pathToFileURL(found.resolve(name)));
-  const [{ Cacheable }, { BentoCache, bentostore }, { memoryDriver }] = [await load("cacheable"), await load("bentocache"), await load("bentocache/drivers/memory")];
+  const [{ Cacheable }, { BentoCache, bentostore }, { memoryDriver }] = [
+    await load("cacheable"),
+    await load("bentocache"),
+    await load("bentocache/drivers/memory"),
+  ];
   const cacheable = new Cacheable();
-  const bento = new BentoCache({ default: "memory", stores: { memory: bentostore().useL1Layer(memoryDriver({ maxItems: 100_000 })) } });
+  const bento = new BentoCache({
+    default: "memory",
+    stores: { memory: bentostore().useL1Layer(memoryDriver({ maxItems: 100_000 })) },
+  });
   return {
     cacheable: (key, load) => cacheable.getOrSet(key, load, { ttl: 60_000 }),
     bentocache: (key, load) => bento.getOrSet({ key, factory: load, ttl: 60_000 }),
@@ -44,7 +55,10 @@ async function wraps(results) {
     const cache = createCache(db, { ttl: 60_000 });
     const subjects = { Cachelet: (key, load) => cache.wrap(key, load), ...(await peers(folder)) };
     const rows = [[`ns a caller, ${CALLERS} at once`, ...Object.keys(subjects), "loads of each"]];
-    for (const [name, keyOf] of [["a value that is not there", (round) => `new:${round}`], ["one that is", () => "kept"]]) {
+    for (const [name, keyOf] of [
+      ["a value that is not there", (round) => `new:${round}`],
+      ["one that is", () => "kept"],
+    ]) {
       const loads = {};
       const turns = Object.entries(subjects).map(([subject, ask]) => {
         let round = 0;
@@ -53,14 +67,21 @@ async function wraps(results) {
           await new Promise((go) => setImmediate(go));
           return { name: "Ada", at: round };
         };
-        return [subject, async (times) => {
-          const key = keyOf(round++);
-          await Promise.all(Array.from({ length: times }, () => ask(key, load)));
-        }];
+        return [
+          subject,
+          async (times) => {
+            const key = keyOf(round++);
+            await Promise.all(Array.from({ length: times }, () => ask(key, load)));
+          },
+        ];
       });
       const figures = await inTurns(Object.fromEntries(turns), { times: CALLERS, rounds: 15 });
       results[name] = { ...figures, loads };
-      rows.push([name, ...Object.keys(subjects).map((subject) => figures[subject].toFixed(0)), Object.values(loads).join(" / ")]);
+      rows.push([
+        name,
+        ...Object.keys(subjects).map((subject) => figures[subject].toFixed(0)),
+        Object.values(loads).join(" / "),
+      ]);
     }
     table(rows);
   } finally {
@@ -89,9 +110,19 @@ async function suites(results, redis) {
   const test = (connection) => async (times) => {
     for (let i = 0; i < times; i++) await jobs(connection, `suite-${count++}`);
   };
-  const figures = await inTurns({ Cachelet: test(connectionTo(db)), "redis-server": test({ host: "127.0.0.1", port: redis.port }) }, { times: 20, rounds: 7 });
+  const figures = await inTurns(
+    { Cachelet: test(connectionTo(db)), "redis-server": test({ host: "127.0.0.1", port: redis.port }) },
+    { times: 20, rounds: 7 },
+  );
   results["a test of BullMQ"] = figures;
-  table([["ms a test", "in process", "redis-server", "ratio"], ["BullMQ, 20 jobs", ...Object.values(figures).map((ns) => (ns / 1e6).toFixed(1)), ratio(figures.Cachelet, figures["redis-server"])]]);
+  table([
+    ["ms a test", "in process", "redis-server", "ratio"],
+    [
+      "BullMQ, 20 jobs",
+      ...Object.values(figures).map((ns) => (ns / 1e6).toFixed(1)),
+      ratio(figures.Cachelet, figures["redis-server"]),
+    ],
+  ]);
   await db.close();
 }
 
@@ -103,7 +134,14 @@ async function reads(results, redis) {
   };
   const figures = await inTurns({ "cachelet/remote": read(kept), ioredis: read(plain) }, { times: 10_000 });
   results["a hot read"] = figures;
-  table([["µs a read", ...Object.keys(figures), "ratio"], ["GET of one key", ...Object.values(figures).map((ns) => (ns / 1000).toFixed(2)), ratio(figures["cachelet/remote"], figures.ioredis)]]);
+  table([
+    ["µs a read", ...Object.keys(figures), "ratio"],
+    [
+      "GET of one key",
+      ...Object.values(figures).map((ns) => (ns / 1000).toFixed(2)),
+      ratio(figures["cachelet/remote"], figures.ioredis),
+    ],
+  ]);
   await kept.close();
   plain.disconnect();
 }

@@ -33,7 +33,14 @@ export async function run(options) {
   const limit = db.script(LIMITER, { keys: 1 });
   const sha = db.scriptLoad(LIMITER);
   const command = ["EVALSHA", sha, "1", "limit:__rand_int__", ...ARGUMENTS];
-  if (redis) redisBenchmarkCommand(redis.port, { command: ["SCRIPT", "LOAD", LIMITER], pipeline: 1, requests: 1, keys: 1, clients: 1 });
+  if (redis)
+    redisBenchmarkCommand(redis.port, {
+      command: ["SCRIPT", "LOAD", LIMITER],
+      pipeline: 1,
+      requests: 1,
+      keys: 1,
+      clients: 1,
+    });
 
   /** Requests a second of redis-server's processor time, or on the clock where the system does not tell it. */
   const theirs = (pipeline) => {
@@ -49,24 +56,58 @@ export async function run(options) {
   };
 
   const pipelined = theirs(64);
-  const { call } = await inTurns({ call: (times) => { for (let i = 0; i < times; i++) limit(`limit:${i % KEYS}`, ...ARGUMENTS); } }, { times: 50_000, clock: processorTime });
+  const { call } = await inTurns(
+    {
+      call: (times) => {
+        for (let i = 0; i < times; i++) limit(`limit:${i % KEYS}`, ...ARGUMENTS);
+      },
+    },
+    { times: 50_000, clock: processorTime },
+  );
   add("in process, to redis-server's P=64", 1e9 / call, pipelined);
   const session = sessionOf(db);
   for (const pipeline of [1, 64]) {
-    const batches = Array.from({ length: KEYS }, (_, at) => Buffer.concat(Array.from({ length: pipeline }, (_, i) => encodeCommand(["EVALSHA", sha, 1, `limit:${(at + 7 * i) % KEYS}`, ...ARGUMENTS]))));
-    const { batch } = await inTurns({ batch: (times) => { for (let i = 0; i < times; i++) session(batches[i % KEYS]); } }, { times: Math.round(50_000 / pipeline), clock: processorTime });
-    add(`RESP through the engine P=${pipeline}`, (1e9 * pipeline) / batch, pipeline === 64 ? pipelined : theirs(pipeline));
+    const batches = Array.from({ length: KEYS }, (_, at) =>
+      Buffer.concat(
+        Array.from({ length: pipeline }, (_, i) =>
+          encodeCommand(["EVALSHA", sha, 1, `limit:${(at + 7 * i) % KEYS}`, ...ARGUMENTS]),
+        ),
+      ),
+    );
+    const { batch } = await inTurns(
+      {
+        batch: (times) => {
+          for (let i = 0; i < times; i++) session(batches[i % KEYS]);
+        },
+      },
+      { times: Math.round(50_000 / pipeline), clock: processorTime },
+    );
+    add(
+      `RESP through the engine P=${pipeline}`,
+      (1e9 * pipeline) / batch,
+      pipeline === 64 ? pipelined : theirs(pipeline),
+    );
   }
   await db.close();
 
   if (redis) {
     const cachelet = await startCachelet();
-    redisBenchmarkCommand(cachelet.port, { command: ["SCRIPT", "LOAD", LIMITER], pipeline: 1, requests: 1, keys: 1, clients: 1 });
+    redisBenchmarkCommand(cachelet.port, {
+      command: ["SCRIPT", "LOAD", LIMITER],
+      pipeline: 1,
+      requests: 1,
+      keys: 1,
+      clients: 1,
+    });
     for (const pipeline of [1, 16, 64]) {
       const requests = pipeline === 1 ? 30_000 : 100_000;
       const rates = { ours: [], theirs: [] };
       for (let round = 0; round < ROUNDS; round++) {
-        for (const [name, { port }] of [["ours", cachelet], ["theirs", redis]]) rates[name].push(redisBenchmarkCommand(port, { command, pipeline, requests, keys: KEYS }));
+        for (const [name, { port }] of [
+          ["ours", cachelet],
+          ["theirs", redis],
+        ])
+          rates[name].push(redisBenchmarkCommand(port, { command, pipeline, requests, keys: KEYS }));
       }
       add(`TCP P=${pipeline}`, median(rates.ours), median(rates.theirs));
     }

@@ -33,7 +33,12 @@ async function longestPing(port, work) {
 const rows = {
   async "longest PING beside 1,000,000 pipelined GETs of 1 KB, ms"(client, port) {
     await client.set("k", "v".repeat(1000));
-    return longestPing(port, () => promisify(execFile)(redisProgram("redis-benchmark"), ["-p", port, "-c", 1, "-P", ITEMS / 10, "-n", ITEMS, "-q", "GET", "k"].map(String)));
+    return longestPing(port, () =>
+      promisify(execFile)(
+        redisProgram("redis-benchmark"),
+        ["-p", port, "-c", 1, "-P", ITEMS / 10, "-n", ITEMS, "-q", "GET", "k"].map(String),
+      ),
+    );
   },
   async "longest PING beside SAVE of 1,000,000 keys, ms"(client, port) {
     await client.call("DEBUG", "POPULATE", ITEMS);
@@ -51,12 +56,18 @@ const rows = {
   },
   async "3,000 connections at once, ms"(_, port) {
     const links = [];
-    const took = await timed(() => Promise.all(Array.from({ length: 3000 }, async (_, at) => (links[at] = await Raw.open(port)).call("PING"))));
+    const took = await timed(() =>
+      Promise.all(Array.from({ length: 3000 }, async (_, at) => (links[at] = await Raw.open(port)).call("PING"))),
+    );
     await Promise.all(links.map((link) => link.close()));
     return took;
   },
   async "RESTORE of a list of 1,000,000, ms"(client) {
-    for (let at = 0; at < ITEMS; at += 1000) await client.rpush("list", Array.from({ length: 1000 }, (_, i) => `element:${at + i}`));
+    for (let at = 0; at < ITEMS; at += 1000)
+      await client.rpush(
+        "list",
+        Array.from({ length: 1000 }, (_, i) => `element:${at + i}`),
+      );
     const payload = await client.dumpBuffer("list");
     return timed(() => client.restore("copy", 0, payload));
   },
@@ -69,7 +80,11 @@ export async function run() {
   }
   const results = {};
   for (const [name, measure] of Object.entries(rows)) {
-    const servers = [await startCachelet(OPTIONS), await startRedis(OPTIONS)].map((server) => ({ ...server, client: new Redis(server.port, "127.0.0.1"), figures: [] }));
+    const servers = [await startCachelet(OPTIONS), await startRedis(OPTIONS)].map((server) => ({
+      ...server,
+      client: new Redis(server.port, "127.0.0.1"),
+      figures: [],
+    }));
     for (let round = 0; round < 3; round++) {
       for (const { client, port, figures } of servers) {
         figures.push(await measure(client, port));
@@ -83,6 +98,14 @@ export async function run() {
     const [ours, theirs] = servers.map(({ figures }) => median(figures));
     results[name] = { ours, theirs };
   }
-  table([["", "Cachelet", "redis-server", "ratio"], ...Object.entries(results).map(([name, { ours, theirs }]) => [name, ours.toFixed(1), theirs.toFixed(1), ratio(ours, theirs)])]);
+  table([
+    ["", "Cachelet", "redis-server", "ratio"],
+    ...Object.entries(results).map(([name, { ours, theirs }]) => [
+      name,
+      ours.toFixed(1),
+      theirs.toFixed(1),
+      ratio(ours, theirs),
+    ]),
+  ]);
   return results;
 }

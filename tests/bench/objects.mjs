@@ -71,7 +71,11 @@ export default {
 };
 `;
 
-const miniflare = new Miniflare({ compatibilityDate: "2026-04-01", ...(await modulesOf("objects-bench", source)), durableObjects: { CACHE: { className: "Cache", useSQLite: true } } });
+const miniflare = new Miniflare({
+  compatibilityDate: "2026-04-01",
+  ...(await modulesOf("objects-bench", source)),
+  durableObjects: { CACHE: { className: "Cache", useSQLite: true } },
+});
 await miniflare.ready;
 const ask = (path, init) => miniflare.dispatchFetch(`http://game${path}`, init);
 
@@ -81,7 +85,8 @@ function workerd() {
     try {
       const [, name, rest] = /\((.*)\) \S (.*)/.exec(readFileSync(`/proc/${pid}/stat`, "utf8"));
       const fields = rest.split(" ");
-      if (name === "workerd" && Number(fields[0]) === process.pid) return { ms: (Number(fields[10]) + Number(fields[11])) * 10, megabytes: (Number(fields[20]) * 4096) / 2 ** 20 };
+      if (name === "workerd" && Number(fields[0]) === process.pid)
+        return { ms: (Number(fields[10]) + Number(fields[11])) * 10, megabytes: (Number(fields[20]) * 4096) / 2 ** 20 };
     } catch {
       // It ended meanwhile.
     }
@@ -102,9 +107,11 @@ async function view() {
 /** Visitors come side by side. */
 async function views(count) {
   let left = count;
-  await Promise.all(Array.from({ length: 20 }, async () => {
-    while (left-- > 0) await view();
-  }));
+  await Promise.all(
+    Array.from({ length: 20 }, async () => {
+      while (left-- > 0) await view();
+    }),
+  );
 }
 
 await views(50);
@@ -114,16 +121,31 @@ await views(VIEWS);
 const after = workerd();
 const last = await (await ask("/count")).json();
 const [requests, rows, ms] = [last.requests - first.requests, last.rows - first.rows, after.ms - before.ms];
-console.log(`${VIEWS} views with ${CLICKS} clicks each: ${VIEWS * (CLICKS + 1)} requests to the Worker, ${requests} to objects, ${rows} rows written, ${ms} ms of processor time`);
+console.log(
+  `${VIEWS} views with ${CLICKS} clicks each: ${VIEWS * (CLICKS + 1)} requests to the Worker, ${requests} to objects, ${rows} rows written, ${ms} ms of processor time`,
+);
 
 // $ a million: 0.30 for requests of Workers, 0.15 of objects, 1 for rows, 0.02 for milliseconds of processor time.
 const million = 1e6 / VIEWS;
-const prices = { worker: (VIEWS * (CLICKS + 1) * million * 0.3) / 1e6, objects: (requests * million * 0.15) / 1e6, rows: (rows * million) / 1e6, processor: (ms * million * 0.02) / 1e6 };
-console.log(`a million such views a month, $: ${Object.entries(prices).map(([name, sum]) => `${name} ${sum.toFixed(2)}`).join(", ")}; together ${Object.values(prices).reduce((sum, one) => sum + one, 0).toFixed(2)}`);
+const prices = {
+  worker: (VIEWS * (CLICKS + 1) * million * 0.3) / 1e6,
+  objects: (requests * million * 0.15) / 1e6,
+  rows: (rows * million) / 1e6,
+  processor: (ms * million * 0.02) / 1e6,
+};
+console.log(
+  `a million such views a month, $: ${Object.entries(prices)
+    .map(([name, sum]) => `${name} ${sum.toFixed(2)}`)
+    .join(", ")}; together ${Object.values(prices)
+    .reduce((sum, one) => sum + one, 0)
+    .toFixed(2)}`,
+);
 for (const limit of [16, 32, 64, 96]) {
   const response = await ask(`/memory?limit=${limit}`);
   if (!response.ok) throw new Error(await response.text());
   const { keys, memory } = await response.json();
-  console.log(`memoryLimit of ${limit} MB: ${keys} keys with values of 200 bytes, in ${(memory / 2 ** 20).toFixed(1)} MB`);
+  console.log(
+    `memoryLimit of ${limit} MB: ${keys} keys with values of 200 bytes, in ${(memory / 2 ** 20).toFixed(1)} MB`,
+  );
 }
 await miniflare.dispose();

@@ -12,7 +12,13 @@ import { median, table } from "./measure.mjs";
 const ROUNDS = 3;
 const SLOWER = 4;
 const site = fileURLToPath(new URL("../../dist/site/", import.meta.url));
-const TYPES = { ".html": "text/html", ".js": "text/javascript", ".css": "text/css", ".wasm": "application/wasm", ".json": "application/json" };
+const TYPES = {
+  ".html": "text/html",
+  ".js": "text/javascript",
+  ".css": "text/css",
+  ".wasm": "application/wasm",
+  ".json": "application/json",
+};
 /** Round trips in milliseconds, and megabits a second: as Lighthouse has them. */
 const NETWORKS = { "4G": [165, 9], "slow 4G": [562, 1.44] };
 
@@ -27,7 +33,13 @@ async function serve() {
     } catch {
       return response.writeHead(404).end();
     }
-    response.writeHead(200, { "content-type": TYPES[extname(name)], "content-encoding": "gzip", "content-length": files.get(name).length }).end(files.get(name));
+    response
+      .writeHead(200, {
+        "content-type": TYPES[extname(name)],
+        "content-encoding": "gzip",
+        "content-length": files.get(name).length,
+      })
+      .end(files.get(name));
   }).listen(0, "127.0.0.1");
   await once(server, "listening");
   return server;
@@ -42,13 +54,23 @@ async function visit(browser, url, width, [latency, megabits]) {
   session.on("Network.requestWillBeSent", ({ request }) => (requests += request.url.startsWith("http") ? 1 : 0));
   session.on("Network.loadingFinished", ({ encodedDataLength }) => (bytes += encodedDataLength));
   await session.send("Network.enable");
-  await session.send("Network.emulateNetworkConditions", { offline: false, latency, downloadThroughput: (megabits * 1e6) / 8, uploadThroughput: (megabits * 1e6) / 8 });
+  await session.send("Network.emulateNetworkConditions", {
+    offline: false,
+    latency,
+    downloadThroughput: (megabits * 1e6) / 8,
+    uploadThroughput: (megabits * 1e6) / 8,
+  });
   await session.send("Emulation.setCPUThrottlingRate", { rate: SLOWER });
   await page.goto(url, { waitUntil: "commit" });
-  const painted = await page.waitForFunction(() => performance.getEntriesByName("first-contentful-paint")[0]?.startTime);
+  const painted = await page.waitForFunction(
+    () => performance.getEntriesByName("first-contentful-paint")[0]?.startTime,
+  );
   await page.locator("#line").pressSequentially("PING");
   await page.press("#line", "Enter");
-  const replied = await page.waitForFunction(() => [...document.querySelectorAll("#log pre")].some(({ textContent }) => textContent === "PONG") && performance.now());
+  const replied = await page.waitForFunction(
+    () =>
+      [...document.querySelectorAll("#log pre")].some(({ textContent }) => textContent === "PONG") && performance.now(),
+  );
   const row = [await painted.jsonValue(), await replied.jsonValue(), requests, bytes / 1024];
   await context.close();
   return row;
@@ -61,15 +83,29 @@ export async function run() {
     for (const [network, conditions] of Object.entries(NETWORKS)) {
       for (const width of [360, 1200]) {
         const rows = [];
-        for (let round = 0; round < ROUNDS; round++) rows.push(await visit(browser, `http://127.0.0.1:${server.address().port}/`, width, conditions));
-        const [typing, reply, requests, kilobytes] = [0, 1, 2, 3].map((column) => median(rows.map((row) => row[column])));
-        results[`${network}, ${width} px`] = { "prompt, ms": typing, "first reply, ms": reply, requests, KB: kilobytes };
+        for (let round = 0; round < ROUNDS; round++)
+          rows.push(await visit(browser, `http://127.0.0.1:${server.address().port}/`, width, conditions));
+        const [typing, reply, requests, kilobytes] = [0, 1, 2, 3].map((column) =>
+          median(rows.map((row) => row[column])),
+        );
+        results[`${network}, ${width} px`] = {
+          "prompt, ms": typing,
+          "first reply, ms": reply,
+          requests,
+          KB: kilobytes,
+        };
       }
     }
   } finally {
     await browser.close();
     server.close();
   }
-  table([["", ...Object.keys(Object.values(results)[0])], ...Object.entries(results).map(([name, figures]) => [name, ...Object.values(figures).map((figure) => figure.toFixed(0))])]);
+  table([
+    ["", ...Object.keys(Object.values(results)[0])],
+    ...Object.entries(results).map(([name, figures]) => [
+      name,
+      ...Object.values(figures).map((figure) => figure.toFixed(0)),
+    ]),
+  ]);
   return results;
 }

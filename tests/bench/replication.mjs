@@ -8,12 +8,16 @@ const KEYS = 1_000_000;
 const ROUNDS = 5;
 const REQUESTS = 300_000;
 
-const role = async (link) => Object.fromEntries((await link.call("INFO", "replication")).split("\r\n").map((line) => line.split(":")));
+const role = async (link) =>
+  Object.fromEntries((await link.call("INFO", "replication")).split("\r\n").map((line) => line.split(":")));
 
 async function fill(server) {
   const link = await Raw.open(server.port);
   const calls = [];
-  for (let key = 0; key < KEYS; key += 100) calls.push(link.call("MSET", ...Array.from({ length: 100 }, (_, i) => [`key:${key + i}`, `value:${key + i}`]).flat()));
+  for (let key = 0; key < KEYS; key += 100)
+    calls.push(
+      link.call("MSET", ...Array.from({ length: 100 }, (_, i) => [`key:${key + i}`, `value:${key + i}`]).flat()),
+    );
   await Promise.all(calls);
   return link;
 }
@@ -73,7 +77,12 @@ export async function run() {
     for (let round = 0; round <= ROUNDS; round++) {
       for (const [name, server] of Object.entries({ alone, followed })) {
         const before = server.processorTime();
-        redisBenchmarkCommand(server.port, { command: ["SET", "key:__rand_int__", "value"], pipeline: 16, requests: REQUESTS, keys: 10_000 });
+        redisBenchmarkCommand(server.port, {
+          command: ["SET", "key:__rand_int__", "value"],
+          pipeline: 16,
+          requests: REQUESTS,
+          keys: 10_000,
+        });
         if (round > 0) spent[name].push(server.processorTime() - before);
       }
     }

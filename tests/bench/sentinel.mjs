@@ -25,7 +25,11 @@ async function failOver(kind) {
 
 export async function run() {
   const times = { cachelet: [], redis: [] };
-  for (let round = 0; round < ROUNDS; round++) for (const kind of Object.keys(times)) times[kind].push(await failOver(kind));
-  table([[`from the kill to +switch-master, down-after-milliseconds ${DOWN_AFTER}`, "ms"], ...Object.entries(times).map(([kind, all]) => [`three sentinels of ${kind}`, median(all).toFixed(0)])]);
+  for (let round = 0; round < ROUNDS; round++)
+    for (const kind of Object.keys(times)) times[kind].push(await failOver(kind));
+  table([
+    [`from the kill to +switch-master, down-after-milliseconds ${DOWN_AFTER}`, "ms"],
+    ...Object.entries(times).map(([kind, all]) => [`three sentinels of ${kind}`, median(all).toFixed(0)]),
+  ]);
   return times;
 }

@@ -13,9 +13,29 @@ const SEEDS = [1, 2];
 
 /** Sizes of values, phase by phase. */
 const PHASES = {
-  growing: [[20, 200], [300, 3000], [8000, 12_000], [60_000, 120_000], [500_000, 1_000_000]],
-  shrinking: [[500_000, 1_000_000], [60_000, 120_000], [8000, 12_000], [300, 3000], [20, 200]],
-  "in turns": [[20, 200], [900_000, 1_100_000], [20, 200], [3_000_000, 6_000_000], [1000, 2000], [60_000, 60_000], [20, 200]],
+  growing: [
+    [20, 200],
+    [300, 3000],
+    [8000, 12_000],
+    [60_000, 120_000],
+    [500_000, 1_000_000],
+  ],
+  shrinking: [
+    [500_000, 1_000_000],
+    [60_000, 120_000],
+    [8000, 12_000],
+    [300, 3000],
+    [20, 200],
+  ],
+  "in turns": [
+    [20, 200],
+    [900_000, 1_100_000],
+    [20, 200],
+    [3_000_000, 6_000_000],
+    [1000, 2000],
+    [60_000, 60_000],
+    [20, 200],
+  ],
 };
 
 /** Bytes that are asked for in a phase, and most requests for them. */
@@ -26,8 +46,14 @@ const MOST = 150_000;
 function* changing(phases, seed) {
   for (const [phase, [least, most]] of phases.entries()) {
     const mean = (least + most) / 2;
-    const keys = drawn(Math.min(MOST, Math.ceil(ASKED / mean)), Math.ceil((1.5 * MEMORY) / mean), 0.7, 10 * seed + phase);
-    for (const key of keys) yield [`${phase}:${key}`, least + Math.floor(((key * 7919) % 1000) * ((most - least) / 1000))];
+    const keys = drawn(
+      Math.min(MOST, Math.ceil(ASKED / mean)),
+      Math.ceil((1.5 * MEMORY) / mean),
+      0.7,
+      10 * seed + phase,
+    );
+    for (const key of keys)
+      yield [`${phase}:${key}`, least + Math.floor(((key * 7919) % 1000) * ((most - least) / 1000))];
   }
 }
 
@@ -105,7 +131,9 @@ async function playThere(server, requests, policy) {
 export async function run() {
   const redis = haveRedis() ? await startRedis() : undefined;
   const server = redis && (await Server.open(redis.port));
-  const rows = [["96 MB of memory, maxmemory 48 MB", "writes", "refused", "hits, %", "redis-server", "longest call, ms", "which"]];
+  const rows = [
+    ["96 MB of memory, maxmemory 48 MB", "writes", "refused", "hits, %", "redis-server", "longest call, ms", "which"],
+  ];
   const results = {};
   for (const [name, make] of Object.entries(traces)) {
     for (const seed of SEEDS) {
@@ -113,7 +141,15 @@ export async function run() {
       const mine = playHere(make(seed), policy);
       const theirs = server && (await playThere(server, make(seed), policy));
       const ratio = (100 * mine.hits) / mine.requests;
-      rows.push([`${name}, seed ${seed}`, mine.writes, `${((100 * mine.refused) / mine.writes).toFixed(2)} %`, ratio.toFixed(2), theirs?.toFixed(2) ?? "", mine.longest.toFixed(1), mine.when]);
+      rows.push([
+        `${name}, seed ${seed}`,
+        mine.writes,
+        `${((100 * mine.refused) / mine.writes).toFixed(2)} %`,
+        ratio.toFixed(2),
+        theirs?.toFixed(2) ?? "",
+        mine.longest.toFixed(1),
+        mine.when,
+      ]);
       console.log(rows.at(-1).join("  "));
       results[`${name} ${seed}`] = { ...mine, ratio, theirs };
     }

@@ -19,7 +19,29 @@ const whole = weigh(join(root, "dist/wasm/cachelet.wasm"));
 for (const families of process.argv.slice(2)) {
   const { target } = manifest.rustc;
   const features = all.filter((name) => !families.split(",").includes(name));
-  execFileSync(rust.cargo, ["build", "--lib", "--release", "--target", target, "--target-dir", folder, "--no-default-features", "--features", features.join(",")], { cwd: root, env: wasmEnv(rust), stdio: "pipe" });
-  execFileSync(tool, ["--target", manifest.build.target, ...manifest["wasm-bindgen"].flags, "--out-dir", folder, join(folder, target, "release/cachelet.wasm")]);
+  execFileSync(
+    rust.cargo,
+    [
+      "build",
+      "--lib",
+      "--release",
+      "--target",
+      target,
+      "--target-dir",
+      folder,
+      "--no-default-features",
+      "--features",
+      features.join(","),
+    ],
+    { cwd: root, env: wasmEnv(rust), stdio: "pipe" },
+  );
+  execFileSync(tool, [
+    "--target",
+    manifest.build.target,
+    ...manifest["wasm-bindgen"].flags,
+    "--out-dir",
+    folder,
+    join(folder, target, "release/cachelet.wasm"),
+  ]);
   console.log(`${families}: ${(whole - weigh(join(folder, "cachelet_bg.wasm"))).toFixed(1)} KB of ${whole.toFixed(1)}`);
 }

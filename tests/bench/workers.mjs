@@ -10,7 +10,10 @@ import { haveRedis, processorTimeOf, redisBenchmarkCommand, startRedis } from ".
 const ROUNDS = 3;
 
 async function failover(folder) {
-  const server = await startServer({ workers: 2, args: ["--cluster-replicas", "1", "--enable-debug-command", "yes", "--dir", mkdtempSync(join(folder, "pair-"))] });
+  const server = await startServer({
+    workers: 2,
+    args: ["--cluster-replicas", "1", "--enable-debug-command", "yes", "--dir", mkdtempSync(join(folder, "pair-"))],
+  });
   const [master, replica] = [await Raw.open(server.port), await Raw.open(server.port + 1)];
   const begun = performance.now();
   master.send("DEBUG PANIC\r\n");
@@ -29,8 +32,15 @@ export async function run() {
   const redis = await startRedis();
   const one = await startServer({ workers: 1, args: ["--dir", mkdtempSync(join(folder, "one-"))] });
   const two = await startServer({ workers: 2, args: ["--dir", mkdtempSync(join(folder, "two-"))] });
-  const time = ({ pid }) => () => processorTimeOf(pid);
-  const servers = { "one worker": { port: one.port, processorTime: time(one) }, "two workers": { port: two.port, processorTime: time(two) }, "redis-server": redis };
+  const time =
+    ({ pid }) =>
+    () =>
+      processorTimeOf(pid);
+  const servers = {
+    "one worker": { port: one.port, processorTime: time(one) },
+    "two workers": { port: two.port, processorTime: time(two) },
+    "redis-server": redis,
+  };
   const rows = [["microseconds a GET", ...Object.keys(servers), "ratios"]];
   const results = {};
   for (const pipeline of [1, 16, 64]) {
@@ -40,13 +50,25 @@ export async function run() {
       for (const [name, { port, processorTime }] of Object.entries(servers)) {
         const before = processorTime();
         // It takes no cluster of one node for one.
-        redisBenchmarkCommand(port, { command: ["GET", "key:{tag}:__rand_int__"], pipeline, requests, keys: 100_000, cluster: name === "two workers" });
+        redisBenchmarkCommand(port, {
+          command: ["GET", "key:{tag}:__rand_int__"],
+          pipeline,
+          requests,
+          keys: 100_000,
+          cluster: name === "two workers",
+        });
         times[name].push(((processorTime() - before) * 1000) / requests);
       }
     }
     const [a, b, theirs] = Object.values(times).map(median);
     results[`P=${pipeline}`] = { one: a, two: b, theirs };
-    rows.push([`P=${pipeline}`, a.toFixed(2), b.toFixed(2), theirs.toFixed(2), `${ratio(a, theirs)}, ${ratio(b, theirs)}`]);
+    rows.push([
+      `P=${pipeline}`,
+      a.toFixed(2),
+      b.toFixed(2),
+      theirs.toFixed(2),
+      `${ratio(a, theirs)}, ${ratio(b, theirs)}`,
+    ]);
   }
   table(rows);
   redis.stop();

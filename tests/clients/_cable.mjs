@@ -12,7 +12,10 @@ export async function cableTo(target) {
   const port = await freePort();
   const server = createServer((near) => {
     const far = connect(target, "127.0.0.1");
-    for (const [from, to] of [[near, far], [far, near]]) {
+    for (const [from, to] of [
+      [near, far],
+      [far, near],
+    ]) {
       sockets.add(from.on("error", () => {}));
       from.on("data", (bytes) => pass(() => to.write(bytes))).on("close", () => pass(() => to.end()));
     }

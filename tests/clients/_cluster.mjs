@@ -13,16 +13,28 @@ const program = () => process.env.CACHELET_REDIS_CLI ?? "redis-cli";
 
 /** A node of a cluster: `start` starts a server of either kind. */
 export async function node(start, dir = folder(), ...more) {
-  const options = ["--cluster-enabled", "yes", "--cluster-announce-ip", "127.0.0.1", "--cluster-port", await freePort(), "--dir", dir, ...more];
+  const options = [
+    "--cluster-enabled",
+    "yes",
+    "--cluster-announce-ip",
+    "127.0.0.1",
+    "--cluster-port",
+    await freePort(),
+    "--dir",
+    dir,
+    ...more,
+  ];
   const server = await start(...options);
   return Object.assign(server, { dir, address: `127.0.0.1:${server.port}`, id: await server.call("CLUSTER", "MYID") });
 }
 
 /** `redis-cli --cluster`; rejects with what it said where it fails. */
 export async function manage(...args) {
-  const { stdout } = await run(program(), ["--cluster", ...args.map(String)], { maxBuffer: 64 << 20 }).catch((error) => {
-    throw new Error(`redis-cli --cluster ${args.join(" ")}\n${error.stdout}${error.stderr}`);
-  });
+  const { stdout } = await run(program(), ["--cluster", ...args.map(String)], { maxBuffer: 64 << 20 }).catch(
+    (error) => {
+      throw new Error(`redis-cli --cluster ${args.join(" ")}\n${error.stdout}${error.stderr}`);
+    },
+  );
   return stdout;
 }
 
@@ -38,7 +50,8 @@ export async function interrupt(lines, ...args) {
   await ended;
 }
 
-export const isServed = (server) => until("the cluster is served", async () => (await server.call("CLUSTER", "INFO")).startsWith("cluster_state:ok"));
+export const isServed = (server) =>
+  until("the cluster is served", async () => (await server.call("CLUSTER", "INFO")).startsWith("cluster_state:ok"));
 
 /** How the last move of ranges ended that a node began: `success`, `failed` or `cancelled`. */
 export const moved = (server) =>
@@ -49,14 +62,29 @@ export const moved = (server) =>
 
 /** Waits until nodes have one map of slots, whose nodes are all there. */
 export async function agree(nodes) {
-  const map = async ({ link }) => JSON.stringify(await link.call("CLUSTER", "SLOTS").then((slots) => slots.map(([first, last, master]) => [Number(first), Number(last), String(master[2])]).sort((a, b) => a[0] - b[0])));
+  const map = async ({ link }) =>
+    JSON.stringify(
+      await link
+        .call("CLUSTER", "SLOTS")
+        .then((slots) =>
+          slots
+            .map(([first, last, master]) => [Number(first), Number(last), String(master[2])])
+            .sort((a, b) => a[0] - b[0]),
+        ),
+    );
   await until("all agree about the slots", async () => new Set(await Promise.all(nodes.map(map))).size === 1);
   await Promise.all(nodes.map(isServed));
 }
 
 /** An ioredis client that goes on as long as a cluster needs to find itself. */
 export function clusterClient(server) {
-  const client = new Cluster([{ host: "127.0.0.1", port: server.port }], { maxRedirections: 600, retryDelayOnFailover: 100, retryDelayOnClusterDown: 100, retryDelayOnTryAgain: 20, slotsRefreshTimeout: 30_000 });
+  const client = new Cluster([{ host: "127.0.0.1", port: server.port }], {
+    maxRedirections: 600,
+    retryDelayOnFailover: 100,
+    retryDelayOnClusterDown: 100,
+    retryDelayOnTryAgain: 20,
+    slotsRefreshTimeout: 30_000,
+  });
   client.on("error", () => {});
   return client;
 }
@@ -80,11 +108,14 @@ export class Counters {
     let isOver = false;
     const count = (map, key, write) => {
       const entry = map.get(key) ?? map.set(key, { done: 0, maybe: 0 }).get(key);
-      return write().then(() => void entry.done++, (error) => {
-        // Its connection ended while it was on its way. Any other error is one.
-        if (!/closed|ECONN|EPIPE/i.test(error.message)) throw error;
-        entry.maybe++;
-      });
+      return write().then(
+        () => void entry.done++,
+        (error) => {
+          // Its connection ended while it was on its way. Any other error is one.
+          if (!/closed|ECONN|EPIPE/i.test(error.message)) throw error;
+          entry.maybe++;
+        },
+      );
     };
     const write = async (from) => {
       for (let at = from; !isOver; at += 7) {
@@ -110,10 +141,20 @@ export class Counters {
   async check() {
     const check = async ([key, { done, maybe }]) => {
       const found = Number(await this.client.get(key));
-      assert.ok(found >= done && found <= done + maybe, `${key} is ${found}, and was counted up ${done} times, ${maybe} more perhaps`);
+      assert.ok(
+        found >= done && found <= done + maybe,
+        `${key} is ${found}, and was counted up ${done} times, ${maybe} more perhaps`,
+      );
     };
     await Promise.all([...this.#written].map(check));
-    await Promise.all([...this.#groups].flatMap(([tag, counts]) => [[`{${tag}}left`, counts], [`{${tag}}right`, counts]]).map(check));
+    await Promise.all(
+      [...this.#groups]
+        .flatMap(([tag, counts]) => [
+          [`{${tag}}left`, counts],
+          [`{${tag}}right`, counts],
+        ])
+        .map(check),
+    );
     return this.#written.size;
   }
 

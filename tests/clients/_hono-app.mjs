@@ -8,17 +8,24 @@ export function appOf({ Hono, cache, session, createCache }, db) {
   /** A text that is another one each time that it is made. */
   const page = (c, headers) => c.text(`${c.req.path} ${++made}`, 200, headers);
 
-  app.use("/kept/*", cache(db, { ttl: "1h", vary: "Accept-Language", tags: (c) => [c.req.query("tag") ?? "none"], maxBytes: 10_000 }));
+  app.use(
+    "/kept/*",
+    cache(db, { ttl: "1h", vary: "Accept-Language", tags: (c) => [c.req.query("tag") ?? "none"], maxBytes: 10_000 }),
+  );
   app.all("/kept/plain", (c) => page(c));
   app.get("/kept/headers", (c) => page(c, { "Cache-Control": "max-age=100", ETag: '"a"' }));
-  for (const control of ["private", "no-store", "max-age=0", "no-cache"]) app.get(`/kept/${control}`, (c) => page(c, { "Cache-Control": control }));
+  for (const control of ["private", "no-store", "max-age=0", "no-cache"])
+    app.get(`/kept/${control}`, (c) => page(c, { "Cache-Control": control }));
   app.get("/kept/cookie", (c) => page(c, { "Set-Cookie": "a=1" }));
   app.get("/kept/vary", (c) => page(c, { Vary: "Accept-Language, User-Agent" }));
   app.get("/kept/encoded", (c) => page(c, { "Content-Encoding": "identity" }));
   app.get("/kept/events", (c) => page(c, { "Content-Type": "text/event-stream" }));
   app.get("/kept/missing", (c) => c.text(String(++made), 404));
   app.get("/kept/long", () => new Response(`${++made}${"-".repeat(10_000)}`));
-  app.get("/kept/bytes", () => new Response(Uint8Array.of(0, 255, 254, ++made % 256), { headers: { "Content-Type": "image/png" } }));
+  app.get(
+    "/kept/bytes",
+    () => new Response(Uint8Array.of(0, 255, 254, ++made % 256), { headers: { "Content-Type": "image/png" } }),
+  );
   app.get("/kept/for-me", session(db), (c) => page(c, { "X-Name": String(c.var.session.get("name")) }));
   app.get("/kept/for-all", session(db), (c) => page(c));
   app.post("/purge/:tag", async (c) => {
@@ -27,7 +34,9 @@ export function appOf({ Hono, cache, session, createCache }, db) {
   });
 
   app.use("/me/*", session(db, { ttl: "1h" }));
-  app.get("/me/all", (c) => c.json(Object.fromEntries(["name", "cart", "views"].map((name) => [name, c.var.session.get(name)]))));
+  app.get("/me/all", (c) =>
+    c.json(Object.fromEntries(["name", "cart", "views"].map((name) => [name, c.var.session.get(name)]))),
+  );
   app.get("/me/unused", (c) => c.text("nothing"));
   app.post("/me/sign-in/:name", (c) => {
     c.var.session.regenerate();

@@ -13,7 +13,23 @@ function library(python, name, wheels) {
   const making = mkdtempSync(`${folder}-`);
   try {
     writeFileSync(join(making, "wheels.txt"), wheels);
-    const done = spawnSync(python, ["-m", "pip", "install", "--quiet", "--no-deps", "--require-hashes", "--only-binary=:all:", "--target", join(making, "library"), "--requirement", join(making, "wheels.txt")], { stdio: "inherit", env: { ...process.env, PIP_ROOT_USER_ACTION: "ignore" } });
+    const done = spawnSync(
+      python,
+      [
+        "-m",
+        "pip",
+        "install",
+        "--quiet",
+        "--no-deps",
+        "--require-hashes",
+        "--only-binary=:all:",
+        "--target",
+        join(making, "library"),
+        "--requirement",
+        join(making, "wheels.txt"),
+      ],
+      { stdio: "inherit", env: { ...process.env, PIP_ROOT_USER_ACTION: "ignore" } },
+    );
     if (done.status !== 0) throw new Error(`pip could not fetch ${name}; its message stands above`);
     // Another checkout may have been quicker.
     if (!existsSync(folder)) renameSync(join(making, "library"), folder);
@@ -34,13 +50,19 @@ export function pythonWith({ name, wheels }) {
 }
 
 /** redis-py in one version. */
-export const redisPy = { name: "redis-py-8.2.1", wheels: "redis==8.2.1 --hash=sha256:950fa56fe0e16d12f82ab793875f7516dcb3d0d42151accbdfed5a8775c971b1" };
+export const redisPy = {
+  name: "redis-py-8.2.1",
+  wheels: "redis==8.2.1 --hash=sha256:950fa56fe0e16d12f82ab793875f7516dcb3d0d42151accbdfed5a8775c971b1",
+};
 
 /** Runs a program beside this file with the port of a server of its own; the exit code is the program's. */
 export async function runPython(program, { name, wheels, args = [], workers = 0 }) {
   const { python, env } = pythonWith({ name, wheels });
   const server = await startServer({ args, workers });
-  const done = spawnSync(python, [join(root, "tests/clients", program), String(server.port)], { stdio: "inherit", env });
+  const done = spawnSync(python, [join(root, "tests/clients", program), String(server.port)], {
+    stdio: "inherit",
+    env,
+  });
   const ended = await server.stop();
   if (done.status !== 0 || ended !== 0) process.exitCode = 1;
 }

@@ -24,7 +24,8 @@ export function served(program) {
   };
 }
 
-const named = (kind, server) => Object.assign(server, { kind, call: (...args) => server.link.call(...args).then(text) });
+const named = (kind, server) =>
+  Object.assign(server, { kind, call: (...args) => server.link.call(...args).then(text) });
 
 /** Waits until `holds` answers something true; says `what` where that never comes. */
 export async function until(what, holds, patience = 60_000) {
@@ -49,7 +50,11 @@ export async function follow(replica, master) {
   await connected(replica);
 }
 
-export const connected = (replica) => until(`${replica.kind} is connected to its master`, async () => (await standing(replica)).master_link_status === "up");
+export const connected = (replica) =>
+  until(
+    `${replica.kind} is connected to its master`,
+    async () => (await standing(replica)).master_link_status === "up",
+  );
 
 /** Waits until all servers have the first one's data; says what differs where they never do. */
 export async function settled(master, ...replicas) {
@@ -57,7 +62,9 @@ export async function settled(master, ...replicas) {
   for (const replica of replicas) {
     const same = async () => (await digest(master)) === (await digest(replica));
     await until("the digests are equal", same, 20_000).catch(async (error) => {
-      throw new Error(`${error.message}: ${replica.kind} behind ${master.kind}\n${(await differences(master, replica)).join("\n")}`);
+      throw new Error(
+        `${error.message}: ${replica.kind} behind ${master.kind}\n${(await differences(master, replica)).join("\n")}`,
+      );
     });
   }
 }
@@ -66,10 +73,14 @@ async function differences(master, replica) {
   const found = [];
   for (const db of [0, 1, 2]) {
     for (const server of [master, replica]) await server.call("SELECT", db);
-    const keys = new Set([...(await master.link.call("KEYS", "*")), ...(await replica.link.call("KEYS", "*"))].map(text));
+    const keys = new Set(
+      [...(await master.link.call("KEYS", "*")), ...(await replica.link.call("KEYS", "*"))].map(text),
+    );
     for (const key of keys) {
       const bytes = Buffer.from(key, "latin1");
-      const [a, b] = await Promise.all([master, replica].map(({ link }) => link.call("DEBUG", "DIGEST-VALUE", bytes).then(String)));
+      const [a, b] = await Promise.all(
+        [master, replica].map(({ link }) => link.call("DEBUG", "DIGEST-VALUE", bytes).then(String)),
+      );
       if (a === b) continue;
       const values = await Promise.all([master, replica].map(({ link }) => described(link, bytes)));
       found.push(`db ${db}, ${JSON.stringify(key)}:\n  ${values.join("\n  ")}`);
@@ -86,7 +97,14 @@ async function described(link, key) {
     if (type !== "hash") return [text(await link.call("DUMP", key))];
     const all = await link.call("HGETALL", key);
     const fields = Array.isArray(all) ? all.filter((_, i) => i % 2 === 0) : Object.keys(all);
-    return (await Promise.all(fields.map(async (field) => `${text(field)}=${text(await link.call("HGET", key, field))} ${await link.call("HPEXPIRETIME", key, "FIELDS", 1, field)}`))).sort();
+    return (
+      await Promise.all(
+        fields.map(
+          async (field) =>
+            `${text(field)}=${text(await link.call("HGET", key, field))} ${await link.call("HPEXPIRETIME", key, "FIELDS", 1, field)}`,
+        ),
+      )
+    ).sort();
   };
   return `${type} ${await link.call("PEXPIRETIME", key)} ${JSON.stringify(await shown())}`;
 }
@@ -99,8 +117,15 @@ const tokensOf = (list = [], tokens = new Set()) => {
   }
   return tokens;
 };
-const known = new Map(facts.flatMap((command) => [command, ...(command.subcommands ?? [])]).map((command) => [command.name, tokensOf(command.arguments)]));
-const isData = ({ name, group, flags }) => !["connection", "server", "pubsub", "scripting"].includes(group) && !flags.includes("blocking") && !LEFT_OUT.some(({ match }) => match.test(name));
+const known = new Map(
+  facts
+    .flatMap((command) => [command, ...(command.subcommands ?? [])])
+    .map((command) => [command.name, tokensOf(command.arguments)]),
+);
+const isData = ({ name, group, flags }) =>
+  !["connection", "server", "pubsub", "scripting"].includes(group) &&
+  !flags.includes("blocking") &&
+  !LEFT_OUT.some(({ match }) => match.test(name));
 const data = declarations.filter((command) => isData(command) || /^(flushdb|flushall|swapdb)$/.test(command.name));
 
 /**
@@ -109,7 +134,9 @@ const data = declarations.filter((command) => isData(command) || /^(flushdb|flus
  */
 export function writer(seed, { newer = false, timedFields = true } = {}) {
   const mine = data.filter(({ name }) => (newer || known.has(name)) && (timedFields || !/^hp?expire/.test(name)));
-  const generator = new Generator(new Map(mine.map((command) => [command.name, newer ? tokensOf(command.arguments) : known.get(command.name)])));
+  const generator = new Generator(
+    new Map(mine.map((command) => [command.name, newer ? tokensOf(command.arguments) : known.get(command.name)])),
+  );
   generator.reseed(seed);
   return generator;
 }

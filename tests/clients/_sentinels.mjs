@@ -11,18 +11,26 @@ import { cli, freePort } from "./_server.mjs";
 /** A failover can take several tries on a slow machine. */
 export const until = (what, holds) => untilThen(what, holds, 300_000);
 
-const text = (reply) => (reply instanceof Uint8Array ? Buffer.from(reply).toString() : Array.isArray(reply) ? reply.map(text) : reply);
+const text = (reply) =>
+  reply instanceof Uint8Array ? Buffer.from(reply).toString() : Array.isArray(reply) ? reply.map(text) : reply;
 
 /** Starts a sentinel of one kind, `cachelet` or `redis`, with these lines of configuration behind `sentinel`, and `more` of others. */
 export async function startSentinel(kind, lines, more = []) {
   const port = await freePort();
   const file = join(folder(), "sentinel.conf");
-  writeFileSync(file, `${[`port ${port}`, "bind 127.0.0.1", ...more, ...lines.map((line) => `sentinel ${line}`)].join("\n")}\n`);
-  const command = kind === "cachelet" ? [process.execPath, cli, "serve", file, "--sentinel"] : [redisProgram("redis-server"), file, "--sentinel"];
+  writeFileSync(
+    file,
+    `${[`port ${port}`, "bind 127.0.0.1", ...more, ...lines.map((line) => `sentinel ${line}`)].join("\n")}\n`,
+  );
+  const command =
+    kind === "cachelet"
+      ? [process.execPath, cli, "serve", file, "--sentinel"]
+      : [redisProgram("redis-server"), file, "--sentinel"];
   const start = async () => {
     const child = spawn(command[0], command.slice(1), { stdio: ["ignore", "pipe", "pipe"] });
     let output = "";
-    for (const stream of [child.stdout, child.stderr]) stream.setEncoding("utf8").on("data", (more) => (output += more));
+    for (const stream of [child.stdout, child.stderr])
+      stream.setEncoding("utf8").on("data", (more) => (output += more));
     const gone = once(child, "exit");
     const link = await until(`${kind} sentinel listens`, async () => {
       if (child.exitCode !== null) throw new Error(`the sentinel ended:\n${output}`);
@@ -33,7 +41,9 @@ export async function startSentinel(kind, lines, more = []) {
   let running = await start();
   const call = async (...args) => {
     const reply = await running.link.call(...args).catch((error) => {
-      throw /connection was closed/.test(error.message) ? new Error(`a ${kind} sentinel hung up:\n${running.output()}`) : error;
+      throw /connection was closed/.test(error.message)
+        ? new Error(`a ${kind} sentinel hung up:\n${running.output()}`)
+        : error;
     });
     return text(reply);
   };
@@ -63,8 +73,24 @@ export async function startSentinel(kind, lines, more = []) {
  * Starts a sentinel of each kind that watches the same master as `mymaster`; resolves when all know each other and its replicas. `more()` has
  * other lines for one of them.
  */
-export async function startGroup(kinds, master, { replicas, quorum = Math.floor(kinds.length / 2) + 1, downAfter = 2000, host = "127.0.0.1", lines = [], more = () => [] }) {
-  const config = [`monitor mymaster ${host} ${master.port} ${quorum}`, `down-after-milliseconds mymaster ${downAfter}`, "failover-timeout mymaster 10000", ...lines];
+export async function startGroup(
+  kinds,
+  master,
+  {
+    replicas,
+    quorum = Math.floor(kinds.length / 2) + 1,
+    downAfter = 2000,
+    host = "127.0.0.1",
+    lines = [],
+    more = () => [],
+  },
+) {
+  const config = [
+    `monitor mymaster ${host} ${master.port} ${quorum}`,
+    `down-after-milliseconds mymaster ${downAfter}`,
+    "failover-timeout mymaster 10000",
+    ...lines,
+  ];
   const group = await Promise.all(kinds.map(async (kind) => startSentinel(kind, config, await more())));
   // A machine with much to do stops processes for seconds: no reason here to watch for half a minute without acting.
   for (const sentinel of group) await sentinel.call("SENTINEL", "DEBUG", "tilt-trigger", 60_000, "tilt-period", 1000);

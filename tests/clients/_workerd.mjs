@@ -8,11 +8,24 @@ import { installed } from "../js/package.mjs";
 export async function modulesOf(name, source) {
   const folder = installed();
   writeFileSync(join(folder, `${name}.mjs`), source);
-  const bundled = await build({ entryPoints: [join(folder, `${name}.mjs`)], bundle: true, write: false, format: "esm", target: "es2022", conditions: ["workerd"], external: ["*.wasm", "cloudflare:*"], logLevel: "error" });
+  const bundled = await build({
+    entryPoints: [join(folder, `${name}.mjs`)],
+    bundle: true,
+    write: false,
+    format: "esm",
+    target: "es2022",
+    conditions: ["workerd"],
+    external: ["*.wasm", "cloudflare:*"],
+    logLevel: "error",
+  });
   return {
     modules: [
       { type: "ESModule", path: "platform/worker.mjs", contents: bundled.outputFiles[0].text },
-      { type: "CompiledWasm", path: "wasm/cachelet.wasm", contents: readFileSync(join(folder, "node_modules/cachelet/dist/wasm/cachelet.wasm")) },
+      {
+        type: "CompiledWasm",
+        path: "wasm/cachelet.wasm",
+        contents: readFileSync(join(folder, "node_modules/cachelet/dist/wasm/cachelet.wasm")),
+      },
     ],
     modulesRoot: "/",
   };

@@ -56,10 +56,18 @@ test("jobs are done in order, with their results, failures and retries", async (
     return job.data * 2;
   });
   const results = await Promise.allSettled(added.map((job) => job.waitUntilFinished(told)));
-  assert.deepEqual(results.map(({ value, reason }) => value ?? reason.message), [2, 4, 6, "it fails", 10]);
+  assert.deepEqual(
+    results.map(({ value, reason }) => value ?? reason.message),
+    [2, 4, 6, "it fails", 10],
+  );
   assert.deepEqual(seen.slice(0, 2), [1, 2]);
   assert.equal(seen.filter((data) => data === 3).length, 2);
-  assert.deepEqual(await jobs.getJobCounts("completed", "failed", "waiting", "active"), { completed: 4, failed: 1, waiting: 0, active: 0 });
+  assert.deepEqual(await jobs.getJobCounts("completed", "failed", "waiting", "active"), {
+    completed: 4,
+    failed: 1,
+    waiting: 0,
+    active: 0,
+  });
   await (await jobs.getFailed())[0].remove();
   await jobs.obliterate({ force: true });
   assert.equal(await jobs.count(), 0);
@@ -72,7 +80,11 @@ test("delayed and repeated jobs come in time", async () => {
   await jobs.add("late", 1, { delay: 100 });
   assert.equal(await jobs.getDelayedCount(), 1);
   await jobs.upsertJobScheduler("ticks", { every: 50, limit: 3 }, { name: "tick" });
-  const done = await events(worker(async (job) => [job.name, Date.now() - begun]), "completed", 4);
+  const done = await events(
+    worker(async (job) => [job.name, Date.now() - begun]),
+    "completed",
+    4,
+  );
   const late = done.find(([job]) => job.name === "late")[1];
   assert.ok(late[1] >= 100, `${late}`);
   assert.equal(done.filter(([job]) => job.name === "tick").length, 3);
@@ -99,9 +111,21 @@ test("a rate limit holds for all workers", async () => {
 
 test("a flow's parent waits for its children", async () => {
   const flows = closing(new FlowProducer({ connection }));
-  const { job } = await flows.add({ name: "sum", queueName: name, children: [1, 2, 3].map((data) => ({ name: "part", queueName: name, data })) });
+  const { job } = await flows.add({
+    name: "sum",
+    queueName: name,
+    children: [1, 2, 3].map((data) => ({ name: "part", queueName: name, data })),
+  });
   assert.equal(await job.getState(), "waiting-children");
-  const done = events(worker(async (job) => (job.name === "part" ? job.data * 10 : Object.values(await job.getChildrenValues()).reduce((sum, value) => sum + value, 0))), "completed", 4);
+  const done = events(
+    worker(async (job) =>
+      job.name === "part"
+        ? job.data * 10
+        : Object.values(await job.getChildrenValues()).reduce((sum, value) => sum + value, 0),
+    ),
+    "completed",
+    4,
+  );
   const last = (await done).at(-1);
   assert.deepEqual([last[0].name, last[1]], ["sum", 60]);
   await close();

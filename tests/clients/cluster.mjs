@@ -25,7 +25,10 @@ test("one node with all slots serves ioredis and node-redis", async () => {
   await isServed(one);
   const io = clusterClient(one);
   assert.equal(await io.set("a", "1"), "OK");
-  assert.deepEqual(await io.pipeline().incr("{a}1").get("a").exec(), [[null, 1], [null, "1"]]);
+  assert.deepEqual(await io.pipeline().incr("{a}1").get("a").exec(), [
+    [null, 1],
+    [null, "1"],
+  ]);
   await assert.rejects(io.mget("a", "b"), /CROSSSLOT Keys in request don't hash to the same slot/);
   const other = await createCluster({ rootNodes: [{ url: `redis://${one.address}` }] }).connect();
   closing.push(() => other.destroy());
@@ -52,52 +55,113 @@ describe("a cluster of both kinds", () => {
   });
 
   test("slots move while clients write, and every acknowledged write is there once", async () => {
-    const move = (from, to) => manage("reshard", from.address, "--cluster-from", from.id, "--cluster-to", to.id, "--cluster-slots", MOVED, "--cluster-yes");
+    const move = (from, to) =>
+      manage(
+        "reshard",
+        from.address,
+        "--cluster-from",
+        from.id,
+        "--cluster-to",
+        to.id,
+        "--cluster-slots",
+        MOVED,
+        "--cluster-yes",
+      );
     const [a, b, c] = nodes;
     await counters.during(async () => {
-      for (const [from, to] of [[a, b], [b, c], [c, a]]) await move(from, to);
+      for (const [from, to] of [
+        [a, b],
+        [b, c],
+        [c, a],
+      ])
+        await move(from, to);
     });
     assert.ok((await counters.check()) > 40);
-    assert.match(await manage("check", b.address), /All nodes agree about slots configuration[^]*All 16384 slots covered/);
+    assert.match(
+      await manage("check", b.address),
+      /All nodes agree about slots configuration[^]*All 16384 slots covered/,
+    );
   });
 
   test("a range moves at once while clients write several keys, but not to a redis-server", async () => {
     const [a, b, c] = nodes;
     const move = (from, to) => from.link.ask("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 2000, "NODE", to.id);
     assert.match(String(await move(a, b)), /ERR The target is no Cachelet.*redis-cli --cluster reshard/);
-    await counters.during(async () => {
-      for (const [from, to] of [[a, c], [c, a]]) {
-        assert.equal(String(await move(from, to)), "OK");
-        assert.equal(await moved(from), "success");
-        await agree(nodes);
-      }
-    }, { groups: true });
+    await counters.during(
+      async () => {
+        for (const [from, to] of [
+          [a, c],
+          [c, a],
+        ]) {
+          assert.equal(String(await move(from, to)), "OK");
+          assert.equal(await moved(from), "success");
+          await agree(nodes);
+        }
+      },
+      { groups: true },
+    );
     await counters.check();
   });
 
   test("a node comes, gets slots, and goes again; what was interrupted is mended", async () => {
     const [a, b] = nodes;
     const one = await node(cachelet);
-    const move = (from, to) => ["reshard", a.address, "--cluster-from", from.id, "--cluster-to", to.id, "--cluster-slots", MOVED, "--cluster-yes"];
+    const move = (from, to) => [
+      "reshard",
+      a.address,
+      "--cluster-from",
+      from.id,
+      "--cluster-to",
+      to.id,
+      "--cluster-slots",
+      MOVED,
+      "--cluster-yes",
+    ];
     await counters.during(async () => {
       await manage("add-node", one.address, b.address);
-      await until("all know it", async () => (await Promise.all(nodes.map((server) => server.call("CLUSTER", "NODES")))).every((map) => map.includes(one.id)));
+      await until("all know it", async () =>
+        (await Promise.all(nodes.map((server) => server.call("CLUSTER", "NODES")))).every((map) =>
+          map.includes(one.id),
+        ),
+      );
       await agree([...nodes, one]);
       await interrupt(5, ...move(a, one));
       await manage("fix", b.address);
       await agree([...nodes, one]);
-      const slots = (await one.call("CLUSTER", "NODES")).split("\n").find((line) => line.startsWith(one.id)).split(" ").slice(8);
-      const count = slots.map((range) => range.split("-").map(Number)).reduce((sum, [first, last = first]) => sum + last - first + 1, 0);
+      const slots = (await one.call("CLUSTER", "NODES"))
+        .split("\n")
+        .find((line) => line.startsWith(one.id))
+        .split(" ")
+        .slice(8);
+      const count = slots
+        .map((range) => range.split("-").map(Number))
+        .reduce((sum, [first, last = first]) => sum + last - first + 1, 0);
       assert.ok(count > 0 && count <= MOVED);
-      await manage("reshard", a.address, "--cluster-from", one.id, "--cluster-to", a.id, "--cluster-slots", count, "--cluster-yes");
+      await manage(
+        "reshard",
+        a.address,
+        "--cluster-from",
+        one.id,
+        "--cluster-to",
+        a.id,
+        "--cluster-slots",
+        count,
+        "--cluster-yes",
+      );
       await agree([...nodes, one]);
       await manage("del-node", b.address, one.id);
       await agree(nodes);
-      assert.match(await manage("rebalance", b.address, "--cluster-weight", `${a.id}=1.01`, "--cluster-threshold", 0.1), /Moving \d+ slots/);
+      assert.match(
+        await manage("rebalance", b.address, "--cluster-weight", `${a.id}=1.01`, "--cluster-threshold", 0.1),
+        /Moving \d+ slots/,
+      );
     });
     await counters.check();
     await agree(nodes);
-    assert.match(await manage("check", b.address), /All nodes agree about slots configuration[^]*All 16384 slots covered/);
+    assert.match(
+      await manage("check", b.address),
+      /All nodes agree about slots configuration[^]*All 16384 slots covered/,
+    );
   });
 
   test("a message reaches who listens at other nodes", async () => {
@@ -116,7 +180,10 @@ describe("a cluster of both kinds", () => {
   test("a replica that is started again goes on where it was", async () => {
     const [, , c] = nodes;
     const before = await node(cachelet, undefined, "--appendonly", "yes");
-    const isUp = (server) => until("it follows its master", async () => (await server.call("INFO", "replication")).includes("master_link_status:up"));
+    const isUp = (server) =>
+      until("it follows its master", async () =>
+        (await server.call("INFO", "replication")).includes("master_link_status:up"),
+      );
     await manage("add-node", before.address, c.address, "--cluster-slave", "--cluster-master-id", c.id);
     await isUp(before);
     assert.equal(await c.call("WAIT", 1, 5000), "1");
@@ -132,14 +199,26 @@ describe("a cluster of both kinds", () => {
   test("replicas of the other kind take the place of masters that are killed", async () => {
     const [a, b] = nodes;
     const replicas = [await node(redis), await node(cachelet)];
-    for (const [replica, master] of [[replicas[0], a], [replicas[1], b]]) {
+    for (const [replica, master] of [
+      [replicas[0], a],
+      [replicas[1], b],
+    ]) {
       await manage("add-node", replica.address, master.address, "--cluster-slave", "--cluster-master-id", master.id);
-      await until("it has its master's data", async () => (await replica.call("INFO", "replication")).includes("master_link_status:up"));
+      await until("it has its master's data", async () =>
+        (await replica.call("INFO", "replication")).includes("master_link_status:up"),
+      );
     }
     const all = [...nodes, ...replicas];
     for (const server of all) await server.call("CONFIG", "SET", "cluster-node-timeout", 2000);
-    for (const [replica, master] of [[replicas[0], a], [replicas[1], b]]) {
-      await until("all know the replica", async () => (await Promise.all(all.filter((server) => !server.isGone).map((server) => server.call("CLUSTER", "NODES")))).every((map) => map.includes(replica.id)));
+    for (const [replica, master] of [
+      [replicas[0], a],
+      [replicas[1], b],
+    ]) {
+      await until("all know the replica", async () =>
+        (
+          await Promise.all(all.filter((server) => !server.isGone).map((server) => server.call("CLUSTER", "NODES")))
+        ).every((map) => map.includes(replica.id)),
+      );
       await until("it has all", async () => (await master.call("WAIT", 1, 1000)) === "1");
       await master.stop("SIGKILL");
       master.isGone = true;

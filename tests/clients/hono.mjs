@@ -21,7 +21,12 @@ const asking = (db) => {
   const app = appOf({ Hono, cache, session, createCache }, db);
   return async (path, init) => {
     const works = [];
-    const response = await app.request(path, init, {}, { waitUntil: (work) => works.push(work), passThroughOnException() {} });
+    const response = await app.request(
+      path,
+      init,
+      {},
+      { waitUntil: (work) => works.push(work), passThroughOnException() {} },
+    );
     const whole = new Response(await response.arrayBuffer(), response);
     await Promise.all(works);
     return whole;
@@ -53,9 +58,18 @@ before(async () => {
   const server = await serve(await open(), { port: 0, httpPort: false });
   const remote = await connect(`redis://127.0.0.1:${server.resp[0].port}`);
   places["a server"] = asking(remote);
-  const miniflare = new Miniflare({ compatibilityDate: "2026-04-01", durableObjects: { CACHE: { className: "Cache", useSQLite: true } }, ...(await modulesOf("hono", worker)) });
+  const miniflare = new Miniflare({
+    compatibilityDate: "2026-04-01",
+    durableObjects: { CACHE: { className: "Cache", useSQLite: true } },
+    ...(await modulesOf("hono", worker)),
+  });
   places["a Durable Object"] = (path, init) => miniflare.dispatchFetch(`http://localhost${path}`, init);
-  closing.push(() => db.close(), () => remote.close(), () => server.close(), () => miniflare.dispose());
+  closing.push(
+    () => db.close(),
+    () => remote.close(),
+    () => server.close(),
+    () => miniflare.dispose(),
+  );
 });
 after(async () => {
   for (const close of closing) await close();
@@ -78,18 +92,37 @@ for (const place of ["a database of the process", "a server", "a Durable Object"
     const swiss = await text("/kept/plain", { headers: { "accept-language": "de-CH" } });
     assert.notEqual(swiss, first);
     assert.equal(await text("/kept/plain", { headers: { "accept-language": "de-CH" } }), swiss);
-    for (const init of [{ method: "POST" }, { headers: { authorization: "Bearer a" } }]) assert.notEqual(await text("/kept/plain", init), first);
+    for (const init of [{ method: "POST" }, { headers: { authorization: "Bearer a" } }])
+      assert.notEqual(await text("/kept/plain", init), first);
     assert.equal(await text("/kept/plain"), first);
     await text("/kept/headers");
     const { headers } = await ask("/kept/headers");
-    assert.deepEqual([headers.get("etag"), headers.get("cache-control"), headers.has("age")], ['"a"', "max-age=100", true]);
-    const bytes = [await ask("/kept/bytes"), await ask("/kept/bytes")].map(async (response) => [response.headers.get("content-type"), ...new Uint8Array(await response.arrayBuffer())]);
+    assert.deepEqual(
+      [headers.get("etag"), headers.get("cache-control"), headers.has("age")],
+      ['"a"', "max-age=100", true],
+    );
+    const bytes = [await ask("/kept/bytes"), await ask("/kept/bytes")].map(async (response) => [
+      response.headers.get("content-type"),
+      ...new Uint8Array(await response.arrayBuffer()),
+    ]);
     assert.deepEqual(await bytes[1], await bytes[0]);
     assert.deepEqual((await bytes[1]).slice(0, 4), ["image/png", 0, 255, 254]);
   });
 
   test(`${place}: what is not for all, or not to be kept, is made for each`, async () => {
-    for (const name of ["private", "no-store", "max-age=0", "no-cache", "cookie", "vary", "encoded", "events", "missing", "long", "for-me"]) {
+    for (const name of [
+      "private",
+      "no-store",
+      "max-age=0",
+      "no-cache",
+      "cookie",
+      "vary",
+      "encoded",
+      "events",
+      "missing",
+      "long",
+      "for-me",
+    ]) {
       assert.notEqual(await text(`/kept/${name}`), await text(`/kept/${name}`), name);
     }
     // Nobody looked at the session.
@@ -107,10 +140,16 @@ for (const place of ["a database of the process", "a server", "a Durable Object"
     const unused = await ask("/me/unused");
     assert.deepEqual([unused.headers.has("set-cookie"), unused.headers.has("vary")], [false, false]);
     const empty = await ask("/me/all");
-    assert.deepEqual([await empty.json(), empty.headers.has("set-cookie"), empty.headers.get("vary")], [{}, false, "Cookie"]);
+    assert.deepEqual(
+      [await empty.json(), empty.headers.has("set-cookie"), empty.headers.get("vary")],
+      [{}, false, "Cookie"],
+    );
     const planted = `session=${crypto.randomUUID()}`;
     const bought = await post("/me/buy/tea", planted);
-    assert.match(bought.headers.get("set-cookie"), /^session=[\da-f-]{36}; Max-Age=3600; Path=\/; HttpOnly; SameSite=Lax; Secure$/);
+    assert.match(
+      bought.headers.get("set-cookie"),
+      /^session=[\da-f-]{36}; Max-Age=3600; Path=\/; HttpOnly; SameSite=Lax; Secure$/,
+    );
     const visitor = cookieOf(bought);
     assert.notEqual(visitor, planted);
     assert.equal((await post("/me/buy/cake", visitor)).headers.has("set-cookie"), false);
@@ -160,6 +199,13 @@ test("without its database a site answers all the same, and says so; sessions fa
 
 test("options that mean nothing are refused", async () => {
   const db = await open();
-  for (const make of [() => cache(db, { ttl: "soon" }), () => cache(db, { vary: "*" }), () => session(db, { ttl: Infinity }), () => session(db, { cookie: "a b" }), () => session(db, { domain: "a; Secure" })]) assert.throws(make, RangeError);
+  for (const make of [
+    () => cache(db, { ttl: "soon" }),
+    () => cache(db, { vary: "*" }),
+    () => session(db, { ttl: Infinity }),
+    () => session(db, { cookie: "a b" }),
+    () => session(db, { domain: "a; Secure" }),
+  ])
+    assert.throws(make, RangeError);
   await db.close();
 });

@@ -25,20 +25,35 @@ const require = createRequire(import.meta.url);
 test("clients of one address share its keys, however it is written, and no others do", async () => {
   const first = new Redis("redis://cache.internal/2");
   await first.set("greeting", "hello");
-  const clients = [new Redis(6379, "cache.internal", { db: 2 }), new Redis({ host: "cache.internal", db: 2 }), first.duplicate(), new Redis({ sentinels: [], name: "cache.internal", db: 2 })];
+  const clients = [
+    new Redis(6379, "cache.internal", { db: 2 }),
+    new Redis({ host: "cache.internal", db: 2 }),
+    first.duplicate(),
+    new Redis({ sentinels: [], name: "cache.internal", db: 2 }),
+  ];
   const required = require("../../dist/cjs/drivers/ioredis.js");
-  clients.push(new required("rediss://cache.internal:6379/2"), new required.Redis({ host: "cache.internal", port: "6379", db: 2 }));
+  clients.push(
+    new required("rediss://cache.internal:6379/2"),
+    new required.Redis({ host: "cache.internal", port: "6379", db: 2 }),
+  );
   for (const client of clients) {
     assert.equal(await client.get("greeting"), "hello");
     assert.ok(client instanceof Redis && client instanceof Redis5);
   }
   const other = await nodeRedis.createClient({ url: "redis://cache.internal:6379/2" }).connect();
   assert.equal(await other.get("greeting"), "hello");
-  const elsewhere = [new Redis(), new Redis(6380, "cache.internal", { db: 2 }), new Redis("/cache.internal", { db: 2 })];
+  const elsewhere = [
+    new Redis(),
+    new Redis(6380, "cache.internal", { db: 2 }),
+    new Redis("/cache.internal", { db: 2 }),
+  ];
   for (const client of elsewhere) assert.equal(await client.get("greeting"), null);
   // Colons in a host are no port.
   await new Redis({ host: "2001:db8::1" }).set("a", 1);
-  assert.deepEqual([serverAt("redis://[2001:db8::1]:6379").db.get("a"), serverAt("redis://[2001:db8::2]").db.get("a")], ["1", null]);
+  assert.deepEqual(
+    [serverAt("redis://[2001:db8::1]:6379").db.get("a"), serverAt("redis://[2001:db8::2]").db.get("a")],
+    ["1", null],
+  );
   const { db } = serverAt("redis://cache.internal");
   db.select(2);
   assert.equal(db.get("greeting"), "hello");
@@ -68,17 +83,36 @@ test("a server's time moves ahead: keys expire, waits end; reset, it is as new",
 
 /** What both versions of a library do, through an adapter of few words. */
 const libraries = {
-  "ioredis 5": { client: async (db) => new Redis5(ioredis.connectionTo(db)), call: (client, ...args) => client.call(...args), hear: (client, heard) => (client.on("message", (_, text) => heard(text)), client.subscribe("news")) },
-  "node-redis 6": { client: (db) => redis6.createClient(nodeRedis.connectionTo(db)).connect(), call: (client, ...args) => client.sendCommand(args), hear: (client, heard) => client.subscribe("news", heard) },
+  "ioredis 5": {
+    client: async (db) => new Redis5(ioredis.connectionTo(db)),
+    call: (client, ...args) => client.call(...args),
+    hear: (client, heard) => (client.on("message", (_, text) => heard(text)), client.subscribe("news")),
+  },
+  "node-redis 6": {
+    client: (db) => redis6.createClient(nodeRedis.connectionTo(db)).connect(),
+    call: (client, ...args) => client.sendCommand(args),
+    hear: (client, heard) => client.subscribe("news", heard),
+  },
 };
 libraries["ioredis 6"] = { ...libraries["ioredis 5"], client: async (db) => new Redis6(ioredis.connectionTo(db)) };
-libraries["node-redis 5"] = { ...libraries["node-redis 6"], client: (db) => redis5.createClient(nodeRedis.connectionTo(db)).connect() };
+libraries["node-redis 5"] = {
+  ...libraries["node-redis 6"],
+  client: (db) => redis5.createClient(nodeRedis.connectionTo(db)).connect(),
+};
 
 for (const [name, { client: connect, call, hear }] of Object.entries(libraries)) {
   test(`${name} on an open database: transactions, messages, large values, waits, a lost connection`, async () => {
     const db = await open();
     const client = await connect(db);
-    assert.deepEqual(await client.multi().set("a", "1").incr("a").exec().then((replies) => replies.flat().at(-1)), 2);
+    assert.deepEqual(
+      await client
+        .multi()
+        .set("a", "1")
+        .incr("a")
+        .exec()
+        .then((replies) => replies.flat().at(-1)),
+      2,
+    );
     assert.equal(db.get("a"), "2");
     const large = "ü".repeat(3 << 20);
     await client.set("large", large);
@@ -119,7 +153,11 @@ test("many databases share one listener for the end of the process", async () =>
 test("BullMQ: its workers and events, by options and by a client of either library", async () => {
   const db = await open();
   const raw = await redis6.createClient(nodeRedis.connectionTo(db)).connect();
-  for (const [at, connection] of [ioredis.connectionTo(db), new Redis("jobs", { maxRetriesPerRequest: null }), raw].entries()) {
+  for (const [at, connection] of [
+    ioredis.connectionTo(db),
+    new Redis("jobs", { maxRetriesPerRequest: null }),
+    raw,
+  ].entries()) {
     const name = `mail-${at}`;
     const queue = new Queue(name, { connection });
     const events = new QueueEvents(name, { connection });
@@ -171,22 +209,38 @@ test("passwords that a program has are taken; a wrong one is refused", async (co
 });
 
 test("clusters are refused: their addresses may be real", () => {
-  for (const refused of [() => new ioredis.Cluster(["cache"]), () => nodeRedis.createCluster({ rootNodes: [] }), () => nodeRedis.createSentinel({ name: "a", sentinelRootNodes: [] })]) {
+  for (const refused of [
+    () => new ioredis.Cluster(["cache"]),
+    () => nodeRedis.createCluster({ rootNodes: [] }),
+    () => nodeRedis.createSentinel({ name: "a", sentinelRootNodes: [] }),
+  ]) {
     assert.throws(refused, /inside the process/);
   }
 });
 
 const programs = {
-  "an idle client of ioredis keeps no program": [`import { Redis } from "cachelet/ioredis"; console.log(await new Redis().ping());`, "PONG\n"],
-  "a command that waits does": [`import { Redis } from "cachelet/ioredis"; const redis = new Redis(); console.log(await Promise.all([redis.ping(), redis.blpop("none", 0.2)]));`, "[ 'PONG', null ]\n"],
-  "a program ends when its clients of node-redis have quit": [`import { createClient } from "cachelet/node-redis"; const redis = await createClient().connect(); console.log(await redis.ping()); await redis.close();`, "PONG\n"],
+  "an idle client of ioredis keeps no program": [
+    `import { Redis } from "cachelet/ioredis"; console.log(await new Redis().ping());`,
+    "PONG\n",
+  ],
+  "a command that waits does": [
+    `import { Redis } from "cachelet/ioredis"; const redis = new Redis(); console.log(await Promise.all([redis.ping(), redis.blpop("none", 0.2)]));`,
+    "[ 'PONG', null ]\n",
+  ],
+  "a program ends when its clients of node-redis have quit": [
+    `import { createClient } from "cachelet/node-redis"; const redis = await createClient().connect(); console.log(await redis.ping()); await redis.close();`,
+    "PONG\n",
+  ],
 };
 
 test("programs end by themselves, with either version of either library in the place of the package's name", (context) => {
   const folder = mkdtempSync(join(tmpdir(), "cachelet-versions-"));
   context.after(() => rmSync(folder, { recursive: true, force: true }));
   const modules = join(root, "node_modules");
-  for (const [version, packages] of Object.entries({ older: { ioredis: "ioredis", redis: "redis5" }, newer: { ioredis: "ioredis6", redis: "redis" } })) {
+  for (const [version, packages] of Object.entries({
+    older: { ioredis: "ioredis", redis: "redis5" },
+    newer: { ioredis: "ioredis6", redis: "redis" },
+  })) {
     const here = join(folder, version, "node_modules");
     mkdirSync(join(here, "cachelet"), { recursive: true });
     writeFileSync(join(folder, version, "package.json"), "{}");
@@ -195,7 +249,12 @@ test("programs end by themselves, with either version of either library in the p
     for (const [name, from] of Object.entries(packages)) symlinkSync(join(modules, from), join(here, name));
     for (const [meaning, [program, output]] of Object.entries(programs)) {
       const options = ["--preserve-symlinks", "--input-type=module", "--eval", program];
-      const { status, stdout, stderr } = spawnSync(process.execPath, options, { cwd: join(folder, version), encoding: "utf8", timeout: 60_000, env: { ...process.env, NODE_PATH: `${join(modules, packages.redis, "node_modules")}:${modules}` } });
+      const { status, stdout, stderr } = spawnSync(process.execPath, options, {
+        cwd: join(folder, version),
+        encoding: "utf8",
+        timeout: 60_000,
+        env: { ...process.env, NODE_PATH: `${join(modules, packages.redis, "node_modules")}:${modules}` },
+      });
       assert.deepEqual([status, stdout], [0, output], `${meaning}, ${version}: ${stderr}`);
     }
   }

@@ -65,7 +65,12 @@ export default {
 const COUNT = 24;
 const built = await modulesOf("isolates", source);
 const miniflare = new Miniflare({
-  workers: Array.from({ length: COUNT }, (_, index) => ({ name: `isolate-${index}`, compatibilityDate: "2026-04-01", ...built, kvNamespaces: { KV: "shared" } })),
+  workers: Array.from({ length: COUNT }, (_, index) => ({
+    name: `isolate-${index}`,
+    compatibilityDate: "2026-04-01",
+    ...built,
+    kvNamespaces: { KV: "shared" },
+  })),
 });
 before(() => miniflare.ready);
 after(() => miniflare.dispose());
@@ -79,7 +84,10 @@ function isolate() {
   const name = `isolate-${used++}`;
   return async (work, options = {}) => {
     const worker = await miniflare.getWorker(name);
-    const response = await worker.fetch("http://worker/", { method: "POST", body: JSON.stringify({ work, ...options }) });
+    const response = await worker.fetch("http://worker/", {
+      method: "POST",
+      body: JSON.stringify({ work, ...options }),
+    });
     const { done, error } = await response.json();
     if (error !== undefined) throw new Error(error);
     return done;
@@ -125,7 +133,11 @@ test("a part that is not to be seen yet is waited for; then the start is empty a
   await a("open", { place });
   await a("fill", { from: 0, to: 60 });
   await a("save");
-  assert.deepEqual(await patient("open", { place, hidden: "chunk", hiddenFor: 200 }), { found: true, lost: [], keys: 60 });
+  assert.deepEqual(await patient("open", { place, hidden: "chunk", hiddenFor: 200 }), {
+    found: true,
+    lost: [],
+    keys: 60,
+  });
   assert.ok((await patient("seen")).missing > 0);
   const { lost, keys } = await empty("open", { place, hidden: "chunk", hiddenFor: 1000, save: "1 1" });
   assert.equal(keys, 0);

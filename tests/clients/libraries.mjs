@@ -32,16 +32,27 @@ test("connect-redis: visitors of an Express app keep their sessions when it star
   async function start() {
     const client = await createClient({ url }).connect();
     const app = express();
-    app.use(session({ store: new RedisStore({ client, prefix: "app:", ttl: 60 }), secret: "keyboard cat", resave: false, saveUninitialized: false }));
+    app.use(
+      session({
+        store: new RedisStore({ client, prefix: "app:", ttl: 60 }),
+        secret: "keyboard cat",
+        resave: false,
+        saveUninitialized: false,
+      }),
+    );
     app.get("/", (request, response) => {
       request.session.views = (request.session.views ?? 0) + 1;
       response.json(request.session.views);
     });
-    app.get("/leave", (request, response, next) => request.session.destroy((error) => (error ? next(error) : response.json("bye"))));
+    app.get("/leave", (request, response, next) =>
+      request.session.destroy((error) => (error ? next(error) : response.json("bye"))),
+    );
     const listening = app.listen(0, "127.0.0.1");
     await once(listening, "listening");
     const ask = async (path, cookie) => {
-      const response = await fetch(`http://127.0.0.1:${listening.address().port}${path}`, { headers: cookie ? { cookie } : {} });
+      const response = await fetch(`http://127.0.0.1:${listening.address().port}${path}`, {
+        headers: cookie ? { cookie } : {},
+      });
       return [await response.json(), response.headers.get("set-cookie")?.split(";")[0]];
     };
     const stop = async () => {
@@ -92,7 +103,10 @@ test("cache-manager: what is slow is done once for all who ask", async () => {
   const slow = () => cache.wrap("answer", async () => ({ answer: 42, done: ++done }));
   assert.deepEqual(await Promise.all([slow(), slow()]), Array(2).fill({ answer: 42, done: 1 }));
   assert.deepEqual(await slow(), { answer: 42, done: 1 });
-  await cache.mset([{ key: "a", value: 1 }, { key: "b", value: "two", ttl: 50 }]);
+  await cache.mset([
+    { key: "a", value: 1 },
+    { key: "b", value: "two", ttl: 50 },
+  ]);
   await gone(() => cache.get("b"));
   assert.deepEqual(await cache.mget(["a", "b"]), [1, undefined]);
   await cache.clear();
@@ -113,7 +127,10 @@ for (const [name, driver] of [
     assert.equal(await storage.getItem("other"), 5);
     assert.equal(await storage.getItem("none"), null);
     assert.deepEqual((await storage.getKeys("docs")).sort(), ["docs:a.json", "docs:b.txt"]);
-    assert.deepEqual((await storage.getItems(["docs:b.txt", "other"])).map(({ value }) => value), ["text", 5]);
+    assert.deepEqual(
+      (await storage.getItems(["docs:b.txt", "other"])).map(({ value }) => value),
+      ["text", 5],
+    );
     await storage.removeItem("docs:a.json");
     assert.equal(await storage.hasItem("docs:a.json"), false);
     await storage.clear();

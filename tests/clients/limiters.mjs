@@ -39,10 +39,23 @@ for (const [name, limiter] of [
   ["token bucket", () => Ratelimit.tokenBucket(1, "1000 d", 3)],
 ]) {
   test(`@upstash/ratelimit: ${name}`, async () => {
-    const limit = new Ratelimit({ redis: new Upstash({ url: server.url, token, enableTelemetry: false }), limiter: limiter(), prefix: name, ephemeralCache: false });
+    const limit = new Ratelimit({
+      redis: new Upstash({ url: server.url, token, enableTelemetry: false }),
+      limiter: limiter(),
+      prefix: name,
+      ephemeralCache: false,
+    });
     const asked = [];
     for (let i = 0; i < 4; i++) asked.push(await limit.limit("ada"));
-    assert.deepEqual(asked.map(({ success, remaining }) => [success, remaining]), [[true, 2], [true, 1], [true, 0], [false, 0]]);
+    assert.deepEqual(
+      asked.map(({ success, remaining }) => [success, remaining]),
+      [
+        [true, 2],
+        [true, 1],
+        [true, 0],
+        [false, 0],
+      ],
+    );
     assert.ok(asked[3].reset > Date.now());
     assert.equal((await limit.limit("bob")).success, true);
     assert.equal((await limit.getRemaining("ada")).remaining, 0);
@@ -52,7 +65,13 @@ for (const [name, limiter] of [
 }
 
 test("rate-limiter-flexible: points, blocks, penalties, a queue", async () => {
-  const limiter = new RateLimiterRedis({ storeClient: redis, points: 3, duration: 3600, blockDuration: 7200, keyPrefix: "flexible" });
+  const limiter = new RateLimiterRedis({
+    storeClient: redis,
+    points: 3,
+    duration: 3600,
+    blockDuration: 7200,
+    keyPrefix: "flexible",
+  });
   assert.equal((await limiter.consume("ada", 2)).remainingPoints, 1);
   assert.equal((await limiter.penalty("ada")).consumedPoints, 3);
   const refused = await limiter.consume("ada").catch((refusal) => refusal);
@@ -61,16 +80,29 @@ test("rate-limiter-flexible: points, blocks, penalties, a queue", async () => {
   assert.equal((await limiter.reward("bob")).consumedPoints, -1);
   assert.equal(await limiter.delete("ada"), true);
   assert.equal(await limiter.get("ada"), null);
-  const bursty = new BurstyRateLimiter(limiter, new RateLimiterRedis({ storeClient: redis, points: 1, duration: 3600, keyPrefix: "burst" }));
+  const bursty = new BurstyRateLimiter(
+    limiter,
+    new RateLimiterRedis({ storeClient: redis, points: 1, duration: 3600, keyPrefix: "burst" }),
+  );
   for (let i = 0; i < 4; i++) await bursty.consume("eve");
   await assert.rejects(bursty.consume("eve"));
-  const queue = new RateLimiterQueue(new RateLimiterRedis({ storeClient: redis, points: 1, duration: 1, keyPrefix: "queue" }));
+  const queue = new RateLimiterQueue(
+    new RateLimiterRedis({ storeClient: redis, points: 1, duration: 1, keyPrefix: "queue" }),
+  );
   assert.deepEqual(await Promise.all([queue.removeTokens(1, "q"), queue.removeTokens(1, "q")]), [0, 0]);
 });
 
 test("rate-limit-redis behind express-rate-limit", async () => {
   const app = express();
-  app.use(rateLimit({ windowMs: 3_600_000, limit: 2, standardHeaders: "draft-8", legacyHeaders: false, store: new RedisStore({ sendCommand: (...args) => redis.call(...args) }) }));
+  app.use(
+    rateLimit({
+      windowMs: 3_600_000,
+      limit: 2,
+      standardHeaders: "draft-8",
+      legacyHeaders: false,
+      store: new RedisStore({ sendCommand: (...args) => redis.call(...args) }),
+    }),
+  );
   app.get("/", (_, response) => response.send("hello"));
   const listening = app.listen(0, "127.0.0.1");
   await once(listening, "listening");
@@ -85,7 +117,10 @@ test("rate-limit-redis behind express-rate-limit", async () => {
 
 test("redis.log writes to the server's log", async () => {
   await redis.eval("redis.log(redis.LOG_WARNING, 'this is', 'told') redis.log(redis.LOG_DEBUG, 'this is not')", 0);
-  await until(() => server.output(), (output) => output.includes("# this is told\n"));
+  await until(
+    () => server.output(),
+    (output) => output.includes("# this is told\n"),
+  );
   assert.ok(!server.output().includes("this is not"));
 });
 
@@ -98,13 +133,20 @@ test("redlock: one holder at a time, for as long as it says", async () => {
   await assert.rejects(longer.extend(60_000), ExecutionError);
   const short = await locks.acquire(["c"], 50);
   assert.ok(short.expiration > 0);
-  await until(() => locks.acquire(["c"], 60_000).catch(() => null), (taken) => taken !== null);
+  await until(
+    () => locks.acquire(["c"], 60_000).catch(() => null),
+    (taken) => taken !== null,
+  );
   const order = [];
   const patient = new Redlock([redis], { retryCount: -1, retryDelay: 10 });
-  await Promise.all([1, 2].map((number) => patient.using(["d"], 60_000, async () => {
-    order.push(number);
-    await new Promise((go) => setTimeout(go, 5));
-    order.push(number);
-  })));
+  await Promise.all(
+    [1, 2].map((number) =>
+      patient.using(["d"], 60_000, async () => {
+        order.push(number);
+        await new Promise((go) => setTimeout(go, 5));
+        order.push(number);
+      }),
+    ),
+  );
   assert.ok(order[0] === order[1] && order[2] === order[3], `${order}`);
 });

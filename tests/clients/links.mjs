@@ -34,13 +34,22 @@ test("Node connects by its sockets", async () => {
 });
 
 test("a server that hangs up, with its reply or without one, ends the link and not the program", async () => {
-  const rude = createServer((socket) => socket.on("error", () => {}).once("data", (asked) => socket.end(/ECHO/.test(asked) ? "+said\r\n" : "")));
+  const rude = createServer((socket) =>
+    socket.on("error", () => {}).once("data", (asked) => socket.end(/ECHO/.test(asked) ? "+said\r\n" : "")),
+  );
   await new Promise((listening) => rude.listen(0, "127.0.0.1", listening));
-  const said = await Promise.all(Array.from({ length: 100 }, (_, at) => told(cachelet, [`DEBUG LINK 127.0.0.1 ${rude.address().port} ${at % 2 ? "ECHO a" : "PING"}`])));
+  const said = await Promise.all(
+    Array.from({ length: 100 }, (_, at) =>
+      told(cachelet, [`DEBUG LINK 127.0.0.1 ${rude.address().port} ${at % 2 ? "ECHO a" : "PING"}`]),
+    ),
+  );
   // What Node would throw comes a turn later.
   await new Promise((done) => setTimeout(done, 100));
   rude.close();
-  assert.deepEqual([...new Set(said)], ["-IOERR error or timeout talking to the other server\r\n+OK\r\n", "+said\r\n+OK\r\n"]);
+  assert.deepEqual(
+    [...new Set(said)],
+    ["-IOERR error or timeout talking to the other server\r\n+OK\r\n", "+said\r\n+OK\r\n"],
+  );
 });
 
 test("a long reply arrives whole", async () => {
@@ -51,13 +60,19 @@ test("a long reply arrives whole", async () => {
 
 test("a database in the same program is reached through memory", async () => {
   const other = cachelet.openSync();
-  assert.equal(await told(cachelet, ["DEBUG LINK other 1 SET a 1"], () => cachelet.streamTo(other.instance)), "+OK\r\n+OK\r\n");
+  assert.equal(
+    await told(cachelet, ["DEBUG LINK other 1 SET a 1"], () => cachelet.streamTo(other.instance)),
+    "+OK\r\n+OK\r\n",
+  );
   assert.equal(other.get("a"), "1");
   other.close();
 });
 
 test("nobody there is an error, and the client goes on", async () => {
-  assert.match(await told(cachelet, [`DEBUG LINK 127.0.0.1 ${await freePort()} PING`, "PING"]), /^-IOERR [^\r]+\r\n\+PONG\r\n/);
+  assert.match(
+    await told(cachelet, [`DEBUG LINK 127.0.0.1 ${await freePort()} PING`, "PING"]),
+    /^-IOERR [^\r]+\r\n\+PONG\r\n/,
+  );
 });
 
 test("Deno connects by its sockets", async () => {
@@ -66,19 +81,38 @@ test("Deno connects by its sockets", async () => {
   const file = join(folder, "deno.mjs");
   writeFileSync(file, program);
   const deno = process.env.CACHELET_DENO ?? join(root, "node_modules/.bin/deno");
-  const { stdout } = await promisify(execFile)(deno, ["run", "--quiet", "--no-prompt", `--allow-read=${root},${folder}`, "--allow-net=127.0.0.1", file]);
+  const { stdout } = await promisify(execFile)(deno, [
+    "run",
+    "--quiet",
+    "--no-prompt",
+    `--allow-read=${root},${folder}`,
+    "--allow-net=127.0.0.1",
+    file,
+  ]);
   assert.equal(JSON.parse(stdout), reply);
 });
 
 test("a Worker connects by cloudflare:sockets", async () => {
   const contents = `import * as cachelet from "./dist/platform/workerd.js"; import { told } from "./tests/clients/_links.mjs";
     export default { fetch: async () => Response.json(await told(cachelet, ${JSON.stringify(lines("workerd"))})) };`;
-  const { outputFiles } = await build({ stdin: { contents, resolveDir: root }, bundle: true, write: false, format: "esm", target: "es2022", external: ["*.wasm"], logLevel: "error" });
+  const { outputFiles } = await build({
+    stdin: { contents, resolveDir: root },
+    bundle: true,
+    write: false,
+    format: "esm",
+    target: "es2022",
+    external: ["*.wasm"],
+    logLevel: "error",
+  });
   const miniflare = new Miniflare({
     compatibilityDate: "2026-04-01",
     modules: [
       { type: "ESModule", path: "platform/worker.mjs", contents: outputFiles[0].text },
-      { type: "CompiledWasm", path: "wasm/cachelet.wasm", contents: readFileSync(join(root, "dist/wasm/cachelet.wasm")) },
+      {
+        type: "CompiledWasm",
+        path: "wasm/cachelet.wasm",
+        contents: readFileSync(join(root, "dist/wasm/cachelet.wasm")),
+      },
     ],
     modulesRoot: "/",
   });

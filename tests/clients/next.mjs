@@ -16,7 +16,10 @@ before(async () => {
   const db = await open();
   const server = await serve(db, { port: 0, httpPort: false });
   url = `redis://127.0.0.1:${server.resp[0].port}`;
-  closing.push(() => server.close(), () => db.close());
+  closing.push(
+    () => server.close(),
+    () => db.close(),
+  );
 });
 after(async () => {
   for (const close of closing) await close();
@@ -31,18 +34,43 @@ async function instance(context, build, options) {
   mkdirSync(serverDistDir, { recursive: true });
   writeFileSync(join(folder, build, "BUILD_ID"), build);
   const Handler = cacheHandler(() => db, options);
-  return { pages: new Handler({ fs: { readFileSync }, serverDistDir }), parts: directiveHandler(() => db, options), db };
+  return {
+    pages: new Handler({ fs: { readFileSync }, serverDistDir }),
+    parts: directiveHandler(() => db, options),
+    db,
+  };
 }
 const until = async (holds) => {
   while (!(await holds())) await new Promise((go) => setTimeout(go, 5));
 };
 const pause = () => new Promise((go) => setTimeout(go, 2));
-const page = (text, tags = "a,_N_T_/") => ({ kind: "APP_PAGE", html: text, rscData: Buffer.from("rsc"), status: 200, postponed: undefined, headers: { "x-next-cache-tags": tags }, segmentData: new Map([["/_tree", Buffer.from([0, 255])]]) });
-const entry = (text, more) => Promise.resolve({ value: new Response(text).body, tags: ["a"], stale: 300, timestamp: Date.now(), expire: 3600, revalidate: 900, ...more });
+const page = (text, tags = "a,_N_T_/") => ({
+  kind: "APP_PAGE",
+  html: text,
+  rscData: Buffer.from("rsc"),
+  status: 200,
+  postponed: undefined,
+  headers: { "x-next-cache-tags": tags },
+  segmentData: new Map([["/_tree", Buffer.from([0, 255])]]),
+});
+const entry = (text, more) =>
+  Promise.resolve({
+    value: new Response(text).body,
+    tags: ["a"],
+    stale: 300,
+    timestamp: Date.now(),
+    expire: 3600,
+    revalidate: 900,
+    ...more,
+  });
 const textOf = async (found) => found && new Response(found.value).text();
 
 test("a page is shared as it was rendered, among the instances of one build", async (context) => {
-  const [one, two, next] = [await instance(context, "b1"), await instance(context, "b1"), await instance(context, "b2")];
+  const [one, two, next] = [
+    await instance(context, "b1"),
+    await instance(context, "b1"),
+    await instance(context, "b2"),
+  ];
   const cacheControl = { revalidate: 60, expire: 3600 };
   await one.pages.set("/route-cache/a", page("<p>1</p>"), { cacheControl });
   const about = { kind: "APP_PAGE", isFallback: false };
@@ -59,12 +87,16 @@ test("a page is shared as it was rendered, among the instances of one build", as
 test("a tag that is revalidated ends pages and data everywhere, at once or after a last use", async (context) => {
   const [one, two] = [await instance(context, "b3"), await instance(context, "b3")];
   const data = { kind: "FETCH", data: { headers: {}, body: "1", url: "http://a", status: 200 }, revalidate: 60 };
-  const asked = [["p", { kind: "APP_PAGE", isFallback: false }], ["d", { kind: "FETCH", tags: ["a"], softTags: ["_N_T_/"], revalidate: 60 }]];
+  const asked = [
+    ["p", { kind: "APP_PAGE", isFallback: false }],
+    ["d", { kind: "FETCH", tags: ["a"], softTags: ["_N_T_/"], revalidate: 60 }],
+  ];
   const fill = async () => {
     await pause();
     await one.pages.set("p", page("1"), { cacheControl: { revalidate: 900, expire: 9000 } });
     await one.pages.set("d", data, { fetchCache: true, tags: ["a"] });
-    for (const [key, about] of asked) await until(async () => (await two.pages.get(key, about))?.lastModified > Date.now() - 60_000);
+    for (const [key, about] of asked)
+      await until(async () => (await two.pages.get(key, about))?.lastModified > Date.now() - 60_000);
     await pause();
   };
   for (const tag of ["a", "_N_T_/"]) {
@@ -93,7 +125,10 @@ test('"use cache": entries come back whole, wait for their writing, and end by t
   assert.equal(await textOf(await getting), "first");
   await setting;
   const found = await two.parts.get("k", ["_N_T_/"]);
-  assert.deepEqual([await textOf(found), found.tags, found.stale, found.expire, found.revalidate], ["first", ["a"], 300, 3600, 900]);
+  assert.deepEqual(
+    [await textOf(found), found.tags, found.stale, found.expire, found.revalidate],
+    ["first", ["a"], 300, 3600, 900],
+  );
   assert.deepEqual([await one.parts.getExpiration(["a"]), await one.parts.refreshTags()], [Infinity, undefined]);
   await pause();
   await one.parts.updateTags(["a"], { expire: 3600 });
@@ -102,10 +137,16 @@ test('"use cache": entries come back whole, wait for their writing, and end by t
   await until(async () => (await two.parts.get("k", ["_N_T_/"])) === undefined);
   assert.equal(await textOf(await two.parts.get("k", [])), "first");
   // What breaks off is not kept, nor what is made for each request.
-  await one.parts.set("broken", entry("", { value: new ReadableStream({ pull: (stream) => stream.error(new Error("broke off")) }) }));
+  await one.parts.set(
+    "broken",
+    entry("", { value: new ReadableStream({ pull: (stream) => stream.error(new Error("broke off")) }) }),
+  );
   await one.parts.set("each", entry("each", { expire: 0 }));
   await one.parts.set("ever", entry("ever", { expire: Infinity }));
-  assert.deepEqual([await one.parts.get("broken"), await one.parts.get("each"), await textOf(await one.parts.get("ever"))], [undefined, undefined, "ever"]);
+  assert.deepEqual(
+    [await one.parts.get("broken"), await one.parts.get("each"), await textOf(await one.parts.get("ever"))],
+    [undefined, undefined, "ever"],
+  );
 });
 
 test("without its database a site is rendered each time; a failed revalidation is told", async (context) => {

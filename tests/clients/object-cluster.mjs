@@ -333,7 +333,11 @@ after(async () => {
 });
 
 async function work(name, options = {}) {
-  const response = await fetch(`${url}/work/${name}`, { method: "POST", body: JSON.stringify(options), signal: AbortSignal.timeout(Number(process.env.CACHELET_PATIENCE ?? 90_000)) });
+  const response = await fetch(`${url}/work/${name}`, {
+    method: "POST",
+    body: JSON.stringify(options),
+    signal: AbortSignal.timeout(Number(process.env.CACHELET_PATIENCE ?? 90_000)),
+  });
   const text = await response.text();
   assert.ok(response.ok, text);
   return JSON.parse(text);
@@ -346,17 +350,26 @@ test("a client with an old table keeps the order of FLUSHDB and what follows it"
 test("new shards have the cluster's functions, and none that were deleted", () => work("functions"));
 test("long messages of several shards arrive whole, and a subscription begins once", () => work("messages"));
 test("replicas answer reads in their region; a client sees its own writes and what it watches", () => work("replicas"));
-test("a replica's answer is whole and no older than maxStale while shards come and go and objects end", () => work("staleness"));
+test("a replica's answer is whole and no older than maxStale while shards come and go and objects end", () =>
+  work("staleness"));
 
 describe("doors of the whole cluster", () => {
   const redis = new Redis({ url, token: TOKEN, enableTelemetry: false });
   test("@upstash/redis", async () => {
     await redis.mset({ a: { name: "Ada" }, b: 2, c: 3 });
     assert.deepEqual(await redis.mget("a", "b", "c"), [{ name: "Ada" }, 2, 3]);
-    assert.deepEqual(await redis.pipeline().incr("b").incr("c").hset("h", { x: 1, y: 2 }).hgetall("h").exec(), [3, 4, 2, { x: 1, y: 2 }]);
+    assert.deepEqual(await redis.pipeline().incr("b").incr("c").hset("h", { x: 1, y: 2 }).hgetall("h").exec(), [
+      3,
+      4,
+      2,
+      { x: 1, y: 2 },
+    ]);
     assert.deepEqual(await redis.multi().set("{q}1", "1").incr("{q}1").exec(), ["OK", 2]);
     await assert.rejects(redis.rename("a", "b"), /CROSSSLOT/);
-    await assert.rejects(new Redis({ url, token: "wrong", enableTelemetry: false, retry: false }).get("a"), /WRONGPASS/);
+    await assert.rejects(
+      new Redis({ url, token: "wrong", enableTelemetry: false, retry: false }).get("a"),
+      /WRONGPASS/,
+    );
   });
   test("@upstash/ratelimit", async () => {
     // It has several keys for a visitor, which have to share a slot.
@@ -366,7 +379,10 @@ describe("doors of the whole cluster", () => {
     assert.deepEqual(answers, [true, true, true, false, false]);
   });
   test("@upstash/redis subscribes", { timeout: 90_000 }, async () => {
-    for (const [subscribe, kind, channel] of [[() => redis.subscribe(["news"]), "message", "news"], [() => redis.psubscribe(["room:*"]), "pmessage", "room:7"]]) {
+    for (const [subscribe, kind, channel] of [
+      [() => redis.subscribe(["news"]), "message", "news"],
+      [() => redis.psubscribe(["room:*"]), "pmessage", "room:7"],
+    ]) {
       const subscriber = subscribe();
       const heard = new Promise((resolve) => subscriber.on(kind, resolve));
       while ((await redis.publish(channel, { text: "hello" })) === 0);
@@ -381,11 +397,17 @@ describe("doors of the whole cluster", () => {
       peer.send(frame(BINARY, request));
       assert.equal(await peer.text(reply.length), reply);
     };
-    await ask("SET x 1\r\nSET y 2\r\nINCR x\r\nMGET x y none\r\n", "+OK\r\n+OK\r\n:2\r\n*3\r\n$1\r\n2\r\n$1\r\n2\r\n$-1\r\n");
+    await ask(
+      "SET x 1\r\nSET y 2\r\nINCR x\r\nMGET x y none\r\n",
+      "+OK\r\n+OK\r\n:2\r\n*3\r\n$1\r\n2\r\n$1\r\n2\r\n$-1\r\n",
+    );
     await ask("MULTI\r\nINCR {x}1\r\nINCR {x}2\r\nEXEC\r\n", "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:1\r\n:1\r\n");
     peer.send(frame(BINARY, "*3\r\n$5\r\nRPUSH\r\n$4\r\nli"));
     await ask("st\r\n$2\r\n\r\n\r\n", ":1\r\n");
-    await ask("WATCH x\r\nBLPOP list 0\r\nMULTI\r\nGET x\r\nEXEC\r\n", "+OK\r\n*2\r\n$4\r\nlist\r\n$2\r\n\r\n\r\n+OK\r\n+QUEUED\r\n*1\r\n$1\r\n2\r\n");
+    await ask(
+      "WATCH x\r\nBLPOP list 0\r\nMULTI\r\nGET x\r\nEXEC\r\n",
+      "+OK\r\n*2\r\n$4\r\nlist\r\n$2\r\n\r\n\r\n+OK\r\n+QUEUED\r\n*1\r\n$1\r\n2\r\n",
+    );
     await ask("SUBSCRIBE Room\r\n", "*3\r\n$9\r\nsubscribe\r\n$4\r\nRoom\r\n:1\r\n");
     while ((await redis.publish("Room", "hello")) === 0);
     const message = "*3\r\n$7\r\nmessage\r\n$4\r\nRoom\r\n$5\r\nhello\r\n";
@@ -395,14 +417,26 @@ describe("doors of the whole cluster", () => {
 });
 
 /** Every step of a move, before it and behind it; and the map's end when its decision is written and nobody knows. */
-const steps = ["reshard", "take", "pull", "last pull", "fence", "learn"].flatMap((call) => ["before", "behind"].map((when) => ({ call, when })));
+const steps = ["reshard", "take", "pull", "last pull", "fence", "learn"].flatMap((call) =>
+  ["before", "behind"].map((when) => ({ call, when })),
+);
 const all = [...steps, { call: "learn", when: "before", who: "map" }, { call: "take", when: "behind", who: "map" }];
 
 for (let round = 0; round < ROUNDS; round++) {
-  test(`writers read back what they wrote while shards come and go and objects end at every step${round > 0 ? `, round ${round + 1}` : ""}`, { timeout: 120_000 }, async () => {
-    const sizes = [4, 3, 6, 1, 5, 2];
-    const played = await work("moves", { name: `moves-${round}`, sizes, steps: all.toSorted(() => Math.random() - 0.5) });
-    assert.ok(played.acknowledged > 100, JSON.stringify(played));
-    console.log(`${sizes.length} changes, ${played.falls} ends of objects, ${played.acknowledged} acknowledged writes, ${played.keys} keys, each in one place`);
-  });
+  test(
+    `writers read back what they wrote while shards come and go and objects end at every step${round > 0 ? `, round ${round + 1}` : ""}`,
+    { timeout: 120_000 },
+    async () => {
+      const sizes = [4, 3, 6, 1, 5, 2];
+      const played = await work("moves", {
+        name: `moves-${round}`,
+        sizes,
+        steps: all.toSorted(() => Math.random() - 0.5),
+      });
+      assert.ok(played.acknowledged > 100, JSON.stringify(played));
+      console.log(
+        `${sizes.length} changes, ${played.falls} ends of objects, ${played.acknowledged} acknowledged writes, ${played.keys} keys, each in one place`,
+      );
+    },
+  );
 }

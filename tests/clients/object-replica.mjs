@@ -167,8 +167,13 @@ const ask = async (path, ...args) => {
   assert.ok(response.ok, `${path}: ${text}`);
   return JSON.parse(text);
 };
-const has = (which, key, value) => until(`${which} has ${key}`, async () => (await ask(`${which}/read`, key))[0] === value);
-const syncs = async (server) => /sync_full:(\d+)\r\nsync_partial_ok:(\d+)/.exec(await server.call("INFO", "stats")).slice(1).map(Number);
+const has = (which, key, value) =>
+  until(`${which} has ${key}`, async () => (await ask(`${which}/read`, key))[0] === value);
+const syncs = async (server) =>
+  /sync_full:(\d+)\r\nsync_partial_ok:(\d+)/
+    .exec(await server.call("INFO", "stats"))
+    .slice(1)
+    .map(Number);
 
 test("an object has its master's data, and catches up by alarm, with no connection in between", async () => {
   assert.deepEqual(await ask("CALLS/read", "a"), ["1"]);
@@ -180,8 +185,18 @@ test("an object has its master's data, and catches up by alarm, with no connecti
 });
 
 test("what writes goes to the master, and is in the object's memory when its promise resolves", async () => {
-  assert.deepEqual(await ask("CALLS/write", 5), [1, 2, 3, 4, 5].map((n) => [n, String(n)]));
-  assert.deepEqual(await ask("CALLS/kinds"), [[0, 255, 13, 10], "WRONGTYPE", [2, "1.5"], ["5", 1, 2.5, null], { a: "1.5", b: "2" }, 0]);
+  assert.deepEqual(
+    await ask("CALLS/write", 5),
+    [1, 2, 3, 4, 5].map((n) => [n, String(n)]),
+  );
+  assert.deepEqual(await ask("CALLS/kinds"), [
+    [0, 255, 13, 10],
+    "WRONGTYPE",
+    [2, "1.5"],
+    ["5", 1, 2.5, null],
+    { a: "1.5", b: "2" },
+    0,
+  ]);
   assert.deepEqual(await ask("CALLS/sessions"), [["jobs", "one"], ["OK"], [null, "105"]]);
   assert.equal(await ask("CALLS/inside"), "1");
   assert.equal(await master.call("GET", "n"), "105");
@@ -219,7 +234,10 @@ test("while the master is gone the object answers; it follows whoever comes back
 /** Runs `cachelet feed` while `work` does. */
 async function feeding(env, work, to = `127.0.0.1:${port}`) {
   const from = `redis://:${encodeURIComponent("se:cret")}@127.0.0.1:${master.port}`;
-  const child = spawn(process.execPath, [cli, "feed", from, `ws://${to}/`], { stdio: ["ignore", "inherit", "pipe"], env: { ...process.env, ...env } });
+  const child = spawn(process.execPath, [cli, "feed", from, `ws://${to}/`], {
+    stdio: ["ignore", "inherit", "pipe"],
+    env: { ...process.env, ...env },
+  });
   let output = "";
   child.stderr.setEncoding("utf8").on("data", (text) => (output += text));
   const ended = once(child, "exit");
@@ -236,17 +254,28 @@ test("a server that waits for a feed takes it from who has the password", async 
   try {
     const there = await Link.open(server.port);
     await there.call("AUTH", "word");
-    await feeding({}, async (ended, output) => {
-      assert.equal((await ended)[0], 1);
-      assert.match(output(), /NOAUTH/);
-    }, `127.0.0.1:${server.httpPort}`);
+    await feeding(
+      {},
+      async (ended, output) => {
+        assert.equal((await ended)[0], 1);
+        assert.match(output(), /NOAUTH/);
+      },
+      `127.0.0.1:${server.httpPort}`,
+    );
     await master.call("SET", "large", "x".repeat(300_000));
-    await feeding({}, async () => {
-      await until("the server has all", async () => Number(await there.call("STRLEN", "large")) === 300_000);
-      await master.call("APPEND", "large", "y".repeat(100_000));
-      await until("the server has what came then", async () => Number(await there.call("STRLEN", "large")) === 400_000);
-      await master.call("DEL", "large");
-    }, `:word@127.0.0.1:${server.httpPort}`);
+    await feeding(
+      {},
+      async () => {
+        await until("the server has all", async () => Number(await there.call("STRLEN", "large")) === 300_000);
+        await master.call("APPEND", "large", "y".repeat(100_000));
+        await until(
+          "the server has what came then",
+          async () => Number(await there.call("STRLEN", "large")) === 400_000,
+        );
+        await master.call("DEL", "large");
+      },
+      `:word@127.0.0.1:${server.httpPort}`,
+    );
     there.close();
   } finally {
     await server.stop();
@@ -267,10 +296,14 @@ test("a feed brings what the master has, also to an object that slept, and goes 
     assert.equal(await ask("FED/refused"), "READONLY");
     ({ born } = await ask("FED/life"));
     // An object sleeps ten to twenty seconds after it last had anything to do. Signs of life, which come meanwhile, do not wake it.
-    await until("it slept", async () => {
-      await new Promise((wake) => setTimeout(wake, 21_000));
-      return (await ask("FED/life")).born !== born;
-    }, 300_000);
+    await until(
+      "it slept",
+      async () => {
+        await new Promise((wake) => setTimeout(wake, 21_000));
+        return (await ask("FED/life")).born !== born;
+      },
+      300_000,
+    );
     assert.equal((await ask("FED/life")).state, "connected");
     await master.call("SET", "a", "6");
     await has("FED", "a", "6");

@@ -116,12 +116,17 @@ before(() => miniflare.ready);
 after(() => miniflare.dispose());
 
 /** Does something in the object of a name. */
-const object = (name, own = false) => async (work, ...args) => {
-  const response = await miniflare.dispatchFetch("http://worker/", { method: "POST", body: JSON.stringify({ name, own, work, args }) });
-  const { done, error } = await response.json();
-  if (error !== undefined) throw new Error(error);
-  return done;
-};
+const object =
+  (name, own = false) =>
+  async (work, ...args) => {
+    const response = await miniflare.dispatchFetch("http://worker/", {
+      method: "POST",
+      body: JSON.stringify({ name, own, work, args }),
+    });
+    const { done, error } = await response.json();
+    if (error !== undefined) throw new Error(error);
+    return done;
+  };
 const pause = (ms) => new Promise((wake) => setTimeout(wake, ms));
 
 test("after deleteAll an object goes on empty, and what comes then is there when it starts again", async () => {
@@ -183,7 +188,12 @@ test("under appendfsync always a turn writes one row, however many commands it r
   await run("SET", "first", "1");
   await run("rows");
   const written = {};
-  for (const [what, ...work] of [["a command that reads", "GET", "n"], ["a command", "SET", "a", "1"], ["1,000 INCR in one method", "count", 1000], ["a pipeline of 100 SET", "pipeline", 100]]) {
+  for (const [what, ...work] of [
+    ["a command that reads", "GET", "n"],
+    ["a command", "SET", "a", "1"],
+    ["1,000 INCR in one method", "count", 1000],
+    ["a pipeline of 100 SET", "pipeline", 100],
+  ]) {
     await run(...work);
     written[what] = await run("rows");
   }

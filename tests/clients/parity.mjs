@@ -32,7 +32,9 @@ test("CONFIG GET knows every parameter", async () => {
 });
 
 test("CONFIG SET takes and refuses the same values of every parameter that changes nothing here", async () => {
-  const [there, here] = (await ask("CONFIG", "GET", "*")).map((pairs) => Object.fromEntries(names(pairs).map((name, index) => [name, String(pairs[2 * index + 1])])));
+  const [there, here] = (await ask("CONFIG", "GET", "*")).map((pairs) =>
+    Object.fromEntries(names(pairs).map((name, index) => [name, String(pairs[2 * index + 1])])),
+  );
   // Where the server listens is said at its start.
   const apart = /^(?:port|bind|tls-port)$/;
   const different = [];
@@ -48,16 +50,19 @@ test("CONFIG SET takes and refuses the same values of every parameter that chang
 test("INFO has every section and field, and those of several parts in the same form", async () => {
   const fields = (text) => {
     let section = "";
-    return String(text).split("\r\n").flatMap((line) => {
-      if (line.startsWith("# ")) section = line.slice(2);
-      const [name, value] = line.split(":");
-      const isWhole = value === undefined || /^(?:cmdstat|errorstat|latency_percentiles|db\d|listener)/.test(name);
-      return isWhole ? [`${section} ${line.replace(/[\d.]+(?=,|$)/g, "0")}`] : [`${section} ${name}`];
-    });
+    return String(text)
+      .split("\r\n")
+      .flatMap((line) => {
+        if (line.startsWith("# ")) section = line.slice(2);
+        const [name, value] = line.split(":");
+        const isWhole = value === undefined || /^(?:cmdstat|errorstat|latency_percentiles|db\d|listener)/.test(name);
+        return isWhole ? [`${section} ${line.replace(/[\d.]+(?=,|$)/g, "0")}`] : [`${section} ${name}`];
+      });
   };
   await ask("FLUSHALL");
   await ask("CONFIG", "RESETSTAT");
-  for (const line of ["SET a 1", "HSET b c d", "GET a", "GET b", "KEYS *", "EXPIRE a 100", "foo", "GET", "CLIENT ID"]) await ask(...line.split(" "));
+  for (const line of ["SET a 1", "HSET b c d", "GET a", "GET b", "KEYS *", "EXPIRE a 100", "foo", "GET", "CLIENT ID"])
+    await ask(...line.split(" "));
   assert.deepEqual(missing((await ask("INFO", "everything")).map(fields)), []);
   const [, text] = await ask("INFO");
   assert.equal(/^process_id:(\d+)\r$/m.exec(String(text))[1], String(server.pid));
@@ -66,7 +71,11 @@ test("INFO has every section and field, and those of several parts in the same f
 
 test("MEMORY STATS has every field, CLIENT LIST every one in its order", async () => {
   assert.deepEqual(missing((await ask("MEMORY", "STATS")).map(names)), []);
-  const fields = (line) => String(line).trim().split(" ").map((field) => field.split("=")[0]);
+  const fields = (line) =>
+    String(line)
+      .trim()
+      .split(" ")
+      .map((field) => field.split("=")[0]);
   const [there, here] = await ask("CLIENT", "INFO");
   assert.deepEqual(fields(here), fields(there));
   const running = (line) => /qbuf=\d+|argv-mem=\d+/g[Symbol.match](String(line));
@@ -77,11 +86,40 @@ test("every command has a name that ACL rules may use", async () => {
   const lists = await ask("COMMAND", "LIST");
   const unknown = missing(lists.map((list) => list.map(String)));
   assert.deepEqual(unknown, []);
-  assert.deepEqual((await ask("ACL", "SETUSER", "hardened", "on", "+@all", "-eval", "-script", "-cluster", "-migrate", "-module", "-debug", "-config|set")).map(String), ["OK", "OK"]);
+  assert.deepEqual(
+    (
+      await ask(
+        "ACL",
+        "SETUSER",
+        "hardened",
+        "on",
+        "+@all",
+        "-eval",
+        "-script",
+        "-cluster",
+        "-migrate",
+        "-module",
+        "-debug",
+        "-config|set",
+      )
+    ).map(String),
+    ["OK", "OK"],
+  );
 });
 
 test("what clients ask for at first is answered in the same words", async () => {
-  for (const command of ["MODULE LIST", "CLUSTER INFO", "CLUSTER KEYSLOT a", "CLUSTER FOO", "READONLY", "READWRITE", "ASKING", "LATENCY RESET", "COMMAND COUNT x", "CLUSTER"]) {
+  for (const command of [
+    "MODULE LIST",
+    "CLUSTER INFO",
+    "CLUSTER KEYSLOT a",
+    "CLUSTER FOO",
+    "READONLY",
+    "READWRITE",
+    "ASKING",
+    "LATENCY RESET",
+    "COMMAND COUNT x",
+    "CLUSTER",
+  ]) {
     const [there, here] = (await ask(...command.split(" "))).map(String);
     assert.equal(here, there, command);
   }
@@ -90,12 +128,28 @@ test("what clients ask for at first is answered in the same words", async () => 
 test("DEBUG has what tools and test suites send", async () => {
   await ask("SET", "a", "hello");
   await ask("HSET", "hash", "a", "1", "b", "2");
-  const commands = ["CHANGE-REPL-ID", "DICT-RESIZING 0", "REPLYBUFFER RESIZING 0", "REPLYBUFFER x 0", "QUICKLIST-PACKED-THRESHOLD 100b", "QUICKLIST-PACKED-THRESHOLD x", "LOG hello", "REPLICATE SET a 1", "RELOAD MERGE", "RELOAD x", "LISTPACK a", "LISTPACK none", "JMAP", "SET-ACTIVE-EXPIRE 1"];
+  const commands = [
+    "CHANGE-REPL-ID",
+    "DICT-RESIZING 0",
+    "REPLYBUFFER RESIZING 0",
+    "REPLYBUFFER x 0",
+    "QUICKLIST-PACKED-THRESHOLD 100b",
+    "QUICKLIST-PACKED-THRESHOLD x",
+    "LOG hello",
+    "REPLICATE SET a 1",
+    "RELOAD MERGE",
+    "RELOAD x",
+    "LISTPACK a",
+    "LISTPACK none",
+    "JMAP",
+    "SET-ACTIVE-EXPIRE 1",
+  ];
   for (const command of commands) {
     const [there, here] = (await ask("DEBUG", ...command.split(" "))).map(String);
     assert.equal(here, there, command);
   }
-  const lengths = async (key) => (await ask("DEBUG", "OBJECT", key)).map((reply) => /encoding:\w+ serializedlength:\d+/.exec(String(reply))[0]);
+  const lengths = async (key) =>
+    (await ask("DEBUG", "OBJECT", key)).map((reply) => /encoding:\w+ serializedlength:\d+/.exec(String(reply))[0]);
   for (const key of ["a", "hash"]) {
     const [there, here] = await lengths(key);
     assert.equal(here, there, key);
@@ -105,7 +159,10 @@ test("DEBUG has what tools and test suites send", async () => {
 test("DEBUG SLEEP stops the server", async () => {
   const client = await Raw.open(server.port);
   const begun = performance.now();
-  const [slept, other] = [client.call("DEBUG", "SLEEP", "0.3"), new Promise((go) => setTimeout(go, 50)).then(() => ask("PING"))];
+  const [slept, other] = [
+    client.call("DEBUG", "SLEEP", "0.3"),
+    new Promise((go) => setTimeout(go, 50)).then(() => ask("PING")),
+  ];
   assert.equal(String(await slept), "OK");
   await other;
   assert.ok(performance.now() - begun >= 290);
@@ -120,7 +177,10 @@ test("commands that a redis.conf renames or takes away are gone by their old nam
   assert.match(String(await raw.call("FLUSHALL")), /unknown command 'FLUSHALL'/);
   assert.match(String(await raw.call("CONFIG", "GET", "hz")), /unknown command 'CONFIG'/);
   assert.deepEqual((await raw.call("config-B840FC02", "GET", "hz")).map(String), ["hz", "10"]);
-  assert.match(String(await raw.call("EVAL", "return redis.call('FLUSHALL')", "0")), /Unknown Redis command called from script/);
+  assert.match(
+    String(await raw.call("EVAL", "return redis.call('FLUSHALL')", "0")),
+    /Unknown Redis command called from script/,
+  );
   for (const name of ["FLUSHALL", "CONFIG", "CONFIG-b840fc02"]) {
     const response = await fetch(own.url, { method: "POST", body: JSON.stringify([name, "GET", "hz"]) });
     assert.match((await response.json()).error, /unknown command/);
@@ -215,7 +275,19 @@ for (const [how, bytes] of Object.entries({
     const own = await startServer({ before: [path], args: ["--dir", root] });
     const raw = await Raw.open(own.port);
     try {
-      assert.deepEqual((await raw.call("CONFIG", "GET", "oom-score-adj-values", "jemalloc-bg-thread", "client-output-buffer-limit")).map(String), ["oom-score-adj-values", "0 200 800", "jemalloc-bg-thread", "yes", "client-output-buffer-limit", "normal 0 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60"]);
+      assert.deepEqual(
+        (
+          await raw.call("CONFIG", "GET", "oom-score-adj-values", "jemalloc-bg-thread", "client-output-buffer-limit")
+        ).map(String),
+        [
+          "oom-score-adj-values",
+          "0 200 800",
+          "jemalloc-bg-thread",
+          "yes",
+          "client-output-buffer-limit",
+          "normal 0 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60",
+        ],
+      );
       assert.equal(String(await raw.call("CONFIG", "SET", "tcp-keepalive", "60", "loglevel", "verbose")), "OK");
       assert.equal(String(await raw.call("CONFIG", "REWRITE")), "OK");
     } finally {
@@ -224,7 +296,14 @@ for (const [how, bytes] of Object.entries({
     }
     const again = await startServer({ before: [path], args: ["--dir", root] });
     const second = await Raw.open(again.port);
-    assert.deepEqual((await second.call("CONFIG", "GET", "tcp-keepalive", "loglevel", "appendfilename")).map(String), ["tcp-keepalive", "60", "loglevel", "verbose", "appendfilename", "appendonly.aof"]);
+    assert.deepEqual((await second.call("CONFIG", "GET", "tcp-keepalive", "loglevel", "appendfilename")).map(String), [
+      "tcp-keepalive",
+      "60",
+      "loglevel",
+      "verbose",
+      "appendfilename",
+      "appendonly.aof",
+    ]);
     await second.close();
     await again.stop();
   });

@@ -15,7 +15,8 @@ const root = mkdtempSync(join(tmpdir(), "cachelet-processes-"));
 /** What a test that failed may have left: processes with the moment of their start, since numbers are given out again. */
 const started = new Map();
 after(() => {
-  for (const [pid, start] of started) if (start !== undefined && isThere(pid) && startOf(pid) === start) process.kill(pid, "SIGKILL");
+  for (const [pid, start] of started)
+    if (start !== undefined && isThere(pid) && startOf(pid) === start) process.kill(pid, "SIGKILL");
   rmSync(root, { recursive: true, force: true });
 });
 const fresh = () => mkdtempSync(join(root, "db-"));
@@ -35,7 +36,7 @@ const isThere = (pid) => {
   }
 };
 const until = async (holds, why) => {
-  for (const end = Date.now() + 15_000; !(await holds()); ) {
+  for (const end = Date.now() + 15_000; !(await holds());) {
     assert.ok(Date.now() < end, why);
     await new Promise((wake) => setTimeout(wake, 20));
   }
@@ -43,7 +44,10 @@ const until = async (holds, why) => {
 /** The number of a process that writes it to a file; whole, since 0 would be this one's whole group. */
 const pidIn = async (path) => {
   let pid = 0;
-  await until(() => existsSync(path) && (pid = Number(/^(\d+)\n/.exec(readFileSync(path, "utf8"))?.[1] ?? 0)) > 1, "it does not start");
+  await until(
+    () => existsSync(path) && (pid = Number(/^(\d+)\n/.exec(readFileSync(path, "utf8"))?.[1] ?? 0)) > 1,
+    "it does not start",
+  );
   started.set(pid, startOf(pid));
   return pid;
 };
@@ -57,13 +61,37 @@ const found = async (storage, key) => {
   return value;
 };
 
-for (const [name, runner] of [["Node", [process.execPath]], ["Deno", [deno, "run", "-A"]]]) {
+for (const [name, runner] of [
+  ["Node", [process.execPath]],
+  ["Deno", [deno, "run", "-A"]],
+]) {
   describe(`a server in ${name}`, { skip: !existsSync("/proc/self/stat") && "this system has no /proc" }, () => {
     /** Starts one by a line of the shell, in which `"$@"` is the server; it has snapshots only, so that its end must write. */
     const inShell = async (line, storage) => {
       const port = await freePort();
-      const server = [...runner, cli, "serve", "--port", String(port), "--http-port", "0", "--storage", storage, "--appendonly", "no", "--save", "3600", "1", "--pidfile", `${storage}.pid`];
-      const shell = spawn("sh", ["-c", line, "sh", ...server], { stdio: ["ignore", "ignore", "ignore"], detached: true, env: { ...process.env, LOG: `${storage}.log` } });
+      const server = [
+        ...runner,
+        cli,
+        "serve",
+        "--port",
+        String(port),
+        "--http-port",
+        "0",
+        "--storage",
+        storage,
+        "--appendonly",
+        "no",
+        "--save",
+        "3600",
+        "1",
+        "--pidfile",
+        `${storage}.pid`,
+      ];
+      const shell = spawn("sh", ["-c", line, "sh", ...server], {
+        stdio: ["ignore", "ignore", "ignore"],
+        detached: true,
+        env: { ...process.env, LOG: `${storage}.log` },
+      });
       // A server writes its number when it listens.
       const pid = await pidIn(`${storage}.pid`);
       const raw = await Raw.open(port);
@@ -116,7 +144,20 @@ for (const [name, runner] of [["Node", [process.execPath]], ["Deno", [deno, "run
 
     test("`daemonize yes`: the command ends, and the server goes on without it", async () => {
       const [storage, port] = [fresh(), await freePort()];
-      const args = ["--port", String(port), "--http-port", "0", "--daemonize", "yes", "--dir", storage, "--logfile", "log", "--pidfile", "pid"];
+      const args = [
+        "--port",
+        String(port),
+        "--http-port",
+        "0",
+        "--daemonize",
+        "yes",
+        "--dir",
+        storage,
+        "--logfile",
+        "log",
+        "--pidfile",
+        "pid",
+      ];
       const command = spawn(runner[0], [...runner.slice(1), cli, "serve", ...args], { stdio: "ignore" });
       assert.deepEqual(await once(command, "exit"), [0, null]);
       const pid = await pidIn(join(storage, "pid"));
@@ -124,39 +165,56 @@ for (const [name, runner] of [["Node", [process.execPath]], ["Deno", [deno, "run
       assert.deepEqual((await raw.call("CONFIG", "GET", "daemonize")).map(String), ["daemonize", "yes"]);
       process.kill(pid, "SIGTERM");
       await gone(pid);
-      assert.match(readFileSync(join(storage, "log"), "utf8"), /Ready to accept connections\n[^]*ready to exit, bye bye/);
+      assert.match(
+        readFileSync(join(storage, "log"), "utf8"),
+        /Ready to accept connections\n[^]*ready to exit, bye bye/,
+      );
       assert.ok(!existsSync(join(storage, "pid")));
     });
 
-    test("`tcp-keepalive` is how long the system waits before it asks whether a client is there", { skip: !existsSync("/proc/net/tcp") && "this system does not tell" }, async () => {
-      const server = await startServer({ runner });
-      const first = await Raw.open(server.port);
-      assert.equal(await first.call("CONFIG", "SET", "tcp-keepalive", "60"), "OK");
-      const second = await Raw.open(server.port);
-      await second.call("PING");
-      /** Seconds until a client's connection is asked; of the kernel's list, whose clock runs at 100 Hz there. */
-      const left = (raw) => {
-        const hex = (port) => port.toString(16).toUpperCase().padStart(4, "0");
-        const line = readFileSync("/proc/net/tcp", "utf8").split("\n").find((line) => line.includes(`:${hex(server.port)} 0100007F:${hex(raw.socket.localPort)} 01`));
-        const [timer, ticks] = line.trim().split(/\s+/)[5].split(":");
-        return timer === "02" ? parseInt(ticks, 16) / 100 : Infinity;
-      };
-      assert.ok(left(second) <= 60 && left(first) > 60, `${left(first)} and ${left(second)} seconds`);
-      await first.close();
-      await second.close();
-      await server.stop();
-    });
+    test(
+      "`tcp-keepalive` is how long the system waits before it asks whether a client is there",
+      { skip: !existsSync("/proc/net/tcp") && "this system does not tell" },
+      async () => {
+        const server = await startServer({ runner });
+        const first = await Raw.open(server.port);
+        assert.equal(await first.call("CONFIG", "SET", "tcp-keepalive", "60"), "OK");
+        const second = await Raw.open(server.port);
+        await second.call("PING");
+        /** Seconds until a client's connection is asked; of the kernel's list, whose clock runs at 100 Hz there. */
+        const left = (raw) => {
+          const hex = (port) => port.toString(16).toUpperCase().padStart(4, "0");
+          const line = readFileSync("/proc/net/tcp", "utf8")
+            .split("\n")
+            .find((line) => line.includes(`:${hex(server.port)} 0100007F:${hex(raw.socket.localPort)} 01`));
+          const [timer, ticks] = line.trim().split(/\s+/)[5].split(":");
+          return timer === "02" ? parseInt(ticks, 16) / 100 : Infinity;
+        };
+        assert.ok(left(second) <= 60 && left(first) > 60, `${left(first)} and ${left(second)} seconds`);
+        await first.close();
+        await second.close();
+        await server.stop();
+      },
+    );
 
     test("SHUTDOWN that comes while it starts ends it", async () => {
       for (let time = 0; time < 3; time++) {
         const [port, httpPort] = [await freePort(), await freePort()];
-        const child = spawn(runner[0], [...runner.slice(1), cli, "serve", "--port", String(port), "--http-port", String(httpPort)], { stdio: "ignore" });
+        const child = spawn(
+          runner[0],
+          [...runner.slice(1), cli, "serve", "--port", String(port), "--http-port", String(httpPort)],
+          { stdio: "ignore" },
+        );
         started.set(child.pid, startOf(child.pid));
         const ended = once(child, "exit");
         // As soon as the port is there.
-        for (let isSent = false; !isSent; ) {
+        for (let isSent = false; !isSent;) {
           const socket = connect(port, "127.0.0.1").on("error", () => {});
-          isSent = await new Promise((done) => socket.once("connect", () => socket.write("SHUTDOWN\r\n", () => done(true))).once("close", () => done(false)));
+          isSent = await new Promise((done) =>
+            socket
+              .once("connect", () => socket.write("SHUTDOWN\r\n", () => done(true)))
+              .once("close", () => done(false)),
+          );
         }
         const late = setTimeout(() => child.kill("SIGKILL"), 10_000);
         assert.deepEqual(await ended, [0, null]);
@@ -168,8 +226,15 @@ for (const [name, runner] of [["Node", [process.execPath]], ["Deno", [deno, "run
 
 test("`supervised systemd`: systemd-notify is asked to tell that it is ready", async () => {
   const folder = fresh();
-  writeFileSync(join(folder, "systemd-notify"), `#!/bin/sh\necho "$NOTIFY_SOCKET $*" >"${folder}/told.part" && mv "${folder}/told.part" "${folder}/told"\n`, { mode: 0o755 });
-  const server = await startServer({ args: ["--supervised", "auto"], env: { PATH: `${folder}:${process.env.PATH}`, NOTIFY_SOCKET: "/run/nobody" } });
+  writeFileSync(
+    join(folder, "systemd-notify"),
+    `#!/bin/sh\necho "$NOTIFY_SOCKET $*" >"${folder}/told.part" && mv "${folder}/told.part" "${folder}/told"\n`,
+    { mode: 0o755 },
+  );
+  const server = await startServer({
+    args: ["--supervised", "auto"],
+    env: { PATH: `${folder}:${process.env.PATH}`, NOTIFY_SOCKET: "/run/nobody" },
+  });
   await until(() => existsSync(join(folder, "told")), "it tells nobody");
   assert.match(readFileSync(join(folder, "told"), "utf8"), /^\/run\/nobody --ready /);
   const raw = await Raw.open(server.port);
@@ -180,8 +245,13 @@ test("`supervised systemd`: systemd-notify is asked to tell that it is ready", a
 
 test("`shutdown-on-sigterm` says whether a snapshot is written", async () => {
   const storage = fresh();
-  for (const [how, expected] of [["nosave", null], ["save now", "1"]]) {
-    const server = await startServer({ args: ["--storage", storage, "--appendonly", "no", "--save", "3600 1", "--shutdown-on-sigterm", how] });
+  for (const [how, expected] of [
+    ["nosave", null],
+    ["save now", "1"],
+  ]) {
+    const server = await startServer({
+      args: ["--storage", storage, "--appendonly", "no", "--save", "3600 1", "--shutdown-on-sigterm", how],
+    });
     const raw = await Raw.open(server.port);
     assert.equal(await raw.call("SET", "a", "1"), "OK");
     assert.equal(await server.stop(), 0);

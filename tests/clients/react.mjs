@@ -65,12 +65,25 @@ const data = mkdtempSync(join(installed(), "react-"));
 before(async () => {
   writeFileSync(join(data, "page.mjs"), page);
   const define = { "process.env.NODE_ENV": '"development"' };
-  const { outputFiles } = await build({ entryPoints: [join(data, "page.mjs")], bundle: true, write: false, format: "iife", target: "es2022", conditions: ["browser"], define, logLevel: "error" });
+  const { outputFiles } = await build({
+    entryPoints: [join(data, "page.mjs")],
+    bundle: true,
+    write: false,
+    format: "iife",
+    target: "es2022",
+    conditions: ["browser"],
+    define,
+    logLevel: "error",
+  });
   const files = {
     "/page.js": ["text/javascript", outputFiles[0].contents],
-    "/cachelet.wasm": ["application/wasm", readFileSync(join(installed(), "node_modules/cachelet/dist/wasm/cachelet.wasm"))],
+    "/cachelet.wasm": [
+      "application/wasm",
+      readFileSync(join(installed(), "node_modules/cachelet/dist/wasm/cachelet.wasm")),
+    ],
   };
-  const html = '<!doctype html><meta charset="utf-8"><link rel="icon" href="data:,"><div id="root"></div><script src="/page.js"></script>';
+  const html =
+    '<!doctype html><meta charset="utf-8"><link rel="icon" href="data:,"><div id="root"></div><script src="/page.js"></script>';
   server = createServer((request, response) => {
     const [type, content] = files[request.url] ?? ["text/html", html];
     response.writeHead(200, { "content-type": type }).end(content);
@@ -92,7 +105,11 @@ async function tab(opened, ...args) {
   await page.evaluate(([opened]) => window[opened](), [opened, ...args]);
   return page;
 }
-const shows = (page, id, value) => page.waitForFunction(([id, text]) => document.getElementById(id)?.textContent === text, [id, JSON.stringify(value) ?? ""]);
+const shows = (page, id, value) =>
+  page.waitForFunction(
+    ([id, text]) => document.getElementById(id)?.textContent === text,
+    [id, JSON.stringify(value) ?? ""],
+  );
 
 test("tabs show a value as it is now, also when the one that led is gone", async () => {
   const [one, two] = [await tab("openTabs"), await tab("openTabs")];
@@ -141,7 +158,8 @@ test("a plain database's value is there at once; it ends, is of another type, an
 test("a server renders the initial value; the page takes over from there", async () => {
   const db = await open();
   db.set("visits", 41);
-  const Visits = () => createElement("p", { id: "visits" }, JSON.stringify(useKey(db, "visits", { initial: db.get("visits") })));
+  const Visits = () =>
+    createElement("p", { id: "visits" }, JSON.stringify(useKey(db, "visits", { initial: db.get("visits") })));
   const html = renderToString(createElement(Visits));
   assert.equal(html, '<p id="visits">&quot;41&quot;</p>');
   await db.close();

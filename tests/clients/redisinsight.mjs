@@ -12,10 +12,20 @@ let clients;
 before(async () => {
   redis = await startRedis();
   server = await startServer();
-  clients = [redis, server].map(({ port }) => new Redis({ port, host: "127.0.0.1", connectionName: "redisinsight-common-0a1b2c3d", db: 0 }));
+  clients = [redis, server].map(
+    ({ port }) => new Redis({ port, host: "127.0.0.1", connectionName: "redisinsight-common-0a1b2c3d", db: 0 }),
+  );
   // A busy machine makes any command slow.
   await both(["config", "set", "slowlog-log-slower-than", "-1"], ["slowlog", "reset"]);
-  await both(["mset", "text", "hello", "number", "12"], ["rpush", "list", "a", "b"], ["hset", "hash", "field", "value"], ["sadd", "set", "a", "b"], ["zadd", "sorted", "1", "a"], ["xadd", "stream", "1-1", "field", "value"], ["expire", "text", "1000"]);
+  await both(
+    ["mset", "text", "hello", "number", "12"],
+    ["rpush", "list", "a", "b"],
+    ["hset", "hash", "field", "value"],
+    ["sadd", "set", "a", "b"],
+    ["zadd", "sorted", "1", "a"],
+    ["xadd", "stream", "1-1", "field", "value"],
+    ["expire", "text", "1000"],
+  );
 });
 after(async () => {
   for (const client of clients) client.disconnect();
@@ -25,7 +35,13 @@ after(async () => {
 
 /** What both servers answer to commands in one pipeline. */
 const both = (...commands) =>
-  Promise.all(clients.map(async (client) => (await client.pipeline(commands.map((words) => ["call", ...words])).exec()).map(([error, reply]) => (error ? error.message : reply))));
+  Promise.all(
+    clients.map(async (client) =>
+      (await client.pipeline(commands.map((words) => ["call", ...words])).exec()).map(([error, reply]) =>
+        error ? error.message : reply,
+      ),
+    ),
+  );
 
 const same = async (...commands) => {
   const [there, here] = await both(...commands);
@@ -33,39 +49,115 @@ const same = async (...commands) => {
 };
 
 /** INFO as it is read there: by section, then by field. */
-const sections = (text) => Object.fromEntries(text.split("# ").slice(1).map((part) => [part.split("\r\n")[0].toLowerCase(), Object.fromEntries(part.split("\r\n").slice(1).filter(Boolean).map((line) => line.split(":")))]));
+const sections = (text) =>
+  Object.fromEntries(
+    text
+      .split("# ")
+      .slice(1)
+      .map((part) => [
+        part.split("\r\n")[0].toLowerCase(),
+        Object.fromEntries(
+          part
+            .split("\r\n")
+            .slice(1)
+            .filter(Boolean)
+            .map((line) => line.split(":")),
+        ),
+      ]),
+  );
 
 test("it connects: neither a cluster nor modules, the database's features by its version", async () => {
-  await same(["cluster", "info"], ["sentinel", "masters"], ["module", "list"], ["config", "get", "databases"], ["config", "get", "io-threads"], ["client", "getname"], ["select", "1"], ["select", "0"]);
+  await same(
+    ["cluster", "info"],
+    ["sentinel", "masters"],
+    ["module", "list"],
+    ["config", "get", "databases"],
+    ["config", "get", "io-threads"],
+    ["client", "getname"],
+    ["select", "1"],
+    ["select", "0"],
+  );
   const [there, here] = (await both(["hello"])).map(([reply]) => reply);
-  assert.deepEqual(here.filter((_, at) => at % 2 === 0), there.filter((_, at) => at % 2 === 0));
+  assert.deepEqual(
+    here.filter((_, at) => at % 2 === 0),
+    there.filter((_, at) => at % 2 === 0),
+  );
   const [[hidden], [shown]] = await both(["acl", "cat", "dangerous"]);
-  assert.deepEqual(hidden.filter((name) => !shown.includes(name)), []);
+  assert.deepEqual(
+    hidden.filter((name) => !shown.includes(name)),
+    [],
+  );
 });
 
 test("it shows figures", async () => {
   const [there, here] = (await both(["info"])).map(([text]) => sections(text));
-  const wanted = { server: ["redis_version", "redis_mode", "uptime_in_seconds", "uptime_in_days"], memory: ["used_memory", "maxmemory_policy", "number_of_cached_scripts"], clients: ["connected_clients"], replication: ["role"], cpu: ["used_cpu_sys", "used_cpu_user"] };
-  wanted.stats = ["instantaneous_ops_per_sec", "instantaneous_input_kbps", "instantaneous_output_kbps", "keyspace_hits", "keyspace_misses"];
+  const wanted = {
+    server: ["redis_version", "redis_mode", "uptime_in_seconds", "uptime_in_days"],
+    memory: ["used_memory", "maxmemory_policy", "number_of_cached_scripts"],
+    clients: ["connected_clients"],
+    replication: ["role"],
+    cpu: ["used_cpu_sys", "used_cpu_user"],
+  };
+  wanted.stats = [
+    "instantaneous_ops_per_sec",
+    "instantaneous_input_kbps",
+    "instantaneous_output_kbps",
+    "keyspace_hits",
+    "keyspace_misses",
+  ];
   for (const [section, fields] of Object.entries(wanted)) {
-    for (const field of fields) assert.equal(Number.isNaN(Number(here[section][field])), Number.isNaN(Number(there[section][field])), `${section} ${field}`);
+    for (const field of fields)
+      assert.equal(
+        Number.isNaN(Number(here[section][field])),
+        Number.isNaN(Number(there[section][field])),
+        `${section} ${field}`,
+      );
   }
   assert.deepEqual(here.keyspace.db0.split(",")[0], there.keyspace.db0.split(",")[0]);
-  await same(["dbsize"], ["slowlog", "len"], ["config", "get", "slowlog-log-slower-than"], ["config", "get", "slowlog-max-len"], ["slowlog", "get", "50"]);
-  const [theirs, ours] = (await both(["client", "list"])).map(([text]) => text.split("\n").find((line) => line.includes("redisinsight")));
+  await same(
+    ["dbsize"],
+    ["slowlog", "len"],
+    ["config", "get", "slowlog-log-slower-than"],
+    ["config", "get", "slowlog-max-len"],
+    ["slowlog", "get", "50"],
+  );
+  const [theirs, ours] = (await both(["client", "list"])).map(([text]) =>
+    text.split("\n").find((line) => line.includes("redisinsight")),
+  );
   const names = (line) => line.split(" ").map((pair) => pair.split("=")[0]);
   assert.deepEqual(names(ours), names(theirs));
 });
 
 test("it browses keys: by type, with what each takes", async () => {
-  const scanned = (await both(["scan", "0", "match", "*", "count", "500"], ["scan", "0", "match", "*", "count", "500", "type", "hash"])).map((replies) => replies.map(([cursor, keys]) => [cursor, keys.sort()]));
+  const scanned = (
+    await both(["scan", "0", "match", "*", "count", "500"], ["scan", "0", "match", "*", "count", "500", "type", "hash"])
+  ).map((replies) => replies.map(([cursor, keys]) => [cursor, keys.sort()]));
   assert.deepEqual(scanned[1], scanned[0]);
   for (const key of scanned[0][0][1]) {
     await same(["type", key], ["ttl", key]);
     const [, [size]] = await both(["memory", "usage", key, "samples", "0"]);
     assert.ok(Number.isInteger(size) && size > 0, `${key} ${size}`);
   }
-  await same(["memory", "usage", "nothing", "samples", "0"], ["strlen", "text"], ["getrange", "text", "0", "4999"], ["hlen", "hash"], ["hscan", "hash", "0", "match", "*", "count", "500"], ["httl", "hash", "fields", "1", "field"]);
-  await same(["llen", "list"], ["lrange", "list", "0", "499"], ["scard", "set"], ["zcard", "sorted"], ["zrange", "sorted", "0", "499", "withscores"], ["zscan", "sorted", "0", "match", "*", "count", "500"]);
-  await same(["xlen", "stream"], ["xrevrange", "stream", "+", "-", "count", "500"], ["xinfo", "groups", "stream"], ["object", "encoding", "hash"]);
+  await same(
+    ["memory", "usage", "nothing", "samples", "0"],
+    ["strlen", "text"],
+    ["getrange", "text", "0", "4999"],
+    ["hlen", "hash"],
+    ["hscan", "hash", "0", "match", "*", "count", "500"],
+    ["httl", "hash", "fields", "1", "field"],
+  );
+  await same(
+    ["llen", "list"],
+    ["lrange", "list", "0", "499"],
+    ["scard", "set"],
+    ["zcard", "sorted"],
+    ["zrange", "sorted", "0", "499", "withscores"],
+    ["zscan", "sorted", "0", "match", "*", "count", "500"],
+  );
+  await same(
+    ["xlen", "stream"],
+    ["xrevrange", "stream", "+", "-", "count", "500"],
+    ["xinfo", "groups", "stream"],
+    ["object", "encoding", "hash"],
+  );
 });

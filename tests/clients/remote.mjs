@@ -15,7 +15,10 @@ before(async () => {
   const db = await open();
   const server = await serve(db, { port: 0, httpPort: false });
   ports.cachelet = server.resp[0].port;
-  closing.push(() => server.close(), () => db.close());
+  closing.push(
+    () => server.close(),
+    () => db.close(),
+  );
 });
 after(async () => {
   for (const close of closing) await close();
@@ -32,7 +35,8 @@ for (const name of ["redis-server", "cachelet"]) {
     const [db, other] = [await connect(url(database)), await connect(url(database), { kept: 0 })];
     context.after(() => Promise.all([db.close(), other.close()]));
     await other.flushall();
-    const count = async (command) => Number(new RegExp(`cmdstat_${command}:calls=(\\d+)`).exec(await other.info("commandstats"))?.[1] ?? 0);
+    const count = async (command) =>
+      Number(new RegExp(`cmdstat_${command}:calls=(\\d+)`).exec(await other.info("commandstats"))?.[1] ?? 0);
     return { db, other, count };
   };
 
@@ -75,7 +79,11 @@ for (const name of ["redis-server", "cachelet"]) {
     await db.select(2);
     assert.equal(await db.get("n"), null);
     await db.set("n", "0");
-    await Promise.all(Array.from({ length: 5 }, () => db.transaction("n", async (client, multi) => multi.set("n", Number(await client.get("n")) + 1))));
+    await Promise.all(
+      Array.from({ length: 5 }, () =>
+        db.transaction("n", async (client, multi) => multi.set("n", Number(await client.get("n")) + 1)),
+      ),
+    );
     assert.equal(await db.get("n"), "5");
   });
 
@@ -152,5 +160,8 @@ for (const name of ["redis-server", "cachelet"]) {
 test("who is not let in, and what is no address, is told so", async () => {
   await assert.rejects(connect(`redis://ada:secret@127.0.0.1:${ports.cachelet}`), /WRONGPASS|NOAUTH/);
   await assert.rejects(connect("http://127.0.0.1"), RangeError);
-  await assert.rejects(connect("redis://u:secret@"), (error) => error instanceof RangeError && !error.message.includes("secret"));
+  await assert.rejects(
+    connect("redis://u:secret@"),
+    (error) => error instanceof RangeError && !error.message.includes("secret"),
+  );
 });

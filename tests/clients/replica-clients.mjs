@@ -70,7 +70,10 @@ test("a master that is lost is followed again, and its messages are heard", asyn
 });
 
 test("an address that is none, and one too early, are said", async () => {
-  await assert.rejects(open({ replicaOf: "http://:secret@127.0.0.1:1" }), (error) => error instanceof RangeError && !error.message.includes("secret"));
+  await assert.rejects(
+    open({ replicaOf: "http://:secret@127.0.0.1:1" }),
+    (error) => error instanceof RangeError && !error.message.includes("secret"),
+  );
   assert.throws(() => openSync({ replicaOf: "redis://127.0.0.1:1" }), TypeError);
 });
 

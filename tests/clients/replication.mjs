@@ -16,7 +16,8 @@ const { redis, cachelet } = served();
 const seed = Number(process.env.CACHELET_SEED ?? 1);
 
 /** Two clients write at once. */
-const writeTo = (server, from, count = 1000, options) => Promise.all([write(server, writer(from, options), count), write(server, writer(from + 1, options), count)]);
+const writeTo = (server, from, count = 1000, options) =>
+  Promise.all([write(server, writer(from, options), count), write(server, writer(from + 1, options), count)]);
 
 test("a database follows a redis-server: what is there, and what follows", async () => {
   const master = await redis();
@@ -87,13 +88,25 @@ test("a replica that stood still catches up", async () => {
 
 test("a replica that is killed goes on from its log, without a snapshot", async () => {
   const master = await redis();
-  const options = ["--dir", folder(), "--storage", "data", "--appendonly", "yes", "--replicaof", "127.0.0.1", master.port];
+  const options = [
+    "--dir",
+    folder(),
+    "--storage",
+    "data",
+    "--appendonly",
+    "yes",
+    "--replicaof",
+    "127.0.0.1",
+    master.port,
+  ];
   const before = await cachelet(...options);
   await connected(before);
   await writeTo(master, seed + 80, 500, { timedFields: false });
   await settled(master, before);
   // Written every second at the latest.
-  await until("the log is durable", async () => /aof_pending_bio_fsync:0/.test(await before.call("INFO", "persistence")));
+  await until("the log is durable", async () =>
+    /aof_pending_bio_fsync:0/.test(await before.call("INFO", "persistence")),
+  );
   await before.stop("SIGKILL");
   await writeTo(master, seed + 90, 300, { timedFields: false });
   const again = await cachelet(...options);
@@ -104,7 +117,19 @@ test("a replica that is killed goes on from its log, without a snapshot", async 
 
 test("a replica that keeps snapshots alone goes on where its last one was", async () => {
   const master = await redis();
-  const options = ["--dir", folder(), "--storage", "data", "--appendonly", "no", "--save", "3600 1", "--replicaof", "127.0.0.1", master.port];
+  const options = [
+    "--dir",
+    folder(),
+    "--storage",
+    "data",
+    "--appendonly",
+    "no",
+    "--save",
+    "3600 1",
+    "--replicaof",
+    "127.0.0.1",
+    master.port,
+  ];
   const before = await cachelet(...options);
   await connected(before);
   await writeTo(master, seed + 160, 500, { timedFields: false });
@@ -157,11 +182,17 @@ test("a master hands over to its replica, and follows it", async () => {
   await follow(replica, master);
   await writeTo(master, seed + 100, 200);
   await master.call("FAILOVER", "TO", "127.0.0.1", replica.port, "TIMEOUT", 50_000);
-  await until("the parts are changed", async () => (await standing(replica)).role === "master" && (await standing(master)).master_link_status === "up");
+  await until(
+    "the parts are changed",
+    async () => (await standing(replica)).role === "master" && (await standing(master)).master_link_status === "up",
+  );
   await write(replica, writer(seed + 110, { timedFields: false }), 200);
   await settled(replica, master);
   await replica.call("FAILOVER");
-  await until("the parts are changed back", async () => (await standing(master)).role === "master" && (await standing(replica)).master_link_status === "up");
+  await until(
+    "the parts are changed back",
+    async () => (await standing(master)).role === "master" && (await standing(replica)).master_link_status === "up",
+  );
   await write(master, writer(seed + 120), 200);
   await settled(master, replica);
 });
@@ -180,7 +211,9 @@ test("what WAIT 1 acknowledged is at the replica with the highest offset when th
   void count().catch(() => {});
   await until("writes are acknowledged", () => acknowledged > 100);
   await master.stop("SIGKILL");
-  const offsets = await Promise.all(replicas.map(async (replica) => Number((await standing(replica)).slave_repl_offset)));
+  const offsets = await Promise.all(
+    replicas.map(async (replica) => Number((await standing(replica)).slave_repl_offset)),
+  );
   const heir = replicas[offsets.indexOf(Math.max(...offsets))];
   await heir.call("REPLICAOF", "NO", "ONE");
   assert.ok(Number(await heir.call("INCR", "n")) > acknowledged);
@@ -206,7 +239,10 @@ test("redis-server 7.0 follows, and is followed", { skip: lackOf("redis-server 7
   if (old instanceof Error) throw old;
   const { redis: older } = served(old);
   // Their digests have scores in other digits: the ends of a chain are compared. The last one has the middle one's snapshot.
-  for (const [first, middle, last] of [[await cachelet(), await older(), await cachelet()], [await older(), await cachelet(), await older()]]) {
+  for (const [first, middle, last] of [
+    [await cachelet(), await older(), await cachelet()],
+    [await older(), await cachelet(), await older()],
+  ]) {
     await writeTo(first, seed + 140, 300, { timedFields: false });
     await follow(middle, first);
     await follow(last, middle);

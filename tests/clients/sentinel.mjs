@@ -56,16 +56,23 @@ function writers(ports) {
   const node = createSentinel({ name: "mymaster", sentinelRootNodes: sentinels });
   node.on("error", () => {});
   const { python, env } = pythonWith(redisPy);
-  const child = spawn(python, [`${root}tests/clients/_sentinel.py`, ...ports.map(String)], { env, stdio: ["ignore", "pipe", "inherit"] });
+  const child = spawn(python, [`${root}tests/clients/_sentinel.py`, ...ports.map(String)], {
+    env,
+    stdio: ["ignore", "pipe", "inherit"],
+  });
   child.stdout.setEncoding("utf8").on("data", (text) => (counts["redis-py"] = Number(text.trim().split("\n").at(-1))));
   void write("ioredis", () => io.incr("ioredis"));
-  void node.connect().then(() => write("node-redis", () => node.incr("node-redis")), () => {});
+  void node.connect().then(
+    () => write("node-redis", () => node.incr("node-redis")),
+    () => {},
+  );
   return {
     counts,
     /** Waits until each has written some more. */
     goOn: async () => {
       const before = { ...counts };
-      for (const name of Object.keys(counts)) await until(`${name} goes on writing`, () => counts[name] >= before[name] + 3);
+      for (const name of Object.keys(counts))
+        await until(`${name} goes on writing`, () => counts[name] >= before[name] + 3);
     },
     stop: () => {
       isOver = true;
@@ -76,7 +83,10 @@ function writers(ports) {
   };
 }
 
-for (const [kind, startMaster] of [["cachelet", redis], ["redis", cachelet]]) {
+for (const [kind, startMaster] of [
+  ["cachelet", redis],
+  ["redis", cachelet],
+]) {
   test(`ioredis, node-redis and redis-py go on writing when the master is killed: three ${kind} sentinels`, async () => {
     const master = await startMaster();
     for (const replica of [await startMaster(), await cachelet()]) await follow(replica, master);
@@ -100,14 +110,21 @@ test("one sentinel beside two real ones: a Cachelet master that stood still is r
   const master = await login(await cachelet(...secret));
   const replica = await login(await cachelet(...secret));
   await follow(replica, master);
-  const sentinels = await group(["cachelet", "redis", "redis"], master, { replicas: 1, lines: ["auth-pass mymaster secret"] });
+  const sentinels = await group(["cachelet", "redis", "redis"], master, {
+    replicas: 1,
+    lines: ["auth-pass mymaster secret"],
+  });
   process.kill(master.pid, "SIGSTOP");
   assert.equal(await switched(sentinels, master.port), replica.port);
   await until("it is the master", async () => (await roleOf(replica.port, "secret")).includes("role:master"));
   process.kill(master.pid, "SIGCONT");
   await until("the old master follows", async () => {
     const info = await roleOf(master.port, "secret");
-    return info.includes("role:slave") && info.includes(`master_port:${replica.port}`) && info.includes("master_link_status:up");
+    return (
+      info.includes("role:slave") &&
+      info.includes(`master_port:${replica.port}`) &&
+      info.includes("master_link_status:up")
+    );
   });
 });
 
@@ -126,7 +143,9 @@ test("a master that is cut off is replaced; back again it follows, drops what it
   assert.equal(await switched(sentinels, cable.port), replica.port);
   assert.equal(await master.call("SET", "order", "alone"), "OK");
   cable.mend();
-  await until("the old master follows", async () => (await roleOf(master.port)).includes(`master_port:${replica.port}\r\nmaster_link_status:up`));
+  await until("the old master follows", async () =>
+    (await roleOf(master.port)).includes(`master_port:${replica.port}\r\nmaster_link_status:up`),
+  );
   await clients.goOn();
   const reader = new Redis(master.port, "127.0.0.1");
   assert.equal(await reader.get("order").finally(() => reader.disconnect()), "shared");
@@ -136,7 +155,11 @@ test("what a sentinel knows outlives it, and without a majority nobody is promot
   const master = await redis();
   const replica = await redis();
   await follow(replica, master);
-  const sentinels = await group(["cachelet", "cachelet", "redis"], master, { replicas: 1, quorum: 1, lines: ["failover-timeout mymaster 1000"] });
+  const sentinels = await group(["cachelet", "cachelet", "redis"], master, {
+    replicas: 1,
+    quorum: 1,
+    lines: ["failover-timeout mymaster 1000"],
+  });
   const [last, ...others] = sentinels;
   const id = await last.call("SENTINEL", "MYID");
   await last.stop();
@@ -150,7 +173,10 @@ test("what a sentinel knows outlives it, and without a majority nobody is promot
   await until("it was not elected", () => last.output().includes("-failover-abort-not-elected"));
   assert.equal(await last.address(), master.port);
   assert.equal((await standing(replica)).role, "slave");
-  assert.match(await last.call("SENTINEL", "CKQUORUM", "mymaster").catch(String), /NOQUORUM 1 usable Sentinels\. Not enough available Sentinels to reach the majority/);
+  assert.match(
+    await last.call("SENTINEL", "CKQUORUM", "mymaster").catch(String),
+    /NOQUORUM 1 usable Sentinels\. Not enough available Sentinels to reach the majority/,
+  );
 });
 
 for (const kind of ["cachelet", "redis"]) {
@@ -159,9 +185,18 @@ for (const kind of ["cachelet", "redis"]) {
     await follow(replica, master);
     const at = (name) => join(dir, name);
     // One that fails by 1 is run again.
-    writeFileSync(at("notify"), `#!/bin/sh\necho "$@" >> ${at("events")}\ntest "$1" != +switch-master || exit 3\n`, { mode: 0o755 });
-    writeFileSync(at("reconfigure"), `#!/bin/sh\necho "$@" >> ${at("masters")}\ntest -e ${at("again")} || { touch ${at("again")}; exit 1; }\n`, { mode: 0o755 });
-    const scripts = [`notification-script mymaster ${at("notify")}`, `client-reconfig-script mymaster ${at("reconfigure")}`];
+    writeFileSync(at("notify"), `#!/bin/sh\necho "$@" >> ${at("events")}\ntest "$1" != +switch-master || exit 3\n`, {
+      mode: 0o755,
+    });
+    writeFileSync(
+      at("reconfigure"),
+      `#!/bin/sh\necho "$@" >> ${at("masters")}\ntest -e ${at("again")} || { touch ${at("again")}; exit 1; }\n`,
+      { mode: 0o755 },
+    );
+    const scripts = [
+      `notification-script mymaster ${at("notify")}`,
+      `client-reconfig-script mymaster ${at("reconfigure")}`,
+    ];
     const [sentinel] = await group([kind], master, { replicas: 1, lines: scripts });
     await sentinel.call("SENTINEL", "DEBUG", "script-retry-delay", 100);
     const listener = await Raw.open(sentinel.port);
@@ -169,7 +204,10 @@ for (const kind of ["cachelet", "redis"]) {
     await sentinel.call("SENTINEL", "FAILOVER", "mymaster");
     const lines = (name) => (existsSync(at(name)) ? readFileSync(at(name), "utf8").split("\n") : []);
     const moved = `127.0.0.1 ${master.port} 127.0.0.1 ${replica.port}`;
-    await until("the new master is told, and once more", () => lines("masters").filter((line) => line === `mymaster leader start ${moved}`).length === 2);
+    await until(
+      "the new master is told, and once more",
+      () => lines("masters").filter((line) => line === `mymaster leader start ${moved}`).length === 2,
+    );
     await until("the event is told", () => lines("events").includes(`+switch-master mymaster ${moved}`));
     assert.deepEqual((await listener.read()).map(String), ["message", "-script-error", `${at("notify")} 0 3`]);
     await listener.close();
@@ -182,9 +220,16 @@ test("masters and replicas are called by their names where sentinels resolve tho
   await replica.call("REPLICAOF", "localhost", master.port);
   await connected(replica);
   const lines = ["resolve-hostnames yes", "announce-hostnames yes"];
-  const sentinels = await group(["cachelet", "cachelet", "cachelet"], master, { replicas: 1, host: "localhost", lines });
+  const sentinels = await group(["cachelet", "cachelet", "cachelet"], master, {
+    replicas: 1,
+    host: "localhost",
+    lines,
+  });
   const [sentinel] = sentinels;
-  assert.deepEqual(await sentinel.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"), ["localhost", String(master.port)]);
+  assert.deepEqual(await sentinel.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"), [
+    "localhost",
+    String(master.port),
+  ]);
   await master.stop("SIGKILL");
   assert.equal(await switched(sentinels, master.port), replica.port);
   assert.equal((await sentinel.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"))[0], "localhost");
@@ -221,7 +266,9 @@ test("commands and their errors are answered as by a real sentinel", async () =>
   await once(silent, "listening");
   after(() => silent.close());
   const { port } = silent.address();
-  const pair = await Promise.all(["redis", "cachelet"].map((kind) => startSentinel(kind, [`monitor m 127.0.0.1 ${port} 1`])));
+  const pair = await Promise.all(
+    ["redis", "cachelet"].map((kind) => startSentinel(kind, [`monitor m 127.0.0.1 ${port} 1`])),
+  );
   running.push(...pair);
   const ask = (sentinel, words) => sentinel.call(...words).catch((error) => error.message);
   for (const line of LINES.trim().split(/[|\n]/)) {

@@ -17,7 +17,10 @@ test("Keyv: namespaces, many keys, iteration, expiry; others' keys stay", async 
   db.set("other", "stays");
   const [users, teams] = ["us*rs", "teams"].map((namespace) => new Keyv({ store: keyvStore(db), namespace }));
   await users.set("1", { name: "ü" });
-  await users.setMany([{ key: "2", value: Buffer.from("bytes") }, { key: "3", value: 3, ttl: 60_000 }]);
+  await users.setMany([
+    { key: "2", value: Buffer.from("bytes") },
+    { key: "3", value: 3, ttl: 60_000 },
+  ]);
   await teams.set("1", "red");
   assert.deepEqual(await users.get(["1", "2", "4"]), [{ name: "ü" }, Buffer.from("bytes"), undefined]);
   assert.equal(db.pttl("keyv/us*rs:3"), 60_000);
@@ -31,7 +34,9 @@ test("Keyv: namespaces, many keys, iteration, expiry; others' keys stay", async 
 });
 
 test("Keyv without key prefixes: its namespace still keeps it apart", async () => {
-  const [one, two] = ["one", "two"].map((namespace) => new Keyv({ store: keyvStore(db), namespace, useKeyPrefix: false }));
+  const [one, two] = ["one", "two"].map(
+    (namespace) => new Keyv({ store: keyvStore(db), namespace, useKeyPrefix: false }),
+  );
   await one.set("a", 1);
   await two.setMany([{ key: "a", value: 2 }]);
   assert.deepEqual([await one.get("a"), await two.get(["a"]), await two.has("a")], [1, [2], true]);
@@ -40,7 +45,10 @@ test("Keyv without key prefixes: its namespace still keeps it apart", async () =
 });
 
 test("cache-manager: slow work is done once", async () => {
-  const cache = createCache({ stores: [new Keyv({ store: keyvStore(db.portable()), namespace: "cache" })], ttl: 60_000 });
+  const cache = createCache({
+    stores: [new Keyv({ store: keyvStore(db.portable()), namespace: "cache" })],
+    ttl: 60_000,
+  });
   let done = 0;
   const slow = () => cache.wrap("answer", async () => ({ done: ++done }));
   assert.deepEqual(await Promise.all([slow(), slow()]), [{ done: 1 }, { done: 1 }]);
@@ -56,7 +64,10 @@ test("unstorage: items, bytes, folders, expiry", async () => {
   await storage.setItemRaw("image", Uint8Array.of(0, 255, 10));
   assert.deepEqual(await storage.getItem("docs:a.json"), { title: "A" });
   assert.deepEqual([...(await storage.getItemRaw("image"))], [0, 255, 10]);
-  assert.deepEqual((await storage.getItems(["docs:b.txt", "none"])).map(({ value }) => value), ["text", null]);
+  assert.deepEqual(
+    (await storage.getItems(["docs:b.txt", "none"])).map(({ value }) => value),
+    ["text", null],
+  );
   assert.deepEqual((await storage.getKeys("docs")).sort(), ["docs:a.json", "docs:b.txt"]);
   assert.equal((await storage.getMeta("docs:b.txt")).ttl, 3600);
   now += 60_000;

@@ -14,21 +14,40 @@ const { redis, cachelet } = served();
 test("by TLS: both kinds of servers follow each other, and both kinds of sentinels replace a master", async () => {
   const dir = folder();
   certify(dir);
-  const options = { "tls-replication": "yes", "tls-cert-file": join(dir, "server.crt"), "tls-key-file": join(dir, "server.key"), "tls-ca-cert-file": join(dir, "ca.crt") };
+  const options = {
+    "tls-replication": "yes",
+    "tls-cert-file": join(dir, "server.crt"),
+    "tls-key-file": join(dir, "server.key"),
+    "tls-ca-cert-file": join(dir, "ca.crt"),
+  };
   const secured = async (start, ...more) => {
     const port = await freePort();
-    return Object.assign(await start(...Object.entries(options).flatMap(([name, value]) => [`--${name}`, value]), "--tls-port", port, ...more), { tlsPort: port });
+    return Object.assign(
+      await start(
+        ...Object.entries(options).flatMap(([name, value]) => [`--${name}`, value]),
+        "--tls-port",
+        port,
+        ...more,
+      ),
+      { tlsPort: port },
+    );
   };
   const master = await secured(redis);
   const replicas = [await secured(cachelet, "--replicaof", "127.0.0.1", master.tlsPort), await secured(redis)];
   await replicas[1].call("REPLICAOF", "127.0.0.1", replicas[0].tlsPort);
   for (const replica of replicas) await connected(replica);
   await master.call("SET", "a", "1");
-  await until("both have it", async () => (await Promise.all(replicas.map((replica) => replica.call("GET", "a")))).every((value) => value === "1"));
+  await until("both have it", async () =>
+    (await Promise.all(replicas.map((replica) => replica.call("GET", "a")))).every((value) => value === "1"),
+  );
   await replicas[1].call("REPLICAOF", "127.0.0.1", master.tlsPort);
   await connected(replicas[1]);
   const more = async () => [...Object.entries(options).map((line) => line.join(" ")), `tls-port ${await freePort()}`];
-  const sentinels = await startGroup(["cachelet", "cachelet", "redis"], { port: master.tlsPort }, { replicas: 2, more });
+  const sentinels = await startGroup(
+    ["cachelet", "cachelet", "redis"],
+    { port: master.tlsPort },
+    { replicas: 2, more },
+  );
   after(() => Promise.all(sentinels.map((sentinel) => sentinel.stop())));
   await master.stop("SIGKILL");
   const port = await switched(sentinels, master.tlsPort);

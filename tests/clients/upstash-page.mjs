@@ -24,10 +24,20 @@ const browser = await launch();
 after(() => browser.close());
 
 async function inPage(args, token) {
-  const { outputFiles } = await build({ stdin: { contents: script, resolveDir: root }, bundle: true, write: false, format: "iife", logLevel: "error" });
+  const { outputFiles } = await build({
+    stdin: { contents: script, resolveDir: root },
+    bundle: true,
+    write: false,
+    format: "iife",
+    logLevel: "error",
+  });
   const site = createServer((request, response) => {
     response.setHeader("content-type", request.url === "/page.js" ? "text/javascript; charset=utf-8" : "text/html");
-    response.end(request.url === "/page.js" ? outputFiles[0].text : '<!doctype html><link rel="icon" href="data:,"><script src="/page.js"></script>');
+    response.end(
+      request.url === "/page.js"
+        ? outputFiles[0].text
+        : '<!doctype html><link rel="icon" href="data:,"><script src="/page.js"></script>',
+    );
   }).listen(0, "127.0.0.1");
   await once(site, "listening");
   const server = await startServer({ args });

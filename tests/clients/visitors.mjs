@@ -72,7 +72,12 @@ for (const compatibilityDate of ["2026-04-01", "2024-09-01"]) {
     before(async () => {
       // Miniflare's own door goes on with what a visitor began.
       port = await freePort();
-      miniflare = new Miniflare({ compatibilityDate, ...built, kvNamespaces: ["KV"], unsafeDirectSockets: [{ host: "127.0.0.1", port }] });
+      miniflare = new Miniflare({
+        compatibilityDate,
+        ...built,
+        kvNamespaces: ["KV"],
+        unsafeDirectSockets: [{ host: "127.0.0.1", port }],
+      });
       await miniflare.ready;
     });
     after(() => miniflare.dispose());
@@ -82,7 +87,10 @@ for (const compatibilityDate of ["2026-04-01", "2024-09-01"]) {
       new Promise((resolve, reject) => {
         const asked = request({ port, host: "127.0.0.1", path, headers, agent: false }, (response) => {
           let text = "";
-          response.on("data", (piece) => (text += piece)).on("error", () => {}).on("close", () => resolve({ status: response.statusCode, text }));
+          response
+            .on("data", (piece) => (text += piece))
+            .on("error", () => {})
+            .on("close", () => resolve({ status: response.statusCode, text }));
         });
         asked.on("error", (error) => (leaves < Infinity ? resolve({ status: 0, text: "" }) : reject(error)));
         if (leaves < Infinity) setTimeout(() => asked.socket.resetAndDestroy(), leaves);
@@ -94,20 +102,28 @@ for (const compatibilityDate of ["2026-04-01", "2024-09-01"]) {
       return JSON.parse(text);
     };
 
-    test("the first visitor leaves while the database opens that all share: the next ones are answered", { timeout: 20_000 }, async () => {
-      await ask("/cold", { leaves: 100 });
-      const visits = await get("/cold");
-      assert.equal(await get("/cold"), visits + 1);
-    });
+    test(
+      "the first visitor leaves while the database opens that all share: the next ones are answered",
+      { timeout: 20_000 },
+      async () => {
+        await ask("/cold", { leaves: 100 });
+        const visits = await get("/cold");
+        assert.equal(await get("/cold"), visits + 1);
+      },
+    );
 
-    test("a save whose visitor leaves is given up after a while, and the next one is written", { timeout: 20_000 }, async () => {
-      assert.equal(await get("/save"), "OK");
-      await ask("/save", { leaves: 100 });
-      await pause(1200);
-      let saved;
-      for (let tries = 0; tries < 3 && saved?.status !== 200; tries++) saved = await ask("/save");
-      assert.deepEqual(saved, { status: 200, text: '"OK"' });
-    });
+    test(
+      "a save whose visitor leaves is given up after a while, and the next one is written",
+      { timeout: 20_000 },
+      async () => {
+        assert.equal(await get("/save"), "OK");
+        await ask("/save", { leaves: 100 });
+        await pause(1200);
+        let saved;
+        for (let tries = 0; tries < 3 && saved?.status !== 200; tries++) saved = await ask("/save");
+        assert.deepEqual(saved, { status: 200, text: '"OK"' });
+      },
+    );
 
     test("a job goes to who waits for it, and stays where nobody does any more", { timeout: 20_000 }, async () => {
       await get("/left");
@@ -142,22 +158,28 @@ for (const compatibilityDate of ["2026-04-01", "2024-09-01"]) {
   });
 }
 
-test("a socket that nobody could tell for a Worker's own harms no publisher, and is closed with the reason", { timeout: 20_000 }, async () => {
-  const port = await freePort();
-  const miniflare = new Miniflare({ port, compatibilityDate: "2026-04-01", ...built, kvNamespaces: ["KV"] });
-  try {
-    await miniflare.ready;
-    const peer = await Peer.open(port, { path: "/socket" });
-    assert.equal(peer.status, 101);
-    peer.send(frame(BINARY, "SUBSCRIBE room\r\n"));
-    await peer.text("*3\r\n$9\r\nsubscribe\r\n$4\r\nroom\r\n:1\r\n".length);
-    const published = await fetch(`http://127.0.0.1:${port}/publish/room/hello`, { headers: { authorization: "Bearer t" } });
-    assert.equal(published.status, 200);
-    const { opcode, payload } = await peer.read();
-    assert.deepEqual([opcode, payload.readUInt16BE(0)], [CLOSE, 1008]);
-    assert.match(payload.subarray(2).toString(), /needs a Durable Object/);
-    peer.socket.destroy();
-  } finally {
-    await miniflare.dispose();
-  }
-});
+test(
+  "a socket that nobody could tell for a Worker's own harms no publisher, and is closed with the reason",
+  { timeout: 20_000 },
+  async () => {
+    const port = await freePort();
+    const miniflare = new Miniflare({ port, compatibilityDate: "2026-04-01", ...built, kvNamespaces: ["KV"] });
+    try {
+      await miniflare.ready;
+      const peer = await Peer.open(port, { path: "/socket" });
+      assert.equal(peer.status, 101);
+      peer.send(frame(BINARY, "SUBSCRIBE room\r\n"));
+      await peer.text("*3\r\n$9\r\nsubscribe\r\n$4\r\nroom\r\n:1\r\n".length);
+      const published = await fetch(`http://127.0.0.1:${port}/publish/room/hello`, {
+        headers: { authorization: "Bearer t" },
+      });
+      assert.equal(published.status, 200);
+      const { opcode, payload } = await peer.read();
+      assert.deepEqual([opcode, payload.readUInt16BE(0)], [CLOSE, 1008]);
+      assert.match(payload.subarray(2).toString(), /needs a Durable Object/);
+      peer.socket.destroy();
+    } finally {
+      await miniflare.dispose();
+    }
+  },
+);

@@ -20,7 +20,13 @@ async function start(workers, ...args) {
 
 /** An ioredis client that goes on as long as a cluster needs to find itself. */
 function clusterClient(server, redisOptions = {}) {
-  const client = new Cluster([{ host: "127.0.0.1", port: server.port }], { redisOptions, maxRedirections: 600, retryDelayOnFailover: 50, retryDelayOnClusterDown: 50, slotsRefreshTimeout: 30_000 });
+  const client = new Cluster([{ host: "127.0.0.1", port: server.port }], {
+    redisOptions,
+    maxRedirections: 600,
+    retryDelayOnFailover: 50,
+    retryDelayOnClusterDown: 50,
+    slotsRefreshTimeout: 30_000,
+  });
   client.on("error", () => {});
   closing.push(() => client.disconnect());
   return client;
@@ -30,10 +36,16 @@ const names = Array.from({ length: 200 }, (_, at) => `key:${at}`);
 
 test("clients of clusters use it at once; another is sent elsewhere; options reach all workers", async () => {
   const server = await start(3, "--dir", folder(), "--requirepass", "secret", "--maxmemory", "100mb");
-  assert.match(server.output(), /RESP {2}127\.0\.0\.1:\d+ to \d+: a cluster, for cluster clients; others are answered MOVED/);
+  assert.match(
+    server.output(),
+    /RESP {2}127\.0\.0\.1:\d+ to \d+: a cluster, for cluster clients; others are answered MOVED/,
+  );
   const io = clusterClient(server, { password: "secret" });
   await Promise.all(names.map((name) => io.set(name, name)));
-  const other = await createCluster({ rootNodes: [{ url: `redis://127.0.0.1:${server.port}` }], defaults: { password: "secret" } }).connect();
+  const other = await createCluster({
+    rootNodes: [{ url: `redis://127.0.0.1:${server.port}` }],
+    defaults: { password: "secret" },
+  }).connect();
   assert.deepEqual(await Promise.all(names.map((name) => other.get(name))), names);
   // It would go on looking for its servers.
   other.destroy();
@@ -45,10 +57,16 @@ test("clients of clusters use it at once; another is sent elsewhere; options rea
     assert.equal(await raw.call("AUTH", "secret"), "OK");
     assert.deepEqual(await raw.call("CONFIG", "GET", "maxmemory"), ["maxmemory", String(100 * 2 ** 20)]);
     const replies = await Promise.all(names.slice(0, 50).map((name) => raw.call("GET", name).then(String)));
-    assert.ok(replies.some((reply) => /MOVED \d+ 127\.0\.0\.1:\d+$/.test(reply)) && replies.some((reply) => reply.startsWith("key:")));
+    assert.ok(
+      replies.some((reply) => /MOVED \d+ 127\.0\.0\.1:\d+$/.test(reply)) &&
+        replies.some((reply) => reply.startsWith("key:")),
+    );
     sizes.push(await raw.call("DBSIZE"));
   }
-  assert.ok(sizes.every((size) => size > 0), `${sizes}`);
+  assert.ok(
+    sizes.every((size) => size > 0),
+    `${sizes}`,
+  );
   assert.equal(sizes[0] + sizes[1] + sizes[2], names.length);
   assert.equal(await server.stop(), 0);
 });
@@ -63,13 +81,20 @@ test("what is stored is there at the next start, at other ports; fewer workers a
   assert.equal(await first.stop("SIGINT"), 0);
   assert.deepEqual(readdirSync(`${dir}/cachelet-data`), ["worker-1", "worker-2"]);
 
-  const fewer = spawnSync(process.execPath, [cli, "serve", "--port", String(first.port), "--http-port", "none", "--workers", "1", ...args], { encoding: "utf8" });
+  const fewer = spawnSync(
+    process.execPath,
+    [cli, "serve", "--port", String(first.port), "--http-port", "none", "--workers", "1", ...args],
+    { encoding: "utf8" },
+  );
   assert.match(fewer.stderr, /is of more than 1 workers/);
   assert.equal(fewer.status, 1);
 
   const second = await start(2, ...args);
   const again = clusterClient(second);
-  assert.deepEqual(await Promise.all(names.map((name) => again.incr(name))), names.map(() => 2));
+  assert.deepEqual(
+    await Promise.all(names.map((name) => again.incr(name))),
+    names.map(() => 2),
+  );
   const raw = await Raw.open(second.port + 1);
   // Whoever says SHUTDOWN to one means the server.
   raw.send("SHUTDOWN\r\n");
@@ -85,26 +110,39 @@ test("a worker that dies comes back with what it stored", async () => {
   const raw = await Raw.open(server.port);
   raw.send("DEBUG PANIC\r\n");
   await raw.closed;
-  assert.deepEqual(await Promise.all(names.map((name) => io.incr(name))), names.map(() => 2));
+  assert.deepEqual(
+    await Promise.all(names.map((name) => io.incr(name))),
+    names.map(() => 2),
+  );
   await until("it is there again", () => /worker 1 died[^]*worker 1 is there again/.test(server.output()));
   assert.equal(await server.stop(), 0);
 });
 
-for (const [runtime, runner] of [["Node", [process.execPath]], ["Deno", [`${root}node_modules/.bin/deno`, "run", "--allow-all"]]]) {
+for (const [runtime, runner] of [
+  ["Node", [process.execPath]],
+  ["Deno", [`${root}node_modules/.bin/deno`, "run", "--allow-all"]],
+]) {
   test(`${runtime}: one signal is heard once, and every worker writes its last snapshot`, async () => {
     const options = { runner, workers: 2, args: ["--dir", folder(), "--appendonly", "no", "--save", "3600 1"] };
     for (const count of [1, 2]) {
       const server = await startServer(options);
       closing.push(() => server.stop("SIGKILL"));
       const io = clusterClient(server);
-      assert.deepEqual(await Promise.all(names.map((name) => io.incr(name))), names.map(() => count));
+      assert.deepEqual(
+        await Promise.all(names.map((name) => io.incr(name))),
+        names.map(() => count),
+      );
       io.disconnect();
       assert.equal(await server.stop(), 0);
     }
   });
 
   test(`${runtime}: workers reach each other without sockets, with their password, and with more bytes than a link takes at once`, async () => {
-    const server = await startServer({ runner, workers: 2, args: ["--cluster-replicas", "1", "--dir", folder(), "--requirepass", "secret", "--masterauth", "secret"] });
+    const server = await startServer({
+      runner,
+      workers: 2,
+      args: ["--cluster-replicas", "1", "--dir", folder(), "--requirepass", "secret", "--masterauth", "secret"],
+    });
     closing.push(() => server.stop("SIGKILL"));
     const [master, replica] = await Promise.all([0, 1].map((worker) => Raw.open(server.port + worker)));
     for (const raw of [master, replica]) {
@@ -130,7 +168,12 @@ test("a replica takes the place of a worker that dies while clients write: what 
     for (let count = 1; !isOver; count++) {
       const key = `{${from}}${count % 50}`;
       // WAIT speaks of the writes of its own connection.
-      const replies = await io.pipeline().set(key, count).call("WAIT", 1, 1000).exec().catch(() => []);
+      const replies = await io
+        .pipeline()
+        .set(key, count)
+        .call("WAIT", 1, 1000)
+        .exec()
+        .catch(() => []);
       if (replies[0]?.[1] === "OK" && replies[1]?.[1] >= 1) {
         written.set(key, count);
         acknowledged++;
@@ -147,7 +190,12 @@ test("a replica takes the place of a worker that dies while clients write: what 
     const said = server.output().length;
     raw.send("DEBUG PANIC\r\n");
     await raw.closed;
-    await until("it is there again", () => server.output().slice(said).includes(`worker ${worker + 1} is there again`));
+    await until("it is there again", () =>
+      server
+        .output()
+        .slice(said)
+        .includes(`worker ${worker + 1} is there again`),
+    );
   }
   isOver = true;
   await writing;

@@ -12,6 +12,13 @@ const TAGS = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-prac
  */
 export async function barriers(page, parts) {
   if (!(await page.evaluate(() => "axe" in globalThis))) await page.evaluate(`${axe}; 0`);
-  const violations = await page.evaluate(async ([runOnly, parts]) => (await globalThis.axe.run(parts ?? document, { runOnly, resultTypes: ["violations"], iframes: false })).violations, [TAGS, parts]);
-  return violations.flatMap(({ id, nodes }) => nodes.map(({ target, failureSummary }) => `${id}: ${target}: ${failureSummary}`));
+  const violations = await page.evaluate(
+    async ([runOnly, parts]) =>
+      (await globalThis.axe.run(parts ?? document, { runOnly, resultTypes: ["violations"], iframes: false }))
+        .violations,
+    [TAGS, parts],
+  );
+  return violations.flatMap(({ id, nodes }) =>
+    nodes.map(({ target, failureSummary }) => `${id}: ${target}: ${failureSummary}`),
+  );
 }

@@ -18,17 +18,48 @@ const { WebSocket } = globalThis;
 if (!WebSocket) throw new Error("this Node has no WebSocket: node --experimental-websocket");
 
 const off = [
-  "app.normandy.enabled", "app.shield.optoutstudies.enabled", "app.update.enabled", "browser.aboutwelcome.enabled", "browser.newtab.preload",
-  "browser.newtabpage.activity-stream.feeds.section.topstories", "browser.newtabpage.activity-stream.feeds.topsites", "browser.newtabpage.enabled", "browser.region.update.enabled",
-  "browser.safebrowsing.blockedURIs.enabled", "browser.safebrowsing.downloads.enabled", "browser.safebrowsing.malware.enabled", "browser.safebrowsing.phishing.enabled", "browser.safebrowsing.update.enabled",
-  "browser.search.update", "browser.sessionstore.resume_from_crash", "browser.shell.checkDefaultBrowser", "browser.topsites.contile.enabled",
-  "datareporting.healthreport.uploadEnabled", "datareporting.policy.dataSubmissionEnabled", "datareporting.usage.uploadEnabled", "dom.ipc.processPrelaunch.enabled", "dom.push.connection.enabled", "dom.security.https_first",
-  "extensions.getAddons.cache.enabled", "extensions.systemAddon.update.enabled", "extensions.update.enabled", "media.gmp-manager.updateEnabled",
-  "network.captive-portal-service.enabled", "network.connectivity-service.enabled", "network.prefetch-next", "toolkit.telemetry.enabled", "toolkit.telemetry.unified",
+  "app.normandy.enabled",
+  "app.shield.optoutstudies.enabled",
+  "app.update.enabled",
+  "browser.aboutwelcome.enabled",
+  "browser.newtab.preload",
+  "browser.newtabpage.activity-stream.feeds.section.topstories",
+  "browser.newtabpage.activity-stream.feeds.topsites",
+  "browser.newtabpage.enabled",
+  "browser.region.update.enabled",
+  "browser.safebrowsing.blockedURIs.enabled",
+  "browser.safebrowsing.downloads.enabled",
+  "browser.safebrowsing.malware.enabled",
+  "browser.safebrowsing.phishing.enabled",
+  "browser.safebrowsing.update.enabled",
+  "browser.search.update",
+  "browser.sessionstore.resume_from_crash",
+  "browser.shell.checkDefaultBrowser",
+  "browser.topsites.contile.enabled",
+  "datareporting.healthreport.uploadEnabled",
+  "datareporting.policy.dataSubmissionEnabled",
+  "datareporting.usage.uploadEnabled",
+  "dom.ipc.processPrelaunch.enabled",
+  "dom.push.connection.enabled",
+  "dom.security.https_first",
+  "extensions.getAddons.cache.enabled",
+  "extensions.systemAddon.update.enabled",
+  "extensions.update.enabled",
+  "media.gmp-manager.updateEnabled",
+  "network.captive-portal-service.enabled",
+  "network.connectivity-service.enabled",
+  "network.prefetch-next",
+  "toolkit.telemetry.enabled",
+  "toolkit.telemetry.unified",
 ];
 const empty = [
-  "browser.region.network.url", "browser.safebrowsing.provider.google4.updateURL", "browser.safebrowsing.provider.google5.updateURL", "browser.safebrowsing.provider.mozilla.updateURL",
-  "captivedetect.canonicalURL", "datareporting.policy.firstRunURL", "extensions.systemAddon.update.url",
+  "browser.region.network.url",
+  "browser.safebrowsing.provider.google4.updateURL",
+  "browser.safebrowsing.provider.google5.updateURL",
+  "browser.safebrowsing.provider.mozilla.updateURL",
+  "captivedetect.canonicalURL",
+  "datareporting.policy.firstRunURL",
+  "extensions.systemAddon.update.url",
 ];
 const preferences = {
   ...Object.fromEntries(off.map((name) => [name, false])),
@@ -77,7 +108,12 @@ class FirefoxPage extends Page {
     await this.#call(told, { type: "channel", value: { channel: `${this.context} ${name}` } }, false);
   }
   #call(functionDeclaration, argument, awaitPromise) {
-    return this.browser.send("script.callFunction", { functionDeclaration, arguments: [argument], awaitPromise, target: { context: this.context } });
+    return this.browser.send("script.callFunction", {
+      functionDeclaration,
+      arguments: [argument],
+      awaitPromise,
+      target: { context: this.context },
+    });
   }
 }
 
@@ -85,7 +121,12 @@ class FirefoxPage extends Page {
 async function within({ browser, context }, work) {
   const { contexts } = await browser.send("browsingContext.getTree", { "moz:scope": "chrome", maxDepth: 0 });
   const target = { context: contexts[0].context };
-  const { result, exceptionDetails } = await browser.send("script.callFunction", { functionDeclaration: String(work), arguments: [{ type: "string", value: context }], awaitPromise: true, target });
+  const { result, exceptionDetails } = await browser.send("script.callFunction", {
+    functionDeclaration: String(work),
+    arguments: [{ type: "string", value: context }],
+    awaitPromise: true,
+    target,
+  });
   // Older ones run it where pages are, too.
   if (/ReferenceError: (?:Services|ChromeUtils) is not defined/.test(exceptionDetails?.text)) {
     console.log("skipped: this Firefox does not let tests into its own window");
@@ -96,18 +137,45 @@ async function within({ browser, context }, work) {
 }
 
 /** Deletes what the tests' sites have stored, as the user does. */
-export const clear = (page) => within(page, () => new Promise((done) => Services.clearData.deleteDataFromHost("127.0.0.1", true, Ci.nsIClearDataService.CLEAR_DOM_STORAGES, done)).then(() => {}));
+export const clear = (page) =>
+  within(page, () =>
+    new Promise((done) =>
+      Services.clearData.deleteDataFromHost("127.0.0.1", true, Ci.nsIClearDataService.CLEAR_DOM_STORAGES, done),
+    ).then(() => {}),
+  );
 
 /** Ends a page's process. */
 export async function crash(page) {
-  process.kill(await within(page, (id) => ChromeUtils.importESModule("chrome://remote/content/shared/NavigableManager.sys.mjs").NavigableManager.getBrowsingContextById(id).currentWindowGlobal.osPid), "SIGKILL");
+  process.kill(
+    await within(
+      page,
+      (id) =>
+        ChromeUtils.importESModule(
+          "chrome://remote/content/shared/NavigableManager.sys.mjs",
+        ).NavigableManager.getBrowsingContextById(id).currentWindowGlobal.osPid,
+    ),
+    "SIGKILL",
+  );
 }
 
 /** Starts it with a profile in a folder. */
 export async function launchIn(profile) {
   mkdirSync(profile, { recursive: true });
-  writeFileSync(join(profile, "user.js"), Object.entries(preferences).map(([name, value]) => `user_pref(${JSON.stringify(name)}, ${JSON.stringify(value)});\n`).join(""));
-  const args = ["--headless", "--no-remote", "--remote-debugging-port=0", "--remote-allow-system-access", "--profile", profile, "about:blank"];
+  writeFileSync(
+    join(profile, "user.js"),
+    Object.entries(preferences)
+      .map(([name, value]) => `user_pref(${JSON.stringify(name)}, ${JSON.stringify(value)});\n`)
+      .join(""),
+  );
+  const args = [
+    "--headless",
+    "--no-remote",
+    "--remote-debugging-port=0",
+    "--remote-allow-system-access",
+    "--profile",
+    profile,
+    "about:blank",
+  ];
   const env = { ...process.env, MOZ_CRASHREPORTER_DISABLE: "1", MOZ_REMOTE_SETTINGS_DEVTOOLS: "1" };
   const child = spawn(executablePath, args, { stdio: ["ignore", "ignore", "pipe"], detached: true, env });
   const { gone, kill } = ending(child);
@@ -137,7 +205,9 @@ export async function launchIn(profile) {
     if (id) {
       const asked = waiting.get(id);
       waiting.delete(id);
-      return type === "error" ? asked.reject(new Error(`${asked.method}: ${error}: ${message}`)) : asked.resolve(result);
+      return type === "error"
+        ? asked.reject(new Error(`${asked.method}: ${error}: ${message}`))
+        : asked.resolve(result);
     }
     const page = pages.get(params.source?.context ?? params.context);
     if (method === "script.message") page?.told(params.channel.slice(page.context.length + 1), params.data.value);

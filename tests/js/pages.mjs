@@ -6,7 +6,11 @@ import { EventEmitter } from "node:events";
 const write = (value) =>
   JSON.stringify(value, (_, one) => {
     if (one === undefined) return { $: "undefined" };
-    const isData = typeof one !== "object" || one === null || Array.isArray(one) || [Object.prototype, null].includes(Object.getPrototypeOf(one));
+    const isData =
+      typeof one !== "object" ||
+      one === null ||
+      Array.isArray(one) ||
+      [Object.prototype, null].includes(Object.getPrototypeOf(one));
     return isData ? one : {};
   });
 const read = (text) => {
@@ -50,7 +54,8 @@ export class Page extends EventEmitter {
   }
 
   async waitForFunction(work, given, { timeout = 30_000 } = {}) {
-    for (const end = Date.now() + timeout; Date.now() < end; await pause(20)) if (await this.evaluate(`!!(${work})(${JSON.stringify(given)})`)) return;
+    for (const end = Date.now() + timeout; Date.now() < end; await pause(20))
+      if (await this.evaluate(`!!(${work})(${JSON.stringify(given)})`)) return;
     throw new Error(`not within ${timeout} ms: ${work}`);
   }
 

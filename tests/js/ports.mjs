@@ -30,7 +30,8 @@ export async function freePort(count = 1) {
       continue;
     }
     const ports = Array.from({ length: count }, () => next++);
-    if ((await Promise.all(ports.flatMap((port) => [isFree(port), isFree(port + BUS)]))).every(Boolean)) return ports[0];
+    if ((await Promise.all(ports.flatMap((port) => [isFree(port), isFree(port + BUS)]))).every(Boolean))
+      return ports[0];
   }
   throw new Error(`no ${count} ports in a row are free from ${FIRST} on`);
 }

@@ -13,11 +13,17 @@ import { barriers } from "./barriers.mjs";
 import { launch } from "./chromium.mjs";
 
 const folder = join(root, "www/lessons");
-const lessons = readdirSync(folder).filter((file) => /^\d/.test(file)).map((file) => readLesson(file.slice(0, -3), readFileSync(join(folder, file), "utf8")));
+const lessons = readdirSync(folder)
+  .filter((file) => /^\d/.test(file))
+  .map((file) => readLesson(file.slice(0, -3), readFileSync(join(folder, file), "utf8")));
 /** Longest wait for anything, in milliseconds: machines may be slow. */
 const PATIENCE = 120_000;
 /** What moves the clock, largest first. */
-const CLOCK = [[3600, "+1 h"], [60, "+1 min"], [10, "+10 s"]];
+const CLOCK = [
+  [3600, "+1 h"],
+  [60, "+1 min"],
+  [10, "+10 s"],
+];
 
 let server;
 let browser;
@@ -64,7 +70,8 @@ class Learner {
     if (control === "wait") {
       let left = Number(what);
       for (const [size, name] of CLOCK) {
-        for (; left >= size || (left > 0 && size === 10); left -= size) await this.press(`#time button[data-name="${name}"]`);
+        for (; left >= size || (left > 0 && size === 10); left -= size)
+          await this.press(`#time button[data-name="${name}"]`);
       }
     } else if (control) {
       // What can happen to one of several servers stands there while its console is chosen.
@@ -87,14 +94,24 @@ class Learner {
       await page.locator(`.steps .now[data-step="${at + 1}"]`).waitFor();
       for (const line of step.solutions[0]) await this.perform(line);
       const praise = page.locator(".praise");
-      await praise.waitFor().catch(async () => assert.fail(`${lesson.id}, step ${at + 1} is not done after ${step.solutions[0].join(" ; ")}:\n${await page.innerText("body")}`));
+      await praise
+        .waitFor()
+        .catch(async () =>
+          assert.fail(
+            `${lesson.id}, step ${at + 1} is not done after ${step.solutions[0].join(" ; ")}:\n${await page.innerText("body")}`,
+          ),
+        );
       if (at === 0) await look();
       // Enter at the prompt goes on; so does the button.
       if (await page.evaluate(() => document.activeElement.id === "line")) await page.keyboard.press("Enter");
       else await this.press(".praise button", "Shift+Tab");
     }
     await page.locator("#notes:focus").waitFor();
-    assert.equal(await page.evaluate(() => document.documentElement.scrollWidth > innerWidth), false, `${lesson.id} scrolls sideways`);
+    assert.equal(
+      await page.evaluate(() => document.documentElement.scrollWidth > innerWidth),
+      false,
+      `${lesson.id} scrolls sideways`,
+    );
     if (lesson !== lessons.at(-1)) await this.press("#task button.main");
   }
 }

@@ -7,7 +7,8 @@ import { Redis, Servers } from "./lessons/redis.mjs";
 
 const servers = new Servers();
 const cannot = (lines, { group }) => {
-  if (lines.includes("unplug")) return "what redis-server has handed to the system outlives it, and no test cuts the machine's power";
+  if (lines.includes("unplug"))
+    return "what redis-server has handed to the system outlives it, and no test cuts the machine's power";
   return group && "it needs several servers with one clock";
 };
 try {

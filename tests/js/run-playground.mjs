@@ -22,7 +22,9 @@ after(async () => {
 });
 
 async function visit({ width = 1200, height = 800, at = "/console/", context } = {}) {
-  const own = context ?? (await browser.newContext({ viewport: { width, height }, permissions: ["clipboard-read", "clipboard-write"] }));
+  const own =
+    context ??
+    (await browser.newContext({ viewport: { width, height }, permissions: ["clipboard-read", "clipboard-write"] }));
   const page = await own.newPage();
   page.on("pageerror", (error) => faults.push(error.message));
   await page.goto(`${server.url}${at}`);
@@ -87,7 +89,8 @@ test("a wrong try gets a hint, and many equal replies are one line", async () =>
 
 test("servers of a lesson are killed, cut off and taken back, and are there again after a reload", async () => {
   const { page, type, end } = await visit();
-  const server = (name) => page.locator(".servers li", { has: page.locator("b", { hasText: new RegExp(`^${name}$`) }) });
+  const server = (name) =>
+    page.locator(".servers li", { has: page.locator("b", { hasText: new RegExp(`^${name}$`) }) });
   await page.selectOption("#lesson", "20-failover");
   await server("R1").getByText("replica of M").waitFor();
   await page.getByRole("button", { name: "Kill M" }).click();
@@ -207,17 +210,23 @@ test("a line that is entered before the engine is there waits for it", async () 
 for (const colorScheme of ["light", "dark"]) {
   for (const width of [360, 1200]) {
     test(`nobody is kept out by a page, ${colorScheme}, ${width} pixels wide`, async () => {
-      const context = await browser.newContext({ viewport: { width, height: 800 }, colorScheme, reducedMotion: "reduce" });
+      const context = await browser.newContext({
+        viewport: { width, height: 800 },
+        colorScheme,
+        reducedMotion: "reduce",
+      });
       const found = {};
       const look = async (name, page) => {
         const folder = process.env.CACHELET_SCREENSHOT;
-        if (folder && "screenshot" in page) await page.screenshot({ path: `${folder}/${width}-${colorScheme}-${name.replaceAll(" ", "-")}.png` });
+        if (folder && "screenshot" in page)
+          await page.screenshot({ path: `${folder}/${width}-${colorScheme}-${name.replaceAll(" ", "-")}.png` });
         const all = await barriers(page);
         if (all.length > 0) found[name] = all;
       };
       const { page, type } = await visit({ context });
       await look("start", page);
-      for (const line of ["SET a 1 EX 50", "HSET h f v", "ZADD z 1 m", "RPUSH l a b", "XADD s * f v", "LPUSH a x"]) await type(line);
+      for (const line of ["SET a 1 EX 50", "HSET h f v", "ZADD z 1 m", "RPUSH l a b", "XADD s * f v", "LPUSH a x"])
+        await type(line);
       await look("free keyspace", page);
       for (const tab of ["Memory", "Log"]) {
         await page.getByRole("tab", { name: tab }).click();
@@ -249,7 +258,9 @@ for (const colorScheme of ["light", "dark"]) {
       await page.frameLocator("#beside iframe").locator("#figures:not(:empty)").waitFor({ state: "attached" });
       await look("console beside a command", page.frames().at(-1));
       // One command is as good as hundreds, which take long to look at.
-      await page.evaluate(() => [...document.querySelectorAll("details[hidden], #all tr:nth-child(n + 9)")].forEach((one) => one.remove()));
+      await page.evaluate(() =>
+        [...document.querySelectorAll("details[hidden], #all tr:nth-child(n + 9)")].forEach((one) => one.remove()),
+      );
       await look("reference", page);
       await page.goto(`${server.url}/console/server.html`);
       await page.getByText("Connected.").waitFor();

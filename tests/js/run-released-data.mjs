@@ -30,7 +30,7 @@ async function store(name, open) {
     told = [String(error.stack ?? error)];
   }
   if (told.length === 0) counts.passed++;
-  else counts.failed++, counts.failures.push(`${name}\n  ${told.slice(0, 20).join("\n  ")}`);
+  else (counts.failed++, counts.failures.push(`${name}\n  ${told.slice(0, 20).join("\n  ")}`));
   console.log(`${told.length === 0 ? "ok  " : "FAIL"} ${name}`);
 }
 
@@ -44,13 +44,27 @@ function copied(from, name) {
 
 const bundle = async (name, text, condition) => {
   writeFileSync(join(folder, name), text);
-  const { outputFiles } = await build({ entryPoints: [join(folder, name)], bundle: true, write: false, format: condition === "workerd" ? "esm" : "iife", target: "es2022", conditions: [condition], external: ["*.wasm", "cloudflare:*"], logLevel: "error" });
+  const { outputFiles } = await build({
+    entryPoints: [join(folder, name)],
+    bundle: true,
+    write: false,
+    format: condition === "workerd" ? "esm" : "iife",
+    target: "es2022",
+    conditions: [condition],
+    external: ["*.wasm", "cloudflare:*"],
+    logLevel: "error",
+  });
   return outputFiles[0].text;
 };
 
 async function inNode(release, stores, contents) {
-  writeFileSync(join(folder, "node.mjs"), 'export * from "cachelet";\nexport * from "cachelet/rdb";\nexport * from "cachelet/storage/files";\nexport * from "./steps.mjs";\nexport * from "./read.mjs";\n');
-  const { contentsOf, differences, files, importRdb, leftAt, open, steps } = await import(pathToFileURL(join(folder, "node.mjs")));
+  writeFileSync(
+    join(folder, "node.mjs"),
+    'export * from "cachelet";\nexport * from "cachelet/rdb";\nexport * from "cachelet/storage/files";\nexport * from "./steps.mjs";\nexport * from "./read.mjs";\n',
+  );
+  const { contentsOf, differences, files, importRdb, leftAt, open, steps } = await import(
+    pathToFileURL(join(folder, "node.mjs"))
+  );
   await store(`${release}: files, in Node`, () => {
     const path = copied(join(stores, "files"), "node");
     return steps(() => open({ storage: files(path) }), contents);
@@ -59,8 +73,15 @@ async function inNode(release, stores, contents) {
     const path = copied(join(stores, "files-killed"), "killed");
     const db = await open({ storage: files(path) });
     try {
-      const expected = { 0: { list: { type: "list", encoding: "listpack", value: Array.from({ length: 99 }, (_, index) => String(index)) } } };
-      return [...differences(await contentsOf(db), expected), ...(db.recovered.cut ? [] : ["the torn end was not told"])];
+      const expected = {
+        0: {
+          list: { type: "list", encoding: "listpack", value: Array.from({ length: 99 }, (_, index) => String(index)) },
+        },
+      };
+      return [
+        ...differences(await contentsOf(db), expected),
+        ...(db.recovered.cut ? [] : ["the torn end was not told"]),
+      ];
     } finally {
       await db.close();
     }
@@ -106,7 +127,10 @@ async function withPosition(release, place) {
     const db = await open({ storage: files(path), config: { appendonly: "no", save: "" } });
     const told = db.call("INFO", "replication");
     await db.close();
-    const wanted = [`master_replid2:${place.master_replid}`, `second_repl_offset:${Number(place.master_repl_offset) + 1}`];
+    const wanted = [
+      `master_replid2:${place.master_replid}`,
+      `second_repl_offset:${Number(place.master_repl_offset) + 1}`,
+    ];
     return wanted.filter((line) => !told.split("\r\n").includes(line)).map((line) => `INFO lacks ${line}`);
   });
 }
@@ -114,26 +138,40 @@ async function withPosition(release, place) {
 async function inDeno(release, stores) {
   const deno = process.env.CACHELET_DENO ?? join(project, "node_modules/.bin/deno");
   const run = (name, text) => {
-    writeFileSync(join(folder, name), `import { open } from "cachelet";\nimport { steps, unpacked } from "./steps.mjs";\nconst read = (path) => JSON.parse(Deno.readTextFileSync(path));\nconst contents = read(${JSON.stringify(join(release, "contents.json"))});\n${text}`);
-    const done = spawnSync(deno, ["run", "-A", "--quiet", "--unstable-kv", "--node-modules-dir=manual", join(folder, name)], { encoding: "utf8", cwd: dirname(folder), env: { ...process.env, NO_COLOR: "1" } });
+    writeFileSync(
+      join(folder, name),
+      `import { open } from "cachelet";\nimport { steps, unpacked } from "./steps.mjs";\nconst read = (path) => JSON.parse(Deno.readTextFileSync(path));\nconst contents = read(${JSON.stringify(join(release, "contents.json"))});\n${text}`,
+    );
+    const done = spawnSync(
+      deno,
+      ["run", "-A", "--quiet", "--unstable-kv", "--node-modules-dir=manual", join(folder, name)],
+      { encoding: "utf8", cwd: dirname(folder), env: { ...process.env, NO_COLOR: "1" } },
+    );
     return done.status === 0 ? JSON.parse(done.stdout) : [done.stderr];
   };
   const name = release.split("/").at(-1);
   await store(`${name}: files, in Deno`, () => {
     const path = copied(join(stores, "files"), "deno");
-    return run("files.mjs", `import { files } from "cachelet/storage/files";
+    return run(
+      "files.mjs",
+      `import { files } from "cachelet/storage/files";
 console.log(JSON.stringify(await steps(() => open({ storage: files(${JSON.stringify(path)}) }), contents)));
-`);
+`,
+    );
   });
   await store(`${name}: Deno KV`, () =>
-    run("kv.mjs", `import { denoKV } from "cachelet/storage/deno-kv";
+    run(
+      "kv.mjs",
+      `import { denoKV } from "cachelet/storage/deno-kv";
 const path = ${JSON.stringify(join(work, "kv.db"))};
 const kv = await Deno.openKv(path);
 for (const [key, record] of read(${JSON.stringify(join(stores, "deno-kv.json"))}).records) await kv.set(key, unpacked(record));
 kv.close();
 contents[0].long = { type: "string", encoding: "raw", value: "l".repeat(70_000) };
 console.log(JSON.stringify(await steps(() => open({ storage: denoKV(path) }), contents)));
-`));
+`,
+    ),
+  );
 }
 
 async function inWorkers(release, stores) {
@@ -203,10 +241,14 @@ export default {
 `;
   const { STEPS } = await import(pathToFileURL(join(folder, "steps.mjs")));
   const contents = readFileSync(join(release, "contents.json"));
-  for (const [title, path, file] of [["Durable Object", "/object", "durable-object.json"], ["Workers KV", "/kv", "workers-kv.json"]]) {
+  for (const [title, path, file] of [
+    ["Durable Object", "/object", "durable-object.json"],
+    ["Workers KV", "/kv", "workers-kv.json"],
+  ]) {
     await store(`${release.split("/").at(-1)}: ${title}`, async () => {
       const told = await ask("restoring.mjs", restoring, path, readFileSync(join(stores, file)));
-      for (let number = 0; number < STEPS; number++) told.push(...(await ask("opening.mjs", opening, `${path}?step=${number}`, contents)));
+      for (let number = 0; number < STEPS; number++)
+        told.push(...(await ask("opening.mjs", opening, `${path}?step=${number}`, contents)));
       return told;
     });
   }
@@ -248,12 +290,26 @@ window.opfs = () => new Promise((done) => (new Worker("/worker.js").onmessage = 
   return opened(() => opfs("released"));
 })().catch((error) => [String(error.stack)]).then((told) => postMessage(told));
 `;
-  const served = { "/page.js": await bundle("page.mjs", page, "browser"), "/worker.js": await bundle("worker.mjs", worker, "browser"), "/contents.json": readFileSync(join(release, "contents.json")) };
+  const served = {
+    "/page.js": await bundle("page.mjs", page, "browser"),
+    "/worker.js": await bundle("worker.mjs", worker, "browser"),
+    "/contents.json": readFileSync(join(release, "contents.json")),
+  };
   for (const name of ["indexeddb", "opfs"]) served[`/${name}.json`] = readFileSync(join(stores, `${name}.json`));
   const server = createServer((request, response) => {
     if (request.url === "/cachelet.wasm") return response.setHeader("content-type", "application/wasm").end(wasm);
-    response.setHeader("content-type", request.url.endsWith(".js") ? "text/javascript" : request.url.endsWith(".json") ? "application/json" : "text/html");
-    response.end(served[request.url] ?? '<!doctype html><meta charset="utf-8"><link rel="icon" href="data:,"><title>released</title><script src="/page.js"></script>');
+    response.setHeader(
+      "content-type",
+      request.url.endsWith(".js")
+        ? "text/javascript"
+        : request.url.endsWith(".json")
+          ? "application/json"
+          : "text/html",
+    );
+    response.end(
+      served[request.url] ??
+        '<!doctype html><meta charset="utf-8"><link rel="icon" href="data:,"><title>released</title><script src="/page.js"></script>',
+    );
   });
   await new Promise((listening) => server.listen(0, "127.0.0.1", listening));
   const browser = await launch();

@@ -29,28 +29,47 @@ async function part(name, run) {
     told = [String(error.stack ?? error)];
   }
   if (told.length === 0) counts.passed++;
-  else counts.failed++, counts.failures.push(`${name}\n  ${told.slice(0, 30).join("\n  ")}`);
+  else (counts.failed++, counts.failures.push(`${name}\n  ${told.slice(0, 30).join("\n  ")}`));
   console.log(`${told.length === 0 ? "ok  " : "FAIL"} ${name}`);
 }
 
 /** How each program is compiled, as in tests/packaging/types.mjs. */
-const strict = { noEmit: true, strict: true, target: "ES2022", lib: ["ES2022", "ESNext.Disposable", "DOM", "DOM.Iterable", "DOM.AsyncIterable"], types: [], skipLibCheck: true };
+const strict = {
+  noEmit: true,
+  strict: true,
+  target: "ES2022",
+  lib: ["ES2022", "ESNext.Disposable", "DOM", "DOM.Iterable", "DOM.AsyncIterable"],
+  types: [],
+  skipLibCheck: true,
+};
 const bundler = (condition) => ({ module: "ESNext", moduleResolution: "Bundler", customConditions: [condition] });
 const compiled = {
   node: [["types", "options", "names", "node"], { module: "NodeNext", moduleResolution: "NodeNext", types: ["node"] }],
-  workerd: [["names-workerd", "worker"], { ...bundler("workerd"), types: ["@cloudflare/workers-types"], lib: ["ES2022", "ESNext.Disposable"] }],
+  workerd: [
+    ["names-workerd", "worker"],
+    { ...bundler("workerd"), types: ["@cloudflare/workers-types"], lib: ["ES2022", "ESNext.Disposable"] },
+  ],
   browser: [["names-browser", "browser"], bundler("browser")],
 };
 
 function compile(release, condition) {
   const [files, options] = compiled[condition];
   const config = join(release, `tsconfig-${condition}.json`);
-  writeFileSync(config, JSON.stringify({ compilerOptions: { ...strict, ...options }, files: files.map((name) => `programs/${name}.ts`) }));
-  const done = spawnSync(process.execPath, [join(project, "node_modules/typescript/bin/tsc"), "--project", config], { encoding: "utf8" });
-  return done.status === 0 ? [] : done.stdout.split("\n").map((line) => line.replace(/^\S*released-programs\//, "").slice(0, 400));
+  writeFileSync(
+    config,
+    JSON.stringify({ compilerOptions: { ...strict, ...options }, files: files.map((name) => `programs/${name}.ts`) }),
+  );
+  const done = spawnSync(process.execPath, [join(project, "node_modules/typescript/bin/tsc"), "--project", config], {
+    encoding: "utf8",
+  });
+  return done.status === 0
+    ? []
+    : done.stdout.split("\n").map((line) => line.replace(/^\S*released-programs\//, "").slice(0, 400));
 }
 
-const bundle = async (entry, options) => (await build({ entryPoints: [entry], bundle: true, write: false, target: "es2022", logLevel: "error", ...options })).outputFiles[0].text;
+const bundle = async (entry, options) =>
+  (await build({ entryPoints: [entry], bundle: true, write: false, target: "es2022", logLevel: "error", ...options }))
+    .outputFiles[0].text;
 
 /** Node and Deno import the package as it is. */
 async function inProcess(release, name, command) {
@@ -62,12 +81,23 @@ console.log(JSON.stringify([...(await everywhere(replies)), ...(await node(${JSO
 `;
   writeFileSync(file, text);
   writeFileSync(file, await bundle(file, { format: "esm", platform: "node", external: ["cachelet", "cachelet/*"] }));
-  const done = spawnSync(command[0], [...command.slice(1), file], { encoding: "utf8", cwd: dirname(folder), timeout: 60_000, env: { ...process.env, NO_COLOR: "1" } });
-  return done.status === 0 ? JSON.parse(done.stdout.trim().split("\n").at(-1)) : [`exit code ${done.status}: ${done.stdout}${done.stderr}`];
+  const done = spawnSync(command[0], [...command.slice(1), file], {
+    encoding: "utf8",
+    cwd: dirname(folder),
+    timeout: 60_000,
+    env: { ...process.env, NO_COLOR: "1" },
+  });
+  return done.status === 0
+    ? JSON.parse(done.stdout.trim().split("\n").at(-1))
+    : [`exit code ${done.status}: ${done.stdout}${done.stderr}`];
 }
 
 async function inWorkerd(release) {
-  const contents = await bundle(join(release, "programs/worker.ts"), { format: "esm", conditions: ["workerd"], external: ["*.wasm", "cloudflare:*"] });
+  const contents = await bundle(join(release, "programs/worker.ts"), {
+    format: "esm",
+    conditions: ["workerd"],
+    external: ["*.wasm", "cloudflare:*"],
+  });
   const miniflare = new Miniflare({
     // From this date on a request may resolve what another waits for.
     compatibilityDate: "2026-04-01",
@@ -87,7 +117,11 @@ async function inWorkerd(release) {
       return response.ok ? JSON.parse(text) : [`${path}: ${response.status} ${text}`];
     };
     const rest = await ask("/ping", { headers: { authorization: "Bearer of the environment" } });
-    return [...(rest.result === "PONG" ? [] : [`restHandler(openSync): ${JSON.stringify(rest)}`]), ...(await ask("/everywhere", { method: "POST", body: readFileSync(join(release, "programs/replies.json")) })), ...(await ask("/objects"))];
+    return [
+      ...(rest.result === "PONG" ? [] : [`restHandler(openSync): ${JSON.stringify(rest)}`]),
+      ...(await ask("/everywhere", { method: "POST", body: readFileSync(join(release, "programs/replies.json")) })),
+      ...(await ask("/objects")),
+    ];
   } finally {
     await miniflare.dispose();
   }
@@ -98,7 +132,11 @@ async function inBrowser(release) {
   const server = createServer((request, response) => {
     if (request.url === "/cachelet.wasm") return response.setHeader("content-type", "application/wasm").end(wasm);
     response.setHeader("content-type", request.url === "/page.js" ? "text/javascript" : "text/html");
-    response.end(request.url === "/page.js" ? script : '<!doctype html><meta charset="utf-8"><link rel="icon" href="data:,"><title>programs</title><script type="module" src="/page.js"></script>');
+    response.end(
+      request.url === "/page.js"
+        ? script
+        : '<!doctype html><meta charset="utf-8"><link rel="icon" href="data:,"><title>programs</title><script type="module" src="/page.js"></script>',
+    );
   });
   await new Promise((listening) => server.listen(0, "127.0.0.1", listening));
   const browser = await launch();
@@ -106,7 +144,10 @@ async function inBrowser(release) {
     const tab = await browser.newPage();
     await tab.goto(`http://127.0.0.1:${server.address().port}/`);
     await tab.waitForFunction(() => "page" in window);
-    return await tab.evaluate((replies) => window.page(replies, "/cachelet.wasm"), JSON.parse(readFileSync(join(release, "programs/replies.json"), "utf8")));
+    return await tab.evaluate(
+      (replies) => window.page(replies, "/cachelet.wasm"),
+      JSON.parse(readFileSync(join(release, "programs/replies.json"), "utf8")),
+    );
   } finally {
     await browser.close();
     server.close();
@@ -117,14 +158,20 @@ try {
   const deno = process.env.CACHELET_DENO ?? join(project, "node_modules/.bin/deno");
   for (const name of readdirSync(folder).filter((name) => existsSync(join(folder, name, "programs")))) {
     const release = join(folder, name);
-    for (const condition of Object.keys(compiled)) await part(`${name}: types, names and options for ${condition}`, () => compile(release, condition));
+    for (const condition of Object.keys(compiled))
+      await part(`${name}: types, names and options for ${condition}`, () => compile(release, condition));
     await part(`${name}: in Node`, () => inProcess(release, "node", [process.execPath]));
-    await part(`${name}: in Deno`, () => inProcess(release, "deno", [deno, "run", "-A", "--quiet", "--node-modules-dir=manual"]));
+    await part(`${name}: in Deno`, () =>
+      inProcess(release, "deno", [deno, "run", "-A", "--quiet", "--node-modules-dir=manual"]),
+    );
     await part(`${name}: in workerd`, () => inWorkerd(release));
     await part(`${name}: in Chromium`, () => inBrowser(release));
     await part(`${name}: the command line`, async () => {
       const { commandLine } = await import(join(release, "programs/cli.mjs"));
-      return commandLine([process.execPath, join(dirname(folder), "node_modules/cachelet/dist/cli.js")], mkdtempSync(join(work, "cli-")));
+      return commandLine(
+        [process.execPath, join(dirname(folder), "node_modules/cachelet/dist/cli.js")],
+        mkdtempSync(join(work, "cli-")),
+      );
     });
   }
   console.log(summary(counts));

@@ -156,7 +156,8 @@ class Keys {
   constructor(object, slotOf, latest) {
     Object.assign(this, { object, slotOf, latest });
   }
-  #isIn = (ranges, key) => ranges?.some(([first, last]) => first <= this.slotOf(key) && this.slotOf(key) <= last) ?? false;
+  #isIn = (ranges, key) =>
+    ranges?.some(([first, last]) => first <= this.slotOf(key) && this.slotOf(key) <= last) ?? false;
   #set(key, value) {
     if (value === undefined) this.object.keys.delete(key);
     else this.object.keys.set(key, value);
@@ -173,7 +174,10 @@ class Keys {
   pull() {
     const some = [...this.#changed].slice(0, 1 + this.object.place.world.upTo(4));
     for (const key of some) this.#changed.delete(key);
-    return { bytes: encoder.encode(JSON.stringify(some.map((key) => [key, this.object.keys.get(key) ?? null]))), isEmpty: this.#changed.size === 0 };
+    return {
+      bytes: encoder.encode(JSON.stringify(some.map((key) => [key, this.object.keys.get(key) ?? null]))),
+      isEmpty: this.#changed.size === 0,
+    };
   }
   hold(ranges) {
     this.#held = ranges;
@@ -231,7 +235,11 @@ async function play(seed) {
     let isAwake = false;
     const works = new ClusterMap({
       ...hostOf(object),
-      shard: (index) => ({ take: (table, move) => call(world, object, shard(index), (works) => works.shard(table, index).take(table, move)), learn: (table) => call(world, object, shard(index), (works) => works.shard(table, index).learn(table)) }),
+      shard: (index) => ({
+        take: (table, move) =>
+          call(world, object, shard(index), (works) => works.shard(table, index).take(table, move)),
+        learn: (table) => call(world, object, shard(index), (works) => works.shard(table, index).learn(table)),
+      }),
       async wake() {
         if (isAwake) return;
         isAwake = true;
@@ -247,8 +255,12 @@ async function play(seed) {
       const host = {
         ...hostOf(object),
         slots,
-        map: { table: () => call(world, object, map, (works) => works.table(born)), fence: (move, attempt) => call(world, object, map, (works) => works.fence(move, attempt)) },
-        pull: (other, table, pull) => call(world, object, shard(other), (works) => works.shard(table, other).give(table, pull)),
+        map: {
+          table: () => call(world, object, map, (works) => works.table(born)),
+          fence: (move, attempt) => call(world, object, map, (works) => works.fence(move, attempt)),
+        },
+        pull: (other, table, pull) =>
+          call(world, object, shard(other), (works) => works.shard(table, other).give(table, pull)),
       };
       let works = object.state && new Shard(host);
       return {
@@ -277,7 +289,9 @@ async function play(seed) {
     for (let tries = 0; tries < 20; tries++) {
       const owner = ownersOf(known.table)[slotOf(key)];
       try {
-        const { reply, table } = await call(world, undefined, shard(owner), (works) => works.request(known.table.epoch, key, value));
+        const { reply, table } = await call(world, undefined, shard(owner), (works) =>
+          works.request(known.table.epoch, key, value),
+        );
         if (table.epoch > known.table.epoch) known.table = table;
         if (reply !== "MOVED") return reply;
       } catch {
@@ -287,11 +301,13 @@ async function play(seed) {
     throw new Error(`${key} is sent on and on`);
   }
   const problems = [];
-  const isOneOf = (value, done, tried) => Array.from({ length: tried - done + 1 }, (_, at) => left(done + at)).includes(value);
+  const isOneOf = (value, done, tried) =>
+    Array.from({ length: tried - done + 1 }, (_, at) => left(done + at)).includes(value);
   const writers = keys.map(async (key) => {
     let [done, tried] = [0, 0];
     const check = (value, what) => {
-      if (!isOneOf(value, done, tried)) problems.push(`${what} ${key} at ${world.now}: ${value}, of which ${done} was acknowledged and ${tried} tried`);
+      if (!isOneOf(value, done, tried))
+        problems.push(`${what} ${key} at ${world.now}: ${value}, of which ${done} was acknowledged and ${tried} tried`);
     };
     while (!isOver) {
       const value = await command(key, ++tried);
@@ -338,12 +354,18 @@ async function play(seed) {
       }
     }
     const isPatient = world.chance(0.7);
-    assert.ok(await world.run(() => isAsked && (!isPatient || isSettled()), 600_000), `moves do not end: ${JSON.stringify(map.disk.state)}`);
+    assert.ok(
+      await world.run(() => isAsked && (!isPatient || isSettled()), 600_000),
+      `moves do not end: ${JSON.stringify(map.disk.state)}`,
+    );
   }
   isOver = true;
   const ends = [];
   void Promise.all(writers).then((all) => ends.push(...all));
-  assert.ok(await world.run(() => ends.length > 0 && isSettled(), 600_000), `it does not end: ${JSON.stringify(map.disk.state)}`);
+  assert.ok(
+    await world.run(() => ends.length > 0 && isSettled(), 600_000),
+    `it does not end: ${JSON.stringify(map.disk.state)}`,
+  );
   assert.deepEqual(problems, []);
 
   const { table } = map.disk.state;
@@ -351,7 +373,11 @@ async function play(seed) {
   await world.run(() => false, 10_000);
   for (const { key, done, tried } of ends) {
     const places = shards.flatMap((place, index) => (place?.disk.keys.has(key) ? [index] : []));
-    assert.deepEqual(places.filter((place) => place !== owners[slotOf(key)]), [], `${key} is in one place`);
+    assert.deepEqual(
+      places.filter((place) => place !== owners[slotOf(key)]),
+      [],
+      `${key} is in one place`,
+    );
     const value = shards[owners[slotOf(key)]]?.disk.keys.get(key) ?? 0;
     assert.ok(isOneOf(value, done, tried), `${key}: ${value} is none of ${done} to ${tried}`);
   }
@@ -368,18 +394,26 @@ function plans() {
       const before = ownersOf(table);
       const shards = 1 + Math.floor(random() * 40);
       const has = (index) => rangesOf(table, index).reduce((sum, [first, last]) => sum + last - first + 1, 0);
-      const needed = Array.from({ length: shards }, (_, index) => Math.max(0, Math.floor(SLOTS / shards) - has(index))).reduce((sum, count) => sum + count, 0);
+      const needed = Array.from({ length: shards }, (_, index) =>
+        Math.max(0, Math.floor(SLOTS / shards) - has(index)),
+      ).reduce((sum, count) => sum + count, 0);
       const plan = planned(table, shards, next);
-      const moved = plan.moves.flatMap(({ ranges }) => ranges).reduce((sum, [first, last]) => sum + last - first + 1, 0);
+      const moved = plan.moves
+        .flatMap(({ ranges }) => ranges)
+        .reduce((sum, [first, last]) => sum + last - first + 1, 0);
       assert.ok(moved <= needed + shards, `${moved} slots move where ${needed} have to`);
       next += plan.moves.length;
       table = plan;
       for (const move of plan.moves) {
-        for (const [first, last] of move.ranges) for (let slot = first; slot <= last; slot++) assert.equal(before[slot], move.from);
+        for (const [first, last] of move.ranges)
+          for (let slot = first; slot <= last; slot++) assert.equal(before[slot], move.from);
         table = committed(table, move);
       }
       const counts = Array.from({ length: shards }, (_, index) => has(index));
-      assert.equal(counts.reduce((sum, count) => sum + count, 0), SLOTS);
+      assert.equal(
+        counts.reduce((sum, count) => sum + count, 0),
+        SLOTS,
+      );
       assert.ok(Math.max(...counts) - Math.min(...counts) <= 1, `parts of ${counts}`);
       assert.ok(JSON.stringify(table).length < 20_000);
     }
@@ -399,4 +433,6 @@ for (let seed = FIRST; seed < FIRST + SEEDS; seed++) {
   }
 }
 assert.ok(moves > SEEDS && acknowledged > 100 * SEEDS, `${moves} moves, ${acknowledged} writes`);
-console.log(`${SEEDS} seeds: ${moves} moves, ${acknowledged} acknowledged writes, each found once. 2 passed, 0 failed, 0 skipped`);
+console.log(
+  `${SEEDS} seeds: ${moves} moves, ${acknowledged} acknowledged writes, each found once. 2 passed, 0 failed, 0 skipped`,
+);

@@ -8,9 +8,17 @@ import { pathToFileURL } from "node:url";
 import { prepared } from "./package.mjs";
 
 // Not the recipes: their locks are scripts.
-const folder = prepared("slim", ["cache", "client", "copies", "files", "hot-code", "portable", "rest", "scenario"], "cachelet/slim");
+const folder = prepared(
+  "slim",
+  ["cache", "client", "copies", "files", "hot-code", "portable", "rest", "scenario"],
+  "cachelet/slim",
+);
 const load = (name) => import(pathToFileURL(join(dirname(folder), "node_modules/cachelet/dist", name)));
-const [whole, slim, { memory }] = await Promise.all([load("platform/node.js"), load("slim/node.js"), load("storage/memory.js")]);
+const [whole, slim, { memory }] = await Promise.all([
+  load("platform/node.js"),
+  load("slim/node.js"),
+  load("storage/memory.js"),
+]);
 const types = readFileSync(join(dirname(folder), "node_modules/cachelet/dist/generated/slim.d.ts"), "utf8");
 const left = new Set([...types.matchAll(/"(\w+)"/g)].map(([, name]) => name));
 
@@ -25,13 +33,22 @@ test("the types leave out what the engine lacks", () => {
   const methodOf = (name) => name.replace(/[|_-]([a-z])/g, (_, letter) => letter.toUpperCase());
   const lacking = all.filter((name) => !own.includes(name)).map(methodOf);
   assert.ok(lacking.length > 40);
-  assert.deepEqual(lacking.filter((name) => !left.has(name)), []);
-  assert.deepEqual(own.map(methodOf).filter((name) => left.has(name)), []);
+  assert.deepEqual(
+    lacking.filter((name) => !left.has(name)),
+    [],
+  );
+  assert.deepEqual(
+    own.map(methodOf).filter((name) => left.has(name)),
+    [],
+  );
 });
 
 test("what is left out is an unknown command", () => {
   const db = slim.openSync();
-  assert.throws(() => db.call("XADD", "s", "*", "a", 1), { name: "ReplyError", message: /^ERR unknown command 'XADD'/ });
+  assert.throws(() => db.call("XADD", "s", "*", "a", 1), {
+    name: "ReplyError",
+    message: /^ERR unknown command 'XADD'/,
+  });
   assert.throws(() => db.eval("return 1", []), { name: "ReplyError", message: /^ERR unknown command/ });
   db.close();
 });
@@ -51,7 +68,10 @@ for (const [family, write] of Object.entries({
     await db.close();
     const before = new Map(objects);
     for (const recover of ["refuse", "salvage"]) {
-      await assert.rejects(slim.open({ storage: memory(objects), recover }), { name: "StorageError", message: new RegExp(`cannot be read: .*\\b${family}\\b`) });
+      await assert.rejects(slim.open({ storage: memory(objects), recover }), {
+        name: "StorageError",
+        message: new RegExp(`cannot be read: .*\\b${family}\\b`),
+      });
     }
     assert.deepEqual(objects, before);
     const again = await whole.open({ storage: memory(objects) });
@@ -64,7 +84,11 @@ test("the common suites pass, but for what uses commands that are left out", asy
   const { main } = await import(pathToFileURL(join(folder, "entry.mjs")));
   const counts = await main("node");
   // /metrics asks SLOWLOG.
-  const lacks = (failure) => failure.startsWith("rest: figures for Prometheus") || [...failure.matchAll(/(?:unknown (?:sub)?command '|the command ")([\w|]+)/gi)].some(([, name]) => [...left].some((method) => method.toLowerCase().startsWith(name.toLowerCase())));
+  const lacks = (failure) =>
+    failure.startsWith("rest: figures for Prometheus") ||
+    [...failure.matchAll(/(?:unknown (?:sub)?command '|the command ")([\w|]+)/gi)].some(([, name]) =>
+      [...left].some((method) => method.toLowerCase().startsWith(name.toLowerCase())),
+    );
   const failures = counts.failures.filter((failure) => !lacks(failure));
   console.log(`# ${counts.passed} passed, ${counts.failures.length - failures.length} use what is left out`);
   assert.deepEqual(failures, []);

@@ -11,7 +11,10 @@ export function suitesIn(browser) {
   for (const suite of suites) {
     const begun = performance.now();
     const file = fileURLToPath(new URL(`run-${suite}.mjs`, import.meta.url));
-    const { status } = spawnSync(process.execPath, [...options, file], { stdio: "inherit", env: { ...process.env, CACHELET_BROWSER: browser } });
+    const { status } = spawnSync(process.execPath, [...options, file], {
+      stdio: "inherit",
+      env: { ...process.env, CACHELET_BROWSER: browser },
+    });
     console.log(`${suite} in ${browser}: ${((performance.now() - begun) / 1000).toFixed(1)} s`);
     if (status === 77) process.exit(77);
     if (status !== 0) process.exitCode = 1;

@@ -32,7 +32,9 @@ class WebKitPage extends Page {
   }
   async expose(name) {
     await this.ask("expose", { name });
-    await this.evaluate(`void (window[${JSON.stringify(name)}] = async (value) => window.webkit.messageHandlers[${JSON.stringify(name)}].postMessage(JSON.stringify(value)))`);
+    await this.evaluate(
+      `void (window[${JSON.stringify(name)}] = async (value) => window.webkit.messageHandlers[${JSON.stringify(name)}].postMessage(JSON.stringify(value)))`,
+    );
   }
   show() {
     return this.ask("show");
@@ -54,11 +56,28 @@ export const crash = (page) => page.ask("crash");
 /** Starts it with a profile in a folder. */
 export async function launchIn(profile) {
   mkdirSync(profile, { recursive: true });
-  const screen = spawn(screens, ["-displayfd", "3", "-screen", "0", "1280x900x24", "-nolisten", "tcp"], { stdio: ["ignore", "ignore", "ignore", "pipe"], detached: true });
+  const screen = spawn(screens, ["-displayfd", "3", "-screen", "0", "1280x900x24", "-nolisten", "tcp"], {
+    stdio: ["ignore", "ignore", "ignore", "pipe"],
+    detached: true,
+  });
   const screenEnd = ending(screen);
-  const display = await new Promise((found) => screen.stdio[3].once("data", (text) => found(`:${String(text).trim()}`)));
-  const env = { ...process.env, DISPLAY: display, GDK_BACKEND: "x11", GSETTINGS_BACKEND: "memory", HOME: profile, LIBGL_ALWAYS_SOFTWARE: "1", NO_AT_BRIDGE: "1" };
-  const child = spawn(python, [fileURLToPath(new URL("webkit-view.py", import.meta.url)), profile], { env, stdio: ["pipe", "pipe", "pipe"], detached: true });
+  const display = await new Promise((found) =>
+    screen.stdio[3].once("data", (text) => found(`:${String(text).trim()}`)),
+  );
+  const env = {
+    ...process.env,
+    DISPLAY: display,
+    GDK_BACKEND: "x11",
+    GSETTINGS_BACKEND: "memory",
+    HOME: profile,
+    LIBGL_ALWAYS_SOFTWARE: "1",
+    NO_AT_BRIDGE: "1",
+  };
+  const child = spawn(python, [fileURLToPath(new URL("webkit-view.py", import.meta.url)), profile], {
+    env,
+    stdio: ["pipe", "pipe", "pipe"],
+    detached: true,
+  });
   const { gone, kill: end } = ending(child);
   const kill = async () => {
     await end();
@@ -76,7 +95,9 @@ export async function launchIn(profile) {
       waiting.set(++last, { method, resolve, reject });
       child.stdin.write(`${JSON.stringify({ id: last, method, ...more })}\n`);
     });
-  void gone.then(() => waiting.forEach(({ method, reject }) => reject(new Error(`${method}: the browser is gone. ${told}`))));
+  void gone.then(() =>
+    waiting.forEach(({ method, reject }) => reject(new Error(`${method}: the browser is gone. ${told}`))),
+  );
   const started = new Promise((resolve, reject) => waiting.set(0, { method: "start", resolve, reject }));
   createInterface({ input: child.stdout }).on("line", (line) => {
     const { id, value, error, view, event, name, text } = JSON.parse(line);

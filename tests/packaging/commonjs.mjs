@@ -14,7 +14,8 @@ const modules = await import(pathToFileURL(require.resolve("cachelet").replace(/
 
 test("require and import give the same error classes", async () => {
   const required = require("cachelet");
-  for (const name of ["ReplyError", "ClosedError", "EngineLostError", "StorageError", "StorageTakenError"]) assert.equal(required[name], modules[name], name);
+  for (const name of ["ReplyError", "ClosedError", "EngineLostError", "StorageError", "StorageTakenError"])
+    assert.equal(required[name], modules[name], name);
   const db = required.openSync();
   db.set("a", "text");
   assert.throws(() => db.incr("a"), modules.ReplyError);
@@ -45,7 +46,10 @@ test("a required database is kept in files, and served", async () => {
 });
 
 test("the engine comes inside JavaScript, too", async () => {
-  for (const inline of [require("cachelet/inline"), await import(pathToFileURL(join(folder, "node_modules/cachelet/dist/inline.js")))]) {
+  for (const inline of [
+    require("cachelet/inline"),
+    await import(pathToFileURL(join(folder, "node_modules/cachelet/dist/inline.js"))),
+  ]) {
     const db = inline.openSync();
     db.set("a", "1");
     assert.equal((await inline.open()).ping(), "PONG");

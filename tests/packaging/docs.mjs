@@ -3,7 +3,17 @@
 // needs: chromium
 import { strict as assert } from "node:assert";
 import { spawnSync } from "node:child_process";
-import { cpSync, createReadStream, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  createReadStream,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { createServer } from "node:http";
 import { dirname, extname, join, normalize } from "node:path";
 import { test } from "node:test";
@@ -17,7 +27,11 @@ const folder = installed();
 const work = mkdtempSync(join(folder, "docs-"));
 process.once("exit", () => rmSync(work, { recursive: true, force: true }));
 
-const pages = ["README.md", "CONTRIBUTING.md", ...filesBelow(join(root, "docs"), (file) => file.endsWith(".md")).map((file) => `docs/${file}`)];
+const pages = [
+  "README.md",
+  "CONTRIBUTING.md",
+  ...filesBelow(join(root, "docs"), (file) => file.endsWith(".md")).map((file) => `docs/${file}`),
+];
 /** An example that imports nothing goes on with the one before. */
 const examples = pages.flatMap((page) => {
   const text = readFileSync(join(root, page), "utf8");
@@ -33,15 +47,32 @@ for (const { file, code } of examples) writeFileSync(file, code);
 cpSync(join(root, "examples/recipes"), join(work, "recipes"), { recursive: true });
 
 /** A page without its fenced and inline code. */
-const prose = (page) => readFileSync(join(root, page), "utf8").replace(/^ *```.*?^ *```$/gms, "").replace(/`[^`\n]*`/g, (code) => code.replace(/[[\]()#]/g, ""));
+const prose = (page) =>
+  readFileSync(join(root, page), "utf8")
+    .replace(/^ *```.*?^ *```$/gms, "")
+    .replace(/`[^`\n]*`/g, (code) => code.replace(/[[\]()#]/g, ""));
 
 /** What a page's headings are called in addresses, as GitHub makes them. */
-const anchors = (page) => [...prose(page).matchAll(/^#+ (.*)$/gm)].map(([, title]) => title.toLowerCase().replace(/[^\p{L}\p{N}\- _]/gu, "").replaceAll(" ", "-"));
+const anchors = (page) =>
+  [...prose(page).matchAll(/^#+ (.*)$/gm)].map(([, title]) =>
+    title
+      .toLowerCase()
+      .replace(/[^\p{L}\p{N}\- _]/gu, "")
+      .replaceAll(" ", "-"),
+  );
 
 test("links between pages lead to a file, and to a heading of it", () => {
-  const links = pages.flatMap((page) => [...prose(page).matchAll(/\]\((?!\w+:)([^)#]*)#?([^)]*)\)/g)].map(([, to, heading]) => ({ page, to: to ? join(dirname(page), to) : page, heading })));
+  const links = pages.flatMap((page) =>
+    [...prose(page).matchAll(/\]\((?!\w+:)([^)#]*)#?([^)]*)\)/g)].map(([, to, heading]) => ({
+      page,
+      to: to ? join(dirname(page), to) : page,
+      heading,
+    })),
+  );
   assert.ok(links.length > 20);
-  const broken = links.filter(({ to, heading }) => !existsSync(join(root, to)) || (heading && !anchors(to).includes(heading)));
+  const broken = links.filter(
+    ({ to, heading }) => !existsSync(join(root, to)) || (heading && !anchors(to).includes(heading)),
+  );
   assert.deepEqual(broken, []);
 });
 
@@ -52,9 +83,27 @@ test("the examples fit the types", () => {
     const files = examples.filter((example) => example.where === where).map(({ file }) => file);
     if (files.length === 0) continue;
     const lib = ["ES2022", "ESNext.Disposable", "DOM", "DOM.Iterable", "DOM.AsyncIterable"];
-    const compilerOptions = { noEmit: true, allowJs: true, checkJs: true, target: "ES2022", lib, types: where === "node" ? ["node"] : [], jsx: "react-jsx", typeRoots: [join(root, "node_modules/@types")], module: "ESNext", moduleResolution: "Bundler", customConditions: conditions, skipLibCheck: true, strict: false };
+    const compilerOptions = {
+      noEmit: true,
+      allowJs: true,
+      checkJs: true,
+      target: "ES2022",
+      lib,
+      types: where === "node" ? ["node"] : [],
+      jsx: "react-jsx",
+      typeRoots: [join(root, "node_modules/@types")],
+      module: "ESNext",
+      moduleResolution: "Bundler",
+      customConditions: conditions,
+      skipLibCheck: true,
+      strict: false,
+    };
     writeFileSync(join(work, "tsconfig.json"), JSON.stringify({ compilerOptions, files }));
-    const { status, stdout } = spawnSync(process.execPath, [join(root, "node_modules/typescript/bin/tsc"), "--project", work], { encoding: "utf8" });
+    const { status, stdout } = spawnSync(
+      process.execPath,
+      [join(root, "node_modules/typescript/bin/tsc"), "--project", work],
+      { encoding: "utf8" },
+    );
     assert.equal(status, 0, stdout);
   }
 });
@@ -66,13 +115,26 @@ const runners = {
     assert.equal(status, 0, stdout + stderr);
   },
   async worker({ file, code }) {
-    const { outputFiles } = await build({ entryPoints: [file], bundle: true, write: false, format: "esm", target: "es2022", conditions: ["workerd"], external: ["*.wasm", "cloudflare:*"], logLevel: "error" });
+    const { outputFiles } = await build({
+      entryPoints: [file],
+      bundle: true,
+      write: false,
+      format: "esm",
+      target: "es2022",
+      conditions: ["workerd"],
+      external: ["*.wasm", "cloudflare:*"],
+      logLevel: "error",
+    });
     const classes = [...code.matchAll(/^export class (\w+)/gm)].map(([, name]) => name);
     const miniflare = new Miniflare({
       compatibilityDate: "2026-04-01",
       modules: [
         { type: "ESModule", path: "platform/worker.mjs", contents: outputFiles[0].text },
-        { type: "CompiledWasm", path: "wasm/cachelet.wasm", contents: readFileSync(join(folder, "node_modules/cachelet/dist/wasm/cachelet.wasm")) },
+        {
+          type: "CompiledWasm",
+          path: "wasm/cachelet.wasm",
+          contents: readFileSync(join(folder, "node_modules/cachelet/dist/wasm/cachelet.wasm")),
+        },
       ],
       modulesRoot: "/",
       kvNamespaces: ["KV"],
@@ -80,7 +142,10 @@ const runners = {
       durableObjects: Object.fromEntries(classes.map((className) => ["CACHE", { className, useSQLite: true }])),
     });
     try {
-      const response = await miniflare.dispatchFetch("http://worker/", { headers: { authorization: "Bearer secret" }, ...(code.includes("restHandler") ? { method: "POST", body: '["PING"]' } : {}) });
+      const response = await miniflare.dispatchFetch("http://worker/", {
+        headers: { authorization: "Bearer secret" },
+        ...(code.includes("restHandler") ? { method: "POST", body: '["PING"]' } : {}),
+      });
       assert.ok(response.ok, `${response.status} ${await response.text()}`);
     } finally {
       await miniflare.dispose();
@@ -89,12 +154,28 @@ const runners = {
   async browser({ file: source }) {
     const file = source.replace(/\.jsx$/, ".js");
     // As a bundler makes it, but for what finds the engine beside itself.
-    const apart = { name: "apart", setup: (build) => build.onResolve({ filter: /^cachelet(?:\/tabs|\/storage\/.*)?$/ }, ({ path }) => ({ path, external: true })) };
-    if (file !== source) await build({ entryPoints: [source], bundle: true, outfile: file, format: "esm", target: "es2022", jsx: "automatic", conditions: ["browser"], plugins: [apart], logLevel: "error" });
+    const apart = {
+      name: "apart",
+      setup: (build) =>
+        build.onResolve({ filter: /^cachelet(?:\/tabs|\/storage\/.*)?$/ }, ({ path }) => ({ path, external: true })),
+    };
+    if (file !== source)
+      await build({
+        entryPoints: [source],
+        bundle: true,
+        outfile: file,
+        format: "esm",
+        target: "es2022",
+        jsx: "automatic",
+        conditions: ["browser"],
+        plugins: [apart],
+        logLevel: "error",
+      });
     const site = join(folder, "node_modules/cachelet");
     const { exports } = JSON.parse(readFileSync(join(site, "package.json"), "utf8"));
     const imports = { cachelet: exports["."].browser.default, "cachelet/tabs": exports["./tabs"].default };
-    for (const store of ["indexeddb", "opfs", "memory"]) imports[`cachelet/storage/${store}`] = exports["./storage/*"].default.replace("*", store);
+    for (const store of ["indexeddb", "opfs", "memory"])
+      imports[`cachelet/storage/${store}`] = exports["./storage/*"].default.replace("*", store);
     for (const name of Object.keys(imports)) imports[name] = imports[name].slice(1);
     const page = `<!doctype html><meta charset="utf-8"><link rel="icon" href="data:,"><script type="importmap">${JSON.stringify({ imports })}</script>
 <script type="module">import("/example.mjs").then(() => (document.title = "done"), (error) => (document.title = error.stack));</script>`;

@@ -40,13 +40,16 @@ test("a game over several Durable Objects goes on while their number changes", (
       const first = await fetch(`${url}/`);
       assert.match(await first.text(), /here for the 1\. time/);
       const cookie = first.headers.get("set-cookie").split(";")[0];
-      const click = async () => (await (await fetch(`${url}/click`, { method: "POST", headers: { cookie } })).json()).score;
-      const shards = async (method, query = "") => fetch(`${url}/shards${query}`, { method, headers: { authorization: "Bearer local" } });
+      const click = async () =>
+        (await (await fetch(`${url}/click`, { method: "POST", headers: { cookie } })).json()).score;
+      const shards = async (method, query = "") =>
+        fetch(`${url}/shards${query}`, { method, headers: { authorization: "Bearer local" } });
       assert.equal((await fetch(`${url}/shards`)).status, 401);
       assert.equal(await click(), 1);
       assert.ok((await shards("POST", "?count=4")).ok);
       let score = 1;
-      for (let isBusy = true; isBusy; ({ isBusy } = await (await shards("GET")).json())) assert.equal(await click(), ++score);
+      for (let isBusy = true; isBusy; { isBusy } = await (await shards("GET")).json())
+        assert.equal(await click(), ++score);
       assert.equal((await (await shards("GET")).json()).shards.length, 4);
       assert.equal(await click(), score + 1);
     }),

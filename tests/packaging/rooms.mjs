@@ -4,7 +4,26 @@ import { readFileSync } from "node:fs";
 import { dirname, join, posix } from "node:path";
 import { filesBelow, root } from "../../js/scripts/shell.mjs";
 
-const ROOMS = ["errors", "storage", "generated/numbers.ts", "engine", "generated", "database", "client", "redis-files", "index.ts", "cache", "frameworks", "remote", "platform", "server", "drivers", "tabs", "cluster", "cli"];
+const ROOMS = [
+  "errors",
+  "storage",
+  "generated/numbers.ts",
+  "engine",
+  "generated",
+  "database",
+  "client",
+  "redis-files",
+  "index.ts",
+  "cache",
+  "frameworks",
+  "remote",
+  "platform",
+  "server",
+  "drivers",
+  "tabs",
+  "cluster",
+  "cli",
+];
 
 /** What the package is entered by, beside its rooms: may use all of them. */
 const ENTRIES = ["cli.ts", "inline.ts", "rdb.ts", "slim.ts", "cloudflare.d.ts", "engine.d.ts", "wasm-modules.d.ts"];
@@ -17,7 +36,9 @@ const problems = [];
 /** The files of js/ that a file names; what the build makes is not there. */
 function importsOf(file) {
   const text = readFileSync(join(root, "js", file), "utf8");
-  const named = [...text.matchAll(/(?:\bfrom |\bimport\(|^import )"(\.[^"]+)\.js"/gm)].map(([, path]) => `${posix.join(dirname(file), path)}.ts`);
+  const named = [...text.matchAll(/(?:\bfrom |\bimport\(|^import )"(\.[^"]+)\.js"/gm)].map(
+    ([, path]) => `${posix.join(dirname(file), path)}.ts`,
+  );
   return named.filter((name) => files.includes(name));
 }
 
@@ -25,7 +46,9 @@ for (const [file, others] of imports) {
   const room = roomOf(file);
   if (ENTRIES.includes(file)) continue;
   if (!ROOMS.includes(room)) problems.push(`${file}: ${room} is no room, see tests/packaging/rooms.mjs`);
-  for (const other of others) if (ROOMS.indexOf(roomOf(other)) > ROOMS.indexOf(room) || ENTRIES.includes(other)) problems.push(`${file} imports ${other}, which stands above it`);
+  for (const other of others)
+    if (ROOMS.indexOf(roomOf(other)) > ROOMS.indexOf(room) || ENTRIES.includes(other))
+      problems.push(`${file} imports ${other}, which stands above it`);
 }
 
 const done = new Set();
@@ -38,5 +61,7 @@ function follow(file, path) {
 for (const file of files) follow(file, []);
 
 for (const problem of problems) console.log(`FAIL js/${problem}`);
-console.log(`${files.length} files. ${problems.length === 0 ? "1 passed, 0 failed" : `0 passed, ${problems.length} failed`}, 0 skipped`);
+console.log(
+  `${files.length} files. ${problems.length === 0 ? "1 passed, 0 failed" : `0 passed, ${problems.length} failed`}, 0 skipped`,
+);
 process.exitCode = problems.length === 0 ? 0 : 1;

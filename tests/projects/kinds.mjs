@@ -7,7 +7,8 @@
 import * as nextCache from "./next-cache.mjs";
 
 const answer = `.then((db) => (db.set("a", 1), db.ping() + " " + db.get("a")))`;
-const page = (entry) => `<!doctype html><meta charset="utf-8"><title>…</title><script type="module" src="${entry}"></script>`;
+const page = (entry) =>
+  `<!doctype html><meta charset="utf-8"><title>…</title><script type="module" src="${entry}"></script>`;
 const shown = (from) => `import { open } from "${from}";
 open()${answer}.then((text) => (document.title = text), (error) => (document.title = "failed: " + error.message));
 `;
@@ -37,7 +38,10 @@ export const kinds = {
   webpack: {
     often: true,
     packages: { webpack: "5.113.0", "webpack-cli": "7.3.3" },
-    files: { "src/index.js": shown("cachelet"), "dist/index.html": `<!doctype html><meta charset="utf-8"><title>…</title><script src="main.js"></script>` },
+    files: {
+      "src/index.js": shown("cachelet"),
+      "dist/index.html": `<!doctype html><meta charset="utf-8"><title>…</title><script src="main.js"></script>`,
+    },
     build: "webpack --mode production",
     site: "dist",
   },
@@ -68,8 +72,19 @@ export const kinds = {
     build: "esbuild main.js --bundle --outdir=dist",
     site: "dist",
   },
-  "esbuild for node": { packages: { esbuild: "0.28.2" }, files: { "main.js": printed("cachelet") }, build: "esbuild main.js --bundle --platform=node --format=esm --outfile=out.mjs", run: "node out.mjs", says: ends },
-  "esbuild for node, inline": { packages: { esbuild: "0.28.2" }, files: { "main.js": printed("cachelet/inline") }, build: "esbuild main.js --bundle --platform=node --outfile=out.cjs", run: "node out.cjs" },
+  "esbuild for node": {
+    packages: { esbuild: "0.28.2" },
+    files: { "main.js": printed("cachelet") },
+    build: "esbuild main.js --bundle --platform=node --format=esm --outfile=out.mjs",
+    run: "node out.mjs",
+    says: ends,
+  },
+  "esbuild for node, inline": {
+    packages: { esbuild: "0.28.2" },
+    files: { "main.js": printed("cachelet/inline") },
+    build: "esbuild main.js --bundle --platform=node --outfile=out.cjs",
+    run: "node out.cjs",
+  },
   parcel: {
     packages: { parcel: "2.16.4" },
     files: {
@@ -81,7 +96,12 @@ export const kinds = {
     build: "parcel build src/index.html --no-cache",
     site: "dist",
   },
-  "bun build": { packages: { bun: "1.4.5" }, files: { "main.js": printed("cachelet/inline") }, build: "bun build main.js --target=bun --outfile=out.js", run: "bun out.js" },
+  "bun build": {
+    packages: { bun: "1.4.5" },
+    files: { "main.js": printed("cachelet/inline") },
+    build: "bun build main.js --target=bun --outfile=out.js",
+    run: "bun out.js",
+  },
   bun: { packages: { bun: "1.4.5" }, files: { "main.js": printed("cachelet") }, run: "bun main.js" },
   jest: {
     often: true,
@@ -253,11 +273,16 @@ export function Shown({ from }) {
     build: "next build",
     serve: "next start -H 127.0.0.1 -p $CACHELET_PORT",
   },
-  "next.js 16, its cache shared": { packages: { next: "16.5.2", react: "19.3.1", "react-dom": "19.3.1" }, files: nextCache.files, check: nextCache.check },
+  "next.js 16, its cache shared": {
+    packages: { next: "16.5.2", react: "19.3.1", "react-dom": "19.3.1" },
+    files: nextCache.files,
+    check: nextCache.check,
+  },
   "cloudflare's vite plugin": {
     packages: { vite: "7.3.8", "@cloudflare/vite-plugin": "1.70.2", wrangler: "4.173.1" },
     files: {
-      "vite.config.js": 'import { cloudflare } from "@cloudflare/vite-plugin";\nexport default { plugins: [cloudflare({ inspectorPort: false })] };\n',
+      "vite.config.js":
+        'import { cloudflare } from "@cloudflare/vite-plugin";\nexport default { plugins: [cloudflare({ inspectorPort: false })] };\n',
       "wrangler.jsonc": { name: "cache", main: "worker.js", compatibility_date: "2026-04-01" },
       "worker.js": `import { openSync } from "cachelet";
 let db;

@@ -78,8 +78,18 @@ export async function check(folder, { served, shell }) {
     process.env.REDIS_URL = `redis://127.0.0.1:${server.port}`;
     await served(folder, start, (one) =>
       served(folder, start, async (other) => {
-        const text = async (port, path) => /value:([\w -]+)/.exec(await (await fetch(`http://127.0.0.1:${port}${path}`)).text())?.[1];
-        const revalidate = async (tag, profile) => assert.equal((await fetch(`http://127.0.0.1:${one}/revalidate`, { method: "POST", body: JSON.stringify({ tag, profile }) })).status, 200);
+        const text = async (port, path) =>
+          /value:([\w -]+)/.exec(await (await fetch(`http://127.0.0.1:${port}${path}`)).text())?.[1];
+        const revalidate = async (tag, profile) =>
+          assert.equal(
+            (
+              await fetch(`http://127.0.0.1:${one}/revalidate`, {
+                method: "POST",
+                body: JSON.stringify({ tag, profile }),
+              })
+            ).status,
+            200,
+          );
         /** Waits until both show the same, and not what was there before. */
         const agree = async (path, before) => {
           for (let tries = 0; ; tries++) {
@@ -89,7 +99,11 @@ export async function check(folder, { served, shell }) {
             await new Promise((go) => setTimeout(go, 50));
           }
         };
-        for (const [path, tag] of [["/", "front"], ["/each", "part"], ["/data", "data"]]) {
+        for (const [path, tag] of [
+          ["/", "front"],
+          ["/each", "part"],
+          ["/data", "data"],
+        ]) {
           const first = await agree(path);
           assert.equal(await text(other, path), first, path);
           await revalidate(tag, { expire: 0 });

@@ -1,7 +1,18 @@
 // Makes a project of each kind in an empty folder, installs the packed package there and sees it answer: `node tests/projects/run.mjs
 // [word...]`. Prints how long it took from the empty folder to the first reply, and the bytes that a site ships.
 import { spawn } from "node:child_process";
-import { createReadStream, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync, statSync, writeFileSync } from "node:fs";
+import {
+  createReadStream,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { dirname, extname, join, normalize } from "node:path";
@@ -13,7 +24,12 @@ import { freePort } from "../js/ports.mjs";
 import { kinds } from "./kinds.mjs";
 
 const WANTED = "PONG 1";
-const types = { ".js": "text/javascript", ".mjs": "text/javascript", ".html": "text/html", ".wasm": "application/wasm" };
+const types = {
+  ".js": "text/javascript",
+  ".mjs": "text/javascript",
+  ".html": "text/html",
+  ".wasm": "application/wasm",
+};
 
 /** Tries the kinds; how many held. */
 export async function tryAll(names) {
@@ -33,8 +49,13 @@ export async function tryAll(names) {
       const { says, site } = kinds[name];
       const holds = says ? says.test(told) : told === WANTED;
       counts[holds ? "passed" : "failed"]++;
-      const shipped = holds && site ? `, ${Math.round(filesBelow(join(folder, site)).reduce((sum, file) => sum + gzipSync(readFileSync(join(folder, site, file))).length, 0) / 1024)} KB gzip` : "";
-      console.log(`${holds ? "ok  " : "FAIL"} ${name.padEnd(30)} ${((performance.now() - begun) / 1000).toFixed(1).padStart(5)} s${shipped}${holds ? (says ? "  (its error names the cure)" : "") : `\n${told}`}`);
+      const shipped =
+        holds && site
+          ? `, ${Math.round(filesBelow(join(folder, site)).reduce((sum, file) => sum + gzipSync(readFileSync(join(folder, site, file))).length, 0) / 1024)} KB gzip`
+          : "";
+      console.log(
+        `${holds ? "ok  " : "FAIL"} ${name.padEnd(30)} ${((performance.now() - begun) / 1000).toFixed(1).padStart(5)} s${shipped}${holds ? (says ? "  (its error names the cure)" : "") : `\n${told}`}`,
+      );
       rmSync(folder, { recursive: true, force: true });
     }
   } finally {
@@ -54,21 +75,47 @@ async function project({ packages, files, build, run, serve, site, check }, fold
   if (build) await shell(folder, `npx --no-install ${build}`);
   if (run) {
     const output = await shell(folder, `npx --no-install ${run}`);
-    return output.replace(/\x1b\[[\d;]*m/g, "").split("\n").map((line) => line.trim()).find((line) => line === WANTED || line.startsWith("failed: ")) ?? output;
+    return (
+      output
+        .replace(/\x1b\[[\d;]*m/g, "")
+        .split("\n")
+        .map((line) => line.trim())
+        .find((line) => line === WANTED || line.startsWith("failed: ")) ?? output
+    );
   }
   return serve ? served(folder, serve, (port) => title(browser, port)) : fromFiles(join(folder, site), browser);
 }
 
 /** Installs the packed package in a project, and `packages`, by name and version. */
 export async function install(folder, packages = {}) {
-  const tarball = join(installed(), readdirSync(installed()).find((file) => file.endsWith(".tgz")));
+  const tarball = join(
+    installed(),
+    readdirSync(installed()).find((file) => file.endsWith(".tgz")),
+  );
   const wanted = Object.entries(packages).map(([name, version]) => `${name}@${version}`);
-  await shell(folder, `npm install --no-audit --no-fund --prefer-offline --save-exact "${tarball}" ${wanted.join(" ")}`);
+  await shell(
+    folder,
+    `npm install --no-audit --no-fund --prefer-offline --save-exact "${tarball}" ${wanted.join(" ")}`,
+  );
 }
 
 /** A command's output; throws it where the command fails. */
 export function shell(cwd, command, port = "") {
-  const child = spawn(command, { cwd, shell: true, stdio: ["ignore", "pipe", "pipe"], detached: true, env: { ...process.env, CACHELET_PORT: port, CI: "true", NEXT_TELEMETRY_DISABLED: "1", WRANGLER_SEND_METRICS: "false", NODE_ENV: "", NODE_TEST_CONTEXT: undefined } });
+  const child = spawn(command, {
+    cwd,
+    shell: true,
+    stdio: ["ignore", "pipe", "pipe"],
+    detached: true,
+    env: {
+      ...process.env,
+      CACHELET_PORT: port,
+      CI: "true",
+      NEXT_TELEMETRY_DISABLED: "1",
+      WRANGLER_SEND_METRICS: "false",
+      NODE_ENV: "",
+      NODE_TEST_CONTEXT: undefined,
+    },
+  });
   let output = "";
   for (const stream of [child.stdout, child.stderr]) stream.setEncoding("utf8").on("data", (text) => (output += text));
   const end = () => {
@@ -117,7 +164,13 @@ export async function served(folder, command, visit) {
   try {
     for (let tries = 0; tries < 400; tries++) {
       if (ended) throw ended;
-      if (await fetch(`http://127.0.0.1:${port}/`).then(() => true, () => false)) return await visit(port);
+      if (
+        await fetch(`http://127.0.0.1:${port}/`).then(
+          () => true,
+          () => false,
+        )
+      )
+        return await visit(port);
       await new Promise((done) => setTimeout(done, 100));
     }
     throw new Error("it did not answer");
@@ -133,7 +186,9 @@ async function title(browser, port) {
   page.on("pageerror", (error) => errors.push(error.message));
   try {
     await page.goto(`http://127.0.0.1:${port}/`);
-    await page.waitForFunction(() => document.title && document.title !== "…", undefined, { timeout: 60_000 }).catch(() => {});
+    await page
+      .waitForFunction(() => document.title && document.title !== "…", undefined, { timeout: 60_000 })
+      .catch(() => {});
     return (await page.title()).replace(/^…$/, errors.join("\n") || "the page says nothing");
   } finally {
     await page.close();
@@ -142,7 +197,9 @@ async function title(browser, port) {
 
 if (process.argv[1] === import.meta.filename) {
   const words = process.argv.slice(2);
-  const { passed, failed } = await tryAll(Object.keys(kinds).filter((name) => words.length === 0 || words.some((word) => name.includes(word))));
+  const { passed, failed } = await tryAll(
+    Object.keys(kinds).filter((name) => words.length === 0 || words.some((word) => name.includes(word))),
+  );
   console.log(`${passed} passed, ${failed} failed, 0 skipped`);
   process.exitCode = failed > 0 ? 1 : 0;
 }

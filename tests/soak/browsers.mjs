@@ -54,14 +54,28 @@ async function serve() {
   const bundles = {};
   for (const [name, text] of Object.entries(scripts)) {
     writeFileSync(join(work, name), text);
-    bundles[name] = (await build({ entryPoints: [join(work, name)], bundle: true, write: false, format: "iife", target: "es2022", conditions: ["browser"], logLevel: "error", define: { "import.meta.url": "location.href" } })).outputFiles[0].text;
+    bundles[name] = (
+      await build({
+        entryPoints: [join(work, name)],
+        bundle: true,
+        write: false,
+        format: "iife",
+        target: "es2022",
+        conditions: ["browser"],
+        logLevel: "error",
+        define: { "import.meta.url": "location.href" },
+      })
+    ).outputFiles[0].text;
   }
   rmSync(work, { recursive: true });
   const wasm = readFileSync(new URL("../../dist/wasm/cachelet.wasm", import.meta.url));
   const server = createServer((request, response) => {
     if (request.url === "/cachelet.wasm") return response.setHeader("content-type", "application/wasm").end(wasm);
     response.setHeader("content-type", bundles[request.url] ? "text/javascript" : "text/html");
-    response.end(bundles[request.url] ?? '<!doctype html><meta charset="utf-8"><link rel="icon" href="data:,"><title>soak</title><script src="/page.js"></script>');
+    response.end(
+      bundles[request.url] ??
+        '<!doctype html><meta charset="utf-8"><link rel="icon" href="data:,"><title>soak</title><script src="/page.js"></script>',
+    );
   });
   await new Promise((listening) => server.listen(0, "127.0.0.1", listening));
   server.unref();
@@ -80,7 +94,8 @@ export async function start(kind, folder, seed) {
     return {
       ask: (name, ...args) => {
         // What a user does who clears a site's data.
-        if (name === "clear") return session.send("Storage.clearDataForOrigin", { origin: new URL(url).origin, storageTypes: "all" });
+        if (name === "clear")
+          return session.send("Storage.clearDataForOrigin", { origin: new URL(url).origin, storageTypes: "all" });
         return page.evaluate(([name, args]) => window.ask(name, args), [name, args]);
       },
       kill,

@@ -9,16 +9,23 @@ const { redis, cachelet } = served();
 /** With the version of RDB that each writes, and the newest that it reads. */
 const ours = { name: "Cachelet", start: cachelet, writes: 10, reads: 12 };
 const old = { name: "7.0", start: served(await oldRedis()).redis, writes: 10, reads: 10 };
-const kinds = [ours, old, { name: "7.4", start: redis, writes: 12, reads: 12 }, { name: "Valkey", start: served(join(await serverPrograms("valkey"), "valkey-server")).redis, writes: 11, reads: 11 }];
+const kinds = [
+  ours,
+  old,
+  { name: "7.4", start: redis, writes: 12, reads: 12 },
+  { name: "Valkey", start: served(join(await serverPrograms("valkey"), "valkey-server")).redis, writes: 11, reads: 11 },
+];
 
-const longer = (chains) => chains.flatMap((chain) => kinds.filter(({ reads }) => reads >= chain.at(-1).writes).map((kind) => [...chain, kind]));
+const longer = (chains) =>
+  chains.flatMap((chain) => kinds.filter(({ reads }) => reads >= chain.at(-1).writes).map((kind) => [...chain, kind]));
 const pairs = longer(kinds.map((kind) => [kind]));
 let seed = Number(process.env.CACHELET_SEED ?? 1);
 
 for (const order of [...pairs, ...longer(pairs)].filter((chain) => chain.includes(ours))) {
   test(order.map(({ name }) => name).join(" > "), async () => {
     const chain = await Promise.all(order.map(({ start }) => start("--repl-backlog-size", 16_384)));
-    const writeSome = () => Promise.all([seed++, seed++].map((from) => write(chain[0], writer(from, { timedFields: false }), 500)));
+    const writeSome = () =>
+      Promise.all([seed++, seed++].map((from) => write(chain[0], writer(from, { timedFields: false }), 500)));
     const cut = () => Promise.all(chain.slice(0, -1).map((server) => server.call("CLIENT", "KILL", "TYPE", "replica")));
     await writeSome();
     for (let at = 1; at < chain.length; at++) await follow(chain[at], chain[at - 1]);
@@ -28,7 +35,9 @@ for (const order of [...pairs, ...longer(pairs)].filter((chain) => chain.include
     await writeSome();
     process.kill(pid, "SIGCONT");
     // The digest of 7.0 has scores in other digits: a 7.4 that follows it speaks for it.
-    const speakers = await Promise.all(chain.map((server, at) => (order[at] === old ? redis("--replicaof", "127.0.0.1", server.port) : server)));
+    const speakers = await Promise.all(
+      chain.map((server, at) => (order[at] === old ? redis("--replicaof", "127.0.0.1", server.port) : server)),
+    );
     await settled(...speakers);
     await writeSome();
     await settled(...speakers);

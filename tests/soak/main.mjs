@@ -29,7 +29,16 @@ if (unknown.length > 0) {
 
 /** Soaks one store in a process of its own; what came of it. */
 async function soaked(kind) {
-  const child = spawn(process.execPath, [fileURLToPath(new URL("store.mjs", import.meta.url)), kind, String(minutes * 60), String(seed + KINDS.indexOf(kind))], { stdio: ["ignore", "pipe", "inherit"] });
+  const child = spawn(
+    process.execPath,
+    [
+      fileURLToPath(new URL("store.mjs", import.meta.url)),
+      kind,
+      String(minutes * 60),
+      String(seed + KINDS.indexOf(kind)),
+    ],
+    { stdio: ["ignore", "pipe", "inherit"] },
+  );
   const ended = new Promise((done) => child.once("close", (code, signal) => done(signal ?? code)));
   let result;
   for await (const line of createInterface({ input: child.stdout })) {
@@ -43,7 +52,10 @@ async function soaked(kind) {
 console.log(`seed ${seed}, ${minutes} minutes`);
 const results = await Promise.all((args.length > 0 ? args : KINDS).map(soaked));
 const columns = ["kills", "closes", "full", "cleared", "deleted", "snapshots", "acknowledged", "refused", "lost"];
-const row = (cells) => console.log(cells.map((cell, index) => (index === 0 ? String(cell).padEnd(15) : String(cell ?? "-").padStart(13))).join(""));
+const row = (cells) =>
+  console.log(
+    cells.map((cell, index) => (index === 0 ? String(cell).padEnd(15) : String(cell ?? "-").padStart(13))).join(""),
+  );
 console.log("\ndeleted: by Chromium, which found its files damaged after it was killed, and said so\n");
 row(["store", ...columns, "found"]);
 for (const result of results) row([result.kind, ...columns.map((name) => result[name]), result.found.length]);

@@ -23,13 +23,25 @@ const kinds = [
   (key, n, random) => [["SET", key("string"), "x".repeat(random(40) === 0 ? 90_000 : 2000), "PXAT", FAR + n]],
   (key) => [["INCR", key("counter")]],
   (key, n, random) => [["APPEND", key("appended"), `${n},`], ...(random(10) === 0 ? [["DEL", key("appended")]] : [])],
-  (key, n) => [["RPUSH", key("list"), n, `element ${n}`], ["LTRIM", key("list"), -60, -1]],
+  (key, n) => [
+    ["RPUSH", key("list"), n, `element ${n}`],
+    ["LTRIM", key("list"), -60, -1],
+  ],
   (key) => [["LPOP", key("list"), 3]],
   (key, n, random) => [["HSET", key("hash"), `f${random(50)}`, n, `f${random(50)}`, "w".repeat(random(100))]],
-  (key, n, random) => [["HSET", key("fields"), `f${random(9)}`, n], ["HPEXPIREAT", key("fields"), FAR + n, "FIELDS", 1, `f${random(9)}`]],
+  (key, n, random) => [
+    ["HSET", key("fields"), `f${random(9)}`, n],
+    ["HPEXPIREAT", key("fields"), FAR + n, "FIELDS", 1, `f${random(9)}`],
+  ],
   (key, n, random) => [["HDEL", key("hash"), `f${random(50)}`, `f${random(50)}`]],
-  (key, n, random) => [["SADD", key("set"), random(1000), `m${random(100)}`], ["SREM", key("set"), random(1000)]],
-  (key, n, random) => [["ZADD", key("sorted"), random(1000) / 4, `m${random(100)}`], ["ZREMRANGEBYRANK", key("sorted"), 80, -1]],
+  (key, n, random) => [
+    ["SADD", key("set"), random(1000), `m${random(100)}`],
+    ["SREM", key("set"), random(1000)],
+  ],
+  (key, n, random) => [
+    ["ZADD", key("sorted"), random(1000) / 4, `m${random(100)}`],
+    ["ZREMRANGEBYRANK", key("sorted"), 80, -1],
+  ],
   (key, n, random, place) => [["XADD", key("stream"), "MAXLEN", 40, `${n + 1}-${place}`, "n", n]],
   (key, n, random) => [["DEL", key("list"), key("set"), key("string")].slice(0, 2 + random(3))],
   (key) => [["COPY", key("hash"), key("copied hash"), "REPLACE"]],
@@ -39,7 +51,9 @@ const kinds = [
 export function commandsOf(lane, number, seed) {
   const random = chances(seed + Math.imul(number, 7919) + lane.charCodeAt(0) * 104_729);
   const key = (name) => `${lane}:${name}:${random(6)}`;
-  const commands = Array.from({ length: 1 + random(3) }, (_, place) => kinds[random(kinds.length)](key, number, random, place)).flat();
+  const commands = Array.from({ length: 1 + random(3) }, (_, place) =>
+    kinds[random(kinds.length)](key, number, random, place),
+  ).flat();
   return [...commands, ["SET", `${lane}:at`, number]];
 }
 

@@ -7,12 +7,20 @@ import { fileURLToPath } from "node:url";
 
 const program = fileURLToPath(new URL("process.mjs", import.meta.url));
 const deno = process.env.CACHELET_DENO ?? fileURLToPath(new URL("../../node_modules/.bin/deno", import.meta.url));
-const commands = { "files-node": [process.execPath], "files-deno": [deno, "run", "-A", "--quiet"], "deno-kv": [deno, "run", "-A", "--quiet", "--unstable-kv"] };
+const commands = {
+  "files-node": [process.execPath],
+  "files-deno": [deno, "run", "-A", "--quiet"],
+  "deno-kv": [deno, "run", "-A", "--quiet", "--unstable-kv"],
+};
 
 /** Starts the program on what is in `folder`. */
 export async function start(kind, folder, seed) {
   const [command, ...before] = commands[kind];
-  const child = spawn(command, [...before, program, kind, join(folder, kind === "deno-kv" ? "kv.db" : "data"), String(seed)], { stdio: ["pipe", "pipe", "inherit"], env: { ...process.env, NO_COLOR: "1" } });
+  const child = spawn(
+    command,
+    [...before, program, kind, join(folder, kind === "deno-kv" ? "kv.db" : "data"), String(seed)],
+    { stdio: ["pipe", "pipe", "inherit"], env: { ...process.env, NO_COLOR: "1" } },
+  );
   const waiting = new Map();
   let last = 0;
   const ended = new Promise((done) => child.once("close", done)).then(() => {

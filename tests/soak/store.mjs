@@ -63,14 +63,16 @@ class Expected {
   /** How it differs from contents that hold the steps up to `found`. */
   async differences(contents, found, seed) {
     for (const [lane, last] of Object.entries(found)) {
-      for (; this.at[lane] < last; ) {
+      for (; this.at[lane] < last;) {
         const multi = this.#db.multi();
         for (const command of commandsOf(lane, ++this.at[lane], seed)) multi.call(...command);
         multi.exec();
       }
     }
     // An encoding is chosen anew when a value is loaded.
-    const plain = ({ 0: keys = {} }) => ({ 0: Object.fromEntries(Object.entries(keys).map(([name, { encoding, ...key }]) => [name, key])) });
+    const plain = ({ 0: keys = {} }) => ({
+      0: Object.fromEntries(Object.entries(keys).map(([name, { encoding, ...key }]) => [name, key])),
+    });
     return differences(plain(contents), plain(await contentsOf(this.#db, 1)));
   }
 
@@ -84,7 +86,21 @@ async function soak(kind, seconds, seed) {
   const { start } = await drive();
   const lanes = LANES.slice(0, count);
   const random = chances(seed);
-  const result = { kind, seed, lives: 0, kills: 0, closes: 0, full: 0, cleared: 0, deleted: 0, snapshots: 0, acknowledged: 0, refused: 0, lost: 0, found: [] };
+  const result = {
+    kind,
+    seed,
+    lives: 0,
+    kills: 0,
+    closes: 0,
+    full: 0,
+    cleared: 0,
+    deleted: 0,
+    snapshots: 0,
+    acknowledged: 0,
+    refused: 0,
+    lost: 0,
+    found: [],
+  };
   const refusals = new Map();
   const all = (value) => Object.fromEntries(lanes.map((lane) => [lane, value]));
   let place;
@@ -114,10 +130,23 @@ async function soak(kind, seconds, seed) {
     const told = [];
     for (const one of expected) {
       // A lane that nobody wrote to since the data was cleared is not there.
-      const isThere = Object.fromEntries(lanes.map((lane) => [lane, found[lane] < 0 && one.isCleared && acknowledged[lane] <= one.from[lane] ? one.at[lane] : found[lane]]));
+      const isThere = Object.fromEntries(
+        lanes.map((lane) => [
+          lane,
+          found[lane] < 0 && one.isCleared && acknowledged[lane] <= one.from[lane] ? one.at[lane] : found[lane],
+        ]),
+      );
       const missing = lanes.filter((lane) => isThere[lane] < Math.max(acknowledged[lane], one.at[lane]));
       const more = lanes.filter((lane) => isThere[lane] > sent[lane]);
-      const how = missing.length > 0 || more.length > 0 ? missing.concat(more).map((lane) => `lane ${lane} is at ${found[lane]}, where ${acknowledged[lane]} was acknowledged and ${sent[lane]} sent`) : await one.differences(contents, isThere, seed);
+      const how =
+        missing.length > 0 || more.length > 0
+          ? missing
+              .concat(more)
+              .map(
+                (lane) =>
+                  `lane ${lane} is at ${found[lane]}, where ${acknowledged[lane]} was acknowledged and ${sent[lane]} sent`,
+              )
+          : await one.differences(contents, isThere, seed);
       if (how.length === 0) {
         for (const other of expected) if (other !== one) other.close();
         expected = [one];
@@ -136,7 +165,7 @@ async function soak(kind, seconds, seed) {
   while (Date.now() < until) {
     result.lives++;
     let life;
-    for (const late = Date.now() + PATIENCE; !life; ) {
+    for (const late = Date.now() + PATIENCE; !life;) {
       try {
         life = await start(kind, place.path, seed);
       } catch (error) {
@@ -201,12 +230,13 @@ async function soak(kind, seconds, seed) {
         const kindOf = why.replace(/\d+/g, "N").slice(0, 160);
         refusals.set(kindOf, (refusals.get(kindOf) ?? 0) + 1);
         // Whether the step that failed was done is for the database to say.
-        for (let known = false; !known && !isOver; ) {
+        for (let known = false; !known && !isOver;) {
           await pause(50);
           const there = await inTime(life.ask("at", lane)).catch(() => undefined);
           if (there === undefined || isOver) continue;
           known = true;
-          if (there < at && !(there < 0 && expected.length > 1)) report(`lane ${lane} went back to ${there}, where ${at} was acknowledged`);
+          if (there < at && !(there < 0 && expected.length > 1))
+            report(`lane ${lane} went back to ${there}, where ${at} was acknowledged`);
           else at = Math.max(at, there);
           sent[lane] = at;
         }
@@ -214,7 +244,7 @@ async function soak(kind, seconds, seed) {
     });
     const idle = async () => {
       isPaused = true;
-      for (const late = Date.now() + PATIENCE; busy.size > 0 && Date.now() < late; ) await pause(5);
+      for (const late = Date.now() + PATIENCE; busy.size > 0 && Date.now() < late;) await pause(5);
     };
     /** Whether every lane is acknowledged something again. */
     const goesOn = async (after) => {
@@ -261,7 +291,10 @@ async function soak(kind, seconds, seed) {
       isOver = true;
       result.closes++;
       past.push("closed");
-      await Promise.race([life.ask("close").catch((error) => report(`it cannot be closed: ${error.message}`)), pause(PATIENCE)]);
+      await Promise.race([
+        life.ask("close").catch((error) => report(`it cannot be closed: ${error.message}`)),
+        pause(PATIENCE),
+      ]);
     } else {
       result.kills++;
       past.push("killed");

@@ -48,7 +48,16 @@ async function bundle() {
   const work = mkdtempSync(join(tmpdir(), "cachelet-soak-"));
   try {
     writeFileSync(join(work, "worker.mjs"), source);
-    const { outputFiles } = await build({ entryPoints: [join(work, "worker.mjs")], bundle: true, write: false, format: "esm", target: "es2022", conditions: ["workerd"], external: ["*.wasm", "cloudflare:*"], logLevel: "error" });
+    const { outputFiles } = await build({
+      entryPoints: [join(work, "worker.mjs")],
+      bundle: true,
+      write: false,
+      format: "esm",
+      target: "es2022",
+      conditions: ["workerd"],
+      external: ["*.wasm", "cloudflare:*"],
+      logLevel: "error",
+    });
     return outputFiles[0].text;
   } finally {
     rmSync(work, { recursive: true });
@@ -74,7 +83,11 @@ export async function start(kind, folder, seed) {
     compatibilityDate: "2026-04-01",
     modules: [
       { type: "ESModule", path: "platform/worker.mjs", contents: bundled },
-      { type: "CompiledWasm", path: "wasm/cachelet.wasm", contents: readFileSync(new URL("../../dist/wasm/cachelet.wasm", import.meta.url)) },
+      {
+        type: "CompiledWasm",
+        path: "wasm/cachelet.wasm",
+        contents: readFileSync(new URL("../../dist/wasm/cachelet.wasm", import.meta.url)),
+      },
     ],
     modulesRoot: "/",
     handleRuntimeStdio: (stdout, stderr) => (stdout.resume(), stderr.resume()),

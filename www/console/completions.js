@@ -58,13 +58,20 @@ export class Completions {
   about(line) {
     const words = line.split(/\s+/).filter(Boolean);
     const [command] = this.#command(words);
-    return command ? `${command.name.replace("|", " ").toUpperCase()}: ${command.summary} Since ${command.since}, ${command.cost}` : "";
+    return command
+      ? `${command.name.replace("|", " ").toUpperCase()}: ${command.summary} Since ${command.since}, ${command.cost}`
+      : "";
   }
 
   /** The commands that a line may be the beginning of. */
   starting(line) {
     const start = line.trimStart().toLowerCase();
-    return start === "" ? [] : [...this.#commands.keys()].filter((name) => name.startsWith(start) && name !== start.trimEnd()).map((name) => name.toUpperCase()).sort();
+    return start === ""
+      ? []
+      : [...this.#commands.keys()]
+          .filter((name) => name.startsWith(start) && name !== start.trimEnd())
+          .map((name) => name.toUpperCase())
+          .sort();
   }
 
   /** Whether Tab has something to complete: only the name does, so that Tab leaves a prompt with arguments. */
@@ -77,10 +84,18 @@ export class Completions {
     if (this.chosen < 0) {
       this.#typed = line;
       const start = line.trimStart().toLowerCase();
-      this.choices = [...this.#commands.keys()].filter((name) => name.startsWith(start)).map((name) => name.toUpperCase()).sort();
+      this.choices = [...this.#commands.keys()]
+        .filter((name) => name.startsWith(start))
+        .map((name) => name.toUpperCase())
+        .sort();
     }
     if (this.choices.length === 0) return line;
-    this.chosen = this.chosen < 0 ? (step > 0 ? 0 : this.choices.length - 1) : (this.chosen + step + this.choices.length) % this.choices.length;
-    return this.choices.length === 1 ? `${this.choices[0]} ` : this.choices[this.chosen] ?? this.#typed;
+    this.chosen =
+      this.chosen < 0
+        ? step > 0
+          ? 0
+          : this.choices.length - 1
+        : (this.chosen + step + this.choices.length) % this.choices.length;
+    return this.choices.length === 1 ? `${this.choices[0]} ` : (this.choices[this.chosen] ?? this.#typed);
   }
 }

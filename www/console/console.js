@@ -16,11 +16,14 @@ const prompt = ({ db, tx, name = "cachelet" }) => `${name}${db ? `[${db}]` : ""}
 const buttonOf = (name) => `console-${name.toLowerCase()}`;
 
 /** A text whose long lines are cut: who reads a value of 10 KB sees that it is one. */
-const brief = (text) => text.replace(/^.{2000,}$/gm, (line) => `${line.slice(0, 200)}… (${line.length.toLocaleString("en")} characters)`);
+const brief = (text) =>
+  text.replace(/^.{2000,}$/gm, (line) => `${line.slice(0, 200)}… (${line.length.toLocaleString("en")} characters)`);
 
 export class Console {
   active = "A";
-  #idle = isTouched.matches ? "Type a command, or HELP." : "Type a command, like SET greeting hello. Tab completes, HELP tells more.";
+  #idle = isTouched.matches
+    ? "Type a command, or HELP."
+    : "Type a command, like SET greeting hello. Tab completes, HELP tells more.";
   #history = new History();
   #completions = new Completions([]);
   /** What was logged last, and how often in a row. */
@@ -69,7 +72,10 @@ export class Console {
       this.#look();
     });
     line.addEventListener("paste", (event) => {
-      const lines = event.clipboardData.getData("text").split(/\r?\n/).filter((one) => one.trim());
+      const lines = event.clipboardData
+        .getData("text")
+        .split(/\r?\n/)
+        .filter((one) => one.trim());
       if (lines.length < 2) return;
       event.preventDefault();
       for (const one of lines) this.#enter(one.replace(/^(?:\S*> |\$ redis-cli )/, ""));
@@ -94,9 +100,14 @@ export class Console {
     if (word === "") return this.onEmpty();
     if (word === "clear") return this.#clear();
     this.#history.add(typed);
-    if (word === "?" || word === "help") return this.#say("HELP SET tells about a command. Tab completes, the arrows walk through what was typed, Ctrl+C ends a wait, 10x INCR n repeats.");
-    if (word.startsWith("help ")) return this.#say(this.#completions.about(typed.trim().slice(5)) || "There is no such command.");
-    if (word === "exit" || word === "quit") return this.#say("This console lives as long as the page does. Close the tab, or go on.");
+    if (word === "?" || word === "help")
+      return this.#say(
+        "HELP SET tells about a command. Tab completes, the arrows walk through what was typed, Ctrl+C ends a wait, 10x INCR n repeats.",
+      );
+    if (word.startsWith("help "))
+      return this.#say(this.#completions.about(typed.trim().slice(5)) || "There is no such command.");
+    if (word === "exit" || word === "quit")
+      return this.#say("This console lives as long as the page does. Close the tab, or go on.");
     this.run(typed, this.active);
   }
 
@@ -113,7 +124,12 @@ export class Console {
     } else if (event.ctrlKey && event.key === "l") {
       event.preventDefault();
       this.#clear();
-    } else if (event.ctrlKey && event.key === "c" && line.selectionStart === line.selectionEnd && getSelection()?.isCollapsed !== false) {
+    } else if (
+      event.ctrlKey &&
+      event.key === "c" &&
+      line.selectionStart === line.selectionEnd &&
+      getSelection()?.isCollapsed !== false
+    ) {
       event.preventDefault();
       if (line.value) line.value = "";
       else this.interrupt(this.active);
@@ -139,7 +155,8 @@ export class Console {
       ...names.map((name) => {
         const button = Object.assign(document.createElement("button"), { id: buttonOf(name), textContent: name });
         // Two are two clients of one server; more are a server each, and have no room for more than its name.
-        if (names.length === 2) button.prepend(Object.assign(document.createElement("span"), { textContent: "Console " }));
+        if (names.length === 2)
+          button.prepend(Object.assign(document.createElement("span"), { textContent: "Console " }));
         return button;
       }),
     );
@@ -168,7 +185,11 @@ export class Console {
       mark.textContent = prompt(state);
       this.#log([mark, ` ${sent}`], "sent");
     } else if (fault !== undefined) this.#log([`(error) ${fault}`], "error");
-    else this.#log([brief(isText && node.type !== "error" ? decoder.decode(printRaw(node)).trimEnd() : print(node))], node.type === "error" ? "error" : node.type === "push" ? "push" : "reply");
+    else
+      this.#log(
+        [brief(isText && node.type !== "error" ? decoder.decode(printRaw(node)).trimEnd() : print(node))],
+        node.type === "error" ? "error" : node.type === "push" ? "push" : "reply",
+      );
   }
 
   #say(text) {
@@ -179,7 +200,9 @@ export class Console {
     const text = kind === "reply" || kind === "error" ? content[0] : "";
     if (text && text === this.#last.text) {
       // Sixty times the same is one line.
-      const count = $("log").lastElementChild.querySelector("small") ?? $("log").lastElementChild.appendChild(document.createElement("small"));
+      const count =
+        $("log").lastElementChild.querySelector("small") ??
+        $("log").lastElementChild.appendChild(document.createElement("small"));
       count.textContent = ` × ${++this.#last.times}`;
       return;
     }
@@ -224,7 +247,9 @@ export class Console {
   #look() {
     const { chosen } = this.#completions;
     // Keyboards on glass have no Tab: there the names stand ready to be tapped.
-    const choices = isTouched.matches ? this.#completions.starting(this.line.value).slice(0, 8) : this.#completions.choices;
+    const choices = isTouched.matches
+      ? this.#completions.starting(this.line.value).slice(0, 8)
+      : this.#completions.choices;
     $("hint").textContent = this.#completions.hint(this.line.value);
     $("about").textContent = this.#completions.about(this.line.value) || this.#idle;
     $("choices").hidden = choices.length < (isTouched.matches ? 1 : 2);

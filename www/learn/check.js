@@ -2,7 +2,11 @@
 import { textOf } from "./replies.js";
 
 /** Where a step begins. */
-export const mark = (world) => ({ units: world.units.length, replies: world.replies.length, controls: world.controls.length });
+export const mark = (world) => ({
+  units: world.units.length,
+  replies: world.replies.length,
+  controls: world.controls.length,
+});
 
 const patterns = new Map();
 
@@ -10,7 +14,10 @@ const patterns = new Map();
 export function matches(glob, text) {
   let pattern = patterns.get(glob);
   if (!pattern) {
-    const source = glob.replace(/[.+^${}()|[\]\\]/g, "\\$&").replaceAll("*", ".*").replaceAll("?", ".");
+    const source = glob
+      .replace(/[.+^${}()|[\]\\]/g, "\\$&")
+      .replaceAll("*", ".*")
+      .replaceAll("?", ".");
     patterns.set(glob, (pattern = new RegExp(`^${source}$`, "s")));
   }
   return pattern.test(text);
@@ -38,4 +45,5 @@ const kinds = {
 };
 
 /** Whether conditions hold, `since` being the step's {@link mark}. */
-export const holds = (world, conditions, since) => conditions.some((all) => all.every((one) => kinds[one.kind](world, one, since) !== one.not));
+export const holds = (world, conditions, since) =>
+  conditions.some((all) => all.every((one) => kinds[one.kind](world, one, since) !== one.not));

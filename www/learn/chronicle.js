@@ -22,7 +22,10 @@ const WORDS = [
   [/^Failover election won/, () => ["got the majority, and became a master"]],
   [/^Cluster state changed: ok/, () => ["saw all slots served"]],
   [/^Cluster state changed: fail/, () => ["stopped serving: slots are missing"]],
-  [/^Configuration change detected\. Reconfiguring myself as a replica/, () => ["lost its slots, and followed who has them"]],
+  [
+    /^Configuration change detected\. Reconfiguring myself as a replica/,
+    () => ["lost its slots, and followed who has them"],
+  ],
 ];
 
 const list = (names) => names.join(", ").replace(/, ([^,]*)$/, " and $1");
@@ -47,7 +50,9 @@ export class Chronicle {
       const found = pattern.exec(line);
       if (!found) continue;
       const [what, end, who = me] = say(found.slice(1).map((word) => this.nameOf(word) ?? word));
-      const last = this.events.findLast((event) => event.who.includes(who) && (event.what === what || event.what === end));
+      const last = this.events.findLast(
+        (event) => event.who.includes(who) && (event.what === what || event.what === end),
+      );
       // A sentinel that forgets says it again.
       if (end && last?.what === what) return;
       const together = this.events.findLast((event) => event.what === what && at - event.at < TOGETHER);

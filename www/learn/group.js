@@ -31,7 +31,12 @@ const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
 /** The id of a server: forty hexadecimal digits that show whose they are. */
-const idOf = (name) => [...encoder.encode(name)].map((byte) => byte.toString(16)).join("").repeat(20).slice(0, 40);
+const idOf = (name) =>
+  [...encoder.encode(name)]
+    .map((byte) => byte.toString(16))
+    .join("")
+    .repeat(20)
+    .slice(0, 40);
 
 /** One server: a process, what it keeps in its configuration file, and its sessions. */
 class Server {
@@ -89,14 +94,20 @@ class Server {
   /** A sentinel's lines of its configuration file: those that it has written, or the first ones, which know everybody. */
   #watched() {
     const written = this.files.get("sentinel save");
-    if (written) return decoder.decode(written).split("\n").map((line) => line.split("\0"));
+    if (written)
+      return decoder
+        .decode(written)
+        .split("\n")
+        .map((line) => line.split("\0"));
     const [master, ...others] = this.group.servers.filter((server) => server !== this);
     return [
       ["myid", idOf(this.name)],
       ["monitor", MAIN, master.ip, "6379", "2"],
       ["down-after-milliseconds", MAIN, String(PATIENCE)],
       ["failover-timeout", MAIN, "5000"],
-      ...others.map(({ name, ip, isSentinel }) => (isSentinel ? ["known-sentinel", MAIN, ip, "26379", idOf(name)] : ["known-replica", MAIN, ip, "6379"])),
+      ...others.map(({ name, ip, isSentinel }) =>
+        isSentinel ? ["known-sentinel", MAIN, ip, "26379", idOf(name)] : ["known-replica", MAIN, ip, "6379"],
+      ),
     ];
   }
 
@@ -113,10 +124,12 @@ class Server {
     if (this.#reader?.of !== this.db) {
       const client = this.db.client();
       client.call("READONLY");
-      const get = (_, name) => (...args) => {
-        client.call("ASKING");
-        return client[name](...args);
-      };
+      const get =
+        (_, name) =>
+        (...args) => {
+          client.call("ASKING");
+          return client[name](...args);
+        };
       this.#reader = { of: this.db, client: new Proxy(client, { get }) };
     }
     return this.#reader.client;
@@ -145,7 +158,9 @@ export class Group extends Machine {
     super();
     Object.assign(this, { open, seed, isCluster: kind === "cluster" });
     const shards = words.map((word) => word.replace("+", "").split(":"));
-    this.servers = shards.flatMap((names, shade) => names.map((name) => [name, shade])).map(([name, shade], at) => new Server(this, name, at + 1, shade));
+    this.servers = shards
+      .flatMap((names, shade) => names.map((name) => [name, shade]))
+      .map(([name, shade], at) => new Server(this, name, at + 1, shade));
     this.consoles = [...this.servers.map(({ name }) => name), ...(this.isCluster ? [APP] : [])];
     if (this.isCluster) this.#share(shards.filter((_, at) => !words[at].startsWith("+")));
     else this.#follow(shards);
@@ -174,8 +189,12 @@ export class Group extends Machine {
       const master = this.named(first);
       master.isSentinel = replicas.length === 0;
       // Which one takes over is no chance.
-      replicas.forEach((name, at) => (this.named(name).config = { replicaof: `${master.ip} 6379`, "replica-priority": 10 * (at + 1) }));
-      if (!master.isSentinel) for (const name of [first, ...replicas]) Object.assign(this.named(name).config, { "repl-diskless-sync-delay": 0 });
+      replicas.forEach(
+        (name, at) => (this.named(name).config = { replicaof: `${master.ip} 6379`, "replica-priority": 10 * (at + 1) }),
+      );
+      if (!master.isSentinel)
+        for (const name of [first, ...replicas])
+          Object.assign(this.named(name).config, { "repl-diskless-sync-delay": 0 });
     }
   }
 
@@ -194,7 +213,10 @@ export class Group extends Machine {
       server.config = { "cluster-enabled": "yes", "cluster-node-timeout": PATIENCE, "repl-diskless-sync-delay": 0 };
       const alone = `${idOf(server.name)} ${server.address}@16379,,tls-port=0,shard-id=${idOf(server.name)} myself,master - 0 0 0 connected\n`;
       const known = all.includes(server) ? all.map((one) => line(one, server)) : [alone];
-      server.files.set("cluster save", encoder.encode(`${known.join("")}vars currentEpoch ${shards.length} lastVoteEpoch 0\n`));
+      server.files.set(
+        "cluster save",
+        encoder.encode(`${known.join("")}vars currentEpoch ${shards.length} lastVoteEpoch 0\n`),
+      );
     }
   }
 
@@ -205,7 +227,10 @@ export class Group extends Machine {
     const isReady = (server) => {
       if (server.isSentinel) return server.call("INFO", "sentinel").includes(all);
       const [role, , , link] = server.call("ROLE");
-      return (role === "master" || link === "connected") && (!this.isCluster || /cluster_state:ok|known_nodes:1\r/.test(server.call("CLUSTER", "INFO")));
+      return (
+        (role === "master" || link === "connected") &&
+        (!this.isCluster || /cluster_state:ok|known_nodes:1\r/.test(server.call("CLUSTER", "INFO")))
+      );
     };
     this.network.settle();
     for (let waited = 0; !this.servers.every(isReady) && waited < SETTLING; waited += 500) this.network.pass(500);
@@ -230,7 +255,19 @@ export class Group extends Machine {
   look() {
     return this.servers.map((server) => {
       const { name, ip, shade, isUp, isCut, isSentinel } = server;
-      const about = { name, ip, shade, isUp, isCut, isLinked: true, role: isSentinel ? "sentinel" : "master", slots: [], moving: [], keys: [], epoch: 0 };
+      const about = {
+        name,
+        ip,
+        shade,
+        isUp,
+        isCut,
+        isLinked: true,
+        role: isSentinel ? "sentinel" : "master",
+        slots: [],
+        moving: [],
+        keys: [],
+        epoch: 0,
+      };
       try {
         return isUp ? this.#lookAt(server, about) : about;
       } catch (error) {
@@ -240,24 +277,38 @@ export class Group extends Machine {
   }
 
   #lookAt(server, about) {
-    if (server.isSentinel) return { ...about, of: this.at(server.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", MAIN)?.[0])?.name };
+    if (server.isSentinel)
+      return { ...about, of: this.at(server.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", MAIN)?.[0])?.name };
     const [role, master, , link] = server.call("ROLE");
-    if (role !== "master") Object.assign(about, { role: "replica", of: this.at(master)?.name, isLinked: link === "connected" });
+    if (role !== "master")
+      Object.assign(about, { role: "replica", of: this.at(master)?.name, isLinked: link === "connected" });
     about.count = server.call("DBSIZE");
     if (!this.isCluster) return about;
-    const lines = server.call("CLUSTER", "NODES").trim().split("\n").map((line) => line.split(" "));
+    const lines = server
+      .call("CLUSTER", "NODES")
+      .trim()
+      .split("\n")
+      .map((line) => line.split(" "));
     const [, , , , , , epoch, , ...owned] = lines.find(([, , flags]) => flags.includes("myself"));
     const other = (id) => this.servers.find((one) => idOf(one.name) === id)?.name;
     return {
       ...about,
       isAlone: lines.length === 1,
       epoch: Number(epoch),
-      slots: owned.filter((range) => !range.startsWith("[")).map((range) => range.split("-").map(Number)).map(([first, last = first]) => [first, last]),
+      slots: owned
+        .filter((range) => !range.startsWith("["))
+        .map((range) => range.split("-").map(Number))
+        .map(([first, last = first]) => [first, last]),
       moving: owned.flatMap((word) => {
         const [, slot, way, id] = /^\[(\d+)-([<>])-(\w+)\]$/.exec(word) ?? [];
         return slot ? [`slot ${slot} ${way === ">" ? "goes to" : "comes from"} ${other(id)}`] : [];
       }),
-      keys: role === "master" ? server.call("SCAN", 0, "COUNT", DOTS)[1].map((key) => ({ key, slot: server.call("CLUSTER", "KEYSLOT", key) })) : [],
+      keys:
+        role === "master"
+          ? server
+              .call("SCAN", 0, "COUNT", DOTS)[1]
+              .map((key) => ({ key, slot: server.call("CLUSTER", "KEYSLOT", key) }))
+          : [],
     };
   }
 
@@ -268,8 +319,12 @@ export class Group extends Machine {
   dangers(console) {
     const server = this.named(console);
     if (!server) return [];
-    const life = server.isUp ? ["kill", `kill ${console}`, `Kill ${console}`, "Its process ends without a word"] : ["start", `start ${console}`, `Start ${console}`, "Its process starts again"];
-    const cable = server.isCut ? ["join", `join ${console}`, `Reconnect ${console}`, "Puts its cable back"] : ["cut", `cut ${console}`, `Cut ${console} off`, "Pulls its cable: only this console still reaches it"];
+    const life = server.isUp
+      ? ["kill", `kill ${console}`, `Kill ${console}`, "Its process ends without a word"]
+      : ["start", `start ${console}`, `Start ${console}`, "Its process starts again"];
+    const cable = server.isCut
+      ? ["join", `join ${console}`, `Reconnect ${console}`, "Puts its cable back"]
+      : ["cut", `cut ${console}`, `Cut ${console} off`, "Pulls its cable: only this console still reaches it"];
     return [life, cable];
   }
 
@@ -386,7 +441,15 @@ export class Group extends Machine {
     if (how === "kill") server.db.instance.close();
     else if (how !== "start") this.network.cut(server.ip, how === "cut");
     else if (!server.isUp) server.start();
-    this.#chronicle.add(this.now, { kill: `${whom} is killed`, start: `${whom} starts again`, cut: `${whom} is cut off`, join: `${whom} is connected again` }[how]);
+    this.#chronicle.add(
+      this.now,
+      {
+        kill: `${whom} is killed`,
+        start: `${whom} starts again`,
+        cut: `${whom} is cut off`,
+        join: `${whom} is connected again`,
+      }[how],
+    );
     this.network.settle();
   }
 

@@ -29,7 +29,16 @@ const KINDS = { type: 3, run: 3, flow: 2, next: 1, break: 2 };
 
 /** Entries that a journal can have; others come from elsewhere, or from a later version. */
 export const sound = (entries) =>
-  Array.isArray(entries) ? entries.filter((entry) => Array.isArray(entry) && KINDS[entry[0]] === entry.length && entry.slice(1).every((part) => typeof part === "string" || (Number.isFinite(part) && part >= 0 && part < 1e10))) : [];
+  Array.isArray(entries)
+    ? entries.filter(
+        (entry) =>
+          Array.isArray(entry) &&
+          KINDS[entry[0]] === entry.length &&
+          entry
+            .slice(1)
+            .every((part) => typeof part === "string" || (Number.isFinite(part) && part >= 0 && part < 1e10)),
+      )
+    : [];
 
 /** The lesson and the journal of the last visit. */
 export function kept() {
@@ -38,7 +47,8 @@ export function kept() {
 }
 
 /** Entries without those that carry a password: for what is stored or handed on. */
-export const harmless = (entries) => entries.filter(([kind, , line]) => !(kind === "type" || kind === "run") || !isSecret(line));
+export const harmless = (entries) =>
+  entries.filter(([kind, , line]) => !(kind === "type" || kind === "run") || !isSecret(line));
 
 export const keep = (lesson, entries) => write(PLAY, { lesson, entries: harmless(entries) });
 

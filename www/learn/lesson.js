@@ -30,7 +30,19 @@ export const conditions = (text) => text.split(" || ").map((all) => all.split(" 
 
 /** @returns {Lesson} */
 export function readLesson(id, text) {
-  const lesson = { id, title: "", chapter: "", idea: "", server: undefined, group: undefined, view: "keys", isStill: false, given: [], steps: [], notes: [] };
+  const lesson = {
+    id,
+    title: "",
+    chapter: "",
+    idea: "",
+    server: undefined,
+    group: undefined,
+    view: "keys",
+    isStill: false,
+    given: [],
+    steps: [],
+    notes: [],
+  };
   let step;
   for (const line of text.split(/\r?\n/)) {
     const [, word, rest] = /^\s*(\S+)\s+(.*?)\s*$/.exec(line) ?? [];
@@ -59,7 +71,8 @@ export function readLesson(id, text) {
       },
     }[word];
     if (known) known();
-    else if (/^\d+\)$/.test(word)) lesson.steps.push((step = { task: rest, tell: "", won: "", others: [], solutions: [], check: [], misses: [] }));
+    else if (/^\d+\)$/.test(word))
+      lesson.steps.push((step = { task: rest, tell: "", won: "", others: [], solutions: [], check: [], misses: [] }));
     else if (/^[A-Z]\w*:$/.test(word)) lesson.notes.push([word.slice(0, -1), rest]);
     else throw new Error(`${id}: what is "${line.trim()}"?`);
   }

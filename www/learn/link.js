@@ -18,8 +18,14 @@ const through = async (bytes, stream) => {
 
 /** The address of a state. */
 export async function writeLink(lesson, entries) {
-  const packed = await through(new TextEncoder().encode(JSON.stringify({ lesson, entries: harmless(entries) })), new CompressionStream("deflate-raw"));
-  const text = btoa(String.fromCharCode(...packed)).replaceAll("+", "-").replaceAll("/", "_").replace(/=+$/, "");
+  const packed = await through(
+    new TextEncoder().encode(JSON.stringify({ lesson, entries: harmless(entries) })),
+    new CompressionStream("deflate-raw"),
+  );
+  const text = btoa(String.fromCharCode(...packed))
+    .replaceAll("+", "-")
+    .replaceAll("/", "_")
+    .replace(/=+$/, "");
   if (text.length > LONGEST) throw new RangeError("that is too much for a link");
   return `${location.origin}${location.pathname}#play=${text}`;
 }
@@ -28,7 +34,11 @@ export async function writeLink(lesson, entries) {
 export async function readLink(hash) {
   const text = /^#play=([\w-]+)$/.exec(hash)?.[1];
   if (!text || text.length > LONGEST) return undefined;
-  const packed = Uint8Array.from(atob(text.replaceAll("-", "+").replaceAll("_", "/")), (letter) => letter.charCodeAt(0));
-  const { lesson, entries } = JSON.parse(new TextDecoder().decode(await through(packed, new DecompressionStream("deflate-raw"))));
+  const packed = Uint8Array.from(atob(text.replaceAll("-", "+").replaceAll("_", "/")), (letter) =>
+    letter.charCodeAt(0),
+  );
+  const { lesson, entries } = JSON.parse(
+    new TextDecoder().decode(await through(packed, new DecompressionStream("deflate-raw"))),
+  );
   return { lesson: String(lesson), entries: sound(entries) };
 }

@@ -20,7 +20,11 @@ export class Machine {
   /** What can happen to it, as words that lines begin with. */
   powers = ["kill", "unplug"];
   /** How far the clock can be moved at once, in seconds. */
-  strides = [["10 s", 10], ["1 min", 60], ["1 h", 3600]];
+  strides = [
+    ["10 s", 10],
+    ["1 min", 60],
+    ["1 h", 3600],
+  ];
   /** What happened without anybody's command, as `{ at, text }`. */
   events = [];
   /** Effects so far, as texts, by unit. */
@@ -45,7 +49,8 @@ export class Machine {
   /** Whether a line of Redis' writes. */
   writes(line) {
     const name = decoder.decode(splitLine(line)?.[0] ?? new Uint8Array()).toUpperCase();
-    if (!this.#flags.has(name)) this.#flags.set(name, /\bwrite\b|EVAL|FCALL/.test(`${name} ${textOf(this.ask(`COMMAND INFO "${name}"`))}`));
+    if (!this.#flags.has(name))
+      this.#flags.set(name, /\bwrite\b|EVAL|FCALL/.test(`${name} ${textOf(this.ask(`COMMAND INFO "${name}"`))}`));
     return this.#flags.get(name);
   }
 
@@ -80,8 +85,16 @@ export class Machine {
     const [, times, repeated] = /^(\d+)x (.*)$/s.exec(line) ?? [];
     if (!times) return this.send(console, lists([line]));
     if (Number(times) > MOST) throw new RangeError(`at most ${MOST} times`);
-    const filled = repeated.replace(/@(\d+)(b|kb|mb)\b/g, (_, size, unit) => "x".repeat(Math.min(Number(size) * SIZES[unit], SIZES.mb)));
-    this.send(console, lists(Array.from({ length: Number(times) }, (_, at) => at + 1), (number) => filled.replaceAll("#", String(number))));
+    const filled = repeated.replace(/@(\d+)(b|kb|mb)\b/g, (_, size, unit) =>
+      "x".repeat(Math.min(Number(size) * SIZES[unit], SIZES.mb)),
+    );
+    this.send(
+      console,
+      lists(
+        Array.from({ length: Number(times) }, (_, at) => at + 1),
+        (number) => filled.replaceAll("#", String(number)),
+      ),
+    );
   }
 
   #limit(more) {

@@ -59,8 +59,7 @@ export class Play {
     else if (kind === "break") {
       this.world.interrupt(console);
       this.#show({ console, fault: "the wait was ended" });
-    }
-    else this.#line(kind, console, line);
+    } else this.#line(kind, console, line);
   }
 
   #line(kind, console, line) {
@@ -69,7 +68,12 @@ export class Play {
     this.tried++;
     this.#show({ console: named, sent: bare, state: { ...this.world.stateOf(named) } });
     // Before the first write of a step others come in between, where the lesson has some.
-    if (this.step && !this.#isDisturbed && this.step.others.length > 0 && this.world.writes(bare.replace(/^\d+x /, ""))) {
+    if (
+      this.step &&
+      !this.#isDisturbed &&
+      this.step.others.length > 0 &&
+      this.world.writes(bare.replace(/^\d+x /, ""))
+    ) {
       this.#isDisturbed = true;
       for (const other of this.step.others) this.world.run(other, "others");
     }
@@ -102,7 +106,10 @@ export class Play {
 
   /** What to say about a mistake that shows. */
   get hint() {
-    return this.step && (this.step.misses.find(({ condition }) => holds(this.world, condition, this.since))?.hint ?? advice(this));
+    return (
+      this.step &&
+      (this.step.misses.find(({ condition }) => holds(this.world, condition, this.since))?.hint ?? advice(this))
+    );
   }
 
   close() {

@@ -27,7 +27,10 @@ export class Session {
       }
       return true;
     };
-    this.#connection = instance.connect({ write, close: () => (this.isOpen = false) }, { internal: false, address: "console", local: "page" });
+    this.#connection = instance.connect(
+      { write, close: () => (this.isOpen = false) },
+      { internal: false, address: "console", local: "page" },
+    );
   }
 
   /** @param {Uint8Array[]} words */

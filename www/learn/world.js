@@ -36,10 +36,16 @@ export class World extends Machine {
   }
 
   #start() {
-    const config = Object.fromEntries((this.server ?? []).join(" ").split("--").slice(1).map((option) => {
-      const [name, ...value] = option.trim().split(" ");
-      return [name, value.join(" ").replace(/^""$/, "")];
-    }));
+    const config = Object.fromEntries(
+      (this.server ?? [])
+        .join(" ")
+        .split("--")
+        .slice(1)
+        .map((option) => {
+          const [name, ...value] = option.trim().split(" ");
+          return [name, value.join(" ").replace(/^""$/, "")];
+        }),
+    );
     // Each start has chance of its own, and the same in every replay.
     const seed = [this.seed[0] + this.controls.length, this.seed[1]];
     this.db = this.open({ seed, now: () => this.now, config, ...(this.server ? { storage: this.disk.storage } : {}) });
@@ -57,7 +63,11 @@ export class World extends Machine {
   #console(name) {
     let console = this.#consoles.get(name);
     // One that the server has ended connects again, as redis-cli does.
-    if (!console?.isOpen) this.#consoles.set(name, (console = new Session(this.db.instance, (node, isText) => this.receive(name, node, isText))));
+    if (!console?.isOpen)
+      this.#consoles.set(
+        name,
+        (console = new Session(this.db.instance, (node, isText) => this.receive(name, node, isText))),
+      );
     return console;
   }
 
@@ -94,7 +104,8 @@ export class World extends Machine {
 
   receive(console, node, isText) {
     // What a script had for the server's log comes before its reply.
-    for (const line of this.#logged.splice(0)) super.receive(console, { type: "string", text: encoder.encode(`log: ${line}`) }, true);
+    for (const line of this.#logged.splice(0))
+      super.receive(console, { type: "string", text: encoder.encode(`log: ${line}`) }, true);
     super.receive(console, node, isText);
   }
 
@@ -133,7 +144,7 @@ export class World extends Machine {
   }
 
   #pass(ms, stride) {
-    for (const until = this.now + ms; this.now < until; ) {
+    for (const until = this.now + ms; this.now < until;) {
       this.now = Math.min(this.now + stride, until);
       this.#settle();
     }
@@ -172,7 +183,11 @@ export class World extends Machine {
   note() {
     const units = this.db.instance.door.rarely((engine) => engine.take_effects());
     for (const effects of units) {
-      this.units.push({ number: this.units.length + 1, at: this.now, effects: effects.map(({ db, words }) => ({ db, text: words.map((word) => decoder.decode(word)).join(" ") })) });
+      this.units.push({
+        number: this.units.length + 1,
+        at: this.now,
+        effects: effects.map(({ db, words }) => ({ db, text: words.map((word) => decoder.decode(word)).join(" ") })),
+      });
     }
     if (this.disk.flushes > this.#flushes) this.safe = this.units.length;
     this.#flushes = this.disk.flushes;

@@ -14,10 +14,26 @@ const paired = (flat) => flat.flatMap((word, at) => (at % 2 === 0 ? [[word, flat
 const readers = {
   string: [(key) => ["GETRANGE", key, "0", "200"], (node) => [textOf(node)], (key) => ["STRLEN", key]],
   list: [(key) => ["LRANGE", key, "0", String(ELEMENTS - 1)], items, (key) => ["LLEN", key]],
-  hash: [(key) => ["HSCAN", key, "0", "COUNT", String(ELEMENTS)], (node) => paired(items(node.items[1])).slice(0, ELEMENTS), (key) => ["HLEN", key]],
-  set: [(key) => ["SSCAN", key, "0", "COUNT", String(ELEMENTS)], (node) => items(node.items[1]).slice(0, ELEMENTS), (key) => ["SCARD", key]],
-  zset: [(key) => ["ZRANGE", key, "0", String(ELEMENTS - 1), "REV", "WITHSCORES"], (node) => paired(items(node)).map(([member, score]) => [member, Number(score)]), (key) => ["ZCARD", key]],
-  stream: [(key) => ["XREVRANGE", key, "+", "-", "COUNT", "3"], (node) => node.items.map(({ items: [id, fields] }) => [textOf(id), textOf(fields)]), (key) => ["XLEN", key]],
+  hash: [
+    (key) => ["HSCAN", key, "0", "COUNT", String(ELEMENTS)],
+    (node) => paired(items(node.items[1])).slice(0, ELEMENTS),
+    (key) => ["HLEN", key],
+  ],
+  set: [
+    (key) => ["SSCAN", key, "0", "COUNT", String(ELEMENTS)],
+    (node) => items(node.items[1]).slice(0, ELEMENTS),
+    (key) => ["SCARD", key],
+  ],
+  zset: [
+    (key) => ["ZRANGE", key, "0", String(ELEMENTS - 1), "REV", "WITHSCORES"],
+    (node) => paired(items(node)).map(([member, score]) => [member, Number(score)]),
+    (key) => ["ZCARD", key],
+  ],
+  stream: [
+    (key) => ["XREVRANGE", key, "+", "-", "COUNT", "3"],
+    (node) => node.items.map(({ items: [id, fields] }) => [textOf(id), textOf(fields)]),
+    (key) => ["XLEN", key],
+  ],
 };
 
 /** Keys that fit a pattern, as the view of keys draws them. */
@@ -33,11 +49,28 @@ export async function keysOf(link, pattern) {
   const total = Number(textOf(await link.call(["DBSIZE"])));
   const keys = await Promise.all(
     [...names].slice(0, KEYS).map(async ([name, key]) => {
-      const [type, left, encoding, bytes] = (await Promise.all([["TYPE", key], ["PTTL", key], ["OBJECT", "ENCODING", key], ["MEMORY", "USAGE", key]].map((words) => link.call(words)))).map(textOf);
+      const [type, left, encoding, bytes] = (
+        await Promise.all(
+          [
+            ["TYPE", key],
+            ["PTTL", key],
+            ["OBJECT", "ENCODING", key],
+            ["MEMORY", "USAGE", key],
+          ].map((words) => link.call(words)),
+        )
+      ).map(textOf);
       const [first, read, count] = readers[type] ?? [];
       if (!first) return undefined;
       const [content, size] = await Promise.all([link.call(first(key)), link.call(count(key))]);
-      return { name, type, encoding, bytes: Number(bytes), left: Number(left), content: content.type === "error" ? [] : read(content), count: Number(textOf(size)) };
+      return {
+        name,
+        type,
+        encoding,
+        bytes: Number(bytes),
+        left: Number(left),
+        content: content.type === "error" ? [] : read(content),
+        count: Number(textOf(size)),
+      };
     }),
   );
   const shown = keys.filter(Boolean).sort((a, b) => (a.name < b.name ? -1 : 1));
@@ -46,16 +79,29 @@ export async function keysOf(link, pattern) {
 
 /** The fields of INFO. */
 export async function info(link) {
-  return new Map([...textOf(await link.call(["INFO", "everything"])).matchAll(/^(\w+):(.*?)\r?$/gm)].map(([, name, value]) => [name, value]));
+  return new Map(
+    [...textOf(await link.call(["INFO", "everything"])).matchAll(/^(\w+):(.*?)\r?$/gm)].map(([, name, value]) => [
+      name,
+      value,
+    ]),
+  );
 }
 
 /** The slowest commands of late. */
 export async function slow(link) {
   const { items: found = [] } = await link.call(["SLOWLOG", "GET", "50"]);
-  return found.map(({ items: [, at, micros, words, address] }) => ({ at: Number(textOf(at)) * 1000, ms: Number(textOf(micros)) / 1000, line: textOf(words), address: textOf(address) }));
+  return found.map(({ items: [, at, micros, words, address] }) => ({
+    at: Number(textOf(at)) * 1000,
+    ms: Number(textOf(micros)) / 1000,
+    line: textOf(words),
+    address: textOf(address),
+  }));
 }
 
 /** The connections. */
 export async function clients(link) {
-  return textOf(await link.call(["CLIENT", "LIST"])).trim().split("\n").map((line) => Object.fromEntries([...line.matchAll(/([\w-]+)=(\S*)/g)].map(([, name, value]) => [name, value])));
+  return textOf(await link.call(["CLIENT", "LIST"]))
+    .trim()
+    .split("\n")
+    .map((line) => Object.fromEntries([...line.matchAll(/([\w-]+)=(\S*)/g)].map(([, name, value]) => [name, value])));
 }

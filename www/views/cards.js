@@ -38,9 +38,11 @@ export class Cards {
     return html`<p class="from">${this.all.length - this.left.length} of ${this.all.length} known · ${title}</p>
       <h2 id="cards-title">${question}</h2>
       <div aria-live="polite">${this.#isTurned ? html`<p>${rich(answer)}</p>` : html`<p class="from">Say your answer aloud, then compare.</p>`}</div>
-      <p>${this.#isTurned
-        ? html`<button class="main" @click=${() => this.#answer(true)}>I knew it</button> <button @click=${() => this.#answer(false)}>Ask me again</button>`
-        : html`<button class="main" @click=${() => this.#draw(true)}>Show the answer</button>`}
+      <p>${
+        this.#isTurned
+          ? html`<button class="main" @click=${() => this.#answer(true)}>I knew it</button> <button @click=${() => this.#answer(false)}>Ask me again</button>`
+          : html`<button class="main" @click=${() => this.#draw(true)}>Show the answer</button>`
+      }
         <button class="close" @click=${() => this.dialog.close()}>Close</button></p>`;
   }
 

@@ -9,16 +9,32 @@ const DRAWN = 6;
 const NAMES = { string: "string", list: "list", hash: "hash", set: "set", zset: "sorted set", stream: "stream" };
 
 const short = (text, most = 40) => (text.length > most ? `${text.slice(0, most)}…` : text);
-const span = (ms) => (ms < 10_000 ? `${(ms / 1000).toFixed(ms < 1000 ? 1 : 0)} s` : ms < 120_000 ? `${Math.round(ms / 1000)} s` : ms < 7_200_000 ? `${Math.round(ms / 60_000)} min` : `${Math.round(ms / 3_600_000)} h`);
+const span = (ms) =>
+  ms < 10_000
+    ? `${(ms / 1000).toFixed(ms < 1000 ? 1 : 0)} s`
+    : ms < 120_000
+      ? `${Math.round(ms / 1000)} s`
+      : ms < 7_200_000
+        ? `${Math.round(ms / 60_000)} min`
+        : `${Math.round(ms / 3_600_000)} h`;
 
 /** What is drawn of a key: its elements, and how many there are. */
 const readers = {
   string: (db, key) => [db.strlen(key) > 200 ? [`${db.getrange(key, 0, 40)}…`] : [db.get(key) ?? ""], undefined],
   list: (db, key) => [db.lrange(key, 0, DRAWN - 1), db.llen(key)],
-  hash: (db, key) => [Object.entries(db.hlen(key) > 64 ? Object.fromEntries(pairs(db.hscan(key, 0)[1])) : db.hgetall(key)).slice(0, DRAWN), db.hlen(key)],
+  hash: (db, key) => [
+    Object.entries(db.hlen(key) > 64 ? Object.fromEntries(pairs(db.hscan(key, 0)[1])) : db.hgetall(key)).slice(
+      0,
+      DRAWN,
+    ),
+    db.hlen(key),
+  ],
   set: (db, key) => [(db.scard(key) > 64 ? db.sscan(key, 0)[1] : db.smembers(key)).slice(0, DRAWN), db.scard(key)],
   zset: (db, key) => [db.zrange(key, 0, DRAWN - 1, { rev: true, withscores: true }), db.zcard(key)],
-  stream: (db, key) => [db.call("XREVRANGE", key, "+", "-", "COUNT", 3).map(([id, fields]) => [id, fields.join(" ")]), db.xlen(key)],
+  stream: (db, key) => [
+    db.call("XREVRANGE", key, "+", "-", "COUNT", 3).map(([id, fields]) => [id, fields.join(" ")]),
+    db.xlen(key),
+  ],
 };
 
 function pairs(flat) {
@@ -38,21 +54,35 @@ export function keysOf(world, db = 0) {
     const read = readers[type];
     if (!read) return [];
     const [content, count] = read(client, name);
-    return [{ name, type, content, count, left: client.pttl(name), encoding: client.objectEncoding(name), bytes: client.memoryUsage(name) }];
+    return [
+      {
+        name,
+        type,
+        content,
+        count,
+        left: client.pttl(name),
+        encoding: client.objectEncoding(name),
+        bytes: client.memoryUsage(name),
+      },
+    ];
   });
   return { keys, more, total: names.length };
 }
 
 const drawings = {
   string: ([text]) => html`<span class="value">${short(text, 60)}</span>`,
-  list: (items, count) => html`<span class="cells row">${items.map((item) => html`<i>${short(item, 12)}</i>`)}${count > items.length ? html`<em>… ${count}</em>` : nothing}</span>`,
-  hash: (fields, count) => html`<dl>${fields.map(([field, value]) => html`<dt>${short(field, 20)}</dt><dd>${short(value, 24)}</dd>`)}</dl>${count > fields.length ? html`<em>… ${count} fields</em>` : nothing}`,
-  set: (members, count) => html`<span class="cells">${members.map((member) => html`<i>${short(member, 14)}</i>`)}${count > members.length ? html`<em>… ${count}</em>` : nothing}</span>`,
+  list: (items, count) =>
+    html`<span class="cells row">${items.map((item) => html`<i>${short(item, 12)}</i>`)}${count > items.length ? html`<em>… ${count}</em>` : nothing}</span>`,
+  hash: (fields, count) =>
+    html`<dl>${fields.map(([field, value]) => html`<dt>${short(field, 20)}</dt><dd>${short(value, 24)}</dd>`)}</dl>${count > fields.length ? html`<em>… ${count} fields</em>` : nothing}`,
+  set: (members, count) =>
+    html`<span class="cells">${members.map((member) => html`<i>${short(member, 14)}</i>`)}${count > members.length ? html`<em>… ${count}</em>` : nothing}</span>`,
   zset: (members, count) => {
     const best = Math.max(...members.map(([, score]) => Math.abs(score)), 1);
     return html`<ol>${members.map(([member, score]) => html`<li style=${`--share:${Math.max(2, Math.round((100 * Math.abs(score)) / best))}%`}><span>${short(member, 18)}</span> <b>${score}</b></li>`)}</ol>${count > members.length ? html`<em>… ${count}</em>` : nothing}`;
   },
-  stream: (entries, count) => html`<ol class="entries">${entries.map(([id, text]) => html`<li><b>${id}</b> ${short(text, 30)}</li>`)}</ol>${count > entries.length ? html`<em>… ${count} entries</em>` : nothing}`,
+  stream: (entries, count) =>
+    html`<ol class="entries">${entries.map(([id, text]) => html`<li><b>${id}</b> ${short(text, 30)}</li>`)}</ol>${count > entries.length ? html`<em>… ${count} entries</em>` : nothing}`,
 };
 
 /**
@@ -63,23 +93,28 @@ export function keyspace({ keys, more, total }, before) {
   if (total === 0) return html`<p class="empty">No keys yet. <code>SET greeting hello</code> makes one.</p>`;
   return html`
     <ul class="keys">
-      ${repeat(keys, ({ name }) => name, (key) => {
-        const old = before?.get(key.name);
-        const now = summaryOf(key);
-        const changed = before !== undefined && old !== now;
-        return html`<li class=${changed ? "key changed" : "key"}>
+      ${repeat(
+        keys,
+        ({ name }) => name,
+        (key) => {
+          const old = before?.get(key.name);
+          const now = summaryOf(key);
+          const changed = before !== undefined && old !== now;
+          return html`<li class=${changed ? "key changed" : "key"}>
           <header><strong>${short(key.name, 60)}</strong> <small>${NAMES[key.type]} · ${key.encoding} · ${key.bytes} B</small></header>
           ${drawings[key.type](key.content, key.count)}
           ${changed && old !== undefined && key.type === "string" ? html`<small class="was">was ${short(old, 40)}</small>` : nothing}
           ${key.left >= 0 ? html`<span class="ttl"><i style=${`--share:${Math.min(key.left / 600, 100)}%`}></i> ends in ${span(key.left)}</span>` : nothing}
         </li>`;
-      })}
+        },
+      )}
     </ul>
     ${more > 0 ? html`<p class="empty">and ${more.toLocaleString("en")} more keys</p>` : nothing}`;
 }
 
 /** A key's content in one line: what tells that it has changed. */
-export const summaryOf = ({ type, content, count }) => (type === "string" ? content[0] : JSON.stringify([type, count, content]));
+export const summaryOf = ({ type, content, count }) =>
+  type === "string" ? content[0] : JSON.stringify([type, count, content]);
 
 /** The difference between two states in words, for a line below the reply. */
 export function changes(found, before) {
@@ -92,7 +127,10 @@ export function changes(found, before) {
     if (old === undefined) told.push(`${name} is new`);
     else if (old === now.get(name)) continue;
     else if (type === "string") told.push(`${name} ${short(old, 20)} → ${short(content[0], 20)}`);
-    else told.push(counted(old) >= 0 && counted(old) !== count ? `${name} ${counted(old)} → ${count} elements` : `${name} changed`);
+    else
+      told.push(
+        counted(old) >= 0 && counted(old) !== count ? `${name} ${counted(old)} → ${count} elements` : `${name} changed`,
+      );
   }
   for (const name of before.keys()) if (!now.has(name) && found.more === 0) told.push(`${name} is gone`);
   return told.length > 3 ? `${told.length} keys changed` : told.join(", ");

@@ -14,6 +14,11 @@ export function effects(world) {
     <p class="about">${hasLog ? html`Each line is an effect: what happened, so that it can be repeated. <b class="safe">safe</b> is on the disk, <b class="written">written</b> is with the system, which a power cut takes along.` : "What a log would hold. This lesson's server keeps none: what is here ends with the process."}</p>
     ${units.length === 0 ? html`<p class="empty">Nothing was changed yet.</p>` : nothing}
     <ol class="effects" reversed>
-      ${repeat(units, ({ number }) => number, (unit) => html`<li class=${state(unit)}>${unit.effects.map(({ text }) => html`<code>${short(text)}</code>`)}${state(unit) ? html`<small>${state(unit)}</small>` : nothing}</li>`)}
+      ${repeat(
+        units,
+        ({ number }) => number,
+        (unit) =>
+          html`<li class=${state(unit)}>${unit.effects.map(({ text }) => html`<code>${short(text)}</code>`)}${state(unit) ? html`<small>${state(unit)}</small>` : nothing}</li>`,
+      )}
     </ol>`;
 }

@@ -1,7 +1,12 @@
 // Memory against its limit: a bar with a part for each of the largest keys, and what was evicted.
 import { html, nothing } from "lit-html";
 
-const kilo = (bytes) => (bytes < 10_240 ? `${(bytes / 1024).toFixed(1)} KB` : bytes < 10_485_760 ? `${Math.round(bytes / 1024)} KB` : `${(bytes / 1_048_576).toFixed(1)} MB`);
+const kilo = (bytes) =>
+  bytes < 10_240
+    ? `${(bytes / 1024).toFixed(1)} KB`
+    : bytes < 10_485_760
+      ? `${Math.round(bytes / 1024)} KB`
+      : `${(bytes / 1_048_576).toFixed(1)} MB`;
 
 /** @param {import("../learn/world.js").World} world */
 export function memory(world, { keys, total }) {

@@ -23,7 +23,9 @@ function counted(servers) {
 
 function ring(servers, asked) {
   const masters = servers.filter(({ slots }) => slots.length > 0).sort((a, b) => a.epoch - b.epoch);
-  const parts = masters.flatMap(({ name, shade, slots }) => slots.map(([first, last]) => ({ name, shade, first, size: last - first + 1 })));
+  const parts = masters.flatMap(({ name, shade, slots }) =>
+    slots.map(([first, last]) => ({ name, shade, first, size: last - first + 1 })),
+  );
   const named = parts.filter(({ size }) => size > SLOTS / 20);
   return html`<svg class="ring" viewBox="0 0 220 220" aria-hidden="true">
     <circle class="nobody" cx="110" cy="110" r="88" />
@@ -52,7 +54,14 @@ function needle({ slot, key }) {
 function plan(servers) {
   const rows = [servers.filter(({ role }) => role !== "sentinel"), servers.filter(({ role }) => role === "sentinel")];
   const reaches = (name) => servers.some((server) => server.name === name && server.isUp && !server.isCut);
-  const at = new Map(rows.flatMap((row, level) => row.map((server, index) => [server.name, { x: 160 + (index - (row.length - 1) / 2) * 100, y: level === 0 ? 62 : 178 }])));
+  const at = new Map(
+    rows.flatMap((row, level) =>
+      row.map((server, index) => [
+        server.name,
+        { x: 160 + (index - (row.length - 1) / 2) * 100, y: level === 0 ? 62 : 178 },
+      ]),
+    ),
+  );
   return html`<svg class="plan" viewBox="0 0 320 214" aria-hidden="true">
     <defs><marker id="head" viewBox="0 0 8 8" refX="7" refY="4" markerWidth="7" markerHeight="7" orient="auto"><path d="M0 0 8 4 0 8z" /></marker></defs>
     <line class="net" x1="30" y1="120" x2="290" y2="120" />
@@ -74,9 +83,11 @@ function words({ role, of, isUp, isCut, isLinked, slots, moving, count, isAlone,
   if (trouble) return trouble;
   const told = [];
   if (role === "sentinel") told.push(of ? `Sentinel, takes ${of} for the master` : "Sentinel");
-  else if (role === "replica") told.push(`replica of ${of ?? "nobody it can reach"}${isLinked ? "" : ", not connected"}`);
+  else if (role === "replica")
+    told.push(`replica of ${of ?? "nobody it can reach"}${isLinked ? "" : ", not connected"}`);
   else told.push(isAlone ? "knows no other node" : "master");
-  if (slots.length > 0) told.push(`slots ${slots.map(([first, last]) => (first === last ? first : `${first}–${last}`)).join(", ")}`);
+  if (slots.length > 0)
+    told.push(`slots ${slots.map(([first, last]) => (first === last ? first : `${first}–${last}`)).join(", ")}`);
   told.push(...moving);
   if (count !== undefined) told.push(plural(count, "key"));
   if (isCut) told.push("cut off");
@@ -97,11 +108,15 @@ export function nodes(group) {
     ${isCluster ? ring(servers, asked) : plan(servers)}
     ${asked ? html`<p class="about"><code>${asked.key}</code> has slot ${asked.slot}: ${ownerOf(servers, asked.slot)}.</p>` : nothing}
     <ul class="servers">
-      ${servers.map((server) => html`<li class=${[server.isUp ? "" : "down", server.isCut ? "cut" : ""].join(" ")}>
-        <b class=${isCluster ? `shade-${server.shade}` : ""}>${server.name}</b> <small>${server.ip}</small> <span>${words(server)}</span></li>`)}
+      ${servers.map(
+        (server) => html`<li class=${[server.isUp ? "" : "down", server.isCut ? "cut" : ""].join(" ")}>
+        <b class=${isCluster ? `shade-${server.shade}` : ""}>${server.name}</b> <small>${server.ip}</small> <span>${words(server)}</span></li>`,
+      )}
     </ul>
-    ${events.length > 0
-      ? html`<h3 id="events-title">What happened, newest first</h3>
+    ${
+      events.length > 0
+        ? html`<h3 id="events-title">What happened, newest first</h3>
           <ol class="events" reversed aria-labelledby="events-title">${events.map(({ at, text }) => html`<li><time>${clock(at)}</time> ${text}</li>`)}</ol>`
-      : nothing}`;
+        : nothing
+    }`;
 }

@@ -28,7 +28,9 @@ export function time(play, { at, console, entries, futures, act }) {
       <time title="The clock of this server">${clock(play.world.now)}</time>
       ${play.world.strides.map(([name, seconds]) => html`<button @click=${() => act.control(`wait ${seconds}`)} data-name=${`+${name}`} title="Move the clock on">+${name}</button>`)}
     </span>
-    ${dangers.length > 0
-      ? html`<span class="group">${dangers.map(([name, line, label, title]) => html`<button class="danger" data-name=${name} @click=${() => act.control(line)} title=${title}>${label}</button>`)}</span>`
-      : nothing}`;
+    ${
+      dangers.length > 0
+        ? html`<span class="group">${dangers.map(([name, line, label, title]) => html`<button class="danger" data-name=${name} @click=${() => act.control(line)} title=${title}>${label}</button>`)}</span>`
+        : nothing
+    }`;
 }

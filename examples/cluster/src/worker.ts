@@ -28,7 +28,8 @@ const CLICK = `
   if made > tonumber(ARGV[1]) then return false end
   return redis.call('ZINCRBY', KEYS[2], 1, ARGV[2])`;
 
-const partOf = (player: string) => `{p${[...player].reduce((sum, letter) => (sum * 31 + letter.charCodeAt(0)) % PARTS, 7)}}`;
+const partOf = (player: string) =>
+  `{p${[...player].reduce((sum, letter) => (sum * 31 + letter.charCodeAt(0)) % PARTS, 7)}}`;
 
 /** The best players, as this isolate saw them last: to ask all parts for each visitor would cost a request to each shard. */
 let best: { until: number; players: [name: string, score: number][] } = { until: 0, players: [] };
@@ -51,9 +52,15 @@ export default {
     if (pathname === "/" && request.method === "GET") {
       const id = player ?? crypto.randomUUID();
       const session = `${partOf(id)}:session:${id}`;
-      const [visits] = (await cache.multi().hincrby(session, "visits", 1).expire(session, 30 * 86_400).exec())!;
+      const [visits] = (await cache
+        .multi()
+        .hincrby(session, "visits", 1)
+        .expire(session, 30 * 86_400)
+        .exec())!;
       const cookie = `player=${id}; Path=/; Max-Age=2592000; HttpOnly; SameSite=Lax`;
-      return new Response(page(id, Number(visits), await leaders(cache)), { headers: { "content-type": "text/html; charset=utf-8", "set-cookie": cookie } });
+      return new Response(page(id, Number(visits), await leaders(cache)), {
+        headers: { "content-type": "text/html; charset=utf-8", "set-cookie": cookie },
+      });
     }
 
     if (pathname === "/click" && request.method === "POST") {
@@ -61,12 +68,15 @@ export default {
       const part = partOf(player);
       const limit = `${part}:limit:${player}:${Math.floor(Date.now() / 10_000)}`;
       const score = await cache.call("EVAL", CLICK, 2, limit, `${part}:board`, LIMIT, player);
-      return score === null ? new Response("Slower, please.\n", { status: 429 }) : Response.json({ score: Number(score) });
+      return score === null
+        ? new Response("Slower, please.\n", { status: 429 })
+        : Response.json({ score: Number(score) });
     }
 
     // Every look at the shards asks all of them: this is for you, not for visitors.
     if (pathname === "/shards") {
-      if (!env.ADMIN_TOKEN || request.headers.get("authorization") !== `Bearer ${env.ADMIN_TOKEN}`) return new Response("This needs the admin's token.\n", { status: 401 });
+      if (!env.ADMIN_TOKEN || request.headers.get("authorization") !== `Bearer ${env.ADMIN_TOKEN}`)
+        return new Response("This needs the admin's token.\n", { status: 401 });
       if (request.method === "POST") await cache.reshard(Number(searchParams.get("count")));
       return Response.json(await cache.status());
     }

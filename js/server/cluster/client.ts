@@ -84,13 +84,19 @@ export class ClusterExecutor implements Executor {
     });
   }
 
-  #send(shard: number, commands: readonly (readonly Arg[])[], atomic: boolean, binary: boolean): Promise<Reply[] | null> {
+  #send(
+    shard: number,
+    commands: readonly (readonly Arg[])[],
+    atomic: boolean,
+    binary: boolean,
+  ): Promise<Reply[] | null> {
     const view = this.#view;
     this.#hasState ||= commands.some((args) => isMarked(args, "state"));
     const isRead = commands.every((args) => reads.has(word(args[0])));
     const replicas = isRead && !atomic && !this.#hasState && !view.isAhead(shard) ? view.replicas : undefined;
     const executors = replicas ? this.#replicas : this.#shards;
-    const there = executors.get(shard) ?? new RemoteExecutor(new ShardStub(view, shard, this.#resp2, replicas), false, this.#resp2);
+    const there =
+      executors.get(shard) ?? new RemoteExecutor(new ShardStub(view, shard, this.#resp2, replicas), false, this.#resp2);
     executors.set(shard, there);
     const request = there.batch(commands, atomic, binary);
     return isRead ? request : view.writing(shard, request);
@@ -113,7 +119,12 @@ export class ClusterExecutor implements Executor {
   async batch(commands: readonly (readonly Arg[])[], atomic: boolean, binary: boolean): Promise<Reply[] | null> {
     if (this.#isClosed) throw new ClosedError("this client");
     const isBarrier = !atomic && commands.some(isForCluster);
-    const run = () => (atomic ? this.#scatter.transaction(commands, binary) : isBarrier ? this.#inParts(commands, binary) : this.#scatter.run(commands, binary));
+    const run = () =>
+      atomic
+        ? this.#scatter.transaction(commands, binary)
+        : isBarrier
+          ? this.#inParts(commands, binary)
+          : this.#scatter.run(commands, binary);
     const replies = this.#barrier ? this.#barrier.then(run) : run();
     if (isBarrier) {
       const barrier = (this.#barrier = replies.catch(() => {}));
@@ -161,7 +172,12 @@ export class ClusterExecutor implements Executor {
       try {
         return await this.#view.writing(shard, Promise.race([session.run(args, binary), aborted]));
       } catch (error) {
-        if (!(error instanceof ReplyError && error.code === "MOVED") || tries === TRIES || !(await this.#isMoved(error, shard))) throw error;
+        if (
+          !(error instanceof ReplyError && error.code === "MOVED") ||
+          tries === TRIES ||
+          !(await this.#isMoved(error, shard))
+        )
+          throw error;
       } finally {
         signal?.removeEventListener("abort", abort);
         void session.close();
@@ -214,12 +230,22 @@ export class Cluster extends Portable {
   /** Answers a request for the whole cluster: Upstash's REST protocol, and RESP over WebSocket. */
   async fetch(request: Request): Promise<Response> {
     const token = this.#token;
-    if (token === undefined || token === "") return new Response('{"error":"ERR this cluster has no token: cluster() takes one"}', { status: 503, headers: { "content-type": "application/json" } });
+    if (token === undefined || token === "")
+      return new Response('{"error":"ERR this cluster has no token: cluster() takes one"}', {
+        status: 503,
+        headers: { "content-type": "application/json" },
+      });
     const url = new URL(request.url);
     const header = (name: string) => request.headers.get(name);
     const executors = (resp2: boolean) => new ClusterExecutor(this.#view, resp2);
     if (header("upgrade")?.toLowerCase() === "websocket") return upgrade(header, url, token, executors);
-    const call = { method: request.method, target: url.pathname + url.search, host: url.host, header, body: (most: number) => bodyOf(request, most) };
+    const call = {
+      method: request.method,
+      target: url.pathname + url.search,
+      host: url.host,
+      header,
+      body: (most: number) => bodyOf(request, most),
+    };
     const { status, headers, body } = await answerRest(call, token, executors(true));
     return new Response(body, { status, headers });
   }
@@ -237,11 +263,16 @@ export class Cluster extends Portable {
     const { cluster, namespace, cost } = this.#view;
     const [table, { isBusy, problems }] = await Promise.all([this.#view.ask("table"), this.#view.ask("progress")]);
     this.#view.known.learn(table);
-    const count = (ranges: readonly (readonly [number, number])[]) => ranges.reduce((sum, [first, last]) => sum + last - first + 1, 0);
+    const count = (ranges: readonly (readonly [number, number])[]) =>
+      ranges.reduce((sum, [first, last]) => sum + last - first + 1, 0);
     const shards = await Promise.all(
       shardsOf(table).map(async (shard) => {
         cost.requests++;
-        return { shard, slots: count(rangesOf(table, shard)), ...(await stubOf(namespace, cluster, shard).cacheletCluster(cluster, "figures", shard)) };
+        return {
+          shard,
+          slots: count(rangesOf(table, shard)),
+          ...(await stubOf(namespace, cluster, shard).cacheletCluster(cluster, "figures", shard)),
+        };
       }),
     );
     const moves = table.moves.map(({ from, to, ranges }) => {
@@ -263,12 +294,30 @@ export class Cluster extends Portable {
  *     const cache = cluster(env.CACHE, { shards: 16 });
  *     await cache.mget("a", "b");
  */
-export function cluster(namespace: unknown, { shards, name = "cache", locationHint, jurisdiction, token, readFrom, maxStale = 1_000 }: ClusterOptions): Cluster {
+export function cluster(
+  namespace: unknown,
+  { shards, name = "cache", locationHint, jurisdiction, token, readFrom, maxStale = 1_000 }: ClusterOptions,
+): Cluster {
   checkShards(shards);
-  if (typeof name !== "string" || name === "" || /[\s:,]/.test(name)) throw new TypeError(`a cluster's name is a word without colons and commas, not ${JSON.stringify(name)}`);
-  if (typeof (namespace as ObjectNamespace | undefined)?.idFromName !== "function") throw new TypeError("cluster takes a binding to Durable Objects, as env.CACHE");
-  if (!(Number.isFinite(maxStale) && maxStale > 0)) throw new RangeError(`maxStale takes a number of milliseconds above 0, not ${maxStale}`);
+  if (typeof name !== "string" || name === "" || /[\s:,]/.test(name))
+    throw new TypeError(`a cluster's name is a word without colons and commas, not ${JSON.stringify(name)}`);
+  if (typeof (namespace as ObjectNamespace | undefined)?.idFromName !== "function")
+    throw new TypeError("cluster takes a binding to Durable Objects, as env.CACHE");
+  if (!(Number.isFinite(maxStale) && maxStale > 0))
+    throw new RangeError(`maxStale takes a number of milliseconds above 0, not ${maxStale}`);
   const region = readFrom && regionOf(readFrom);
   const replicas = region && region !== locationHint ? { region, maxStale } : undefined;
-  return new Cluster(new View(namespace as ObjectNamespace, { name, shards, ...(locationHint === undefined ? {} : { locationHint }), ...(jurisdiction === undefined ? {} : { jurisdiction }) }, replicas), token);
+  return new Cluster(
+    new View(
+      namespace as ObjectNamespace,
+      {
+        name,
+        shards,
+        ...(locationHint === undefined ? {} : { locationHint }),
+        ...(jurisdiction === undefined ? {} : { jurisdiction }),
+      },
+      replicas,
+    ),
+    token,
+  );
 }

@@ -28,7 +28,8 @@ export function events(sessions: Sessions, command: readonly Arg[]): ReadableStr
           false,
           (reply) => {
             if (!Array.isArray(reply)) end((reply as Error).message);
-            else if ((controller.desiredSize ?? 0) <= 0) end(`ERR more than ${WAITING} bytes of messages waited for this reader`);
+            else if ((controller.desiredSize ?? 0) <= 0)
+              end(`ERR more than ${WAITING} bytes of messages waited for this reader`);
             else if (connection) controller.enqueue(encode(eventOf(reply)));
           },
           () => end("ERR the cluster cannot be reached"),

@@ -35,7 +35,8 @@ export class Listening implements Connection {
     const { owners, shards } = this.#view.known;
     const isForAll = word(command) === "psubscribe";
     const lines = new Map<number, Arg[]>(isForAll ? shards.map((shard) => [shard, names]) : []);
-    if (!isForAll) for (const name of names) lines.set(owners[keySlot(name)]!, [...(lines.get(owners[keySlot(name)]!) ?? []), name]);
+    if (!isForAll)
+      for (const name of names) lines.set(owners[keySlot(name)]!, [...(lines.get(owners[keySlot(name)]!) ?? []), name]);
     const sessions: RemoteExecutor[] = [];
     // Each shard counts its own channels. The listener is told once, when all of them listen.
     let unconfirmed = [...lines.values()].flat().length;
@@ -48,16 +49,21 @@ export class Listening implements Connection {
     };
     for (const [shard, names] of lines) {
       const stub = new ShardStub(this.#view, shard, false);
-      const session = new RemoteExecutor({
-        execute: stub.execute.bind(stub),
-        durable: stub.durable.bind(stub),
-        attach: (write, ended) => stub.listen(isForAll ? undefined : names.map(keySlot), write, ended),
-      }, true);
+      const session = new RemoteExecutor(
+        {
+          execute: stub.execute.bind(stub),
+          durable: stub.durable.bind(stub),
+          attach: (write, ended) => stub.listen(isForAll ? undefined : names.map(keySlot), write, ended),
+        },
+        true,
+      );
       // A long message comes in blocks, with those of other shards between them: only whole ones are passed on.
-      const line = session.connect(new Inbox(true, take, () => {
-        // One that was not closed here has to be looked for elsewhere.
-        if (this.#lines.includes(line)) void this.#again();
-      }));
+      const line = session.connect(
+        new Inbox(true, take, () => {
+          // One that was not closed here has to be looked for elsewhere.
+          if (this.#lines.includes(line)) void this.#again();
+        }),
+      );
       this.#lines.push(line);
       line.receive(encodeCommand([command!, ...names]));
       sessions.push(session);

@@ -68,7 +68,9 @@ export class ClusterMap {
 
   /** Whether there is something to do. */
   get isBusy(): boolean {
-    return this.#state !== undefined && (this.#state.table.moves.length > 0 || Object.keys(this.#state.behind).length > 0);
+    return (
+      this.#state !== undefined && (this.#state.table.moves.length > 0 || Object.keys(this.#state.behind).length > 0)
+    );
   }
 
   /** Plans the way to so many shards, from wherever the last plan has got to. */
@@ -105,7 +107,12 @@ export class ClusterMap {
     if (!move || attempt < (state.floors[id] ?? 0)) return false;
     const table = committed(state.table, move);
     const { [id]: _, ...floors } = state.floors;
-    this.#save({ ...state, table, floors, behind: { ...state.behind, [move.from]: table.epoch, [move.to]: table.epoch } });
+    this.#save({
+      ...state,
+      table,
+      floors,
+      behind: { ...state.behind, [move.from]: table.epoch, [move.to]: table.epoch },
+    });
     return true;
   }
 

@@ -84,17 +84,36 @@ export interface MemberCalls {
 
 /** A stub of an object of a cluster. */
 export interface MemberStub {
-  cacheletCluster<M extends keyof MemberCalls>(cluster: ClusterName, call: M, ...args: Parameters<MemberCalls[M]>): ReturnType<MemberCalls[M]>;
-  cacheletAttach(cluster: ClusterName, index: number, epoch: number, slots: readonly number[] | undefined, write: (bytes: Uint8Array) => void, ended: () => void): unknown;
+  cacheletCluster<M extends keyof MemberCalls>(
+    cluster: ClusterName,
+    call: M,
+    ...args: Parameters<MemberCalls[M]>
+  ): ReturnType<MemberCalls[M]>;
+  cacheletAttach(
+    cluster: ClusterName,
+    index: number,
+    epoch: number,
+    slots: readonly number[] | undefined,
+    write: (bytes: Uint8Array) => void,
+    ended: () => void,
+  ): unknown;
   durable(): Promise<void>;
 }
 
 /** The object of a cluster that is a shard, its replica in a region, or the map. */
-export function stubOf(namespace: ObjectNamespace, cluster: ClusterName, which: number | "map", region?: Region): MemberStub {
+export function stubOf(
+  namespace: ObjectNamespace,
+  cluster: ClusterName,
+  which: number | "map",
+  region?: Region,
+): MemberStub {
   const { name, jurisdiction } = cluster;
   const locationHint = region ?? cluster.locationHint;
   const place = jurisdiction === undefined ? namespace : namespace.jurisdiction(jurisdiction);
-  return place.get(place.idFromName(`${name}:${which}${region ? `@${region}` : ""}`), locationHint === undefined ? {} : { locationHint }) as MemberStub;
+  return place.get(
+    place.idFromName(`${name}:${which}${region ? `@${region}` : ""}`),
+    locationHint === undefined ? {} : { locationHint },
+  ) as MemberStub;
 }
 
 /** The binding by which objects of a class reach each other. */
@@ -109,7 +128,9 @@ function namespaceOf(env: unknown, id: unknown): ObjectNamespace {
       // Its objects are of another class.
     }
   }
-  throw new ReplyError("ERR the objects of a cluster call each other: the Worker that has their class needs a binding to it");
+  throw new ReplyError(
+    "ERR the objects of a cluster call each other: the Worker that has their class needs a binding to it",
+  );
 }
 
 /** The object that is a member. */
@@ -157,7 +178,8 @@ const PAUSE = 20;
 
 const HELD = "-TRYAGAIN ";
 
-const startsWith = (reply: Uint8Array, text: string) => reply.length >= text.length && [...text].every((letter, at) => reply[at] === letter.charCodeAt(0));
+const startsWith = (reply: Uint8Array, text: string) =>
+  reply.length >= text.length && [...text].every((letter, at) => reply[at] === letter.charCodeAt(0));
 
 function decoded(reply: Uint8Array): Reply {
   const decoder = new Decoder().reset(reply);
@@ -198,7 +220,8 @@ export class Member implements MemberCalls {
   #save(part: Omit<Membership, "cluster">): void {
     const kept = { cluster: this.#cluster, ...part };
     const { sql } = this.#host.storage;
-    const write = () => sql.exec("INSERT OR REPLACE INTO cachelet_cluster VALUES (0, ?)", JSON.stringify(kept)).toArray();
+    const write = () =>
+      sql.exec("INSERT OR REPLACE INTO cachelet_cluster VALUES (0, ?)", JSON.stringify(kept)).toArray();
     try {
       write();
     } catch (error) {
@@ -233,13 +256,18 @@ export class Member implements MemberCalls {
   #makeShard(first?: { index: number; table: SlotTable }): Shard {
     const cluster = this.#cluster;
     const map = () => this.#other("map");
-    const slots = (this.#slots = new EngineSlots(this.#host.instance, cluster.name, (table, index) => this.#look(table, index)));
+    const slots = (this.#slots = new EngineSlots(this.#host.instance, cluster.name, (table, index) =>
+      this.#look(table, index),
+    ));
     return new Shard(
       {
         slots,
         load: () => this.#kept.shard,
         save: (shard) => this.#save({ shard }),
-        map: { table: () => map().cacheletCluster(cluster, "table"), fence: (move, attempt) => map().cacheletCluster(cluster, "fence", move, attempt) },
+        map: {
+          table: () => map().cacheletCluster(cluster, "table"),
+          fence: (move, attempt) => map().cacheletCluster(cluster, "fence", move, attempt),
+        },
         pull: (shard, table, pull) => this.#pullFrom(shard, table, pull),
         pause: (milliseconds) => new Promise((wake) => setTimeout(wake, milliseconds)),
         random: () => crypto.randomUUID(),
@@ -252,7 +280,8 @@ export class Member implements MemberCalls {
   async #pullFrom(other: number, table: SlotTable, pull: Pull): Promise<Batch | undefined> {
     const batch = await this.#other(other).cacheletCluster(this.#cluster, "pull", other, table, pull);
     const shard = this.#shard!;
-    if (batch?.functions && rangesOf(shard.table, shard.index).length === 0) await this.#call("FUNCTION", "RESTORE", batch.functions, "FLUSH");
+    if (batch?.functions && rangesOf(shard.table, shard.index).length === 0)
+      await this.#call("FUNCTION", "RESTORE", batch.functions, "FLUSH");
     return batch;
   }
 
@@ -287,10 +316,17 @@ export class Member implements MemberCalls {
     // What is held is on its way to another shard, or it stays: that is known in a moment.
     for (let tries = 0; tries < 100; tries++) {
       const all = [...replies.keys()];
-      const held = isWhole ? (startsWith(replies.at(-1)!, HELD) ? all : []) : all.filter((at) => startsWith(replies[at]!, HELD));
+      const held = isWhole
+        ? startsWith(replies.at(-1)!, HELD)
+          ? all
+          : []
+        : all.filter((at) => startsWith(replies[at]!, HELD));
       if (held.length === 0) break;
       await shard.settled;
-      const again = await this.#host.run(held.map((at) => commands[at]!), resp2);
+      const again = await this.#host.run(
+        held.map((at) => commands[at]!),
+        resp2,
+      );
       held.forEach((at, place) => (replies[at] = again[place]!));
     }
     if (shard.hasOthers) commands.forEach((args, at) => (replies[at] = this.#own(args, replies[at]!, shard)));
@@ -303,7 +339,9 @@ export class Member implements MemberCalls {
 
   async read(index: number, run: Run, region: Region, maxStale: number): Promise<Ran> {
     const cluster = this.#cluster;
-    this.#replica ??= new ReadReplica(this.#host.openInMemory(), cluster.name, index, (position) => this.#other(index).cacheletCluster(cluster, "update", index, region, position));
+    this.#replica ??= new ReadReplica(this.#host.openInMemory(), cluster.name, index, (position) =>
+      this.#other(index).cacheletCluster(cluster, "update", index, region, position),
+    );
     const found = this.#replica.read(run.commands, run.epoch, run.resp2, maxStale);
     if (found) return this.#ran(found.replies, found.table, run.epoch);
     const { replies, table } = await this.#other(index).cacheletCluster(cluster, "run", index, run);
@@ -330,7 +368,12 @@ export class Member implements MemberCalls {
   }
 
   /** Makes sure that this object is that shard, for a session that stays. `end` is called when one of its slots goes elsewhere; without any, one of the shard's. */
-  async attach(index: number, epoch: number, slots: readonly number[] | undefined, end: () => void): Promise<() => void> {
+  async attach(
+    index: number,
+    epoch: number,
+    slots: readonly number[] | undefined,
+    end: () => void,
+  ): Promise<() => void> {
     const shard = await this.#asShard(index);
     await shard.meet(epoch);
     const listening = { ranges: slots?.map((slot): Range => [slot, slot]) ?? rangesOf(shard.table, index), end };
@@ -343,7 +386,8 @@ export class Member implements MemberCalls {
     if (this.#listening.size === 0) return;
     const own = rangesOf(table, index);
     for (const listening of this.#listening) {
-      if (listening.ranges.every(([first, last]) => own.some((range) => range[0] <= first && last <= range[1]))) continue;
+      if (listening.ranges.every(([first, last]) => own.some((range) => range[0] <= first && last <= range[1])))
+        continue;
       this.#listening.delete(listening);
       listening.end();
     }
@@ -365,7 +409,9 @@ export class Member implements MemberCalls {
 
   async pull(index: number, table: SlotTable, pull: Pull): Promise<Batch | undefined> {
     const batch = (await this.#asShard(index, table)).give(table, pull);
-    return batch?.attempt === undefined ? batch : { ...batch, functions: (await this.#call("FUNCTION", "DUMP")) as Uint8Array };
+    return batch?.attempt === undefined
+      ? batch
+      : { ...batch, functions: (await this.#call("FUNCTION", "DUMP")) as Uint8Array };
   }
 
   async table(): Promise<SlotTable> {

@@ -9,18 +9,26 @@ export type Region = (typeof REGIONS)[number];
 export function regionOf(place: Region | Request): Region | undefined {
   if (typeof place === "string") {
     // Each name makes objects: a misspelt one would, too.
-    if (!REGIONS.includes(place)) throw new RangeError(`readFrom takes a request or one of ${REGIONS.join(", ")}, not ${JSON.stringify(place)}`);
+    if (!REGIONS.includes(place))
+      throw new RangeError(`readFrom takes a request or one of ${REGIONS.join(", ")}, not ${JSON.stringify(place)}`);
     return place;
   }
   const { continent, longitude } = (place as { cf?: { continent?: string; longitude?: string } }).cf ?? {};
   const east = Number(longitude);
   switch (continent) {
-    case "NA": return east < -100 ? "wnam" : "enam";
-    case "EU": return east > 15 ? "eeur" : "weur";
-    case "AS": return east < 60 ? "me" : "apac";
-    case "SA": return "sam";
-    case "OC": return "oc";
-    case "AF": return "afr";
-    default: return undefined;
+    case "NA":
+      return east < -100 ? "wnam" : "enam";
+    case "EU":
+      return east > 15 ? "eeur" : "weur";
+    case "AS":
+      return east < 60 ? "me" : "apac";
+    case "SA":
+      return "sam";
+    case "OC":
+      return "oc";
+    case "AF":
+      return "afr";
+    default:
+      return undefined;
   }
 }

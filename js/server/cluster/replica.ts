@@ -37,7 +37,10 @@ const BATCHES = 256;
 /** The shard's side: an export for each region. */
 export class Feeds {
   readonly #slots: Slots;
-  readonly #feeds = new Map<Region, { source: string; batches: number; ranges: string; keys: SlotExport; pulledAt: number }>();
+  readonly #feeds = new Map<
+    Region,
+    { source: string; batches: number; ranges: string; keys: SlotExport; pulledAt: number }
+  >();
 
   constructor(instance: Instance) {
     this.#slots = new Slots(instance);
@@ -49,7 +52,13 @@ export class Feeds {
     let feed = this.#feeds.get(region);
     if (feed?.source !== source || feed.batches !== batches || feed.ranges !== String(ranges)) {
       feed?.keys.end();
-      feed = { source: crypto.randomUUID(), batches: 0, ranges: String(ranges), keys: this.#slots.export(ranges), pulledAt: 0 };
+      feed = {
+        source: crypto.randomUUID(),
+        batches: 0,
+        ranges: String(ranges),
+        keys: this.#slots.export(ranges),
+        pulledAt: 0,
+      };
       this.#feeds.set(region, feed);
     }
     feed.pulledAt = Date.now();
@@ -89,7 +98,12 @@ export class ReadReplica {
   }
 
   /** Answers reads for a caller with a table of `epoch`. Undefined where the shard has to: the copy is too old. */
-  read(commands: readonly (readonly Arg[])[], epoch: number, resp2: boolean, maxStale: number): { replies: Uint8Array[]; table: SlotTable } | undefined {
+  read(
+    commands: readonly (readonly Arg[])[],
+    epoch: number,
+    resp2: boolean,
+    maxStale: number,
+  ): { replies: Uint8Array[]; table: SlotTable } | undefined {
     const whole = this.#whole;
     const age = whole && whole.table.epoch >= epoch ? Date.now() - whole.at : Infinity;
     // Early enough that steady readers never wait for the shard.

@@ -11,7 +11,20 @@ import { encodeReply } from "../encode-reply.js";
 import { isForeign, isSecret } from "../guard.js";
 import { BodyReader, itemOf } from "../json.js";
 import { type Answer, type Call, queryOf, tokenOf } from "../request.js";
-import { ABOUT, EVENTS, failure, inPath, json, nameOf, OCTETS, refusal, refuseSession, SYNCED, TEXT, textOf } from "../rest-protocol.js";
+import {
+  ABOUT,
+  EVENTS,
+  failure,
+  inPath,
+  json,
+  nameOf,
+  OCTETS,
+  refusal,
+  refuseSession,
+  SYNCED,
+  TEXT,
+  textOf,
+} from "../rest-protocol.js";
 import { events } from "./events.js";
 
 const NO_BYTES = new Uint8Array();
@@ -27,13 +40,15 @@ export async function answerRest(call: Call, token: string | null, executor: Exe
 
 async function answerCommands(call: Call, token: string | null, executor: Executor): Promise<Answer> {
   const { method } = call;
-  if (method !== "GET" && method !== "POST" && method !== "PUT" && method !== "HEAD") return { status: 405, headers: { allow: "GET, POST, PUT, HEAD" }, body: null };
+  if (method !== "GET" && method !== "POST" && method !== "PUT" && method !== "HEAD")
+    return { status: 405, headers: { allow: "GET, POST, PUT, HEAD" }, body: null };
   const [path, ...rest] = call.target.split("?") as [string, ...string[]];
   if (path === "/" && method !== "POST" && method !== "PUT") return { status: 200, headers: TEXT, body: ABOUT };
   const query = queryOf(rest.join("?"));
   if (token === null) {
     if (isForeign(call.header, call.host)) return refusal(403, "NOPERM requests of pages from elsewhere need a token");
-  } else if (!isSecret(tokenOf(call, query) ?? "", token)) return refusal(401, "WRONGPASS invalid or missing auth token");
+  } else if (!isSecret(tokenOf(call, query) ?? "", token))
+    return refusal(401, "WRONGPASS invalid or missing auth token");
 
   const base64 = call.header("upstash-encoding")?.toLowerCase() === "base64";
   const isRaw = call.header("upstash-response-format")?.toLowerCase() === "resp2";
@@ -41,7 +56,8 @@ async function answerCommands(call: Call, token: string | null, executor: Execut
   const endpoint = path.replace(/\/+$/, "").toLowerCase();
   const isWhole = endpoint === "/multi-exec";
   const binary = base64 || isRaw;
-  const raw = (replies: readonly Reply[]) => concat(replies.flatMap((reply) => encodeReply(reply, true))) as Uint8Array<ArrayBuffer>;
+  const raw = (replies: readonly Reply[]) =>
+    concat(replies.flatMap((reply) => encodeReply(reply, true))) as Uint8Array<ArrayBuffer>;
 
   if (isWhole || endpoint === "/pipeline") {
     const what = isWhole ? "transaction" : "pipeline";
@@ -53,18 +69,28 @@ async function answerCommands(call: Call, token: string | null, executor: Execut
       if (error) return refusal(400, `EXECABORT Transaction discarded because of: ${error.message}`);
       const replies = await executor.batch(rows, true, binary).catch((error: unknown) => {
         // The transaction's own words say less than why.
-        throw error instanceof ReplyError && error.cause instanceof ReplyError ? new ReplyError(`EXECABORT Transaction discarded because of: ${error.cause.message}`) : error;
+        throw error instanceof ReplyError && error.cause instanceof ReplyError
+          ? new ReplyError(`EXECABORT Transaction discarded because of: ${error.cause.message}`)
+          : error;
       });
       return json(200, `[${replies!.map((reply) => itemOf(reply, base64)).join(",")}]`);
     }
-    const replies = (await executor.batch(rows.filter((_, at) => !refused[at]), false, binary))!;
+    const replies = (await executor.batch(
+      rows.filter((_, at) => !refused[at]),
+      false,
+      binary,
+    ))!;
     const all = refused.map((error) => error ?? replies.shift()!);
-    return isRaw ? { status: 200, headers: OCTETS, body: raw(all) } : json(200, `[${all.map((reply) => itemOf(reply, base64)).join(",")}]`);
+    return isRaw
+      ? { status: 200, headers: OCTETS, body: raw(all) }
+      : json(200, `[${all.map((reply) => itemOf(reply, base64)).join(",")}]`);
   }
 
-  if (/^\/p?subscribe\//.test(endpoint)) return { status: 200, headers: EVENTS, body: events(executor, inPath(path, NO_BYTES, [])) };
+  if (/^\/p?subscribe\//.test(endpoint))
+    return { status: 200, headers: EVENTS, body: events(executor, inPath(path, NO_BYTES, [])) };
 
-  const args: Arg[] = path === "/" || path === "" ? new BodyReader(textOf(body), "command").command() : inPath(path, body, query);
+  const args: Arg[] =
+    path === "/" || path === "" ? new BodyReader(textOf(body), "command").command() : inPath(path, body, query);
   const refused = refuse(args);
   const reply = refused ?? (await executor.batch([args], false, binary))![0]!;
   const status = reply instanceof ReplyError ? 400 : 200;

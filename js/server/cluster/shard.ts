@@ -149,7 +149,9 @@ export class Shard {
   }
 
   #save(change: { [K in keyof ShardState]?: ShardState[K] | undefined }): void {
-    const state = Object.fromEntries(Object.entries({ ...this.#state, ...change }).filter(([, value]) => value !== undefined)) as unknown as ShardState;
+    const state = Object.fromEntries(
+      Object.entries({ ...this.#state, ...change }).filter(([, value]) => value !== undefined),
+    ) as unknown as ShardState;
     this.#host.save(state);
     const wasHeld = this.#state.held;
     this.#state = state;
@@ -176,7 +178,11 @@ export class Shard {
     if (held && !isOpen(held.move)) this.#host.slots.release();
     if (this.#giving && !isOpen(this.#giving.move)) this.#end();
     this.#host.slots.serve(table, this.index);
-    this.#save({ table, ...(taking && !isOpen(taking.move) ? { taking: undefined } : {}), ...(held && !isOpen(held.move) ? { held: undefined } : {}) });
+    this.#save({
+      table,
+      ...(taking && !isOpen(taking.move) ? { taking: undefined } : {}),
+      ...(held && !isOpen(held.move) ? { held: undefined } : {}),
+    });
     if (!isWithin(kept, this.#kept)) this.#remain();
   }
 
@@ -200,7 +206,7 @@ export class Shard {
 
   /** Deletes what is neither the shard's nor on its way here. */
   async #clean(): Promise<void> {
-    for (let remains = -1; remains !== this.#remains; ) {
+    for (let remains = -1; remains !== this.#remains;) {
       if (this.#state.isClean) return;
       remains = this.#remains;
       this.#host.slots.drop(this.#kept);
@@ -231,7 +237,13 @@ export class Shard {
     const { bytes, isEmpty } = this.#host.slots.pull();
     const { held } = this.#state;
     const giving = this.#giving!;
-    giving.last = { source: giving.source, number: (last?.number ?? 0) + 1, bytes, isNearEnd: isEmpty, ...(held && isEmpty ? { attempt: held.attempt } : {}) };
+    giving.last = {
+      source: giving.source,
+      number: (last?.number ?? 0) + 1,
+      bytes,
+      isNearEnd: isEmpty,
+      ...(held && isEmpty ? { attempt: held.attempt } : {}),
+    };
     return giving.last;
   }
 
@@ -262,7 +274,10 @@ export class Shard {
     const move = this.#move(id);
     if (move?.to !== this.index) return Promise.resolve(undefined);
     if (this.#taking?.move !== id) {
-      const taking = { move: id, attempt: this.#take(move).finally(() => this.#taking === taking && (this.#taking = undefined)) };
+      const taking = {
+        move: id,
+        attempt: this.#take(move).finally(() => this.#taking === taking && (this.#taking = undefined)),
+      };
       this.#taking = taking;
     }
     return this.#taking!.attempt;

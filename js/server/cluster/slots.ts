@@ -37,7 +37,10 @@ export class EngineSlots implements Slots {
 
   serve(table: SlotTable, index: number): void {
     const shards = [index, ...shardsOf(table).filter((shard) => shard !== index)];
-    this.#slots.set({ epoch: table.epoch, nodes: shards.map((shard) => ({ name: `${this.#name}:${shard}`, slots: rangesOf(table, shard) })) });
+    this.#slots.set({
+      epoch: table.epoch,
+      nodes: shards.map((shard) => ({ name: `${this.#name}:${shard}`, slots: rangesOf(table, shard) })),
+    });
     this.#served(table, index);
   }
 

@@ -32,7 +32,8 @@ class Requests {
           const request = decoder.reset(this.#held, at).next();
           if (request === undefined) break;
           at = decoder.at;
-          if (!Array.isArray(request) || request.some((part) => !(part instanceof Uint8Array))) throw new ReplyError("ERR Protocol error: expected '$'");
+          if (!Array.isArray(request) || request.some((part) => !(part instanceof Uint8Array)))
+            throw new ReplyError("ERR Protocol error: expected '$'");
           if (request.length > 0) yield request as Args;
         } else {
           const end = this.#held.indexOf(0x0a, at);
@@ -75,11 +76,13 @@ export class ClusterSession {
   }
 
   receive(bytes: Uint8Array): void {
-    this.#done = this.#done.then(() => this.#serve(bytes)).catch((error: unknown) => {
-      this.#say([error instanceof ReplyError ? error : new ReplyError(`ERR ${(error as Error).message}`)]);
-      this.end();
-      this.#close();
-    });
+    this.#done = this.#done
+      .then(() => this.#serve(bytes))
+      .catch((error: unknown) => {
+        this.#say([error instanceof ReplyError ? error : new ReplyError(`ERR ${(error as Error).message}`)]);
+        this.end();
+        this.#close();
+      });
   }
 
   /** The client is gone. */
@@ -122,7 +125,15 @@ export class ClusterSession {
 
   /** Who waits does so in RESP3, whose maps of streams are lists of pairs in RESP2. */
   #shaped(reply: Reply): Reply {
-    if (!this.#resp2 || typeof reply !== "object" || reply === null || reply instanceof Uint8Array || Array.isArray(reply) || reply instanceof ReplyError) return reply;
+    if (
+      !this.#resp2 ||
+      typeof reply !== "object" ||
+      reply === null ||
+      reply instanceof Uint8Array ||
+      Array.isArray(reply) ||
+      reply instanceof ReplyError
+    )
+      return reply;
     return Object.entries(reply).map(([name, value]) => [encode(name), value]);
   }
 
@@ -144,49 +155,67 @@ export class ClusterSession {
       };
     }
     switch (name) {
-      case "hello": return () => this.#hello(args);
-      case "ping": return this.#resp2 && this.#listening.size > 0 ? () => [encode("pong"), args[1] === undefined ? encode("") : (args[1] as Uint8Array)] : undefined;
-      case "auth": return () => new ReplyError("ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?");
-      case "quit": return () => {
-        this.#say(["OK"]);
-        this.end();
-        this.#close();
-        return undefined;
-      };
-      case "reset": return () => {
-        this.#renew(true);
-        return "RESET";
-      };
-      case "multi": return () => {
-        if (this.#queue) throw new ReplyError("ERR MULTI calls can not be nested");
-        this.#queue = [];
-        this.#isSpoilt = false;
-        return "OK";
-      };
-      case "discard": return async () => {
-        if (!this.#queue) throw new ReplyError("ERR DISCARD without MULTI");
-        this.#queue = undefined;
-        await this.#executor.run(["UNWATCH"], true);
-        return "OK";
-      };
-      case "exec": return () => {
-        const queue = this.#queue;
-        if (!queue) throw new ReplyError("ERR EXEC without MULTI");
-        this.#queue = undefined;
-        if (this.#isSpoilt) throw new ReplyError("EXECABORT Transaction discarded because of previous errors.");
-        return queue.length === 0 ? [] : this.#executor.batch(queue, true, true);
-      };
-      case "watch": return this.#queue ? () => new ReplyError("ERR WATCH inside MULTI is not allowed") : undefined;
+      case "hello":
+        return () => this.#hello(args);
+      case "ping":
+        return this.#resp2 && this.#listening.size > 0
+          ? () => [encode("pong"), args[1] === undefined ? encode("") : (args[1] as Uint8Array)]
+          : undefined;
+      case "auth":
+        return () =>
+          new ReplyError(
+            "ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?",
+          );
+      case "quit":
+        return () => {
+          this.#say(["OK"]);
+          this.end();
+          this.#close();
+          return undefined;
+        };
+      case "reset":
+        return () => {
+          this.#renew(true);
+          return "RESET";
+        };
+      case "multi":
+        return () => {
+          if (this.#queue) throw new ReplyError("ERR MULTI calls can not be nested");
+          this.#queue = [];
+          this.#isSpoilt = false;
+          return "OK";
+        };
+      case "discard":
+        return async () => {
+          if (!this.#queue) throw new ReplyError("ERR DISCARD without MULTI");
+          this.#queue = undefined;
+          await this.#executor.run(["UNWATCH"], true);
+          return "OK";
+        };
+      case "exec":
+        return () => {
+          const queue = this.#queue;
+          if (!queue) throw new ReplyError("ERR EXEC without MULTI");
+          this.#queue = undefined;
+          if (this.#isSpoilt) throw new ReplyError("EXECABORT Transaction discarded because of previous errors.");
+          return queue.length === 0 ? [] : this.#executor.batch(queue, true, true);
+        };
+      case "watch":
+        return this.#queue ? () => new ReplyError("ERR WATCH inside MULTI is not allowed") : undefined;
       case "subscribe":
       case "psubscribe":
-      case "ssubscribe": return () => this.#listen(name, args.slice(1));
+      case "ssubscribe":
+        return () => this.#listen(name, args.slice(1));
       case "unsubscribe":
       case "punsubscribe":
-      case "sunsubscribe": return () => this.#leave(name, args.slice(1));
+      case "sunsubscribe":
+        return () => this.#leave(name, args.slice(1));
       case "monitor":
       case "sync":
-      case "psync": return () => new ReplyError(`ERR ${name.toUpperCase()} needs a connection to one shard`);
-      default: return undefined;
+      case "psync":
+        return () => new ReplyError(`ERR ${name.toUpperCase()} needs a connection to one shard`);
+      default:
+        return undefined;
     }
   }
 
@@ -201,9 +230,29 @@ export class ClusterSession {
 
   async #hello(args: Args): Promise<Reply> {
     const version = args[1] === undefined ? (this.#resp2 ? 2 : 3) : Number(word(args[1]));
-    if (version !== 2 && version !== 3) throw new ReplyError(Number.isInteger(version) ? "NOPROTO unsupported protocol version" : "ERR Protocol version is not an integer or out of range");
+    if (version !== 2 && version !== 3)
+      throw new ReplyError(
+        Number.isInteger(version)
+          ? "NOPROTO unsupported protocol version"
+          : "ERR Protocol version is not an integer or out of range",
+      );
     if ((version === 2) !== this.#resp2) this.#renew(version === 2);
-    const about = [encode("server"), encode("redis"), encode("version"), encode("7.4.1"), encode("proto"), version, encode("id"), 0, encode("mode"), encode("standalone"), encode("role"), encode("master"), encode("modules"), []];
+    const about = [
+      encode("server"),
+      encode("redis"),
+      encode("version"),
+      encode("7.4.1"),
+      encode("proto"),
+      version,
+      encode("id"),
+      0,
+      encode("mode"),
+      encode("standalone"),
+      encode("role"),
+      encode("master"),
+      encode("modules"),
+      [],
+    ];
     if (this.#resp2) return about;
     return Object.fromEntries(about.flatMap((item, at) => (at % 2 === 0 ? [[word(item as Arg), about[at + 1]!]] : [])));
   }
@@ -215,14 +264,18 @@ export class ClusterSession {
     for (const channel of channels) {
       const key = `${kind} ${textOf(channel)}`;
       if (!this.#listening.has(key)) {
-        const inbox = new Inbox(true, (reply, isPush) => {
-          // A confirmation says how many there are here; so it is given below.
-          if (isPush && Array.isArray(reply) && word(reply[0] as Arg).endsWith("message")) this.#push(reply);
-        }, () => {
-          if (!this.#isOpen || !this.#listening.delete(key)) return;
-          this.end();
-          this.#close();
-        });
+        const inbox = new Inbox(
+          true,
+          (reply, isPush) => {
+            // A confirmation says how many there are here; so it is given below.
+            if (isPush && Array.isArray(reply) && word(reply[0] as Arg).endsWith("message")) this.#push(reply);
+          },
+          () => {
+            if (!this.#isOpen || !this.#listening.delete(key)) return;
+            this.end();
+            this.#close();
+          },
+        );
         const line = this.#executor.connect(inbox);
         this.#listening.set(key, line);
         line.receive(encodeCommand([name, channel]));
@@ -234,7 +287,9 @@ export class ClusterSession {
 
   #leave(name: string, channels: Args): Reply | undefined {
     const kind = name.replace("unsubscribe", "");
-    const all = [...this.#listening.keys()].filter((key) => key.startsWith(`${kind} `)).map((key) => encode(key.slice(kind.length + 1)));
+    const all = [...this.#listening.keys()]
+      .filter((key) => key.startsWith(`${kind} `))
+      .map((key) => encode(key.slice(kind.length + 1)));
     const left = channels.length > 0 ? channels : all;
     for (const channel of left) {
       const key = `${kind} ${textOf(channel)}`;
@@ -248,7 +303,8 @@ export class ClusterSession {
   }
 
   /** Channels and patterns are counted together, shard channels apart. */
-  #count = (kind: string) => [...this.#listening.keys()].filter((key) => key.startsWith("s ") === (kind === "s")).length;
+  #count = (kind: string) =>
+    [...this.#listening.keys()].filter((key) => key.startsWith("s ") === (kind === "s")).length;
 
   #push(items: Reply[]): void {
     if (this.#isOpen) this.#write(concat(encodePush(items, this.#resp2)));
@@ -258,14 +314,25 @@ export class ClusterSession {
 declare const WebSocketPair: new () => { 0: WebSocket; 1: WebSocket & { accept(): void } };
 
 /** Answers a WebSocket's upgrade in a Worker. The connection ends with the Worker's instance. */
-export function upgrade(header: (name: string) => string | null, url: URL, token: string | null, executors: Executors): Response {
+export function upgrade(
+  header: (name: string) => string | null,
+  url: URL,
+  token: string | null,
+  executors: Executors,
+): Response {
   const status = refusedUpgrade(header, url, token === null ? {} : { anyOrigin: true, token });
   if (status !== 0) return new Response(null, { status });
   const { 0: client, 1: server } = new WebSocketPair();
   server.accept();
-  const session = new ClusterSession(executors, (bytes) => server.send(bytes as Uint8Array<ArrayBuffer>), () => server.close(1000));
+  const session = new ClusterSession(
+    executors,
+    (bytes) => server.send(bytes as Uint8Array<ArrayBuffer>),
+    () => server.close(1000),
+  );
   server.binaryType = "arraybuffer";
-  server.addEventListener("message", ({ data }: MessageEvent<string | ArrayBuffer>) => session.receive(typeof data === "string" ? encode(data) : new Uint8Array(data)));
+  server.addEventListener("message", ({ data }: MessageEvent<string | ArrayBuffer>) =>
+    session.receive(typeof data === "string" ? encode(data) : new Uint8Array(data)),
+  );
   for (const end of ["close", "error"]) server.addEventListener(end, () => session.end());
   const offered = (header("sec-websocket-protocol") ?? "").split(",").map((name) => name.trim());
   const headers = offered.includes(SUBPROTOCOL) ? { "sec-websocket-protocol": SUBPROTOCOL } : {};

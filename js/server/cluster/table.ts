@@ -38,7 +38,12 @@ export function checkShards(shards: unknown): number {
 
 /** The table that a cluster is born with, which everybody knows without being told. */
 export function tableAtBirth(shards: number): SlotTable {
-  return { epoch: 0, shards, runs: runsOf(Uint16Array.from({ length: SLOTS }, (_, slot) => (slot * shards) >> 14)), moves: [] };
+  return {
+    epoch: 0,
+    shards,
+    runs: runsOf(Uint16Array.from({ length: SLOTS }, (_, slot) => (slot * shards) >> 14)),
+    moves: [],
+  };
 }
 
 /** The owner of each slot. */
@@ -88,7 +93,12 @@ export function shardsOf(table: SlotTable): number[] {
 export function committed(table: SlotTable, move: Move): SlotTable {
   const owners = ownersOf(table);
   for (const [first, last] of move.ranges) owners.fill(move.to, first, last + 1);
-  return { ...table, epoch: table.epoch + 1, runs: runsOf(owners), moves: table.moves.filter(({ id }) => id !== move.id) };
+  return {
+    ...table,
+    epoch: table.epoch + 1,
+    runs: runsOf(owners),
+    moves: table.moves.filter(({ id }) => id !== move.id),
+  };
 }
 
 /**
@@ -101,9 +111,14 @@ export function planned(table: SlotTable, shards: number, firstMove: number): Sl
   for (const shard of owners) has.set(shard, (has.get(shard) ?? 0) + 1);
   const [part, rest] = [Math.floor(SLOTS / shards), SLOTS % shards];
   // Who has most keeps one of those that are over.
-  const byCount = Array.from({ length: shards }, (_, shard) => shard).sort((a, b) => (has.get(b) ?? 0) - (has.get(a) ?? 0) || a - b);
+  const byCount = Array.from({ length: shards }, (_, shard) => shard).sort(
+    (a, b) => (has.get(b) ?? 0) - (has.get(a) ?? 0) || a - b,
+  );
   const wanted = new Map(byCount.map((shard, place) => [shard, part + (place < rest ? 1 : 0)]));
-  const lacks = byCount.map((shard) => ({ shard, count: wanted.get(shard)! - (has.get(shard) ?? 0) })).filter(({ count }) => count > 0).sort((a, b) => a.shard - b.shard);
+  const lacks = byCount
+    .map((shard) => ({ shard, count: wanted.get(shard)! - (has.get(shard) ?? 0) }))
+    .filter(({ count }) => count > 0)
+    .sort((a, b) => a.shard - b.shard);
   const slots = new Map<string, { from: number; to: number; slots: number[] }>();
   for (const from of [...has.keys()].sort((a, b) => a - b)) {
     let tooMany = has.get(from)! - (wanted.get(from) ?? 0);
@@ -118,7 +133,12 @@ export function planned(table: SlotTable, shards: number, firstMove: number): Sl
       tooMany--;
     }
   }
-  const moves = [...slots.values()].map((move, index) => ({ id: firstMove + index, from: move.from, to: move.to, ranges: inRanges(move.slots.reverse()) }));
+  const moves = [...slots.values()].map((move, index) => ({
+    id: firstMove + index,
+    from: move.from,
+    to: move.to,
+    ranges: inRanges(move.slots.reverse()),
+  }));
   return { ...table, epoch: table.epoch + 1, shards, moves };
 }
 

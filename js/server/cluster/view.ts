@@ -65,7 +65,11 @@ export class View {
   /** By shard: how many writes of this client are on their way, and until when a replica may lack the others. */
   readonly #writes = new Map<number, { open: number; until: number }>();
 
-  constructor(readonly namespace: ObjectNamespace, readonly cluster: ClusterName, readonly replicas?: Replicas) {
+  constructor(
+    readonly namespace: ObjectNamespace,
+    readonly cluster: ClusterName,
+    readonly replicas?: Replicas,
+  ) {
     this.known = knownOf(namespace, cluster);
   }
 
@@ -89,7 +93,10 @@ export class View {
   }
 
   /** Asks the map. */
-  ask<M extends "table" | "reshard" | "progress">(call: M, ...args: Parameters<MemberCalls[M]>): ReturnType<MemberCalls[M]> {
+  ask<M extends "table" | "reshard" | "progress">(
+    call: M,
+    ...args: Parameters<MemberCalls[M]>
+  ): ReturnType<MemberCalls[M]> {
     this.cost.requests++;
     return stubOf(this.namespace, this.cluster, "map").cacheletCluster(this.cluster, call, ...args);
   }
@@ -108,7 +115,12 @@ export class ShardStub implements CacheletStub {
   #stub: MemberStub | undefined;
   #open = 0;
 
-  constructor(readonly view: View, readonly index: number, readonly resp2: boolean, readonly replicas?: Replicas) {}
+  constructor(
+    readonly view: View,
+    readonly index: number,
+    readonly resp2: boolean,
+    readonly replicas?: Replicas,
+  ) {}
 
   async execute(commands: readonly (readonly Arg[])[]): Promise<Uint8Array | ReadableStream<Uint8Array>> {
     const { view, index, replicas } = this;
@@ -137,7 +149,14 @@ export class ShardStub implements CacheletStub {
   listen(slots: readonly number[] | undefined, write: (bytes: Uint8Array) => void, ended: () => void): unknown {
     const { namespace, cluster, known, cost } = this.view;
     cost.requests++;
-    return stubOf(namespace, cluster, this.index).cacheletAttach(cluster, this.index, known.table.epoch, slots, write, ended);
+    return stubOf(namespace, cluster, this.index).cacheletAttach(
+      cluster,
+      this.index,
+      known.table.epoch,
+      slots,
+      write,
+      ended,
+    );
   }
 
   async durable(): Promise<void> {

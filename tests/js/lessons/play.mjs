@@ -13,7 +13,9 @@ const folder = join(root, "www/lessons");
  * @param {(lines: string[], lesson: import("../../../www/learn/lesson.js").Lesson) => string | undefined} [cannot] why the machine cannot run these lines, if so
  */
 export function playAll(begin, words, cannot = () => undefined) {
-  const files = readdirSync(folder).filter((file) => /^\d/.test(file) && (words.length === 0 || words.some((word) => file.includes(word))));
+  const files = readdirSync(folder).filter(
+    (file) => /^\d/.test(file) && (words.length === 0 || words.some((word) => file.includes(word))),
+  );
   const counts = { passed: 0, failed: 0 };
   const tell = (isRight, what) => {
     counts[isRight ? "passed" : "failed"]++;
@@ -37,7 +39,11 @@ export function playAll(begin, words, cannot = () => undefined) {
         }
         const isEarly = play.isDone;
         for (const line of lines) play.run(line);
-        return { play, isEarly, told: JSON.stringify(play.world.replies.slice(play.since.replies).map(({ text }) => text.slice(0, 80))) };
+        return {
+          play,
+          isEarly,
+          told: JSON.stringify(play.world.replies.slice(play.since.replies).map(({ text }) => text.slice(0, 80))),
+        };
       };
       for (const solution of step.solutions) {
         const { play, isEarly, told } = after(solution) ?? {};
@@ -52,7 +58,10 @@ export function playAll(begin, words, cannot = () => undefined) {
         const { play, told } = after(tried) ?? {};
         if (!play) continue;
         tell(!play.isDone, `${name}: done after the mistake ${tried.join(" ; ")}`);
-        tell(holds(play.world, condition, play.since), `${name}: ${tried.join(" ; ")} does not get its hint "${hint}": ${told}`);
+        tell(
+          holds(play.world, condition, play.since),
+          `${name}: ${tried.join(" ; ")} does not get its hint "${hint}": ${told}`,
+        );
         play.close();
       }
     }

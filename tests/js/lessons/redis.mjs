@@ -14,7 +14,10 @@ export class Servers {
   constructor() {
     const { port1, port2 } = new MessageChannel();
     this.port = port1;
-    this.worker = new Worker(new URL("servers.mjs", import.meta.url), { workerData: { port: port2, signal: this.#signal }, transferList: [port2] });
+    this.worker = new Worker(new URL("servers.mjs", import.meta.url), {
+      workerData: { port: port2, signal: this.#signal },
+      transferList: [port2],
+    });
   }
 
   /** What a function of servers.mjs answers. */
@@ -60,7 +63,8 @@ export class Redis extends Machine {
 
   send(console, lines) {
     const requests = [...lines].map((words) => encodeCommand(words).slice());
-    for (const [name, bytes] of this.servers.call("send", console, requests)) for (const node of nodesOf(bytes)) this.receive(name, node, false);
+    for (const [name, bytes] of this.servers.call("send", console, requests))
+      for (const node of nodesOf(bytes)) this.receive(name, node, false);
   }
 
   pass(ms) {

@@ -83,7 +83,21 @@ async function until(field, holds) {
 
 async function launch() {
   const { folder, options, environment } = server;
-  server.child = spawn(program, ["--port", "0", "--unixsocket", join(folder, "socket"), "--dir", folder, "--logfile", join(folder, "log"), ...options], { stdio: "ignore", env: environment });
+  server.child = spawn(
+    program,
+    [
+      "--port",
+      "0",
+      "--unixsocket",
+      join(folder, "socket"),
+      "--dir",
+      folder,
+      "--logfile",
+      join(folder, "log"),
+      ...options,
+    ],
+    { stdio: "ignore", env: environment },
+  );
   server.gone = once(server.child, "exit");
   let isGone = false;
   server.gone.then(() => (isGone = true));
@@ -105,21 +119,38 @@ async function end() {
   await server.gone;
   for (const { socket } of server.connections?.values() ?? []) socket.destroy();
   // libfaketime tidies up only behind a process that ends by itself.
-  for (const name of ["faketime_shm", "sem.faketime_sem"]) rmSync(`/dev/shm/${name}_${server.child.pid}`, { force: true });
+  for (const name of ["faketime_shm", "sem.faketime_sem"])
+    rmSync(`/dev/shm/${name}_${server.child.pid}`, { force: true });
 }
 
 function setClock(seconds) {
   server.now = seconds;
   // In one step, since the server may look at any time.
-  writeFileSync(join(server.folder, "clock~"), `${new Date(seconds * 1000).toISOString().slice(0, 19).replace("T", " ")}\n`);
+  writeFileSync(
+    join(server.folder, "clock~"),
+    `${new Date(seconds * 1000).toISOString().slice(0, 19).replace("T", " ")}\n`,
+  );
   renameSync(join(server.folder, "clock~"), join(server.folder, "clock"));
 }
 
 const calls = {
   async start(options) {
     const folder = mkdtempSync(join(home, "lesson-"));
-    const environment = { ...process.env, TZ: "UTC", LD_PRELOAD: faketime, FAKETIME_TIMESTAMP_FILE: join(folder, "clock"), FAKETIME_NO_CACHE: "1", FAKETIME_DONT_FAKE_MONOTONIC: "1" };
-    server = { folder, environment, options: options?.map((word) => (word === '""' ? "" : word)) ?? WITHOUT_DISK, hasDisk: options !== undefined, read: new Map() };
+    const environment = {
+      ...process.env,
+      TZ: "UTC",
+      LD_PRELOAD: faketime,
+      FAKETIME_TIMESTAMP_FILE: join(folder, "clock"),
+      FAKETIME_NO_CACHE: "1",
+      FAKETIME_DONT_FAKE_MONOTONIC: "1",
+    };
+    server = {
+      folder,
+      environment,
+      options: options?.map((word) => (word === '""' ? "" : word)) ?? WITHOUT_DISK,
+      hasDisk: options !== undefined,
+      read: new Map(),
+    };
     setClock(BEGINS);
     await launch();
   },
@@ -167,7 +198,9 @@ const calls = {
     if (!existsSync(folder)) return Buffer.alloc(0);
     await until("aof_buffer_length", (length) => length === undefined || length === "0");
     const found = [];
-    for (const file of readdirSync(folder).filter((name) => name.endsWith(".incr.aof")).sort()) {
+    for (const file of readdirSync(folder)
+      .filter((name) => name.endsWith(".incr.aof"))
+      .sort()) {
       const bytes = readFileSync(join(folder, file));
       found.push(bytes.subarray(server.read.get(file) ?? 0));
       server.read.set(file, bytes.length);
@@ -185,7 +218,10 @@ const calls = {
 
 const { port, signal } = workerData;
 port.on("message", async ([name, ...args]) => {
-  const answer = await calls[name](...args).then((value) => ({ value }), (error) => ({ error: String(error.stack) }));
+  const answer = await calls[name](...args).then(
+    (value) => ({ value }),
+    (error) => ({ error: String(error.stack) }),
+  );
   port.postMessage(answer);
   Atomics.store(signal, 0, 1);
   Atomics.notify(signal, 0);

@@ -13,7 +13,8 @@ const FILE = new URL("../../facts/commands.json", import.meta.url);
 
 /** A reply as plain data; a flat map as an object where it is one: names and values in turn. */
 const plain = (frame) => (frame.items ? frame.items.map(plain) : frame.type === ":" ? Number(frame.head) : frame.body);
-const object = (list) => Object.fromEntries(Array.from({ length: list.length / 2 }, (_, i) => [list[2 * i], list[2 * i + 1]]));
+const object = (list) =>
+  Object.fromEntries(Array.from({ length: list.length / 2 }, (_, i) => [list[2 * i], list[2 * i + 1]]));
 
 const sorted = (list) => [...list].sort();
 
@@ -28,16 +29,47 @@ function keySpec(flat) {
 
 function argument(flat) {
   const { name, type, token, key_spec_index, since, deprecated_since, flags, arguments: inner } = object(flat);
-  return { name, type, token, key_spec_index, since, deprecated_since, flags: flags && sorted(flags), arguments: inner?.map(argument) };
+  return {
+    name,
+    type,
+    token,
+    key_spec_index,
+    since,
+    deprecated_since,
+    flags: flags && sorted(flags),
+    arguments: inner?.map(argument),
+  };
 }
 
 function command([name, arity, flags, first_key, last_key, step, acl, tips, specs, subcommands], docs) {
-  const { since, group, complexity, deprecated_since, replaced_by, arguments: words, subcommands: inner = [] } = object(docs);
+  const {
+    since,
+    group,
+    complexity,
+    deprecated_since,
+    replaced_by,
+    arguments: words,
+    subcommands: inner = [],
+  } = object(docs);
   const below = object(inner);
   return {
-    name, arity, flags: sorted(flags), first_key, last_key, step, acl: sorted(acl), tips, key_specs: specs.map(keySpec), since, group, complexity, deprecated_since, replaced_by,
+    name,
+    arity,
+    flags: sorted(flags),
+    first_key,
+    last_key,
+    step,
+    acl: sorted(acl),
+    tips,
+    key_specs: specs.map(keySpec),
+    since,
+    group,
+    complexity,
+    deprecated_since,
+    replaced_by,
     arguments: words?.map(argument),
-    subcommands: subcommands.length > 0 ? subcommands.map((one) => command(one, below[one[0]])).sort(byName) : undefined,
+    subcommands:
+      subcommands.length > 0 ? subcommands.map((one) => command(one, below[one[0]])).sort(byName) : undefined,
   };
 }
 

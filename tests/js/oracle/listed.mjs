@@ -10,7 +10,8 @@ const PLACE = /(<!-- generated from tests\/js\/oracle\/differences\.mjs -->\n).*
 function listed() {
   const commands = new Map();
   for (const { commands: names, reason } of INTENDED) commands.set(reason, [...(commands.get(reason) ?? []), ...names]);
-  const line = ([reason, names]) => `- ${names.map((name) => `\`${name.toUpperCase().replace("|", " ")}\``).join(", ")}: ${reason}.\n`;
+  const line = ([reason, names]) =>
+    `- ${names.map((name) => `\`${name.toUpperCase().replace("|", " ")}\``).join(", ")}: ${reason}.\n`;
   return [...commands].map(line).join("");
 }
 

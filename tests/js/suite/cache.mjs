@@ -23,11 +23,16 @@ export default (test) => {
     const load = loader();
     let go;
     load.until = new Promise((done) => (go = done));
-    const calls = [cache, cache, ...others, others[1]].flatMap((one) => Array.from({ length: 100 }, () => one.wrap("a", load)));
+    const calls = [cache, cache, ...others, others[1]].flatMap((one) =>
+      Array.from({ length: 100 }, () => one.wrap("a", load)),
+    );
     await t.until(() => load.count > 0);
     await t.pause(10);
     go();
-    t.equal(await Promise.all(calls), calls.map(() => ({ n: 1 })));
+    t.equal(
+      await Promise.all(calls),
+      calls.map(() => ({ n: 1 })),
+    );
     t.equal(await cache.wrap("a", load), { n: 1 });
     t.equal(cache.stats, { hits: 1, stale: 0, misses: 200, loads: 1, errors: 0 });
     t.equal([others[0].stats.loads, others[1].stats.loads], [0, 0]);
@@ -55,7 +60,11 @@ export default (test) => {
 
   test("errors go to who waits, and do not stick; a stale value outlives them", async (t) => {
     const errors = [];
-    const { clock, cache } = await made(t, { ttl: "1s", stale: "1m", onError: (error, key) => errors.push([key, error.message]) });
+    const { clock, cache } = await made(t, {
+      ttl: "1s",
+      stale: "1m",
+      onError: (error, key) => errors.push([key, error.message]),
+    });
     const failing = async () => {
       throw new Error("not now");
     };
@@ -74,7 +83,10 @@ export default (test) => {
     for (const id of [1, 2, 3]) await cache.wrap(`user:${id}`, load, { tags: ["users", `team:${id % 2}`] });
     await cache.set("other", "kept");
     await cache.deleteByTag("team:1");
-    t.equal([await cache.get("user:1"), await cache.get("user:2"), await cache.get("user:3"), await cache.get("other")], [undefined, { n: 2 }, undefined, "kept"]);
+    t.equal(
+      [await cache.get("user:1"), await cache.get("user:2"), await cache.get("user:3"), await cache.get("other")],
+      [undefined, { n: 2 }, undefined, "kept"],
+    );
     t.equal(await cache.wrap("user:1", load, { tags: ["users", "team:1"] }), { n: 4 });
     let go;
     load.until = new Promise((done) => (go = done));
@@ -90,7 +102,10 @@ export default (test) => {
 
   test("what is written or deleted during a load is not overwritten by it", async (t) => {
     const { cache } = await made(t);
-    for (const [change, expected] of [[() => cache.set("a", "newer"), "newer"], [() => cache.delete("a"), undefined]]) {
+    for (const [change, expected] of [
+      [() => cache.set("a", "newer"), "newer"],
+      [() => cache.delete("a"), undefined],
+    ]) {
       let go;
       const loading = cache.wrap("a", () => new Promise((done) => (go = done)));
       await t.until(() => go);
@@ -124,7 +139,10 @@ export default (test) => {
 
   test("a stale value ends when there is none any more", async (t) => {
     const { clock, db, cache } = await made(t, { ttl: "1s", stale: "1h" });
-    for (const [gone, options] of [[undefined, {}], ["short", { ttl: (value) => (value === "short" ? 0 : "1s") }]]) {
+    for (const [gone, options] of [
+      [undefined, {}],
+      ["short", { ttl: (value) => (value === "short" ? 0 : "1s") }],
+    ]) {
       await cache.wrap("a", () => 1, options);
       clock.now += 1000;
       t.equal(await cache.wrap("a", () => gone, options), 1);
@@ -161,7 +179,10 @@ export default (test) => {
     await cache.wrap("b", () => 1, "30s");
     await cache.set("c", 1, { ttl: undefined });
     await cache.set("d", 1, undefined);
-    t.equal(["a", "b", "c", "d"].map((key) => db.pttl(`cache:k:${key}`)), [60_000, 30_000, 3_600_000, 3_600_000]);
+    t.equal(
+      ["a", "b", "c", "d"].map((key) => db.pttl(`cache:k:${key}`)),
+      [60_000, 30_000, 3_600_000, 3_600_000],
+    );
     await t.rejects(cache.set("a", 1, "soon"), { name: "RangeError" });
   });
 
@@ -172,7 +193,10 @@ export default (test) => {
     await cache.deleteByTag("posts");
     const late = await cache.begin("late", options);
     for (const keep of [early, untagged, late]) await keep({ ttl: 5000 });
-    t.equal([await cache.get("early"), await cache.get("untagged"), await cache.get("late")], [undefined, { ttl: 5000 }, { ttl: 5000 }]);
+    t.equal(
+      [await cache.get("early"), await cache.get("untagged"), await cache.get("late")],
+      [undefined, { ttl: 5000 }, { ttl: 5000 }],
+    );
     t.equal([db.pttl("cache:k:untagged"), db.pttl("cache:k:late")], [60_000, 5000]);
   });
 
@@ -216,12 +240,27 @@ export default (test) => {
     t.equal(db.exists("cache:k:none"), 0);
     await cache.set("jitter", 1, { ttl: 1000, jitter: 0.5 });
     t.ok(db.pttl("cache:k:jitter") >= 500 && db.pttl("cache:k:jitter") <= 1000);
-    const dates = createCache(db, { serialize: (date) => date.toISOString(), deserialize: (text) => new Date(text), prefix: "*[dates]" });
+    const dates = createCache(db, {
+      serialize: (date) => date.toISOString(),
+      deserialize: (text) => new Date(text),
+      prefix: "*[dates]",
+    });
     await dates.set("a", new Date(5));
     t.equal((await dates.get("a")).getTime(), 5);
     await dates.clear();
     t.equal([await dates.get("a"), await cache.get("jitter")], [undefined, 1]);
-    for (const options of [{ ttl: "5 minutes" }, { ttl: -1 }, { ttl: NaN }, { stale: Infinity }, { jitter: 2 }, { lockTtl: "x" }]) t.throws(() => createCache(db, options), { name: "RangeError" });
-    await t.rejects(cache.wrap("a", () => 1, { ttl: "soon" }), { name: "RangeError" });
+    for (const options of [
+      { ttl: "5 minutes" },
+      { ttl: -1 },
+      { ttl: NaN },
+      { stale: Infinity },
+      { jitter: 2 },
+      { lockTtl: "x" },
+    ])
+      t.throws(() => createCache(db, options), { name: "RangeError" });
+    await t.rejects(
+      cache.wrap("a", () => 1, { ttl: "soon" }),
+      { name: "RangeError" },
+    );
   });
 };

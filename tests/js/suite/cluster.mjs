@@ -44,7 +44,12 @@ export default (test) => {
     t.equal(await cluster.pipeline().get("{a}1").get("b").del("{a}2", "b").exec(), ["2", "3", 2]);
     const add = cluster.script("return redis.call('INCRBY', KEYS[1], ARGV[1])", { keys: 1 });
     t.equal(await Promise.all(names.slice(0, 9).map((name) => add(name, 5))), Array(9).fill(5));
-    t.equal(await cluster.transaction("{a}1", async (client, multi) => multi.set("{a}1", Number(await client.get("{a}1")) * 10)), ["OK"]);
+    t.equal(
+      await cluster.transaction("{a}1", async (client, multi) =>
+        multi.set("{a}1", Number(await client.get("{a}1")) * 10),
+      ),
+      ["OK"],
+    );
     t.equal(await cluster.get("{a}1"), "20");
   });
 
@@ -65,14 +70,20 @@ export default (test) => {
     const messages = await cluster.subscribe("news");
     const patterns = await cluster.psubscribe("n*");
     for (const name of names.slice(0, 9)) await cluster.rpush(name, `job of ${name}`);
-    t.equal(await Promise.all(jobs), names.slice(0, 9).map((name) => [name, `job of ${name}`]));
+    t.equal(
+      await Promise.all(jobs),
+      names.slice(0, 9).map((name) => [name, `job of ${name}`]),
+    );
     // By a script at another thread than the channel's, too.
     const publish = cluster.script("return redis.call('PUBLISH', 'news', KEYS[1])", { keys: 1 });
     for (const name of names.slice(0, 9)) await publish(name);
     await cluster.publish("news", "x".repeat(600_000));
     const heard = [];
     while (heard.length < 10) heard.push((await messages.next()).value.message.length);
-    t.equal(heard.sort((a, b) => a - b), [...Array(9).fill(5), 600_000]);
+    t.equal(
+      heard.sort((a, b) => a - b),
+      [...Array(9).fill(5), 600_000],
+    );
     t.equal((await patterns.next()).value.pattern, "n*");
     t.equal(await cluster.wait(0, 0), 0);
     const stopped = AbortSignal.timeout(20);
@@ -84,7 +95,10 @@ export default (test) => {
     const entry = "cachelet/cluster";
     const { openCluster } = await import(entry);
     const [os, path, fs] = ["node:os", "node:path", "node:fs"];
-    const storage = t.runtime === "node" ? (await import(fs)).mkdtempSync((await import(path)).join((await import(os)).tmpdir(), "cachelet-cluster-")) : `cluster-${Date.now()}`;
+    const storage =
+      t.runtime === "node"
+        ? (await import(fs)).mkdtempSync((await import(path)).join((await import(os)).tmpdir(), "cachelet-cluster-"))
+        : `cluster-${Date.now()}`;
     const first = await openCluster({ workers: 2, storage });
     await first.mset(Object.fromEntries(names.map((name, at) => [name, at])));
     await first.durable();
@@ -92,7 +106,10 @@ export default (test) => {
     await t.rejects(first.get("a"), { name: "ClosedError" });
     await t.rejects(openCluster({ workers: 3, storage }), { name: "RangeError", message: /was stored by 2 workers/ });
     const again = await openCluster({ workers: 2, storage });
-    t.equal(await again.mget(names), names.map((_, at) => String(at)));
+    t.equal(
+      await again.mget(names),
+      names.map((_, at) => String(at)),
+    );
     await again.close();
     if (t.runtime === "node") (await import(fs)).rmSync(storage, { recursive: true });
   });

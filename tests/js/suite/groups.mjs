@@ -41,7 +41,10 @@ export default (test) => {
     }
     master.set("order", "paid");
     const known = (sentinel) => /slaves=(\d),sentinels=(\d)/.exec(sentinel.info("sentinel"))?.slice(1).join();
-    group.until(() => replica.get("order") === "paid" && sentinels.every((one) => known(one) === "1,3"), "they do not find each other");
+    group.until(
+      () => replica.get("order") === "paid" && sentinels.every((one) => known(one) === "1,3"),
+      "they do not find each other",
+    );
     t.throws(() => replica.set("order", "lost"), { code: "READONLY" });
 
     master.instance.close();
@@ -52,7 +55,10 @@ export default (test) => {
     t.equal(replica.set("order", "sent"), "OK");
 
     const back = await group.start(1, 6379);
-    group.until(() => back.call("ROLE")[0] === "slave" && back.get("order") === "sent", "the old master does not follow");
+    group.until(
+      () => back.call("ROLE")[0] === "slave" && back.get("order") === "sent",
+      "the old master does not follow",
+    );
   });
 
   test("cluster nodes agree on the slots, and a replica takes over those of its master", async (t) => {
@@ -71,7 +77,12 @@ export default (test) => {
     group.until(() => nodes.every(isOk), "they do not agree");
     replica.call("CLUSTER", "REPLICATE", a.call("CLUSTER", "MYID"));
     group.until(() => replica.call("ROLE")[3] === "connected", "the replica does not follow");
-    const owners = (node) => node.call("CLUSTER", "SLOTS").map(([first, last, [ip]]) => `${first}-${last} ${ip}`).sort().join();
+    const owners = (node) =>
+      node
+        .call("CLUSTER", "SLOTS")
+        .map(([first, last, [ip]]) => `${first}-${last} ${ip}`)
+        .sort()
+        .join();
     t.equal(owners(b), "0-5460 10.0.0.1,10923-16383 10.0.0.3,5461-10922 10.0.0.2");
 
     a.set("b", 1);

@@ -25,11 +25,24 @@ export default (test) => {
       "sadd again": (name) => db.sadd("set", name) === 0,
       "zadd again": (name) => db.zadd("sorted", name.length, name) === 0,
     };
-    const lost = Object.entries(looks).map(([look, isThere]) => [look, [1, 2, 3, 4, 5, 6, 7, 8].reduce((sum) => sum + names.filter((name) => !isThere(name)).length, 0)]);
+    const lost = Object.entries(looks).map(([look, isThere]) => [
+      look,
+      [1, 2, 3, 4, 5, 6, 7, 8].reduce((sum) => sum + names.filter((name) => !isThere(name)).length, 0),
+    ]);
     t.equal(Object.fromEntries(lost), Object.fromEntries(Object.keys(looks).map((look) => [look, 0])));
     t.equal([db.dbsize(), db.hlen("hash"), db.scard("set"), db.zcard("sorted")], [COUNT + 3, COUNT, COUNT, COUNT]);
-    const gone = { hdel: (name) => db.hdel("hash", name), srem: (name) => db.srem("set", name), zrem: (name) => db.zrem("sorted", name), del: (name) => db.del(name) };
-    for (const [how, remove] of Object.entries(gone)) t.equal(names.reduce((sum, name) => sum + remove(name), 0), COUNT, how);
+    const gone = {
+      hdel: (name) => db.hdel("hash", name),
+      srem: (name) => db.srem("set", name),
+      zrem: (name) => db.zrem("sorted", name),
+      del: (name) => db.del(name),
+    };
+    for (const [how, remove] of Object.entries(gone))
+      t.equal(
+        names.reduce((sum, name) => sum + remove(name), 0),
+        COUNT,
+        how,
+      );
     t.equal(db.dbsize(), 0);
   });
 };

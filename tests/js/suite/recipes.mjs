@@ -38,8 +38,18 @@ export default (test) => {
     const board = leaderboard((await t.open()).portable());
     for (const [at, player] of ["ada", "bob", "cem", "dan", "eva"].entries()) await board.add(player, 50 - at);
     t.equal(await board.add("eva", 100), 146);
-    t.equal(await board.top(2), [{ place: 1, player: "eva", score: 146 }, { place: 2, player: "ada", score: 50 }]);
-    t.equal((await board.around("cem", 1)).map(({ place, player }) => [place, player]), [[3, "bob"], [4, "cem"], [5, "dan"]]);
+    t.equal(await board.top(2), [
+      { place: 1, player: "eva", score: 146 },
+      { place: 2, player: "ada", score: 50 },
+    ]);
+    t.equal(
+      (await board.around("cem", 1)).map(({ place, player }) => [place, player]),
+      [
+        [3, "bob"],
+        [4, "cem"],
+        [5, "dan"],
+      ],
+    );
     t.equal((await board.around("eva", 1)).length, 2);
     t.equal(await board.around("nobody"), []);
   });
@@ -52,7 +62,11 @@ export default (test) => {
       return all.map(({ allowed, remaining, retryAfter }) => [allowed, remaining, retryAfter]);
     };
     const fixed = fixedWindow(db, { limit: 2, seconds: 10 });
-    t.equal(await outcomes(fixed, 3), [[true, 1, 0], [true, 0, 0], [false, 0, 10]]);
+    t.equal(await outcomes(fixed, 3), [
+      [true, 1, 0],
+      [true, 0, 0],
+      [false, 0, 10],
+    ]);
     t.equal((await fixed("bob")).allowed, true);
     clock.now += 10_000;
     t.equal((await fixed("ada")).allowed, true);
@@ -60,12 +74,23 @@ export default (test) => {
     const sliding = slidingWindow(db, { limit: 2, seconds: 10 });
     t.equal(await outcomes(sliding, 1), [[true, 1, 0]]);
     clock.now += 6_000;
-    t.equal(await outcomes(sliding, 2), [[true, 0, 0], [false, 0, 4]]);
+    t.equal(await outcomes(sliding, 2), [
+      [true, 0, 0],
+      [false, 0, 4],
+    ]);
     clock.now += 4_000;
-    t.equal(await outcomes(sliding, 2), [[true, 0, 0], [false, 0, 6]]);
+    t.equal(await outcomes(sliding, 2), [
+      [true, 0, 0],
+      [false, 0, 6],
+    ]);
 
     const bucket = tokenBucket(db, { size: 3, perSecond: 2 });
-    t.equal(await outcomes(bucket, 4), [[true, 2, 0], [true, 1, 0], [true, 0, 0], [false, 0, 0.5]]);
+    t.equal(await outcomes(bucket, 4), [
+      [true, 2, 0],
+      [true, 1, 0],
+      [true, 0, 0],
+      [false, 0, 0.5],
+    ]);
     clock.now += 1_000;
     t.equal((await bucket("ada", 2)).allowed, true);
     t.equal((await bucket("ada")).allowed, false);
@@ -93,13 +118,18 @@ export default (test) => {
     for (const db of databases) await db.scriptFlush();
     // Each time another one does not answer: its counter stays behind.
     for (let away = 0; away < 6; away++) {
-      const reachable = databases.map((db, at) => (at === away % 3 ? { script: () => () => Promise.reject(new Error("it is away")) } : db));
+      const reachable = databases.map((db, at) =>
+        at === away % 3 ? { script: () => () => Promise.reject(new Error("it is away")) } : db,
+      );
       const held = await redlock(reachable, { ttl: 600_000, patience: 600_000 })("report");
       fences.push(held.fence);
       t.equal(await lock("report"), null);
       await held.release();
     }
-    t.equal(fences, [...new Set(fences)].sort((a, b) => a - b));
+    t.equal(
+      fences,
+      [...new Set(fences)].sort((a, b) => a - b),
+    );
     await databases[0].set("redlock:{report}", "another's");
     await databases[1].set("redlock:{report}", "another's");
     t.equal(await lock("report"), null);
@@ -179,6 +209,13 @@ export default (test) => {
   test("pipeline: many keys in few trips", async (t) => {
     const db = (await t.open()).portable();
     for (let i = 0; i < 5; i += 2) await db.hset(`user:${i}`, { n: i });
-    t.equal(await readAll(db, [0, 1, 2, 3, 4].map((i) => `user:${i}`), { batch: 2 }), [{ n: "0" }, null, { n: "2" }, null, { n: "4" }]);
+    t.equal(
+      await readAll(
+        db,
+        [0, 1, 2, 3, 4].map((i) => `user:${i}`),
+        { batch: 2 },
+      ),
+      [{ n: "0" }, null, { n: "2" }, null, { n: "4" }],
+    );
   });
 };
