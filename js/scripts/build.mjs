@@ -12,37 +12,54 @@
 // A step whose inputs have not changed since it last succeeded is skipped: their hash stands in dist/.stamps.
 // Run with --force to do every step. CACHELET_QUICK=1 compiles the engine in a fraction of the time, for work on it: larger and slower,
 // it is not held to its budget and not for use, and there is none for cachelet/slim unless --slim asks for it.
+//
+// This file runs before node_modules exists, so modules that use npm packages are imported dynamically.
 import { chmodSync, copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
-import { commonjs } from "./commonjs.mjs";
+import { bindgenSources, bindgenTool } from "./bindgen.mjs";
 import { factory, factoryTypes } from "./glue.mjs";
 import { readCrate, readManifest } from "./manifest.mjs";
 import { dependencies } from "./npm.mjs";
-import { packed, packedTypes } from "./packed.mjs";
-import { site } from "./site.mjs";
 import { slim } from "./slim.mjs";
-import { Advice, exclusively, filesBelow, find, fingerprint, onCi, program, root, run, say } from "./shell.mjs";
-import { wasmBindgen, wasmEnv, wasmRust } from "./toolchain.mjs";
+import { Advice, exclusively, filesBelow, find, fingerprint, onCi, program, root, run, say, withProgress } from "./shell.mjs";
+import { wasmEnv, wasmRust } from "./toolchain.mjs";
 
 const dist = join(root, "dist");
 const isQuick = process.env.CACHELET_QUICK === "1" && !onCi;
 
-/** Bring dist/ up to date. With `force` nothing is skipped; `quiet` says only what is being done. `all` has the slim engine made in any case. */
-export async function build({ force = false, quiet = false, all = !isQuick } = {}) {
+/**
+ * Brings dist/ up to date.
+ * @param {object} [options]
+ * @param {boolean} [options.force] rebuild even if no input changed
+ * @param {boolean} [options.quiet] do not print sizes
+ * @param {boolean} [options.serverOnly] build only the server and the playground
+ * @param {boolean} [options.withSlim] also compile the slim engine
+ */
+export async function build({ force = false, quiet = false, serverOnly = false, withSlim = !isQuick && !serverOnly } = {}) {
   await dependencies();
   await exclusively(join(root, "target/.building"), "build", async () => {
     const manifest = readManifest();
     // Side by side: the compiler spends most of its time in one thread.
     const [outputs] = await Promise.all([
       step("wasm", force, wasmInputs(), () => buildWasm(manifest)),
-      all && step("slim", force, wasmInputs(), () => buildSlim(manifest)),
+      withSlim && step("slim", force, wasmInputs(), () => buildSlim(manifest)),
     ]);
     await step("facade", force, facadeInputs(outputs), buildFacade);
-    await step("site", force, siteInputs(), site);
+    await step("site", force, siteInputs(), () => withProgress("building the playground", async () => (await import("./site.mjs")).site()));
+    // The size depends on the compiler's version, which must not keep anyone from starting the server.
+    if (serverOnly) return;
+    await step("package", force, packageInputs(outputs), buildPackage);
     checkSize(manifest, quiet);
   });
+}
+
+let toolchain;
+
+/** Sets up Rust and wasm-bindgen once for both engines. */
+function tools() {
+  return (toolchain ??= wasmRust().then(async (rust) => ({ rust, bindgen: await bindgenTool(rust, "bindgen") })));
 }
 
 /** Do the step unless its inputs are those of its last success and what it made is still there; returns what it made. */
@@ -61,14 +78,14 @@ async function step(name, force, inputs, work) {
 
 function wasmInputs() {
   const sources = filesBelow(join(root, "src")).map((file) => `src/${file}`);
-  return fingerprint(isQuick ? ["quick"] : [], ["Cargo.toml", "Cargo.lock", "wasm-pack.toml", "js/scripts/build.mjs", "js/scripts/glue.mjs", "js/scripts/packed.mjs", "package-lock.json", ...sources]);
+  return fingerprint(isQuick ? ["quick"] : [], ["Cargo.toml", "Cargo.lock", "wasm-pack.toml", "js/scripts/build.mjs", "js/scripts/glue.mjs", "js/scripts/packed.mjs", ...bindgenSources(), ...sources]);
 }
 
 async function buildWasm(manifest) {
+  const { packedTypes } = await import("./packed.mjs");
   const { features = [] } = manifest.rustc;
-  return compiled(manifest, "target", features.length > 0 ? ["--features", features.join(",")] : [], async (wasm, glue) => [
+  return compiled("the engine", manifest, "target", features.length > 0 ? ["--features", features.join(",")] : [], (wasm, glue) => [
     ["cachelet.wasm", wasm],
-    ["packed.js", await packed(wasm)],
     ["packed.d.ts", packedTypes],
     ["glue.js", factory(glue(".js"))],
     ["glue.d.ts", factoryTypes(glue(".d.ts"))],
@@ -77,21 +94,20 @@ async function buildWasm(manifest) {
 
 /** The engine of cachelet/slim. Its glue is the other's: what they import does not differ. */
 function buildSlim(manifest) {
-  return compiled(manifest, "target/slim", ["--no-default-features", "--features", manifest.slim.features.join(",")], (wasm) => [["slim.wasm", wasm]]);
+  return compiled("the slim engine", manifest, "target/slim", ["--no-default-features", "--features", manifest.slim.features.join(",")], (wasm) => [["slim.wasm", wasm]]);
 }
 
 /** Compiles the engine in a folder of its own, and writes what `files` makes of the module and its glue; returns their names. */
-async function compiled(manifest, folder, features, files) {
-  const rust = await wasmRust();
-  const { tool } = await wasmBindgen(rust);
+async function compiled(title, manifest, folder, features, files) {
+  const { rust, bindgen } = await tools();
   const { target } = manifest.rustc;
   const profile = isQuick ? "quick" : (manifest.build.profile ?? "release");
   const out = join(root, manifest.build["out-dir"]);
 
-  say(`compiling the engine for ${target} with Rust ${rust.version} (the first time one to three minutes)`);
   const args = ["build", "--lib", "--target", target, "--profile", profile, "--target-dir", join(root, folder), ...features];
   if (onCi) args.push("--locked");
-  if (!(await run(rust.cargo, args, { env: wasmEnv(rust, manifest.rustc["target-features"]) }))) {
+  const compile = () => run(rust.cargo, args, { env: wasmEnv(rust) });
+  if (!(await withProgress(`compiling ${title} with Rust ${rust.version} (one to three minutes)`, compile))) {
     throw new Advice("the engine did not compile; the compiler's message stands above.");
   }
 
@@ -100,13 +116,13 @@ async function compiled(manifest, folder, features, files) {
   const work = mkdtempSync(join(root, "target", "glue-"));
   try {
     const flags = manifest["wasm-bindgen"].flags ?? [];
-    if (!(await run(tool, ["--target", manifest.build.target, ...flags, "--out-name", name, "--out-dir", work, module]))) {
-      throw new Advice("wasm-bindgen's tool failed; its message stands above. Its version must be the one in Cargo.toml.");
+    if (!(await run(bindgen, [module, work, ...flags]))) {
+      throw new Advice("wasm-bindgen failed; see its message above. Cargo.toml and js/scripts/bindgen/Cargo.toml must name the same version.");
     }
     let wasm = join(work, `${name}_bg.wasm`);
     if (manifest["wasm-opt"]?.enabled) wasm = await optimise(wasm, manifest["wasm-opt"].flags ?? ["-O3"]);
     mkdirSync(out, { recursive: true });
-    const made = await files(readFileSync(wasm), (end) => readFileSync(join(work, name + end), "utf8"));
+    const made = files(readFileSync(wasm), (end) => readFileSync(join(work, name + end), "utf8"));
     return made.map(([file, content]) => replace(join(out, file), content));
   } finally {
     rmSync(work, { recursive: true, force: true });
@@ -131,12 +147,12 @@ function facadeInputs(wasmOutputs) {
   const { typescript, copied } = facadeSources();
   const files = [...typescript, ...copied].map((file) => `js/${file}`);
   const types = wasmOutputs.filter((path) => path.endsWith(".d.ts"));
-  return fingerprint([], ["tsconfig.json", "package-lock.json", "js/scripts/build.mjs", "js/scripts/commonjs.mjs", "js/scripts/slim.mjs", ...types, ...files]);
+  return fingerprint([], ["tsconfig.json", "package-lock.json", "js/scripts/build.mjs", ...types, ...files]);
 }
 
 function siteInputs() {
   const pages = filesBelow(join(root, "www")).map((file) => `www/${file}`);
-  const built = filesBelow(dist, (file) => /\.(?:js|wasm)$/.test(file) && !/^(?:site|cjs|slim)[\\/]|^wasm[\\/]slim/.test(file)).map((file) => `dist/${file}`);
+  const built = filesBelow(dist, (file) => /\.(?:js|wasm)$/.test(file) && !/^(?:site|cjs|slim)[\\/]|^wasm[\\/](?:slim|packed)/.test(file)).map((file) => `dist/${file}`);
   return fingerprint([], ["package-lock.json", "js/scripts/site.mjs", "js/scripts/reference.mjs", "js/reference/examples.txt", "js/reference/not-yet.json", "js/generated/commands.json", ...pages, ...built]);
 }
 
@@ -157,7 +173,6 @@ async function buildFacade() {
       outputs.push(`${base}.js`, `${base}.d.ts`);
     }
   }
-  outputs.push(...slim(dist), ...(await commonjs(dist)));
   // What a source that is gone once made would still be packed, and imported.
   const kept = new Set(outputs.map((path) => relative(dist, path)));
   for (const file of filesBelow(dist)) {
@@ -166,6 +181,17 @@ async function buildFacade() {
   const cli = join(dist, "cli.js");
   if (existsSync(cli)) chmodSync(cli, 0o755);
   return outputs.map((path) => relative(root, path));
+}
+
+function packageInputs(wasmOutputs) {
+  return fingerprint([facadeInputs(wasmOutputs)], ["js/scripts/commonjs.mjs", "js/scripts/packed.mjs", "js/scripts/slim.mjs", ...wasmOutputs]);
+}
+
+/** Builds the entry points that only the npm package has: inline, slim and CommonJS. */
+async function buildPackage() {
+  const [{ packed }, { commonjs }] = await Promise.all([import("./packed.mjs"), import("./commonjs.mjs")]);
+  const inline = replace(join(dist, "wasm/packed.js"), await packed(readFileSync(join(dist, "wasm/cachelet.wasm"))));
+  return [inline, ...[...slim(dist), ...(await commonjs(dist))].map((path) => relative(root, path))];
 }
 
 /** Print the size beside its budget, and hold it. */
@@ -195,5 +221,5 @@ function sizeOf(path) {
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  await program(() => build({ force: process.argv.includes("--force"), ...(process.argv.includes("--slim") ? { all: true } : {}) }));
+  await program(() => build({ force: process.argv.includes("--force"), serverOnly: process.argv.includes("--server-only"), ...(process.argv.includes("--slim") ? { withSlim: true } : {}) }));
 }

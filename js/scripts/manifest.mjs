@@ -7,7 +7,7 @@ import { Advice, root } from "./shell.mjs";
 /** The tables of wasm-pack.toml as plain objects. */
 export function readManifest(path = join(root, "wasm-pack.toml")) {
   const manifest = parse(readFileSync(path, "utf8"));
-  for (const [table, name] of [["build", "target"], ["build", "out-dir"], ["rustc", "target"], ["wasm-bindgen", "version"], ["size", "gzip-budget"]]) {
+  for (const [table, name] of [["build", "out-dir"], ["rustc", "target"], ["size", "gzip-budget"]]) {
     if (manifest[table]?.[name] === undefined) throw new Advice(`wasm-pack.toml lacks ${name} in [${table}].`);
   }
   return manifest;

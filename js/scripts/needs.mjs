@@ -1,81 +1,66 @@
-// What tests need beside Rust and npm: a real Redis to compare with, browsers. Redis comes in the version
-// that is our specification, see servers.mjs; where that cannot be had, and for the others, a program in PATH serves, else
-// one installed through apt. What cannot be had at all is reported, so that what needs it is skipped by name.
+// The programs that tests need besides Rust and npm. Reference servers come from servers.mjs. The others are taken
+// from PATH, or installed with apt after one confirmation.
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { install } from "./apt.mjs";
-import { redisVersion, serverPrograms } from "./servers.mjs";
-import { Advice, ask, find, say } from "./shell.mjs";
+import { redisProgram, referenceServer, SERVERS, variable } from "./servers.mjs";
+import { Advice, ask, findAll, say } from "./shell.mjs";
 
 const known = {
-  "redis-server": { programs: ["redis-server"], fetched: true, packages: ["redis-server"], takes: "under a minute, 10 MB; Debian's package may start a server on port 6379" },
-  "redis-cli": { programs: ["redis-cli"], fetched: true, packages: ["redis-tools"], takes: "under a minute, 10 MB" },
-  lua: { programs: ["lua5.1"], packages: ["lua5.1"], takes: "seconds, 1 MB" },
-  chromium: { programs: ["chromium", "chromium-browser", "google-chrome"], packages: ["chromium"], takes: "one to two minutes, 0.5 GB" },
-  firefox: { programs: ["firefox-esr", "firefox"], packages: ["firefox-esr"], takes: "one to two minutes, 0.3 GB" },
+  ...Object.fromEntries(Object.keys(SERVERS).map((name) => [`${name}-server`, { fetch: () => referenceServer(name) }])),
+  "redis-cli": { fetch: () => referenceServer("redis").then(() => redisProgram("redis-cli")) },
+  python: { programs: ["python3"], works: (path) => ask(path, ["-m", "pip", "--version"]) !== null, packages: ["python3-pip"], megabytes: 20 },
+  cxx: { programs: ["c++", "g++", "clang++"], packages: ["g++"], megabytes: 200 },
+  lua: { programs: ["lua5.1"], packages: ["lua5.1"], megabytes: 1 },
+  chromium: { programs: ["chromium", "chromium-browser", "google-chrome"], packages: ["chromium"], megabytes: 500 },
+  firefox: { programs: ["firefox-esr", "firefox"], packages: ["firefox-esr"], megabytes: 300 },
   webkit: {
     // A library, which Debian's Python drives on a screen that nobody sees.
     programs: ["Xvfb"],
     works: () => ask("/usr/bin/python3", ["-c", "import gi; gi.require_version('WebKit2', '4.1')"]) !== null,
     packages: ["gir1.2-webkit2-4.1", "python3-gi", "xvfb"],
-    takes: "one to two minutes, 0.4 GB",
+    megabytes: 400,
   },
-  libfaketime: { library: "faketime/libfaketimeMT.so.1", packages: ["libfaketime"], takes: "seconds, 0.1 MB" },
-  openssl: { programs: ["openssl"], packages: ["openssl"], takes: "seconds, 2 MB" },
-  chromedriver: { programs: ["chromedriver"], packages: ["chromium-driver"], takes: "under a minute, 20 MB" },
+  libfaketime: { library: "faketime/libfaketimeMT.so.1", packages: ["libfaketime"], megabytes: 1 },
+  openssl: { programs: ["openssl"], packages: ["openssl"], megabytes: 2 },
+  chromedriver: { programs: ["chromedriver"], packages: ["chromium-driver"], megabytes: 20 },
 };
-
-/** The names that a suite may ask for in its `// needs:` line. */
-export const names = Object.keys(known);
 
 /** Where Debian keeps a library, in the folder of whatever processor this is. */
 export const libraryPath = (name) =>
   existsSync("/usr/lib") ? (readdirSync("/usr/lib").map((folder) => join("/usr/lib", folder, known[name].library)).find((path) => existsSync(path)) ?? null) : null;
 
-/** The environment variable that names a program, to tests and, when its user sets it, to this module. */
-export const variable = (name) => `CACHELET_${name.toUpperCase().replaceAll("-", "_")}`;
+/**
+ * The path of a system program or library, or null if it is not installed.
+ * @param {string} name
+ * @returns {string | null}
+ */
+export function locate(name) {
+  const { programs, library, works = () => true } = known[name];
+  return process.env[variable(name)] ?? (library ? libraryPath(name) : (programs.flatMap((program) => findAll(program)).find(works) ?? null));
+}
 
 /**
- * Find or install each; returns their paths by name, and by name the reason why one is missing.
- * @returns {Promise<{ paths: Record<string, string>, missing: Record<string, string> }>}
+ * Finds or installs programs. Prints why one is unavailable, and leaves it out of the result.
+ * @param {string[]} wanted
+ * @returns {Promise<Record<string, string>>} paths by name
  */
 export async function provide(wanted) {
-  const paths = {};
-  const missing = {};
-  let lack = "";
-  for (const name of wanted) {
-    if (!known[name]) throw new Advice(`nothing is known of "${name}"; the names are ${names.join(", ")}.`);
-    const chosen = process.env[variable(name)];
-    if (chosen) {
-      say(`${variable(name)} is set: ${chosen} serves as ${name}`);
-      paths[name] = chosen;
-      continue;
-    }
-    const { programs, library, works = () => true, fetched, packages, takes } = known[name];
-    if (fetched && !lack) {
-      try {
-        paths[name] = join(await serverPrograms("redis"), name);
-        continue;
-      } catch (error) {
-        if (!(error instanceof Advice)) throw error;
-        lack = error.message;
-      }
-    }
-    const look = () => (library ? libraryPath(name) : works() ? find(...programs) : null);
-    let path = look();
-    if (!path) {
-      try {
-        await install(packages, { why: `The tests need ${name}.`, takes });
-        path = look();
-      } catch (error) {
-        if (!(error instanceof Advice)) throw error;
-        say(error.message);
-      }
-    }
-    if (path) {
-      paths[name] = path;
-      if (fetched) say(`${lack}\n  WARNING: ${name} ${redisVersion} is what Cachelet is held to. Compared is now with another: ${path}, ${ask(path, ["--version"])}`);
-    } else missing[name] = `this machine has no ${name} (Debian: apt-get install ${packages.join(" ")})`;
+  const unknown = wanted.find((name) => !known[name]);
+  if (unknown) throw new Advice(`unknown program "${unknown}". Use one of: ${Object.keys(known).join(", ")}.`);
+  const explain = (error) => {
+    if (!(error instanceof Advice)) throw error;
+    say(error.message);
+  };
+  const absent = wanted.filter((name) => known[name].packages && !locate(name));
+  if (absent.length > 0) {
+    const takes = `about ${absent.reduce((sum, name) => sum + known[name].megabytes, 0)} MB`;
+    await install(absent.flatMap((name) => known[name].packages), { why: `The tests need ${absent.join(", ")}.`, takes }).catch(explain);
   }
-  return { paths, missing };
+  const paths = {};
+  for (const name of wanted) {
+    const path = known[name].fetch ? await known[name].fetch().catch(explain) : locate(name);
+    if (path) paths[name] = path;
+  }
+  return paths;
 }

@@ -16,7 +16,7 @@ export async function dependencies() {
   if (existsSync(note) && readFileSync(note, "utf8") === wanted()) return;
   say(`installing the pinned npm packages into node_modules (${existsSync(modules) ? "they changed; " : ""}under a minute, 350 MB)`);
   const npm = process.env.npm_execpath?.endsWith(".js") ? [process.execPath, process.env.npm_execpath] : ["npm"];
-  const done = await run(npm[0], [...npm.slice(1), "ci", "--no-audit", "--no-fund", ...(onCi ? [] : ["--prefer-offline"])], {
+  const done = await run(npm[0], [...npm.slice(1), "ci", "--include=dev", "--no-audit", "--no-fund", ...(onCi ? [] : ["--prefer-offline"])], {
     stdio: ["ignore", "ignore", "inherit"],
     shell: process.platform === "win32",
   });

@@ -10,7 +10,7 @@ import { fileURLToPath } from "node:url";
 /** The folder that holds package.json. */
 export const root = resolve(dirname(fileURLToPath(import.meta.url)), "../..");
 
-/** Where what takes minutes to make is kept between checkouts: the wasm32 standard library, the wasm-bindgen tool. */
+/** The tool cache, shared by all checkouts: wasm-bindgen, reference servers, Python libraries. */
 export const cacheDir = resolve(process.env.CACHELET_CACHE || join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "cachelet"));
 
 /** Set to turn every change to the system into printed instructions and a failure. */
@@ -25,6 +25,24 @@ export class Advice extends Error {}
 /** Say what is being done; on stderr, so that a program's own output stays clean. */
 export function say(text) {
   process.stderr.write(`cachelet: ${text}\n`);
+}
+
+/**
+ * Announces a step, and prints the elapsed time every 20 seconds while it runs.
+ * @template T
+ * @param {string} title
+ * @param {() => Promise<T>} work
+ * @returns {Promise<T>}
+ */
+export async function withProgress(title, work) {
+  const start = performance.now();
+  say(title);
+  const timer = setInterval(() => say(`still ${title}: ${Math.round((performance.now() - start) / 1000)} s`), 20_000);
+  try {
+    return await work();
+  } finally {
+    clearInterval(timer);
+  }
 }
 
 /** Run `main`, showing an Advice as text and anything else as the bug it is. */
@@ -123,7 +141,7 @@ export async function exclusively(path, what, work) {
         rmSync(path, { force: true });
         continue;
       }
-      if (!told) say(`waiting for another ${what} of this checkout to end (lock: ${relative(root, path)})`);
+      if (!told) say(`waiting for another ${what} to finish (lock: ${path})`);
       told = true;
       await new Promise((wake) => setTimeout(wake, 200));
     }

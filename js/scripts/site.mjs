@@ -12,9 +12,8 @@
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "esbuild";
-import { build as buildAll } from "./build.mjs";
 import { render } from "./reference.mjs";
-import { fingerprint, program, root } from "./shell.mjs";
+import { fingerprint, root } from "./shell.mjs";
 
 const www = join(root, "www");
 const out = join(root, "dist/site");
@@ -96,5 +95,3 @@ export async function site() {
   );
   return [...files, "offline.js"].map((file) => `dist/site/${file}`);
 }
-
-if (process.argv[1] === import.meta.filename) await program(() => buildAll());

@@ -6,7 +6,7 @@ import { build } from "./build.mjs";
 import { Advice, program, root } from "./shell.mjs";
 
 await program(async () => {
-  await build({ quiet: true });
+  await build({ serverOnly: true });
   const cli = join(root, "dist/cli.js");
   if (!existsSync(cli)) throw new Advice("the build made no dist/cli.js: js/cli.ts is missing.");
   // In this process, so that signals, the terminal and the exit code are the server's own.

@@ -4,13 +4,14 @@ import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
+import { bindgenTool } from "../../js/scripts/bindgen.mjs";
 import { readManifest } from "../../js/scripts/manifest.mjs";
 import { root } from "../../js/scripts/shell.mjs";
-import { wasmBindgen, wasmEnv, wasmRust } from "../../js/scripts/toolchain.mjs";
+import { wasmEnv, wasmRust } from "../../js/scripts/toolchain.mjs";
 
 const manifest = readManifest();
 const rust = await wasmRust();
-const { tool } = await wasmBindgen(rust);
+const tool = await bindgenTool(rust, "bindgen");
 const folder = join(root, "target/weights");
 const all = JSON.parse(/^default = (.*)$/m.exec(readFileSync(join(root, "Cargo.toml"), "utf8"))[1]);
 const weigh = (path) => gzipSync(readFileSync(path), { level: 9 }).length / 1024;
@@ -35,13 +36,6 @@ for (const families of process.argv.slice(2)) {
     ],
     { cwd: root, env: wasmEnv(rust), stdio: "pipe" },
   );
-  execFileSync(tool, [
-    "--target",
-    manifest.build.target,
-    ...manifest["wasm-bindgen"].flags,
-    "--out-dir",
-    folder,
-    join(folder, target, "release/cachelet.wasm"),
-  ]);
+  execFileSync(tool, [join(folder, target, "release/cachelet.wasm"), folder, ...manifest["wasm-bindgen"].flags]);
   console.log(`${families}: ${(whole - weigh(join(folder, "cachelet_bg.wasm"))).toFixed(1)} KB of ${whole.toFixed(1)}`);
 }

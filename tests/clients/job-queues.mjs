@@ -1,4 +1,5 @@
 // Celery and RQ against the real server process: the program is _job_queues.py.
+// needs: python
 import { runPython } from "./_python.mjs";
 
 const wheels = `

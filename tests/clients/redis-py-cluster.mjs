@@ -1,4 +1,5 @@
 // redis-py's cluster client against a node that has all slots, and against three workers: the program is _redis_py_cluster.py.
+// needs: python
 import { runPython } from "./_python.mjs";
 import { folder } from "./_redis.mjs";
 import { freePort } from "./_server.mjs";

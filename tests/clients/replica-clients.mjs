@@ -1,5 +1,6 @@
 // A program whose database follows a real server: reads from memory, writes that the master does and that are there when their promise
 // resolves.
+// needs: redis-server
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { join } from "node:path";

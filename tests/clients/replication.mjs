@@ -1,17 +1,17 @@
 // Replication with real servers: Cachelet and redis-server follow each other, in chains, over links that are cut, and hold the same
 // data once they are still.
+// needs: redis-server, redis70-server, valkey-server
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
-import { oldRedis, serverPrograms } from "../../js/scripts/servers.mjs";
-import { Advice, onCi } from "../../js/scripts/shell.mjs";
+import { referenceServer } from "../../js/scripts/servers.mjs";
 import { folder } from "./_redis.mjs";
 import { connected, follow, served, settled, standing, until, write, writer } from "./_replicas.mjs";
 
-const valkey = await serverPrograms("valkey").catch((error) => error);
-const old = await oldRedis().catch((error) => error);
+const valkey = await referenceServer("valkey");
+const old = await referenceServer("redis70");
 const { redis, cachelet } = served();
 const seed = Number(process.env.CACHELET_SEED ?? 1);
 
@@ -219,24 +219,15 @@ test("what WAIT 1 acknowledged is at the replica with the highest offset when th
   assert.ok(Number(await heir.call("INCR", "n")) > acknowledged);
 });
 
-/** Why a test is skipped whose server this machine cannot have. */
-function lackOf(name, found) {
-  const lack = found instanceof Advice && !onCi && `${name}: ${found.message}`;
-  if (lack) console.log(`SKIPPED: ${lack}`);
-  return lack;
-}
-
-test("Valkey follows, and is followed", { skip: lackOf("Valkey", valkey) }, async () => {
-  if (valkey instanceof Error) throw valkey;
-  const { redis: other } = served(join(valkey, "valkey-server"));
+test("Valkey follows, and is followed", async () => {
+  const { redis: other } = served(valkey);
   const chain = [await cachelet(), await other(), await cachelet()];
   for (let at = 1; at < chain.length; at++) await follow(chain[at], chain[at - 1]);
   await writeTo(chain[0], seed + 130, 1000, { timedFields: false });
   await settled(...chain);
 });
 
-test("redis-server 7.0 follows, and is followed", { skip: lackOf("redis-server 7.0", old) }, async () => {
-  if (old instanceof Error) throw old;
+test("redis-server 7.0 follows, and is followed", async () => {
   const { redis: older } = served(old);
   // Their digests have scores in other digits: the ends of a chain are compared. The last one has the middle one's snapshot.
   for (const [first, middle, last] of [

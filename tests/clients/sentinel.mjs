@@ -1,4 +1,5 @@
 // Sentinels of both kinds in groups: they fail over masters of both kinds, and clients of three libraries go on writing.
+// needs: python, redis-server
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";

@@ -1,4 +1,5 @@
 // What clients change while `cachelet serve` runs, kept where Redis keeps it: users by ACL SAVE, parameters by CONFIG REWRITE.
+// needs: redis-server
 import assert from "node:assert/strict";
 import {
   chmodSync,

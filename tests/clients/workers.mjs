@@ -1,4 +1,5 @@
 // `cachelet serve --workers`: a cluster of threads, used by cluster clients as they are published, while threads die and the whole ends.
+// needs: redis-server
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { after, test } from "node:test";

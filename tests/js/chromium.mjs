@@ -1,4 +1,4 @@
-// Chromium for tests: without a sandbox, because CI runs as root, and without calls home, because it may have no internet.
+// Chromium for tests: without a sandbox when run as root, and without calls home, because it may have no internet.
 // A test that imports this where there is none ends as one that cannot run here.
 import { spawn } from "node:child_process";
 import { chromium } from "playwright-core";
@@ -12,7 +12,7 @@ if (!executablePath) {
 }
 const quiet = ["quic", "background-networking", "component-update", "sync"].map((name) => `--disable-${name}`);
 
-const args = ["--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--no-first-run", ...quiet];
+export const args = [...(process.getuid?.() === 0 ? ["--no-sandbox"] : []), "--disable-gpu", "--disable-dev-shm-usage", "--no-first-run", ...quiet];
 
 /** Chromium now and then crashes while it starts, before it has seen a page. */
 const started = (start) =>

@@ -8,6 +8,7 @@
 //
 // `t` has the checks below; `open(options)`, whose databases are closed after the test; `cachelet`, the package's
 // exports; and `runtime`, one of node, deno, workerd, chromium.
+import isSame from "deep-eql";
 
 /** Thrown by what a test uses, where that cannot be had. */
 export class Skipped extends Error {}
@@ -18,7 +19,7 @@ const LIMIT = 90_000;
 
 /** Runs all tests one after the other; what came of them, with the failures as text. */
 export async function run(suites, cachelet, runtime) {
-  const counts = { passed: 0, failed: 0, skipped: 0, failures: [] };
+  const counts = { passed: 0, failed: 0, skipped: 0, failures: [], skips: [] };
   for (const [suite, register] of Object.entries(suites)) {
     const tests = [];
     register((name, body, limit = LIMIT) => tests.push({ name, body, limit }));
@@ -44,6 +45,7 @@ export async function run(suites, cachelet, runtime) {
       } catch (error) {
         if (error instanceof Skipped) {
           counts.skipped++;
+          counts.skips.push(`${suite}: ${name} # ${error.message}`);
         } else {
           counts.failed++;
           // Some browsers' stacks do not say what happened.
@@ -63,8 +65,8 @@ export async function run(suites, cachelet, runtime) {
 }
 
 /** What a run came to, as the gate reads it. */
-export function summary({ passed, failed, skipped, failures }) {
-  return [...failures.map((failure) => `FAIL ${failure}`), `${passed} passed, ${failed} failed, ${skipped} skipped`].join("\n");
+export function summary({ passed, failed, skipped, failures, skips = [] }) {
+  return [...skips.map((skip) => `SKIP ${skip}`), ...failures.map((failure) => `FAIL ${failure}`), `${passed} passed, ${failed} failed, ${skipped} skipped`].join("\n");
 }
 
 const checks = {
@@ -121,21 +123,12 @@ function fits(error, expected = {}) {
   }
 }
 
-function isSame(a, b) {
-  if (Object.is(a, b)) return true;
-  if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return false;
-  if (a instanceof Uint8Array || b instanceof Uint8Array) {
-    return a instanceof Uint8Array && b instanceof Uint8Array && a.length === b.length && a.every((byte, index) => byte === b[index]);
-  }
-  if (Array.isArray(a) !== Array.isArray(b)) return false;
-  const names = Object.keys(a);
-  return names.length === Object.keys(b).length && names.every((name) => name in b && isSame(a[name], b[name]));
-}
-
 function show(value) {
   if (value instanceof Error) return `${value.name}: ${value.message}`;
   const text = JSON.stringify(value, (_, one) => {
     if (typeof one === "bigint") return `${one}n`;
+    if (one instanceof Map || one instanceof Set) return { [one.constructor.name]: [...one] };
+    if (one instanceof Error) return `${one.name}: ${one.message}`;
     if (one instanceof Uint8Array) return `bytes ${[...one.subarray(0, 32)].join(" ")}`;
     return one === undefined ? "undefined" : one;
   });

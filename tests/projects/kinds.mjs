@@ -2,8 +2,7 @@
 //
 // `packages` are installed beside cachelet; `files` are written; `build` is run; then either `run` prints "PONG 1", or a page does as its
 // title: one of the folder `site`, or one that the command `serve` has on the port of CACHELET_PORT; or `check` tries the project in a
-// way of its own. `says` is an error in its place that names the cure. `often` are the kinds that `npm test` has; `node
-// tests/projects/run.mjs` tries all, or those whose names contain a word.
+// way of its own. `says` is an error in its place that names the cure.
 import * as nextCache from "./next-cache.mjs";
 
 const answer = `.then((db) => (db.set("a", 1), db.ping() + " " + db.get("a")))`;
@@ -25,7 +24,7 @@ const ends = /"cachelet\/inline"/;
 
 /** @type {Record<string, object>} */
 export const kinds = {
-  "vite build": { often: true, ...inVite("8.4.4"), build: "vite build", site: "dist" },
+  "vite build": { ...inVite("8.4.4"), build: "vite build", site: "dist" },
   "vite dev": { ...inVite("8.4.4"), ...dev },
   "vite 7 build": { ...inVite("7.3.8"), build: "vite build", site: "dist" },
   "vite 7 dev": { ...inVite("7.3.8"), ...dev, says: ends },
@@ -36,7 +35,6 @@ export const kinds = {
   "vite 5 build": { ...inVite("5.4.9"), build: "vite build", site: "dist" },
   "vite 5 dev": { ...inVite("5.4.9"), ...dev, says: ends },
   webpack: {
-    often: true,
     packages: { webpack: "5.113.0", "webpack-cli": "7.3.3" },
     files: {
       "src/index.js": shown("cachelet"),
@@ -66,7 +64,6 @@ export const kinds = {
     says: ends,
   },
   "esbuild for browsers, inline": {
-    often: true,
     packages: { esbuild: "0.28.2" },
     files: { "main.js": shown("cachelet/inline"), "dist/index.html": page("main.js") },
     build: "esbuild main.js --bundle --outdir=dist",
@@ -104,7 +101,6 @@ export const kinds = {
   },
   bun: { packages: { bun: "1.4.5" }, files: { "main.js": printed("cachelet") }, run: "bun main.js" },
   jest: {
-    often: true,
     packages: { jest: "30.5.2" },
     files: {
       "package.json": { type: "commonjs" },
@@ -182,7 +178,6 @@ test.it("is through", () => console.log("PONG 1"));
     run: "vitest run",
   },
   "hono 5": {
-    often: true,
     packages: { hono: "5.0.3" },
     files: {
       "main.js": `import { Hono } from "hono";

@@ -1,5 +1,6 @@
 // Makes a project of each kind in an empty folder, installs the packed package there and sees it answer: `node tests/projects/run.mjs
 // [word...]`. Prints how long it took from the empty folder to the first reply, and the bytes that a site ships.
+// needs: chromium
 import { spawn } from "node:child_process";
 import {
   createReadStream,

@@ -1,19 +1,19 @@
 // Chains of two and three servers in every order that has a Cachelet in it: `node tests/soak/chains.mjs`, some minutes. Clients write
 // random commands while links are cut and the last server stands still past a small backlog. Then all digests are equal.
-import { join } from "node:path";
+// needs: redis-server, redis70-server, valkey-server
 import { test } from "node:test";
-import { oldRedis, serverPrograms } from "../../js/scripts/servers.mjs";
+import { referenceServer } from "../../js/scripts/servers.mjs";
 import { follow, served, settled, write, writer } from "../clients/_replicas.mjs";
 
 const { redis, cachelet } = served();
 /** With the version of RDB that each writes, and the newest that it reads. */
 const ours = { name: "Cachelet", start: cachelet, writes: 10, reads: 12 };
-const old = { name: "7.0", start: served(await oldRedis()).redis, writes: 10, reads: 10 };
+const old = { name: "7.0", start: served(await referenceServer("redis70")).redis, writes: 10, reads: 10 };
 const kinds = [
   ours,
   old,
   { name: "7.4", start: redis, writes: 12, reads: 12 },
-  { name: "Valkey", start: served(join(await serverPrograms("valkey"), "valkey-server")).redis, writes: 11, reads: 11 },
+  { name: "Valkey", start: served(await referenceServer("valkey")).redis, writes: 11, reads: 11 },
 ];
 
 const longer = (chains) =>

@@ -1,6 +1,7 @@
 // `npm run soak [-- store ...] [--minutes N] [--seed N]`: writes to each kind of store for so long, side by side, while its program is killed,
 // its disk is full and its data is cleared at moments that the seed decides; ten minutes by default. What was acknowledged has to be there.
 // Prints how often that was put to the test and what was lost, and exits with 1 where something was wrong.
+// needs: chromium
 import { spawn } from "node:child_process";
 import { randomInt } from "node:crypto";
 import process from "node:process";

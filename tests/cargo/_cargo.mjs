@@ -1,0 +1,23 @@
+// Runs Cargo with the toolchain that the build uses.
+import assert from "node:assert/strict";
+import { bindgenTool } from "../../js/scripts/bindgen.mjs";
+import { onCi, run } from "../../js/scripts/shell.mjs";
+import { nativeRust, wasmEnv, wasmRust } from "../../js/scripts/toolchain.mjs";
+
+export const rust = await wasmRust();
+export const native = await nativeRust(rust);
+export const WASM = ["--target", "wasm32-unknown-unknown"];
+
+/** Throws unless Cargo succeeds. All output goes to stderr, because node:test uses stdout for its results. */
+export async function cargo([command, ...args], { cargo, env } = native) {
+  const locked = onCi && command !== "fmt" ? ["--locked"] : [];
+  const options = { env: { ...env, CARGO_TERM_COLOR: "never" }, stdio: ["ignore", 2, 2] };
+  assert.ok(await run(cargo, [command, ...locked, ...args], options), `cargo ${command} ${args.join(" ")} failed`);
+}
+
+/** Runs tests/wasm with wasm-bindgen-test. The variables select the runtime. */
+export async function wasmTests(variables) {
+  const runner = await bindgenTool(rust, "test-runner");
+  const env = { ...wasmEnv(rust), CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_RUNNER: runner, ...variables };
+  await cargo(["test", ...WASM, "--test", "wasm"], { cargo: rust.cargo, env });
+}
