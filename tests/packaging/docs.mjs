@@ -1,206 +1,127 @@
-// Every JavaScript example of the README and of docs/, type-checked and run as its reader would: in Node, in workerd where its fence says
-// `js worker`, in a page where it says `js browser` or `jsx`. And every link between pages leads somewhere.
+// Tests the documentation against the packed package.
+// - Every `js`, `ts`, `jsx` and `tsx` block compiles under `strict` and runs: in workerd if its fence says `ts worker`,
+//   in Chromium if it says `ts browser` or the block is JSX, and otherwise in Node.
+// - A result is shown on one line as `expression; // => value`, and is compared.
+// - Relative links resolve. Those of a shipped page resolve inside the package.
+// To test one page: node --test-name-pattern=docs/cache.md tests/packaging/docs.mjs
 // needs: chromium
 import { strict as assert } from "node:assert";
-import { spawnSync } from "node:child_process";
-import {
-  cpSync,
-  createReadStream,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
-import { createServer } from "node:http";
-import { dirname, extname, join, normalize } from "node:path";
+import { execSync, spawnSync } from "node:child_process";
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
 import { test } from "node:test";
-import { build } from "esbuild";
-import { Miniflare } from "miniflare";
+import { transformSync } from "esbuild";
 import { filesBelow, root } from "../../js/scripts/shell.mjs";
-import { launch } from "../js/chromium.mjs";
 import { installed } from "../js/package.mjs";
+import { assertResults, instrument, parseExamples } from "./_doc-examples.mjs";
+import { brokenLinks } from "./_doc-links.mjs";
+import { runners } from "./_doc-runners.mjs";
 
-const folder = installed();
-const work = mkdtempSync(join(folder, "docs-"));
+const work = mkdtempSync(join(installed(), "docs-"));
 process.once("exit", () => rmSync(work, { recursive: true, force: true }));
 
-const pages = [
+// installed() is cached by the contents of dist/, so its copy of the docs can be out of date.
+const packOutput = execSync("npm pack --dry-run --json --ignore-scripts --foreground-scripts=false", { cwd: root });
+const shipped = Object.values(JSON.parse(packOutput))[0].files.map(({ path }) => path);
+for (const path of shipped)
+  if (path.startsWith("examples/recipes/")) cpSync(join(root, path), join(work, "recipes", basename(path)));
+
+const read = (path) => readFileSync(join(root, path), "utf8");
+const manual = [
   "README.md",
-  "CONTRIBUTING.md",
   ...filesBelow(join(root, "docs"), (file) => file.endsWith(".md")).map((file) => `docs/${file}`),
 ];
-/** An example that imports nothing goes on with the one before. */
-const examples = pages.flatMap((page) => {
-  const text = readFileSync(join(root, page), "utf8");
-  let before = "";
-  return [...text.matchAll(/^```js(x)?(?: (\w+))?\n(.*?)^```$/gms)].map(([, jsx, where, text], at) => {
-    const code = /^import /m.test(text) ? text : before + text;
-    before = code;
-    const file = join(work, `${page.replace(/\W/g, "-")}-${at + 1}.${jsx ? "jsx" : "mjs"}`);
-    return { name: `${page}, example ${at + 1}`, where: jsx ? "browser" : where || "node", code, file };
-  });
-});
-for (const { file, code } of examples) writeFileSync(file, code);
-cpSync(join(root, "examples/recipes"), join(work, "recipes"), { recursive: true });
+const repositoryPages = ["CONTRIBUTING.md", "examples/README.md", "www/lessons/README.md"];
 
-/** A page without its fenced and inline code. */
-const prose = (page) =>
-  readFileSync(join(root, page), "utf8")
-    .replace(/^ *```.*?^ *```$/gms, "")
-    .replace(/`[^`\n]*`/g, (code) => code.replace(/[[\]()#]/g, ""));
+const LIB = ["ES2022", "ESNext.Disposable"];
+const DOM = [...LIB, "DOM", "DOM.Iterable", "DOM.AsyncIterable"];
+const RUNTIME_OPTIONS = {
+  node: { lib: DOM, types: ["node"] },
+  worker: { lib: LIB, types: ["@cloudflare/workers-types"], customConditions: ["workerd"] },
+  browser: { lib: DOM, types: [], customConditions: ["browser"] },
+};
+// These two packages ship no types.
+writeFileSync(join(work, "untyped.d.ts"), 'declare module "express";\ndeclare module "express-session";\n');
 
-/** What a page's headings are called in addresses, as GitHub makes them. */
-const anchors = (page) =>
-  [...prose(page).matchAll(/^#+ (.*)$/gm)].map(([, title]) =>
-    title
-      .toLowerCase()
-      .replace(/[^\p{L}\p{N}\- _]/gu, "")
-      .replaceAll(" ", "-"),
-  );
-
-test("links between pages lead to a file, and to a heading of it", () => {
-  const links = pages.flatMap((page) =>
-    [...prose(page).matchAll(/\]\((?!\w+:)([^)#]*)#?([^)]*)\)/g)].map(([, to, heading]) => ({
-      page,
-      to: to ? join(dirname(page), to) : page,
-      heading,
-    })),
-  );
-  assert.ok(links.length > 20);
-  const broken = links.filter(
-    ({ to, heading }) => !existsSync(join(root, to)) || (heading && !anchors(to).includes(heading)),
-  );
-  assert.deepEqual(broken, []);
-});
-
-test("the examples fit the types", () => {
-  assert.ok(examples.length > 5);
-  const ways = { node: [], worker: ["workerd"], browser: ["browser"] };
-  for (const [where, conditions] of Object.entries(ways)) {
-    const files = examples.filter((example) => example.where === where).map(({ file }) => file);
+function assertCompiles(page, examples) {
+  for (const [runtime, options] of Object.entries(RUNTIME_OPTIONS)) {
+    const files = [];
+    for (const { line, language, code } of examples.filter((example) => example.runtime === runtime)) {
+      files.push(`${basename(page)}-${line}.${language}`);
+      writeFileSync(join(work, files.at(-1)), code);
+      // Below node_modules, TypeScript reads an imported JavaScript file only if it is listed.
+      files.push(...(code.match(/(?<="\.\/)recipes\/[^"]+/g) ?? []));
+    }
     if (files.length === 0) continue;
-    const lib = ["ES2022", "ESNext.Disposable", "DOM", "DOM.Iterable", "DOM.AsyncIterable"];
     const compilerOptions = {
+      strict: true,
       noEmit: true,
       allowJs: true,
       checkJs: true,
+      skipLibCheck: true,
       target: "ES2022",
-      lib,
-      types: where === "node" ? ["node"] : [],
       jsx: "react-jsx",
-      typeRoots: [join(root, "node_modules/@types")],
       module: "ESNext",
       moduleResolution: "Bundler",
-      customConditions: conditions,
-      skipLibCheck: true,
-      strict: false,
+      ...options,
     };
-    writeFileSync(join(work, "tsconfig.json"), JSON.stringify({ compilerOptions, files }));
-    const { status, stdout } = spawnSync(
-      process.execPath,
-      [join(root, "node_modules/typescript/bin/tsc"), "--project", work],
-      { encoding: "utf8" },
-    );
+    writeFileSync(join(work, "tsconfig.json"), JSON.stringify({ compilerOptions, files: [...files, "untyped.d.ts"] }));
+    const tsc = join(root, "node_modules/typescript/bin/tsc");
+    const { status, stdout } = spawnSync(process.execPath, [tsc], { cwd: work, encoding: "utf8" });
     assert.equal(status, 0, stdout);
   }
+}
+
+async function run({ language, runtime, code }) {
+  const file = join(work, "example.mjs");
+  writeFileSync(file, transformSync(instrument(code), { loader: language, jsx: "automatic", target: "es2022" }).code);
+  assertResults(code, await runners[runtime]({ file, code }));
+}
+
+for (const page of [...manual, ...repositoryPages]) {
+  const { examples, unchecked } = parseExamples(read(page));
+  const exists = (path) => (manual.includes(page) ? shipped.includes(path) : existsSync(join(root, path)));
+  test(`${page}: links resolve`, () => {
+    assert.ok(exists(page), `${page} is not in the package`);
+    assert.deepEqual(brokenLinks(page, { exists, read }), []);
+  });
+  test(`${page}: results are written as "expression; // => value"`, () => assert.deepEqual(unchecked, []));
+  if (examples.length > 0) test(`${page}: examples compile under strict`, () => assertCompiles(page, examples));
+  for (const example of examples) test(`${page}:${example.line} runs`, () => run(example));
+}
+
+const parseBlock = (code, info = "js") => parseExamples(`\`\`\`${info}\n${code}\n\`\`\`\n`);
+
+test("self-test: the README has examples for every runtime", () => {
+  const runtimes = parseExamples(read("README.md")).examples.map(({ runtime }) => runtime);
+  assert.deepEqual(new Set(runtimes), new Set(Object.keys(runners)));
 });
 
-const runners = {
-  node({ file }) {
-    const cwd = mkdtempSync(join(work, "run-"));
-    const { status, stdout, stderr } = spawnSync(process.execPath, [file], { cwd, encoding: "utf8", timeout: 60_000 });
-    assert.equal(status, 0, stdout + stderr);
-  },
-  async worker({ file, code }) {
-    const { outputFiles } = await build({
-      entryPoints: [file],
-      bundle: true,
-      write: false,
-      format: "esm",
-      target: "es2022",
-      conditions: ["workerd"],
-      external: ["*.wasm", "cloudflare:*"],
-      logLevel: "error",
-    });
-    const classes = [...code.matchAll(/^export class (\w+)/gm)].map(([, name]) => name);
-    const miniflare = new Miniflare({
-      compatibilityDate: "2026-04-01",
-      modules: [
-        { type: "ESModule", path: "platform/worker.mjs", contents: outputFiles[0].text },
-        {
-          type: "CompiledWasm",
-          path: "wasm/cachelet.wasm",
-          contents: readFileSync(join(folder, "node_modules/cachelet/dist/wasm/cachelet.wasm")),
-        },
-      ],
-      modulesRoot: "/",
-      kvNamespaces: ["KV"],
-      bindings: { TOKEN: "secret" },
-      durableObjects: Object.fromEntries(classes.map((className) => ["CACHE", { className, useSQLite: true }])),
-    });
-    try {
-      const response = await miniflare.dispatchFetch("http://worker/", {
-        headers: { authorization: "Bearer secret" },
-        ...(code.includes("restHandler") ? { method: "POST", body: '["PING"]' } : {}),
-      });
-      assert.ok(response.ok, `${response.status} ${await response.text()}`);
-    } finally {
-      await miniflare.dispose();
-    }
-  },
-  async browser({ file: source }) {
-    const file = source.replace(/\.jsx$/, ".js");
-    // As a bundler makes it, but for what finds the engine beside itself.
-    const apart = {
-      name: "apart",
-      setup: (build) =>
-        build.onResolve({ filter: /^cachelet(?:\/tabs|\/storage\/.*)?$/ }, ({ path }) => ({ path, external: true })),
-    };
-    if (file !== source)
-      await build({
-        entryPoints: [source],
-        bundle: true,
-        outfile: file,
-        format: "esm",
-        target: "es2022",
-        jsx: "automatic",
-        conditions: ["browser"],
-        plugins: [apart],
-        logLevel: "error",
-      });
-    const site = join(folder, "node_modules/cachelet");
-    const { exports } = JSON.parse(readFileSync(join(site, "package.json"), "utf8"));
-    const imports = { cachelet: exports["."].browser.default, "cachelet/tabs": exports["./tabs"].default };
-    for (const store of ["indexeddb", "opfs", "memory"])
-      imports[`cachelet/storage/${store}`] = exports["./storage/*"].default.replace("*", store);
-    for (const name of Object.keys(imports)) imports[name] = imports[name].slice(1);
-    const page = `<!doctype html><meta charset="utf-8"><link rel="icon" href="data:,"><script type="importmap">${JSON.stringify({ imports })}</script>
-<script type="module">import("/example.mjs").then(() => (document.title = "done"), (error) => (document.title = error.stack));</script>`;
-    const types = { ".js": "text/javascript", ".wasm": "application/wasm" };
-    const server = createServer((request, response) => {
-      const path = normalize(new URL(request.url, "http://localhost").pathname);
-      const from = path === "/example.mjs" ? file : join(site, path);
-      if (path === "/") return response.writeHead(200, { "content-type": "text/html" }).end(page);
-      if (!existsSync(from) || !statSync(from).isFile()) return response.writeHead(404).end();
-      response.writeHead(200, { "content-type": types[extname(from)] ?? "text/javascript" });
-      createReadStream(from).pipe(response);
-    });
-    await new Promise((done) => server.listen(0, "127.0.0.1", done));
-    const browser = await launch();
-    try {
-      const tab = await browser.newPage();
-      await tab.goto(`http://127.0.0.1:${server.address().port}/`);
-      await tab.waitForFunction(() => document.title !== "");
-      assert.equal(await tab.title(), "done");
-    } finally {
-      await browser.close();
-      server.closeAllConnections();
-      server.close();
-    }
-  },
-};
-mkdirSync(work, { recursive: true });
-for (const example of examples) test(`${example.name} runs`, () => runners[example.where](example));
+test("self-test: a wrong or unreached result fails", async () => {
+  const runBlock = (code, info) => run(parseBlock(code, info).examples[0]);
+  await runBlock("[1n, { a: undefined }]; // => [1n, { a: undefined }]");
+  for (const code of ['1; // => "1"', "undefined; // => null", "Promise.resolve({}); // => {}"])
+    await assert.rejects(runBlock(code), /Got /);
+  await assert.rejects(runBlock("function unused() {\n1; // => 1\n}"), /never ran/);
+  await assert.rejects(runBlock("1; // => 2", "js browser"), /Got 1/);
+  const worker = "export default { fetch() {\n1; // => 2\nreturn new Response(); } };";
+  await assert.rejects(runBlock(worker, "js worker"), /Got 1/);
+});
+
+test("self-test: a result in any other form is reported", () => {
+  const forms = ['f(); // "a"', "f() // => 1", "f(); //=> a", "f();\n// => 1", "f(); /* 1 */", "console.log(a); // a"];
+  for (const code of forms) assert.equal(parseBlock(code).unchecked.length, 1, code);
+  for (const info of ["javascript", "js deno", "text"])
+    assert.equal(parseBlock("f(); // => 1", info).unchecked.length, 1, info);
+  assert.deepEqual(parseBlock('f("redis://127.0.0.1"); // Connects').unchecked, []);
+});
+
+test("self-test: code that compiles only without strict fails", () => {
+  assert.throws(() => assertCompiles("loose", parseBlock("export const f = (a) => a;").examples), /TS7006/);
+});
+
+test("self-test: missing files and anchors are reported", () => {
+  const markdown = '# A `b()`\n[x](#a-b) [x](a.md#c) ![x](b.png) <img src="c.png">\n[x]: ../d.md';
+  const broken = brokenLinks("docs/a.md", { exists: (path) => path === "docs/a.md", read: () => markdown });
+  assert.deepEqual(broken, ["a.md#c", "b.png", "c.png", "../d.md"]);
+});
