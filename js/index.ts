@@ -1,8 +1,19 @@
 // The package without a platform: what every entry under platform/ adds its own way of finding the engine to.
 export type { Int, Integer, Many, WaitOptions } from "./engine/types.js";
-export type { Chain, Multi, Pipeline, PortableMulti, PortablePipeline, Promised, Sync } from "./client/chain.js";
+export type { Chain, Multi, Pipeline, AsyncMulti, AsyncPipeline, Promised, Sync } from "./client/chain.js";
+export type {
+  /** @deprecated Use `AsyncMulti`. */
+  AsyncMulti as PortableMulti,
+  /** @deprecated Use `AsyncPipeline`. */
+  AsyncPipeline as PortablePipeline,
+} from "./client/chain.js";
 export { Cachelet } from "./client/client.js";
-export type { EngineOptions, Figures } from "./engine/door.js";
+export type {
+  EngineOptions,
+  Stats,
+  /** @deprecated Use `Stats`. */
+  Stats as Figures,
+} from "./engine/door.js";
 export { ClosedError, EngineLostError, ReplyError, StorageError, StorageTakenError } from "./errors/index.js";
 export {
   type Connection,
@@ -26,7 +37,9 @@ export {
   type Executor,
   /** @deprecated `db.portable()` gives a client that has one. */
   LocalExecutor,
-  Portable,
+  AsyncClient,
+  /** @deprecated Use `AsyncClient`. */
+  AsyncClient as Portable,
 } from "./client/portable.js";
 export { type RequestContext, share } from "./database/requests.js";
 export type { Arg, Reply } from "./engine/resp.js";

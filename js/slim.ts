@@ -1,8 +1,8 @@
 // What `cachelet/slim` exports beside its ways to open a database: the package with the types of clients whose engine lacks families.
 // The engine is another, everything else the same: js/scripts/slim.mjs makes an entry for each platform.
-import type { Multi, Pipeline, PortableMulti, PortablePipeline } from "./client/chain.js";
+import type { Multi, Pipeline, AsyncMulti, AsyncPipeline } from "./client/chain.js";
 import { Cachelet as Client } from "./client/client.js";
-import { Portable as PromisingClient } from "./client/portable.js";
+import { AsyncClient as PromisingClient } from "./client/portable.js";
 import type { LeftOut } from "./generated/slim.js";
 
 export * from "./index.js";
@@ -14,21 +14,26 @@ type Without = { readonly [Name in LeftOut]: never };
 interface Views<B> {
   binary(): Cachelet<Uint8Array>;
   client(): Cachelet<B>;
-  portable(): Portable<B>;
+  portable(): AsyncClient<B>;
   pipeline(): Pipeline<B> & Without;
   multi(): Multi<B> & Without;
 }
 
-interface PortableViews<B> {
-  binary(): Portable<Uint8Array>;
-  pipeline(): PortablePipeline<B> & Without;
-  multi(): PortableMulti<B> & Without;
+interface AsyncViews<B> {
+  binary(): AsyncClient<Uint8Array>;
+  pipeline(): AsyncPipeline<B> & Without;
+  multi(): AsyncMulti<B> & Without;
 }
 
 /** A client of a database in this program: see `Cachelet` of `cachelet`. */
 export type Cachelet<B = string> = Without & Views<B> & Client<B>;
 export const Cachelet: typeof Client = Client;
 
-/** The client that promises its replies: see `Portable` of `cachelet`. */
-export type Portable<B = string> = Without & PortableViews<B> & PromisingClient<B>;
-export const Portable: typeof PromisingClient = PromisingClient;
+/** The client that promises its replies: see `AsyncClient` of `cachelet`. */
+export type AsyncClient<B = string> = Without & AsyncViews<B> & PromisingClient<B>;
+export const AsyncClient: typeof PromisingClient = PromisingClient;
+
+/** @deprecated Use `AsyncClient`. */
+export type Portable<B = string> = AsyncClient<B>;
+/** @deprecated Use `AsyncClient`. */
+export const Portable: typeof AsyncClient = AsyncClient;

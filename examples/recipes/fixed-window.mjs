@@ -1,7 +1,7 @@
 // At most so many requests in each stretch of time: one counter, and the cheapest limit there is.
 // Not where a burst matters: around the end of a window there can be twice as many. The sliding window has no such gap.
 
-/** @param {import("cachelet").Portable} db */
+/** @param {import("cachelet").AsyncClient} db */
 export function fixedWindow(db, { limit = 100, seconds = 60, prefix = "fixed:" } = {}) {
   const count = db.script(
     `local count = redis.call('INCR', KEYS[1])

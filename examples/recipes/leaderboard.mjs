@@ -1,7 +1,7 @@
 // A leaderboard: places come from the scores, however many players there are.
 // Not where equal scores must share a place, or order by time: ties go by name here. Add a fraction to the score for that.
 
-/** @param {import("cachelet").Portable} db */
+/** @param {import("cachelet").AsyncClient} db */
 export function leaderboard(db, key = "leaderboard") {
   const named = (/** @type {[string, number][]} */ entries, first = 0) =>
     entries.map(([player, score], at) => ({ place: first + at + 1, player, score }));

@@ -4,7 +4,7 @@
 
 const OWNED = "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end ";
 
-/** @param {import("cachelet").Portable} db */
+/** @param {import("cachelet").AsyncClient} db */
 export function locks(db, { ttl = 10_000, prefix = "lock:" } = {}) {
   const release = db.script(`${OWNED} return redis.call('DEL', KEYS[1])`, { keys: 1 });
   const extend = db.script(`${OWNED} return redis.call('PEXPIRE', KEYS[1], ARGV[2])`, { keys: 1 });

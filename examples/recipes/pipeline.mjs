@@ -4,7 +4,7 @@
 
 /**
  * Reads the hashes of many keys, `batch` in a trip, so that no single one holds up everybody else; null for those that are not there.
- * @param {import("cachelet").Portable} db
+ * @param {import("cachelet").AsyncClient} db
  * @param {string[]} keys
  */
 export async function readAll(db, keys, { batch = 500 } = {}) {

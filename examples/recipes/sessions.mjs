@@ -1,7 +1,7 @@
 // Sessions of a web program: each ends when nobody has used it for a while.
 // Not for what must outlive the database, such as orders; nor where every server must honour a session without asking: sign a token then.
 
-/** @param {import("cachelet").Portable} db */
+/** @param {import("cachelet").AsyncClient} db */
 export function sessions(db, { ttl = 1800, prefix = "session:" } = {}) {
   return {
     /** Begins a session; answers its id, for a cookie. Make a new one when somebody signs in, so that nobody can plant an id. */

@@ -1,7 +1,7 @@
 // At most so many requests in any stretch of time, to the millisecond.
 // Not for limits of many thousands: every allowed request is remembered until its time is over. Use a token bucket for those.
 
-/** @param {import("cachelet").Portable} db */
+/** @param {import("cachelet").AsyncClient} db */
 export function slidingWindow(db, { limit = 100, seconds = 60, prefix = "sliding:" } = {}) {
   const take = db.script(
     `local time = redis.call('TIME')

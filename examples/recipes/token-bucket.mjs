@@ -1,7 +1,7 @@
 // So many requests a second on average, and bursts up to the size of the bucket; two numbers for each client, whatever the limit.
 // Not where "a hundred an hour" is a promise: a full bucket and what flows into it come to more in the first hour.
 
-/** @param {import("cachelet").Portable} db */
+/** @param {import("cachelet").AsyncClient} db */
 export function tokenBucket(db, { size = 20, perSecond = 5, prefix = "bucket:" } = {}) {
   const take = db.script(
     `local time = redis.call('TIME')

@@ -2,12 +2,15 @@
 // Not for jobs that must not run twice, unless they check that themselves. For delays, priorities and retries with pauses take BullMQ, which
 // runs on a database in your program, too.
 
-/** @param {import("cachelet").Portable} db */
-export function workQueue(db, { name = "jobs", patience = 60_000 } = {}) {
+/** @param {import("cachelet").AsyncClient} db */
+export function workQueue(
+  db,
+  { name = "jobs", /** @deprecated */ patience = 60_000, visibilityTimeout = patience } = {},
+) {
   return {
     /** Adds a job; answers its id. */
     add: (/** @type {unknown} */ job) => db.xadd(name, "*", { job: JSON.stringify(job) }),
-    /** Does jobs, one at a time, until the signal is given. One that throws is tried again when `patience` milliseconds are over. */
+    /** Does jobs, one at a time, until the signal is given. One that throws is tried again when `visibilityTimeout` milliseconds are over. */
     async work(/** @type {(job: any, id: string) => unknown} */ work, /** @type {AbortSignal} */ signal) {
       await db.xgroupCreate(name, "workers", "0", { mkstream: true }).catch((error) => {
         if (error.code !== "BUSYGROUP") throw error;
@@ -15,7 +18,7 @@ export function workQueue(db, { name = "jobs", patience = 60_000 } = {}) {
       // Goes on where it stopped: jobs that fail again and again do not hide those behind them.
       let from = "0-0";
       while (!signal.aborted) {
-        const [next, left] = await db.xautoclaim(name, "workers", "any", patience, from, { count: 1 });
+        const [next, left] = await db.xautoclaim(name, "workers", "any", visibilityTimeout, from, { count: 1 });
         from = next;
         const jobs = left.length > 0 ? left : (await news(signal))?.[name];
         const [id, fields] = /** @type {[string, string[]]} */ (jobs?.[0] ?? []);
@@ -32,7 +35,7 @@ export function workQueue(db, { name = "jobs", patience = 60_000 } = {}) {
   /** Waits for a job that nobody has had yet. */
   async function news(/** @type {AbortSignal} */ signal) {
     return db
-      .xreadgroup("workers", "any", { [name]: ">" }, { count: 1, block: Math.min(patience, 5000), signal })
+      .xreadgroup("workers", "any", { [name]: ">" }, { count: 1, block: Math.min(visibilityTimeout, 5000), signal })
       .catch((error) => {
         if (!signal.aborted) throw error;
       });

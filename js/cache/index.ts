@@ -5,7 +5,7 @@
 //   l:KEY    the lock of who loads the value now
 //   t:TAG    a tag's stamp. A value whose tag has another stamp by now, or none, is over: so all values of a tag end at once
 import { border } from "../database/requests.js";
-import type { Cachelet, Portable } from "../index.js";
+import type { Cachelet, AsyncClient } from "../index.js";
 import { literally, portableOf, remove } from "./below.js";
 import { type Duration, milliseconds } from "./duration.js";
 
@@ -74,7 +74,7 @@ const LONGEST = 0x7fffffff;
 
 /** A cache in a database. */
 export class Cache {
-  readonly #db: Portable;
+  readonly #db: AsyncClient;
   readonly #options: CacheOptions;
   readonly #prefix: string;
   readonly #lockTtl: number;
@@ -83,7 +83,7 @@ export class Cache {
   readonly #stats: CacheStats = { hits: 0, stale: 0, misses: 0, loads: 0, errors: 0 };
 
   /** Caches are made by {@link createCache}. */
-  constructor(db: Cachelet | Portable, options: CacheOptions) {
+  constructor(db: Cachelet | AsyncClient, options: CacheOptions) {
     this.#db = portableOf(db);
     this.#options = options;
     this.#prefix = options.prefix ?? "cache:";
@@ -308,10 +308,10 @@ export class Cache {
   async #owned(
     lock: string,
     token: string,
-    write: (multi: ReturnType<Portable["multi"]>) => { exec(): Promise<unknown> },
+    write: (multi: ReturnType<AsyncClient["multi"]>) => { exec(): Promise<unknown> },
   ): Promise<void> {
     await this.#db.transaction(lock, async (client, multi) =>
-      (await client.get(lock)) === token ? write(multi as ReturnType<Portable["multi"]>) : null,
+      (await client.get(lock)) === token ? write(multi as ReturnType<AsyncClient["multi"]>) : null,
     );
   }
 
@@ -417,6 +417,6 @@ function check({ ttl, stale, jitter }: EntryOptions): void {
  * const user = await cache.wrap(`user:${id}`, () => fetchUser(id), { tags: ["users"] });
  * ```
  */
-export function createCache(db: Cachelet | Portable, options: CacheOptions = {}): Cache {
+export function createCache(db: Cachelet | AsyncClient, options: CacheOptions = {}): Cache {
   return new Cache(db, options);
 }

@@ -1,5 +1,5 @@
 // `cachelet/keyv`: a store for Keyv, and so for all that is built on Keyv, as cache-manager and cacheable are.
-import type { Cachelet, Portable } from "../index.js";
+import type { Cachelet, AsyncClient } from "../index.js";
 import { literally, matching, portableOf, remove } from "./below.js";
 
 /** One of the values that `setMany` is given. */
@@ -21,11 +21,11 @@ export class KeyvStore {
   readonly opts: Record<string, unknown> = { dialect: "redis", url: "" };
   /** Set by Keyv, whose keys begin with it. */
   namespace: string | undefined;
-  readonly #db: Portable;
+  readonly #db: AsyncClient;
   readonly #prefix: string;
 
   /** Stores are made by {@link keyvStore}. */
-  constructor(db: Cachelet | Portable, { prefix = "keyv/" }: KeyvStoreOptions) {
+  constructor(db: Cachelet | AsyncClient, { prefix = "keyv/" }: KeyvStoreOptions) {
     this.#db = portableOf(db);
     this.#prefix = prefix;
   }
@@ -102,6 +102,6 @@ export class KeyvStore {
 }
 
 /** A store for Keyv in a database that this program has open, or a client of one elsewhere: `new Keyv({ store: keyvStore(db) })`. */
-export function keyvStore(db: Cachelet | Portable, options: KeyvStoreOptions = {}): KeyvStore {
+export function keyvStore(db: Cachelet | AsyncClient, options: KeyvStoreOptions = {}): KeyvStore {
   return new KeyvStore(db, options);
 }

@@ -1,5 +1,5 @@
 // `cachelet/unstorage`: a driver for unstorage, and so for Nitro and Nuxt. Bytes are kept as they are.
-import type { Cachelet, Portable } from "../index.js";
+import type { Cachelet, AsyncClient } from "../index.js";
 import { literally, matching, portableOf, remove } from "./below.js";
 
 /** What a driver is made with. */
@@ -16,7 +16,7 @@ interface CallOptions {
 }
 
 /** A driver in a database that this program has open, or a client of one elsewhere: `createStorage({ driver: unstorageDriver(db) })`. */
-export function unstorageDriver(db: Cachelet | Portable, options: UnstorageOptions = {}) {
+export function unstorageDriver(db: Cachelet | AsyncClient, options: UnstorageOptions = {}) {
   const client = portableOf(db);
   const base = `${(options.base ?? "storage").replace(/:$/, "")}:`;
   const match = (below = "") => `${literally(base + below)}*`;

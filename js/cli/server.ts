@@ -216,7 +216,7 @@ function kept(db: Cachelet, settings: HostSettings): string[] {
     const snapshot =
       snapshotAt > 0 ? `${keys} keys in the snapshot of ${new Date(snapshotAt).toISOString()}` : "no snapshot";
     lines.push(
-      `found ${snapshot}, ${effects} changes in the log: ${db.instance.figures().keys} keys of ${bytes} bytes, in ${Math.round(ms)} ms`,
+      `found ${snapshot}, ${effects} changes in the log: ${db.instance.stats().keys} keys of ${bytes} bytes, in ${Math.round(ms)} ms`,
     );
   }
   if (cut)

@@ -121,7 +121,7 @@ export const importCommand = (args: readonly string[]): Promise<number> =>
 /** Puts a file into the database that is kept in a folder. */
 async function importInto(db: Cachelet, parts: readonly DataFile[], { storage, replace }: Options): Promise<number> {
   try {
-    const { keys } = db.instance.figures();
+    const { keys } = db.instance.stats();
     if (keys > 0 && !replace) occupied(storage, keys);
     if (keys === 0) tell(await reading(parts, db), parts);
     else {
@@ -133,7 +133,7 @@ async function importInto(db: Cachelet, parts: readonly DataFile[], { storage, r
       await read.close();
     }
     db.call("SAVE");
-    process.stdout.write(`${storage} holds ${db.instance.figures().keys} keys\n`);
+    process.stdout.write(`${storage} holds ${db.instance.stats().keys} keys\n`);
     return 0;
   } finally {
     await db.close();
@@ -153,13 +153,13 @@ async function send(wire: Wire, parts: readonly DataFile[], options: Options): P
     // A server that has fewer databases says so before it gets anything.
     for (const { index } of keyspace(db.info("keyspace"))) await ask(wire, "SELECT", String(index));
     try {
-      const total = db.instance.figures().keys;
+      const total = db.instance.stats().keys;
       await toServer(wire, watched(fromDatabase(db), { label: `into ${where}`, total, ...KEYS }), replace, sent);
       const libraries = librariesIn(db);
       const reply = libraries && (await wire.call([...restoreLibraries(libraries, replace)]));
       if (reply?.type === "error") sent.refused.push(`the libraries of functions: ${new TextDecoder().decode(reply.text)}`);
     } catch (error) {
-      throw new AnswerError(`${(error as Error).message}: ${where} has taken ${sent.count} of ${db.instance.figures().keys} keys, and perhaps those that were on their way`);
+      throw new AnswerError(`${(error as Error).message}: ${where} has taken ${sent.count} of ${db.instance.stats().keys} keys, and perhaps those that were on their way`);
     }
   } finally {
     wire.close();
@@ -201,7 +201,7 @@ export const exportCommand = (args: readonly string[]): Promise<number> =>
     try {
       let keys = 0;
       async function* counted() {
-        const total = "socket" in source ? (await databases(source)).reduce((sum, { keys }) => sum + keys, 0) : source.instance.figures().keys;
+        const total = "socket" in source ? (await databases(source)).reduce((sum, { keys }) => sum + keys, 0) : source.instance.stats().keys;
         for await (const items of watched("socket" in source ? fromServer(source) : fromDatabase(source), { label: `writing ${path}`, total, ...KEYS })) {
           keys += items.length;
           yield items;
@@ -210,7 +210,7 @@ export const exportCommand = (args: readonly string[]): Promise<number> =>
       const libraries = await ("socket" in source ? librariesOf(source) : librariesIn(source));
       const isWhole = !("socket" in source) && !aof;
       const bytes = await write(path, isWhole ? exportRdb(source) : aof ? toLog(counted(), libraries) : toRdb(counted(), libraries));
-      if (isWhole) ({ keys } = source.instance.figures());
+      if (isWhole) ({ keys } = source.instance.stats());
       (path === "-" ? process.stderr : process.stdout).write(`${path === "-" ? "standard output" : path}: ${keys} keys, ${bytes} bytes\n`);
       return 0;
     } finally {

@@ -67,9 +67,9 @@ export type Pipeline<B = string, T extends unknown[] = []> = Chain<B, { atomic: 
 /** Commands that run as one, or not at all. */
 export type Multi<B = string, T extends unknown[] = []> = Chain<B, { atomic: true; promised: false }, T>;
 /** Commands sent together, through the portable client. */
-export type PortablePipeline<B = string, T extends unknown[] = []> = Chain<B, { atomic: false; promised: true }, T>;
+export type AsyncPipeline<B = string, T extends unknown[] = []> = Chain<B, { atomic: false; promised: true }, T>;
 /** Commands that run as one, or not at all, through the portable client. */
-export type PortableMulti<B = string, T extends unknown[] = []> = Chain<B, { atomic: true; promised: true }, T>;
+export type AsyncMulti<B = string, T extends unknown[] = []> = Chain<B, { atomic: true; promised: true }, T>;
 
 /** Runs commands; errors are among the replies, null says that a watched key changed. */
 export type Runner = (commands: readonly (readonly Arg[])[]) => (Reply[] | null) | Promise<Reply[] | null>;

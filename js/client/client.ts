@@ -9,7 +9,7 @@ import { ClosedError, ReplyError } from "../errors/index.js";
 import type { Commands, HscanOptions, ScanOptions, SscanOptions, ZscanOptions } from "../generated/commands.js";
 import type { Instance } from "../database/instance.js";
 import type { Recovered } from "../engine/recovered.js";
-import { executors, LocalExecutor, Portable } from "./portable.js";
+import { executors, LocalExecutor, AsyncClient } from "./portable.js";
 import type { Reply } from "../engine/resp.js";
 import { scan, scanPairs, scoreOf } from "./scan.js";
 import { isUnknown, type Script, type ScriptOptions } from "./script.js";
@@ -34,7 +34,7 @@ export class Cachelet<B = string> {
   live = 0;
   /** The view with the other kind of replies, on the same session. */
   #other: Cachelet<unknown> | undefined;
-  #portable: Portable<B> | undefined;
+  #portable: AsyncClient<B> | undefined;
   readonly #isFirst: boolean;
   #closing: Promise<void> | undefined;
 
@@ -129,9 +129,9 @@ export class Cachelet<B = string> {
    * The twin that promises its replies and has the commands that wait. It has a session of its own, and is closed
    * with this client.
    */
-  portable(): Portable<B> {
+  portable(): AsyncClient<B> {
     if (this.session < 0) throw new ClosedError("this client");
-    this.#portable ??= new Portable<B>(executors.get(this.instance)?.() ?? new LocalExecutor(this.instance), this.isBinary);
+    this.#portable ??= new AsyncClient<B>(executors.get(this.instance)?.() ?? new LocalExecutor(this.instance), this.isBinary);
     return this.#portable;
   }
 

@@ -1,7 +1,7 @@
 // The portable client: the same commands as promises, over whatever runs them, and those that wait.
 import type { Arg, Many, WaitOptions } from "../engine/types.js";
 import { checkArgs, Command, commandsOf, isPlain } from "./arguments.js";
-import { chain, commands, install, type PortableMulti, type PortablePipeline, type Promised, transact } from "./chain.js";
+import { chain, commands, install, type AsyncMulti, type AsyncPipeline, type Promised, transact } from "./chain.js";
 import { ClosedError, ReplyError } from "../errors/index.js";
 import { type Commands, type HscanOptions, type ScanOptions, type SscanOptions, type Waiting, WAITING, type ZscanOptions } from "../generated/commands.js";
 import type { Connection, Instance } from "../database/instance.js";
@@ -164,19 +164,19 @@ class Lane {
 }
 
 /** Every command is a method that promises its reply: see {@link Commands} and {@link Waiting}. */
-export interface Portable<B = string> extends Promised<Omit<Commands<B>, keyof Waiting>>, Promised<Waiting<B>> {}
+export interface AsyncClient<B = string> extends Promised<Omit<Commands<B>, keyof Waiting>>, Promised<Waiting<B>> {}
 
 /**
  * A client that promises replies, over an engine in this program or elsewhere. A command is on its way, in order,
  * when its method returns. Commands that wait do so on sessions of their own, in the database selected when they
  * are called, so that others go on meanwhile.
  */
-export class Portable<B = string> {
+export class AsyncClient<B = string> {
   readonly #executor: Executor;
   readonly #isBinary: boolean;
   readonly #spare: Lane[] = [];
   readonly #busy = new Map<Lane, (error: unknown) => void>();
-  #other: Portable<unknown> | undefined;
+  #other: AsyncClient<unknown> | undefined;
   #isClosed = false;
 
   constructor(executor: Executor, isBinary = false) {
@@ -190,7 +190,7 @@ export class Portable<B = string> {
   }
 
   /** @internal */
-  static send(client: Portable<unknown>, command: Command, args: unknown[], mayWait: boolean): Promise<Reply> {
+  static send(client: AsyncClient<unknown>, command: Command, args: unknown[], mayWait: boolean): Promise<Reply> {
     let signal: AbortSignal | undefined;
     if (mayWait && isPlain(args.at(-1))) {
       const { signal: given, ...options } = args.pop() as WaitOptions;
@@ -255,19 +255,19 @@ export class Portable<B = string> {
   }
 
   /** The same client on the same session, whose bulk strings are `Uint8Array`s. Keys of maps and channels stay text. */
-  binary(): Portable<Uint8Array> {
-    if (this.#isBinary) return this as Portable<unknown> as Portable<Uint8Array>;
+  binary(): AsyncClient<Uint8Array> {
+    if (this.#isBinary) return this as AsyncClient<unknown> as AsyncClient<Uint8Array>;
     if (!this.#other) {
-      this.#other = new Portable<unknown>(this.#executor, true);
+      this.#other = new AsyncClient<unknown>(this.#executor, true);
       this.#other.#isClosed = this.#isClosed;
-      this.#other.#other = this as Portable<unknown>;
+      this.#other.#other = this as AsyncClient<unknown>;
     }
-    return this.#other as Portable<Uint8Array>;
+    return this.#other as AsyncClient<Uint8Array>;
   }
 
   /** Another client of the same database, with a session of its own. */
-  client(): Portable<B> {
-    return new Portable(this.#executor.client(), this.#isBinary);
+  client(): AsyncClient<B> {
+    return new AsyncClient(this.#executor.client(), this.#isBinary);
   }
 
   /** Makes a function of a script in Lua. Its text is sent until its SHA-1 is known, and where the server has forgotten it. */
@@ -287,12 +287,12 @@ export class Portable<B = string> {
   }
 
   /** Gathers commands, to be sent together by `exec`. */
-  pipeline(): PortablePipeline<B> {
+  pipeline(): AsyncPipeline<B> {
     return chain<B, { atomic: false; promised: true }>(this.#isBinary, (commands) => this.#executor.batch(commands, false, this.#isBinary));
   }
 
   /** Gathers commands, to be run by `exec` as one transaction that depends on the keys watched before. */
-  multi(): PortableMulti<B> {
+  multi(): AsyncMulti<B> {
     return chain<B, { atomic: true; promised: true }>(this.#isBinary, (commands) => this.#executor.batch(commands, true, this.#isBinary));
   }
 
@@ -303,7 +303,7 @@ export class Portable<B = string> {
    */
   async transaction<R>(
     keys: Many,
-    work: (client: Portable<B>, multi: PortableMulti<B>) => Promise<{ exec(): Promise<R> } | undefined | null | void>,
+    work: (client: AsyncClient<B>, multi: AsyncMulti<B>) => Promise<{ exec(): Promise<R> } | undefined | null | void>,
     { tries = 32 }: { tries?: number } = {},
   ): Promise<R | null> {
     const client = this.client();
@@ -383,7 +383,7 @@ const waiting = commandsOf(WAITING);
 const isWaiting = new Set(waiting.map(({ words }) => words.join(" ")));
 
 for (const [list, mayWait] of [[commands, false], [waiting, true]] as const) {
-  install(Portable.prototype, list, (command) => function (this: Portable<unknown>, ...args: unknown[]) {
-    return Portable.send(this, command, args, mayWait);
+  install(AsyncClient.prototype, list, (command) => function (this: AsyncClient<unknown>, ...args: unknown[]) {
+    return AsyncClient.send(this, command, args, mayWait);
   });
 }

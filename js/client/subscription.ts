@@ -29,7 +29,9 @@ export interface SubscribeOptions {
   limit?: number;
   /** Ends the subscription. */
   signal?: AbortSignal;
-  /** Called when the subscription holds, and again where it was made anew, as when another tab leads: what was published meanwhile is missed. */
+  /** Called once subscribed, and after each resubscription (such as a change of leader tab). Messages published in between are lost. */
+  onSubscribe?: () => void;
+  /** @deprecated Use {@link onSubscribe}. */
   begun?: () => void;
 }
 
@@ -165,7 +167,7 @@ export class Subscription<B = string> implements AsyncIterableIterator<Message<B
   readonly #limit: number;
   readonly #listener: Listener<B> | undefined;
   readonly #signal: AbortSignal | undefined;
-  readonly #begun: (() => void) | undefined;
+  readonly #onSubscribe: (() => void) | undefined;
   /** How many channels it has when it holds. */
   readonly #wanted: number;
   #connection: Connection | undefined;
@@ -189,7 +191,7 @@ export class Subscription<B = string> implements AsyncIterableIterator<Message<B
     this.#limit = options.limit ?? LIMIT;
     this.#listener = listener;
     this.#signal = options.signal;
-    this.#begun = options.begun;
+    this.#onSubscribe = options.onSubscribe ?? options.begun;
     this.#wanted = new Set(names.map(textOf)).size;
     options.signal?.throwIfAborted();
     const inbox = new Inbox(binary, (reply, isPush, size) => this.#take(reply, isPush, size), () => this.#end(sessions.whyEnded()));
@@ -276,7 +278,7 @@ export class Subscription<B = string> implements AsyncIterableIterator<Message<B
     const kind = textOf(items[0]);
     if (kind === "message" || kind === "smessage") this.#put({ channel: textOf(items[1]), message: items[2] as B }, size);
     else if (kind === "pmessage") this.#put({ channel: textOf(items[2]), message: items[3] as B, pattern: textOf(items[1]) }, size);
-    else if (this.#begun && /^[ps]?subscribe$/.test(kind) && items[2] === this.#wanted) soon(this.#begun);
+    else if (this.#onSubscribe && /^[ps]?subscribe$/.test(kind) && items[2] === this.#wanted) soon(this.#onSubscribe);
   }
 
   #put(message: Message<B>, size: number): void {

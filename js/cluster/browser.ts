@@ -1,5 +1,5 @@
 // `cachelet/cluster` in browsers.
-import type { Portable } from "../client/portable.js";
+import type { AsyncClient } from "../client/portable.js";
 import { loadEngine } from "../platform/browser.js";
 import { type ClusterOptions, openOn, type Spawn } from "./index.js";
 
@@ -14,6 +14,6 @@ const spawn: Spawn = (hear, lost) => {
 };
 
 /** Opens a cluster of workers, and answers a client like `db.portable()`: each command runs in the worker that has its keys. */
-export async function openCluster(options: ClusterOptions): Promise<Portable> {
+export async function openCluster(options: ClusterOptions): Promise<AsyncClient> {
   return openOn(options, async () => options.module ?? loadEngine(), spawn);
 }

@@ -1,5 +1,5 @@
 // `cachelet/cluster`: the portable client over the engines of several worker threads. Each platform's entry adds how it starts one.
-import { Portable } from "../client/portable.js";
+import { AsyncClient } from "../client/portable.js";
 import { ClusterExecutor } from "./executor.js";
 import { type FromThread, Thread, type ToThread } from "./thread.js";
 
@@ -29,7 +29,7 @@ export async function openOn(
   { workers: parts, storage, config = {} }: ClusterOptions,
   module: () => Promise<WebAssembly.Module>,
   spawn: Spawn,
-): Promise<Portable> {
+): Promise<AsyncClient> {
   if (!Number.isInteger(parts) || parts < 1 || parts > 1024)
     throw new RangeError(`workers is a number from 1 to 1024, not ${parts}`);
   const compiled = await module();
@@ -56,7 +56,7 @@ export async function openOn(
     await end();
     throw failed.reason;
   }
-  return new Portable(
+  return new AsyncClient(
     new ClusterExecutor(threads, async () => {
       const closed = await Promise.allSettled(threads.map((thread) => thread.ask("close")));
       await end();

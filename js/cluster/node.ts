@@ -1,6 +1,6 @@
 // `cachelet/cluster` in Node and Deno.
 import { Worker } from "node:worker_threads";
-import type { Portable } from "../client/portable.js";
+import type { AsyncClient } from "../client/portable.js";
 import { type ClusterOptions, openOn, type Spawn } from "./index.js";
 
 export type { ClusterOptions } from "./index.js";
@@ -23,7 +23,7 @@ const spawn: Spawn = (hear, lost) => {
  * await cluster.close();
  * ```
  */
-export async function openCluster(options: ClusterOptions): Promise<Portable> {
+export async function openCluster(options: ClusterOptions): Promise<AsyncClient> {
   const platform = "Deno" in globalThis ? import("../platform/deno.js") : import("../platform/node.js");
   return openOn(options, async () => options.module ?? (await platform).loadEngine(), spawn);
 }

@@ -1,6 +1,6 @@
 // One database as the program holds it: the engine behind its door, the sessions on it, and the time it needs.
 // Clients and servers are built on this; nothing here knows a platform.
-import { Door, type Short, type EngineOptions, type Figures } from "../engine/door.js";
+import { Door, type Short, type EngineOptions, type Stats } from "../engine/door.js";
 import type { Copy, Reader } from "../engine/copies.js";
 import { ClosedError, EngineLostError } from "../errors/index.js";
 import type { Connection, Peer, Transport } from "./connection.js";
@@ -185,9 +185,14 @@ export class Instance {
     if (this.connections.delete(id)) this.door.end(id);
   }
 
-  /** Figures of the engine. */
-  figures(): Figures {
+  /** Statistics of the engine. */
+  stats(): Stats {
     return this.door.figures();
+  }
+
+  /** @deprecated Use {@link stats}. */
+  figures(): Stats {
+    return this.stats();
   }
 
   /** Ends every session and frees the engine. */

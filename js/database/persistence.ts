@@ -351,9 +351,9 @@ export class Persistence {
 
   /** What is under way may have been begun by a request that is gone: then nobody will hear of it. */
   #forgetLate(): void {
-    const { patience = Infinity, description } = this.store;
-    if (Date.now() - this.#begunAt <= patience) return;
-    this.#fail(new StorageError(`${description} did not answer within ${patience / 1000} s`));
+    const { writeTimeout = this.store.patience ?? Infinity, description } = this.store;
+    if (Date.now() - this.#begunAt <= writeTimeout) return;
+    this.#fail(new StorageError(`${description} did not answer within ${writeTimeout / 1000} s`));
   }
 
   /** Reads what is in a store that others write to before a snapshot goes there. */

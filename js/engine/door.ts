@@ -615,8 +615,8 @@ export class Door {
     return this.exports?.memory.buffer.byteLength ?? 0;
   }
 
-  /** Figures of the engine. */
-  figures(): Figures {
+  /** Statistics of the engine. */
+  figures(): Stats {
     return this.guard(() => this.engine!.figures());
   }
 }
@@ -631,8 +631,8 @@ export interface Directive {
   args: Uint8Array[];
 }
 
-/** Figures of an engine. */
-export interface Figures {
+/** Statistics of an engine. */
+export interface Stats {
   /** Keys in all databases. */
   keys: number;
   /** Commands run. */

@@ -2,10 +2,10 @@
 import type { Context, MiddlewareHandler } from "hono";
 import { portableOf } from "../cache/below.js";
 import { type Duration, milliseconds } from "../cache/duration.js";
-import type { Cachelet, Portable } from "../index.js";
+import type { Cachelet, AsyncClient } from "../index.js";
 
 /** A database, or what finds it for a request: `(c) => cacheletClient(c.env.CACHE.getByName("app"))`. */
-export type Database = Cachelet | Portable | ((c: Context) => Cachelet | Portable);
+export type Database = Cachelet | AsyncClient | ((c: Context) => Cachelet | AsyncClient);
 
 /** How sessions are kept. */
 export interface SessionOptions {
@@ -92,7 +92,7 @@ export class Session {
   }
 
   /** @internal Keeps what has changed. Answers the cookie's new value, empty for none; undefined where it stays as it is. */
-  async end(db: Portable, prefix: string, ttl: number, isDue: boolean): Promise<string | undefined> {
+  async end(db: AsyncClient, prefix: string, ttl: number, isDue: boolean): Promise<string | undefined> {
     const texts = new Map(
       [...this.#values].map(([name, value]) => [name, JSON.stringify(value) as string | undefined]),
     );

@@ -4,7 +4,7 @@ import type { Context, MiddlewareHandler } from "hono";
 import { Cache } from "../cache/index.js";
 import { type Duration, milliseconds } from "../cache/duration.js";
 import { toBase64 } from "../engine/bytes.js";
-import type { Cachelet, Portable } from "../index.js";
+import type { Cachelet, AsyncClient } from "../index.js";
 import type { Database } from "./hono-session.js";
 
 export type { Duration } from "../cache/duration.js";
@@ -127,7 +127,7 @@ export function cache(db: Database, options: ResponseCacheOptions = {}): Middlew
   const vary = words(options.vary);
   if (vary.includes("*"))
     throw new RangeError('a response that varies by "*" is never the same: vary names request headers');
-  const made = (db: Cachelet | Portable) => new Cache(db, { prefix, ...(onError && { onError }) });
+  const made = (db: Cachelet | AsyncClient) => new Cache(db, { prefix, ...(onError && { onError }) });
   const shared = typeof db === "function" ? undefined : made(db);
 
   /** Whether the response is the same for all who ask with the same headers. */
@@ -155,7 +155,7 @@ export function cache(db: Database, options: ResponseCacheOptions = {}): Middlew
     ]);
     let keep: ((value: Kept) => Promise<void>) | undefined;
     try {
-      const store = shared ?? made((db as (c: Context) => Cachelet | Portable)(c));
+      const store = shared ?? made((db as (c: Context) => Cachelet | AsyncClient)(c));
       const kept = await store.get<Kept>(key);
       if (kept) return response(kept);
       const life = ({ headers }: Kept) => lifetime(new Headers(headers)) ?? ttl;

@@ -7,12 +7,12 @@
 import { deserialize, serialize } from "node:v8";
 import { portableOf } from "../cache/below.js";
 import { type Duration, milliseconds } from "../cache/duration.js";
-import type { Cachelet, Portable } from "../index.js";
+import type { Cachelet, AsyncClient } from "../index.js";
 
 export type { Duration } from "../cache/duration.js";
 
 /** A database, or what opens it when it is first needed: `next build` loads handlers, too. */
-export type Database = Cachelet | Portable | (() => Cachelet | Portable | Promise<Cachelet | Portable>);
+export type Database = Cachelet | AsyncClient | (() => Cachelet | AsyncClient | Promise<Cachelet | AsyncClient>);
 
 /** How a site's cache is kept. */
 export interface NextCacheOptions {
@@ -91,7 +91,7 @@ class Store {
   readonly #prefix: string;
   readonly #ttl: number;
   readonly #timeout: number;
-  #opened: Promise<Portable> | undefined;
+  #opened: Promise<AsyncClient> | undefined;
 
   constructor(database: Database, options: NextCacheOptions) {
     this.#database = database;
@@ -103,7 +103,7 @@ class Store {
       throw new RangeError("ttl is to end: nobody else removes what is never asked for again");
   }
 
-  #open(): Promise<Portable> {
+  #open(): Promise<AsyncClient> {
     if (this.#opened) return this.#opened;
     const opening = (async () =>
       portableOf(await (typeof this.#database === "function" ? this.#database() : this.#database)))();
@@ -114,7 +114,7 @@ class Store {
   }
 
   /** Does something with the database, if it answers in time. */
-  async ask<T>(work: (db: Portable) => Promise<T>): Promise<T> {
+  async ask<T>(work: (db: AsyncClient) => Promise<T>): Promise<T> {
     let timer: ReturnType<typeof setTimeout> | undefined;
     const late = new Promise<never>((_, fail) => {
       timer = setTimeout(
@@ -130,7 +130,7 @@ class Store {
   }
 
   /** The same, where a site goes on without. */
-  async try<T>(work: (db: Portable) => Promise<T>): Promise<T | undefined> {
+  async try<T>(work: (db: AsyncClient) => Promise<T>): Promise<T | undefined> {
     try {
       return await this.ask(work);
     } catch (error) {

@@ -3,7 +3,7 @@
 import { useCallback, useMemo, useSyncExternalStore } from "react";
 import { literally } from "../cache/below.js";
 import type { Subscription } from "../client/subscription.js";
-import type { Cachelet, Portable } from "../index.js";
+import type { Cachelet, AsyncClient } from "../index.js";
 
 /** What else `useKey` takes. */
 export interface KeyOptions<D, T> {
@@ -21,14 +21,14 @@ const isSame = (a: unknown, b: unknown): boolean =>
   Object.is(a, b) || (typeof a === "object" && typeof b === "object" && JSON.stringify(a) === JSON.stringify(b));
 
 /** Has a database tell of changed keys, beside what it tells already. That costs nothing while nobody listens. */
-async function tell(db: Cachelet | Portable): Promise<void> {
+async function tell(db: Cachelet | AsyncClient): Promise<void> {
   const name = "notify-keyspace-events";
   const now = String(((await db.call("CONFIG", "GET", name)) as Record<string, string>)[name] ?? "");
   if (!now.includes("K") || !now.includes("A")) await db.call("CONFIG", "SET", name, `${now}KA`);
 }
 
 /** A value that is kept up to date while somebody listens. */
-class Live<D extends Cachelet | Portable, T> {
+class Live<D extends Cachelet | AsyncClient, T> {
   /** Reads the value; renewed with each rendering, as functions in components are. */
   read: (db: D, key: string) => T | Promise<T>;
   readonly #db: D | undefined;
@@ -94,7 +94,7 @@ class Live<D extends Cachelet | Portable, T> {
         // The client does not say which of its databases is selected.
         const renew = () => isOver || this.#renew();
         // It may have changed while nobody listened.
-        subscription = await db.psubscribe(`__keyspace@*__:${literally(this.#key)}`, renew, { begun: renew });
+        subscription = await db.psubscribe(`__keyspace@*__:${literally(this.#key)}`, renew, { onSubscribe: renew });
         if (isOver) return subscription.unsubscribe();
         await subscription.done;
       } catch {
@@ -120,7 +120,7 @@ class Live<D extends Cachelet | Portable, T> {
  * const cart = useKey(db, "cart", { read: (db, key) => db.hgetall(key) });
  * ```
  */
-export function useKey<D extends Cachelet | Portable, T = string | null>(
+export function useKey<D extends Cachelet | AsyncClient, T = string | null>(
   db: D | null | undefined,
   key: string,
   options: KeyOptions<D, T> = {},

@@ -64,7 +64,7 @@ class Import {
   #parts = 0;
 
   constructor(readonly instance: Instance, { replace = false }: ImportOptions) {
-    const { keys } = instance.figures();
+    const { keys } = instance.stats();
     if (reading.has(instance)) throw new ImportError("another file is being read into this database");
     if (keys > 0 && !replace) throw new ImportError(`the database holds ${keys} keys: a file is read into an empty one, or replaces keys where that is asked for`);
     this.#isFresh = keys === 0;

@@ -1,16 +1,20 @@
 // `cachelet/remote`: the portable client of a Cachelet or Redis elsewhere. What it has read it keeps, until the server says that it changed.
 import type { Dial } from "../database/links.js";
 import { streamOf } from "../database/sockets.js";
-import { Portable } from "../client/portable.js";
+import { AsyncClient } from "../client/portable.js";
 import { RemoteExecutor } from "./executor.js";
 
 export type { ByteStream, Dial } from "../database/links.js";
 
 /** How to reach a server. */
 export interface RemoteOptions {
-  /** Most replies that are kept in memory; 10,000 by default, 0 for none. */
+  /** Maximum number of replies in the client-side cache. Default: 10,000. 0 disables the cache. */
+  cacheSize?: number;
+  /** Approximate maximum size of the client-side cache, in bytes. Default: 64 MiB. */
+  cacheBytes?: number;
+  /** @deprecated Use {@link cacheSize}. */
   kept?: number;
-  /** Most bytes that these replies take, about; 64 MB by default. */
+  /** @deprecated Use {@link cacheBytes}. */
   keptBytes?: number;
   /** How to connect, where it is not by Node's sockets, which Deno and Workers with `nodejs_compat` have, too. */
   dial?: Dial;
@@ -34,18 +38,16 @@ function dialer(isSecure: boolean): Dial {
  * Connects to a server, `redis://user:password@host:port/database`, or `rediss:` for TLS. Rejects when it does not let this client in.
  * A reply that was read before costs no trip, as long as its key has not changed.
  */
-export async function connect(
-  url: string,
-  { kept = 10_000, keptBytes = 64 * 2 ** 20, dial }: RemoteOptions = {},
-): Promise<Portable> {
+export async function connect(url: string, options: RemoteOptions = {}): Promise<AsyncClient> {
+  const { cacheSize = options.kept ?? 10_000, cacheBytes = options.keptBytes ?? 64 * 2 ** 20, dial } = options;
   const at = URL.canParse(url) ? new URL(url) : undefined;
   if (!at || !/^rediss?:$/.test(at.protocol) || !at.hostname || !/^\/?\d*$/.test(at.pathname)) {
     throw new RangeError(
       `"${url.replace(/\/\/.*@/s, "//…@")}" does not look like redis://user:password@host:port/database`,
     );
   }
-  if (!(kept >= 0)) throw new RangeError(`kept is a number of replies, not ${kept}`);
-  if (!(keptBytes >= 0)) throw new RangeError(`keptBytes is a number of bytes, not ${keptBytes}`);
+  if (!(cacheSize >= 0)) throw new RangeError(`cacheSize must be 0 or more, got ${cacheSize}`);
+  if (!(cacheBytes >= 0)) throw new RangeError(`cacheBytes must be 0 or more, got ${cacheBytes}`);
   const executor = new RemoteExecutor({
     host: at.hostname.replace(/^\[(.*)\]$/, "$1"),
     port: Number(at.port || 6379),
@@ -53,8 +55,8 @@ export async function connect(
     password: decodeURIComponent(at.password),
     database: Number(at.pathname.slice(1)),
     dial: dial ?? dialer(at.protocol === "rediss:"),
-    kept,
-    keptBytes,
+    kept: cacheSize,
+    keptBytes: cacheBytes,
   });
   try {
     await executor.run(["PING"], false);
@@ -62,5 +64,5 @@ export async function connect(
     await executor.close();
     throw error;
   }
-  return new Portable(executor);
+  return new AsyncClient(executor);
 }

@@ -4,7 +4,7 @@ import { transact } from "../client/chain.js";
 import { ClosedError, ReplyError } from "../errors/index.js";
 import type { Connection, Transport } from "../database/instance.js";
 import { isMarked } from "../client/marks.js";
-import { type Executor, Portable } from "../client/portable.js";
+import { type Executor, AsyncClient } from "../client/portable.js";
 import { type Arg, Decoder, encodeCommand, type Reply } from "../engine/resp.js";
 import { Inbox } from "../client/subscription.js";
 
@@ -25,8 +25,8 @@ interface Session {
  * A typed client of a database in a Durable Object: the methods of `db.portable()`. Commands and pipelines are one call each, in
  * a session of their own; what needs a session that stays (WATCH, waits, subscriptions) gets one, which ends with the object.
  */
-export function cacheletClient(stub: unknown): Portable {
-  return new Portable(new RemoteExecutor(stub as CacheletStub, false));
+export function cacheletClient(stub: unknown): AsyncClient {
+  return new AsyncClient(new RemoteExecutor(stub as CacheletStub, false));
 }
 
 const NO_REPLY = new ClosedError("this session");

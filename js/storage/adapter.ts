@@ -52,7 +52,9 @@ export interface Store {
    * stays for some minutes. It is not listed when it is opened.
    */
   readonly eventual: boolean;
-  /** After how many milliseconds a write will not be answered any more, because the request that began it is gone. */
+  /** Milliseconds after which a pending write counts as failed, because the request that started it may have ended. */
+  readonly writeTimeout?: number;
+  /** @deprecated Use {@link writeTimeout}. */
   readonly patience?: number;
 
   /**

@@ -36,9 +36,11 @@ export interface WorkersKVOptions {
   /** Before each name; `cachelet/` by default. */
   prefix?: string;
   /**
-   * How long opening waits for a part of a snapshot that is not to be seen yet, in milliseconds; a minute by default, which is
-   * what Workers KV may take. After that the database begins empty, and says so in `db.recovered`.
+   * Milliseconds that `open()` waits for a snapshot chunk to become visible. The default is 60,000, the time Workers KV may
+   * take to propagate a write. After that the database starts empty and reports it in `db.recovered`.
    */
+  propagationTimeout?: number;
+  /** @deprecated Use {@link propagationTimeout}. */
   patience?: number;
   /** How long an answer of the namespace is waited for, in milliseconds; 30 seconds by default. */
   timeout?: number;
@@ -48,9 +50,9 @@ export interface WorkersKVOptions {
  * Objects in a KV namespace. Several programs can have it open, and nothing keeps them from writing at the same time: see to
  * it that one does. A write's operations on different names are done side by side, in no order.
  */
-export function workersKV(namespace: KVNamespaceLike, { prefix = "cachelet/", patience = PATIENCE, timeout = ANSWER }: WorkersKVOptions = {}): Storage {
+export function workersKV(namespace: KVNamespaceLike, { prefix = "cachelet/", patience = PATIENCE, propagationTimeout = patience, timeout = ANSWER }: WorkersKVOptions = {}): Storage {
   const description = `Workers KV "${prefix}"`;
-  return { description, open: async () => new KVStore(namespace, prefix, description, patience, timeout) };
+  return { description, open: async () => new KVStore(namespace, prefix, description, propagationTimeout, timeout) };
 }
 
 /** What is promised, or an error when it takes longer than so many milliseconds. */
@@ -76,6 +78,7 @@ class KVStore implements Store {
   readonly eventual = true;
   readonly #namespace: KVNamespaceLike;
   readonly #prefix: string;
+  readonly writeTimeout: number;
   readonly patience: number;
   readonly #visible: number;
   /** When objects that are late are given up. */
@@ -84,7 +87,7 @@ class KVStore implements Store {
   #isClosed = false;
 
   constructor(namespace: KVNamespaceLike, prefix: string, description: string, visible: number, timeout: number) {
-    this.patience = timeout;
+    this.writeTimeout = this.patience = timeout;
     this.#visible = visible;
     this.#namespace = namespace;
     this.#prefix = prefix;
@@ -99,7 +102,7 @@ class KVStore implements Store {
   async #ask<T>(what: string, work: () => Promise<T>): Promise<T> {
     for (let tries = 0; ; tries++) {
       try {
-        return await within(this.patience, work());
+        return await within(this.writeTimeout, work());
       } catch (error) {
         const text = error instanceof Error ? error.message : String(error);
         if (!/\b429\b/.test(text) || tries === TRIES) throw new StorageError(`${this.description}: cannot ${what}: ${text}`, error);
@@ -173,7 +176,7 @@ class KVStore implements Store {
   /** Does something once all that was called before is done, whatever came of it. */
   #afterAll<T>(work: () => Promise<T>): Promise<T> {
     // Who began the last one may be gone with its answer.
-    const done = within(this.patience, this.#last).catch(() => {}).then(work);
+    const done = within(this.writeTimeout, this.#last).catch(() => {}).then(work);
     this.#last = done.catch(() => {});
     return done;
   }
@@ -185,6 +188,6 @@ class KVStore implements Store {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    await within(this.patience, this.#last).catch(() => {});
+    await within(this.writeTimeout, this.#last).catch(() => {});
   }
 }

@@ -1,6 +1,6 @@
 // Tabs that share one keyspace: `cachelet/tabs`, for browsers.
 import { openStored } from "../client/open.js";
-import { type OpenOptions, Portable, type Storage, StorageTakenError } from "../index.js";
+import { type OpenOptions, AsyncClient, type Storage, StorageTakenError } from "../index.js";
 import { loadEngine } from "../platform/browser.js";
 import { whenLeft } from "../platform/hidden.js";
 import { SharedExecutor } from "./executor.js";
@@ -16,8 +16,10 @@ export interface SharedOptions extends Omit<OpenOptions, "takeOver"> {
 }
 
 /** A client of a shared keyspace. */
-export type Shared = Portable & {
-  /** Whether this tab holds the keyspace now, for the others too. */
+export type Shared = AsyncClient & {
+  /** Whether this tab is the leader, which runs the database for all tabs. */
+  readonly isLeader: boolean;
+  /** @deprecated Use `isLeader`. */
   readonly isLeading: boolean;
 };
 
@@ -89,7 +91,8 @@ export async function openShared(name: string, options: SharedOptions): Promise<
     await executor.close();
     throw error;
   }
-  return Object.defineProperty(new Portable(executor), "isLeading", { get: () => member.isLeading }) as Shared;
+  const isLeader = { get: () => member.isLeader };
+  return Object.defineProperties(new AsyncClient(executor), { isLeader, isLeading: isLeader }) as Shared;
 }
 
 /**

@@ -75,7 +75,7 @@ export class Member implements LinkOwner {
   }
 
   /** Whether this tab leads. */
-  get isLeading(): boolean {
+  get isLeader(): boolean {
     return this.#reign?.host !== undefined;
   }
 

@@ -3,7 +3,7 @@
 import type { Connection, Transport } from "../../database/connection.js";
 import { isForAll, Scatter, slotOf } from "../../client/scatter.js";
 import { isMarked, word } from "../../client/marks.js";
-import { type Executor, Portable } from "../../client/portable.js";
+import { type Executor, AsyncClient } from "../../client/portable.js";
 import type { Reply } from "../../engine/resp.js";
 import type { Arg } from "../../engine/types.js";
 import { ClosedError, ReplyError } from "../../errors/index.js";
@@ -216,7 +216,7 @@ export class ClusterExecutor implements Executor {
 }
 
 /** The client of a cluster: the methods of `db.portable()`, and what a cluster has beside them. */
-export class Cluster extends Portable {
+export class Cluster extends AsyncClient {
   readonly #view: View;
   readonly #token: string | null | undefined;
 
