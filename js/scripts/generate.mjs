@@ -13,7 +13,9 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { differencesPage } from "../../tests/js/oracle/listed.mjs";
+import { commandsPage } from "./commands-page.mjs";
 import { readManifest } from "./manifest.mjs";
+import { methodExample } from "./method-examples.mjs";
 import { Advice, program, root, run, say } from "./shell.mjs";
 import { nativeRust, wasmRust } from "./toolchain.mjs";
 
@@ -88,12 +90,16 @@ function repliesOf({ reply }) {
   return { base: base.join(" | "), count, options: others };
 }
 
-/** The text of commands.ts for the commands of commands.json. */
-export function generate(commands) {
-  const methods = commands
+/** The typed client's methods for the commands of commands.json. */
+function methodsOf(commands) {
+  return commands
     .filter(({ name, reply, marks }) => reply !== "container" && !marks.includes("no_method") && !name.endsWith("|help"))
     .map(method)
     .sort((a, b) => (a.method < b.method ? -1 : 1));
+}
+
+/** The text of commands.ts. */
+function generate(methods) {
   const plain = methods.flatMap((one) => (!one.waits ? [one] : one.mayBlock ? [unblocked(one)] : []));
   const waiting = methods.filter(({ waits }) => waits);
   const table = (list) => list.map(({ name, shape, isBinary }) => `${isBinary ? "!" : ""}${name} ${shape}`.trimEnd()).join("\n");
@@ -103,12 +109,12 @@ import type { Reply } from "../engine/resp.js";
 
 /** The commands as methods: parameters and reply. \`B\` is what bulk strings come as. Several signatures stand in a tuple. */
 export interface Commands<B = string> {
-${plain.map(entry).join("\n")}
+${plain.map((one) => entry(one, false)).join("\n")}
 }
 
-/** The commands that may wait, which only the portable client has. */
+/** Blocking commands, which only the async client has. */
 export interface Waiting<B = string> {
-${waiting.map(entry).join("\n")}
+${waiting.map((one) => entry(one, true)).join("\n")}
 }
 ${methods.filter(({ options }) => options).map(optionsOf).join("")}
 /** A line per command: its name (behind a ! when it answers bytes), and how its arguments are laid out where that is more than one after another. */
@@ -187,16 +193,16 @@ ${groups(gathers)}};
 
 function optionsOf({ optionsName, options, wire }) {
   const old = earlier(wire);
-  const alias = old ? `\n/** @deprecated {@link ${optionsName}} is named as all others are. */\nexport type ${old[0].toUpperCase()}${old.slice(1)}Options = ${optionsName};\n` : "";
+  const alias = old ? `\n/** @deprecated Use {@link ${optionsName}}. */\nexport type ${old[0].toUpperCase()}${old.slice(1)}Options = ${optionsName};\n` : "";
   return `\n/** Options of ${wire}. */\nexport type ${optionsName} = ${options};\n${alias}`;
 }
 
-function entry({ method, summary, wire, cost, signatures, waits: isWaiting }) {
+function entry({ name, shape, method, summary, wire, cost, signatures }, isWaiting) {
   const about = [summary.replaceAll("*/", "*\\/").replace(/\.?$/, "."), cost ? `${cost.replace(/\.?$/, ".")}` : "", `\`${wire}\``].filter(Boolean).join(" ");
   const text = signatures.length === 1 ? signatures[0] : `[\n${signatures.map((one) => `    ${one},\n`).join("")}  ]`;
   const old = earlier(wire);
-  const alias = old ? `\n  /** @deprecated {@link ${method}} is named as all others are. */\n  ${old}: ${isWaiting ? "Waiting" : "Commands"}<B>["${method}"];` : "";
-  return `  /** ${about} */\n  ${method}: ${text};${alias}`;
+  const alias = old ? `\n  /** @deprecated Use {@link ${method}}. */\n  ${old}: ${isWaiting ? "Waiting" : "Commands"}<B>["${method}"];` : "";
+  return `  /**\n   * ${about}\n   * @example ${methodExample({ name, method, shape }, isWaiting)}\n   */\n  ${method}: ${text};${alias}`;
 }
 
 /** The name with an underscore that a method had at first. */
@@ -227,7 +233,7 @@ function method(command) {
     return { ...common, shape: layout.shape, options: optionsType(layout), signatures: signaturesOf(command, layout, optionsName, waits) };
   } catch (error) {
     if (error !== UNFIT) throw error;
-    say(`no rule fits the whole grammar of ${wire}: its method takes the rest as it is on the wire`);
+    say(`${wire} has an irregular grammar, so its method takes the remaining arguments in wire order`);
     const leading = [];
     for (const node of command.arguments) {
       if (node.optional || node.multiple || node.token || node.type === "block" || node.type === "oneof") break;
@@ -462,7 +468,7 @@ export function type(shape) {
     } else {
       const word = /^[a-z]+/.exec(shape.slice(at))?.[0];
       name = { ok: '"OK"', int: "number", big: "Int", bytes: "B", raw: "Uint8Array", double: "number", bool: "boolean", simple: "string", any: "Reply" }[word];
-      if (!name) throw new Advice(`"${shape}" is no reply shape: see src/commands/mod.rs.`);
+      if (!name) throw new Advice(`"${shape}" is not a valid reply shape. See src/commands/mod.rs.`);
       at += word.length;
     }
     if (shape[at] !== "?") return name;
@@ -470,7 +476,7 @@ export function type(shape) {
     return name === "Reply" ? name : [name, "null"];
   };
   const whole = union().join(" | ");
-  if (at < shape.length) throw new Advice(`"${shape}" is no reply shape: see src/commands/mod.rs.`);
+  if (at < shape.length) throw new Advice(`"${shape}" is not a valid reply shape. See src/commands/mod.rs.`);
   return whole;
 }
 
@@ -542,18 +548,21 @@ ${names.sort().map((name) => `  | ${name}`).join("\n")};
 /** What follows from commands.json and from the oracle: each file with its text. */
 export function following() {
   const commands = JSON.parse(readFileSync(join(root, "js/generated/commands.json"), "utf8"));
-  return { "js/generated/commands.ts": generate(commands), "js/generated/marks.ts": marked(commands), "js/generated/reads.ts": kept(commands), "js/generated/routes.ts": routes(commands), "js/generated/slim.ts": leftOut(commands), "docs/differences.md": differencesPage().fresh };
+  const methods = methodsOf(commands);
+  const byName = new Map(methods.map(({ name, method, waits, mayBlock }) => [name, { method, isAsyncOnly: waits && !mayBlock }]));
+  const page = commandsPage(commands, byName, readManifest().slim.features);
+  return { "docs/commands.md": page, "js/generated/commands.ts": generate(methods), "js/generated/marks.ts": marked(commands), "js/generated/reads.ts": kept(commands), "js/generated/routes.ts": routes(commands), "js/generated/slim.ts": leftOut(commands), "docs/differences.md": differencesPage().fresh };
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
   await program(async () => {
     const rust = await nativeRust(await wasmRust());
     const env = { ...process.env, ...rust.env, UPDATE_GENERATED: "1" };
-    if (!(await run(rust.cargo, ["test", "--quiet", "--test", "catalog", "generated"], { env }))) throw new Advice("the command table was not written; the reason stands above.");
+    if (!(await run(rust.cargo, ["test", "--quiet", "--test", "catalog", "generated"], { env }))) throw new Advice("could not generate the command table. See the error above.");
     for (const [name, text] of Object.entries(following())) {
       if (existsSync(join(root, name)) && text === readFileSync(join(root, name), "utf8")) continue;
       writeFileSync(join(root, name), text);
-      say(`${name} is new`);
+      say(`updated ${name}`);
     }
   });
 }
