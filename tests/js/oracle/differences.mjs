@@ -39,16 +39,16 @@ export const FREE = [
   { commands: ["hello"], rule: "type", reason: "ids of connections and the server's name" },
 ];
 
-/** Differences from redis-server 7.4.1 that are on purpose; docs/differences.md lists them. */
+/** Intentional differences from Redis 7.4; docs/differences.md lists them. */
 export const INTENDED = [
-  { commands: ["object|encoding"], when: (argv) => argv.includes(AFTER_SORT), ours: /listpack/, theirs: /skiplist/, reason: "SORT reads a small sorted set without making it a large one" },
-  { commands: ["xinfo|groups", "xinfo|stream"], rule: "lag", reason: "the lag is told as Redis 7.4.2 mended it" },
-  { commands: ["xread"], when: (argv) => argv.includes("+"), ours: /^([*%]\d|[*]-1|_)/, theirs: /^([*]-1|_|-ERR the stream last element ID is 0-0)\r/, reason: "the last entry is found where later ones were deleted, as later versions find it" },
-  { commands: ["blpop", "brpop", "blmove", "brpoplpush", "blmpop", "bzpopmin", "bzpopmax", "bzmpop"], when: (argv) => !/^b/i.test(argv[0]), ours: /^/, theirs: null, parts: true, reason: "a key that another type's value is replaced in wakes those who wait for it" },
-  { commands: ["sort", "sort_ro"], ours: /^/, theirs: /^-ERR One or more scores can't be converted/, parts: true, reason: "SORT can fail there by what an earlier command left in errno" },
-  { commands: ["lset"], ours: /^-ERR index out of range/, theirs: /^[+]OK/, parts: true, reason: "an index of more than 32 bits is out of range, it is not cut" },
-  { commands: ["zlexcount", "zrangebylex", "zrevrangebylex", "zrange"], when: hasMixedScores, rule: "type", reason: "ranges by member are not defined where scores differ" },
-  { commands: ["zremrangebylex", "zrangestore"], when: hasMixedScores, rule: "type", parts: true, reason: "ranges by member are not defined where scores differ" },
+  { commands: ["object|encoding"], when: (argv) => argv.includes(AFTER_SORT), ours: /listpack/, theirs: /skiplist/, reason: "`SORT` does not convert a small sorted set from `listpack` to `skiplist`" },
+  { commands: ["xinfo|groups", "xinfo|stream"], rule: "lag", reason: "consumer group lag follows the corrected calculation of Redis 7.4.2" },
+  { commands: ["xread"], when: (argv) => argv.includes("+"), ours: /^([*%]\d|[*]-1|_)/, theirs: /^([*]-1|_|-ERR the stream last element ID is 0-0)\r/, reason: "the `+` ID returns the last remaining entry after newer ones are deleted, as in later Redis versions" },
+  { commands: ["blpop", "brpop", "blmove", "brpoplpush", "blmpop", "bzpopmin", "bzpopmax", "bzmpop"], when: (argv) => !/^b/i.test(argv[0]), ours: /^/, theirs: null, parts: true, reason: "blocked clients also wake up when a list or sorted set replaces a value of another type" },
+  { commands: ["sort", "sort_ro"], ours: /^/, theirs: /^-ERR One or more scores can't be converted/, parts: true, reason: "Redis can reject valid scores because of a stale `errno`, and Cachelet does not" },
+  { commands: ["lset"], ours: /^-ERR index out of range/, theirs: /^[+]OK/, parts: true, reason: "an index that exceeds 32 bits is out of range instead of being truncated" },
+  { commands: ["zlexcount", "zrangebylex", "zrevrangebylex", "zrange"], when: hasMixedScores, rule: "type", reason: "lexicographic ranges are unspecified when members have different scores, so results can differ" },
+  { commands: ["zremrangebylex", "zrangestore"], when: hasMixedScores, rule: "type", parts: true, reason: "lexicographic ranges are unspecified when members have different scores, so results can differ" },
 ];
 
 /** Commands about connections and commands whose answers do not depend on the server: generated, though others of their kind are not. */
