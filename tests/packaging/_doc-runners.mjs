@@ -45,6 +45,7 @@ export const runners = {
     });
     const classes = [...code.matchAll(/^export class (\w+)/gm)].map(([, name]) => name);
     const miniflare = new Miniflare({
+      cf: false, // Otherwise Miniflare downloads request metadata from Cloudflare.
       compatibilityDate: "2026-04-01",
       modules: [
         { type: "ESModule", path: "platform/worker.mjs", contents: outputFiles[0].text },

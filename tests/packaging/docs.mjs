@@ -40,8 +40,8 @@ const RUNTIME_OPTIONS = {
   worker: { lib: LIB, types: ["@cloudflare/workers-types"], customConditions: ["workerd"] },
   browser: { lib: DOM, types: [], customConditions: ["browser"] },
 };
-// These two packages ship no types.
-writeFileSync(join(work, "untyped.d.ts"), 'declare module "express";\ndeclare module "express-session";\n');
+const UNTYPED_MODULES = ["express", "express-session", "react-dom/client"];
+writeFileSync(join(work, "untyped.d.ts"), UNTYPED_MODULES.map((name) => `declare module "${name}";`).join("\n"));
 
 function assertCompiles(page, examples) {
   for (const [runtime, options] of Object.entries(RUNTIME_OPTIONS)) {
