@@ -1,27 +1,31 @@
-// needs: redis-server
+// needs: redis-server, redis8-server, libfaketime
 // Every transcript against a real redis-server: what we are held to is what it says, save for rows with a reason.
 
 import { basename } from "node:path";
+import { referenceServer } from "../../js/scripts/servers.mjs";
 import { factsOf, keptFacts } from "./oracle/facts.mjs";
 import { check, print, transcripts } from "./oracle/oracle.mjs";
 import { startRedis } from "./oracle/server.mjs";
 
-const server = await startRedis(process.env.CACHELET_REDIS_SERVER);
+const server = await startRedis(process.env.CACHELET_REDIS_SERVER, { frozen: true });
+const redis8 = await startRedis(await referenceServer("redis8"), { frozen: true });
 const counts = { passed: 0, failed: 0 };
 try {
-  for (const file of await transcripts()) {
-    const { sections, steps, differences } = await check(file, { port: server.port, oracle: true });
+  const files = await transcripts();
+  for (const [file, reference] of [server, redis8].flatMap((one) => files.map((file) => [file, one]))) {
+    const { sections, steps, differences } = await check(file, { ...reference, oracle: true, redis8: reference === redis8 });
+    if (sections === 0) continue;
     const failed = new Set(differences.map(({ section }) => section)).size;
     counts.passed += sections - failed;
     counts.failed += failed;
     print(differences);
-    console.log(`${basename(file)}: ${sections} sections, ${steps} steps, ${differences.length} differences`);
+    console.log(`${basename(file)} on ${reference.version}: ${sections} sections, ${steps} steps, ${differences.length} differences`);
   }
   const fresh = (await factsOf(server.port)) === keptFacts();
   counts[fresh ? "passed" : "failed"]++;
   if (!fresh) console.log("tests/facts/commands.json is not what this server tells of its commands: node tests/js/oracle/facts.mjs");
 } finally {
-  await server.stop();
+  await Promise.all([server.stop(), redis8.stop()]);
 }
 console.log(`${counts.passed} passed, ${counts.failed} failed, 0 skipped`);
 process.exitCode = counts.failed > 0 ? 1 : 0;

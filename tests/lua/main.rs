@@ -132,7 +132,10 @@ impl Server {
     fn start(program: &str) -> Server {
         let port = TcpListener::bind("127.0.0.1:0").and_then(|free| free.local_addr()).expect("a free port").port();
         let arguments = ["--port", &port.to_string(), "--bind", "127.0.0.1", "--save", "", "--appendonly", "no"];
-        let child = Command::new(program).args(arguments).stdout(Stdio::null()).spawn().expect("redis-server starts");
+        let mut command = Command::new(program);
+        // The generated programs use setfenv.
+        command.args(arguments).args(["--lua-enable-deprecated-api", "yes"]);
+        let child = command.stdout(Stdio::null()).spawn().expect("redis-server starts");
         let begin = Instant::now();
         loop {
             match TcpStream::connect(("127.0.0.1", port)) {

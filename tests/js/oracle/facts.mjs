@@ -1,7 +1,7 @@
 // What a server tells of its commands, as tests/facts/commands.json keeps it: how they are called, which keys they name, what their
 // arguments look like. Summaries are left out: ours are written for the manual.
 //
-//   node tests/js/oracle/facts.mjs      renew the file from a redis-server 7.4.1
+//   node tests/js/oracle/facts.mjs      renew the file from a redis-server 7.4
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";

@@ -126,6 +126,8 @@ export class Generator {
     if (chance.percent(10)) this.damage(argv, words.length);
     // Minus zero stays in a large sorted set and becomes 0 in a small one, and when a set grows large is the table's to say.
     if (command.name === "zadd") argv.forEach((arg, i) => arg === "-0" && (argv[i] = "0"));
+    // Adding this TTL to the clock overflows, and what Redis does then depends on its C compiler.
+    if (command.name.startsWith("restore") && /^922337203685477580[0-7]$/.test(argv[2])) argv[2] = "9000000000000000";
     // The order of what compares alike is the server's own, and here it would be kept.
     if (command.name === "sort" && argv.some((arg) => arg.toUpperCase() === "BY")) argv.splice(argv.findIndex((arg, i) => i > 1 && arg.toUpperCase() === "STORE") >>> 0);
     if (command.name === "zadd" && argv[1]?.startsWith("zl")) return { name: "zadd", argv: ["ZADD", argv[1], ...argv.slice(2, 8).flatMap((arg, i) => (i % 2 ? ["0", arg] : []))] };

@@ -29,23 +29,26 @@ export async function transcripts() {
   return names.map((name) => fileURLToPath(new URL(name, FOLDER)));
 }
 
-/** Runs a transcript against a server; `oracle` says that it is Redis 7.4.1, whose known divergences are rows in the
- *  file. Returns { sections, steps, differences: [{ file, line, section, sent, expected, got }] }. */
-export async function check(file, { port, host, oracle = false, only = "" }) {
+/** Runs a transcript against a server; `oracle` says that it is Redis 7.4, whose known divergences are rows in the
+ *  file. `redis8` selects the sections that need Redis 8.
+ *  Returns { sections, steps, differences: [{ file, line, section, sent, expected, got }] }. */
+export async function check(file, { port, host, clock, oracle = false, redis8 = false, only = "" }) {
   const { lines, sections } = parse(await readFile(file, "utf8"), file);
-  const player = new Player(port, host);
+  const player = new Player(port, host, clock);
+  const expected = (step, who) => step.replies.filter((reply) => reply.who === who)
+    .map((reply) => (oracle && reply.oracle ? reply.oracle : reply)).filter((reply) => reply.want !== "(nothing)");
   const differences = [];
   let steps = 0;
   let played = 0;
   for (const section of sections) {
-    if ((oracle ? section.ours : section.later) || !section.title.includes(only)) continue;
+    const unsupported = redis8 ? section.ours !== "newer" : oracle ? section.ours : section.later;
+    if (unsupported || !section.title.includes(only)) continue;
     played++;
     await player.play(section, (step, frames) => {
       steps++;
       const names = new Set([...frames.keys(), ...step.replies.map((reply) => reply.who)]);
       for (const who of names) {
-        const wanted = step.replies.filter((reply) => reply.who === who)
-          .map((reply) => (oracle && reply.oracle ? reply.oracle : reply)).filter((reply) => reply.want !== "(nothing)");
+        const wanted = expected(step, who);
         const came = frames.get(who) ?? [];
         if (allMatch(wanted, came)) continue;
         differences.push({
@@ -54,7 +57,7 @@ export async function check(file, { port, host, oracle = false, only = "" }) {
           got: came.map((frame) => `${who}< ${frame ? escape(frame.text) : "(closed)"}`),
         });
       }
-    });
+    }, expected);
   }
   await player.close();
   return { sections: played, steps, differences };

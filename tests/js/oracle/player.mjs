@@ -10,7 +10,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { FrameReader } from "./frames.mjs";
 import { bytesOf, encode } from "./transcript.mjs";
 
-const BARRIER_LIMIT_MS = 60;
+const PAUSED_TIMEOUT_MS = 60;
+const REPLY_TIMEOUT_MS = 10_000;
 
 /** What MONITOR does not show. */
 const FENCE = encode(["CONFIG", "GET", "port"]);
@@ -82,7 +83,8 @@ export class Player {
   #control = null;
   #owed = 0;
 
-  constructor(port, host) {
+  constructor(port, host, clock) {
+    this.clock = clock;
     this.port = port;
     this.host = host;
   }
@@ -103,7 +105,7 @@ export class Player {
     }
   }
 
-  async barrier(rounds = 3, limit = BARRIER_LIMIT_MS) {
+  async barrier(rounds = 3, limit = REPLY_TIMEOUT_MS) {
     for (let i = 0; i < rounds; i++) await this.#ping(limit);
     await new Promise((resolve) => setImmediate(resolve));
   }
@@ -116,8 +118,10 @@ export class Player {
     return this.#control.take()[0];
   }
 
-  /** Plays a section on an emptied server. `seen(step, Map of connection name to frames)` is called after each step. */
-  async play(section, seen) {
+  /** Plays a section on an emptied server. `seen(step, Map of connection name to frames)` is called after each step,
+   *  once the replies that `expected(step, connection name)` lists have had time to arrive. */
+  async play(section, seen, expected = () => []) {
+    const pauses = section.steps.some(({ argv }) => /^pause$/i.test(argv?.[1]));
     await this.ask("FLUSHALL");
     const connections = new Map();
     const saved = new Map();
@@ -133,6 +137,8 @@ export class Player {
     };
     for (const step of section.steps) {
       let sent = 0;
+      // Even on a fake clock the server needs real time, to run its periodic tasks.
+      if (step.kind === "clock") this.clock?.advance(step.ms + 1);
       // A timer may ring a millisecond early, and what is due then is not over yet.
       if (step.kind === "clock") await sleep(step.ms + 2);
       else if (step.kind === "open") await connect(step.who);
@@ -147,8 +153,12 @@ export class Player {
         // It is answered when another thread has freed the keys.
         if (/^flush(all|db)$/i.test(step.argv?.[0])) await connection.answer(300);
       }
+      const deadline = Date.now() + REPLY_TIMEOUT_MS;
+      for (const [who, connection] of connections) {
+        while (connection.frames.length < expected(step, who).length && Date.now() < deadline) await sleep(1);
+      }
       // A server reads 16 KB of a connection a turn.
-      await this.barrier(3 + Math.ceil(sent / 16384));
+      await this.barrier(3 + Math.ceil(sent / 16384), pauses ? PAUSED_TIMEOUT_MS : REPLY_TIMEOUT_MS);
       const frames = new Map();
       for (const [who, connection] of connections) {
         const came = connection.take();

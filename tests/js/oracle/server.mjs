@@ -7,16 +7,19 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { redisProgram } from "../../../js/scripts/servers.mjs";
+import { FakeClock } from "../fake-clock.mjs";
 import { freePort } from "../ports.mjs";
 import { Connection } from "./player.mjs";
 
-/** Starts redis-server, or one that takes its options, and waits until it answers; { port, name, version, stop() }. */
-export async function startRedis(program = redisProgram("redis-server"), ...options) {
+/** Starts redis-server, or one that takes its options, and waits until it answers; { port, name, version, clock, stop() }.
+ *  With `frozen`, its clock moves only through `clock.advance()`. */
+export async function startRedis(program = redisProgram("redis-server"), { frozen = false } = {}) {
   const directory = await mkdtemp(join(tmpdir(), "oracle-"));
+  const clock = frozen ? new FakeClock(directory, 1_700_000_000_000) : undefined;
   const port = await freePort();
   const child = spawn(program, ["--port", port, "--bind", "127.0.0.1", "--save", "", "--appendonly", "no",
-    "--enable-debug-command", "yes", "--dir", directory, "--loglevel", "warning", ...options].map(String),
-  { stdio: ["ignore", "ignore", "inherit"] });
+    "--enable-debug-command", "yes", "--dir", directory, "--loglevel", "warning"].map(String),
+  { stdio: ["ignore", "ignore", "inherit"], env: clock?.env });
   const gone = once(child, "exit");
   const stop = async () => {
     child.kill("SIGTERM");
@@ -25,7 +28,7 @@ export async function startRedis(program = redisProgram("redis-server"), ...opti
   };
   let lost = false;
   gone.then(() => (lost = true));
-  for (let tries = 0; tries < 100 && !lost; tries++) {
+  for (let tries = 0; tries < 1500 && !lost; tries++) {
     try {
       const connection = await Connection.open(port);
       connection.send("INFO server\r\n");
@@ -34,7 +37,7 @@ export async function startRedis(program = redisProgram("redis-server"), ...opti
       const name = /server_name:(\S+)/.exec(text)?.[1] ?? "redis";
       const version = new RegExp(`${name}_version:(\\S+)`).exec(text)?.[1];
       await connection.close();
-      return { port, name, version, stop };
+      return { port, name, version, clock, stop };
     } catch {
       await sleep(20);
     }
