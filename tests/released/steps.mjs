@@ -2,6 +2,18 @@
 // was written since; then something is written, at first to the log alone, then with a new snapshot before it.
 import { connect, contentsOf, leftAt } from "./read.mjs";
 
+/** A fixture's snapshot is old, so the database may already have started a background save. Waits for it. */
+async function save(call) {
+  for (let tries = 0; ; tries++) {
+    try {
+      return await call("SAVE");
+    } catch (error) {
+      if (!error.message.includes("Background save already in progress") || tries === 3000) throw error;
+      await new Promise((resolve) => setTimeout(resolve, 20));
+    }
+  }
+}
+
 const changes = [
   {
     async write(call) {
@@ -31,7 +43,7 @@ const changes = [
   },
   {
     async write(call) {
-      await call("SAVE");
+      await save(call);
       await call("SELECT", 9);
       await call("SET", "written", "behind the snapshot");
     },
@@ -69,23 +81,9 @@ export async function step(db, contents, number, { logs = true } = {}) {
   for (const lost of db.recovered?.lost ?? []) told.push(`lost: ${lost}`);
   const { call, close } = connect(db);
   await changes[number]?.write(call);
-  if (!logs) await call("SAVE");
+  if (!logs) await save(call);
   close();
   return told.map((line) => `opened ${number + 1} times: ${line}`);
-}
-
-/** All of it, where databases are opened and closed at will. */
-export async function steps(open, contents, options) {
-  const told = [];
-  for (let number = 0; number < STEPS; number++) {
-    const db = await open();
-    try {
-      told.push(...(await step(db, contents, number, options)));
-    } finally {
-      await db.close();
-    }
-  }
-  return told;
 }
 
 /** Bytes of a record of a JSON file; what is none is a value. */

@@ -1,0 +1,30 @@
+// The fixtures to test. They are listed instead of discovered, so that a missing file fails a test.
+import { fixture, readJson } from "./workspace.mjs";
+
+/** Releases with declarations and programs. */
+export const RELEASES = ["653a8b7", "05911d7"];
+
+const contents = readJson(fixture("05911d7/contents.json"));
+const functions = { in_snapshot: "snapshot", replaced: "new", added: "added" };
+
+/** Directories with one store of each kind. `expected` is described in verify-store.mjs. */
+export const STORE_SETS = [
+  {
+    name: "653a8b7",
+    directory: fixture("653a8b7/stores"),
+    exports: ["dump.rdb", "appendonly.aof"],
+    expected: { format: 1, hasLog: true, contents: readJson(fixture("653a8b7/contents.json")), functions: {} },
+  },
+  {
+    name: "05911d7, format 2",
+    directory: fixture("05911d7/stores/format-2"),
+    exports: ["dump.rdb", "appendonly.aof"],
+    expected: { format: 2, hasLog: true, contents, functions },
+  },
+  {
+    name: "05911d7, format 3",
+    directory: fixture("05911d7/stores/format-3"),
+    exports: [],
+    expected: { format: 3, hasLog: false, contents, functions, position: readJson(fixture("05911d7/position.json")) },
+  },
+];

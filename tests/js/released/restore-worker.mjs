@@ -1,0 +1,43 @@
+// A Worker that writes fixtures into Durable Object storage and Workers KV without opening a database.
+import { DurableObject } from "cloudflare:workers";
+import { durableObject } from "cachelet/storage/durable-object";
+import { workersKV } from "cachelet/storage/workers-kv";
+import { unpacked } from "../../released/steps.mjs";
+import { verifyFormat } from "./verify-store.mjs";
+
+export class Cache extends DurableObject {
+  restore(tables) {
+    const { sql } = this.ctx.storage;
+    for (const [name, { schema, records }] of Object.entries(tables)) {
+      sql.exec(schema);
+      for (const row of records) {
+        const values = row.map((cell) => (typeof cell === "object" ? unpacked(cell) : cell));
+        sql.exec(`INSERT INTO ${name} VALUES (${values.map(() => "?")})`, ...values);
+      }
+    }
+  }
+
+  verify(expected) {
+    return verifyFormat(durableObject(this.ctx.storage), expected);
+  }
+}
+
+const routes = {
+  async "/durable-object"(env, { dump, expected }) {
+    const object = env.CACHE.getByName("released");
+    await object.restore({ cachelet: dump });
+    return object.verify(expected);
+  },
+  async "/workers-kv"(env, { dump, expected }) {
+    for (const [name, record] of dump.records) await env.KV.put(name, unpacked(record));
+    return verifyFormat(workersKV(env.KV), expected);
+  },
+  async "/cluster"(env, objects) {
+    for (const [name, tables] of Object.entries(objects)) await env.CACHE.getByName(name).restore(tables);
+    return [];
+  },
+};
+
+export default {
+  fetch: async (request, env) => Response.json(await routes[new URL(request.url).pathname](env, await request.json())),
+};

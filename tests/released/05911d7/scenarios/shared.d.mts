@@ -1,0 +1,2 @@
+export const LIBRARY: string;
+export function until(condition: () => unknown): Promise<void>;

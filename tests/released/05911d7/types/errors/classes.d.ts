@@ -1,0 +1,20 @@
+export declare class ReplyError extends Error {
+    readonly name = "ReplyError";
+    readonly code: string;
+    constructor(text: string);
+}
+export declare class ClosedError extends Error {
+    readonly name = "ClosedError";
+    constructor(what?: string);
+}
+export declare class EngineLostError extends Error {
+    readonly name = "EngineLostError";
+    constructor(message: string, cause: unknown);
+}
+export declare class StorageError extends Error {
+    readonly name: string;
+    constructor(message: string, cause?: unknown);
+}
+export declare class StorageTakenError extends StorageError {
+    readonly name = "StorageTakenError";
+}

@@ -1,0 +1,6 @@
+export declare class InterruptedError extends Error {
+    readonly name = "InterruptedError";
+    readonly command: string;
+    readonly outcome = "unknown";
+    constructor(command: string);
+}
