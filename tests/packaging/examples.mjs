@@ -1,19 +1,49 @@
 // The projects under examples/, as whoever copies them has them: installed, type-checked and run.
 // needs: chromium
 import { strict as assert } from "node:assert";
-import { cpSync, existsSync, mkdtempSync, realpathSync, rmSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { test } from "node:test";
+import { dirname, join } from "node:path";
+import { after, before, test } from "node:test";
 import { root } from "../../js/scripts/shell.mjs";
 import { launch } from "../js/chromium.mjs";
-import { install, served, shell } from "../projects/run.mjs";
+import { installed } from "../js/package.mjs";
+import { served, shell } from "../projects/run.mjs";
+
+// Wrangler otherwise downloads `request.cf` data, and checks for updates when it prints its banner.
+Object.assign(process.env, { CLOUDFLARE_CF_FETCH_ENABLED: "false", WRANGLER_HIDE_BANNER: "true" });
+
+const LOCKED = "tests/packaging/example-dependencies";
+const shared = realpathSync(mkdtempSync(join(tmpdir(), "cachelet-example-dependencies-")));
+before(async () => {
+  cpSync(join(root, LOCKED), shared, { recursive: true });
+  await shell(shared, "npm ci --no-audit --no-fund --prefer-offline");
+});
+after(() => rmSync(shared, { recursive: true, force: true }));
+
+const manifest = (folder) => JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
+
+/** Gives an example the packages that it declares: the packed Cachelet, and the others from the lockfile. */
+function install(folder) {
+  const { dependencies, devDependencies } = manifest(folder);
+  for (const [name, version] of Object.entries({ ...dependencies, ...devDependencies })) {
+    const path = join("node_modules", name);
+    mkdirSync(dirname(join(folder, path)), { recursive: true });
+    if (name === "cachelet") {
+      cpSync(join(installed(), path), join(folder, path), { recursive: true });
+    } else {
+      assert.equal(manifest(shared).dependencies[name], version, `Add ${name}@${version} to ${LOCKED}`);
+      symlinkSync(join(shared, path), join(folder, path), "junction");
+    }
+  }
+  symlinkSync(join(shared, "node_modules/.bin"), join(folder, "node_modules/.bin"), "junction");
+}
 
 async function example(name, work) {
   const folder = realpathSync(mkdtempSync(join(tmpdir(), "cachelet-example-")));
   try {
     cpSync(join(root, "examples", name), folder, { recursive: true, filter: (path) => !path.includes("node_modules") });
-    await install(folder);
+    install(folder);
     if (existsSync(join(folder, "tsconfig.json"))) await shell(folder, "npx --no-install tsc");
     await work(folder);
   } finally {
@@ -28,7 +58,8 @@ test("visitors of a Worker share a Durable Object", () =>
     served(folder, wrangler, async (port) => {
       assert.equal(await text(port, "/a"), "/a was seen 1 times.\n");
       assert.equal(await text(port, "/a"), "/a was seen 2 times.\n");
-      const answers = await Promise.all(Array.from({ length: 40 }, () => text(port, "/b")));
+      // More than twice the limit of 30, because the requests may span two minutes.
+      const answers = await Promise.all(Array.from({ length: 61 }, () => text(port, "/b")));
       assert.ok(answers.some((answer) => answer.startsWith("Too many requests")));
     }),
   ));
