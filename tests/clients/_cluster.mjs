@@ -137,6 +137,13 @@ export class Counters {
     }
   }
 
+  /** Writes until `count` more writes are acknowledged. */
+  write(count) {
+    const acknowledged = () => [...this.#written.values()].reduce((sum, { done }) => sum + done, 0);
+    const target = acknowledged() + count;
+    return this.during(() => until("the writes are acknowledged", () => acknowledged() >= target));
+  }
+
   /** That every key has what was acknowledged; how many keys there are. */
   async check() {
     const check = async ([key, { done, maybe }]) => {

@@ -39,13 +39,10 @@ function library(python, name, wheels) {
   return folder;
 }
 
-/** A Python with these wheels: the program, and the environment that it is run in. Ends this one where there is none. */
+/** A Python with these wheels: the program, and the environment that it is run in. */
 export function pythonWith({ name, wheels }) {
   const python = findAll("python3", ["/usr/bin"]).find((path) => ask(path, ["-m", "pip", "--version"]) !== null);
-  if (!python) {
-    console.log("this machine has no Python with pip (Debian: apt-get install python3-pip)");
-    process.exit(77);
-  }
+  if (!python) throw new Error("Python with pip is not installed (Debian: apt-get install python3-pip)");
   return { python, env: { ...process.env, PYTHONPATH: library(python, name, wheels), PYTHONDONTWRITEBYTECODE: "1" } };
 }
 

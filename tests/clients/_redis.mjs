@@ -1,7 +1,7 @@
 // A real redis-server in a folder of its own, and what it takes to compare it with a database here.
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { copyFileSync, existsSync, mkdtempSync, rmSync } from "node:fs";
+import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after } from "node:test";
@@ -191,11 +191,10 @@ export async function loaded(file, ...options) {
   const dir = folder();
   copyFileSync(file, join(dir, "dump.rdb"));
   const checker = join(dirname(program), "redis-check-rdb");
-  if (existsSync(checker)) {
-    const { status, stdout } = spawnSync(checker, [file], { encoding: "utf8" });
-    assert.match(stdout, /RDB looks OK/);
-    assert.equal(status, 0);
-  }
+  const { error, status, stdout } = spawnSync(checker, [file], { encoding: "utf8" });
+  assert.ifError(error);
+  assert.match(stdout, /RDB looks OK/);
+  assert.equal(status, 0);
   const server = await startRedis(dir, ...options);
   try {
     return await contents(server.link);

@@ -5,6 +5,9 @@ import { hasMixedScores, LEFT_OUT } from "../js/oracle/differences.mjs";
 import { declarations, Generator } from "../js/oracle/generate.mjs";
 import { Link, servedRedis } from "./_redis.mjs";
 import { startServer } from "./_server.mjs";
+import { until } from "../js/until.mjs";
+
+export { until };
 
 const text = (reply) => (reply instanceof Uint8Array ? Buffer.from(reply).toString("latin1") : String(reply));
 
@@ -26,17 +29,6 @@ export function served(program) {
 
 const named = (kind, server) =>
   Object.assign(server, { kind, call: (...args) => server.link.call(...args).then(text) });
-
-/** Waits until `holds` answers something true; says `what` where that never comes. */
-export async function until(what, holds, patience = 60_000) {
-  const end = Date.now() + patience;
-  for (;;) {
-    const found = await holds();
-    if (found) return found;
-    if (Date.now() > end) throw new Error(`it never came that ${what}`);
-    await new Promise((wake) => setTimeout(wake, 25));
-  }
-}
 
 /** INFO's fields of replication. */
 export async function standing(server) {

@@ -1,11 +1,11 @@
 // Cachelet's server as a process, and RESP spoken to it byte by byte.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { fileURLToPath } from "node:url";
 import { Decoder, encodeCommand } from "../../dist/engine/resp.js";
 import { freePort } from "../js/ports.mjs";
+import { residentBytes } from "../js/ps.mjs";
 
 export const root = fileURLToPath(new URL("../..", import.meta.url));
 export const cli = `${root}dist/cli.js`;
@@ -38,9 +38,7 @@ export async function startServer({ args: more = [], before = [], runner = [proc
     child,
     output: () => output,
     /** Resident memory in bytes. */
-    memory: () => Number(/^VmRSS:\s+(\d+) kB/m.exec(readFileSync(`/proc/${child.pid}/status`, "utf8"))[1]) * 1024,
-    /** Open files, sockets included. */
-    files: () => Number(/^FDSize:\s+(\d+)/m.exec(readFileSync(`/proc/${child.pid}/status`, "utf8"))[1]),
+    memory: () => residentBytes(child.pid),
     /** Ends it; resolves with its exit code. */
     stop: async (signal = "SIGTERM") => {
       if (child.exitCode === null && child.signalCode === null) child.kill(signal);

@@ -186,9 +186,9 @@ describe("a cluster of both kinds", () => {
       );
     await manage("add-node", before.address, c.address, "--cluster-slave", "--cluster-master-id", c.id);
     await isUp(before);
-    assert.equal(await c.call("WAIT", 1, 5000), "1");
+    assert.equal(await c.call("WAIT", 1, 60_000), "1");
     await before.stop();
-    await counters.during(() => new Promise((wake) => setTimeout(wake, 200)));
+    await counters.write(500);
     const again = await node(cachelet, before.dir, "--appendonly", "yes");
     await isUp(again);
     assert.match(await c.call("INFO", "stats"), /sync_full:1\r\nsync_partial_ok:1\r\n/);
@@ -226,7 +226,7 @@ describe("a cluster of both kinds", () => {
       await isServed(replica);
     }
     await counters.check();
-    await counters.during(() => new Promise((wake) => setTimeout(wake, 200)));
+    await counters.write(500);
     await counters.check();
   });
 

@@ -11,6 +11,7 @@ import { after, describe, test } from "node:test";
 import { Redis } from "ioredis";
 import { createClient } from "redis";
 import { cli, freePort, Raw, startServer } from "./_server.mjs";
+import { until } from "../js/until.mjs";
 
 const KILLS = Number(process.env.CACHELET_KILLS ?? 4);
 const deno = process.env.CACHELET_DENO ?? "node_modules/.bin/deno";
@@ -162,6 +163,16 @@ async function check(port, account, since = Infinity) {
   return lost;
 }
 
+/** Waits for an fsync of the log. Writes that were acknowledged before the returned instant are durable. */
+async function nextFsync(port) {
+  const before = performance.now();
+  const raw = await Raw.open(port);
+  await raw.call("INCR", "fsyncs");
+  assert.deepEqual(await raw.call("WAITAOF", 1, 0, 0), [1, 0]);
+  await raw.close();
+  return before;
+}
+
 for (const [name, runner, policy] of [
   ["Node", undefined, "always"],
   ["Deno", [deno, "run", "-A"], "always"],
@@ -178,21 +189,26 @@ for (const [name, runner, policy] of [
         let isOver = false;
         const { broken, close } = await load(server.port, account, () => isOver, kill % 2 === 1);
         const kept = setTimeout(() => {}, 60_000);
-        await Promise.race([new Promise((wake) => setTimeout(wake, 100 + Math.random() * 600)), broken]);
+        const progress = (writes) => {
+          const target = account.acknowledged + writes;
+          const transactions = account.transactions.acknowledged;
+          return Promise.race([until("enough writes are acknowledged", () => account.acknowledged >= target && account.transactions.acknowledged > transactions), broken]);
+        };
+        await progress(500);
+        const syncedBefore = policy === "always" ? Infinity : await nextFsync(server.port);
+        await progress(500 + ((kill * 1237) % 4000));
         isOver = true;
-        const at = performance.now();
         server.child.kill("SIGKILL");
         await once(server.child, "exit");
         await broken;
         clearTimeout(kept);
         close();
         server = await start();
-        lost += await check(server.port, account, policy === "always" ? Infinity : at - 1000);
+        lost += await check(server.port, account, syncedBefore);
       }
-      assert.ok(account.acknowledged > 100 * KILLS, `only ${account.acknowledged} writes`);
       assert.equal(await server.stop(), 0);
       server = await start();
-      await check(server.port, account, policy === "always" ? Infinity : performance.now() - 1e9);
+      await check(server.port, account);
       assert.equal(await server.stop(), 0);
       console.log(`${name}, appendfsync ${policy}: ${KILLS} kills, ${account.acknowledged} acknowledged writes, ${account.saves} snapshots and rewrites asked for, ${lost} lost`);
     });
@@ -227,6 +243,14 @@ ${text}`,
   }
 });
 
+/** Source that sets `waited` when a store writes the key with which it starts to wait for the previous owner. */
+const detectWaiting = `let waited = false;
+const { set } = Deno.AtomicOperation.prototype;
+Deno.AtomicOperation.prototype.set = function (key, value) {
+  waited ||= key.at(-1) === ".knock";
+  return set.call(this, key, value);
+};`;
+
 describe("a program on Deno KV that ends without closing its database", () => {
   for (const [how, config] of [["the log", {}], ["a snapshot", { appendonly: "no" }]]) {
     test(`its last changes are in ${how}, and the next start does not wait`, () => {
@@ -235,9 +259,9 @@ describe("a program on Deno KV that ends without closing its database", () => {
         path,
         `import { open } from ${JSON.stringify(`${dist}platform/deno.js`)};
 import { denoKV } from ${JSON.stringify(`${dist}storage/deno-kv.js`)};
-const begun = performance.now();
+${detectWaiting}
 const db = await open({ storage: denoKV(Deno.args[0]), config: ${JSON.stringify(config)} });
-console.log(db.get("a"), performance.now() - begun < 3000);
+console.log(db.get("a"), !waited);
 db.incr("a");
 `,
       );
@@ -261,10 +285,10 @@ describe("a program on Deno KV that is ended from outside", () => {
         path,
         `import { open } from ${JSON.stringify(`${dist}platform/deno.js`)};
 import { denoKV } from ${JSON.stringify(`${dist}storage/deno-kv.js`)};
-const begun = performance.now();
+${detectWaiting}
 const db = await open({ storage: ${source} });
 ${source === "denoKV()" ? 'Deno.addSignalListener("SIGINT", () => db.close().finally(() => Deno.exit()));' : ""}
-const told = [db.get("a"), performance.now() - begun < 3000];
+const told = [db.get("a"), !waited];
 db.incr("a");
 ${source === "denoKV()" ? "" : "await db.durable();"}
 console.log(...told);

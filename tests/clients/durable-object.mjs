@@ -1,7 +1,7 @@
 // CacheletObject in workerd, through miniflare, on the installed package: RPC, REST by @upstash/redis, WebSockets through
 // hibernation, alarms, restarts, and workerd killed under load. And Workers KV as a place for snapshots.
 import assert from "node:assert/strict";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
@@ -11,6 +11,8 @@ import { Redis } from "@upstash/redis";
 import { installed } from "../js/package.mjs";
 import { freePort } from "./_server.mjs";
 import { BINARY, CLOSE, frame, Peer } from "./_websocket.mjs";
+import { workerdChildren } from "../js/ps.mjs";
+import { until } from "../js/until.mjs";
 
 const KILLS = Number(process.env.CACHELET_KILLS ?? 3);
 const TOKEN = "a-token-of-the-test";
@@ -155,9 +157,10 @@ export default {
     if (what === "kv") {
       kv ??= open({ storage: workersKV(env.KV, { prefix: "snapshot/" }), config: { save: "" } });
       const db = await kv;
+      if (name === "saved") return Response.json(globalThis.isSaved === true);
       if (name === "save") {
         db.incr("visits");
-        ctx.waitUntil(db.portable().save());
+        ctx.waitUntil(db.portable().save().then(() => (globalThis.isSaved = true)));
       }
       return Response.json({ visits: db.get("visits"), found: db.recovered.found, log: db.call("CONFIG", "GET", "appendonly").appendonly });
     }
@@ -176,6 +179,7 @@ const url = `http://127.0.0.1:${port}`;
 
 async function start() {
   miniflare = new Miniflare({
+    cf: false,
     port,
     compatibilityDate: "2026-04-01",
     bindings: { TOKEN },
@@ -266,10 +270,12 @@ test("an alarm removes what expired while nobody asks", async () => {
   assert.deepEqual(await set("SET", "a", "1"), { result: "OK" });
   assert.equal((await life("alarmed")).rings, 0);
   assert.deepEqual(await set("SET", "b", "1", "PX", "1500"), { result: "OK" });
-  assert.equal((await life("alarmed")).keys, 2);
-  await pause(2500);
-  const { rings, keys } = await life("alarmed");
-  assert.deepEqual([rings, keys], [1, 1]);
+  // life() runs no command, so it cannot expire the key itself.
+  await until("the alarm has removed the key", async () => {
+    const { rings, keys } = await life("alarmed");
+    return rings > 0 && keys === 1;
+  });
+  assert.equal((await life("alarmed")).rings, 1);
 });
 
 test("a token for reading reads, and nothing else", async () => {
@@ -309,24 +315,12 @@ test("an object that fell finds all again", async () => {
   assert.deepEqual(JSON.parse(await ask("/read?object=fallen")), { a: "1", b: "1", list: ["0"], strings: ["v0"] });
 });
 
-/** Ends workerd as a crash does. */
-function kill() {
-  let killed = 0;
-  for (const pid of readdirSync("/proc").filter((name) => /^\d+$/.test(name))) {
-    try {
-      const [, name, parent] = /\((.*)\) \S (\d+)/.exec(readFileSync(`/proc/${pid}/stat`, "utf8"));
-      if (name === "workerd" && Number(parent) === process.pid) killed += process.kill(Number(pid), "SIGKILL") ? 1 : 0;
-    } catch {
-      // It ended meanwhile.
-    }
-  }
-  assert.ok(killed > 0, "there is no workerd to kill");
-}
-
-test(`workerd killed ${KILLS} times under load: what was acknowledged is there, transactions whole`, { skip: process.platform !== "linux" }, async () => {
+test(`workerd killed ${KILLS} times under load: what was acknowledged is there, transactions whole`, async () => {
   const acknowledged = new Set();
   let sent = 0;
   for (let round = 0; round < KILLS; round++) {
+    const [workerd] = workerdChildren();
+    const target = acknowledged.size + 20 + ((round * 37) % 60);
     let isOver = false;
     const writers = Array.from({ length: 4 }, async () => {
       while (!isOver) {
@@ -339,9 +333,9 @@ test(`workerd killed ${KILLS} times under load: what was acknowledged is there, 
         }
       }
     });
-    await Promise.race([pause(300 + Math.random() * 500), ...writers]);
+    await Promise.race([until("enough writes are acknowledged", () => acknowledged.size >= target), ...writers]);
     isOver = true;
-    kill();
+    process.kill(workerd, "SIGKILL");
     await Promise.all(writers);
     await restart();
     const { a, b, list, strings } = JSON.parse(await ask("/read?object=killed"));
@@ -351,17 +345,16 @@ test(`workerd killed ${KILLS} times under load: what was acknowledged is there, 
     for (const index of acknowledged) assert.ok(there.has(index), `${index} was acknowledged and is gone`);
     assert.ok(there.size <= sent);
   }
-  assert.ok(acknowledged.size > 3 * KILLS, `only ${acknowledged.size} writes`);
   console.log(`workerd: ${KILLS} kills, ${acknowledged.size} acknowledged transactions, none lost`);
 });
 
 test("Workers KV: a snapshot that one isolate wrote is what the next one finds", async () => {
   assert.deepEqual(JSON.parse(await ask("/kv/save")), { visits: "1", found: false, log: "no" });
-  await pause(200);
+  await until("the snapshot is written", async () => (await ask("/kv/saved")) === "true");
   await restart();
   assert.deepEqual(JSON.parse(await ask("/kv/read")), { visits: "1", found: true, log: "no" });
   assert.equal(JSON.parse(await ask("/kv/save")).visits, "2");
-  await pause(200);
+  await until("the snapshot is written", async () => (await ask("/kv/saved")) === "true");
   await restart();
   assert.equal(JSON.parse(await ask("/kv/read")).visits, "2");
 });

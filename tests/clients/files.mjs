@@ -28,26 +28,31 @@ describe("RDB", () => {
     ["as it is by default", []],
     ["without compression and checksum", ["--rdbcompression", "no", "--rdbchecksum", "no"]],
     ["of a server that evicts by last use", ["--maxmemory-policy", "allkeys-lru"]],
-    ["of a server that evicts by frequency", ["--maxmemory-policy", "volatile-lfu"]],
+    ["of a server that evicts by frequency", ["--maxmemory-policy", "volatile-lfu", "--lfu-decay-time", "0"]],
   ]) {
     test(`a server's file ${name}, read here, written here, and loaded by a server`, async () => {
       const server = await redis(folder(), ...options);
       await fill(server.link, { seed: name.length });
       const wanted = await reloaded(server);
+      const savedAt = Date.now();
       await server.link.call("SAVE");
       const file = readFileSync(join(server.dir, "dump.rdb"));
       const db = openSync();
-      if (options[0] === "--maxmemory-policy") db.call("CONFIG", "SET", "maxmemory-policy", options[1]);
+      if (options[0] === "--maxmemory-policy") db.call("CONFIG", "SET", "maxmemory-policy", options[1], "lfu-decay-time", "0");
       const report = importRdbSync(db, file);
       assert.deepEqual([report.version, report.keys, report.expired, report.empty], [12, wanted.size, 0, 0]);
-      same(await ours(db), wanted, "read here");
+      // Compared first, because reading a key changes its idle time and frequency.
       if (options[0] === "--maxmemory-policy") {
         const word = options[1].endsWith("lfu") ? "FREQ" : "IDLETIME";
         for (const key of ["string:1", "list:3", "hash:200", "stream:10"]) {
           const theirs = await server.link.call("OBJECT", word, key);
-          assert.ok(Math.abs(db.call("OBJECT", word, key) - theirs) <= 1, `${word} ${key}: ${db.call("OBJECT", word, key)}, ${theirs}`);
+          const here = db.call("OBJECT", word, key);
+          // Keys do not age inside the file, and both sides round to seconds.
+          const tolerance = word === "FREQ" ? 0 : 2 + (Date.now() - savedAt) / 1000;
+          assert.ok(Math.abs(here - theirs) <= tolerance, `${word} ${key}: ${here}, ${theirs}`);
         }
       }
+      same(await ours(db), wanted, "read here");
       same(await loaded(save(db), ...options), wanted, "written here");
       await server.stop();
       db.close();
@@ -60,12 +65,15 @@ describe("RDB", () => {
       const server = await redis(dir, "--maxmemory-policy", policy, "--lfu-decay-time", "0");
       await server.link.call("SET", "from", "v");
       const payload = await server.link.call("DUMP", "from");
+      const restoredAt = Date.now();
       await server.link.call("RESTORE", "k", 0, payload, "REPLACE", ...options);
       await server.link.call("SAVE");
       const db = openSync();
       db.call("CONFIG", "SET", "maxmemory-policy", policy, "lfu-decay-time", "0");
       importRdbSync(db, readFileSync(join(dir, "dump.rdb")));
-      const near = (figure) => assert.ok(Math.abs(figure - options[1]) <= 2, `${word} ${figure}`);
+      // The idle time keeps growing while the test runs.
+      const growth = () => (word === "IDLETIME" ? (Date.now() - restoredAt) / 1000 : 0);
+      const near = (figure) => assert.ok(figure >= options[1] - 2 && figure <= options[1] + 2 + growth(), `${word} ${figure}`);
       near(db.call("OBJECT", word, "k"));
       await server.stop();
       save(db, join(dir, "dump.rdb"));

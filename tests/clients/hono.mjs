@@ -59,6 +59,7 @@ before(async () => {
   const remote = await connect(`redis://127.0.0.1:${server.resp[0].port}`);
   places["a server"] = asking(remote);
   const miniflare = new Miniflare({
+    cf: false,
     compatibilityDate: "2026-04-01",
     durableObjects: { CACHE: { className: "Cache", useSQLite: true } },
     ...(await modulesOf("hono", worker)),

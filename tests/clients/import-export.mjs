@@ -141,7 +141,7 @@ describe("import", () => {
     db.set("before", "x");
     await db.close();
     const found = [];
-    for (let wait = 100; found.at(-1) !== 50_001; wait *= 1.3) {
+    for (let wait = 10; found.at(-1) !== 50_001; wait *= 1.3) {
       const child = spawn(process.execPath, [cli, "import", server.dir, "--storage", storage, "--replace"], { stdio: "ignore" });
       const ended = once(child, "exit");
       const timer = setTimeout(() => child.kill("SIGKILL"), wait);

@@ -60,7 +60,8 @@ test("clients of one address share its keys, however it is written, and no other
   await Promise.all([first, ...clients, ...elsewhere, other].map((client) => client.quit()));
 });
 
-test("a server's time moves ahead: keys expire, waits end; reset, it is as new", async () => {
+test("a server's time moves ahead: keys expire, waits end; reset, it is as new", async (context) => {
+  context.mock.timers.enable({ apis: ["Date"], now: 1_800_000_000_000 });
   const server = serverAt("clock");
   const client = new Redis("clock");
   await client.set("session", "ada", "EX", 3600);
@@ -74,7 +75,7 @@ test("a server's time moves ahead: keys expire, waits end; reset, it is as new",
   await client.set("a", 1);
   server.reset();
   assert.equal(await client.dbsize(), 0);
-  assert.ok(Math.abs(Number((await client.time())[0]) * 1000 - Date.now()) < 1_000_000);
+  assert.equal(Number((await client.time())[0]), 1_800_000_000);
   assert.throws(() => server.advance(-1), RangeError);
   await client.quit();
   await server.close();

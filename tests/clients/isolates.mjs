@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { Miniflare } from "miniflare";
 import { modulesOf } from "./_workerd.mjs";
+import { until } from "../js/until.mjs";
 
 const source = `
 import { open } from "cachelet";
@@ -11,9 +12,8 @@ import { workersKV } from "cachelet/storage/workers-kv";
 let db;
 const seen = { lists: 0, missing: 0 };
 
-/** The namespace as this isolate sees it: without the keys that \`hidden\` fits for a while, and with an old manifest. */
-const view = (kv, { hidden, hiddenFor = Infinity, manifest, putsTake = 0 }) => {
-  const from = Date.now();
+/** The namespace as this isolate sees it: without the keys that \`hidden\` fits for its first reads while opening, and with an old manifest. */
+const view = (kv, { hidden, hiddenReads = Infinity, manifest, putsTake = 0 }) => {
   return {
     async put(...args) {
       if (putsTake) await scheduler.wait(putsTake);
@@ -23,16 +23,16 @@ const view = (kv, { hidden, hiddenFor = Infinity, manifest, putsTake = 0 }) => {
     list: (...args) => (seen.lists++, kv.list(...args)),
     async get(key, type) {
       if (manifest && key.endsWith("/manifest")) return Uint8Array.from(manifest).buffer;
-      if (hidden && new RegExp(hidden).test(key) && Date.now() - from < hiddenFor) return seen.missing++, null;
+      if (hidden && new RegExp(hidden).test(key) && !db && seen.missing < hiddenReads) return seen.missing++, null;
       return kv.get(key, type);
     },
   };
 };
 
 const works = {
-  async open({ place, tidy, save = "", later = 0, ...how }, env) {
+  async open({ place, tidy, save = "", later = 0, timeouts, ...how }, env) {
     if (tidy) crypto.getRandomValues = (numbers) => numbers.fill(0);
-    db = await open({ storage: workersKV(view(env.KV, how), { prefix: place + "/", patience: 400, timeout: 1000 }), config: { save }, now: () => Date.now() + later });
+    db = await open({ storage: workersKV(view(env.KV, how), { prefix: place + "/", ...timeouts }), config: { save }, now: () => Date.now() + later });
     return { found: db.recovered.found, lost: db.recovered.lost, keys: db.dbsize() };
   },
   /** Some megabytes, in several chunks. */
@@ -65,6 +65,7 @@ export default {
 const COUNT = 24;
 const built = await modulesOf("isolates", source);
 const miniflare = new Miniflare({
+  cf: false,
   workers: Array.from({ length: COUNT }, (_, index) => ({
     name: `isolate-${index}`,
     compatibilityDate: "2026-04-01",
@@ -94,7 +95,7 @@ function isolate() {
   };
 }
 
-test("isolates that save in turns: whoever comes next finds the last snapshot whole", { timeout: 30_000 }, async () => {
+test("isolates that save in turns: whoever comes next finds the last snapshot whole", async () => {
   const [a, b] = [isolate(), isolate()];
   const place = "turns";
   await a("open", { place });
@@ -133,13 +134,13 @@ test("a part that is not to be seen yet is waited for; then the start is empty a
   await a("open", { place });
   await a("fill", { from: 0, to: 60 });
   await a("save");
-  assert.deepEqual(await patient("open", { place, hidden: "chunk", hiddenFor: 200 }), {
+  assert.deepEqual(await patient("open", { place, hidden: "chunk", hiddenReads: 3 }), {
     found: true,
     lost: [],
     keys: 60,
   });
   assert.ok((await patient("seen")).missing > 0);
-  const { lost, keys } = await empty("open", { place, hidden: "chunk", hiddenFor: 1000, save: "1 1" });
+  const { lost, keys } = await empty("open", { place, hidden: "chunk", timeouts: { patience: 400 }, save: "1 1" });
   assert.equal(keys, 0);
   assert.match(lost.join(), /^chunk\/\S+ is damaged at byte 0: it is missing, and the start is empty$/);
   await empty("set", { key: "new", value: "1" });
@@ -176,12 +177,14 @@ test("opening lists nothing; what nobody names any more is found by a list now a
 test("save points that no request lives to see the end of refuse no writes", async () => {
   const [a, next] = [isolate(), isolate()];
   const place = "points";
-  await a("open", { place, save: "1 1", putsTake: 300 });
+  await a("open", { place, save: "1 1", putsTake: 300, timeouts: { timeout: 1000 } });
   for (let round = 0; round < 8; round++) {
     await a("set", { key: "round", value: String(round) });
     await pause(400);
   }
-  assert.equal(await a("save"), "OK");
+  // SAVE is refused until the last abandoned save has timed out, and the short timeout applies to SAVE too.
+  const save = () => a("save").catch((error) => assert.match(error.message, /already in progress|no answer within/));
+  assert.equal(await until("a save succeeds", save), "OK");
   await next("open", { place });
   assert.equal(await next("get", { key: "round" }), "7");
 });

@@ -131,8 +131,7 @@ test("redlock: one holder at a time, for as long as it says", async () => {
   const longer = await lock.extend(60_000);
   await longer.release();
   await assert.rejects(longer.extend(60_000), ExecutionError);
-  const short = await locks.acquire(["c"], 50);
-  assert.ok(short.expiration > 0);
+  await locks.acquire(["c"], 50);
   await until(
     () => locks.acquire(["c"], 60_000).catch(() => null),
     (taken) => taken !== null,

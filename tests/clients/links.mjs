@@ -105,6 +105,7 @@ test("a Worker connects by cloudflare:sockets", async () => {
     logLevel: "error",
   });
   const miniflare = new Miniflare({
+    cf: false,
     compatibilityDate: "2026-04-01",
     modules: [
       { type: "ESModule", path: "platform/worker.mjs", contents: outputFiles[0].text },

@@ -43,7 +43,8 @@ async function instance(context, build, options) {
 const until = async (holds) => {
   while (!(await holds())) await new Promise((go) => setTimeout(go, 5));
 };
-const pause = () => new Promise((go) => setTimeout(go, 2));
+/** Entries and invalidations are ordered by their timestamps, which must differ. */
+const nextMillisecond = (now = Date.now()) => until(() => Date.now() > now);
 const page = (text, tags = "a,_N_T_/") => ({
   kind: "APP_PAGE",
   html: text,
@@ -92,12 +93,12 @@ test("a tag that is revalidated ends pages and data everywhere, at once or after
     ["d", { kind: "FETCH", tags: ["a"], softTags: ["_N_T_/"], revalidate: 60 }],
   ];
   const fill = async () => {
-    await pause();
+    await nextMillisecond();
     await one.pages.set("p", page("1"), { cacheControl: { revalidate: 900, expire: 9000 } });
     await one.pages.set("d", data, { fetchCache: true, tags: ["a"] });
     for (const [key, about] of asked)
       await until(async () => (await two.pages.get(key, about))?.lastModified > Date.now() - 60_000);
-    await pause();
+    await nextMillisecond();
   };
   for (const tag of ["a", "_N_T_/"]) {
     await fill();
@@ -130,7 +131,7 @@ test('"use cache": entries come back whole, wait for their writing, and end by t
     ["first", ["a"], 300, 3600, 900],
   );
   assert.deepEqual([await one.parts.getExpiration(["a"]), await one.parts.refreshTags()], [Infinity, undefined]);
-  await pause();
+  await nextMillisecond();
   await one.parts.updateTags(["a"], { expire: 3600 });
   await until(async () => (await two.parts.get("k", [])).revalidate === -1);
   await one.parts.updateTags(["_N_T_/"]);

@@ -11,6 +11,7 @@ import { Redis } from "@upstash/redis";
 import { freePort } from "./_server.mjs";
 import { BINARY, frame, Peer } from "./_websocket.mjs";
 import { modulesOf } from "./_workerd.mjs";
+import { Chance } from "../js/oracle/generate.mjs";
 
 const ROUNDS = Number(process.env.CACHELET_ROUNDS ?? 1);
 const TOKEN = "a-token-of-the-test";
@@ -279,6 +280,7 @@ const works = {
           await pause(10);
         }
       }
+      while (acknowledged <= 100) await pause(10);
       isOver = true;
     };
     await Promise.race([Promise.all([failed, work()]), failed.then(() => work)]);
@@ -318,6 +320,7 @@ const url = `http://127.0.0.1:${port}`;
 let miniflare;
 before(async () => {
   miniflare = new Miniflare({
+    cf: false,
     port,
     compatibilityDate: "2026-04-01",
     bindings: { TOKEN },
@@ -428,12 +431,14 @@ for (let round = 0; round < ROUNDS; round++) {
     { timeout: 120_000 },
     async () => {
       const sizes = [4, 3, 6, 1, 5, 2];
+      const chance = new Chance(round + 1);
+      const left = [...all];
       const played = await work("moves", {
         name: `moves-${round}`,
         sizes,
-        steps: all.toSorted(() => Math.random() - 0.5),
+        steps: all.map(() => left.splice(chance.below(left.length), 1)[0]),
       });
-      assert.ok(played.acknowledged > 100, JSON.stringify(played));
+      assert.ok(played.falls > 0, JSON.stringify(played));
       console.log(
         `${sizes.length} changes, ${played.falls} ends of objects, ${played.acknowledged} acknowledged writes, ${played.keys} keys, each in one place`,
       );

@@ -148,6 +148,7 @@ before(async () => {
   await master.call("MSET", "a", "1", "n", "0");
   gate = await Gate.open(master.port);
   miniflare = new Miniflare({
+    cf: false,
     port,
     compatibilityDate: "2026-04-01",
     ...(await modulesOf("object-replica", source)),

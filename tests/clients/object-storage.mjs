@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { Miniflare } from "miniflare";
 import { modulesOf } from "./_workerd.mjs";
+import { until } from "../js/until.mjs";
 
 const source = `
 import { DurableObject } from "cloudflare:workers";
@@ -108,6 +109,7 @@ export default {
 `;
 
 const miniflare = new Miniflare({
+  cf: false,
   compatibilityDate: "2026-04-01",
   ...(await modulesOf("object-storage", source)),
   durableObjects: { CACHE: { className: "Cache", useSQLite: true }, OWN: { className: "Own", useSQLite: true } },
@@ -127,7 +129,6 @@ const object =
     if (error !== undefined) throw new Error(error);
     return done;
   };
-const pause = (ms) => new Promise((wake) => setTimeout(wake, ms));
 
 test("after deleteAll an object goes on empty, and what comes then is there when it starts again", async () => {
   const run = object("emptied");
@@ -141,19 +142,18 @@ test("after deleteAll an object goes on empty, and what comes then is there when
   await assert.rejects(run("fall"), /on purpose/);
   assert.deepEqual([await run("GET", "old"), await run("GET", "new")], [null, "2"]);
   // deleteAll took the alarm along, too.
-  await run("SET", "short", "1", "PX", "1500");
+  await run("SET", "short", "1", "EX", "5000");
   assert.notEqual(await run("alarmAt"), null);
-  await pause(2500);
-  assert.equal(await run("keys"), 1);
+  await run("PEXPIRE", "short", "1500");
+  await until("the expired key is removed", async () => (await run("keys")) === 1);
 });
 
 test("the alarm is set again where deleteAll took it along and the object went on", async () => {
   const run = object("alarmed");
-  await run("SET", "first", "1", "EX", "2");
+  await run("SET", "first", "1", "EX", "2000");
   await run("wipe");
-  await run("SET", "second", "1", "EX", "3");
-  for (let tries = 0; tries < 20 && (await run("alarmAt")) === null; tries++) await pause(50);
-  assert.notEqual(await run("alarmAt"), null);
+  await run("SET", "second", "1", "EX", "3000");
+  await until("the alarm is set", () => run("alarmAt"));
 });
 
 test("a database in an object of one's own goes on empty likewise", async () => {

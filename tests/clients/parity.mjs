@@ -158,14 +158,13 @@ test("DEBUG has what tools and test suites send", async () => {
 
 test("DEBUG SLEEP stops the server", async () => {
   const client = await Raw.open(server.port);
-  const begun = performance.now();
-  const [slept, other] = [
-    client.call("DEBUG", "SLEEP", "0.3"),
-    new Promise((go) => setTimeout(go, 50)).then(() => ask("PING")),
-  ];
-  assert.equal(String(await slept), "OK");
-  await other;
-  assert.ok(performance.now() - begun >= 290);
+  const other = await Raw.open(server.port);
+  // The key expires during the sleep, so another client can see it only if the server keeps serving.
+  client.send("SET nap 1 PX 250\r\nDEBUG SLEEP 0.3\r\n");
+  assert.equal(String(await client.read()), "OK");
+  assert.equal(await other.call("EXISTS", "nap"), 0);
+  assert.equal(String(await client.read()), "OK");
+  await other.close();
   await client.close();
 });
 

@@ -9,46 +9,27 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, test } from "node:test";
 import { cli, freePort, Raw, startServer } from "./_server.mjs";
+import { isRunning, isZombie, startTime } from "../js/ps.mjs";
+import { until } from "../js/until.mjs";
 
 const deno = process.env.CACHELET_DENO ?? "node_modules/.bin/deno";
 const root = mkdtempSync(join(tmpdir(), "cachelet-processes-"));
 /** What a test that failed may have left: processes with the moment of their start, since numbers are given out again. */
 const started = new Map();
 after(() => {
-  for (const [pid, start] of started)
-    if (start !== undefined && isThere(pid) && startOf(pid) === start) process.kill(pid, "SIGKILL");
+  for (const [pid, start] of started) if (isRunning(pid) && startTime(pid) === start) process.kill(pid, "SIGKILL");
   rmSync(root, { recursive: true, force: true });
 });
 const fresh = () => mkdtempSync(join(root, "db-"));
 
-const startOf = (pid) => {
-  try {
-    return readFileSync(`/proc/${pid}/stat`, "utf8").split(") ").at(-1).split(" ")[19];
-  } catch {
-    return undefined;
-  }
-};
-const isThere = (pid) => {
-  try {
-    return !/\) [ZX] /.test(readFileSync(`/proc/${pid}/stat`, "utf8"));
-  } catch {
-    return false;
-  }
-};
-const until = async (holds, why) => {
-  for (const end = Date.now() + 15_000; !(await holds());) {
-    assert.ok(Date.now() < end, why);
-    await new Promise((wake) => setTimeout(wake, 20));
-  }
-};
 /** The number of a process that writes it to a file; whole, since 0 would be this one's whole group. */
 const pidIn = async (path) => {
   let pid = 0;
   await until(
+    "the pidfile is written",
     () => existsSync(path) && (pid = Number(/^(\d+)\n/.exec(readFileSync(path, "utf8"))?.[1] ?? 0)) > 1,
-    "it does not start",
   );
-  started.set(pid, startOf(pid));
+  started.set(pid, startTime(pid));
   return pid;
 };
 /** What a later start finds under a key. */
@@ -65,7 +46,7 @@ for (const [name, runner] of [
   ["Node", [process.execPath]],
   ["Deno", [deno, "run", "-A"]],
 ]) {
-  describe(`a server in ${name}`, { skip: !existsSync("/proc/self/stat") && "this system has no /proc" }, () => {
+  describe(`a server in ${name}`, () => {
     /** Starts one by a line of the shell, in which `"$@"` is the server; it has snapshots only, so that its end must write. */
     const inShell = async (line, storage) => {
       const port = await freePort();
@@ -96,10 +77,10 @@ for (const [name, runner] of [
       const pid = await pidIn(`${storage}.pid`);
       const raw = await Raw.open(port);
       assert.equal(await raw.call("SET", "a", "1"), "OK");
-      started.set(shell.pid, startOf(shell.pid));
+      started.set(shell.pid, startTime(shell.pid));
       return { shell, pid, port, raw };
     };
-    const gone = (pid) => until(() => !isThere(pid), "it does not end");
+    const gone = (pid) => until("the process exits", () => !isRunning(pid));
 
     test("Ctrl-C in `serve | tee log`: the reader of the output ends first, and the last snapshot is written", async () => {
       const storage = fresh();
@@ -132,15 +113,19 @@ for (const [name, runner] of [
       assert.equal(await found(storage, "a"), "2");
     });
 
-    test("killed under a parent that does not reap it, it leaves its folder free", async () => {
-      const storage = fresh();
-      const { shell, pid, raw } = await inShell('"$@" & exec sleep 60', storage);
-      assert.equal(await raw.call("SAVE"), "OK");
-      process.kill(pid, "SIGKILL");
-      await until(() => /\) Z /.test(readFileSync(`/proc/${pid}/stat`, "utf8")), "it is no zombie");
-      assert.equal(await found(storage, "a"), "1");
-      shell.kill("SIGKILL");
-    });
+    test(
+      "killed under a parent that does not reap it, it leaves its folder free",
+      { skip: process.platform !== "linux" && "the lock detects zombies through /proc" },
+      async () => {
+        const storage = fresh();
+        const { shell, pid, raw } = await inShell('"$@" & exec sleep 60', storage);
+        assert.equal(await raw.call("SAVE"), "OK");
+        process.kill(pid, "SIGKILL");
+        await until("it is a zombie", () => isZombie(pid));
+        assert.equal(await found(storage, "a"), "1");
+        shell.kill("SIGKILL");
+      },
+    );
 
     test("`daemonize yes`: the command ends, and the server goes on without it", async () => {
       const [storage, port] = [fresh(), await freePort()];
@@ -190,6 +175,8 @@ for (const [name, runner] of [
           const [timer, ticks] = line.trim().split(/\s+/)[5].split(":");
           return timer === "02" ? parseInt(ticks, 16) / 100 : Infinity;
         };
+        // The kernel shows the retransmission timer instead until the last reply is acknowledged.
+        await until("both keepalive timers run", () => left(first) < Infinity && left(second) < Infinity);
         assert.ok(left(second) <= 60 && left(first) > 60, `${left(first)} and ${left(second)} seconds`);
         await first.close();
         await second.close();
@@ -205,7 +192,7 @@ for (const [name, runner] of [
           [...runner.slice(1), cli, "serve", "--port", String(port), "--http-port", String(httpPort)],
           { stdio: "ignore" },
         );
-        started.set(child.pid, startOf(child.pid));
+        started.set(child.pid, startTime(child.pid));
         const ended = once(child, "exit");
         // As soon as the port is there.
         for (let isSent = false; !isSent;) {
@@ -216,7 +203,7 @@ for (const [name, runner] of [
               .once("close", () => done(false)),
           );
         }
-        const late = setTimeout(() => child.kill("SIGKILL"), 10_000);
+        const late = setTimeout(() => child.kill("SIGKILL"), 60_000);
         assert.deepEqual(await ended, [0, null]);
         clearTimeout(late);
       }
@@ -235,7 +222,7 @@ test("`supervised systemd`: systemd-notify is asked to tell that it is ready", a
     args: ["--supervised", "auto"],
     env: { PATH: `${folder}:${process.env.PATH}`, NOTIFY_SOCKET: "/run/nobody" },
   });
-  await until(() => existsSync(join(folder, "told")), "it tells nobody");
+  await until("systemd-notify is called", () => existsSync(join(folder, "told")));
   assert.match(readFileSync(join(folder, "told"), "utf8"), /^\/run\/nobody --ready /);
   const raw = await Raw.open(server.port);
   assert.match(String(await raw.call("INFO", "server")), /process_supervised:systemd/);

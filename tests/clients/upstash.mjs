@@ -152,6 +152,7 @@ async function startWorker(source, options) {
   writeFileSync(file, source);
   const bundled = await build({ entryPoints: [file], bundle: true, write: false, format: "esm", target: "es2022", conditions: ["workerd"], external: ["*.wasm"], logLevel: "error" });
   const miniflare = new Miniflare({
+    cf: false,
     port: await freePort(),
     compatibilityDate: "2026-04-01",
     bindings: { TOKEN },

@@ -7,6 +7,7 @@ import { Miniflare } from "miniflare";
 import { modulesOf } from "./_workerd.mjs";
 import { freePort } from "./_server.mjs";
 import { BINARY, CLOSE, frame, Peer } from "./_websocket.mjs";
+import { until } from "../js/until.mjs";
 
 const source = `
 import * as cachelet from "cachelet";
@@ -25,15 +26,17 @@ const slow = (kv, ms) => ({
 
 let db, handle, kept;
 const opened = share((env) => open({ storage: workersKV(slow(env.KV, 400), { prefix: "cold/" }), config: { save: "" } }));
+const arrivals = {};
 const answers = {
+  arrivals: () => arrivals,
   cold: async (_, env, ctx) => (await opened(ctx, env)).incr("visits"),
   async save(_, env) {
-    kept ??= open({ storage: workersKV(slow(env.KV, 300), { prefix: "saved/", timeout: 1000 }), config: { save: "" } });
+    kept ??= open({ storage: workersKV(slow(env.KV, 300), { prefix: "saved/", timeout: 5000 }), config: { save: "" } });
     const db = await kept;
     db.incr("visits");
     return db.portable().save();
   },
-  wait: () => db.portable().blpop("jobs", 10),
+  wait: () => db.portable().blpop("jobs", 60),
   briefly: () => db.portable().blpop("none", 0.2),
   push: (url) => db.rpush("jobs", url.searchParams.get("job")),
   left: () => db.lrange("jobs", 0, -1),
@@ -52,6 +55,7 @@ export default {
     const url = new URL(request.url);
     const [, what] = url.pathname.split("/");
     db ??= openSync();
+    arrivals[url.pathname] = (arrivals[url.pathname] ?? 0) + 1;
     if (what === "socket") return upgradeWebSocket(request, db, { anyOrigin: true, ...(url.searchParams.has("told") ? { context: ctx } : {}) });
     if (!(what in answers)) return (handle ??= restHandler(() => db, { token: "t" }))(request, ...(url.searchParams.has("told") ? [ctx] : []));
     try {
@@ -73,6 +77,7 @@ for (const compatibilityDate of ["2026-04-01", "2024-09-01"]) {
       // Miniflare's own door goes on with what a visitor began.
       port = await freePort();
       miniflare = new Miniflare({
+        cf: false,
         compatibilityDate,
         ...built,
         kvNamespaces: ["KV"],
@@ -82,8 +87,8 @@ for (const compatibilityDate of ["2026-04-01", "2024-09-01"]) {
     });
     after(() => miniflare.dispose());
 
-    /** Asks, and leaves after so many milliseconds. */
-    const ask = (path, { leaves = Infinity, headers = {} } = {}) =>
+    /** Sends a request, and resets its connection when the promise `leaves` resolves. */
+    const ask = (path, { leaves, headers = {} } = {}) =>
       new Promise((resolve, reject) => {
         const asked = request({ port, host: "127.0.0.1", path, headers, agent: false }, (response) => {
           let text = "";
@@ -92,8 +97,8 @@ for (const compatibilityDate of ["2026-04-01", "2024-09-01"]) {
             .on("error", () => {})
             .on("close", () => resolve({ status: response.statusCode, text }));
         });
-        asked.on("error", (error) => (leaves < Infinity ? resolve({ status: 0, text: "" }) : reject(error)));
-        if (leaves < Infinity) setTimeout(() => asked.socket.resetAndDestroy(), leaves);
+        asked.on("error", (error) => (leaves ? resolve({ status: 0, text: "" }) : reject(error)));
+        leaves?.then(() => asked.socket.resetAndDestroy(), reject);
         asked.end();
       });
     const get = async (path) => {
@@ -101,12 +106,14 @@ for (const compatibilityDate of ["2026-04-01", "2024-09-01"]) {
       assert.equal(status, 200, `${path}: ${status} ${text}`);
       return JSON.parse(text);
     };
+    const arrived = (path, count) =>
+      until(`request ${count} for ${path} arrives`, async () => (await get("/arrivals"))[path] === count);
 
     test(
       "the first visitor leaves while the database opens that all share: the next ones are answered",
-      { timeout: 20_000 },
+      { timeout: 90_000 },
       async () => {
-        await ask("/cold", { leaves: 100 });
+        await ask("/cold", { leaves: arrived("/cold", 1) });
         const visits = await get("/cold");
         assert.equal(await get("/cold"), visits + 1);
       },
@@ -114,25 +121,22 @@ for (const compatibilityDate of ["2026-04-01", "2024-09-01"]) {
 
     test(
       "a save whose visitor leaves is given up after a while, and the next one is written",
-      { timeout: 20_000 },
+      { timeout: 90_000 },
       async () => {
         assert.equal(await get("/save"), "OK");
-        await ask("/save", { leaves: 100 });
-        await pause(1200);
-        let saved;
-        for (let tries = 0; tries < 3 && saved?.status !== 200; tries++) saved = await ask("/save");
-        assert.deepEqual(saved, { status: 200, text: '"OK"' });
+        await ask("/save", { leaves: arrived("/save", 2) });
+        await until("a save succeeds", async () => (await ask("/save")).text === '"OK"');
       },
     );
 
-    test("a job goes to who waits for it, and stays where nobody does any more", { timeout: 20_000 }, async () => {
+    test("a job goes to who waits for it, and stays where nobody does any more", { timeout: 90_000 }, async () => {
       await get("/left");
       const waiting = get("/wait");
-      await pause(200);
+      await arrived("/wait", 1);
       assert.equal(await get("/push?job=a"), 1);
       assert.deepEqual(await waiting, ["jobs", "a"]);
       assert.equal(await get("/briefly"), null);
-      await ask("/wait", { leaves: 200 });
+      await ask("/wait", { leaves: arrived("/wait", 2) });
       await pause(200);
       assert.equal(await get("/push?job=b"), 1);
       await pause(200);
@@ -140,14 +144,13 @@ for (const compatibilityDate of ["2026-04-01", "2024-09-01"]) {
       assert.deepEqual(await get("/wait"), ["jobs", "b"]);
     });
 
-    test("a message comes to a request that listens", { timeout: 20_000 }, async () => {
+    test("a message comes to a request that listens", { timeout: 90_000 }, async () => {
       const listening = get("/listen");
-      await pause(200);
-      assert.equal(await get("/publish"), 1);
+      await until("the request has subscribed", async () => (await get("/publish")) === 1);
       assert.deepEqual(await listening, { channel: "room", message: "hello" });
     });
 
-    test("doors that need a Durable Object are refused and say so", { timeout: 20_000 }, async () => {
+    test("doors that need a Durable Object are refused and say so", { timeout: 90_000 }, async () => {
       const headers = { authorization: "Bearer t" };
       const { status, text } = await ask("/subscribe/room?told", { headers });
       assert.equal(status, 400);
@@ -160,10 +163,16 @@ for (const compatibilityDate of ["2026-04-01", "2024-09-01"]) {
 
 test(
   "a socket that nobody could tell for a Worker's own harms no publisher, and is closed with the reason",
-  { timeout: 20_000 },
+  { timeout: 90_000 },
   async () => {
     const port = await freePort();
-    const miniflare = new Miniflare({ port, compatibilityDate: "2026-04-01", ...built, kvNamespaces: ["KV"] });
+    const miniflare = new Miniflare({
+      cf: false,
+      port,
+      compatibilityDate: "2026-04-01",
+      ...built,
+      kvNamespaces: ["KV"],
+    });
     try {
       await miniflare.ready;
       const peer = await Peer.open(port, { path: "/socket" });

@@ -1,15 +1,11 @@
 // Chromium for tests: without a sandbox when run as root, and without calls home, because it may have no internet.
-// A test that imports this where there is none ends as one that cannot run here.
 import { spawn } from "node:child_process";
 import { chromium } from "playwright-core";
 import { find } from "../../js/scripts/shell.mjs";
 import { ending } from "./pages.mjs";
 
 const executablePath = process.env.CACHELET_CHROMIUM ?? find("chromium", "chromium-browser", "google-chrome");
-if (!executablePath) {
-  console.log("there is no Chromium (Debian: apt-get install chromium)");
-  process.exit(77);
-}
+if (!executablePath) throw new Error("Chromium is not installed (Debian: apt-get install chromium)");
 const quiet = ["quic", "background-networking", "component-update", "sync"].map((name) => `--disable-${name}`);
 
 export const args = [...(process.getuid?.() === 0 ? ["--no-sandbox"] : []), "--disable-gpu", "--disable-dev-shm-usage", "--no-first-run", ...quiet];

@@ -9,10 +9,7 @@ import { Skipped } from "./harness.mjs";
 import { ending, Page, pause } from "./pages.mjs";
 
 const executablePath = process.env.CACHELET_FIREFOX ?? find("firefox-esr", "firefox");
-if (!executablePath) {
-  console.log("there is no Firefox (Debian: apt-get install firefox-esr)");
-  process.exit(77);
-}
+if (!executablePath) throw new Error("Firefox is not installed (Debian: apt-get install firefox-esr)");
 
 const { WebSocket } = globalThis;
 if (!WebSocket) throw new Error("this Node has no WebSocket: node --experimental-websocket");
@@ -129,8 +126,7 @@ async function within({ browser, context }, work) {
   });
   // Older ones run it where pages are, too.
   if (/ReferenceError: (?:Services|ChromeUtils) is not defined/.test(exceptionDetails?.text)) {
-    console.log("skipped: this Firefox does not let tests into its own window");
-    throw new Skipped("it is closed");
+    throw new Skipped("this Firefox does not let tests into its own window");
   }
   if (exceptionDetails) throw new Error(exceptionDetails.text);
   return result.value;

@@ -6,10 +6,7 @@ import { root } from "../../js/scripts/shell.mjs";
 import { prepared } from "./package.mjs";
 
 const deno = process.env.CACHELET_DENO ?? join(root, "node_modules/.bin/deno");
-if (!existsSync(deno)) {
-  console.log("there is no Deno: npm install brings it");
-  process.exit(77);
-}
+if (!existsSync(deno)) throw new Error("Deno is not installed. Run npm ci");
 const folder = prepared("deno");
 writeFileSync(
   join(folder, "main.mjs"),

@@ -49,9 +49,9 @@ const suite = (test) => {
       // The callbacks of this stretch are the fake clock's, and never come.
       await faked(now, () => db.set("x", "1"));
       db.set("a", "1", { px: 30 });
-      t.equal(db.get("a"), "1");
-      await t.pause(40);
-      t.equal(db.get("a"), null, `after ${now}`);
+      db.set("x", "2", { ex: 3600 });
+      t.equal(db.get("x"), "2");
+      await t.until(() => db.get("a") === null, `after ${now} the clock stands still`);
       // Expired keys go without being asked for.
       db.set("b", "1", { px: 30 });
       await t.until(() => db.instance.figures().keys === 1, `after ${now} keys stay`);

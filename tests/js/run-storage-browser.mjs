@@ -10,6 +10,7 @@ import { run, summary } from "./harness.mjs";
 import { prepared } from "./package.mjs";
 import { browsers, wholeBrowsers } from "./storage/browsers.mjs";
 import { takenAway } from "./storage/taken-away.mjs";
+import { holdSource, serveHold } from "./hold.mjs";
 
 const folder = prepared("storage-browser");
 const root = mkdtempSync(join(folder, "data-"));
@@ -56,9 +57,7 @@ const calls = {
     store = await opfs(name).open(options);
   },
   database: (method, ...args) => own[method](...args),
-  busy: (ms) => {
-    for (const until = performance.now() + ms; performance.now() < until; );
-  },
+  busy: ${holdSource},
 };
 self.onmessage = async ({ data: [id, method, args] }) => {
   try {
@@ -147,6 +146,7 @@ const scripts = { "/page.js": await bundle("page.mjs"), "/worker.js": await bund
 const wasm = readFileSync(join(dirname(folder), "node_modules/cachelet/dist/wasm/cachelet.wasm"));
 const server = createServer((request, response) => {
   if (request.url === "/cachelet.wasm") return response.setHeader("content-type", "application/wasm").end(wasm);
+  if (request.url === "/hold") return serveHold(response);
   const script = scripts[request.url];
   response.setHeader("content-type", script ? "text/javascript" : "text/html");
   response.end(script ?? '<!doctype html><meta charset="utf-8"><link rel="icon" href="data:,"><title>stores</title><script src="/page.js"></script>');
@@ -161,11 +161,12 @@ try {
   const page = await context.newPage();
   page.on("pageerror", (error) => console.log(`page: ${error.stack ?? error}`));
   await page.goto(url);
-  if (!kinds.includes("opfs")) console.log("skipped: all that needs the origin private file system, which WebKitGTK does not have");
-  const counts = { passed: 0, failed: 0, skipped: 0, failures: [] };
+  const skips = kinds.includes("opfs") ? [] : ["OPFS: all suites # WebKitGTK has no origin private file system"];
+  const counts = { passed: 0, failed: 0, skipped: skips.length, failures: [], skips };
   const add = (more) => {
     for (const key of ["passed", "failed", "skipped"]) counts[key] += more[key];
     counts.failures.push(...more.failures);
+    counts.skips.push(...more.skips);
   };
   // Words choose among those that are run from here.
   const words = process.argv.slice(2);

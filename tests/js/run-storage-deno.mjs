@@ -9,10 +9,7 @@ import { run, summary } from "./harness.mjs";
 import { prepared } from "./package.mjs";
 
 const deno = process.env.CACHELET_DENO ?? join(project, "node_modules/.bin/deno");
-if (!existsSync(deno)) {
-  console.log("there is no Deno: npm install brings it");
-  process.exit(77);
-}
+if (!existsSync(deno)) throw new Error("Deno is not installed. Run npm ci");
 const folder = prepared("storage-deno");
 const root = mkdtempSync(join(folder, "data-"));
 const leave = ["run", "--no-prompt", "--quiet", "--unstable-kv", "--node-modules-dir=manual", `--allow-read=${dirname(folder)}`, `--allow-write=${root}`];

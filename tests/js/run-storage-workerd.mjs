@@ -1,11 +1,13 @@
 // Stores in workerd, through miniflare, on the installed package: memory, a Durable Object's storage and Workers KV. Storage is
 // kept in a folder; then workerd is ended in the middle of writing and started again.
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { build } from "esbuild";
 import { Miniflare } from "miniflare";
 import { summary } from "./harness.mjs";
 import { prepared } from "./package.mjs";
+import { workerdChildren } from "./ps.mjs";
+import { until } from "./until.mjs";
 
 /** Times that workerd is killed. */
 const KILLS = Number(process.env.CACHELET_KILLS ?? 2);
@@ -73,6 +75,7 @@ const bundled = await build({ entryPoints: [join(folder, "worker.mjs")], bundle:
 const wasm = readFileSync(join(dirname(folder), "node_modules/cachelet/dist/wasm/cachelet.wasm"));
 const start = () =>
   new Miniflare({
+    cf: false,
     compatibilityDate: "2026-04-01",
     modules: [
       { type: "ESModule", path: "platform/worker.mjs", contents: bundled.outputFiles[0].text },
@@ -86,20 +89,6 @@ const start = () =>
   });
 
 let miniflare = start();
-
-/** Ends workerd as a crash does. */
-function kill() {
-  let killed = 0;
-  for (const pid of readdirSync("/proc").filter((name) => /^\d+$/.test(name))) {
-    try {
-      const [, name, parent] = /\((.*)\) \S (\d+)/.exec(readFileSync(`/proc/${pid}/stat`, "utf8"));
-      if (name === "workerd" && Number(parent) === process.pid) killed += process.kill(Number(pid), "SIGKILL") ? 1 : 0;
-    } catch {
-      // It ended meanwhile.
-    }
-  }
-  if (killed === 0) throw new Error("there is no workerd to kill");
-}
 
 const get = async (path) => {
   const response = await miniflare.dispatchFetch(`http://worker${path}`);
@@ -117,6 +106,8 @@ async function killed(...places) {
       const first = [];
       for (const [place, [, check]] of places.entries()) first.push(Number(await get(`${check}acknowledged=${acknowledged[place]}`)));
       if (kills === KILLS) break;
+      const [workerd] = workerdChildren();
+      const records = 12 + ((kills * 7) % 20);
       let isKilled = false;
       const writing = places.map(async ([write], place) => {
         for (let index = first[place]; !isKilled; index++) {
@@ -128,12 +119,11 @@ async function killed(...places) {
           }
         }
       });
-      await Promise.race([new Promise((wake) => setTimeout(wake, 200 + Math.random() * 300)), ...writing]);
+      await Promise.race([until("enough records are acknowledged", () => acknowledged.every((last, place) => last >= first[place] + records)), ...writing]);
       isKilled = true;
-      kill();
+      process.kill(workerd, "SIGKILL");
       await Promise.all(writing);
     }
-    if (acknowledged.some((count) => count < 3 * KILLS)) throw new Error(`only ${acknowledged} records`);
     return { passed: 1, failed: 0, skipped: 0, failures: [] };
   } catch (error) {
     return { passed: 0, failed: 1, skipped: 0, failures: [`killed ${KILLS} times while it writes: ${error.stack}`] };
@@ -145,9 +135,10 @@ try {
   const add = (more) => {
     for (const key of ["passed", "failed", "skipped"]) counts[key] += more[key];
     counts.failures.push(...more.failures);
+    counts.skips.push(...(more.skips ?? []));
   };
   add(JSON.parse(await get("/kv")));
-  if (existsSync("/proc/self/stat")) add(await killed(["/?object=killed&", "/check?object=killed&"], ["/kv-write?", "/kv-check?"]));
+  add(await killed(["/?object=killed&", "/check?object=killed&"], ["/kv-write?", "/kv-check?"]));
   console.log(summary(counts));
   process.exitCode = counts.failed > 0 ? 1 : 0;
 } finally {

@@ -10,12 +10,13 @@ import { run, summary } from "./harness.mjs";
 import { prepared } from "./package.mjs";
 import { frozen } from "./tabs/frozen.mjs";
 import { tabs } from "./tabs/suite.mjs";
+import { holdSource, serveHold } from "./hold.mjs";
 
 const folder = prepared("tabs", ["none"]);
 const root = mkdtempSync(join(folder, "data-"));
 writeFileSync(join(folder, "page.mjs"), readFileSync(new URL("tabs/page.mjs", import.meta.url)));
 writeFileSync(join(folder, "worker.mjs"), readFileSync(new URL("tabs/worker.mjs", import.meta.url)));
-const bundle = async (entry) => (await build({ entryPoints: [join(folder, entry)], bundle: true, write: false, format: "iife", target: "es2022", conditions: ["browser"], logLevel: "error" })).outputFiles[0].contents;
+const bundle = async (entry) => (await build({ entryPoints: [join(folder, entry)], bundle: true, write: false, format: "iife", banner: { js: `globalThis.hold = ${holdSource};` }, target: "es2022", conditions: ["browser"], logLevel: "error" })).outputFiles[0].contents;
 const wasm = readFileSync(join(folder, "../node_modules/cachelet/dist/wasm/cachelet.wasm"));
 const files = {
   "/page.js": ["text/javascript", await bundle("page.mjs")],
@@ -23,6 +24,7 @@ const files = {
   "/cachelet.wasm": ["application/wasm", wasm],
 };
 const server = createServer((request, response) => {
+  if (request.url === "/hold") return serveHold(response);
   const [type, content] = files[request.url] ?? ["text/html", '<!doctype html><meta charset="utf-8"><link rel="icon" href="data:,"><title>tabs</title><script src="/page.js"></script>'];
   response.setHeader("content-type", type);
   response.end(content);

@@ -51,8 +51,8 @@ const answers = {
   "/suite": () => main("workerd"),
   "/early": () => {
     const told = early.call("INFO", "server");
-    early.set("a", 1, { ex: 100 });
-    return [early.ttl("a"), Number(/uptime_in_seconds:(\\d+)/.exec(told)[1]) < 100, /run_id:(\\w+)/.exec(told)[1]];
+    const [, ttl] = early.multi().set("a", 1, { ex: 100 }).ttl("a").exec();
+    return [ttl, Number(/uptime_in_seconds:(\\d+)/.exec(told)[1]) < 100, /run_id:(\\w+)/.exec(told)[1]];
   },
   "/wait": () => db.portable().blpop("q", 0),
   "/wait-briefly": () => db.portable().blpop("q", 0.1),
@@ -80,6 +80,7 @@ const bundled = await build({ entryPoints: [worker], bundle: true, write: false,
 const wasm = readFileSync(join(dirname(folder), "node_modules/cachelet/dist/wasm/cachelet.wasm"));
 
 const miniflare = new Miniflare({
+  cf: false,
   compatibilityDate: "2026-04-01",
   modules: [
     { type: "ESModule", path: "platform/worker.mjs", contents: bundled.outputFiles[0].text },
@@ -100,7 +101,7 @@ try {
     try {
       const waiting = get(wait);
       waiting.catch(() => {});
-      for (let tries = 0; bring && tries < 100; tries++) {
+      while (bring) {
         await new Promise((wake) => setTimeout(wake, 50));
         if ((await get(bring)) === 1) break;
       }

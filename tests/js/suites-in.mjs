@@ -16,7 +16,6 @@ export function suitesIn(browser) {
       env: { ...process.env, CACHELET_BROWSER: browser },
     });
     console.log(`${suite} in ${browser}: ${((performance.now() - begun) / 1000).toFixed(1)} s`);
-    if (status === 77) process.exit(77);
     if (status !== 0) process.exitCode = 1;
   }
 }

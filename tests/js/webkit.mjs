@@ -12,8 +12,7 @@ import { ending, Page, pause } from "./pages.mjs";
 const python = "/usr/bin/python3";
 const screens = find("Xvfb");
 if (!screens || ask(python, ["-c", "import gi; gi.require_version('WebKit2', '4.1')"]) === null) {
-  console.log("there is no WebKitGTK (Debian: apt-get install gir1.2-webkit2-4.1 python3-gi xvfb)");
-  process.exit(77);
+  throw new Error("WebKitGTK is not installed (Debian: apt-get install gir1.2-webkit2-4.1 python3-gi xvfb)");
 }
 
 class WebKitPage extends Page {

@@ -33,35 +33,28 @@ function pairs(reply) {
 
 const sorted = (reply) => [...reply].map(String).sort();
 
-/** Does `work` within a stretch of time in ms: a longer one where the machine was too slow for it, which it says by false. */
-async function within(ms, work) {
-  while (!(await work(ms))) ms *= 4;
+const HOUR = 3_600_000;
+
+/** Shortens the TTL of a key, which must have one, and waits until the key has expired. */
+async function expire(door, key) {
+  same(Number(await door.call("PEXPIRE", key, "20", "XX")), 1, "the key has a TTL");
+  for (let tries = 0; (await door.call("GET", key)) !== null; tries++) {
+    check(tries < 100, "the key expires");
+    await pause(20);
+  }
 }
 
 /** A session with sliding expiry: each visit moves its end. */
 async function sessions(door, name) {
-  await within(400, async (life) => {
-    const key = name(`session:${life}`);
-    let asked = Date.now();
-    const isLate = () => Date.now() - asked >= life / 2;
-    same(await door.call("SET", key, JSON.stringify({ user: 42 }), "PX", String(life)), "OK", "SET with expiry");
-    for (let visit = 0; visit < 3; visit++) {
-      if (isLate()) return false;
-      await pause(life / 2);
-      const before = asked;
-      asked = Date.now();
-      const found = await door.call("GETEX", key, "PX", String(life));
-      if (found === null && Date.now() - before >= life) return false;
-      // @upstash/redis decodes JSON by itself.
-      same(typeof found === "string" ? JSON.parse(found) : found, { user: 42 }, "the session while it is used");
-    }
-    const left = Number(await door.call("PTTL", key));
-    if (isLate()) return false;
-    check(left > life / 2, "a visit moves the end");
-    await pause(1.5 * life);
-    same(await door.call("GET", key), null, "an idle session is gone");
-    return true;
-  });
+  const key = name("session");
+  same(await door.call("SET", key, JSON.stringify({ user: 42 }), "PX", String(HOUR)), "OK", "SET with expiry");
+  for (const hours of [2, 3, 4]) {
+    const found = await door.call("GETEX", key, "PX", String(hours * HOUR));
+    // @upstash/redis decodes JSON by itself.
+    same(typeof found === "string" ? JSON.parse(found) : found, { user: 42 }, "the session while it is used");
+    same(Math.round(Number(await door.call("PTTL", key)) / HOUR), hours, "a visit renews the TTL");
+  }
+  await expire(door, key);
 }
 
 async function counters(door, name) {
@@ -114,39 +107,33 @@ async function leaderboard(door, name) {
 
 /** At most five in a window that starts with the first. */
 async function fixedWindow(door, name) {
-  await within(300, async (length) => {
-    const key = name(`rate:fixed:${length}`);
-    const allowed = async () => {
-      const [count] = await door.multi([["INCR", key], ["PEXPIRE", key, String(length), "NX"]]);
-      return Number(count) <= 5;
-    };
-    const begun = Date.now();
-    const verdicts = [];
-    for (let i = 0; i < 7; i++) verdicts.push(await allowed());
-    if (Date.now() - begun >= length) return false;
-    same(verdicts, [true, true, true, true, true, false, false], "five of seven");
-    await pause(1.5 * length);
-    check(await allowed(), "the next window is open");
-    return true;
-  });
+  const key = name("rate:fixed");
+  const allowed = async () => {
+    const [count, started] = await door.multi([["INCR", key], ["PEXPIRE", key, String(HOUR), "NX"]]);
+    same(Number(started), Number(count) === 1 ? 1 : 0, "only the first request starts a window");
+    return Number(count) <= 5;
+  };
+  const verdicts = [];
+  for (let i = 0; i < 7; i++) verdicts.push(await allowed());
+  same(verdicts, [true, true, true, true, true, false, false], "five of seven");
+  await expire(door, key);
+  check(await allowed(), "the next window is open");
 }
 
 /** At most five within any stretch of 300 ms: a sorted set of instants. */
 async function slidingWindow(door, name) {
   const key = name("rate:sliding");
   let serial = 0;
-  const allowed = async () => {
-    const now = Date.now();
+  const allowed = async (elapsed) => {
+    const now = 1_800_000_000_000 + elapsed;
     const [, count] = await door.multi([["ZREMRANGEBYSCORE", key, "0", String(now - 300)], ["ZCARD", key]]);
     if (Number(count) >= 5) return false;
-    await door.multi([["ZADD", key, String(now), `${now}-${serial++}`], ["PEXPIRE", key, "300"]]);
+    await door.multi([["ZADD", key, String(now), `${now}-${serial++}`], ["PEXPIRE", key, String(HOUR)]]);
     return true;
   };
-  let granted = 0;
-  for (let i = 0; i < 8; i++) granted += (await allowed()) ? 1 : 0;
-  check(granted >= 5 && granted <= 8, `${granted} of eight`);
-  await pause(450);
-  check(await allowed(), "the window has slid on");
+  const verdicts = [];
+  for (const elapsed of [0, 10, 20, 30, 40, 50, 299, 300, 301]) verdicts.push(await allowed(elapsed));
+  same(verdicts, [true, true, true, true, true, false, false, true, false], "a sixth request fits once the first has left the window");
 }
 
 /** A lock that only its holder can release. Without sessions (REST) there is no WATCH; see the caller. */

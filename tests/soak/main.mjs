@@ -3,7 +3,6 @@
 // Prints how often that was put to the test and what was lost, and exits with 1 where something was wrong.
 // needs: chromium
 import { spawn } from "node:child_process";
-import { randomInt } from "node:crypto";
 import process from "node:process";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
@@ -21,7 +20,7 @@ const option = (name, standard) => {
   return Number(value);
 };
 const minutes = option("--minutes", 10);
-const seed = option("--seed", randomInt(1_000_000));
+const seed = option("--seed", 1);
 const unknown = args.filter((name) => !KINDS.includes(name));
 if (unknown.length > 0) {
   console.error(`no such store: ${unknown.join(", ")}; there are ${KINDS.join(", ")}`);

@@ -1,11 +1,12 @@
 // A Durable Object and Workers KV in workerd, which is killed and started again on the same folder.
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { Miniflare } from "miniflare";
+import { workerdChildren } from "../js/ps.mjs";
 
 const path = (name) => JSON.stringify(fileURLToPath(new URL(name, import.meta.url)));
 const source = `import { open } from ${path("../../dist/platform/workerd.js")};
@@ -64,22 +65,11 @@ async function bundle() {
   }
 }
 
-/** Ends the workerd that this process started, as a crash does. */
-function killWorkerd() {
-  for (const pid of readdirSync("/proc").filter((name) => /^\d+$/.test(name))) {
-    try {
-      const [, name, parent] = /\((.*)\) \S (\d+)/.exec(readFileSync(`/proc/${pid}/stat`, "utf8"));
-      if (name === "workerd" && Number(parent) === process.pid) process.kill(Number(pid), "SIGKILL");
-    } catch {
-      // It ended meanwhile.
-    }
-  }
-}
-
 /** Starts workerd on what is in `folder`. */
 export async function start(kind, folder, seed) {
   bundled ??= await bundle();
   const miniflare = new Miniflare({
+    cf: false,
     compatibilityDate: "2026-04-01",
     modules: [
       { type: "ESModule", path: "platform/worker.mjs", contents: bundled },
@@ -100,7 +90,7 @@ export async function start(kind, folder, seed) {
   let isKilled = false;
   const kill = async () => {
     isKilled = true;
-    killWorkerd();
+    for (const pid of workerdChildren()) process.kill(pid, "SIGKILL");
     await miniflare.dispose().catch(() => {});
   };
   return {

@@ -17,6 +17,7 @@ export function playAll(begin, words, cannot = () => undefined) {
     (file) => /^\d/.test(file) && (words.length === 0 || words.some((word) => file.includes(word))),
   );
   const counts = { passed: 0, failed: 0 };
+  const skips = new Set();
   const tell = (isRight, what) => {
     counts[isRight ? "passed" : "failed"]++;
     if (!isRight) console.log(`FAIL ${what}`);
@@ -31,7 +32,7 @@ export function playAll(begin, words, cannot = () => undefined) {
       /** The lesson as it is when this step begins, and then these lines; undefined where the machine cannot run them. */
       const after = (lines) => {
         const reason = cannot([...before, ...lines], lesson);
-        if (reason) return void console.log(`not played: ${name}: ${lines.join(" ; ")}: ${reason}`);
+        if (reason) return void skips.add(`${lesson.id} # ${reason}`);
         const play = begin(lesson);
         for (const done of lesson.steps.slice(0, at)) {
           for (const line of done.solutions[0]) play.run(line);
@@ -66,6 +67,7 @@ export function playAll(begin, words, cannot = () => undefined) {
       }
     }
   }
-  console.log(`${counts.passed} passed, ${counts.failed} failed, 0 skipped`);
+  for (const skip of skips) console.log(`SKIP ${skip}`);
+  console.log(`${counts.passed} passed, ${counts.failed} failed, ${skips.size} skipped`);
   process.exitCode = counts.failed > 0 || counts.passed === 0 ? 1 : 0;
 }

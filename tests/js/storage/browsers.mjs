@@ -3,6 +3,7 @@
 import { spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { whileHeld } from "../hold.mjs";
 
 /** Times that a browser is killed. */
 const KILLS = Number(process.env.CACHELET_KILLS ?? 2);
@@ -12,12 +13,6 @@ async function tab(context, url) {
   const page = await context.newPage();
   await page.goto(url);
   return page;
-}
-
-/** Says what is not tried, too. */
-function skip(t, why) {
-  console.log(`skipped: ${why}`);
-  t.skip(why);
 }
 
 const put = (page, name, length, durable) => page.evaluate(([name, length, durable]) => window.put(name, length, durable), [name, length, durable]);
@@ -51,7 +46,7 @@ export const browsers = ({ context, url, clear, freeze, kinds }) => (test) => {
   using("a tab that was frozen and taken over cannot write when it thaws", 2, async (t, first, second) => {
     t.equal(await open(first, "frozen"), "done");
     t.equal(await put(first, "a", 3), "done");
-    if (!freeze) skip(t, "this browser's pages cannot be made to stand still");
+    if (!freeze) t.skip("this browser's pages cannot be made to stand still");
     await freeze(first, true);
     t.equal(await open(second, "frozen", { takeOver: true }), "done");
     t.equal(await put(second, "b", 3), "done");
@@ -128,7 +123,7 @@ export const browsers = ({ context, url, clear, freeze, kinds }) => (test) => {
   using("OPFS: an owner lets go when it is asked to, in a frozen tab too; one that does not answer keeps it", 2, async (t, first, second) => {
     t.equal(await open(first, "opfs asked"), "done");
     t.equal(await put(first, "a", 3), "done");
-    if (!freeze) skip(t, "this browser's pages cannot be made to stand still");
+    if (!freeze) t.skip("this browser's pages cannot be made to stand still");
     await freeze(first, true);
     t.equal(await open(second, "opfs asked", { takeOver: true }), "done");
     t.equal(await put(second, "b", 3), "done");
@@ -136,7 +131,7 @@ export const browsers = ({ context, url, clear, freeze, kinds }) => (test) => {
     t.equal(await put(first, "c", 3), 'StorageTakenError: OPFS "opfs asked" was taken over');
     t.equal(await list(second), ["a", "b"]);
     const busy = second.evaluate(() => window.busy(3_000));
-    t.equal(await open(first, "opfs asked", { takeOver: true }), 'StorageTakenError: OPFS "opfs asked" is open in another tab or worker');
+    t.equal(await whileHeld(() => open(first, "opfs asked", { takeOver: true })), 'StorageTakenError: OPFS "opfs asked" is open in another tab or worker');
     await busy;
     // It hears now what it was asked, and lets go: nobody has it.
     await t.until(async () => /was taken over$/.test(await put(second, "d", 3)));
@@ -284,11 +279,11 @@ export const wholeBrowsers = ({ root, url, kinds, launchIn, startIn, kills: most
           writing.push(page.evaluate(([name, last]) => window.write(name, last), [`${kind} killed`, acknowledged[kind]]).catch((error) => error));
           await Promise.race([opened, writing.at(-1).then((error) => t.ok(false, String(error)))]);
         }
-        if (kills < most) await t.pause(300 + Math.random() * 300);
+        const targets = kinds.map((kind) => acknowledged[kind] + 20 + ((kills * 7) % 20));
+        if (kills < most) await t.until(() => kinds.every((kind, index) => acknowledged[kind] >= targets[index]), "too few records were acknowledged");
       } finally {
         await kill();
       }
     }
-    for (const kind of kinds) t.ok(acknowledged[kind] > 3, `${kind}: only ${acknowledged[kind]} records`);
   }, 90_000 + 30_000 * most);
 };

@@ -13,6 +13,18 @@ const put = (name, bytes = bytesOf(10)) => ({ kind: "put", name, bytes });
 const append = (name, bytes) => ({ kind: "append", name, bytes });
 const hidden = (directory) => readdirSync(directory).filter((name) => name.startsWith("."));
 
+/** Runs `work` with `Date.now` stopped at a whole second, which every file system can store. */
+function withFrozenClock(work) {
+  const { now } = Date;
+  const time = Math.floor(now() / 1000) * 1000;
+  Date.now = () => time;
+  try {
+    work();
+  } finally {
+    Date.now = now;
+  }
+}
+
 export const directories = (root) => (test) => {
   const fresh = () => mkdtempSync(join(root, "files-"));
   const lock = (directory, number, owner, ageInSeconds = 0) => {
@@ -68,21 +80,21 @@ export const directories = (root) => (test) => {
     }
   });
 
-  test("a lock of another host counts until its owner has not touched it for a while", (t) => {
+  test("a lock of another host counts until its owner has not touched it for a while", (t) => withFrozenClock(() => {
     const directory = fresh();
     lock(directory, 1, { pid: 1, started: "then", host: "elsewhere" }, 3);
     t.throws(() => files(directory).open(), { name: "StorageTakenError", message: /process 1 of elsewhere, or was 3 s ago/ });
     lock(directory, 1, { pid: 1, started: "then", host: "elsewhere" }, 30);
     files(directory).open().close();
-  });
+  }));
 
-  test("a lock that does not say whose it is counts for a moment", (t) => {
+  test("a lock that does not say whose it is counts for a moment", (t) => withFrozenClock(() => {
     const directory = fresh();
     lock(directory, 1, "", 0);
     t.throws(() => files(directory).open(), { name: "StorageTakenError", message: /just opening it/ });
     lock(directory, 1, '{"pid": 4', 30);
     files(directory).open().close();
-  });
+  }));
 
   test("an owner is told by its process, and a number that was given out anew is another process", (t) => {
     const directory = fresh();

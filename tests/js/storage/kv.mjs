@@ -49,10 +49,22 @@ export const databases = (root) => (test) => {
     await gone.write([put("a")], true);
     // It can neither write nor answer any more.
     kv.close();
-    const start = performance.now();
-    const store = await denoKV(path).open();
-    const waited = performance.now() - start;
-    t.ok(waited > 3000 && waited < 10_000, `${waited}`);
+    const { now } = Date;
+    let [time, readings, store] = [now(), 0];
+    Date.now = () => (readings++, time);
+    try {
+      const opening = denoKV(path).open().then((opened) => (store = opened));
+      for (const step of [3000, 1000]) {
+        // The store reads the clock each time it polls the owner.
+        readings = 0;
+        await t.until(() => store || readings >= 5);
+        t.ok(!store, "it did not wait for the owner");
+        time += step;
+      }
+      await opening;
+    } finally {
+      Date.now = now;
+    }
     t.equal(await store.list(""), ["a"]);
     await store.close();
     await gone.close();
@@ -72,22 +84,22 @@ export const databases = (root) => (test) => {
     }
   });
 
-  test("what was written under everysec is in the store after a second, whether another command comes or not", async (t) => {
+  test("what was written under everysec reaches the store, whether another command comes or not", async (t) => {
     const cases = {
       "two writes": async (db) => {
         db.set("a", "1");
         await t.pause(30);
-        db.set("b", "1");
+        db.set("b", "the last write");
       },
       "a read, and a write right behind it": async (db) => {
         db.get("a");
         await t.pause(30);
-        db.set("b", "1");
+        db.set("b", "the last write");
       },
       "a write that is made durable, and one right behind it": async (db) => {
         db.set("a", "1");
         await db.durable();
-        db.set("b", "1");
+        db.set("b", "the last write");
       },
     };
     const run = async ([name, work]) => {
@@ -95,10 +107,13 @@ export const databases = (root) => (test) => {
       const db = await open({ storage: denoKV(path) });
       await t.pause(300);
       await work(db);
-      await t.pause(1800);
+      const kv = await Deno.openKv(path);
+      const hasWrite = ({ value }) => value instanceof Uint8Array && new TextDecoder().decode(value).includes("the last write");
+      await t.until(async () => (await Array.fromAsync(kv.list({ prefix: ["cachelet"] }))).some(hasWrite), name);
+      kv.close();
       // As after a kill: its owner says nothing more.
       const later = await open({ storage: denoKV(path), takeOver: true });
-      t.equal(later.get("b"), "1", name);
+      t.equal(later.get("b"), "the last write", name);
       await later.close();
       db.set("c", "1");
       await t.rejects(db.durable(), { name: "StorageTakenError" });

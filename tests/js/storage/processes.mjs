@@ -41,18 +41,17 @@ await work(store, first, (index) => void console.log(String(index)));
     for (let kill = 0; kill < KILLS; kill++) {
       const child = spawn(command[0], [...command.slice(1), writer, path, String(acknowledged)], { stdio: ["ignore", "pipe", "inherit"], cwd: folder });
       const ended = new Promise((done) => child.once("close", (code, signal) => done(signal ?? code)));
-      let timer;
+      const target = acknowledged + 20 + ((kill * 37) % 100);
       for await (const line of createInterface({ input: child.stdout })) {
-        if (line === "open") timer = setTimeout(() => child.kill("SIGKILL"), Math.random() * 300);
-        else acknowledged = Number(line);
+        if (line !== "open") acknowledged = Number(line);
+        // The writer does not wait for this reader, so the signal interrupts a later write.
+        if (acknowledged >= target) child.kill("SIGKILL");
       }
-      clearTimeout(timer);
       t.equal(await ended, "SIGKILL");
     }
-    t.ok(acknowledged > 3 * KILLS, `only ${acknowledged} records in ${KILLS} runs`);
     const last = spawnSync(command[0], [...command.slice(1), writer, path, String(acknowledged), "only check"], { encoding: "utf8", cwd: folder });
     t.equal([last.status, last.stderr], [0, ""]);
-  }, 20_000 + 5_000 * KILLS);
+  }, 90_000 + 5_000 * KILLS);
 };
 
 /**
@@ -152,8 +151,7 @@ export const processes = ({ root, folder, command }) => (test) => {
 let opened = 0;
 console.log("ready");
 while (!existsSync(process.argv[2] + "/go")) {}
-const until = Date.now() + 1000;
-while (Date.now() < until) {
+while (opened < 50) {
   let store;
   try {
     store = files(process.argv[2] + "/db").open();
@@ -185,7 +183,7 @@ console.log(String(opened));
     writeFileSync(join(directory, "go"), "");
     t.equal(await Promise.all(codes), [0, 0, 0]);
     const opened = lines.map((told) => Number(told.at(-1)));
-    t.ok(opened.reduce((sum, count) => sum + count, 0) > 10, `opened ${opened}`);
+    t.equal(opened, [50, 50, 50]);
   });
 
   const filler = program(

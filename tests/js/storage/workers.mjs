@@ -99,10 +99,19 @@ export const namespaces = (kv, workersKV) => (test) => {
   test("asked too often it waits and asks again", async (t) => {
     const { asked, namespace } = busy(kv, 1);
     const store = await workersKV(namespace, { prefix: "busy/" }).open();
-    const start = Date.now();
-    await store.write([put("a")], true);
+    const { setTimeout } = globalThis;
+    let retry;
+    globalThis.setTimeout = (callback, ms) => (ms === 1000 ? void (retry = callback) : setTimeout(callback, ms));
+    try {
+      const written = store.write([put("a")], true);
+      await t.until(() => retry, "no retry was scheduled for a second later");
+      t.equal(asked.count, 1);
+      retry();
+      await written;
+    } finally {
+      globalThis.setTimeout = setTimeout;
+    }
     t.equal(asked.count, 2);
-    t.ok(Date.now() - start >= 900);
     t.equal(await store.list(""), ["a"]);
     await store.close();
   });

@@ -3,7 +3,7 @@ const bytes = (...values) => Uint8Array.from(values);
 
 export default (test) => {
   test("strings: set with its options, get, and what is not there", async (t) => {
-    const db = await t.open();
+    const db = await t.open({ now: () => 1_800_000_000_000 });
     t.equal(db.set("k", "v"), "OK");
     t.equal(db.get("k"), "v");
     t.equal(db.get("none"), null);
@@ -17,7 +17,7 @@ export default (test) => {
     t.equal(db.set("k", "y", undefined), "OK");
     t.equal(db.set("fresh", "y", { get: true }), null);
     t.equal(db.getex("k", { px: 5000 }), "y");
-    t.ok(db.pttl("k") > 4000);
+    t.equal(db.pttl("k"), 5000);
     t.equal(db.getex("k", { persist: true }), "y");
     t.equal(db.ttl("k"), -1);
     t.equal(db.expire("k", 10, { gt: true }), 0);
@@ -146,7 +146,7 @@ export default (test) => {
   });
 
   test("fields that expire; groups behind their number", async (t) => {
-    const db = await t.open();
+    const db = await t.open({ now: () => 1_800_000_000_000 });
     t.equal(db.hsetex("h", { a: 1, b: 2 }, { ex: 100, fnx: true }), 1);
     t.equal(db.hsetex("h", [{ field: "a", value: 3 }], { fxx: true, keepttl: true }), 1);
     t.equal(db.httl("h", ["a", "b", "c"]), [100, 100, -2]);

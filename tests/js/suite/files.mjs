@@ -105,7 +105,7 @@ export default (test) => {
   });
 
   test("a database that holds keys is left alone, unless they may be replaced", async (t) => {
-    const [db, other] = [await t.open(), await t.open()];
+    const [db, other] = [await t.open({ now: () => 1_800_000_000_000 }), await t.open({ now: () => 1_800_000_000_000 })];
     db.set("a", "new", { ex: 100 });
     const file = joined(exportRdb(db));
     other.rpush("a", "old");
@@ -132,10 +132,9 @@ export default (test) => {
       await held;
       yield file.subarray(20_000);
     })());
-    await t.pause(1);
+    await t.until(() => /loading:1/.test(other.info("persistence")));
     t.throws(() => other.get("string"), { name: "ReplyError", code: "LOADING" });
     t.throws(() => other.ping(), { code: "LOADING" });
-    t.ok(/loading:1/.test(other.info("persistence")));
     await t.rejects(importRdb(other, file), { name: "ImportError", message: /being read/ });
     t.throws(() => other.get("string"), { name: "ReplyError", code: "LOADING" });
     goOn();

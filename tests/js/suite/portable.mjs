@@ -7,7 +7,9 @@ export default (test) => {
     void jobs.blpop("queue", 0, { signal: AbortSignal.timeout(20) });
     void jobs.blpop("queue", 0, { signal: AbortSignal.abort() });
     const later = jobs.blpop("queue", 0, { signal: AbortSignal.timeout(20) });
-    await t.pause(100);
+    await t.until(() => /blocked_clients:0/.test(db.info("clients")));
+    // Unhandled rejections are reported at the end of a turn.
+    await t.pause(0);
     await t.rejects(later, { name: "TimeoutError" });
     db.rpush("queue", "job");
     t.equal(db.llen("queue"), 1, "none of them took it");
@@ -115,13 +117,21 @@ export default (test) => {
   test("waits: give up in time, with nothing else going on", async (t) => {
     const db = await t.open();
     const p = db.portable();
-    const start = Date.now();
     t.equal(await p.blpop("q", 0.05), null);
     t.equal(await Promise.all([p.bzpopmin("z", 0.03), p.blmove("a", "b", "LEFT", "LEFT", 0.06)]), [null, null]);
-    const took = Date.now() - start;
-    t.ok(took >= 90 && took < 5000, `it took ${took} ms`);
     db.rpush("q", "x");
     t.equal(db.llen("q"), 1);
+  });
+
+  test("waits: time out at their deadline and not before", async (t) => {
+    let time = 1_800_000_000_000;
+    const db = await t.open({ now: () => time });
+    const [short, long] = [db.portable().blpop("a", 0.05), db.portable().blpop("b", 0.06)];
+    await t.until(() => /blocked_clients:2/.test(db.info("clients")));
+    time += 55;
+    t.equal(await short, null);
+    db.rpush("b", "x");
+    t.equal(await long, ["b", "x"]);
   });
 
   test("waits: a signal ends them, in the engine too", async (t) => {
@@ -173,8 +183,7 @@ export default (test) => {
     const waits = Array.from({ length: 50 }, (_, index) => p.blpop(`q${index}`, 0));
     for (let i = 49; i >= 0; i--) db.rpush(`q${i}`, i);
     t.equal((await Promise.all(waits)).map(([, item]) => Number(item)), Array.from({ length: 50 }, (_, index) => index));
-    await t.pause(1);
-    t.ok(db.instance.figures().sessions <= 12, `${db.instance.figures().sessions} sessions are left`);
+    await t.until(() => db.instance.figures().sessions <= 12, "idle sessions were not closed");
     for (let i = 0; i < 20; i++) {
       const wait = p.blpop("q", 0);
       db.rpush("q", i);

@@ -4,8 +4,8 @@ import { restHandler } from "cachelet/http";
 const TOKEN = "s3cret";
 
 /** A client of a handler on a fresh database. */
-async function client(t, options = {}) {
-  const db = await t.open();
+async function client(t, options = {}, openOptions) {
+  const db = await t.open(openOptions);
   const handler = restHandler(db, { token: TOKEN, readOnlyToken: "r3ad", ...options });
   const send = (path, { method, body, headers = {}, token = TOKEN } = {}) =>
     handler(
@@ -74,7 +74,7 @@ export default (test) => {
   });
 
   test("a command in the path, with a body and a query", async (t) => {
-    const { ask, db } = await client(t);
+    const { ask, db } = await client(t, {}, { now: () => 1_800_000_000_000 });
     t.equal(await ask("/set/foo/bar/EX/100"), [200, { result: "OK" }]);
     t.equal(db.ttl("foo"), 100);
     t.equal(await ask("/set/foo?EX=50&NX", { body: "value" }), [200, { result: null }]);

@@ -33,12 +33,6 @@ window.outcome = (promise) =>
 
 window.call = (...args) => window.outcome(window.db.call(...args));
 
-/** Holds the page up. */
-window.hold = (ms) => {
-  const end = performance.now() + ms;
-  while (performance.now() < end);
-};
-
 /** Increments a counter one after the other until stopped; tells what it was acknowledged and what is unknown. */
 window.count = (key) => {
   const told = { acknowledged: 0, unknown: 0, others: [], slowest: 0, highest: 0 };

@@ -2,6 +2,7 @@
 //
 // Counters tell: each tab increments one without pause and keeps what it was acknowledged and what it was told is unknown. Whatever
 // happens to leaders, the counter is no less than all that was acknowledged, and no more than that and the unknown.
+import { whileHeld } from "../hold.mjs";
 
 const pause = (ms) => new Promise((done) => setTimeout(done, ms));
 const median = (times) => times.slice().sort((a, b) => a - b)[times.length >> 1];
@@ -34,12 +35,11 @@ export async function replacedByHidden(t, { leader, other, hide }) {
   t.equal(await other.evaluate(() => window.call("INCR", "n")), { value: 1 });
   let isHeld = true;
   const held = leader.evaluate(() => window.hold(4000)).then(() => (isHeld = false));
-  await pause(50);
-  const { ms, value } = await other.evaluate(async () => {
+  const { ms, value } = await whileHeld(() => other.evaluate(async () => {
     const begun = performance.now();
     const { value } = await window.call("INCR", "n");
     return { value, ms: performance.now() - begun };
-  });
+  }));
   t.equal([value, isHeld], [2, true], `after ${ms} ms`);
   console.log(`  a hidden tab took ${ms.toFixed(0)} ms to replace a leader that hangs`);
   await held;
@@ -93,6 +93,14 @@ export function tabs({ context, url, clear, crash, only = [] }) {
         return { ...outcome, ms: performance.now() - begun };
       }, args);
     const counters = (pages, key) => Promise.all(pages.map((page) => page.evaluate((key) => window.count(key), key)));
+    /** Waits until each page's counter has had more increments acknowledged. */
+    const progress = async (t, pages) => {
+      for (const page of pages) {
+        const acknowledged = () => page.evaluate(() => window.counting.told.acknowledged);
+        const target = (await acknowledged()) + 20;
+        await t.until(async () => (await acknowledged()) >= target, "a counter has stopped");
+      }
+    };
     const stopped = (pages) => Promise.all(pages.map((page) => page.evaluate(() => window.counting.stop())));
     const exact = async (t, page, key, told) => {
       const value = Number((await call(page, "GET", key)).value);
@@ -156,7 +164,7 @@ export function tabs({ context, url, clear, crash, only = [] }) {
       t.equal(await call(talker, "PUBLISH", "news", "one"), { value: 1 });
       await leader.close({ runBeforeUnload: false });
       const told = await talker.evaluate(async () => {
-        for (let tries = 0; tries < 100; tries++) {
+        for (let tries = 0; tries < 1500; tries++) {
           // On a slow machine the next leader may be taken for one that hangs: what was on its way then may have come.
           const { value, error } = await window.call("PUBLISH", "news", "two");
           if (value === 1) return tries;
@@ -175,13 +183,12 @@ export function tabs({ context, url, clear, crash, only = [] }) {
     test("a wait that is given up leaves its queue in the leader, and one whose tab is gone takes nothing", async (t, name) => {
       const [leader, waiter, gone] = await several(3, name);
       t.equal((await waiter.evaluate(() => window.outcome(window.db.blpop("queue", 0, { signal: AbortSignal.timeout(50) })))).error, "TimeoutError");
+      const blocked = (count) => t.until(async () => (await call(leader, "INFO", "clients")).value.includes(`blocked_clients:${count}`), `expected ${count} blocked clients`);
+      await blocked(0);
       await gone.evaluate(() => void window.outcome(window.db.blpop("queue", 0)));
-      await pause(50);
+      await blocked(1);
       await gone.close();
-      for (let tries = 0; tries < 50; tries++) {
-        if (!/cmd=blpop/.test((await call(leader, "CLIENT", "LIST")).value)) break;
-        await pause(20);
-      }
+      await blocked(0);
       t.equal(await call(leader, "RPUSH", "queue", "job"), { value: 1 });
       t.equal(await call(leader, "LLEN", "queue"), { value: 1 });
     });
@@ -228,8 +235,7 @@ export function tabs({ context, url, clear, crash, only = [] }) {
         };
         return window.outcome(window.join(name));
       }, name);
-      await pause(200);
-      t.equal((await other.evaluate((name) => window.outcome(window.join(name)), name)).error, undefined);
+      t.equal((await whileHeld(() => other.evaluate((name) => window.outcome(window.join(name)), name))).error, undefined);
       t.equal((await joined).error, undefined);
       t.equal(await call(slow, "INCR", "n"), { value: 1 });
       t.equal(await call(other, "INCR", "n"), { value: 2 });
@@ -241,15 +247,16 @@ export function tabs({ context, url, clear, crash, only = [] }) {
       await page.evaluate((name) => {
         const { locks } = navigator;
         const request = locks.request.bind(locks);
+        const heard = new Promise((done) => (window.grantLock = done));
         locks.request = async (lock, ...rest) => {
-          if (/:[0-9a-f]{8}-/.test(lock)) await new Promise((done) => setTimeout(done, 300));
+          if (/:[0-9a-f]{8}-/.test(lock)) await heard;
           return request(lock, ...rest);
         };
         window.joined = window.join(name);
       }, name);
       // It asks who leads, and all hear the answer.
       await several(1, name);
-      t.equal(await page.evaluate(() => window.joined), false);
+      t.equal(await page.evaluate(() => (window.grantLock(), window.joined)), false);
       t.equal(await call(page, "INCR", "n"), { value: 1 });
     });
 
@@ -260,7 +267,7 @@ export function tabs({ context, url, clear, crash, only = [] }) {
       await counters(pages, key);
       const times = [];
       while (pages.length > 1) {
-        await pause(300);
+        await progress(t, pages);
         const [leader] = await leaderOf(pages);
         pages.splice(pages.indexOf(leader), 1);
         // What it was promised stands in the storage that pages of an origin share.
@@ -273,7 +280,7 @@ export function tabs({ context, url, clear, crash, only = [] }) {
         // One more may have been acknowledged, or not, when it ended.
         told.push({ acknowledged, unknown: unknown + 1, others: [] });
       }
-      await pause(300);
+      await progress(t, pages);
       const rest = await stopped(pages);
       const { value, acknowledged, unknown } = await exact(t, pages[0], key, [...told, ...rest]);
       console.log(`  leaders closed: ${value} increments, ${acknowledged} acknowledged, at most ${unknown} unknown; first reply after ${shown(times)} ms`);
@@ -323,8 +330,7 @@ export function tabs({ context, url, clear, crash, only = [] }) {
             return window.outcome(db.incr("n"));
           })
           .finally(() => (isHeld = false));
-        await pause(50);
-        const first = await timed(other, "INCR", "n");
+        const first = await whileHeld(() => timed(other, "INCR", "n"));
         t.ok(isHeld, "it went on before another took its place");
         times.push(first.ms);
         t.equal(first.value, 2 * round + 1);
@@ -339,16 +345,15 @@ export function tabs({ context, url, clear, crash, only = [] }) {
       const [leader, other] = await several(2, name, { config: { appendfsync: "everysec" } });
       t.equal(await call(leader, "SET", "k", "before"), { value: "OK" });
       await leader.evaluate(() => window.db.durable());
+      let isHeld = true;
       const held = leader.evaluate(() => {
         // In its engine at once, in its store not before it goes on.
         const lost = window.outcome(window.db.set("k", "lost").then(() => window.db.durable()));
         window.hold(1300);
         return lost;
-      });
-      await pause(50);
-      const after = await timed(other, "SET", "k", "after");
-      t.equal(after.value, "OK");
-      t.ok(after.ms < 1000, `a write that waits for its page holds others up: ${after.ms} ms`);
+      }).finally(() => (isHeld = false));
+      t.equal(await whileHeld(() => call(other, "SET", "k", "after")), { value: "OK" });
+      t.ok(isHeld, "the blocked leader's pending write held up the other tab");
       const lost = await held;
       t.ok(lost.error === "InterruptedError" || lost.error === "StorageError", JSON.stringify(lost));
       t.equal(await call(leader, "GET", "k"), { value: "after" });
@@ -364,8 +369,7 @@ export function tabs({ context, url, clear, crash, only = [] }) {
         // In the same turn: that its lock was stolen it cannot know.
         return window.outcome(window.store.write([put("a"), put("b")], true));
       });
-      await pause(50);
-      await second.evaluate((name) => window.openStore(name, { takeOver: true }), name);
+      await whileHeld(() => second.evaluate((name) => window.openStore(name, { takeOver: true }), name));
       t.equal((await held).error, "StorageTakenError");
       t.equal(await second.evaluate(() => window.store.list("")), []);
       t.equal(await second.evaluate(() => window.outcome(window.store.write([{ kind: "put", name: "c", bytes: new Uint8Array([1]) }], true).then(() => window.store.list("")))), { value: ["c"] });
@@ -374,7 +378,7 @@ export function tabs({ context, url, clear, crash, only = [] }) {
     test("a leader that crashes while all write: what was acknowledged is there", async (t, name) => {
       const pages = await several(3, name);
       await counters(pages, "n");
-      await pause(300);
+      await progress(t, pages);
       const [leader] = await leaderOf(pages);
       pages.splice(pages.indexOf(leader), 1);
       const me = await leader.evaluate(() => window.me);
@@ -382,7 +386,7 @@ export function tabs({ context, url, clear, crash, only = [] }) {
       const begun = performance.now();
       await call(pages[0], "PING");
       const ms = performance.now() - begun;
-      await pause(300);
+      await progress(t, pages);
       const rest = await stopped(pages);
       const kept = (await pages[0].evaluate((item) => localStorage.getItem(item), `n ${me}`)) ?? "0 0";
       const [acknowledged] = kept.split(" ").map(Number);
@@ -397,8 +401,7 @@ export function tabs({ context, url, clear, crash, only = [] }) {
       const [leader, other] = await several(2, name);
       t.equal(await call(other, "PING"), { value: "PONG" });
       const held = leader.evaluate(() => window.hold(1300));
-      await pause(50);
-      const outcomes = await other.evaluate(() => Promise.all([window.call("PUBLISH", "c", "m"), window.call("SET", "k", "v"), window.call("GET", "k"), window.call("BLPOP", "none", "0.01")]));
+      const outcomes = await whileHeld(() => other.evaluate(() => Promise.all([window.call("PUBLISH", "c", "m"), window.call("SET", "k", "v"), window.call("GET", "k"), window.call("BLPOP", "none", "0.01")])));
       t.equal(outcomes.map(({ error, command, value }) => [error, command, value]), [["InterruptedError", "PUBLISH", undefined], [undefined, undefined, "OK"], [undefined, undefined, "v"], [undefined, undefined, null]]);
       await held;
       t.equal(await call(leader, "GET", "k"), { value: "v" });
@@ -408,13 +411,12 @@ export function tabs({ context, url, clear, crash, only = [] }) {
       const [leader, listener] = await several(2, name);
       await listener.evaluate(() => window.db.subscribe("flood", () => {}).then((subscription) => void (window.done = window.outcome(subscription.done))));
       const held = listener.evaluate(() => window.hold(4000));
-      await pause(50);
-      const published = await leader.evaluate(async () => {
+      const published = await whileHeld(() => leader.evaluate(async () => {
         const block = "x".repeat(1 << 20);
         const counts = [];
         for (let i = 0; i < 48; i++) counts.push(await window.db.publish("flood", block));
         return counts;
-      });
+      }));
       // Redis' limit for listeners, 32 MB, ends it.
       t.equal([published[0], published.at(-1)], [1, 0]);
       await held;
@@ -588,7 +590,7 @@ export function tabs({ context, url, clear, crash, only = [] }) {
       for (const command of ["get", "set"]) {
         for (const [who, page] of [["leader", leader], ["other", other]]) {
           const us = await page.evaluate(([command]) => window.latency(command, 400), [command]);
-          t.ok(us > 0, "no time");
+          t.equal(await call(page, "GETDEL", "latency"), { value: command === "set" ? "value" : null });
           figures.push(`${command} ${who} ${us.toFixed(0)}`);
         }
       }
