@@ -4,12 +4,13 @@ import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { promisify } from "node:util";
 import { Cluster } from "ioredis";
+import { redisProgram } from "../../js/scripts/servers.mjs";
 import { folder } from "./_redis.mjs";
 import { until } from "./_replicas.mjs";
 import { freePort } from "./_server.mjs";
 
 const run = promisify(execFile);
-const program = () => process.env.CACHELET_REDIS_CLI ?? "redis-cli";
+const program = () => redisProgram("redis-cli");
 
 /** A node of a cluster: `start` starts a server of either kind. */
 export async function node(start, dir = folder(), ...more) {
@@ -139,9 +140,8 @@ export class Counters {
 
   /** Writes until `count` more writes are acknowledged. */
   write(count) {
-    const acknowledged = () => [...this.#written.values()].reduce((sum, { done }) => sum + done, 0);
-    const target = acknowledged() + count;
-    return this.during(() => until("the writes are acknowledged", () => acknowledged() >= target));
+    const target = this.done + count;
+    return this.during(() => until("the writes are acknowledged", () => this.done >= target));
   }
 
   /** That every key has what was acknowledged; how many keys there are. */

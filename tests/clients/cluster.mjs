@@ -51,7 +51,8 @@ describe("a cluster of both kinds", () => {
     const said = await manage("create", ...nodes.map(({ address }) => address), "--cluster-yes");
     assert.match(said, /All 16384 slots covered/);
     await Promise.all(nodes.map(isServed));
-    counters = new Counters(clusterClient(nodes[0]), tags);
+    // ioredis reconnects only through its seed node, so that must be the master that is never killed.
+    counters = new Counters(clusterClient(nodes[2]), tags);
   });
 
   test("slots move while clients write, and every acknowledged write is there once", async () => {
@@ -225,6 +226,7 @@ describe("a cluster of both kinds", () => {
       await until("it is the master", async () => (await replica.call("ROLE")).startsWith("master"));
       await isServed(replica);
     }
+    await agree(all.filter((server) => !server.isGone));
     await counters.check();
     await counters.write(500);
     await counters.check();
