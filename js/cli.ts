@@ -4,15 +4,15 @@ import { readFileSync } from "node:fs";
 
 const HELP = `Cachelet: a Redis-compatible cache.
 
-  cachelet serve [redis.conf] [--name value]...   serve RESP over TCP, and REST, WebSocket and the console over HTTP
-  cachelet cli [options] [command]...             talk to a server
-  cachelet import FILE [options]                  put an RDB file or an append log into a server
-  cachelet export FILE [options]                  write what a server holds as an RDB file
-  cachelet feed redis://... wss://...             follow a Redis server, and bring its data to a Durable Object
-  cachelet healthcheck [options]                  exit with 0 when a server answers
-  cachelet --version
+  cachelet serve [redis.conf] [--name value]...   Start a server (RESP, REST, WebSocket and web console)
+  cachelet cli [options] [command]...             Send commands to a server
+  cachelet import FILE [options]                  Import an RDB or append-only file (AOF)
+  cachelet export FILE [options]                  Export a server's data to an RDB or append-only file
+  cachelet feed redis://... wss://...             Replicate a Redis server to a Durable Object
+  cachelet healthcheck [options]                  Exit with status 0 if a server is healthy
+  cachelet --version                              Print the version
 
-Each of them has --help.
+Run cachelet COMMAND --help for a command's options.
 `;
 
 const COMMANDS = ["serve", "cli", "import", "export", "feed", "healthcheck", "help"];
@@ -48,7 +48,7 @@ async function main([command, ...args]: string[]): Promise<number | undefined> {
       process.stdout.write(HELP);
       return command === undefined ? 1 : 0;
     default:
-      process.stderr.write(`cachelet: there is no '${command}'${(await import("./cli/nearest.js")).meant(command, COMMANDS)}\n\n${HELP}`);
+      process.stderr.write(`cachelet: unknown command '${command}'${(await import("./cli/nearest.js")).meant(command, COMMANDS)}\n\n${HELP}`);
       return 1;
   }
 }

@@ -28,7 +28,7 @@ const isNarrow = matchMedia("(max-width: 639px)");
 function found(world, console) {
   const none = { keys: [], more: 0, total: 0 };
   const server = world.serverOf(console);
-  if (!server) return { ...none, trouble: `${console} has no keys of its own, or is down.` };
+  if (!server) return { ...none, trouble: `${console} stores no keys or is down.` };
   try {
     return keysOf(server, world.stateOf(console).db);
   } catch (error) {
@@ -366,9 +366,9 @@ class App {
       if (run) this.load(lessonOf(shared.lesson), shared.entries);
     };
     render(
-      html`<p>This link brings ${lines.length} lines along. They run in this page, on keys of their own, in the place of what is here.
+      html`<p>This link contains ${lines.length} lines. They run in this page on a new keyspace, replacing your current session.
       <button class="main" @click=${() => answer(true)}>Run them</button> <button @click=${() => answer(false)}>Leave it</button></p>
-      <details><summary>What they are</summary><pre>${lines.slice(0, 200).join("\n")}</pre></details>`,
+      <details><summary>Show the commands</summary><pre>${lines.slice(0, 200).join("\n")}</pre></details>`,
       $("shared"),
     );
   }

@@ -78,7 +78,7 @@ async function run(line, name) {
   const state = play.world.states[name];
   show({ console: name, sent: line, state: { ...state } });
   const words = splitLine(line);
-  if (words === undefined) return show({ console: name, fault: "the quotes do not balance" });
+  if (words === undefined) return show({ console: name, fault: "unbalanced quotes" });
   try {
     const node = await (await linkOf(name)).call(words);
     const [command = "", argument = ""] = words.map((word) => decoder.decode(word).toLowerCase());

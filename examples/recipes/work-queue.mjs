@@ -27,7 +27,7 @@ export function workQueue(
           await work(JSON.parse(fields[1]), id);
           await db.multi().xack(name, "workers", id).xdel(name, id).exec();
         } catch (error) {
-          console.error(`job ${id} failed and is tried again`, error);
+          console.error(`job ${id} failed and will be retried`, error);
         }
       }
     },

@@ -11,7 +11,7 @@ export function milliseconds(given: Duration, name: string): number {
   const ms = typeof given === "number" ? given : Number(count) * UNITS[unit as keyof typeof UNITS];
   if (!(ms >= 0))
     throw new RangeError(
-      `${name} is a number of milliseconds or a text like "30s", "5m", "2h", "7d", not ${JSON.stringify(given)}`,
+      `${name} must be a number of milliseconds or a duration such as "30s", "5m", "2h" or "7d", got ${JSON.stringify(given)}`,
     );
   return ms === Infinity ? ms : Math.ceil(ms);
 }

@@ -262,7 +262,7 @@ export class Cache {
     const late = new Promise((_, fail) => {
       const error = () =>
         new DOMException(
-          `the load of ${JSON.stringify(key)} took longer than loadTimeout, ${this.#loadTimeout} ms`,
+          `loading ${JSON.stringify(key)} exceeded loadTimeout (${this.#loadTimeout} ms)`,
           "TimeoutError",
         );
       timer = setTimeout(() => fail(error()), this.#loadTimeout);
@@ -404,9 +404,9 @@ function settled(options: EntryOptions, value: unknown): Settled {
 function check({ ttl, stale, jitter }: EntryOptions): void {
   if (ttl !== undefined && typeof ttl !== "function") milliseconds(ttl, "ttl");
   if (stale !== undefined && milliseconds(stale, "stale") === Infinity)
-    throw new RangeError("stale is to end: leave ttl out for values that are always good");
+    throw new RangeError("stale must be finite. Omit ttl to cache forever");
   if (jitter !== undefined && !(jitter >= 0 && jitter <= 1))
-    throw new RangeError(`jitter is a part of the ttl, from 0 to 1, not ${jitter}`);
+    throw new RangeError(`jitter must be a fraction of ttl between 0 and 1, got ${jitter}`);
 }
 
 /**

@@ -89,18 +89,18 @@ export async function assemble(nodes: readonly ClusterNode[], replicas: number, 
     for (const [at, node] of nodes.entries())
       for (const { port, bus } of nodes.slice(at + 1)) await node.ask("CLUSTER", "MEET", host, port, bus);
     if (!(await comes(() => all(nodes, knowAll))))
-      notes.push("the workers do not all reach each other yet: CLUSTER NODES says which");
+      notes.push("some workers are not connected to each other yet. Check CLUSTER NODES");
   }
 
   if (replicas > 0) await follow(nodes);
   if (!(await all(nodes, (node) => settled(node))))
-    notes.push("the cluster does not serve all slots yet: CLUSTER INFO and CLUSTER NODES say why");
+    notes.push("the cluster does not serve all slots yet. Check CLUSTER INFO and CLUSTER NODES");
   const empty = (await Promise.all(nodes.map(viewOf))).filter(
     ([me]) => me!.flags.includes("master") && me!.slots.length === 0,
   ).length;
   if (empty > 0)
     notes.push(
-      `${empty} of the workers have no slots: redis-cli --cluster rebalance ${host}:${nodes[0]!.port} --cluster-use-empty-masters gives them some`,
+      `${empty} of the workers have no slots. To assign some, run: redis-cli --cluster rebalance ${host}:${nodes[0]!.port} --cluster-use-empty-masters`,
     );
   return notes;
 }

@@ -10,21 +10,21 @@ import { splitLine } from "./split.js";
 
 const HELP = `cachelet cli [options] [command]...
 
-  -h host, -p port      where the server is; 127.0.0.1, 6380
-  -u redis://...        the same as an address, with user, password and database; rediss:// with TLS
-  -s path               a Unix socket instead
-  --tls                 speaks TLS; --cacert, --cert and --key name files, --insecure trusts any certificate
-  -a password           authenticates; better in the environment, as REDISCLI_AUTH
-  --user name           together with -a
-  -n database           selects a database
-  -3, -2                speaks RESP3, or RESP2
-  --raw, --no-raw       prints plain text (the default when not on a terminal), or for people
-  -x                    takes the last argument from standard input
-  -r times, -i seconds  runs the command so many times, with a pause between
-  -e                    exits with 1 when a reply is an error
-  --pipe                sends standard input as it is (RESP or a command on each line) and counts the replies
+  -h host, -p port      Server address (default: 127.0.0.1, 6380)
+  -u redis://...        Server URL, with optional user, password and database. Use rediss:// for TLS
+  -s path               Connect to a Unix socket
+  --tls                 Use TLS. --cacert, --cert and --key take file paths. --insecure skips verification
+  -a password           Password. The REDISCLI_AUTH environment variable is safer
+  --user name           ACL user name, used with -a
+  -n database           Database number
+  -3, -2                Use RESP3 or RESP2
+  --raw, --no-raw       Print raw or formatted replies (default: formatted on a terminal, otherwise raw)
+  -x                    Read the last argument from standard input
+  -r count, -i seconds  Repeat the command, with an interval between runs
+  -e                    Exit with status 1 if a reply is an error
+  --pipe                Send standard input unchanged (RESP or one command per line) and count the replies
 
-Without a command it reads commands from standard input: with a prompt on a terminal, else line by line.
+With no command, starts an interactive prompt on a terminal, or reads one command per line from standard input.
 `;
 
 /** Runs the client; resolves with its exit code. */
@@ -48,7 +48,7 @@ function read(args: readonly string[]): ClientOptions | "help" {
   const options = standard();
   for (let at = 0; at < args.length; at++) {
     const option = args[at]!;
-    const value = () => args[++at] ?? usage(`${option} takes a value`);
+    const value = () => args[++at] ?? usage(`${option} requires a value`);
     const number = (most: number) => numeric(option, value(), most);
     switch (option) {
       case "-n": options.db = number(65535); break;
@@ -64,7 +64,7 @@ function read(args: readonly string[]): ClientOptions | "help" {
       case "--help": return "help";
       default:
         if (connecting(option, value, options)) break;
-        if (option.startsWith("-") && option.length > 1) usage(`there is no option ${option}${meant(option, HELP.match(/--?[a-z0-9-]+/g)!)}; see cachelet cli --help`);
+        if (option.startsWith("-") && option.length > 1) usage(`unknown option ${option}${meant(option, HELP.match(/--?[a-z0-9-]+/g)!)}\nSee cachelet cli --help`);
         options.command = args.slice(at);
         return options;
     }

@@ -42,7 +42,7 @@ export function standard(): ClientOptions {
 export function numeric(option: string, text: string, most: number): number {
   return /^\d+(\.\d+)?$/.test(text) && Number(text) <= most
     ? Number(text)
-    : usage(`${option} takes a number up to ${most}`);
+    : usage(`${option} must be a number from 0 to ${most}`);
 }
 
 /** Takes an option that says where a server is and who asks; false if it is another. */
@@ -110,10 +110,10 @@ function address(text: string, options: ClientOptions): void {
   try {
     url = new URL(text);
   } catch {
-    usage(`'${text.replace(/\/\/.*@/s, "//…@")}' is not an address like redis://user:password@host:port/database`);
+    usage(`invalid URL '${text.replace(/\/\/.*@/s, "//…@")}'. Expected redis://user:password@host:port/database`);
   }
   if (url.protocol === "rediss:") options.tls ??= {};
-  else if (url.protocol !== "redis:") usage("only redis:// and rediss:// addresses are understood");
+  else if (url.protocol !== "redis:") usage("only redis:// and rediss:// URLs are supported");
   options.host = url.hostname.replace(/^\[(.*)\]$/, "$1") || options.host;
   if (url.port) options.port = Number(url.port);
   options.user = decodeURIComponent(url.username);

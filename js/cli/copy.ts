@@ -204,7 +204,7 @@ export async function librariesOf(wire: Wire): Promise<Uint8Array | undefined> {
   // Servers before 7.0 have no functions.
   const why = reply.type === "error" ? decoder.decode(reply.text) : "";
   // Who may not read them gets the keys all the same.
-  if (why.startsWith("NOPERM")) process.stderr.write(`cachelet: the functions are left out: ${why}\n`);
+  if (why.startsWith("NOPERM")) process.stderr.write(`cachelet: skipped function libraries: ${why}\n`);
   else if (why && !why.startsWith("ERR unknown command")) throw new AnswerError(`FUNCTION DUMP: ${why}`);
   const dump = reply.type === "error" ? undefined : bytesOf(reply);
   return dump && dump.length > NO_LIBRARIES ? dump : undefined;

@@ -11,8 +11,8 @@ export type Signalled = (signal: "SIGINT" | "SIGTERM", why: string) => void;
 /** Listens to the process' signals. Only one thread may: whoever hears of a signal twice ends at once, unsaved. */
 export function onSignals(signalled: Signalled): void {
   process.on("SIGINT", () => signalled("SIGINT", "stopping: interrupted"));
-  process.on("SIGTERM", () => signalled("SIGTERM", "stopping: asked to end"));
-  withNpx(() => signalled("SIGTERM", "stopping: npx was asked to end"));
+  process.on("SIGTERM", () => signalled("SIGTERM", "stopping: termination requested"));
+  withNpx(() => signalled("SIGTERM", "stopping: npx was terminated"));
 }
 
 /** What an end needs. */
@@ -41,16 +41,16 @@ export function arrangeEnd({ db, say, explain, close, forget, stays, signals }: 
   /** What cannot be written ends no server, as in Redis: clients are served until then. */
   const isReady = async (): Promise<boolean> => {
     if (!(await mayEnd(instance))) {
-      say("the end was called off");
+      say("shutdown aborted");
       return false;
     }
     try {
       await instance.persistence?.settle();
     } catch (error) {
-      say(`not all is durable: ${explain(error)}`);
+      say(`could not persist all writes: ${explain(error)}`);
       if (!instance.closed && instance.door.rarely((engine) => engine.refuse_shutdown())) {
         instance.drain();
-        say("so the server goes on; SHUTDOWN NOSAVE without a log, or FORCE, ends it all the same");
+        say("the server is still running. To exit anyway, use SHUTDOWN FORCE, or SHUTDOWN NOSAVE if appendonly is off");
         return false;
       }
     }
@@ -68,7 +68,7 @@ export function arrangeEnd({ db, say, explain, close, forget, stays, signals }: 
     }
     await close();
     await db.close().catch((error: unknown) => {
-      say(`not all is durable: ${explain(error)}`);
+      say(`could not persist all writes: ${explain(error)}`);
       code ||= 1;
     });
     forget();
@@ -77,7 +77,7 @@ export function arrangeEnd({ db, say, explain, close, forget, stays, signals }: 
   };
   // Before anybody can connect. Said again and again until it is done or called off.
   instance.onShutdown = () => {
-    if (!isEnding) void end("stopping: a client said SHUTDOWN", 0);
+    if (!isEnding) void end("stopping: a client sent SHUTDOWN", 0);
   };
   signals((signal, why) => {
     if (!isEnding && !instance.closed)

@@ -10,11 +10,11 @@ import { connectWebSocket, RefusedError, type WebSocketClient } from "./web-sock
 
 const HELP = `cachelet feed redis://[user:password@]host[:port] wss://[user:password@]host/path
 
-Follows a Redis server, and brings what it has to a database elsewhere, through a WebSocket: to a Durable Object with
-cacheletReplicaOf = "feed", or to cachelet serve --replicaof feed 0. It goes on until it is stopped, and connects again
-where a connection breaks.
+Replicates a Redis server to a remote Cachelet database over WebSocket. The target is a Durable Object with
+cacheletReplicaOf = "feed", or a server started with cachelet serve --replicaof feed 0.
+Runs until stopped and reconnects automatically.
 
-CACHELET_TOKEN is the token that the other side asks for, if it does.
+Set CACHELET_TOKEN if the target requires a token.
 `;
 
 const PING = Buffer.from(encodeCommand(["PING"]));
@@ -42,16 +42,16 @@ export async function feedCommand(args: readonly string[]): Promise<number> {
   let db: Cachelet | undefined;
   try {
     const [source, target] = args;
-    if (args.length !== 2) usage("feed takes two addresses; see cachelet feed --help");
+    if (args.length !== 2) usage("feed requires a source URL and a target URL. See cachelet feed --help");
     const url = URL.canParse(target!) ? new URL(target!) : undefined;
-    if (!url || !/^wss?:$/.test(url.protocol)) usage("the second address begins with wss:// or ws://");
+    if (!url || !/^wss?:$/.test(url.protocol)) usage("the target URL must start with wss:// or ws://");
     db = await open({ replicaOf: source! });
-    say(`follows ${new URL(source!).host}`);
+    say(`replicating from ${new URL(source!).host}`);
     for (let wait: number = RETRY[0]; ; wait = Math.min(2 * wait, RETRY[1])) {
       try {
         await feed(db, url, () => {
           wait = RETRY[0];
-          say(`feeds ${url.host}`);
+          say(`replicating to ${url.host}`);
         });
       } catch (error) {
         if (error instanceof RefusedError) throw error;

@@ -5,8 +5,8 @@ import { Wire } from "./wire.js";
 
 const HELP = `cachelet healthcheck [-h host] [-p port] [-s socket] [-u redis://...] [--tls ...]
 
-Exits with 0 when the server answers, and with 1 when nobody does, or it loads its data, or it takes no writes. It needs no password.
-In a Dockerfile: HEALTHCHECK CMD cachelet healthcheck
+Exits with status 0 if the server responds, and 1 if it is unreachable, loading data or refusing writes.
+No password is required. In a Dockerfile: HEALTHCHECK CMD cachelet healthcheck
 `;
 
 /** Asks once; resolves with the exit code. */
@@ -19,8 +19,8 @@ export async function healthcheckCommand(args: readonly string[]): Promise<numbe
         process.stdout.write(HELP);
         return 0;
       }
-      if (!connecting(option, () => args[++at] ?? usage(`${option} takes a value`), options))
-        usage(`there is no option ${option}; see cachelet healthcheck --help`);
+      if (!connecting(option, () => args[++at] ?? usage(`${option} requires a value`), options))
+        usage(`unknown option ${option}. See cachelet healthcheck --help`);
     }
     const wire = await Wire.connect(options);
     const reply = await wire.call(["PING"]);

@@ -17,15 +17,15 @@ const decoder = new TextDecoder();
  * folder the append log comes first, as it does when a server starts: in several files, or in one, and then dump.rdb.
  */
 export function dataFiles(path: string): DataFile[] {
-  if (!existsSync(path)) throw new UsageError(`there is no ${path}`);
+  if (!existsSync(path)) throw new UsageError(`${path} does not exist`);
   if (!statSync(path).isDirectory()) return path.endsWith(".manifest") ? manifest(path) : [file(path)];
   for (const folder of [path, join(path, "appendonlydir")]) {
     const manifests = existsSync(folder) ? readdirSync(folder).filter((name) => name.endsWith(".manifest")) : [];
-    if (manifests.length > 1) throw new UsageError(`${folder} has more than one manifest: say which of ${manifests.join(", ")} is meant`);
+    if (manifests.length > 1) throw new UsageError(`${folder} has more than one manifest. Specify one of: ${manifests.join(", ")}`);
     if (manifests.length === 1) return manifest(join(folder, manifests[0]!));
   }
   const found = ["appendonly.aof", "dump.rdb"].map((name) => join(path, name)).find((name) => existsSync(name));
-  if (!found) throw new UsageError(`${path} has neither appendonlydir nor appendonly.aof nor dump.rdb`);
+  if (!found) throw new UsageError(`${path} contains no appendonlydir, appendonly.aof or dump.rdb`);
   return [file(found)];
 }
 
@@ -41,19 +41,19 @@ function manifest(path: string): DataFile[] {
     for (let at = 0; at + 1 < words.length; at += 2) entry[words[at]!.toLowerCase()] = words[at + 1]!;
     const { file: name, seq, type } = entry;
     if (words.length % 2 !== 0 || !name || name !== basename(name) || !/^\d+$/.test(seq ?? "") || !/^[bhi]$/.test(type ?? "")) {
-      throw new UsageError(`${path}, line ${index + 1}: not a line of a manifest`);
+      throw new UsageError(`${path}, line ${index + 1}: invalid manifest line`);
     }
     // What is history was replaced, and is only not deleted yet.
     if (type !== "h") parts.push({ name, seq: Number(seq), type: type! });
   }
   const bases = parts.filter(({ type }) => type === "b");
-  if (bases.length > 1) throw new UsageError(`${path} names more than one base`);
+  if (bases.length > 1) throw new UsageError(`${path} lists more than one base file`);
   const increments = parts.filter(({ type }) => type === "i");
-  if (increments.some(({ seq }, at) => at > 0 && seq <= increments[at - 1]!.seq)) throw new UsageError(`${path} names what was appended out of order`);
-  if (parts.length === 0) throw new UsageError(`${path} names no file`);
+  if (increments.some(({ seq }, at) => at > 0 && seq <= increments[at - 1]!.seq)) throw new UsageError(`${path} lists incremental files out of order`);
+  if (parts.length === 0) throw new UsageError(`${path} lists no files`);
   return [...bases, ...increments].map(({ name }) => {
     const part = join(dirname(path), name);
-    if (!existsSync(part)) throw new UsageError(`${path} names ${name}, which is not there`);
+    if (!existsSync(part)) throw new UsageError(`${path} lists ${name}, which does not exist`);
     return file(part);
   });
 }

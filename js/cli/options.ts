@@ -114,13 +114,13 @@ export function readOptions(line: readonly string[], door: Door, defaults: Parti
   }
   for (const given of onCommandLine(args.slice(from))) apply(given, door, settings, engine, []);
   if (settings.workers > 0) engine.push(...forWorkers(settings, engine));
-  else if (settings.replicas > 0) throw new UsageError("--cluster-replicas goes with --workers");
+  else if (settings.replicas > 0) throw new UsageError("--cluster-replicas requires --workers");
   for (const { name, args: values } of engine) settings.given[name] = values.join(" ");
   if (settings.given["cluster-enabled"]?.toLowerCase() === "yes") {
     settings.clusterPort = Number(settings.given["cluster-port"]) || Number(settings.port) + 10_000;
     settings.clusterFile = settings.given["cluster-config-file"] || settings.clusterFile;
     if (!(settings.clusterPort + Math.max(settings.workers - 1, 0) <= 65535) || !Number(settings.port)) {
-      throw new UsageError("a cluster's node needs a port of its own, and one for the bus: --port up to 55535, or --cluster-port");
+      throw new UsageError("a cluster node requires fixed client and bus ports. Set --port to at most 55535, or also set --cluster-port");
     }
   }
   const save = savePoints(engine);
@@ -130,7 +130,7 @@ export function readOptions(line: readonly string[], door: Door, defaults: Parti
   const isKept = settings.given["save"] || settings.given["appendonly"]?.toLowerCase() === "yes" || engine.some(saves);
   if (settings.storage === "" && isKept) settings.storage = STORAGE;
   if (settings.aclFile !== "" && engine.some(({ name }) => name === "user")) {
-    throw new UsageError("users stand in the configuration and there is an aclfile: put them all into one of the two");
+    throw new UsageError("users cannot be defined in both the configuration and an aclfile. Move them all to one of the two");
   }
   const parameters = engine.filter(({ name }) => name !== "user" && name !== "save").sort((a, b) => rank(a) - rank(b));
   // After requirepass, wherever that stood: what a line says of the default user wins, as in Redis.
@@ -163,7 +163,7 @@ const implied = (name: string, value: string): Given => ({ name, args: [value], 
 
 /** What follows from `--workers`: each is a node, and knows the password of the others. */
 function forWorkers({ workers, replicas }: HostSettings, engine: readonly Given[]): Given[] {
-  if (replicas >= workers) throw new UsageError(`--cluster-replicas ${replicas} takes ${replicas + 1} workers or more`);
+  if (replicas >= workers) throw new UsageError(`--cluster-replicas ${replicas} requires at least ${replicas + 1} workers`);
   const last = (name: string) => engine.filter((given) => given.name === name).at(-1)?.args[0];
   const password = last("masterauth") === undefined ? last("requirepass") : undefined;
   return [implied("cluster-enabled", "yes"), ...(password ? [implied("masterauth", password)] : [])];
@@ -219,7 +219,7 @@ const decoder = new TextDecoder();
 function* onCommandLine(args: readonly string[]): Generator<Given> {
   for (let at = 0; at < args.length; ) {
     const option = args[at]!;
-    if (!option.startsWith("--") || option.length === 2) throw new UsageError(`'${option}' is not an option; options look like --port 7000`);
+    if (!option.startsWith("--") || option.length === 2) throw new UsageError(`unexpected argument '${option}'. Options have the form --port 7000`);
     let end = at + 1;
     while (end < args.length && !args[end]!.startsWith("--")) end++;
     const values = args.slice(at + 1, end);
@@ -235,7 +235,7 @@ function readFile(path: string, door: Door, settings: HostSettings, engine: Give
   try {
     text = textOf(readFileSync(path === "-" ? 0 : file));
   } catch (error) {
-    throw new UsageError(`the configuration file cannot be read: ${(error as Error).message}`);
+    throw new UsageError(`cannot read the configuration file: ${(error as Error).message}`);
   }
   try {
     for (const { line, name, args } of door.readDirectives(text)) {
@@ -252,10 +252,10 @@ function apply(given: Given, door: Door, settings: HostSettings, engine: Given[]
   const fail = (why: string): never => {
     throw new UsageError(`${given.where}\n  ${why}`);
   };
-  const one = () => (given.args.length === 1 ? given.args[0]! : fail("takes one value"));
+  const one = () => (given.args.length === 1 ? given.args[0]! : fail("expected exactly one value"));
   const port = () => {
     const text = one();
-    return /^\d{1,5}$/.test(text) && Number(text) <= 65535 ? Number(text) : fail("a port is a number from 0 to 65535");
+    return /^\d{1,5}$/.test(text) && Number(text) <= 65535 ? Number(text) : fail("expected a port from 0 to 65535");
   };
   // 0 is for none, as Redis has it.
   const portOrWord = (): Port => (given.args[0] === "any" || given.args[0] === "none" ? given.args[0] : port() || "none");
@@ -276,18 +276,18 @@ function apply(given: Given, door: Door, settings: HostSettings, engine: Given[]
       return;
     case "bind":
       settings.bind = given.args.flatMap((arg) => arg.split(/\s+/)).filter((arg) => arg !== "");
-      if (settings.bind.length === 0) fail("takes one address or more");
+      if (settings.bind.length === 0) fail("expected at least one address");
       return;
     case "dir":
       settings.dir = one();
       return;
     case "storage":
       settings.storage = one();
-      if (settings.storage === "") fail("takes a folder");
+      if (settings.storage === "") fail("expected a directory");
       return;
     case "recover": {
       const word = one().toLowerCase();
-      settings.recover = word === "refuse" || word === "salvage" ? word : fail("is refuse or salvage");
+      settings.recover = word === "refuse" || word === "salvage" ? word : fail("expected refuse or salvage");
       return;
     }
     case "aclfile":
@@ -300,31 +300,31 @@ function apply(given: Given, door: Door, settings: HostSettings, engine: Given[]
       settings.pidfile = one();
       return;
     case "include":
-      if (including.length > 16) fail("too many files include each other");
+      if (including.length > 16) fail("includes are nested more than 16 levels deep");
       for (const path of given.args) readFile(including.length > 0 ? resolve(dirname(including.at(-1)!), path) : path, door, settings, engine, including);
       return;
     case "unixsocket":
       settings.unixSocket = one();
       return;
     case "unixsocketperm":
-      settings.unixSocketPerm = /^[0-7]{1,4}$/.test(one()) ? one() : fail("takes rights in octal digits, as 700");
+      settings.unixSocketPerm = /^[0-7]{1,4}$/.test(one()) ? one() : fail("expected octal permissions, such as 700");
       return;
     case "tls-port":
       settings.tlsPort = port();
       return;
     case "workers":
     case "cluster-replicas": {
-      const count = /^\d{1,3}$/.test(one()) ? Number(one()) : fail("takes a number up to 999");
+      const count = /^\d{1,3}$/.test(one()) ? Number(one()) : fail("expected an integer from 0 to 999");
       if (name === "workers") settings.workers = count;
       else settings.replicas = count;
       return;
     }
     case "tls-cluster":
       if (one().toLowerCase() === "no") return;
-      return fail("this is not available in Cachelet");
+      return fail("not supported by Cachelet. Remove this setting");
     case "loadmodule":
       // To pass over these silently would leave a server other than the one asked for.
-      return fail("this is not available in Cachelet");
+      return fail("not supported by Cachelet. Remove this setting");
   }
   engine.push({ ...given, name });
 }
@@ -347,6 +347,6 @@ function configure(given: Given, door: Door, settings: HostSettings): void {
     const { message } = error as Error;
     const isUnknown = message.startsWith("Bad directive") && !parameters(door).includes(name);
     if (isUnknown && PASSED_OVER.test(name)) settings.ignored.push(name);
-    else throw new UsageError(`${given.where}\n  ${isUnknown ? `there is no parameter '${given.name}'${meant(name, [...OWN, ...parameters(door)])}` : message}`);
+    else throw new UsageError(`${given.where}\n  ${isUnknown ? `unknown parameter '${given.name}'${meant(name, [...OWN, ...parameters(door)])}` : message}`);
   }
 }

@@ -107,7 +107,7 @@ export class NodeReader {
         return { type: "map", pairs: Array.from({ length: items.length / 2 }, (_, i) => [items[2 * i]!, items[2 * i + 1]!]) };
       }
       default:
-        throw new Error(`not RESP: a reply begins with ${JSON.stringify(kind)}`);
+        throw new Error(`invalid RESP reply: unexpected first byte ${JSON.stringify(kind)}`);
     }
   }
 }

@@ -47,7 +47,7 @@ export async function* toRdb(batches: Batches, libraries?: Uint8Array): AsyncGen
   let chosen = -1;
   for await (const items of batches) {
     for (const { db, key, expireAt, payload } of items) {
-      if (payload.length <= TRAILER) throw new AnswerError("DUMP: what came is no payload");
+      if (payload.length <= TRAILER) throw new AnswerError("DUMP returned an invalid payload");
       if (chosen < 0) begin(payload[payload.length - TRAILER]! | (payload[payload.length - TRAILER + 1]! << 8));
       if (db !== chosen) put(Buffer.concat([Buffer.of(SELECT), length((chosen = db))]));
       if (expireAt !== "0") {

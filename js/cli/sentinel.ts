@@ -46,7 +46,7 @@ export function sentinelFiles(config: string, say: (text: string) => void, tell:
       case "sentinel scripts":
         return encode(scripts.list());
       case "sentinel crash":
-        say("a client asked for a crash at this moment");
+        say("crashing as requested by SENTINEL SIMULATE-FAILURE");
         process.exit(99);
     }
     return others(what, text);
@@ -56,11 +56,13 @@ export function sentinelFiles(config: string, say: (text: string) => void, tell:
 /** Fails where a sentinel could not keep what it knows. */
 export function checkConfig(path: string): void {
   if (path === "")
-    throw new UsageError("a sentinel needs a configuration file: cachelet serve sentinel.conf --sentinel");
+    throw new UsageError("Sentinel requires a configuration file: cachelet serve sentinel.conf --sentinel");
   try {
     accessSync(path, access.R_OK | access.W_OK);
   } catch (error) {
-    throw new UsageError(`a sentinel writes what it knows into its configuration file: ${(error as Error).message}`);
+    throw new UsageError(
+      `Sentinel requires a writable configuration file to save its state: ${(error as Error).message}`,
+    );
   }
   for (const line of decoder.decode(textOf(readFileSync(path))).split("\n")) {
     const [option = "", , script = ""] = wordsOf(line) ?? [];
@@ -68,7 +70,7 @@ export function checkConfig(path: string): void {
     try {
       accessSync(script.replace(/^"(.*)"$/, "$1"), access.X_OK);
     } catch {
-      throw new UsageError(`${line}\n  there is no such program, or it may not be run`);
+      throw new UsageError(`${line}\n  the script does not exist or is not executable`);
     }
   }
 }

@@ -8,24 +8,24 @@ import { attempt, explain, marked, type Say, startServer } from "./server.js";
 
 const HELP = `cachelet serve [redis.conf] [--name value]...
 
-Every parameter of redis.conf is an option: --port 7000 --maxmemory 100mb --requirepass secret. Those that most start with, and the server's own:
+Pass redis.conf parameters as options, for example --port 7000 --maxmemory 100mb. Common options:
 
-  --port 6380, -p 6380    the port for RESP; any for one that is free, none for none
-  --tls-port 6390         a port with TLS: --tls-cert-file, --tls-key-file and the others as in Redis
-  --unixsocket path       a Unix socket beside the ports
-  --bind 127.0.0.1        one address or more; * is every address, which takes a password and a token
-  --cluster-enabled yes   makes this a node of a Redis Cluster, whose other nodes reach it at --port + 10000 or --cluster-port
-  --workers 4             a cluster of so many nodes, a thread each, on --port and the ports after it; for cluster clients
-  --cluster-replicas 1    has each master among them followed by so many replicas
-  --requirepass secret    the password of clients
-  --appendonly yes        keeps the database in the folder cachelet-data; --save 60 1 does so by snapshots alone
-  --storage folder        keeps the database in another folder
-  --recover salvage       of a damaged folder, keeps what is whole; without it a damaged one is refused
-  --http-port 8787        the port for REST, WebSocket, the console and /metrics, in the same words
-  --http-token secret     the token that REST requests need (Authorization: Bearer secret)
-  --http-read-only-token word  a token for requests that only read
+  --port 6380, -p 6380           RESP port (default: 6380). "any" picks a free port, "none" disables it
+  --tls-port 6390                TLS port. Configure it with --tls-cert-file, --tls-key-file etc., as in Redis
+  --unixsocket path              Also listen on a Unix socket
+  --bind 127.0.0.1               Addresses to listen on, or * for all. Non-loopback requires a password and a token
+  --cluster-enabled yes          Run as a Redis Cluster node. The bus uses --cluster-port (default: port + 10000)
+  --workers 4                    Run a cluster with one thread per node, on consecutive ports. Use a cluster client
+  --cluster-replicas 1           Replicas per master, with --workers
+  --requirepass secret           Password for clients
+  --appendonly yes               Persist data with an append-only log. Use --save 60 1 for snapshots only
+  --storage directory            Persist data in this directory instead of cachelet-data
+  --recover salvage              Load the intact part of corrupt storage instead of refusing to start
+  --http-port 8787               Port for REST, WebSocket, the console and /metrics (default: 8787), "any" or "none"
+  --http-token secret            Token for REST requests (Authorization: Bearer secret)
+  --http-read-only-token secret  Token for read-only REST requests
 
-With --sentinel it is a Redis Sentinel, on port 26379: cachelet serve sentinel.conf --sentinel
+To run as a Redis Sentinel (default port: 26379): cachelet serve sentinel.conf --sentinel
 `;
 
 /** What differs where a sentinel is started. */
@@ -53,7 +53,7 @@ export async function serveCommand(args: readonly string[], version: string): Pr
     const parameter = (name: string) => instance.door.rarely((engine) => engine.parameter(name)) ?? "";
     const watcher = supervisor(parameter("supervised"));
     if (parameter("daemonize") === "yes" && watcher === "no") {
-      if (args[0] === "-") throw new UsageError("daemonize yes takes a configuration in a file, not on standard input");
+      if (args[0] === "-") throw new UsageError("daemonize yes cannot read the configuration from standard input. Use a file");
       if (goIntoBackground()) return 0;
     }
     if (settings.dir) enter(settings.dir);
@@ -69,7 +69,7 @@ export async function serveCommand(args: readonly string[], version: string): Pr
     // Programs that start a redis-server wait for words of its log: these, and those behind the last door below.
     say(`cachelet ${version}, PID: ${process.pid}\nServer initialized`);
     if (settings.workers > 0) {
-      if (isSentinel) throw new UsageError("a sentinel has no workers");
+      if (isSentinel) throw new UsageError("--sentinel cannot be combined with --workers");
       // That one has read the options.
       instance.close();
       await (await import("./workers.js")).serveWorkers(module, options, say);
@@ -100,6 +100,6 @@ function enter(dir: string): void {
   try {
     process.chdir(dir);
   } catch (error) {
-    throw new UsageError(`the folder of --dir cannot be entered: ${(error as Error).message}`);
+    throw new UsageError(`cannot change to the --dir directory: ${(error as Error).message}`);
   }
 }

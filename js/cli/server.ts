@@ -64,15 +64,13 @@ export async function startServer(db: Cachelet, settings: HostSettings, surround
   if (more) db.call("SENTINEL", "FLUSHCONFIG");
   const limit = Number(instance.door.rarely((engine) => engine.parameter("maxmemory")));
   if (limit > MOST)
-    say(
-      `maxmemory ${limit} is more than WebAssembly can have: memory ends at ${MOST} bytes, and eviction begins there`,
-    );
+    say(`maxmemory ${limit} exceeds the WebAssembly memory limit. Eviction starts at ${MOST} bytes instead`);
   await run(
     db,
     settings,
     secured,
     surroundings,
-    more ? () => [`a sentinel, ${db.call("SENTINEL", "MYID")}: what it knows is kept in ${settings.configFile}`] : kept,
+    more ? () => [`Sentinel ID ${db.call("SENTINEL", "MYID")}, state saved in ${settings.configFile}`] : kept,
   );
 }
 
@@ -105,7 +103,7 @@ async function run(
       try {
         return await secured.dial(host, port);
       } catch (error) {
-        say(`no link by TLS to ${host}:${port}: ${explain(error)}`);
+        say(`TLS connection to ${host}:${port} failed: ${explain(error)}`);
         throw error;
       }
     };
@@ -134,7 +132,7 @@ async function run(
     ...(settings.httpReadToken ? { httpReadOnlyToken: settings.httpReadToken } : {}),
     onLost: (error) => {
       attempt(() => void process.stderr.write(`cachelet: ${explain(error)}\n`));
-      void end("everything is closed: the engine is gone", 1);
+      void end("the engine stopped, so all connections were closed", 1);
     },
   };
   let noHttp = "";
@@ -163,11 +161,11 @@ async function run(
   for (const line of about(db, settings)) say(`  ${line}`);
   for (const { host, port } of server.resp)
     say(`  RESP  ${port ? `${host}:${port}` : host}${port && port === settings.tlsPort ? "  (TLS)" : ""}`);
-  if (settings.clusterPort) say(`  a cluster's node, whose bus is port ${settings.clusterPort}`);
+  if (settings.clusterPort) say(`  cluster bus on port ${settings.clusterPort}`);
   for (const { host, port } of server.http)
     say(`  HTTP  http://${host.includes(":") ? `[${host}]` : host}:${port}/  (REST, WebSocket, console)`);
   if (noHttp) say(`  no HTTP: ${noHttp}`);
-  if (settings.ignored.length > 0) say(`  parameters that say nothing here: ${settings.ignored.join(", ")}`);
+  if (settings.ignored.length > 0) say(`  ignored parameters: ${settings.ignored.join(", ")}`);
 }
 
 /** Reads the database back. Clients are served from the beginning, and answered LOADING; a cluster's node is silent until it has its data. */
@@ -205,23 +203,23 @@ async function load(
 /** Where the database is kept, and what was found there. */
 function kept(db: Cachelet, settings: HostSettings): string[] {
   const { recovered } = db;
-  if (!recovered) return ["kept in memory alone; --storage FOLDER or --appendonly yes keeps it on the disk"];
+  if (!recovered) return ["data is in memory only. Use --storage DIRECTORY or --appendonly yes to persist it"];
   const get = (name: string) => (db.call("CONFIG", "GET", name) as Record<string, string>)[name]!;
   const log = get("appendonly") === "yes" ? `append log, appendfsync ${get("appendfsync")}` : "no append log";
   const lines = [
-    `kept in ${resolve(settings.storage)}: ${log}; ${get("save") ? `snapshots, save ${get("save")}` : "no save points"}`,
+    `persisting to ${resolve(settings.storage)}: ${log}; ${get("save") ? `snapshots, save ${get("save")}` : "no save points"}`,
   ];
   const { found, keys, snapshotAt, effects, bytes, ms, cut, lost } = recovered;
   if (found) {
     const snapshot =
       snapshotAt > 0 ? `${keys} keys in the snapshot of ${new Date(snapshotAt).toISOString()}` : "no snapshot";
     lines.push(
-      `found ${snapshot}, ${effects} changes in the log: ${db.instance.stats().keys} keys of ${bytes} bytes, in ${Math.round(ms)} ms`,
+      `found ${snapshot}, ${effects} changes in the log: loaded ${db.instance.stats().keys} keys from ${bytes} bytes in ${Math.round(ms)} ms`,
     );
   }
   if (cut)
     lines.push(
-      `cut off: the torn end of ${cut.object}, ${cut.bytes} bytes from byte ${cut.offset} on, as a crash leaves it`,
+      `discarded an incomplete write at the end of ${cut.object} (${cut.bytes} bytes at offset ${cut.offset}). This is expected after a crash`,
     );
   for (const what of lost) lines.push(`lost: ${what}`);
   return lines;
@@ -232,13 +230,13 @@ export function explain(error: unknown): string {
   if (error instanceof UsageError || error instanceof UnsafeAddressError) return error.message;
   const { code, message, address, port } = error as Error & { code?: string; address?: string; port?: number };
   if (error instanceof StorageError)
-    return message.replace('Opened with recover "salvage"', "Started with --recover salvage");
+    return message.replace('open with recover: "salvage"', "start with --recover salvage");
   if (code === "EADDRINUSE")
     return port === undefined || port < 0
-      ? `${address} is taken by another program`
-      : `Failed listening on port ${port}: ${address}:${port} is taken by another program; choose another with --port or --http-port`;
+      ? `${address} is already in use`
+      : `Failed listening on port ${port}: ${address}:${port} is already in use. Choose another port with --port or --http-port`;
   if (code === "EACCES")
-    return `${address}:${port} may not be opened by this user; choose another with --port or --http-port`;
-  if (code === "EADDRNOTAVAIL") return `${address} is not an address of this machine`;
+    return `permission denied to listen on ${address}:${port}. Choose another port with --port or --http-port`;
+  if (code === "EADDRNOTAVAIL") return `${address} is not an address of this machine. Check --bind`;
   return message ?? String(error);
 }

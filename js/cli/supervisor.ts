@@ -19,10 +19,10 @@ export function tellReady(who: "systemd" | "upstart" | "no", say: (text: string)
     say("systemd supervision requested, but NOTIFY_SOCKET not found");
     return;
   }
-  const failed = (why: string) => say(`systemd was not told that the server is ready: systemd-notify ${why}`);
+  const failed = (why: string) => say(`cannot notify systemd that the server is ready: systemd-notify ${why}`);
   const program = spawn("systemd-notify", ["--ready", "--status=Ready to accept connections"], { stdio: "ignore" });
   program.on("error", (error: NodeJS.ErrnoException) => failed(error.code === "ENOENT" ? "is missing" : error.message));
-  program.on("exit", (code) => code && failed(`ended with ${code}`));
+  program.on("exit", (code) => code && failed(`exited with ${code}`));
 }
 
 /** Says to the program that it is the one in the background. */

@@ -15,7 +15,7 @@ export function systemLog(
   const loggers = new Map<string, Writable>();
   let isLost = false;
   const lose = (why: string) => {
-    if (!isLost) failed(`nothing is written into the system's log: logger ${why}`);
+    if (!isLost) failed(`cannot write to syslog: logger ${why}`);
     isLost = true;
   };
   const start = (severity: string): Writable => {
@@ -24,7 +24,7 @@ export function systemLog(
       stdio: ["pipe", "ignore", "ignore"],
     });
     child.on("error", (error: NodeJS.ErrnoException) => lose(error.code === "ENOENT" ? "is missing" : error.message));
-    child.on("exit", (code, signal) => lose(`ended with ${signal ?? code}`));
+    child.on("exit", (code, signal) => lose(`exited with ${signal ?? code}`));
     child.stdin.on("error", () => {});
     // Deno has nothing to let go of where there is no such program.
     child.on("spawn", () => child.unref());

@@ -74,7 +74,7 @@ export function tlsOptions(given: Readonly<Record<string, string>>): TlsOptions 
   const fail = (name: string, why: string): never => {
     throw new UsageError(`${name}: ${why}`);
   };
-  const read = (name: string, path = given[name] || fail("tls-port", `takes ${name}`)) => {
+  const read = (name: string, path = given[name] || fail("tls-port", `requires ${name}`)) => {
     try {
       return readFileSync(path);
     } catch (error) {
@@ -87,16 +87,16 @@ export function tlsOptions(given: Readonly<Record<string, string>>): TlsOptions 
   if (folder) for (const file of readdirSync(folder)) ca.push(read("tls-ca-cert-dir", join(folder, file)));
   const clients =
     CLIENTS[(text("tls-auth-clients") || "yes") as keyof typeof CLIENTS] ??
-    fail("tls-auth-clients", "is yes, no or optional");
+    fail("tls-auth-clients", "expected yes, no or optional");
   if (clients !== "none" && ca.length === 0)
     fail(
       "tls-auth-clients",
-      "clients show a certificate unless it is no, which takes a tls-ca-cert-file or tls-ca-cert-dir",
+      "verifying client certificates requires tls-ca-cert-file or tls-ca-cert-dir. Set one, or set tls-auth-clients to no",
     );
 
   const versions = (text("tls-protocols") || "tlsv1.2 tlsv1.3").split(/\s+/).sort();
   if (versions.some((version) => version !== "tlsv1.2" && version !== "tlsv1.3"))
-    fail("tls-protocols", "are TLSv1.2 and TLSv1.3");
+    fail("tls-protocols", "only TLSv1.2 and TLSv1.3 are supported");
   const named = (version: string) => version.replace("tls", "TLS") as "TLSv1.2" | "TLSv1.3";
   // Redis has a list for each of the two versions, OpenSSL's names tell them apart.
   const usual = (isNew: boolean) =>

@@ -16,21 +16,21 @@ import { watched } from "./progress.js";
 import { toRdb } from "./rdb-file.js";
 import { placeText, type Wire } from "./wire.js";
 
-const HELP = `cachelet import FILE [options]    puts what a file of Redis holds into a server, which must be empty
-cachelet export FILE [options]    writes all that a server holds into a file, in the place of one that is there
+const HELP = `cachelet import FILE [options]    Import a Redis data file into an empty server
+cachelet export FILE [options]    Export all of a server's data, overwriting FILE
 
-  -h, --host host       where the server is, Cachelet or Redis; 127.0.0.1
-  -p, --port port       6380
-  -u redis://...        the same as an address, with user and password
-  -a, --pass password   authenticates; better in the environment, as REDISCLI_AUTH
-  --user name           together with -a
-  --storage folder      instead of a server: a database that is kept there (cachelet serve --storage) and not open
+  -h, --host host       Host of the Cachelet or Redis server (default: 127.0.0.1)
+  -p, --port port       Server port (default: 6380)
+  -u redis://...        Server URL, with optional user and password
+  -a, --pass password   Password. The REDISCLI_AUTH environment variable is safer
+  --user name           ACL user name, used with -a
+  --storage directory   Use a data directory (see cachelet serve --storage) instead of a server. It must not be in use
 
-Of import; FILE is an RDB file, an append log, its manifest, the folder of a server, or - for standard input:
-  --replace             the server need not be empty: keys of the file take the place of those of the same name
+Import: FILE is an RDB file, an append-only file (AOF), an AOF manifest, a Redis data directory, or - for standard input.
+  --replace             Allow a non-empty server, and overwrite keys with the same name
 
-Of export; FILE may be - for standard output:
-  --aof                 an append log of commands, a RESTORE for each key, instead of an RDB file
+Export: FILE can be - for standard output.
+  --aof                 Write an AOF with one RESTORE command per key, instead of an RDB file
 `;
 
 /** Databases that a file may use. */
@@ -56,16 +56,16 @@ function read(args: readonly string[], flag: "replace" | "aof"): Options | "help
   const options: Options = { ...standard(), path: "", storage: "", replace: false, aof: false };
   for (let at = 0; at < args.length; at++) {
     const option = args[at]!;
-    const value = () => args[++at] ?? usage(`${option} takes a value`);
+    const value = () => args[++at] ?? usage(`${option} requires a value`);
     if (option === "--help") return "help";
     else if (option === `--${flag}`) options[flag] = true;
-    else if (option === "--storage") options.storage = value() || usage("--storage takes a folder");
+    else if (option === "--storage") options.storage = value() || usage("--storage requires a directory");
     else if (option.startsWith("-") && option.length > 1) {
-      if (!connecting(option, value, options)) usage(`there is no option ${option}; see --help`);
+      if (!connecting(option, value, options)) usage(`unknown option ${option}. See --help`);
     } else if (options.path === "") options.path = option;
-    else usage(`one file at a time: ${options.path}, or ${option}`);
+    else usage(`expected one file, got ${options.path} and ${option}`);
   }
-  if (options.path === "") usage("which file? See --help");
+  if (options.path === "") usage("missing FILE argument. See --help");
   return options;
 }
 
@@ -157,9 +157,9 @@ async function send(wire: Wire, parts: readonly DataFile[], options: Options): P
       await toServer(wire, watched(fromDatabase(db), { label: `into ${where}`, total, ...KEYS }), replace, sent);
       const libraries = librariesIn(db);
       const reply = libraries && (await wire.call([...restoreLibraries(libraries, replace)]));
-      if (reply?.type === "error") sent.refused.push(`the libraries of functions: ${new TextDecoder().decode(reply.text)}`);
+      if (reply?.type === "error") sent.refused.push(`function libraries: ${new TextDecoder().decode(reply.text)}`);
     } catch (error) {
-      throw new AnswerError(`${(error as Error).message}: ${where} has taken ${sent.count} of ${db.instance.stats().keys} keys, and perhaps those that were on their way`);
+      throw new AnswerError(`${(error as Error).message}: ${where} confirmed ${sent.count} of ${db.instance.stats().keys} keys. Keys in transit may also have been imported`);
     }
   } finally {
     wire.close();
@@ -168,12 +168,12 @@ async function send(wire: Wire, parts: readonly DataFile[], options: Options): P
   const { count, refused } = sent;
   refused.slice(0, NAMED).forEach(complain);
   if (refused.length > NAMED) complain(`and ${refused.length - NAMED} more`);
-  process.stdout.write(`${count} keys were put into ${where}${refused.length > 0 ? `, ${refused.length} were refused` : ""}\n`);
+  process.stdout.write(`${count} keys imported into ${where}${refused.length > 0 ? `, ${refused.length} rejected` : ""}\n`);
   return refused.length > 0 ? 1 : 0;
 }
 
 function occupied(where: string, keys: number): never {
-  throw new UsageError(`${where} holds ${keys} keys: a file is put into an empty database; with --replace its keys take the place of those of the same name`);
+  throw new UsageError(`${where} holds ${keys} keys. Import into an empty database, or use --replace to overwrite keys with the same name`);
 }
 
 /** Reads the parts of a file into a database that is empty; an error names the one that it is in. */
@@ -195,8 +195,8 @@ async function reading(parts: readonly DataFile[], db: Cachelet): Promise<Import
 export const exportCommand = (args: readonly string[]): Promise<number> =>
   command(args, "aof", async (options) => {
     const { aof, path, storage } = options;
-    if (storage && !existsSync(storage)) usage(`there is no ${storage}`);
-    if (path !== "-" && statSync(path, { throwIfNoEntry: false })?.isDirectory()) usage(`${path} is a folder: name the file`);
+    if (storage && !existsSync(storage)) usage(`${storage} does not exist`);
+    if (path !== "-" && statSync(path, { throwIfNoEntry: false })?.isDirectory()) usage(`${path} is a directory. Specify a file`);
     const source = storage ? await stored(storage) : await server(options);
     try {
       let keys = 0;
@@ -266,8 +266,8 @@ async function write(path: string, pieces: AsyncIterable<Uint8Array> | Iterable<
 
 /** Says what of a file was not what it seemed. */
 function tell({ expired, empty, modules, cut }: ImportReport, parts: readonly DataFile[]): void {
-  if (expired > 0) complain(`left out: ${expired} keys whose time has come`);
-  if (empty > 0) complain(`left out: ${empty} keys that hold nothing`);
-  if (modules.length > 0) complain(`left out: what modules keep beside the keys: ${modules.join(", ")}`);
-  if (cut) complain(`${parts.at(-1)!.path} ends within a command or a transaction: cut at byte ${cut.at}, ${cut.bytes} bytes are lost`);
+  if (expired > 0) complain(`skipped ${expired} expired keys`);
+  if (empty > 0) complain(`skipped ${empty} empty keys`);
+  if (modules.length > 0) complain(`skipped auxiliary module data: ${modules.join(", ")}`);
+  if (cut) complain(`${parts.at(-1)!.path} ends with an incomplete command or transaction: ignored ${cut.bytes} bytes from byte ${cut.at}`);
 }

@@ -53,7 +53,7 @@ export class WebSocketClient {
   }
 
   #look(): void {
-    if (!this.#isAnswered) return this.#end("the other side is silent");
+    if (!this.#isAnswered) return this.#end("the connection timed out");
     this.#isAnswered = false;
     this.#write(PING, new Uint8Array());
   }
@@ -72,7 +72,7 @@ export class WebSocketClient {
       const start = short === 127 ? 10 : short === 126 ? 4 : 2;
       if (held.length < start) return;
       const length = short === 127 ? Number(held.readBigUInt64BE(2)) : short === 126 ? held.readUInt16BE(2) : short;
-      if (length > LONGEST || held[1]! & 0x80) return this.#end("the other side speaks no WebSocket");
+      if (length > LONGEST || held[1]! & 0x80) return this.#end("received an invalid WebSocket frame");
       if (held.length < start + length) return;
       this.#held = held.subarray(start + length);
       this.#frame(held[0]! & 0x0f, held.subarray(start, start + length));
@@ -135,12 +135,12 @@ export function connectWebSocket(
       },
       timeout: LOOK,
     });
-    request.on("timeout", () => request.destroy(new Error(`${url.host} does not answer`)));
+    request.on("timeout", () => request.destroy(new Error(`connection to ${url.host} timed out`)));
     request.on("error", fail);
     request.on("response", (response: IncomingMessage) => {
       response.resume();
       const { statusCode = 0 } = response;
-      const text = `${url.host} answers ${statusCode} and no WebSocket`;
+      const text = `${url.host} rejected the WebSocket upgrade with HTTP ${statusCode}`;
       fail(statusCode >= 400 && statusCode < 500 && statusCode !== 429 ? new RefusedError(text) : new Error(text));
     });
     request.on("upgrade", (response: IncomingMessage, socket: Socket, head: Buffer) => {
@@ -151,7 +151,7 @@ export function connectWebSocket(
           .digest("base64")
       ) {
         socket.destroy();
-        return fail(new RefusedError(`${url.host} speaks no WebSocket`));
+        return fail(new RefusedError(`${url.host} sent an invalid WebSocket handshake`));
       }
       socket.setTimeout(0);
       done(new WebSocketClient(socket, head, listener));

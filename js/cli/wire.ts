@@ -39,7 +39,7 @@ export const placeText = ({ host, port, socket }: Place): string => socket ?? `$
 /** What keeps a place from being reached, with its name. */
 function unreached(place: Place, error: Error & { code?: string }): Error {
   const isNobody = error.code === "ECONNREFUSED" || (place.socket !== undefined && error.code === "ENOENT");
-  const text = isNobody ? `nobody listens at ${placeText(place)}; start a server with: cachelet serve` : `${placeText(place)}: ${error.message}`;
+  const text = isNobody ? `no server is listening at ${placeText(place)}. Start one with: cachelet serve` : `${placeText(place)}: ${error.message}`;
   return Object.assign(new Error(text, { cause: error }), { code: error.code });
 }
 

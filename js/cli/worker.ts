@@ -26,7 +26,7 @@ try {
   port.on("message", (order: Order) => {
     if ("call" in order) return links.accept(order.call);
     if ("gone" in order) return links.lose(order.gone);
-    if ("signal" in order) return signalled(order.signal, "stopping: asked to end");
+    if ("signal" in order) return signalled(order.signal, "stopping: termination requested");
     const { id, args } = order;
     try {
       tell({ id, reply: db.call(...args) });

@@ -100,7 +100,7 @@ class WorkerNode implements ClusterNode {
     this.#started = Date.now();
     this.isTold = this.isCurrent = false;
     await new Promise<void>((done, fail) => {
-      let why = "it ended";
+      let why = "the worker exited";
       thread.on("message", (notice: Notice) => {
         if ("say" in notice) this.events.say(`${this.name}: ${notice.say}`);
         else if ("failed" in notice) why = notice.failed;
@@ -119,7 +119,7 @@ class WorkerNode implements ClusterNode {
       thread.on("error", (error: Error) => (why = error.message));
       thread.on("exit", (code) => {
         this.#thread = undefined;
-        for (const { fail } of this.#asked.values()) fail(new Error(`${this.name} is gone`));
+        for (const { fail } of this.#asked.values()) fail(new Error(`${this.name} is not running`));
         this.#asked.clear();
         if (!this.#isReady) fail(new UsageError(why));
         this.#isReady = false;
@@ -132,7 +132,7 @@ class WorkerNode implements ClusterNode {
   /** Runs a command there. */
   ask(...args: Arg[]): Promise<Reply> {
     return new Promise((done, fail) => {
-      if (!this.#thread) return fail(new Error(`${this.name} is gone`));
+      if (!this.#thread) return fail(new Error(`${this.name} is not running`));
       const id = ++this.#last;
       this.#asked.set(id, { done, fail });
       this.#order({ id, args });
@@ -177,7 +177,9 @@ export async function serveWorkers(module: WebAssembly.Module, options: Options,
     bind.find((address) => /^[\d.]+$|^[\da-f:]+$/i.test(address) && !/^[0.:]+$/.test(address)) ?? "127.0.0.1";
   const folderOf = (worker: number) => resolve(root, `worker-${worker + 1}`);
   if (existsSync(`${folderOf(workers)}/nodes.conf`))
-    throw new UsageError(`${root} is of more than ${workers} workers: their slots would have no node`);
+    throw new UsageError(
+      `${root} was created with more than ${workers} workers. Increase --workers so that every slot has a node`,
+    );
   let isServing = false;
   let isEnding = false;
   let worst = 0;
@@ -202,17 +204,17 @@ export async function serveWorkers(module: WebAssembly.Module, options: Options,
     );
     if (heir)
       await heir.ask("CLUSTER", "FAILOVER", "TAKEOVER").then(
-        () => say(`${heir.name} took the place of ${node.name}`),
+        () => say(`${heir.name} was promoted to replace ${node.name}`),
         () => {},
       );
     await node.rest();
     if (isEnding || node.isThere) return;
     try {
       await node.start(module, true);
-      if (await settled(node, heir !== undefined)) say(`${node.name} is there again`);
+      if (await settled(node, heir !== undefined)) say(`${node.name} restarted`);
     } catch (error) {
       // Its end is heard of by itself.
-      if (!isEnding) say(`${node.name} is not there yet: ${(error as Error).message}`);
+      if (!isEnding) say(`${node.name} failed to restart: ${(error as Error).message}`);
     }
   };
   const events: Whole = {
@@ -231,7 +233,7 @@ export async function serveWorkers(module: WebAssembly.Module, options: Options,
       if (isEnding) {
         worst = Math.max(worst, code);
         if (!nodes.some(({ isThere }) => isThere)) leave();
-      } else if (code === 0 && !node.isTold) end(`stopping: ${node.name} was told to end`);
+      } else if (code === 0 && !node.isTold) end(`stopping: ${node.name} was shut down`);
       else {
         if (!node.isTold) say(`${node.name} died`);
         void replace(node);
@@ -258,10 +260,10 @@ export async function serveWorkers(module: WebAssembly.Module, options: Options,
   if (pidfile) writeFileSync(pidfile, `${process.pid}\n`);
   const { port, httpPort } = nodes[0]!.options.settings;
   say(
-    `  RESP  ${host}:${port} to ${Number(port) + workers - 1}: a cluster, for cluster clients; others are answered MOVED for most keys`,
+    `  RESP  ${host}:${port} to ${Number(port) + workers - 1}: use a cluster client. Other clients get MOVED errors for most keys`,
   );
   if (Number(httpPort) > 0)
     say(
-      `  HTTP  http://${host}:${httpPort}/ to ${Number(httpPort) + workers - 1}: each has the keys and the figures of one worker`,
+      `  HTTP  http://${host}:${httpPort}/ to ${Number(httpPort) + workers - 1}: each port serves the keys and metrics of one worker`,
     );
 }

@@ -149,7 +149,7 @@ export class Command {
     const known = this.#options!;
     let names = Object.keys(options);
     for (const name of names) {
-      if (!known.has(name)) throw new TypeError(`${this.method} has no option ${name}; it has ${[...known.keys()].join(", ")}`);
+      if (!known.has(name)) throw new TypeError(`${this.method} has no option ${name}. Valid options: ${[...known.keys()].join(", ")}`);
     }
     if (names.length > 1) names = [...known.keys()].filter((name) => name in options);
     for (const name of names) {
@@ -182,14 +182,14 @@ export class Command {
   }
 
   #group(wire: Arg[], names: readonly string[], given: unknown): void {
-    if (!isPlain(given)) throw new TypeError(`${this.method} takes objects with ${names.join(" and ")}`);
+    if (!isPlain(given)) throw new TypeError(`${this.method} expects objects with ${names.join(" and ")}`);
     for (const name of names) wire.push(this.#value(given[name]));
   }
 
   #value(given: unknown): Arg {
     if (isValue(given)) return given;
     const what = given === null ? "null" : Array.isArray(given) ? "an array" : typeof given === "object" ? "an object" : String(typeof given);
-    throw new TypeError(`${this.method} got ${what} where it takes a string, a number, a bigint or a Uint8Array`);
+    throw new TypeError(`${this.method} expects a string, number, bigint or Uint8Array, got ${what}`);
   }
 }
 
@@ -200,11 +200,11 @@ export function commandsOf(table: string): Command[] {
 
 /** Arguments of `call`, which may be anything in untyped programs. */
 export function checkArgs(args: readonly unknown[]): readonly Arg[] {
-  if (args.length === 0) throw new TypeError("call takes a command's name and its arguments");
-  if (!args.every(isValue)) throw new TypeError("call takes strings, numbers, bigints and Uint8Arrays");
+  if (args.length === 0) throw new TypeError("call() requires a command name");
+  if (!args.every(isValue)) throw new TypeError("call() expects a string, number, bigint or Uint8Array for each argument");
   if (isMarked(args, "takesOver")) {
     const word = String(args[0]).toUpperCase();
-    throw new TypeError(`${word} would change the session that this client stands on${word.endsWith("SUBSCRIBE") ? ": use its subscribe methods" : ""}`);
+    throw new TypeError(`${word} is not supported by call() because it changes the connection state${word.endsWith("SUBSCRIBE") ? ". Use the subscribe methods" : ""}`);
   }
   return args;
 }

@@ -100,7 +100,7 @@ class Gathered {
   /** Adds a command with its arguments. */
   add(command: Command, args: readonly unknown[]): this {
     // The replies of a chain are decoded alike.
-    if (command.isBinary && !this.#isBinary) throw new TypeError(`${command.method} answers bytes: in a chain it needs one of binary()`);
+    if (command.isBinary && !this.#isBinary) throw new TypeError(`${command.method} returns bytes. Use binary().pipeline() or binary().multi()`);
     this.#commands.push(command.encode(args));
     return this;
   }

@@ -109,7 +109,7 @@ export class Cachelet<B = string> {
     this.instance.call(helper, ["CLIENT", "UNBLOCK", door.clientId(this.session)]);
     door.end(helper);
     for (let out = door.output(this.session, 1 << 16); out.length > 0; out = door.output(this.session, 1 << 16)) door.sent(this.session, out.length);
-    throw new TypeError(`${wire[0]} would wait, and nothing else could run meanwhile: use the portable client`);
+    throw new TypeError(`${wire[0]} would block the synchronous client. Use the async client: db.portable()`);
   }
 
   /** The same client on the same session, whose bulk strings are `Uint8Array`s. Keys of maps and channels stay text. */
@@ -230,7 +230,7 @@ export class Cachelet<B = string> {
    */
   durable(): Promise<void> {
     const { persistence } = this.instance;
-    return persistence ? persistence.durable() : Promise.reject(new TypeError("this database is kept nowhere: it was opened without storage"));
+    return persistence ? persistence.durable() : Promise.reject(new TypeError("persistence is disabled. Open the database with the storage option"));
   }
 
   /** Makes durable what can be without waiting: for the last moment of a page or a program. */

@@ -29,7 +29,7 @@ export interface OpenOptions extends EngineOptions, RecoverOptions {
 }
 
 function prepare(module: WebAssembly.Module, options: OpenOptions): Instance {
-  if (options.replicaOf !== undefined) throw new TypeError("replicaOf takes time: open() has it, openSync() has not");
+  if (options.replicaOf !== undefined) throw new TypeError("openSync() does not support replicaOf. Use open()");
   const instance = new Instance(options.module ?? module, options);
   instance.dial = options.dial;
   options.prepared?.(instance);

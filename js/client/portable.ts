@@ -82,7 +82,7 @@ export class LocalExecutor implements Executor {
   }
 
   durable(): Promise<void> {
-    return this.#instance.persistence?.durable() ?? Promise.reject(new TypeError("this database is kept nowhere: it was opened without storage"));
+    return this.#instance.persistence?.durable() ?? Promise.reject(new TypeError("persistence is disabled. Open the database with the storage option"));
   }
 
   async batch(commands: readonly (readonly Arg[])[], atomic: boolean, binary: boolean): Promise<Reply[] | null> {
@@ -243,7 +243,7 @@ export class AsyncClient<B = string> {
         else resolve(reply);
       });
       if (!this.#busy.has(lane)) return;
-      rest = this.#executor.attend({ connection: lane.connection, lost: () => fail(new ClosedError("the request that waited")) });
+      rest = this.#executor.attend({ connection: lane.connection, lost: () => fail(new ClosedError("the request that sent this blocking command")) });
       signal?.addEventListener("abort", abort);
     });
     return waiting;
@@ -316,7 +316,7 @@ export class AsyncClient<B = string> {
         const replies = await filled.exec();
         if (replies !== null) return replies;
       }
-      throw new Error(`the transaction was given up: its keys were changed by others ${tries} times`);
+      throw new Error(`transaction aborted after ${tries} attempts: other clients modified the watched keys`);
     } finally {
       await client.close();
     }

@@ -21,7 +21,7 @@ export function masterAt(address: string): Master {
   const url = URL.canParse(address) ? new URL(address) : undefined;
   if (url?.protocol !== "redis:" || !url.hostname || url.pathname.length > 1)
     throw new RangeError(
-      `replicaOf: "${address.replace(/\/\/.*@/s, "//…@")}" does not look like redis://user:password@host:port`,
+      `replicaOf: invalid URL "${address.replace(/\/\/.*@/s, "//…@")}". Expected redis://user:password@host:port`,
     );
   const host = url.hostname.replace(/^\[(.*)\]$/, "$1");
   return {
@@ -105,9 +105,12 @@ export class Arrivals {
     const hasData = db.recovered?.found ?? false;
     await this.reached(0, PATIENCE).catch((error: unknown) => {
       if (!hasData)
-        throw new Error(`the master at ${host}:${port} gave no data within ${PATIENCE / 1000} seconds`, {
-          cause: error,
-        });
+        throw new Error(
+          `the master at ${host}:${port} sent no data within ${PATIENCE / 1000} seconds. Check the replicaOf address and credentials`,
+          {
+            cause: error,
+          },
+        );
     });
   }
 
@@ -124,7 +127,11 @@ export class Arrivals {
         else if (holds()) end(done);
       };
       this.#waiting.add(look);
-      if (patience !== undefined) callOff = timer(() => end(() => fail(new Error("it took too long"))), patience);
+      if (patience !== undefined)
+        callOff = timer(
+          () => end(() => fail(new Error(`timed out after ${patience} ms waiting for replication`))),
+          patience,
+        );
       look();
     });
   }

@@ -260,7 +260,9 @@ export class Scatter<N> {
     const first = () => this.#nodes.all()[0]!;
     const whole = (part: Omit<Part<N>, "args">): Plan<N> => ({ parts: [{ ...part, args }], join: ([reply]) => reply! });
     if (name === "multi" || name === "exec" || name === "discard")
-      throw new ReplyError(`ERR ${name.toUpperCase()} needs a connection to one node: multi() gathers a transaction`);
+      throw new ReplyError(
+        `ERR ${name.toUpperCase()} requires a connection to a single node. Use multi() for transactions`,
+      );
     if ((name === "select" && /^[1-9]\d*$/.test(word(args[1]))) || name === "swapdb" || name === "move")
       throw new ReplyError(`ERR ${name.toUpperCase()} is not allowed in cluster mode`);
     if (name === "scan" && args.length > 1) return this.#scan(args, binary);

@@ -40,7 +40,7 @@ export class LaggedError extends Error {
   override readonly name = "LaggedError";
 
   constructor(channels: string, limit: number) {
-    super(`the listener of ${channels} is too slow: more than ${limit} bytes of messages waited for it`);
+    super(`the subscriber of ${channels} is too slow: more than ${limit} bytes are queued. Read faster or increase the limit option`);
   }
 }
 
@@ -235,7 +235,7 @@ export class Subscription<B = string> implements AsyncIterableIterator<Message<B
 
   /** The next message. Throws {@link LaggedError} behind the last one of a subscription that lagged. */
   next(): Promise<IteratorResult<Message<B>>> {
-    if (this.#listener) return Promise.reject(new TypeError("a subscription with a listener is not iterated over"));
+    if (this.#listener) return Promise.reject(new TypeError("cannot iterate over a subscription that has a listener"));
     const message = this.#shift();
     if (message) return Promise.resolve({ value: message, done: false });
     if (!this.#isOver) return new Promise((resolve, reject) => this.#wait(resolve, reject));

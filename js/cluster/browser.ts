@@ -9,7 +9,7 @@ const spawn: Spawn = (hear, lost) => {
   // Written so that bundlers find the file.
   const worker = new Worker(new URL("./browser-worker.js", import.meta.url), { type: "module" });
   worker.onmessage = ({ data }) => hear(data);
-  worker.onerror = ({ message }) => lost(new Error(message || "a worker of the cluster could not be loaded"));
+  worker.onerror = ({ message }) => lost(new Error(message || "failed to load a cluster worker"));
   return { say: (message) => worker.postMessage(message), end: () => worker.terminate() };
 };
 

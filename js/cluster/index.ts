@@ -31,7 +31,7 @@ export async function openOn(
   spawn: Spawn,
 ): Promise<AsyncClient> {
   if (!Number.isInteger(parts) || parts < 1 || parts > 1024)
-    throw new RangeError(`workers is a number from 1 to 1024, not ${parts}`);
+    throw new RangeError(`workers must be an integer from 1 to 1024, got ${parts}`);
   const compiled = await module();
   const threads: Thread[] = [];
   const ends: (() => unknown)[] = [];
@@ -74,6 +74,6 @@ export function checkParts(names: readonly string[], parts: number, storage: str
   for (const name of names) {
     const of = /^\d+-of-(\d+)$/.exec(name)?.[1];
     if (of !== undefined && Number(of) !== parts)
-      throw new RangeError(`${storage} was stored by ${of} workers: open it with as many, not with ${parts}`);
+      throw new RangeError(`${storage} was created with ${of} workers, not ${parts}. Open it with workers: ${of}`);
   }
 }

@@ -9,7 +9,7 @@ const spawn: Spawn = (hear, lost) => {
   const worker = new Worker(new URL("./node-worker.js", import.meta.url));
   worker.on("message", hear);
   worker.on("error", lost);
-  worker.on("exit", () => lost(new Error("a worker of the cluster has ended")));
+  worker.on("exit", () => lost(new Error("a cluster worker exited")));
   return { say: (message) => worker.postMessage(message), end: () => worker.terminate() };
 };
 

@@ -53,7 +53,7 @@ export class Instance {
   /** Connects what the engine asks for. A network in this program has a way of its own, without streams and promises. */
   join: Join = (...to) => link(this.dial, ...to);
   /** How those are connected that speak TLS. */
-  dialSecured: Dial = () => Promise.reject(new Error("this database has no certificates for TLS"));
+  dialSecured: Dial = () => Promise.reject(new Error("no TLS certificates are configured"));
   /** What SHUTDOWN does; the host of a server replaces it. */
   onShutdown: () => void = () => void this.#end();
 

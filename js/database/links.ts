@@ -21,7 +21,8 @@ export type Join = (
   connected: (other: string, own: string) => void,
 ) => Transport;
 
-let platform: Dial = () => Promise.reject(new Error("this platform connects to nobody: open the database with `dial`"));
+let platform: Dial = () =>
+  Promise.reject(new Error("this platform has no TCP sockets. Open the database with the dial option"));
 
 /** Says how the platform connects. */
 export function setDial(dial: Dial): void {

@@ -30,7 +30,7 @@ function now<T>(steps: Steps<T>): T {
     if (step.done) return step.value;
     if (isPromise(step.value)) {
       step.value.catch(() => {});
-      throw new TypeError("this storage cannot be opened without waiting: use open, not openSync");
+      throw new TypeError("openSync() does not support asynchronous storage. Use open()");
     }
     step = steps.next(step.value);
   }
@@ -82,7 +82,7 @@ function* openSteps(instance: Kept, storage: Storage, options: RecoverOptions): 
   const store = (yield storage.open(options.takeOver ? { takeOver: true } : {})) as Store;
   try {
     if (!store.logs && String(options.config?.["appendonly"]).toLowerCase() === "yes") {
-      throw new StorageError(`${store.description} is not fit for an append log, it has snapshots only: leave appendonly out, or set it to "no"`);
+      throw new StorageError(`${store.description} supports only snapshots. Omit appendonly or set it to "no"`);
     }
     // Before that nobody knows whether the store is fit for a log; after it, the log that is there could not go on.
     for (const [name, value] of Object.entries(defaults(store))) if (!(name in (options.config ?? {}))) door.configure(name, [value]);
@@ -282,7 +282,7 @@ export class Persistence {
       try {
         written = attempt();
       } catch (error) {
-        this.#wrote(error ?? new StorageError("the store failed"));
+        this.#wrote(error ?? new StorageError("storage operation failed"));
         void this.#isPresent().catch(() => {});
         continue;
       }
@@ -345,7 +345,7 @@ export class Persistence {
     this.#fail = (error) => finish(() => fail(error));
     answer.then(
       (value) => finish(() => done(value)),
-      (error: unknown) => finish(() => fail(error ?? new StorageError("the store failed"))),
+      (error: unknown) => finish(() => fail(error ?? new StorageError("storage operation failed"))),
     );
   }
 
@@ -353,7 +353,7 @@ export class Persistence {
   #forgetLate(): void {
     const { writeTimeout = this.store.patience ?? Infinity, description } = this.store;
     if (Date.now() - this.#begunAt <= writeTimeout) return;
-    this.#fail(new StorageError(`${description} did not answer within ${writeTimeout / 1000} s`));
+    this.#fail(new StorageError(`${description} did not respond within ${writeTimeout / 1000} s`));
   }
 
   /** Reads what is in a store that others write to before a snapshot goes there. */
@@ -459,6 +459,6 @@ export class Persistence {
     this.#isClosed = true;
     this.onEnd?.();
     this.onEnd = undefined;
-    for (const waiter of this.#waiters.splice(0)) waiter.reject(new StorageError("the database was closed before all was durable"));
+    for (const waiter of this.#waiters.splice(0)) waiter.reject(new StorageError("the database was closed before all writes were persisted"));
   }
 }

@@ -47,10 +47,11 @@ export function isApart(instance: Instance, context?: RequestContext): boolean {
 
 /** Why such requests are refused. */
 export const APART =
-  "WebSockets and subscriptions need a Durable Object here: a Worker's request cannot send what another one publishes. Use CacheletObject of cachelet/durable-object";
+  "WebSockets and subscriptions require a Durable Object: Worker requests cannot message each other. Use CacheletObject from cachelet/durable-object";
 
 /** The same, as short as the end of a WebSocket wants it. */
-export const APART_SHORT = "this needs a Durable Object: a Worker's request cannot send what another one publishes";
+export const APART_SHORT =
+  "WebSockets and subscriptions require a Durable Object: Worker requests cannot message each other";
 
 /** Between two looks of a session whether others have found that they cannot reach it, in milliseconds. */
 const LOOK = 1_000;

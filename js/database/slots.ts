@@ -82,7 +82,9 @@ export class Slots {
   set({ epoch, nodes }: SlotMap): void {
     const strange = nodes.find(({ name }) => !/^[^\s,]+$/.test(name));
     if (strange)
-      throw new TypeError(`${JSON.stringify(strange.name)} cannot name a node: it is empty, or has a space or a comma`);
+      throw new TypeError(
+        `invalid node name ${JSON.stringify(strange.name)}: it must be non-empty, without spaces or commas`,
+      );
     const lines = nodes.map(({ name, slots }) => `${name} ${text(slots)}`).join("\n");
     this.#ask((engine) => engine.set_slots(epoch, lines));
   }

@@ -91,7 +91,7 @@ export default Redis;
 /** Refuses: a server in the process is no cluster, and the addresses of a real one are not for tests. */
 export const Cluster: typeof ClusterClient = new Proxy(ClusterClient, {
   construct() {
-    throw new TypeError("servers inside the process are no cluster: use Redis of cachelet/ioredis in its place");
+    throw new TypeError("in-process servers do not support Cluster. Use Redis from cachelet/ioredis instead");
   },
 });
 export type Cluster = ClusterClient;

@@ -49,7 +49,7 @@ function located(given: unknown): object {
 
 const refuse = (): never => {
   throw new TypeError(
-    "servers inside the process are neither a cluster nor watched by Sentinel: use createClient of cachelet/node-redis in its place",
+    "in-process servers do not support Cluster or Sentinel. Use createClient from cachelet/node-redis instead",
   );
 };
 

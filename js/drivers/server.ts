@@ -18,7 +18,7 @@ export class LocalServer {
   /** Moves its time ahead: keys expire, and commands that wait come to their end. The program's own clock stays. */
   advance(ms: number): void {
     if (!(ms >= 0 && ms <= Number.MAX_SAFE_INTEGER))
-      throw new RangeError(`time moves ahead by a number of milliseconds, not by ${ms}`);
+      throw new RangeError(`time can only advance by a finite, non-negative number of milliseconds, got ${ms}`);
     this.#ahead += Math.floor(ms);
     this.db.instance.tick();
     this.db.instance.arrange(true);

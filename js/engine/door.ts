@@ -202,7 +202,7 @@ export class Door {
     const request = exports.door_request(this.address, bytes) >>> 0;
     const spans = exports.door_spans(this.address, count) >>> 0;
     if (request === 0 || spans === 0) {
-      throw new RangeError(`the engine's memory has no room for a request of ${bytes} bytes`);
+      throw new RangeError(`out of memory for a request of ${bytes} bytes`);
     }
     this.request = request;
     this.requestSize = Math.max(bytes, 64 << 10);
@@ -413,7 +413,7 @@ export class Door {
     return this.guard((exports) => {
       const length = exports.door_file(this.address, step, least, this.now());
       this.view();
-      if (length === NO_ROOM) throw new RangeError("the engine's memory has no room for the next piece of the file");
+      if (length === NO_ROOM) throw new RangeError("out of memory for the next chunk of the file");
       const at = exports.door_reply(this.address) >>> 0;
       return this.bytes.slice(at, at + length);
     });

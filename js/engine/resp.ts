@@ -109,7 +109,7 @@ export class Decoder {
         return new ReplyError(readText(this.bytes, start, start + length));
       }
       default:
-        throw new Error(`not RESP: a reply begins with byte ${type}`);
+        throw new Error(`invalid RESP reply: unexpected first byte ${type}`);
     }
   }
 

@@ -130,9 +130,11 @@ export function session(db: Database, options: SessionOptions = {}): MiddlewareH
   const { cookie = "session", path = "/", domain, sameSite = "Lax", secure = true, prefix = "hono:session:" } = options;
   const ttl = milliseconds(options.ttl ?? "30m", "ttl");
   if (ttl < 1000 || ttl === Infinity)
-    throw new RangeError("ttl is a second or more, and ends: a session that does not can be stolen for ever");
+    throw new RangeError(`session ttl must be finite and at least 1 second, got ${ttl} ms`);
   if (!/^[\w-]+$/.test(cookie) || /[\s;,]/.test(path + (domain ?? "")))
-    throw new RangeError(`these make no cookie: ${JSON.stringify({ cookie, path, domain })}`);
+    throw new RangeError(
+      `invalid cookie options ${JSON.stringify({ cookie, path, domain })}: the name allows only letters, digits, _ and -, and path and domain cannot contain whitespace, commas or semicolons`,
+    );
   const attributes = `Path=${path}${domain ? `; Domain=${domain}` : ""}; HttpOnly; SameSite=${sameSite}${secure ? "; Secure" : ""}`;
 
   return async function session(c, next) {

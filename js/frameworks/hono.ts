@@ -126,7 +126,9 @@ export function cache(db: Database, options: ResponseCacheOptions = {}): Middlew
   milliseconds(ttl, "ttl");
   const vary = words(options.vary);
   if (vary.includes("*"))
-    throw new RangeError('a response that varies by "*" is never the same: vary names request headers');
+    throw new RangeError(
+      'vary cannot contain "*" because such responses are not cacheable. List request header names instead',
+    );
   const made = (db: Cachelet | AsyncClient) => new Cache(db, { prefix, ...(onError && { onError }) });
   const shared = typeof db === "function" ? undefined : made(db);
 

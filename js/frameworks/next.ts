@@ -100,7 +100,7 @@ class Store {
     this.#ttl = milliseconds(options.ttl ?? "30d", "ttl");
     this.#timeout = milliseconds(options.timeout ?? "2s", "timeout");
     if (this.#ttl === Infinity || this.#ttl === 0)
-      throw new RangeError("ttl is to end: nobody else removes what is never asked for again");
+      throw new RangeError(`ttl must be finite and greater than 0 so that unused entries expire, got ${this.#ttl}`);
   }
 
   #open(): Promise<AsyncClient> {
@@ -118,7 +118,7 @@ class Store {
     let timer: ReturnType<typeof setTimeout> | undefined;
     const late = new Promise<never>((_, fail) => {
       timer = setTimeout(
-        () => fail(new DOMException(`the database did not answer within ${this.#timeout} ms`, "TimeoutError")),
+        () => fail(new DOMException(`the database did not respond within ${this.#timeout} ms`, "TimeoutError")),
         Math.min(this.#timeout, 0x7fffffff),
       );
     });

@@ -5,7 +5,7 @@ import type { Reply } from "../engine/resp.js";
 /** The commands as methods: parameters and reply. `B` is what bulk strings come as. Several signatures stand in a tuple. */
 export interface Commands<B = string> {
   /**
-   * Lists the categories of commands, or the commands of one. O(N) where N is the number of commands. `ACL CAT`
+   * Lists the command categories, or the commands in one category. O(N) where N is the number of commands. `ACL CAT`
    * @example db.aclCat("hyperloglog");
    */
   aclCat: (category?: Arg) => B[];
@@ -15,42 +15,42 @@ export interface Commands<B = string> {
    */
   aclDeluser: (...usernames: Many[]) => number;
   /**
-   * Tells whether a user could run a command, without running it. O(N) where N is the number of the user's rules. `ACL DRYRUN`
+   * Returns whether a user could run a command, without running it. O(N) where N is the number of the user's rules. `ACL DRYRUN`
    * @example db.aclDryrun("ann", "SET", "a", 1);
    */
   aclDryrun: (username: Arg, command: Arg, ...args: Many[]) => "OK" | B;
   /**
-   * Makes a password that nobody guesses, in hexadecimal digits. O(1). `ACL GENPASS`
+   * Generates a secure random password in hexadecimal. O(1). `ACL GENPASS`
    * @example db.aclGenpass(64);
    */
   aclGenpass: (bits?: Integer) => B;
   /**
-   * Answers everything that is known of a user. O(N) where N is the number of the user's rules. `ACL GETUSER`
+   * Returns the flags, password hashes and permissions of a user. O(N) where N is the number of the user's rules. `ACL GETUSER`
    * @example db.aclGetuser("ann");
    */
   aclGetuser: (username: Arg) => Record<string, Reply> | null;
   /**
-   * Lists the users with their rules, as a file would hold them. O(N) where N is the number of users. `ACL LIST`
+   * Lists the users and their rules in ACL file format. O(N) where N is the number of users. `ACL LIST`
    * @example db.aclList();
    */
   aclList: () => B[];
   /**
-   * Reads the users again from the file of users. O(N) where N is the number of users. `ACL LOAD`
+   * Reloads the users from the ACL file. O(N) where N is the number of users. `ACL LOAD`
    * @example db.aclLoad();
    */
   aclLoad: () => "OK";
   /**
-   * Answers what was refused lately, newest first, or forgets it. O(N) where N is the number of entries. `ACL LOG`
+   * Lists recent denied commands and failed logins, newest first, or clears the list. O(N) where N is the number of entries. `ACL LOG`
    * @example db.aclLog();
    */
   aclLog: (operation?: Arg) => "OK" | Reply[];
   /**
-   * Writes the users into the file of users. O(N) where N is the number of users. `ACL SAVE`
+   * Saves the users to the ACL file. O(N) where N is the number of users. `ACL SAVE`
    * @example db.aclSave();
    */
   aclSave: () => "OK";
   /**
-   * Makes a user, or changes one: by all of the rules given, in order, or by none. O(N) where N is the number of rules. `ACL SETUSER`
+   * Creates or updates a user, applying the rules in order and atomically. O(N) where N is the number of rules. `ACL SETUSER`
    * @example db.aclSetuser("ann", "on", ">secret", "~app:*", "+@read");
    */
   aclSetuser: (username: Arg, ...rules: Many[]) => "OK";
@@ -60,27 +60,27 @@ export interface Commands<B = string> {
    */
   aclUsers: () => B[];
   /**
-   * Answers which user the connection is; null for a client in this program that is none. O(1). `ACL WHOAMI`
+   * Returns the connection's user name, or null for an in-process client without a user. O(1). `ACL WHOAMI`
    * @example db.aclWhoami();
    */
   aclWhoami: () => B | null;
   /**
-   * Adds bytes at the end of a string, which begins empty where there is no key; answers the new length. O(1) amortized, for the bytes appended. `APPEND`
+   * Appends to a string, creating it if needed, and returns the new length. O(1) amortized, for the bytes appended. `APPEND`
    * @example db.append("a", "world");
    */
   append: (key: Arg, value: Arg) => number;
   /**
-   * Says that the next command may be for a slot that is being moved here. O(1). `ASKING`
+   * Allows the next command to access a slot that this node is importing. O(1). `ASKING`
    * @example db.asking();
    */
   asking: () => Reply;
   /**
-   * Rewrites the append log: a snapshot takes the place of what it holds. O(1). `BGREWRITEAOF`
+   * Compacts the append-only log by replacing it with a snapshot. O(1). `BGREWRITEAOF`
    * @example db.bgrewriteaof();
    */
   bgrewriteaof: () => string;
   /**
-   * Begins a snapshot, which is written while other commands run. O(1). `BGSAVE`
+   * Writes a snapshot in the background. O(1). `BGSAVE`
    * @example db.bgsave();
    */
   bgsave: (options?: BgsaveOptions) => string;
@@ -90,39 +90,39 @@ export interface Commands<B = string> {
    */
   bitcount: (key: Arg, start?: Integer, end?: Integer, options?: BitcountOptions) => number;
   /**
-   * Reads, sets and adds to integers of any width at any bit of a string. O(1) for each operation. `BITFIELD`
+   * Reads, sets and increments integer fields at bit offsets in a string. O(1) for each operation. `BITFIELD`
    * @example db.bitfield("a", "SET", "u8", 0, 200, "INCRBY", "u8", 0, 100);
    */
   bitfield: (key: Arg, ...operations: Many[]) => (number | null)[];
   /**
-   * Reads integers of any width at any bit of a string. O(1) for each operation. `BITFIELD_RO`
+   * Reads integer fields at bit offsets in a string. O(1) for each operation. `BITFIELD_RO`
    * @example db.bitfieldRo("a", "GET", "u4", 4);
    */
   bitfieldRo: (key: Arg, ...operations: Many[]) => number[];
   /** @deprecated Use {@link bitfieldRo}. */
   bitfield_ro: Commands<B>["bitfieldRo"];
   /**
-   * Combines strings bit by bit, stores the result in a key and answers its length in bytes. O(N) for N bytes in all strings. `BITOP`
+   * Combines strings bit by bit, stores the result in a key and returns its length in bytes. O(N) for N bytes in all strings. `BITOP`
    * @example db.bitop("XOR", "c", "a", "b");
    */
   bitop: (operation: Word<"AND" | "OR" | "XOR" | "NOT">, destkey: Arg, ...keys: Many[]) => number;
   /**
-   * Answers the position of the first bit that is set or clear, in a whole string or in a range of bytes or bits. O(N) for N bytes searched. `BITPOS`
+   * Returns the position of the first bit that is set or clear, in a whole string or in a range of bytes or bits. O(N) for N bytes searched. `BITPOS`
    * @example db.bitpos("a", 1);
    */
   bitpos: (key: Arg, bit: Integer, start?: Integer, end?: Integer, options?: BitposOptions) => number;
   /**
-   * Answers the connection's name. O(1). `CLIENT GETNAME`
+   * Returns the connection's name. O(1). `CLIENT GETNAME`
    * @example db.clientGetname();
    */
   clientGetname: () => B | null;
   /**
-   * Answers which client gets this one's tracking messages: 0 for itself, -1 while it tracks nothing. O(1). `CLIENT GETREDIR`
+   * Returns the ID of the client that receives invalidation messages: 0 for this one, -1 if tracking is off. O(1). `CLIENT GETREDIR`
    * @example db.clientGetredir();
    */
   clientGetredir: () => number;
   /**
-   * Answers the connection's number, which is never given twice. O(1). `CLIENT ID`
+   * Returns the connection's unique ID. O(1). `CLIENT ID`
    * @example db.clientId();
    */
   clientId: () => number;
@@ -132,7 +132,7 @@ export interface Commands<B = string> {
    */
   clientInfo: () => B;
   /**
-   * Closes connections, by address or by filters that must all fit. O(N) where N is the number of connections. `CLIENT KILL`
+   * Closes the connections that match an address or all given filters. O(N) where N is the number of connections. `CLIENT KILL`
    * @example db.clientKill({ id: 999 });
    */
   clientKill: [
@@ -140,27 +140,27 @@ export interface Commands<B = string> {
     (filters: ClientKillOptions) => number,
   ];
   /**
-   * Describes connections, one to a line. O(N) where N is the number of connections. `CLIENT LIST`
+   * Describes connections, one per line. O(N) where N is the number of connections. `CLIENT LIST`
    * @example db.clientList();
    */
   clientList: (options?: ClientListOptions) => B;
   /**
-   * Exempts the connection from being closed to save memory, or ends that. O(1). `CLIENT NO-EVICT`
+   * Sets whether the connection is exempt from client eviction. O(1). `CLIENT NO-EVICT`
    * @example db.clientNoEvict("ON");
    */
   clientNoEvict: (enabled: Word<"ON" | "OFF">) => "OK";
   /**
-   * Lets the connection's commands leave the time of last use of keys alone, or ends that. O(1). `CLIENT NO-TOUCH`
+   * Sets whether the connection's commands leave the last access time of keys unchanged. O(1). `CLIENT NO-TOUCH`
    * @example db.clientNoTouch("ON");
    */
   clientNoTouch: (enabled: Word<"ON" | "OFF">) => "OK";
   /**
-   * Holds back all commands, or those that write, for some milliseconds. O(1). `CLIENT PAUSE`
+   * Pauses all commands, or only writes, for a time in milliseconds. O(1). `CLIENT PAUSE`
    * @example db.clientPause(0);
    */
   clientPause: (timeout: Integer, options?: ClientPauseOptions) => "OK";
   /**
-   * Notes which library speaks. O(1). `CLIENT SETINFO`
+   * Records the name or version of the client library. O(1). `CLIENT SETINFO`
    * @example db.clientSetinfo("LIB-NAME", "mine");
    */
   clientSetinfo: (attribute: Word<"LIB-NAME" | "LIB-VER">, value: Arg) => "OK";
@@ -170,27 +170,27 @@ export interface Commands<B = string> {
    */
   clientSetname: (connectionName: Arg) => "OK";
   /**
-   * Tells how the connection tracks keys. O(1). `CLIENT TRACKINGINFO`
+   * Returns the connection's tracking settings. O(1). `CLIENT TRACKINGINFO`
    * @example db.clientTrackinginfo();
    */
   clientTrackinginfo: () => Record<string, Reply>;
   /**
-   * Ends the wait of another connection's command. O(log N) where N is the number of connections. `CLIENT UNBLOCK`
+   * Interrupts another connection's blocking command. O(log N) where N is the number of connections. `CLIENT UNBLOCK`
    * @example db.clientUnblock(999);
    */
   clientUnblock: (clientId: Integer, options?: ClientUnblockOptions) => number;
   /**
-   * Ends a pause. O(N) where N is the number of paused connections. `CLIENT UNPAUSE`
+   * Resumes commands after CLIENT PAUSE. O(N) where N is the number of paused connections. `CLIENT UNPAUSE`
    * @example db.clientUnpause();
    */
   clientUnpause: () => "OK";
   /**
-   * Gives this node slots. O(N) where N is the total number of hash slot arguments. `CLUSTER ADDSLOTS`
+   * Assigns slots to this node. O(N) where N is the total number of hash slot arguments. `CLUSTER ADDSLOTS`
    * @example db.clusterAddslots(1);
    */
   clusterAddslots: (...slots: Many[]) => Reply;
   /**
-   * Gives this node ranges of slots. O(N) where N is the total number of the slots between the start slot and end slot arguments. `CLUSTER ADDSLOTSRANGE`
+   * Assigns slot ranges to this node. O(N) where N is the total number of the slots between the start slot and end slot arguments. `CLUSTER ADDSLOTSRANGE`
    * @example db.clusterAddslotsrange([{ startSlot: 1, endSlot: 5 }]);
    */
   clusterAddslotsrange: [
@@ -198,12 +198,12 @@ export interface Commands<B = string> {
     (startSlot: Integer, endSlot: Integer, ...more: Arg[]) => Reply,
   ];
   /**
-   * Raises the epoch of the configuration. O(1). `CLUSTER BUMPEPOCH`
+   * Increments the configuration epoch. O(1). `CLUSTER BUMPEPOCH`
    * @example db.clusterBumpepoch();
    */
   clusterBumpepoch: () => Reply;
   /**
-   * Ends the moves of slots that this node has begun. O(N) where N is the number of moves. `CLUSTER CANCELSLOTMIGRATIONS`
+   * Cancels the slot migrations that this node started. O(N) where N is the number of moves. `CLUSTER CANCELSLOTMIGRATIONS`
    * @example db.clusterCancelslotmigrations();
    */
   clusterCancelslotmigrations: () => Reply;
@@ -218,12 +218,12 @@ export interface Commands<B = string> {
    */
   clusterCountkeysinslot: (slot: Integer) => Reply;
   /**
-   * Takes slots from this node. O(N) where N is the total number of hash slot arguments. `CLUSTER DELSLOTS`
+   * Marks slots as unassigned on this node. O(N) where N is the total number of hash slot arguments. `CLUSTER DELSLOTS`
    * @example db.clusterDelslots(1);
    */
   clusterDelslots: (...slots: Many[]) => Reply;
   /**
-   * Takes ranges of slots from this node. O(N) where N is the total number of the slots between the start slot and end slot arguments. `CLUSTER DELSLOTSRANGE`
+   * Marks slot ranges as unassigned on this node. O(N) where N is the total number of the slots between the start slot and end slot arguments. `CLUSTER DELSLOTSRANGE`
    * @example db.clusterDelslotsrange([{ startSlot: 1, endSlot: 5 }]);
    */
   clusterDelslotsrange: [
@@ -231,72 +231,72 @@ export interface Commands<B = string> {
     (startSlot: Integer, endSlot: Integer, ...more: Arg[]) => Reply,
   ];
   /**
-   * Has a replica take the place of its master. O(1). `CLUSTER FAILOVER`
+   * Promotes this replica to replace its master. O(1). `CLUSTER FAILOVER`
    * @example db.clusterFailover();
    */
   clusterFailover: (options?: ClusterFailoverOptions) => Reply;
   /**
-   * Takes all slots from this node. O(1). `CLUSTER FLUSHSLOTS`
+   * Removes all slots from this node. O(1). `CLUSTER FLUSHSLOTS`
    * @example db.clusterFlushslots();
    */
   clusterFlushslots: () => Reply;
   /**
-   * Removes a node from the list of those that are known. O(1). `CLUSTER FORGET`
+   * Removes a node from this node's view of the cluster. O(1). `CLUSTER FORGET`
    * @example db.clusterForget("ID");
    */
   clusterForget: (nodeId: Arg) => Reply;
   /**
-   * Answers some keys of a slot. O(N) where N is the number of requested keys. `CLUSTER GETKEYSINSLOT`
+   * Returns up to `count` keys of a slot. O(N) where N is the number of requested keys. `CLUSTER GETKEYSINSLOT`
    * @example db.clusterGetkeysinslot(1, 10);
    */
   clusterGetkeysinslot: (slot: Integer, count: Integer) => Reply;
   /**
-   * Answers how the moves of slots stand. O(N) where N is the number of moves. `CLUSTER GETSLOTMIGRATIONS`
+   * Returns the status of slot migrations. O(N) where N is the number of moves. `CLUSTER GETSLOTMIGRATIONS`
    * @example db.clusterGetslotmigrations();
    */
   clusterGetslotmigrations: () => Reply;
   /**
-   * Answers the state of the cluster. O(1). `CLUSTER INFO`
+   * Returns the state of the cluster. O(1). `CLUSTER INFO`
    * @example db.clusterInfo();
    */
   clusterInfo: () => Reply;
   /**
-   * Answers the slot of a key. O(N) where N is the number of bytes in the key. `CLUSTER KEYSLOT`
+   * Returns the slot of a key. O(N) where N is the number of bytes in the key. `CLUSTER KEYSLOT`
    * @example db.clusterKeyslot("user:1");
    */
   clusterKeyslot: (key: Arg) => Reply;
   /**
-   * Answers the links to the other nodes. O(N) where N is the total number of Cluster nodes. `CLUSTER LINKS`
+   * Returns the links to the other nodes. O(N) where N is the total number of Cluster nodes. `CLUSTER LINKS`
    * @example db.clusterLinks();
    */
   clusterLinks: () => Reply;
   /**
-   * Joins another node. O(1). `CLUSTER MEET`
+   * Connects to another node and adds it to the cluster. O(1). `CLUSTER MEET`
    * @example db.clusterMeet("127.0.0.1", 7001);
    */
   clusterMeet: (ip: Arg, port: Integer, clusterBusPort?: Integer) => Reply;
   /**
-   * Moves ranges of slots to other Cachelet nodes at once. O(N) where N is the number of slots; the keys follow in the background. `CLUSTER MIGRATESLOTS`
+   * Atomically migrates slot ranges to other Cachelet nodes. O(N) where N is the number of slots; the keys follow in the background. `CLUSTER MIGRATESLOTS`
    * @example db.clusterMigrateslots("SLOTSRANGE", 0, 100, "NODE", "ID");
    */
   clusterMigrateslots: (...args: Many[]) => Reply;
   /**
-   * Answers the id of this node. O(1). `CLUSTER MYID`
+   * Returns the ID of this node. O(1). `CLUSTER MYID`
    * @example db.clusterMyid();
    */
   clusterMyid: () => Reply;
   /**
-   * Answers the id of this node's shard. O(1). `CLUSTER MYSHARDID`
+   * Returns the ID of this node's shard. O(1). `CLUSTER MYSHARDID`
    * @example db.clusterMyshardid();
    */
   clusterMyshardid: () => Reply;
   /**
-   * Answers all nodes as the configuration has them. O(N) where N is the total number of Cluster nodes. `CLUSTER NODES`
+   * Lists all known nodes in nodes.conf format. O(N) where N is the total number of Cluster nodes. `CLUSTER NODES`
    * @example db.clusterNodes();
    */
   clusterNodes: () => Reply;
   /**
-   * Answers the replicas of a master. O(N) where N is the number of replicas. `CLUSTER REPLICAS`
+   * Returns the replicas of a master. O(N) where N is the number of replicas. `CLUSTER REPLICAS`
    * @example db.clusterReplicas("ID");
    */
   clusterReplicas: (nodeId: Arg) => Reply;
@@ -306,12 +306,12 @@ export interface Commands<B = string> {
    */
   clusterReplicate: (nodeId: Arg) => Reply;
   /**
-   * Has this node forget its cluster. O(N) where N is the number of known nodes. The command may execute a FLUSHALL as a side effect. `CLUSTER RESET`
+   * Clears this node's cluster state. O(N) where N is the number of known nodes. The command may execute a FLUSHALL as a side effect. `CLUSTER RESET`
    * @example db.clusterReset();
    */
   clusterReset: (options?: ClusterResetOptions) => Reply;
   /**
-   * Writes the configuration of the cluster. O(1). `CLUSTER SAVECONFIG`
+   * Saves the cluster configuration file. O(1). `CLUSTER SAVECONFIG`
    * @example db.clusterSaveconfig();
    */
   clusterSaveconfig: () => Reply;
@@ -321,27 +321,27 @@ export interface Commands<B = string> {
    */
   clusterSetConfigEpoch: (configEpoch: Integer) => Reply;
   /**
-   * Says whose a slot is, or that it moves. O(1). `CLUSTER SETSLOT`
+   * Sets the owner or migration state of a slot. O(1). `CLUSTER SETSLOT`
    * @example db.clusterSetslot(1, { stable: true });
    */
   clusterSetslot: (slot: Integer, options: ClusterSetslotOptions) => Reply;
   /**
-   * Answers the slots and nodes of each shard. O(N) where N is the total number of cluster nodes. `CLUSTER SHARDS`
+   * Returns the slots and nodes of each shard. O(N) where N is the total number of cluster nodes. `CLUSTER SHARDS`
    * @example db.clusterShards();
    */
   clusterShards: () => Reply;
   /**
-   * Answers the replicas of a master. O(N) where N is the number of replicas. `CLUSTER SLAVES`
+   * Alias of CLUSTER REPLICAS. O(N) where N is the number of replicas. `CLUSTER SLAVES`
    * @example db.clusterSlaves("ID");
    */
   clusterSlaves: (nodeId: Arg) => Reply;
   /**
-   * Answers which nodes have which slots. O(N) where N is the total number of Cluster nodes. `CLUSTER SLOTS`
+   * Lists the slot ranges and the nodes that serve them. O(N) where N is the total number of Cluster nodes. `CLUSTER SLOTS`
    * @example db.clusterSlots();
    */
   clusterSlots: () => Reply;
   /**
-   * Carries slots from node to node: theirs alone. Depends on what is said. `CLUSTER SYNCSLOTS`
+   * Transfers slot data between nodes. For internal use. Depends on the arguments. `CLUSTER SYNCSLOTS`
    * @example db.clusterSyncslots("KEYS", "ID", "BATCH");
    */
   clusterSyncslots: (subcommand: Arg, name: Arg, ...args: Many[]) => Reply;
@@ -356,22 +356,22 @@ export interface Commands<B = string> {
    */
   commandCount: () => number;
   /**
-   * Answers what documentation says of commands: summary, cost, arguments. O(N) where N is the number of commands asked for. `COMMAND DOCS`
+   * Returns the summary, complexity and arguments of commands. O(N) where N is the number of requested commands. `COMMAND DOCS`
    * @example db.commandDocs("GET");
    */
   commandDocs: (...commandNames: Many[]) => Record<string, Reply>;
   /**
-   * Answers which arguments of a whole command are keys. O(N) where N is the number of arguments. `COMMAND GETKEYS`
+   * Returns the key arguments of a command line. O(N) where N is the number of arguments. `COMMAND GETKEYS`
    * @example db.commandGetkeys("MSET", "a", 1, "b", 2);
    */
   commandGetkeys: (command: Arg, ...args: Many[]) => B[];
   /**
-   * Answers which arguments of a whole command are keys, and what it does to each. O(N) where N is the number of arguments. `COMMAND GETKEYSANDFLAGS`
+   * Returns the key arguments of a command line, with their access flags. O(N) where N is the number of arguments. `COMMAND GETKEYSANDFLAGS`
    * @example db.commandGetkeysandflags("LMOVE", "a", "b", "LEFT", "RIGHT");
    */
   commandGetkeysandflags: (command: Arg, ...args: Many[]) => Reply[];
   /**
-   * Describes the given commands: arity, flags, keys. O(N) where N is the number of commands asked for. `COMMAND INFO`
+   * Describes the given commands: arity, flags, keys. O(N) where N is the number of requested commands. `COMMAND INFO`
    * @example db.commandInfo("GET");
    */
   commandInfo: (...commandNames: Many[]) => Reply[];
@@ -381,22 +381,22 @@ export interface Commands<B = string> {
    */
   commandList: (options?: CommandListOptions) => B[];
   /**
-   * Answers the parameters whose names match, with their values. O(N) where N is the number of given patterns. `CONFIG GET`
+   * Returns the parameters whose names match, with their values. O(N) where N is the number of given patterns. `CONFIG GET`
    * @example db.configGet("*-max-listpack-entries");
    */
   configGet: (...parameters: Many[]) => Record<string, B>;
   /**
-   * Sets the counters that INFO shows back to zero. O(1). `CONFIG RESETSTAT`
+   * Resets the counters reported by INFO. O(1). `CONFIG RESETSTAT`
    * @example db.configResetstat();
    */
   configResetstat: () => "OK";
   /**
-   * Writes the configuration into the file that it was read from. O(1). `CONFIG REWRITE`
+   * Saves the current settings to the configuration file. O(1). `CONFIG REWRITE`
    * @example db.configRewrite();
    */
   configRewrite: () => "OK";
   /**
-   * Changes parameters: all of those given, or none. O(N) where N is the number of given parameters. `CONFIG SET`
+   * Sets configuration parameters atomically. O(N) where N is the number of given parameters. `CONFIG SET`
    * @example db.configSet({ "set-max-intset-entries": 100 });
    */
   configSet: [
@@ -404,7 +404,7 @@ export interface Commands<B = string> {
     (parameter: Arg, value: Arg, ...more: Arg[]) => "OK",
   ];
   /**
-   * Copies a key's value and expiry to another key. O(N) for N elements, O(1) for a string. `COPY`
+   * Copies a key's value and TTL to another key. O(N) for N elements, O(1) for a string. `COPY`
    * @example db.copy("a", "b");
    */
   copy: (source: Arg, destination: Arg, options?: CopyOptions) => number;
@@ -414,59 +414,59 @@ export interface Commands<B = string> {
    */
   dbsize: () => number;
   /**
-   * Subtracts one from a counter, which starts at 0, and answers it. O(1). `DECR`
+   * Decrements a counter by one and returns the new value. A missing key counts as 0. O(1). `DECR`
    * @example db.decr("a");
    */
   decr: (key: Arg) => Int;
   /**
-   * Subtracts an integer from a counter, which starts at 0, and answers it. O(1). `DECRBY`
+   * Decrements a counter by an integer and returns the new value. A missing key counts as 0. O(1). `DECRBY`
    * @example db.decrby("a", 3);
    */
   decrby: (key: Arg, decrement: Integer) => Int;
   /**
-   * Deletes keys. O(N) for N keys; the memory of large values is given back in slices. `DEL`
+   * Deletes keys. O(N) for N keys; the memory of large values is freed incrementally. `DEL`
    * @example db.del("a", "b", "c");
    */
   del: (...keys: Many[]) => number;
   /**
-   * Deletes a key, on request only if the string it holds, or that string's digest, is or is not the given one. O(1), O(N) for the N bytes that are compared or digested. `DELEX`
+   * Deletes a key, optionally only if its value or digest matches a condition. O(1), O(N) for the N bytes that are compared or digested. `DELEX`
    * @example db.delex("a", { ifeq: 1 });
    */
   delex: (key: Arg, options?: DelexOptions) => number;
   /**
-   * Answers the XXH3 digest of a string in hexadecimal. O(N) for N bytes. `DIGEST`
+   * Returns the XXH3 digest of a string in hexadecimal. O(N) for N bytes. `DIGEST`
    * @example db.digest("a");
    */
   digest: (key: Arg) => B | null;
   /**
-   * Answers the value of a key in Redis' serialized form. O(N) for N bytes of the value. `DUMP`
+   * Serializes the value of a key for RESTORE. O(N) for N bytes of the value. `DUMP`
    * @example db.dump("a");
    */
   dump: (key: Arg) => Uint8Array | null;
   /**
-   * Answers the given message. O(1). `ECHO`
+   * Returns the given message. O(1). `ECHO`
    * @example db.echo("hello");
    */
   echo: (message: Arg) => B;
   /**
-   * Runs a script in Lua. Depends on the script that is executed. `EVAL`
+   * Runs a Lua script. Depends on the script that is executed. `EVAL`
    * @example db.eval("return redis.call('DECRBY', KEYS[1], ARGV[1])", ["stock"], 2);
    */
   eval: (script: Arg, keys: Many, ...args: Many[]) => Reply;
   /**
-   * Runs a script that changes nothing. Depends on the script that is executed. `EVAL_RO`
+   * Runs a read-only Lua script. Depends on the script that is executed. `EVAL_RO`
    * @example db.evalRo("return redis.call('GET', KEYS[1])", ["stock"]);
    */
   evalRo: (script: Arg, keys: Many, ...args: Many[]) => Reply;
   /** @deprecated Use {@link evalRo}. */
   eval_ro: Commands<B>["evalRo"];
   /**
-   * Runs a script that the server has, by the SHA-1 of its text. Depends on the script that is executed. `EVALSHA`
+   * Runs a cached script by its SHA-1 hash. Depends on the script that is executed. `EVALSHA`
    * @example db.evalsha("e0e1f9fabfc9d4800c877a703b823ac0578ff8db", []);
    */
   evalsha: (sha1: Arg, keys: Many, ...args: Many[]) => Reply;
   /**
-   * Runs a script that the server has, by the SHA-1 of its text, and that changes nothing. Depends on the script that is executed. `EVALSHA_RO`
+   * Runs a cached read-only script by its SHA-1 hash. Depends on the script that is executed. `EVALSHA_RO`
    * @example db.evalshaRo("e0e1f9fabfc9d4800c877a703b823ac0578ff8db", []);
    */
   evalshaRo: (sha1: Arg, keys: Many, ...args: Many[]) => Reply;
@@ -478,22 +478,22 @@ export interface Commands<B = string> {
    */
   exists: (...keys: Many[]) => number;
   /**
-   * Lets a key expire after so many seconds. O(1). `EXPIRE`
+   * Sets the time to live (TTL) of a key in seconds. O(1). `EXPIRE`
    * @example db.expire("a", 60);
    */
   expire: (key: Arg, seconds: Integer, options?: ExpireOptions) => number;
   /**
-   * Lets a key expire at an instant in seconds since 1970. O(1). `EXPIREAT`
+   * Expires a key at a Unix time in seconds. O(1). `EXPIREAT`
    * @example db.expireat("a", 4102444800);
    */
   expireat: (key: Arg, unixTimeSeconds: Integer, options?: ExpireatOptions) => number;
   /**
-   * Answers when a key expires, in seconds since 1970; -1 for never, -2 for no such key. O(1). `EXPIRETIME`
+   * Returns when a key expires, as a Unix time in seconds: -1 if never, -2 if the key is missing. O(1). `EXPIRETIME`
    * @example db.expiretime("a");
    */
   expiretime: (key: Arg) => number;
   /**
-   * Hands this master's part over to one of its replicas, once that has everything. O(1). `FAILOVER`
+   * Swaps roles with a replica once it has caught up. O(1). `FAILOVER`
    * @example db.failover("ABORT");
    */
   failover: (...args: Many[]) => "OK";
@@ -503,7 +503,7 @@ export interface Commands<B = string> {
    */
   fcall: (function_: Arg, keys: Many, ...args: Many[]) => Reply;
   /**
-   * Calls a function that changes nothing. Depends on the function that is executed. `FCALL_RO`
+   * Calls a read-only function. Depends on the function that is executed. `FCALL_RO`
    * @example db.fcallRo("peek", ["stock"]);
    */
   fcallRo: (function_: Arg, keys: Many, ...args: Many[]) => Reply;
@@ -525,7 +525,7 @@ export interface Commands<B = string> {
    */
   functionDelete: (libraryName: Arg) => "OK";
   /**
-   * Answers all libraries as bytes for FUNCTION RESTORE. O(N) where N is the number of functions. `FUNCTION DUMP`
+   * Serializes all libraries for FUNCTION RESTORE. O(N) where N is the number of functions. `FUNCTION DUMP`
    * @example db.functionDump();
    */
   functionDump: () => B;
@@ -535,7 +535,7 @@ export interface Commands<B = string> {
    */
   functionFlush: (options?: FunctionFlushOptions) => "OK";
   /**
-   * Ends the function that runs, unless it has written. O(1). `FUNCTION KILL`
+   * Stops the running function, unless it has written data. O(1). `FUNCTION KILL`
    * @example db.functionKill();
    */
   functionKill: () => "OK";
@@ -545,22 +545,22 @@ export interface Commands<B = string> {
    */
   functionList: (options?: FunctionListOptions) => Reply;
   /**
-   * Loads a library, whose program registers its functions; answers its name. O(1) (considering compilation time is redundant). `FUNCTION LOAD`
+   * Loads a function library and returns its name. O(1) (considering compilation time is redundant). `FUNCTION LOAD`
    * @example db.functionLoad("#!lua name=lib\nredis.register_function('one', function() return 1 end)");
    */
   functionLoad: (functionCode: Arg, options?: FunctionLoadOptions) => B;
   /**
-   * Loads the libraries that FUNCTION DUMP answered. O(N) where N is the number of functions on the payload. `FUNCTION RESTORE`
+   * Loads libraries from a FUNCTION DUMP payload. O(N) where N is the number of functions on the payload. `FUNCTION RESTORE`
    * @example db.functionRestore(db.binary().functionDump(), { replace: true });
    */
   functionRestore: (serializedValue: Arg, options?: FunctionRestoreOptions) => "OK";
   /**
-   * Tells which function runs, and how many there are. O(1). `FUNCTION STATS`
+   * Describes the running function and counts the loaded functions. O(1). `FUNCTION STATS`
    * @example db.functionStats();
    */
   functionStats: () => Reply;
   /**
-   * Puts members at positions, adding those that are new; a condition narrows that. O(log N) for each member. `GEOADD`
+   * Adds members to a geospatial index or updates their coordinates. O(log N) for each member. `GEOADD`
    * @example db.geoadd("towns", [{ longitude: 13.361389, latitude: 38.115556, member: "Palermo" }, { longitude: 15.087269, latitude: 37.502669, member: "Catania" }]);
    */
   geoadd: [
@@ -568,126 +568,126 @@ export interface Commands<B = string> {
     (key: Arg, longitude: Double, latitude: Double, member: Arg, ...more: Arg[]) => number,
   ];
   /**
-   * Answers the distance between two members. O(1). `GEODIST`
+   * Returns the distance between two members. O(1). `GEODIST`
    * @example db.geodist("towns", "Palermo", "Catania", { km: true });
    */
   geodist: (key: Arg, member1: Arg, member2: Arg, options?: GeodistOptions) => B | null;
   /**
-   * Answers the positions of members as standard geohashes. O(1) for each member. `GEOHASH`
+   * Returns the positions of members as standard geohashes. O(1) for each member. `GEOHASH`
    * @example db.geohash("towns", "Palermo");
    */
   geohash: (key: Arg, ...members: Many[]) => (B | null)[];
   /**
-   * Answers the positions of members. O(1) for each member. `GEOPOS`
+   * Returns the coordinates of members. O(1) for each member. `GEOPOS`
    * @example db.geopos("towns", "Palermo", "nowhere");
    */
   geopos: (key: Arg, ...members: Many[]) => ([number, number] | null)[];
   /**
-   * Answers or stores the members within a distance of a position. O(N + log M) for N members in the square around the circle, M in all. `GEORADIUS`
+   * Returns or stores the members within a distance of a position. O(N + log M) for N members in the square around the circle, M in all. `GEORADIUS`
    * @example db.georadius("towns", 15, 37, 200, "km", { withdist: true });
    */
   georadius: (key: Arg, longitude: Double, latitude: Double, radius: Double, unit: Word<"M" | "KM" | "FT" | "MI">, options?: GeoradiusOptions) => Reply[] | number;
   /**
-   * Answers the members within a distance of a position. O(N + log M) for N members in the square around the circle, M in all. `GEORADIUS_RO`
+   * Returns the members within a distance of a position. O(N + log M) for N members in the square around the circle, M in all. `GEORADIUS_RO`
    * @example db.georadiusRo("towns", 15, 37, 200, "km");
    */
   georadiusRo: (key: Arg, longitude: Double, latitude: Double, radius: Double, unit: Word<"M" | "KM" | "FT" | "MI">, options?: GeoradiusRoOptions) => Reply[];
   /** @deprecated Use {@link georadiusRo}. */
   georadius_ro: Commands<B>["georadiusRo"];
   /**
-   * Answers or stores the members within a distance of a member. O(N + log M) for N members in the square around the circle, M in all. `GEORADIUSBYMEMBER`
+   * Returns or stores the members within a distance of a member. O(N + log M) for N members in the square around the circle, M in all. `GEORADIUSBYMEMBER`
    * @example db.georadiusbymember("towns", "Palermo", 200, "km");
    */
   georadiusbymember: (key: Arg, member: Arg, radius: Double, unit: Word<"M" | "KM" | "FT" | "MI">, options?: GeoradiusbymemberOptions) => Reply[] | number;
   /**
-   * Answers the members within a distance of a member. O(N + log M) for N members in the square around the circle, M in all. `GEORADIUSBYMEMBER_RO`
+   * Returns the members within a distance of a member. O(N + log M) for N members in the square around the circle, M in all. `GEORADIUSBYMEMBER_RO`
    * @example db.georadiusbymemberRo("towns", "Palermo", 10, "km");
    */
   georadiusbymemberRo: (key: Arg, member: Arg, radius: Double, unit: Word<"M" | "KM" | "FT" | "MI">, options?: GeoradiusbymemberRoOptions) => Reply[];
   /** @deprecated Use {@link georadiusbymemberRo}. */
   georadiusbymember_ro: Commands<B>["georadiusbymemberRo"];
   /**
-   * Answers the members in a circle or a box around a member or a position. O(N + log M) for N members in the square around the area, M in all. `GEOSEARCH`
+   * Returns the members in a circle or a box around a member or a position. O(N + log M) for N members in the square around the area, M in all. `GEOSEARCH`
    * @example db.geosearch("towns", { fromlonlat: [15, 37], byradius: [200, "km"], asc: true, withdist: true });
    */
   geosearch: (key: Arg, options: GeosearchOptions) => Reply[];
   /**
-   * Stores the members in a circle or a box around a member or a position, and answers how many they are. O(N + log M) for N members in the square around the area, M in all. `GEOSEARCHSTORE`
+   * Stores the result of a GEOSEARCH and returns its size. O(N + log M) for N members in the square around the area, M in all. `GEOSEARCHSTORE`
    * @example db.geosearchstore("near", "towns", { fromlonlat: [15, 37], byradius: [200, "km"] });
    */
   geosearchstore: (destination: Arg, source: Arg, options: GeosearchstoreOptions) => number;
   /**
-   * Answers the value of a string key. O(1). `GET`
+   * Returns the value of a string key. O(1). `GET`
    * @example db.get("a");
    */
   get: (key: Arg) => B | null;
   /**
-   * Answers one bit of a string; bits past its end are 0. O(1). `GETBIT`
+   * Returns one bit of a string; bits past its end are 0. O(1). `GETBIT`
    * @example db.getbit("a", 7);
    */
   getbit: (key: Arg, offset: Integer) => number;
   /**
-   * Answers the value of a string key and deletes the key. O(1). `GETDEL`
+   * Returns the value of a string key and deletes the key. O(1). `GETDEL`
    * @example db.getdel("a");
    */
   getdel: (key: Arg) => B | null;
   /**
-   * Answers the value of a string key and sets or removes its expiry. O(1). `GETEX`
+   * Returns the value of a string key and sets or removes its TTL. O(1). `GETEX`
    * @example db.getex("a", { ex: 60 });
    */
   getex: (key: Arg, options?: GetexOptions) => B | null;
   /**
-   * Answers the bytes of a string from one position to another, both included; negative ones count from its end. O(N) for the N bytes answered. `GETRANGE`
+   * Returns the bytes of a string between two offsets, inclusive. Negative offsets count from the end. O(N) for the N bytes returned. `GETRANGE`
    * @example db.getrange("a", -5, -1);
    */
   getrange: (key: Arg, start: Integer, end: Integer) => B;
   /**
-   * Sets a key to a string and answers the string it held before. O(1). `GETSET`
+   * Sets a key to a string and returns the previous value. O(1). `GETSET`
    * @example db.getset("a", "new");
    */
   getset: (key: Arg, value: Arg) => B | null;
   /**
-   * Removes fields of a hash, and the hash with its last one. O(1) per field. `HDEL`
+   * Deletes hash fields, and the key if no fields remain. O(1) per field. `HDEL`
    * @example db.hdel("h", "a", "c");
    */
   hdel: (key: Arg, ...fields: Many[]) => number;
   /**
-   * Answers whether a hash has a field. O(1). `HEXISTS`
+   * Returns whether a hash has a field. O(1). `HEXISTS`
    * @example db.hexists("h", "a");
    */
   hexists: (key: Arg, field: Arg) => number;
   /**
-   * Lets fields expire after so many seconds. O(1) per field. `HEXPIRE`
+   * Sets the time to live (TTL) of hash fields in seconds. O(1) per field. `HEXPIRE`
    * @example db.hexpire("h", 60, ["a"]);
    */
   hexpire: (key: Arg, seconds: Integer, fields: Many, options?: HexpireOptions) => number[];
   /**
-   * Lets fields expire at an instant in seconds since 1970. O(1) per field. `HEXPIREAT`
+   * Expires hash fields at a Unix time in seconds. O(1) per field. `HEXPIREAT`
    * @example db.hexpireat("h", 4102444800, ["a"]);
    */
   hexpireat: (key: Arg, unixTimeSeconds: Integer, fields: Many, options?: HexpireatOptions) => number[];
   /**
-   * Answers when fields expire, in seconds since 1970; -1 for never, -2 for no such field. O(1) per field. `HEXPIRETIME`
+   * Returns when hash fields expire, as a Unix time in seconds: -1 if never, -2 if the field is missing. O(1) per field. `HEXPIRETIME`
    * @example db.hexpiretime("h", ["a"]);
    */
   hexpiretime: (key: Arg, fields: Many) => number[];
   /**
-   * Answers the value of a field. O(1). `HGET`
+   * Returns the value of a field. O(1). `HGET`
    * @example db.hget("h", "a");
    */
   hget: (key: Arg, field: Arg) => B | null;
   /**
-   * Answers all fields of a hash with their values. O(N) in the fields. `HGETALL`
+   * Returns all fields of a hash with their values. O(N) in the fields. `HGETALL`
    * @example db.hgetall("h");
    */
   hgetall: (key: Arg) => Record<string, B>;
   /**
-   * Answers the values of fields and removes the fields, and the hash with its last one. O(1) per field. `HGETDEL`
+   * Returns and deletes hash fields, and deletes the key if no fields remain. O(1) per field. `HGETDEL`
    * @example db.hgetdel("h", ["a"]);
    */
   hgetdel: (key: Arg, fields: Many) => (B | null)[];
   /**
-   * Answers the values of fields and sets or takes off their expiry. O(1) per field. `HGETEX`
+   * Returns the values of hash fields and sets or removes their TTL. O(1) per field. `HGETEX`
    * @example db.hgetex("h", ["a"], { ex: 60 });
    */
   hgetex: (key: Arg, fields: Many, options?: HgetexOptions) => (B | null)[];
@@ -702,22 +702,22 @@ export interface Commands<B = string> {
    */
   hincrbyfloat: (key: Arg, field: Arg, increment: Double) => B;
   /**
-   * Answers the names of all fields of a hash. O(N) in the fields. `HKEYS`
+   * Returns the names of all fields of a hash. O(N) in the fields. `HKEYS`
    * @example db.hkeys("h");
    */
   hkeys: (key: Arg) => B[];
   /**
-   * Answers how many fields a hash has. O(1). `HLEN`
+   * Counts the fields of a hash. O(1). `HLEN`
    * @example db.hlen("h");
    */
   hlen: (key: Arg) => number;
   /**
-   * Answers the values of several fields. O(1) per field. `HMGET`
+   * Returns the values of several fields. O(1) per field. `HMGET`
    * @example db.hmget("h", "a", "b");
    */
   hmget: (key: Arg, ...fields: Many[]) => (B | null)[];
   /**
-   * Gives fields of a hash new values. O(1) per field. `HMSET`
+   * Sets hash fields. O(1) per field. `HMSET`
    * @example db.hmset("h", { a: 1, b: 2 });
    */
   hmset: [
@@ -725,32 +725,32 @@ export interface Commands<B = string> {
     (key: Arg, field: Arg, value: Arg, ...more: Arg[]) => "OK",
   ];
   /**
-   * Takes the expiry off fields. O(1) per field. `HPERSIST`
+   * Removes the TTL of hash fields. O(1) per field. `HPERSIST`
    * @example db.hpersist("h", ["a"]);
    */
   hpersist: (key: Arg, fields: Many) => number[];
   /**
-   * Lets fields expire after so many milliseconds. O(1) per field. `HPEXPIRE`
+   * Sets the time to live (TTL) of hash fields in milliseconds. O(1) per field. `HPEXPIRE`
    * @example db.hpexpire("h", 60000, ["a"]);
    */
   hpexpire: (key: Arg, milliseconds: Integer, fields: Many, options?: HpexpireOptions) => number[];
   /**
-   * Lets fields expire at an instant in milliseconds since 1970. O(1) per field. `HPEXPIREAT`
+   * Expires hash fields at a Unix time in milliseconds. O(1) per field. `HPEXPIREAT`
    * @example db.hpexpireat("h", 4102444800000, ["a"]);
    */
   hpexpireat: (key: Arg, unixTimeMilliseconds: Integer, fields: Many, options?: HpexpireatOptions) => number[];
   /**
-   * Answers when fields expire, in milliseconds since 1970; -1 for never, -2 for no such field. O(1) per field. `HPEXPIRETIME`
+   * Returns when hash fields expire, as a Unix time in milliseconds: -1 if never, -2 if the field is missing. O(1) per field. `HPEXPIRETIME`
    * @example db.hpexpiretime("h", ["a"]);
    */
   hpexpiretime: (key: Arg, fields: Many) => number[];
   /**
-   * Answers in how many milliseconds fields expire; -1 for never, -2 for no such field. O(1) per field. `HPTTL`
+   * Returns the TTL of hash fields in milliseconds: -1 if there is none, -2 if the field is missing. O(1) per field. `HPTTL`
    * @example db.hpttl("h", ["a", "b"]);
    */
   hpttl: (key: Arg, fields: Many) => number[];
   /**
-   * Answers fields chosen at random; with a negative count a field may come up more than once. O(N) in the fields answered. `HRANDFIELD`
+   * Returns random hash fields. A negative count allows duplicates. O(N) in the fields returned. `HRANDFIELD`
    * @example db.hrandfield("h", 2, { withvalues: true });
    */
   hrandfield: [
@@ -760,12 +760,12 @@ export interface Commands<B = string> {
     (key: Arg, count: Integer, options: HrandfieldOptions) => B[] | [B, B][],
   ];
   /**
-   * Walks through the fields of a hash, some at a time. O(1) per call, O(N) for a whole walk. `HSCAN`
+   * Iterates over the fields of a hash with a cursor. O(1) per call, O(N) for a full iteration. `HSCAN`
    * @example db.hscan("h", 0, { match: "a*" });
    */
   hscan: (key: Arg, cursor: Arg, options?: HscanOptions) => [B, B[]];
   /**
-   * Gives fields of a hash new values and answers how many fields that created. O(1) per field. `HSET`
+   * Sets hash fields and returns the number of new fields. O(1) per field. `HSET`
    * @example db.hset("h", { a: 1, b: 2 });
    */
   hset: [
@@ -773,92 +773,92 @@ export interface Commands<B = string> {
     (key: Arg, field: Arg, value: Arg, ...more: Arg[]) => number,
   ];
   /**
-   * Gives fields new values and an expiry; on request only if all or none of them are there. O(1) per field. `HSETEX`
+   * Sets hash fields with a TTL, optionally only if all or none of them exist. O(1) per field. `HSETEX`
    * @example db.hsetex("h", { a: 1 }, { ex: 60 });
    */
   hsetex: (key: Arg, data: Readonly<Record<string, Arg>> | readonly { field: Arg; value: Arg }[], options?: HsetexOptions) => number;
   /**
-   * Gives a field of a hash a value if there is no such field. O(1). `HSETNX`
+   * Sets a hash field unless it exists. O(1). `HSETNX`
    * @example db.hsetnx("h", "a", 2);
    */
   hsetnx: (key: Arg, field: Arg, value: Arg) => number;
   /**
-   * Answers the length of a field's value. O(1). `HSTRLEN`
+   * Returns the length of a field's value. O(1). `HSTRLEN`
    * @example db.hstrlen("h", "a");
    */
   hstrlen: (key: Arg, field: Arg) => number;
   /**
-   * Answers in how many seconds fields expire; -1 for never, -2 for no such field. O(1) per field. `HTTL`
+   * Returns the TTL of hash fields in seconds: -1 if there is none, -2 if the field is missing. O(1) per field. `HTTL`
    * @example db.httl("h", ["a"]);
    */
   httl: (key: Arg, fields: Many) => number[];
   /**
-   * Answers the values of all fields of a hash. O(N) in the fields. `HVALS`
+   * Returns the values of all fields of a hash. O(N) in the fields. `HVALS`
    * @example db.hvals("h");
    */
   hvals: (key: Arg) => B[];
   /**
-   * Adds one to a counter, which starts at 0, and answers it. O(1). `INCR`
+   * Increments a counter by one and returns the new value. A missing key counts as 0. O(1). `INCR`
    * @example db.incr("a");
    */
   incr: (key: Arg) => Int;
   /**
-   * Adds an integer to a counter, which starts at 0, and answers it. O(1). `INCRBY`
+   * Increments a counter by an integer and returns the new value. A missing key counts as 0. O(1). `INCRBY`
    * @example db.incrby("a", 5);
    */
   incrby: (key: Arg, increment: Integer) => Int;
   /**
-   * Adds a floating point number to the one a key holds, 0 where there is none, and answers the sum as text. O(1). `INCRBYFLOAT`
+   * Increments a counter by a floating point number and returns the new value. A missing key counts as 0. O(1). `INCRBYFLOAT`
    * @example db.incrbyfloat("a", 0.1);
    */
   incrbyfloat: (key: Arg, increment: Double) => B;
   /**
-   * Answers figures about the server, in sections. O(1). `INFO`
+   * Returns server status and metrics, by section. O(1). `INFO`
    * @example db.info("keyspace");
    */
   info: (...sections: Many[]) => B;
   /**
-   * Answers the names of all keys that match a pattern. O(N) for N keys in the database. `KEYS`
+   * Returns the names of all keys that match a pattern. O(N) for N keys in the database. `KEYS`
    * @example db.keys("t*");
    */
   keys: (pattern: Arg) => B[];
   /**
-   * Answers when the last snapshot was written, in seconds since 1970. O(1). `LASTSAVE`
+   * Returns when the last snapshot was written, as a Unix time in seconds. O(1). `LASTSAVE`
    * @example db.lastsave();
    */
   lastsave: () => number;
   /**
-   * Answers a report on what was slow, for people. O(1). `LATENCY DOCTOR`
+   * Returns a plain-text report on latency. O(1). `LATENCY DOCTOR`
    * @example db.latencyDoctor();
    */
   latencyDoctor: () => B;
   /**
-   * Draws how long an event took over time. O(1). `LATENCY GRAPH`
+   * Draws an event's latency over time. O(1). `LATENCY GRAPH`
    * @example db.latencyGraph("command");
    */
   latencyGraph: (event: Arg) => B;
   /**
-   * Answers how the times of commands are spread: of those that are named, or of all. O(N) where N is the number of commands with times. `LATENCY HISTOGRAM`
+   * Returns the latency distribution of the given commands, or of all commands. O(N) where N is the number of commands with latency samples. `LATENCY HISTOGRAM`
    * @example db.latencyHistogram("set");
    */
   latencyHistogram: (...commands: Many[]) => Record<string, Reply>;
   /**
-   * Answers the times of an event, the oldest first. O(1). `LATENCY HISTORY`
+   * Returns the latency samples of an event, oldest first. O(1). `LATENCY HISTORY`
    * @example db.latencyHistory("command");
    */
   latencyHistory: (event: Arg) => [number, number][];
   /**
-   * Answers the last and the longest time of every event. O(1). `LATENCY LATEST`
+   * Returns the latest and maximum latency of every event. O(1). `LATENCY LATEST`
    * @example db.latencyLatest();
    */
   latencyLatest: () => Reply[];
   /**
-   * Forgets the times of the named events, or of all; answers how many events were forgotten. O(1). `LATENCY RESET`
+   * Clears the samples of the given events, or of all events, and returns the number cleared. O(1). `LATENCY RESET`
    * @example db.latencyReset();
    */
   latencyReset: (...events: Many[]) => number;
   /**
-   * Finds the longest common subsequence of two strings: itself, its length, or where its parts lie. O(N*M) for strings of N and M bytes. `LCS`
+   * Returns the longest common subsequence of two strings, its length or its match positions. O(N*M) for strings of N and M bytes. `LCS`
    * @example db.lcs("a", "b");
    */
   lcs: [
@@ -868,7 +868,7 @@ export interface Commands<B = string> {
     (key1: Arg, key2: Arg, options: LcsOptions) => B | number | Record<string, Reply>,
   ];
   /**
-   * Answers the element at an index; negative indexes count from the tail. O(N) in the list's nodes up to the index, O(1) at both ends. `LINDEX`
+   * Returns the element at an index; negative indexes count from the tail. O(N) in the list's nodes up to the index, O(1) at both ends. `LINDEX`
    * @example db.lindex("l", -1);
    */
   lindex: (key: Arg, index: Integer) => B | null;
@@ -878,27 +878,27 @@ export interface Commands<B = string> {
    */
   linsert: (key: Arg, where: Word<"BEFORE" | "AFTER">, pivot: Arg, element: Arg) => number;
   /**
-   * Answers how many elements a list has. O(1). `LLEN`
+   * Counts the elements of a list. O(1). `LLEN`
    * @example db.llen("l");
    */
   llen: (key: Arg) => number;
   /**
-   * Takes an element from one end of a list and adds it at an end of another, in one step. O(1). `LMOVE`
+   * Atomically moves an element from either end of a list to either end of another. O(1). `LMOVE`
    * @example db.lmove("l", "m", "LEFT", "RIGHT");
    */
   lmove: (source: Arg, destination: Arg, wherefrom: Word<"LEFT" | "RIGHT">, whereto: Word<"LEFT" | "RIGHT">) => B | null;
   /**
-   * Removes and answers elements of the first list that has any. O(N+M) for N keys and M elements answered. `LMPOP`
+   * Removes and returns elements of the first non-empty list. O(N+M) for N keys and M elements returned. `LMPOP`
    * @example db.lmpop(["l"], "LEFT", { count: 2 });
    */
   lmpop: (keys: Many, where: Word<"LEFT" | "RIGHT">, options?: LmpopOptions) => [B, B[]] | null;
   /**
-   * Draws something, and names the version. `LOLWUT`
+   * Returns a drawing and the server version. `LOLWUT`
    * @example db.lolwut();
    */
   lolwut: (options?: LolwutOptions) => B;
   /**
-   * Removes and answers the first element of a list, or as many as asked for. O(N) in the elements answered. `LPOP`
+   * Removes and returns the first element of a list, or the first `count` elements. O(N) in the elements returned. `LPOP`
    * @example db.lpop("l", 2);
    */
   lpop: [
@@ -906,7 +906,7 @@ export interface Commands<B = string> {
     (key: Arg, count: Integer) => B[] | null,
   ];
   /**
-   * Answers where in a list an element stands. O(N) in the elements compared. `LPOS`
+   * Finds the index of an element in a list. O(N) in the elements compared. `LPOS`
    * @example db.lpos("l", "b", { count: 0 });
    */
   lpos: [
@@ -915,7 +915,7 @@ export interface Commands<B = string> {
     (key: Arg, element: Arg, options: LposOptions) => number | null | number[],
   ];
   /**
-   * Adds elements at the head of a list, one after the other, and makes the list if there is none. O(1) per element. `LPUSH`
+   * Adds elements one by one at the head of a list, creating it if needed. O(1) per element. `LPUSH`
    * @example db.lpush("l", "a", "b");
    */
   lpush: (key: Arg, ...elements: Many[]) => number;
@@ -925,12 +925,12 @@ export interface Commands<B = string> {
    */
   lpushx: (key: Arg, ...elements: Many[]) => number;
   /**
-   * Answers the elements between two indexes, both included. O(S+N) with S nodes up to the range and N elements in it. `LRANGE`
+   * Returns the elements between two indexes, inclusive. O(S+N) with S nodes up to the range and N elements in it. `LRANGE`
    * @example db.lrange("l", 0, -1);
    */
   lrange: (key: Arg, start: Integer, stop: Integer) => B[];
   /**
-   * Removes elements that equal a given one: the first `count`, the last `-count`, or with 0 all. O(N) in the list's length. `LREM`
+   * Removes matching elements from a list: the first `count`, the last `-count`, or all if `count` is 0. O(N) in the list's length. `LREM`
    * @example db.lrem("l", 1, "a");
    */
   lrem: (key: Arg, count: Integer, element: Arg) => number;
@@ -940,72 +940,72 @@ export interface Commands<B = string> {
    */
   lset: (key: Arg, index: Integer, element: Arg) => "OK";
   /**
-   * Keeps the elements between two indexes, both included, and removes all others. O(N) in the elements removed. `LTRIM`
+   * Keeps the elements between two indexes, inclusive, and removes all others. O(N) in the elements removed. `LTRIM`
    * @example db.ltrim("l", 0, 1);
    */
   ltrim: (key: Arg, start: Integer, stop: Integer) => "OK";
   /**
-   * Answers a report on memory, for people. O(1). `MEMORY DOCTOR`
+   * Returns a plain-text report on memory usage. O(1). `MEMORY DOCTOR`
    * @example db.memoryDoctor();
    */
   memoryDoctor: () => B;
   /**
-   * Answers the allocator's own figures: it keeps none. O(1). `MEMORY MALLOC-STATS`
+   * Reports that allocator statistics are not supported. O(1). `MEMORY MALLOC-STATS`
    * @example db.memoryMallocStats();
    */
   memoryMallocStats: () => B;
   /**
-   * Frees all that waits to be freed in slices. O(N) where N is the number of items that wait to be freed. `MEMORY PURGE`
+   * Immediately frees memory that is waiting to be freed in the background. O(N) where N is the number of items waiting to be freed. `MEMORY PURGE`
    * @example db.memoryPurge();
    */
   memoryPurge: () => "OK";
   /**
-   * Answers what memory is used for, in bytes and shares. O(N) where N is the number of connections and databases. `MEMORY STATS`
+   * Returns a breakdown of memory usage. O(N) where N is the number of connections and databases. `MEMORY STATS`
    * @example db.memoryStats();
    */
   memoryStats: () => Record<string, Reply>;
   /**
-   * Answers how many bytes a key and its value occupy. O(N) where N is the number of samples. `MEMORY USAGE`
+   * Returns how many bytes a key and its value occupy. O(N) where N is the number of samples. `MEMORY USAGE`
    * @example db.memoryUsage("a");
    */
   memoryUsage: (key: Arg, options?: MemoryUsageOptions) => number | null;
   /**
-   * Answers the values of several keys, null for each that is missing or no string. O(N) for N keys. `MGET`
+   * Returns the values of several keys, with null for each key that is missing or not a string. O(N) for N keys. `MGET`
    * @example db.mget("a", "b", "c");
    */
   mget: (...keys: Many[]) => (B | null)[];
   /**
-   * Moves keys to another server. O(N) where N is the number of keys, and what DUMP, DEL and RESTORE cost. `MIGRATE`
+   * Moves keys to another server. O(N) where N is the number of keys, plus the cost of DUMP, DEL and RESTORE. `MIGRATE`
    * @example db.migrate("127.0.0.1", 7001, "nothing", 0, 1000);
    */
   migrate: (host: Arg, port: Integer, key: Arg, destinationDb: Integer, timeout: Integer, ...args: Many[]) => string;
   /**
-   * Answers the modules that are loaded: none. O(N) where N is the number of loaded modules. `MODULE LIST`
+   * Returns an empty list. Modules are not supported. O(N) where N is the number of loaded modules. `MODULE LIST`
    * @example db.moduleList();
    */
   moduleList: () => Reply;
   /**
-   * Loads a module. O(1). `MODULE LOAD`
+   * Returns an error. Modules are not supported. O(1). `MODULE LOAD`
    * @example db.moduleLoad("search.so");
    */
   moduleLoad: (path: Arg, ...args: Many[]) => Reply;
   /**
-   * Loads a module with parameters. O(1). `MODULE LOADEX`
+   * Returns an error. Modules are not supported. O(1). `MODULE LOADEX`
    * @example db.moduleLoadex("search.so");
    */
   moduleLoadex: (path: Arg, ...args: Many[]) => Reply;
   /**
-   * Unloads a module. O(1). `MODULE UNLOAD`
+   * Returns an error. Modules are not supported. O(1). `MODULE UNLOAD`
    * @example db.moduleUnload("search");
    */
   moduleUnload: (name: Arg) => Reply;
   /**
-   * Moves a key to another database. O(1). `MOVE`
+   * Moves a key to the database with the given number. O(1). `MOVE`
    * @example db.move("a", 1);
    */
   move: (key: Arg, db: Integer) => number;
   /**
-   * Sets several keys to a string each, whatever they held before. O(N) for N keys. `MSET`
+   * Sets several keys to strings, replacing their values. O(N) for N keys. `MSET`
    * @example db.mset({ a: 1, b: 2 });
    */
   mset: [
@@ -1013,12 +1013,12 @@ export interface Commands<B = string> {
     (key: Arg, value: Arg, ...more: Arg[]) => "OK",
   ];
   /**
-   * Sets several keys to a string each, with one expiry; on request only if all or none of them are there. O(N) for N keys. `MSETEX`
+   * Sets several keys to strings with a TTL, optionally only if all or none of them exist. O(N) for N keys. `MSETEX`
    * @example db.msetex({ a: 1, b: 2 }, { ex: 60 });
    */
   msetex: (data: Readonly<Record<string, Arg>> | readonly { key: Arg; value: Arg }[], options?: MsetexOptions) => number;
   /**
-   * Sets several keys to a string each, unless one of them is there already. O(N) for N keys. `MSETNX`
+   * Sets several keys to strings, only if none of them exist. O(N) for N keys. `MSETNX`
    * @example db.msetnx({ a: 2, b: 2 });
    */
   msetnx: [
@@ -1026,107 +1026,107 @@ export interface Commands<B = string> {
     (key: Arg, value: Arg, ...more: Arg[]) => number,
   ];
   /**
-   * Answers how a key's value is represented in memory. O(1). `OBJECT ENCODING`
+   * Returns the in-memory encoding of a key's value. O(1). `OBJECT ENCODING`
    * @example db.objectEncoding("a");
    */
   objectEncoding: (key: Arg) => B | null;
   /**
-   * Answers how often a key is used, on a logarithmic scale, under an LFU policy. O(1). `OBJECT FREQ`
+   * Returns how often a key is used, on a logarithmic scale, under an LFU policy. O(1). `OBJECT FREQ`
    * @example db.objectFreq("a");
    */
   objectFreq: (key: Arg) => number | null;
   /**
-   * Answers for how many seconds a key has not been used. O(1). `OBJECT IDLETIME`
+   * Returns the number of seconds since a key was last accessed. O(1). `OBJECT IDLETIME`
    * @example db.objectIdletime("a");
    */
   objectIdletime: (key: Arg) => number | null;
   /**
-   * Answers how many references to a key's value there are. O(1). `OBJECT REFCOUNT`
+   * Returns the reference count of a key's value. O(1). `OBJECT REFCOUNT`
    * @example db.objectRefcount("a");
    */
   objectRefcount: (key: Arg) => number | null;
   /**
-   * Takes the expiry off a key. O(1). `PERSIST`
+   * Removes the TTL of a key. O(1). `PERSIST`
    * @example db.persist("a");
    */
   persist: (key: Arg) => number;
   /**
-   * Lets a key expire after so many milliseconds. O(1). `PEXPIRE`
+   * Sets the time to live (TTL) of a key in milliseconds. O(1). `PEXPIRE`
    * @example db.pexpire("a", 60000);
    */
   pexpire: (key: Arg, milliseconds: Integer, options?: PexpireOptions) => number;
   /**
-   * Lets a key expire at an instant in milliseconds since 1970. O(1). `PEXPIREAT`
+   * Expires a key at a Unix time in milliseconds. O(1). `PEXPIREAT`
    * @example db.pexpireat("a", 4102444800000);
    */
   pexpireat: (key: Arg, unixTimeMilliseconds: Integer, options?: PexpireatOptions) => number;
   /**
-   * Answers when a key expires, in milliseconds since 1970; -1 for never, -2 for no such key. O(1). `PEXPIRETIME`
+   * Returns when a key expires, as a Unix time in milliseconds: -1 if never, -2 if the key is missing. O(1). `PEXPIRETIME`
    * @example db.pexpiretime("a");
    */
   pexpiretime: (key: Arg) => number;
   /**
-   * Adds elements to a HyperLogLog, which is created when missing, and tells whether its estimate may have changed. O(1) for each element. `PFADD`
+   * Adds elements to a HyperLogLog, creating it if needed, and returns whether its estimate may have changed. O(1) for each element. `PFADD`
    * @example db.pfadd("visitors", "ann", "bob");
    */
   pfadd: (key: Arg, ...elements: Many[]) => number;
   /**
-   * Estimates how many different elements were added to one or any of several HyperLogLogs. O(1) with a small constant, O(N) with a large one for N keys. `PFCOUNT`
+   * Estimates the number of distinct elements in the union of HyperLogLogs. O(1) with a small constant, O(N) with a large one for N keys. `PFCOUNT`
    * @example db.pfcount("visitors");
    */
   pfcount: (...keys: Many[]) => number;
   /**
-   * Makes a HyperLogLog the union of itself and others. O(N) with a large constant for N keys. `PFMERGE`
+   * Merges HyperLogLogs into the destination key. O(N) with a large constant for N keys. `PFMERGE`
    * @example db.pfmerge("r", "p", "q");
    */
   pfmerge: (destkey: Arg, ...sourcekeys: Many[]) => "OK";
   /**
-   * Answers PONG, or the given message. O(1). `PING`
+   * Returns PONG, or the given message. O(1). `PING`
    * @example db.ping();
    */
   ping: (message?: Arg) => string | B;
   /**
-   * Sets a key to a string that expires in so many milliseconds. O(1). `PSETEX`
+   * Sets a key to a string with a TTL in milliseconds. O(1). `PSETEX`
    * @example db.psetex("a", 60000, 1);
    */
   psetex: (key: Arg, milliseconds: Integer, value: Arg) => "OK";
   /**
-   * Answers in how many milliseconds a key expires; -1 for never, -2 for no such key. O(1). `PTTL`
+   * Returns the TTL of a key in milliseconds: -1 if there is none, -2 if the key is missing. O(1). `PTTL`
    * @example db.pttl("a");
    */
   pttl: (key: Arg) => number;
   /**
-   * Sends a message to everybody who listens to a channel, and answers how many received it. O(N+M) where N is the number of receivers and M the number of patterns anybody listens to. `PUBLISH`
+   * Publishes a message to a channel and returns the number of receivers. O(N+M) where N is the number of receivers and M the number of subscribed patterns. `PUBLISH`
    * @example db.publish("news", "hello");
    */
   publish: (channel: Arg, message: Arg) => number;
   /**
-   * Lists the channels that somebody listens to by name. O(N) where N is the number of channels. `PUBSUB CHANNELS`
+   * Lists the channels that have subscribers, excluding pattern subscriptions. O(N) where N is the number of channels. `PUBSUB CHANNELS`
    * @example db.pubsubChannels();
    */
   pubsubChannels: (pattern?: Arg) => B[];
   /**
-   * Counts the distinct patterns that anybody listens to. O(1). `PUBSUB NUMPAT`
+   * Counts the distinct patterns that have subscribers. O(1). `PUBSUB NUMPAT`
    * @example db.pubsubNumpat();
    */
   pubsubNumpat: () => number;
   /**
-   * Counts, for each of the given channels, who listens to it by name. O(N) where N is the number of given channels. `PUBSUB NUMSUB`
+   * Counts the subscribers of each channel, excluding pattern subscriptions. O(N) where N is the number of given channels. `PUBSUB NUMSUB`
    * @example db.pubsubNumsub("news");
    */
   pubsubNumsub: (...channels: Many[]) => Reply[];
   /**
-   * Lists the shard channels that somebody listens to. O(N) where N is the number of shard channels. `PUBSUB SHARDCHANNELS`
+   * Lists the shard channels that have subscribers. O(N) where N is the number of shard channels. `PUBSUB SHARDCHANNELS`
    * @example db.pubsubShardchannels();
    */
   pubsubShardchannels: (pattern?: Arg) => B[];
   /**
-   * Counts, for each of the given shard channels, who listens to it. O(N) where N is the number of given shard channels. `PUBSUB SHARDNUMSUB`
+   * Counts the subscribers of each shard channel. O(N) where N is the number of given shard channels. `PUBSUB SHARDNUMSUB`
    * @example db.pubsubShardnumsub("news");
    */
   pubsubShardnumsub: (...shardchannels: Many[]) => Reply[];
   /**
-   * Answers the name of a key chosen at random. O(1). `RANDOMKEY`
+   * Returns the name of a key chosen at random. O(1). `RANDOMKEY`
    * @example db.randomkey();
    */
   randomkey: () => B | null;
@@ -1136,37 +1136,37 @@ export interface Commands<B = string> {
    */
   readonly: () => Reply;
   /**
-   * Ends what READONLY allowed. O(1). `READWRITE`
+   * Turns off READONLY mode for this connection. O(1). `READWRITE`
    * @example db.readwrite();
    */
   readwrite: () => Reply;
   /**
-   * Renames a key and replaces what the new name held. O(1). `RENAME`
+   * Renames a key, replacing any key with the new name. O(1). `RENAME`
    * @example db.rename("a", "b");
    */
   rename: (key: Arg, newkey: Arg) => "OK";
   /**
-   * Renames a key if the new name is free. O(1). `RENAMENX`
+   * Renames a key unless the new name exists. O(1). `RENAMENX`
    * @example db.renamenx("a", "b");
    */
   renamenx: (key: Arg, newkey: Arg) => number;
   /**
-   * Follows another server, or ends that. O(1). `REPLICAOF`
+   * Starts or stops replicating another server. O(1). `REPLICAOF`
    * @example db.replicaof("NO", "ONE");
    */
   replicaof: (...args: Many[]) => string;
   /**
-   * Makes a key from a value in Redis' serialized form. O(N) for N bytes of the value, O(N*log(M)) for a sorted set of M members. `RESTORE`
+   * Creates a key from a DUMP payload. O(N) for N bytes of the value, O(N*log(M)) for a sorted set of M members. `RESTORE`
    * @example db.restore("copy", 0, db.dump("a")!);
    */
   restore: (key: Arg, ttl: Integer, serializedValue: Arg, options?: RestoreOptions) => "OK";
   /**
-   * Tells the server's part in replication, and how far it is. O(1). `ROLE`
+   * Returns the server's replication role and offset. O(1). `ROLE`
    * @example db.role();
    */
   role: () => Reply[];
   /**
-   * Removes and answers the last element of a list, or as many as asked for. O(N) in the elements answered. `RPOP`
+   * Removes and returns the last element of a list, or the last `count` elements. O(N) in the elements returned. `RPOP`
    * @example db.rpop("l");
    */
   rpop: [
@@ -1174,12 +1174,12 @@ export interface Commands<B = string> {
     (key: Arg, count: Integer) => B[] | null,
   ];
   /**
-   * Takes the last element of a list and adds it at the head of another, in one step. O(1). `RPOPLPUSH`
+   * Atomically moves the last element of a list to the head of another. O(1). `RPOPLPUSH`
    * @example db.rpoplpush("l", "m");
    */
   rpoplpush: (source: Arg, destination: Arg) => B | null;
   /**
-   * Adds elements at the tail of a list and makes the list if there is none. O(1) per element. `RPUSH`
+   * Adds elements at the tail of a list, creating it if needed. O(1) per element. `RPUSH`
    * @example db.rpush("l", "a", "b");
    */
   rpush: (key: Arg, ...elements: Many[]) => number;
@@ -1189,57 +1189,57 @@ export interface Commands<B = string> {
    */
   rpushx: (key: Arg, ...elements: Many[]) => number;
   /**
-   * Adds members to a set, which is created when missing. O(1) for each member. `SADD`
+   * Adds members to a set, creating it if needed. O(1) for each member. `SADD`
    * @example db.sadd("s", "a", "b", "a");
    */
   sadd: (key: Arg, ...members: Many[]) => number;
   /**
-   * Iterates over the names of the database's keys. O(1) for each call, O(N) for a whole iteration over N keys. `SCAN`
+   * Iterates over the keys of the database with a cursor. O(1) for each call, O(N) for a full iteration over N keys. `SCAN`
    * @example db.scan(0, { match: "a*" });
    */
   scan: (cursor: Arg, options?: ScanOptions) => [B, B[]];
   /**
-   * Answers the number of members of a set. O(1). `SCARD`
+   * Counts the members of a set. O(1). `SCARD`
    * @example db.scard("s");
    */
   scard: (key: Arg) => number;
   /**
-   * Answers which scripts the server has. O(N) with N being the number of scripts to check (so checking a single script is an O(1) operation). `SCRIPT EXISTS`
+   * Returns whether each script is cached. O(N) with N being the number of scripts to check (so checking a single script is an O(1) operation). `SCRIPT EXISTS`
    * @example db.scriptExists("e0e1f9fabfc9d4800c877a703b823ac0578ff8db");
    */
   scriptExists: (...sha1s: Many[]) => number[];
   /**
-   * Forgets all scripts. O(N) with N being the number of scripts in cache. `SCRIPT FLUSH`
+   * Clears the script cache. O(N) with N being the number of scripts in cache. `SCRIPT FLUSH`
    * @example db.scriptFlush();
    */
   scriptFlush: (options?: ScriptFlushOptions) => "OK";
   /**
-   * Ends the script that runs, unless it has written. O(1). `SCRIPT KILL`
+   * Stops the running script, unless it has written data. O(1). `SCRIPT KILL`
    * @example db.scriptKill();
    */
   scriptKill: () => "OK";
   /**
-   * Keeps a script without running it; answers the SHA-1 of its text. O(N) with N being the length in bytes of the script body. `SCRIPT LOAD`
+   * Caches a script without running it and returns its SHA-1 hash. O(N) with N being the length in bytes of the script body. `SCRIPT LOAD`
    * @example db.scriptLoad("return 1");
    */
   scriptLoad: (script: Arg) => B;
   /**
-   * Answers the members of the first set that none of the others has. O(N*M) for M sets and N members of the first. `SDIFF`
+   * Returns the difference between the first set and the others. O(N*M) for M sets and N members of the first. `SDIFF`
    * @example db.sdiff("s", "t");
    */
   sdiff: (...keys: Many[]) => B[];
   /**
-   * Stores the members of the first set that none of the others has in a key and answers how many. O(N*M) for M sets and N members of the first. `SDIFFSTORE`
+   * Stores the difference between the first set and the others and returns its size. O(N*M) for M sets and N members of the first. `SDIFFSTORE`
    * @example db.sdiffstore("u", "s", "t");
    */
   sdiffstore: (destination: Arg, ...keys: Many[]) => number;
   /**
-   * Chooses the database that the connection works on. O(1). `SELECT`
+   * Selects the connection's database. O(1). `SELECT`
    * @example db.select(1);
    */
   select: (index: Integer) => "OK";
   /**
-   * Sets a key to a string, whatever it held before; on request only if it is there or is not or holds what is expected, and with an expiry. O(1). `SET`
+   * Sets a key to a string, replacing any value. Options add a TTL or make the write conditional. O(1). `SET`
    * @example db.set("a", "hello", { ex: 60, nx: true });
    */
   set: [
@@ -1248,82 +1248,82 @@ export interface Commands<B = string> {
     (key: Arg, value: Arg, options: SetOptions) => "OK" | null | B,
   ];
   /**
-   * Sets or clears one bit of a string, which grows to hold it, and answers what the bit was. O(1). `SETBIT`
+   * Sets or clears one bit of a string, growing it if needed, and returns the previous bit. O(1). `SETBIT`
    * @example db.setbit("a", 7, 1);
    */
   setbit: (key: Arg, offset: Integer, value: Integer) => number;
   /**
-   * Sets a key to a string that expires in so many seconds. O(1). `SETEX`
+   * Sets a key to a string with a TTL in seconds. O(1). `SETEX`
    * @example db.setex("a", 60, "hello");
    */
   setex: (key: Arg, seconds: Integer, value: Arg) => "OK";
   /**
-   * Sets a key to a string unless it is there already. O(1). `SETNX`
+   * Sets a key to a string unless it exists. O(1). `SETNX`
    * @example db.setnx("a", 1);
    */
   setnx: (key: Arg, value: Arg) => number;
   /**
-   * Writes bytes into a string at an offset, with zeros up to there where it is shorter; answers its length. O(N) for the N bytes written, and for the zeros in front of them. `SETRANGE`
+   * Overwrites a string from an offset, padding with zero bytes if needed, and returns the new length. O(N) for the N bytes written, and for any zero padding. `SETRANGE`
    * @example db.setrange("a", 6, "redis");
    */
   setrange: (key: Arg, offset: Integer, value: Arg) => number;
   /**
-   * Answers the members that several sets have in common. O(N*M) for M sets and N members of the smallest. `SINTER`
+   * Returns the intersection of the given sets. O(N*M) for M sets and N members of the smallest. `SINTER`
    * @example db.sinter("s", "t");
    */
   sinter: (...keys: Many[]) => B[];
   /**
-   * Answers how many members several sets have in common. O(N*M) for M sets and N members of the smallest. `SINTERCARD`
+   * Returns the size of the intersection of the given sets. O(N*M) for M sets and N members of the smallest. `SINTERCARD`
    * @example db.sintercard(["s", "t"]);
    */
   sintercard: (keys: Many, options?: SintercardOptions) => number;
   /**
-   * Stores the members that several sets have in common in a key and answers how many. O(N*M) for M sets and N members of the smallest. `SINTERSTORE`
+   * Stores the intersection of the given sets and returns its size. O(N*M) for M sets and N members of the smallest. `SINTERSTORE`
    * @example db.sinterstore("u", "s", "t");
    */
   sinterstore: (destination: Arg, ...keys: Many[]) => number;
   /**
-   * Tells whether a value is a member of a set. O(1). `SISMEMBER`
+   * Returns whether a value is a member of a set. O(1). `SISMEMBER`
    * @example db.sismember("s", "a");
    */
   sismember: (key: Arg, member: Arg) => number;
   /**
-   * Follows another server, or ends that; the older name of REPLICAOF. O(1). `SLAVEOF`
+   * Alias of REPLICAOF. O(1). `SLAVEOF`
    * @example db.slaveof("NO", "ONE");
    */
   slaveof: (...args: Many[]) => string;
   /**
-   * Answers the last commands that took long, the latest first. O(N) where N is the number of entries answered. `SLOWLOG GET`
+   * Returns recent slow commands, newest first. O(N) where N is the number of entries returned. `SLOWLOG GET`
    * @example db.slowlogGet();
    */
   slowlogGet: (count?: Integer) => Reply[];
   /**
-   * Answers how many commands the log holds. O(1). `SLOWLOG LEN`
+   * Counts the entries of the slow log. O(1). `SLOWLOG LEN`
    * @example db.slowlogLen();
    */
   slowlogLen: () => number;
   /**
-   * Forgets the commands that took long. O(N) where N is the number of entries in the log. `SLOWLOG RESET`
+   * Clears the slow log. O(N) where N is the number of entries in the log. `SLOWLOG RESET`
    * @example db.slowlogReset();
    */
   slowlogReset: () => "OK";
   /**
-   * Answers all members of a set. O(N) for N members. `SMEMBERS`
+   * Lists the members of a set. O(N) for N members. `SMEMBERS`
    * @example db.smembers("s");
    */
   smembers: (key: Arg) => B[];
   /**
-   * Tells of each of several values whether it is a member of a set. O(1) for each member. `SMISMEMBER`
+   * Returns whether each value is a member of a set. O(1) for each member. `SMISMEMBER`
    * @example db.smismember("s", "a", "b");
    */
   smismember: (key: Arg, ...members: Many[]) => number[];
   /**
-   * Moves a member from one set to another. O(1). `SMOVE`
+   * Atomically moves a member to another set. O(1). `SMOVE`
    * @example db.smove("s", "t", "a");
    */
   smove: (source: Arg, destination: Arg, member: Arg) => number;
   /**
-   * Answers or stores the elements of a list, set or sorted set in sorted order. O(N+M*log(M)) for N elements of which M are answered; O(N) when they are not sorted. `SORT`
+   * Returns or stores the elements of a list, set or sorted set in sorted order. O(N+M*log(M)) for N elements of which M are returned; O(N) when they are not sorted. `SORT`
    * @example db.sort("l", { desc: true });
    */
   sort: [
@@ -1332,14 +1332,14 @@ export interface Commands<B = string> {
     (key: Arg, options: SortOptions) => (B | null)[] | number,
   ];
   /**
-   * Answers the elements of a list, set or sorted set in sorted order. O(N+M*log(M)) for N elements of which M are answered; O(N) when they are not sorted. `SORT_RO`
+   * Returns the elements of a list, set or sorted set in sorted order. O(N+M*log(M)) for N elements of which M are returned; O(N) when they are not sorted. `SORT_RO`
    * @example db.sortRo("l", { alpha: true });
    */
   sortRo: (key: Arg, options?: SortRoOptions) => (B | null)[];
   /** @deprecated Use {@link sortRo}. */
   sort_ro: Commands<B>["sortRo"];
   /**
-   * Takes one or several members, chosen at random, out of a set and answers them. O(1); with a count O(N) for N members popped. `SPOP`
+   * Removes and returns random members of a set. O(1); with a count O(N) for N members popped. `SPOP`
    * @example db.spop("s");
    */
   spop: [
@@ -1347,12 +1347,12 @@ export interface Commands<B = string> {
     (key: Arg, count: Integer) => B[],
   ];
   /**
-   * Sends a message to everybody who listens to a shard channel, and answers how many received it. O(N) where N is the number of receivers. `SPUBLISH`
+   * Publishes a message to a shard channel and returns the number of receivers. O(N) where N is the number of receivers. `SPUBLISH`
    * @example db.spublish("news", "hello");
    */
   spublish: (shardchannel: Arg, message: Arg) => number;
   /**
-   * Answers one or several members of a set, chosen at random; a negative count allows repetition. O(1); with a count O(N) for N members answered. `SRANDMEMBER`
+   * Returns random members of a set. A negative count allows duplicates. O(1); with a count O(N) for N members returned. `SRANDMEMBER`
    * @example db.srandmember("s");
    */
   srandmember: [
@@ -1365,82 +1365,82 @@ export interface Commands<B = string> {
    */
   srem: (key: Arg, ...members: Many[]) => number;
   /**
-   * Iterates over the members of a set. O(1) for each call, O(N) for a whole iteration over N members. `SSCAN`
+   * Iterates over the members of a set with a cursor. O(1) for each call, O(N) for a full iteration over N members. `SSCAN`
    * @example db.sscan("s", 0);
    */
   sscan: (key: Arg, cursor: Arg, options?: SscanOptions) => [B, B[]];
   /**
-   * Answers the length of a string in bytes, 0 where there is no key. O(1). `STRLEN`
+   * Returns the length of a string in bytes, or 0 if the key is missing. O(1). `STRLEN`
    * @example db.strlen("a");
    */
   strlen: (key: Arg) => number;
   /**
-   * The old name of GETRANGE. O(N) for the N bytes answered. `SUBSTR`
+   * Alias of GETRANGE. O(N) for the N bytes returned. `SUBSTR`
    * @example db.substr("a", 0, 1);
    */
   substr: (key: Arg, start: Integer, end: Integer) => B;
   /**
-   * Answers the members of any of several sets. O(N) for N members in all sets. `SUNION`
+   * Returns the union of the given sets. O(N) for N members in all sets. `SUNION`
    * @example db.sunion("s", "t");
    */
   sunion: (...keys: Many[]) => B[];
   /**
-   * Stores the members of any of several sets in a key and answers how many. O(N) for N members in all sets. `SUNIONSTORE`
+   * Stores the union of the given sets and returns its size. O(N) for N members in all sets. `SUNIONSTORE`
    * @example db.sunionstore("u", "s", "t");
    */
   sunionstore: (destination: Arg, ...keys: Many[]) => number;
   /**
-   * Exchanges two databases. O(N) for N watched or waited-for keys. `SWAPDB`
+   * Exchanges two databases. O(N) for N keys that clients watch or block on. `SWAPDB`
    * @example db.swapdb(0, 1);
    */
   swapdb: (index1: Integer, index2: Integer) => "OK";
   /**
-   * Answers the time: seconds since 1970, and microseconds of the second. O(1). `TIME`
+   * Returns the current Unix time as seconds and microseconds. O(1). `TIME`
    * @example db.time();
    */
   time: () => [B, B];
   /**
-   * Marks keys as used now and counts those that exist. O(N) for N keys. `TOUCH`
+   * Updates the last access time of keys and counts those that exist. O(N) for N keys. `TOUCH`
    * @example db.touch("a", "b", "c");
    */
   touch: (...keys: Many[]) => number;
   /**
-   * Answers in how many seconds a key expires; -1 for never, -2 for no such key. O(1). `TTL`
+   * Returns the TTL of a key in seconds: -1 if there is none, -2 if the key is missing. O(1). `TTL`
    * @example db.ttl("a");
    */
   ttl: (key: Arg) => number;
   /**
-   * Answers the type of the value that a key holds. O(1). `TYPE`
+   * Returns the type of the value that a key holds. O(1). `TYPE`
    * @example db.type("l");
    */
   type: (key: Arg) => string;
   /**
-   * Deletes keys and gives their memory back later. O(N) for N keys; memory is given back in slices. `UNLINK`
+   * Deletes keys and frees their memory in the background. O(N) for N keys; memory is freed incrementally. `UNLINK`
    * @example db.unlink("a");
    */
   unlink: (...keys: Many[]) => number;
   /**
-   * Forgets the watched keys. O(1). `UNWATCH`
+   * Unwatches all keys. O(1). `UNWATCH`
    * @example db.unwatch();
    */
   unwatch: () => "OK";
   /**
-   * Makes the next EXEC depend on the given keys staying as they are. O(1) for every key. `WATCH`
+   * Aborts the next EXEC if any of the given keys is modified. O(1) for every key. `WATCH`
    * @example db.watch("a");
    */
   watch: (...keys: Many[]) => "OK";
   /**
-   * Takes entries off a group's list of what is pending, as done with, and counts those that were on it. O(log N) for each id, N being what is pending. `XACK`
+   * Acknowledges pending entries of a consumer group and returns the number acknowledged. O(log N) for each id, N being the pending entries. `XACK`
    * @example db.xack("x", "g", "1-0");
    */
   xack: (key: Arg, group: Arg, ...ids: Many[]) => number;
   /**
-   * Takes entries off a group's list of what is pending and deletes them, as far as other groups let go of them. O(1) for each id. `XACKDEL`
+   * Acknowledges and deletes stream entries. Options control how references from other groups are handled. O(1) for each id. `XACKDEL`
    * @example db.xackdel("x", "g", ["1-0"]);
    */
   xackdel: (key: Arg, group: Arg, ids: Many, options?: XackdelOptions) => number[];
   /**
-   * Adds an entry of fields and values to a stream, under a new id, and trims the stream where asked to. O(1), and O(N) for N entries trimmed. `XADD`
+   * Appends an entry to a stream and optionally trims the stream. O(1), and O(N) for N entries trimmed. `XADD`
    * @example db.xadd("x", "1-*", { name: "ann" });
    */
   xadd: [
@@ -1449,47 +1449,47 @@ export interface Commands<B = string> {
     (key: Arg, id: Arg, field: Arg, value: Arg, ...more: Arg[]) => B,
   ];
   /**
-   * Hands a consumer what others have left pending for too long, from an id on, as much as COUNT says. O(1) for a small COUNT. `XAUTOCLAIM`
+   * Scans for idle pending entries and transfers them to a consumer. O(1) for a small COUNT. `XAUTOCLAIM`
    * @example db.xautoclaim("x", "g", "bob", 0, 0);
    */
   xautoclaim: (key: Arg, group: Arg, consumer: Arg, minIdleTime: Arg, start: Arg, options?: XautoclaimOptions) => [B, ([B, B[]] | B)[], B[]];
   /**
-   * Hands a consumer these entries, where others have left them pending for too long. O(log N) for each id, N being what is pending. `XCLAIM`
+   * Transfers the given pending entries to a consumer if they have been idle long enough. O(log N) for each id, N being the pending entries. `XCLAIM`
    * @example db.xclaim("x", "g", "bob", 0, ["1-0"], { justid: true });
    */
   xclaim: (key: Arg, group: Arg, consumer: Arg, minIdleTime: Arg, ids: Many, options?: XclaimOptions) => ([B, B[]] | B)[];
   /**
-   * Deletes entries and counts those that were there. O(1) for each id. `XDEL`
+   * Deletes stream entries and returns the number deleted. O(1) for each id. `XDEL`
    * @example db.xdel("x", "1-0");
    */
   xdel: (key: Arg, ...ids: Many[]) => number;
   /**
-   * Deletes entries, and says of each whether it went: groups may keep what they hold, lose it, or hold the entry. O(1) for each id. `XDELEX`
+   * Deletes stream entries and returns a status for each. Options control how references from groups are handled. O(1) for each id. `XDELEX`
    * @example db.xdelex("x", ["1-0"]);
    */
   xdelex: (key: Arg, ids: Many, options?: XdelexOptions) => number[];
   /**
-   * Makes a group that is given the entries after an id; `$` is the last one. O(1). `XGROUP CREATE`
+   * Creates a consumer group that reads the entries after an ID. `$` means the last ID. O(1). `XGROUP CREATE`
    * @example db.xgroupCreate("x", "g", "$", { mkstream: true });
    */
   xgroupCreate: (key: Arg, group: Arg, idSelector: Arg, options?: XgroupCreateOptions) => "OK";
   /**
-   * Makes a consumer in a group. O(1). `XGROUP CREATECONSUMER`
+   * Adds a consumer to a group. O(1). `XGROUP CREATECONSUMER`
    * @example db.xgroupCreateconsumer("x", "g", "ann");
    */
   xgroupCreateconsumer: (key: Arg, group: Arg, consumer: Arg) => number;
   /**
-   * Deletes a consumer with what it has pending, and counts that. O(N) for N entries that it has pending. `XGROUP DELCONSUMER`
+   * Deletes a consumer and returns the number of pending entries it had. O(N) for N pending entries. `XGROUP DELCONSUMER`
    * @example db.xgroupDelconsumer("x", "g", "ann");
    */
   xgroupDelconsumer: (key: Arg, group: Arg, consumer: Arg) => number;
   /**
-   * Deletes a group with all that is pending in it. O(N) for N entries that are pending. `XGROUP DESTROY`
+   * Deletes a consumer group and its list of pending entries. O(N) for N pending entries. `XGROUP DESTROY`
    * @example db.xgroupDestroy("x", "g");
    */
   xgroupDestroy: (key: Arg, group: Arg) => number;
   /**
-   * Sets the id after which a group is given entries. O(1). `XGROUP SETID`
+   * Sets the ID after which a consumer group reads entries. O(1). `XGROUP SETID`
    * @example db.xgroupSetid("x", "g", 0);
    */
   xgroupSetid: (key: Arg, group: Arg, idSelector: Arg, options?: XgroupSetidOptions) => "OK";
@@ -1504,17 +1504,17 @@ export interface Commands<B = string> {
    */
   xinfoGroups: (key: Arg) => Record<string, Reply>[];
   /**
-   * Tells about a stream: its counters, its ends, and in full its entries, groups and what is pending. O(N) for N nodes of a hundred entries. `XINFO STREAM`
+   * Describes a stream. FULL includes its entries, groups and pending entries. O(N) for N nodes of a hundred entries. `XINFO STREAM`
    * @example db.xinfoStream("x");
    */
   xinfoStream: (key: Arg, options?: XinfoStreamOptions) => Record<string, Reply>;
   /**
-   * Counts the entries. O(1). `XLEN`
+   * Counts the entries of a stream. O(1). `XLEN`
    * @example db.xlen("x");
    */
   xlen: (key: Arg) => number;
   /**
-   * Tells what is pending in a group: in short, or entry by entry. O(N) for N consumers in short, else for N entries looked at. `XPENDING`
+   * Summarizes or lists the pending entries of a consumer group. O(N) for N consumers in the summary form, otherwise for N entries scanned. `XPENDING`
    * @example db.xpending("x", "g");
    */
   xpending: [
@@ -1522,37 +1522,37 @@ export interface Commands<B = string> {
     (key: Arg, group: Arg, start: Arg, end: Arg, count: Integer, consumer?: Arg, options?: XpendingOptions) => [B, B, number, number][],
   ];
   /**
-   * Answers the entries between two ids. O(N) for N entries answered. `XRANGE`
+   * Returns the stream entries between two IDs. O(N) for N entries returned. `XRANGE`
    * @example db.xrange("x", "-", "+");
    */
   xrange: (key: Arg, start: Arg, end: Arg, options?: XrangeOptions) => [B, B[]][] | null;
   /**
-   * Answers the entries of several streams after an id each, and waits for one where asked to. O(N) for N entries answered. `XREAD`
+   * Reads the entries after a given ID from each stream, optionally blocking until one arrives. O(N) for N entries returned. `XREAD`
    * @example db.xread({ x: 0 }, { count: 1 });
    */
   xread: (streams: Readonly<Record<string, Arg>> | readonly { key: Arg; id: Arg }[], options?: XreadOptions) => Record<string, [B, B[]][]> | null;
   /**
-   * Answers entries as a consumer of a group: new ones, which are pending then, or those it has pending. O(N log M) for N entries answered, M being what is pending. `XREADGROUP`
+   * Reads new or pending entries as a consumer in a group, optionally blocking until one arrives. O(N log M) for N entries returned, M being the pending entries. `XREADGROUP`
    * @example db.xreadgroup("g", "ann", { x: ">" });
    */
   xreadgroup: (group: Arg, consumer: Arg, streams: Readonly<Record<string, Arg>> | readonly { key: Arg; id: Arg }[], options?: XreadgroupOptions) => Record<string, [B, B[] | null][]> | null;
   /**
-   * Answers the entries between two ids, last one first. O(N) for N entries answered. `XREVRANGE`
+   * Returns the stream entries between two IDs, newest first. O(N) for N entries returned. `XREVRANGE`
    * @example db.xrevrange("x", "+", "-", { count: 1 });
    */
   xrevrange: (key: Arg, end: Arg, start: Arg, options?: XrevrangeOptions) => [B, B[]][] | null;
   /**
-   * Sets the id after which a stream's next one must come, and the counters kept beside it. O(1). `XSETID`
+   * Sets the last ID and the counters of a stream. O(1). `XSETID`
    * @example db.xsetid("x", "5-0");
    */
   xsetid: (key: Arg, lastId: Arg, options?: XsetidOptions) => "OK";
   /**
-   * Deletes the oldest entries beyond a number, or before an id, and counts them. O(N) for N entries deleted. `XTRIM`
+   * Trims a stream to a maximum length or minimum ID and returns the number of entries deleted. O(N) for N entries deleted. `XTRIM`
    * @example db.xtrim("x", { maxlen: 1 });
    */
   xtrim: (key: Arg, options: XtrimOptions) => number;
   /**
-   * Gives members their scores, adding those that are new; conditions and INCR narrow or turn that. O(log N) for each member. `ZADD`
+   * Sets or increments the scores of sorted set members, adding new members as needed. O(log N) for each member. `ZADD`
    * @example db.zadd("board", [{ score: 3, member: "ann" }, { score: 5, member: "bob" }]);
    */
   zadd: [
@@ -1562,7 +1562,7 @@ export interface Commands<B = string> {
     (key: Arg, score: Double, member: Arg, ...more: Arg[]) => number,
   ];
   /**
-   * Counts the members. O(1). `ZCARD`
+   * Counts the members of a sorted set. O(1). `ZCARD`
    * @example db.zcard("board");
    */
   zcard: (key: Arg) => number;
@@ -1572,7 +1572,7 @@ export interface Commands<B = string> {
    */
   zcount: (key: Arg, min: Double, max: Double) => number;
   /**
-   * Answers the entries of the first set whose members are in none of the others. O(N K + M log M), N being the members of the first of K inputs, M those in the reply. `ZDIFF`
+   * Returns the difference between the first sorted set and the others. O(N K + M log M), N being the members of the first of K inputs, M those in the reply. `ZDIFF`
    * @example db.zdiff(["z", "y"], { withscores: true });
    */
   zdiff: [
@@ -1581,7 +1581,7 @@ export interface Commands<B = string> {
     (keys: Many, options: ZdiffOptions) => B[] | [B, number][],
   ];
   /**
-   * Stores the entries of the first set whose members are in none of the others. O(N K + M log M), N being the members of the first of K inputs, M those stored. `ZDIFFSTORE`
+   * Stores the difference between the first sorted set and the others. O(N K + M log M), N being the members of the first of K inputs, M those stored. `ZDIFFSTORE`
    * @example db.zdiffstore("x", ["z", "y"]);
    */
   zdiffstore: (destination: Arg, keys: Many) => number;
@@ -1591,7 +1591,7 @@ export interface Commands<B = string> {
    */
   zincrby: (key: Arg, increment: Integer, member: Arg) => number;
   /**
-   * Answers the members that several sets share, their scores put together. O(N K + M log M), N being the members of the smallest of K inputs, M those in the reply. `ZINTER`
+   * Returns the intersection of sorted sets, aggregating their scores. O(N K + M log M), N being the members of the smallest of K inputs, M those in the reply. `ZINTER`
    * @example db.zinter(["z", "y"], { withscores: true });
    */
   zinter: [
@@ -1600,32 +1600,32 @@ export interface Commands<B = string> {
     (keys: Many, options: ZinterOptions) => B[] | [B, number][],
   ];
   /**
-   * Counts the members that several sets share, up to a limit. O(N K), N being the members of the smallest of K inputs. `ZINTERCARD`
+   * Returns the size of the intersection of sorted sets, up to a limit. O(N K), N being the members of the smallest of K inputs. `ZINTERCARD`
    * @example db.zintercard(["z", "y"]);
    */
   zintercard: (keys: Many, options?: ZintercardOptions) => number;
   /**
-   * Stores the members that several sets share, their scores put together. O(N K + M log M), N being the members of the smallest of K inputs, M those stored. `ZINTERSTORE`
+   * Stores the intersection of sorted sets, aggregating their scores. O(N K + M log M), N being the members of the smallest of K inputs, M those stored. `ZINTERSTORE`
    * @example db.zinterstore("x", ["z", "y"], { weights: [1, 2] });
    */
   zinterstore: (destination: Arg, keys: Many, options?: ZinterstoreOptions) => number;
   /**
-   * Counts the members between two members, all scores being equal. O(log N). `ZLEXCOUNT`
+   * Counts the members in a lexicographic range. O(log N). `ZLEXCOUNT`
    * @example db.zlexcount("z", "[a", "(c");
    */
   zlexcount: (key: Arg, min: Arg, max: Arg) => number;
   /**
-   * Takes entries out of the first of several sorted sets that is not empty. O(K + M log N), K being the keys and M the entries taken out. `ZMPOP`
+   * Removes and returns members of the first non-empty sorted set. O(K + M log N), K being the keys and M the entries removed. `ZMPOP`
    * @example db.zmpop(["z"], "MAX");
    */
   zmpop: (keys: Many, where: Word<"MIN" | "MAX">, options?: ZmpopOptions) => [B, [B, number][]] | null;
   /**
-   * Answers the scores of several members. O(1) for each member. `ZMSCORE`
+   * Returns the scores of several members. O(1) for each member. `ZMSCORE`
    * @example db.zmscore("z", "a", "b");
    */
   zmscore: (key: Arg, ...members: Many[]) => (number | null)[];
   /**
-   * Takes out the entries with the highest scores and answers them. O(M log N), M being the entries taken out. `ZPOPMAX`
+   * Removes and returns the members with the highest scores. O(M log N), M being the entries removed. `ZPOPMAX`
    * @example db.zpopmax("z");
    */
   zpopmax: [
@@ -1633,7 +1633,7 @@ export interface Commands<B = string> {
     (key: Arg, count: Integer) => [B, number][],
   ];
   /**
-   * Takes out the entries with the lowest scores and answers them. O(M log N), M being the entries taken out. `ZPOPMIN`
+   * Removes and returns the members with the lowest scores. O(M log N), M being the entries removed. `ZPOPMIN`
    * @example db.zpopmin("z", 2);
    */
   zpopmin: [
@@ -1641,7 +1641,7 @@ export interface Commands<B = string> {
     (key: Arg, count: Integer) => [B, number][],
   ];
   /**
-   * Answers members chosen at random; with a negative count the same one may come again. O(M log N), M being the members in the reply. `ZRANDMEMBER`
+   * Returns random members of a sorted set. A negative count allows duplicates. O(M log N), M being the members in the reply. `ZRANDMEMBER`
    * @example db.zrandmember("z", 1, { withscores: true });
    */
   zrandmember: [
@@ -1651,7 +1651,7 @@ export interface Commands<B = string> {
     (key: Arg, count: Integer, options: ZrandmemberOptions) => B[] | [B, number][],
   ];
   /**
-   * Answers the entries in a range of ranks, scores or members. O(log N + M), M being the entries in the reply. `ZRANGE`
+   * Returns the members in a rank, score or lexicographic range. O(log N + M), M being the entries in the reply. `ZRANGE`
    * @example db.zrange("board", 0, 9, { rev: true, withscores: true });
    */
   zrange: [
@@ -1660,12 +1660,12 @@ export interface Commands<B = string> {
     (key: Arg, start: Arg, stop: Arg, options: ZrangeOptions) => B[] | [B, number][],
   ];
   /**
-   * Answers the members between two members, all scores being equal. O(log N + M), M being the members in the reply. `ZRANGEBYLEX`
+   * Returns the members in a lexicographic range. All scores must be equal. O(log N + M), M being the members in the reply. `ZRANGEBYLEX`
    * @example db.zrangebylex("z", "[b", "+");
    */
   zrangebylex: (key: Arg, min: Arg, max: Arg, options?: ZrangebylexOptions) => B[];
   /**
-   * Answers the entries with scores in a range, lowest first. O(log N + M), M being the entries in the reply. `ZRANGEBYSCORE`
+   * Returns the members with scores in a range, lowest first. O(log N + M), M being the entries in the reply. `ZRANGEBYSCORE`
    * @example db.zrangebyscore("z", "(1", "+inf", { limit: [0, 1] });
    */
   zrangebyscore: [
@@ -1674,12 +1674,12 @@ export interface Commands<B = string> {
     (key: Arg, min: Double, max: Double, options: ZrangebyscoreOptions) => B[] | [B, number][],
   ];
   /**
-   * Stores the entries in a range of another sorted set. O(log N + M), M being the entries stored. `ZRANGESTORE`
+   * Stores the result of a ZRANGE and returns its size. O(log N + M), M being the entries stored. `ZRANGESTORE`
    * @example db.zrangestore("y", "z", 0, 1);
    */
   zrangestore: (dst: Arg, src: Arg, min: Arg, max: Arg, options?: ZrangestoreOptions) => number;
   /**
-   * Answers how many members stand before this one, lowest score first. O(log N). `ZRANK`
+   * Returns the zero-based rank of a member, lowest score first. O(log N). `ZRANK`
    * @example db.zrank("z", "b", { withscore: true });
    */
   zrank: [
@@ -1688,27 +1688,27 @@ export interface Commands<B = string> {
     (key: Arg, member: Arg, options: ZrankOptions) => number | null | [number, number],
   ];
   /**
-   * Takes members out and counts those that were there. O(log N) for each member. `ZREM`
+   * Removes members from a sorted set and returns the number removed. O(log N) for each member. `ZREM`
    * @example db.zrem("z", "a");
    */
   zrem: (key: Arg, ...members: Many[]) => number;
   /**
-   * Takes out the members between two members, all scores being equal. O(M log N), M being the members taken out. `ZREMRANGEBYLEX`
+   * Removes the members in a lexicographic range. All scores must be equal. O(M log N), M being the members removed. `ZREMRANGEBYLEX`
    * @example db.zremrangebylex("z", "-", "(b");
    */
   zremrangebylex: (key: Arg, min: Arg, max: Arg) => number;
   /**
-   * Takes out the members in a range of ranks. O(M log N), M being the members taken out. `ZREMRANGEBYRANK`
+   * Removes the members in a range of ranks. O(M log N), M being the members removed. `ZREMRANGEBYRANK`
    * @example db.zremrangebyrank("z", 0, 0);
    */
   zremrangebyrank: (key: Arg, start: Integer, stop: Integer) => number;
   /**
-   * Takes out the members with scores in a range. O(M log N), M being the members taken out. `ZREMRANGEBYSCORE`
+   * Removes the members with scores in a range. O(M log N), M being the members removed. `ZREMRANGEBYSCORE`
    * @example db.zremrangebyscore("z", 2, 3);
    */
   zremrangebyscore: (key: Arg, min: Double, max: Double) => number;
   /**
-   * Answers the entries in a range of ranks, highest score first. O(log N + M), M being the entries in the reply. `ZREVRANGE`
+   * Returns the members in a range of ranks, highest score first. O(log N + M), M being the entries in the reply. `ZREVRANGE`
    * @example db.zrevrange("z", 0, 0, { withscores: true });
    */
   zrevrange: [
@@ -1717,12 +1717,12 @@ export interface Commands<B = string> {
     (key: Arg, start: Integer, stop: Integer, options: ZrevrangeOptions) => B[] | [B, number][],
   ];
   /**
-   * Answers the members between two members from the last one down, all scores being equal. O(log N + M), M being the members in the reply. `ZREVRANGEBYLEX`
+   * Returns the members in a lexicographic range, in reverse order. All scores must be equal. O(log N + M), M being the members in the reply. `ZREVRANGEBYLEX`
    * @example db.zrevrangebylex("z", "+", "-");
    */
   zrevrangebylex: (key: Arg, max: Arg, min: Arg, options?: ZrevrangebylexOptions) => B[];
   /**
-   * Answers the entries with scores in a range, highest first. O(log N + M), M being the entries in the reply. `ZREVRANGEBYSCORE`
+   * Returns the members with scores in a range, highest first. O(log N + M), M being the entries in the reply. `ZREVRANGEBYSCORE`
    * @example db.zrevrangebyscore("z", "+inf", 2);
    */
   zrevrangebyscore: [
@@ -1731,7 +1731,7 @@ export interface Commands<B = string> {
     (key: Arg, max: Double, min: Double, options: ZrevrangebyscoreOptions) => B[] | [B, number][],
   ];
   /**
-   * Answers how many members stand before this one, highest score first. O(log N). `ZREVRANK`
+   * Returns the zero-based rank of a member, highest score first. O(log N). `ZREVRANK`
    * @example db.zrevrank("z", "b");
    */
   zrevrank: [
@@ -1740,17 +1740,17 @@ export interface Commands<B = string> {
     (key: Arg, member: Arg, options: ZrevrankOptions) => number | null | [number, number],
   ];
   /**
-   * Walks through a sorted set in steps; what is there throughout is met. O(1) a call, O(N) for all of it. `ZSCAN`
+   * Iterates over the members of a sorted set with a cursor. O(1) per call, O(N) for a full iteration. `ZSCAN`
    * @example db.zscan("z", 0);
    */
   zscan: (key: Arg, cursor: Arg, options?: ZscanOptions) => [B, B[]];
   /**
-   * Answers the score of a member. O(1). `ZSCORE`
+   * Returns the score of a member. O(1). `ZSCORE`
    * @example db.zscore("z", "a");
    */
   zscore: (key: Arg, member: Arg) => number | null;
   /**
-   * Answers the members of any of several sets, their scores put together. O(N + M log M), N being the members of all inputs and M those in the reply. `ZUNION`
+   * Returns the union of sorted sets, aggregating their scores. O(N + M log M), N being the members of all inputs and M those in the reply. `ZUNION`
    * @example db.zunion(["z", "y"], { withscores: true });
    */
   zunion: [
@@ -1759,7 +1759,7 @@ export interface Commands<B = string> {
     (keys: Many, options: ZunionOptions) => B[] | [B, number][],
   ];
   /**
-   * Stores the members of any of several sets, their scores put together. O(N + M log M), N being the members of all inputs and M those stored. `ZUNIONSTORE`
+   * Stores the union of sorted sets, aggregating their scores. O(N + M log M), N being the members of all inputs and M those stored. `ZUNIONSTORE`
    * @example db.zunionstore("x", ["z", "y"], { aggregate: "MAX" });
    */
   zunionstore: (destination: Arg, keys: Many, options?: ZunionstoreOptions) => number;
@@ -1768,67 +1768,67 @@ export interface Commands<B = string> {
 /** Blocking commands, which only the async client has. */
 export interface Waiting<B = string> {
   /**
-   * Does what LMOVE does; waits while the source is empty. O(1). `BLMOVE`
+   * Like LMOVE, but blocks while the source is empty. O(1). `BLMOVE`
    * @example await db.portable().blmove("jobs", "doing", "LEFT", "RIGHT", 1);
    */
   blmove: (source: Arg, destination: Arg, wherefrom: Word<"LEFT" | "RIGHT">, whereto: Word<"LEFT" | "RIGHT">, timeout: Double, options?: WaitOptions) => B | null;
   /**
-   * Does what LMPOP does; waits while all lists are empty. O(N+M) for N keys and M elements answered. `BLMPOP`
+   * Like LMPOP, but blocks while all lists are empty. O(N+M) for N keys and M elements returned. `BLMPOP`
    * @example await db.portable().blmpop(1, ["urgent", "jobs"], "LEFT", { count: 2 });
    */
   blmpop: (timeout: Double, keys: Many, where: Word<"LEFT" | "RIGHT">, options?: BlmpopOptions & WaitOptions) => [B, B[]] | null;
   /**
-   * Removes and answers the first element of the first list that has one; waits while all are empty. O(N) in the keys. `BLPOP`
+   * Pops the head of the first non-empty list. Blocks while all are empty. O(N) in the keys. `BLPOP`
    * @example await db.portable().blpop(["urgent", "jobs"], 1);
    */
   blpop: (keys: Many, timeout: Double, options?: WaitOptions) => [B, B] | null;
   /**
-   * Removes and answers the last element of the first list that has one; waits while all are empty. O(N) in the keys. `BRPOP`
+   * Pops the tail of the first non-empty list. Blocks while all are empty. O(N) in the keys. `BRPOP`
    * @example await db.portable().brpop(["jobs"], 1);
    */
   brpop: (keys: Many, timeout: Double, options?: WaitOptions) => [B, B] | null;
   /**
-   * Does what RPOPLPUSH does; waits while the source is empty. O(1). `BRPOPLPUSH`
+   * Like RPOPLPUSH, but blocks while the source is empty. O(1). `BRPOPLPUSH`
    * @example await db.portable().brpoplpush("jobs", "doing", 1);
    */
   brpoplpush: (source: Arg, destination: Arg, timeout: Double, options?: WaitOptions) => B | null;
   /**
-   * Takes entries out of the first of several sorted sets that is not empty; waits for one. O(K + M log N), K being the keys and M the entries taken out. `BZMPOP`
+   * Like ZMPOP, but blocks while all sorted sets are empty. O(K + M log N), K being the keys and M the entries removed. `BZMPOP`
    * @example await db.portable().bzmpop(1, ["z"], "MIN");
    */
   bzmpop: (timeout: Double, keys: Many, where: Word<"MIN" | "MAX">, options?: BzmpopOptions & WaitOptions) => [B, [B, number][]] | null;
   /**
-   * Takes out the entry with the highest score of the first sorted set that has one; waits for one. O(log N). `BZPOPMAX`
+   * Pops the member with the highest score from the first non-empty sorted set. Blocks while all are empty. O(log N). `BZPOPMAX`
    * @example await db.portable().bzpopmax(["z"], 1);
    */
   bzpopmax: (keys: Many, timeout: Double, options?: WaitOptions) => [B, B, number] | null;
   /**
-   * Takes out the entry with the lowest score of the first sorted set that has one; waits for one. O(log N). `BZPOPMIN`
+   * Pops the member with the lowest score from the first non-empty sorted set. Blocks while all are empty. O(log N). `BZPOPMIN`
    * @example await db.portable().bzpopmin(["z"], 1);
    */
   bzpopmin: (keys: Many, timeout: Double, options?: WaitOptions) => [B, B, number] | null;
   /**
-   * Writes a snapshot, and answers when it is durable. O(N) where N is the number of keys in all databases. `SAVE`
+   * Writes a snapshot and blocks until it is durable. O(N) where N is the number of keys in all databases. `SAVE`
    * @example await db.portable().save();
    */
   save: (options?: WaitOptions) => "OK";
   /**
-   * Waits until so many replicas have the connection's writes, or the time is up; answers how many have. O(1). `WAIT`
+   * Blocks until enough replicas acknowledge the connection's writes or the timeout expires. Returns their number. O(1). `WAIT`
    * @example await db.portable().wait(0, 10);
    */
   wait: (numreplicas: Integer, timeout: Integer, options?: WaitOptions) => number;
   /**
-   * Waits until the connection's writes are in the append-only files of this server and of so many replicas, or the time is up; answers in how many of each they are. O(1). `WAITAOF`
+   * Blocks until the connection's writes are in the append-only logs of this server and enough replicas, or the timeout expires. Returns both counts. O(1). `WAITAOF`
    * @example await db.portable().waitaof(0, 0, 10);
    */
   waitaof: (numlocal: Integer, numreplicas: Integer, timeout: Integer, options?: WaitOptions) => [number, number];
   /**
-   * Answers the entries of several streams after an id each, and waits for one where asked to. O(N) for N entries answered. `XREAD`
+   * Reads the entries after a given ID from each stream, optionally blocking until one arrives. O(N) for N entries returned. `XREAD`
    * @example await db.portable().xread({ x: 0 }, { count: 1 });
    */
   xread: (streams: Readonly<Record<string, Arg>> | readonly { key: Arg; id: Arg }[], options?: XreadOptions & { block?: Integer } & WaitOptions) => Record<string, [B, B[]][]> | null;
   /**
-   * Answers entries as a consumer of a group: new ones, which are pending then, or those it has pending. O(N log M) for N entries answered, M being what is pending. `XREADGROUP`
+   * Reads new or pending entries as a consumer in a group, optionally blocking until one arrives. O(N log M) for N entries returned, M being the pending entries. `XREADGROUP`
    * @example await db.portable().xreadgroup("g", "ann", { x: ">" });
    */
   xreadgroup: (group: Arg, consumer: Arg, streams: Readonly<Record<string, Arg>> | readonly { key: Arg; id: Arg }[], options?: XreadgroupOptions & { block?: Integer } & WaitOptions) => Record<string, [B, B[] | null][]> | null;

@@ -33,8 +33,8 @@ async function load(source: string | URL): Promise<WebAssembly.Module> {
   const bytes = await response.arrayBuffer();
   if (response.ok && String.fromCharCode(...new Uint8Array(bytes, 0, Math.min(4, bytes.byteLength))) === MAGIC) return WebAssembly.compile(bytes);
   throw new Error(
-    `the engine is not at ${source} (${response.ok ? "something else is" : `status ${response.status}`}), as when a bundler leaves its file behind: ` +
-      'import from "cachelet/inline", which needs no file; in Vite, optimizeDeps: { exclude: ["cachelet"] } keeps the file where it is',
+    `cannot load the WebAssembly file from ${source} (${response.ok ? "not WebAssembly" : `status ${response.status}`}). Your bundler may not have copied it. ` +
+      'Import from "cachelet/inline" instead, or in Vite set optimizeDeps: { exclude: ["cachelet"] }',
   );
 }
 
@@ -46,7 +46,7 @@ const kept = (db: Cachelet, options: OpenOptions) => (options.storage && typeof 
 /** Opens a database, without waiting: once the engine is there, which {@link loadEngine} and {@link open} wait for. */
 export function openSync(options: OpenOptions = {}): Cachelet {
   const module = options.module ?? compiled;
-  if (!module) throw new Error("the engine is not there yet: await loadEngine() first, or open()");
+  if (!module) throw new Error("the engine is not loaded. Call await loadEngine() first, or use open()");
   return kept(openWith(module, options), options);
 }
 

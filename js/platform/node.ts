@@ -47,7 +47,7 @@ function engineFile(): Uint8Array<ArrayBuffer> {
   try {
     return readFileSync(new URL("../wasm/cachelet.wasm", import.meta.url));
   } catch (cause) {
-    throw new Error('the engine is not beside its program, as when a bundler leaves its file behind: import from "cachelet/inline", which needs no file, or have the bundler leave "cachelet" out ("external")', { cause });
+    throw new Error('cannot find the WebAssembly file. Your bundler may not have copied it. Import from "cachelet/inline" instead, or mark "cachelet" as external', { cause });
   }
 }
 

@@ -9,7 +9,7 @@ export * from "../index.js";
 // A bundler that does not know the name leaves it alone where its absence is seen to.
 setDial(async (hostname, port) => {
   const sockets = await import("cloudflare:sockets").catch(() => undefined);
-  if (!sockets) throw new Error("this platform has no cloudflare:sockets");
+  if (!sockets) throw new Error("cloudflare:sockets is not available on this platform");
   return sockets.connect({ hostname, port });
 });
 

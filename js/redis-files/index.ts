@@ -65,8 +65,8 @@ class Import {
 
   constructor(readonly instance: Instance, { replace = false }: ImportOptions) {
     const { keys } = instance.stats();
-    if (reading.has(instance)) throw new ImportError("another file is being read into this database");
-    if (keys > 0 && !replace) throw new ImportError(`the database holds ${keys} keys: a file is read into an empty one, or replaces keys where that is asked for`);
+    if (reading.has(instance)) throw new ImportError("another import into this database is in progress");
+    if (keys > 0 && !replace) throw new ImportError(`the database holds ${keys} keys. Import into an empty database, or use the replace option`);
     this.#isFresh = keys === 0;
     this.#session = instance.door.open(true);
     reading.add(instance);
@@ -133,7 +133,7 @@ class Import {
 
   /** Takes bytes of an append log. */
   #logged(bytes: Uint8Array): void {
-    if (bytes.length > 0 && !this.#isFresh) throw new ImportError("an append log is made of changes, and only read into an empty database");
+    if (bytes.length > 0 && !this.#isFresh) throw new ImportError("an append-only file can only be imported into an empty database");
     this.#log!.feed(bytes);
   }
 
@@ -146,7 +146,7 @@ class Import {
       this.#logged(this.#head);
     }
     const { commands, functions, cut } = this.#log!.end();
-    if (cut && !isLast) throw new ImportError(`the file ends at byte ${cut.at + cut.bytes}, within what begins at byte ${cut.at}; only the last one of a log may`);
+    if (cut && !isLast) throw new ImportError(`the file ends at byte ${cut.at + cut.bytes}, inside a command or transaction that starts at byte ${cut.at}. Only the last file of a log may be truncated`);
     this.report.commands += commands;
     this.report.functions += functions;
     if (cut) this.report.cut = cut;
@@ -237,6 +237,6 @@ export function* exportRdb(db: Cachelet): Generator<Uint8Array, void, undefined>
     const piece = instance.door.file(FILE_PIECE, undefined, BLOCK);
     if (piece.length === 0) return;
     yield piece;
-    if (exports.get(instance) !== mine) throw new Error("another export of this database was begun");
+    if (exports.get(instance) !== mine) throw new Error("export cancelled because another export of this database started");
   }
 }

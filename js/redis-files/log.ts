@@ -118,20 +118,20 @@ export class LogReader {
       const end = bytes.indexOf(LF, at);
       if (end >= 0 && end < this.#end) this.#behind = end + 1;
       else if (this.#end - at < LINE) return this.#wants(this.#end - at + 1);
-      else this.#fail(at, "a remark without end");
+      else this.#fail(at, "unterminated comment");
       return true;
     }
     const count = this.#number(at, STAR);
     if (count === undefined) return this.#wants(this.#end - at + 1);
-    if (count < 1) this.#fail(at, "a command without a name");
+    if (count < 1) this.#fail(at, "empty command");
     for (let i = 0; i < count; i++) {
       const length = this.#number(this.#behind, DOLLAR);
       if (length === undefined) return this.#wants(this.#end - at + 1);
-      if (length > ARGUMENT) this.#fail(at, "a command with an argument that is too long");
+      if (length > ARGUMENT) this.#fail(at, "command argument too long");
       const from = this.#behind;
       this.#behind = from + length + 2;
       if (this.#behind > this.#end) return this.#wants(this.#behind - at);
-      if (bytes[from + length] !== CR || bytes[from + length + 1] !== LF) this.#fail(from + length, "an argument of another length than was stated ends");
+      if (bytes[from + length] !== CR || bytes[from + length + 1] !== LF) this.#fail(from + length, "argument length mismatch");
       if (i < 2) this.#words.push(readText(bytes, from, Math.min(from + length, from + 64)).toLowerCase());
     }
     return true;
@@ -153,11 +153,11 @@ export class LogReader {
         if (i > at) number = number * 10 + byte - ZERO;
       } else if (byte === CR && i > at + 1) {
         if (i + 1 === this.#end) break;
-        if (bytes[i + 1] !== LF) this.#fail(i, "a line that does not end as lines do");
+        if (bytes[i + 1] !== LF) this.#fail(i, "invalid line ending");
         this.#behind = i + 2;
         return number;
       } else {
-        this.#fail(at, "what is neither RDB nor a command begins");
+        this.#fail(at, "expected RDB data or a command");
       }
     }
     return undefined;
@@ -168,7 +168,7 @@ export class LogReader {
     const [name = "", sub = ""] = this.#words;
     const offset = this.#offset + at - this.#start;
     if (!this.#isHeld(name) && !this.#isHeld(`${name}|${sub}`)) {
-      this.#fail(at, `the command ${JSON.stringify(name)}, which does not exist here or changes nothing,`);
+      this.#fail(at, `unknown or non-write command ${JSON.stringify(name)}`);
     }
     if (name === "multi") this.#transaction ??= { at: offset, commands: this.#commands };
     if (name === "exec") this.#transaction = undefined;
@@ -204,14 +204,14 @@ export class LogReader {
         if (error) this.#failed(starts[replies]!, error.message);
       }
     }
-    if (replies < starts.length) this.#failed(starts[replies]!, "it would wait");
+    if (replies < starts.length) this.#failed(starts[replies]!, "blocking is not allowed");
     this.#pass(to);
   }
 
   /** A command that is not answered as one that a log holds is. */
   #failed(at: number, why: string): never {
     this.#item(at);
-    this.#fail(at, `${why}: the command ${JSON.stringify(this.#words[0])}`);
+    this.#fail(at, `${why}: command ${JSON.stringify(this.#words[0])}`);
   }
 }
 

@@ -97,10 +97,10 @@ export class RemoteExecutor implements Executor {
 
   async run(args: readonly Arg[], binary: boolean): Promise<Reply> {
     const there = this.#line();
-    const name = `${args[0]} ${args[1]}`;
+    const name = `${args[0]} ${args[1] ?? ""}`;
     if (TAKEN.test(name))
       throw new TypeError(
-        `${name.trim().toUpperCase()} would take the connection of this client: use another one for it`,
+        `${name.trim().toUpperCase()} is not supported because it would take over this client's connection. Use a separate Redis client`,
       );
     const reply = await (this.#known(there, args, binary) ?? this.#ask(there, args, binary));
     if (reply instanceof ReplyError) throw reply;

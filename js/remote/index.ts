@@ -43,7 +43,7 @@ export async function connect(url: string, options: RemoteOptions = {}): Promise
   const at = URL.canParse(url) ? new URL(url) : undefined;
   if (!at || !/^rediss?:$/.test(at.protocol) || !at.hostname || !/^\/?\d*$/.test(at.pathname)) {
     throw new RangeError(
-      `"${url.replace(/\/\/.*@/s, "//…@")}" does not look like redis://user:password@host:port/database`,
+      `invalid URL "${url.replace(/\/\/.*@/s, "//…@")}". Expected redis://user:password@host:port/database`,
     );
   }
   if (!(cacheSize >= 0)) throw new RangeError(`cacheSize must be 0 or more, got ${cacheSize}`);

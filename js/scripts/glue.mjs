@@ -48,24 +48,24 @@ export function factory(source) {
     }
     if (droppedLines.test(head)) continue;
     if (/^\/\* @ts-self-types/.test(head)) continue;
-    if (/^import\b/.test(head)) throw new Error(`the glue imports something, which a factory cannot: ${head}`);
+    if (/^import\b/.test(head)) throw new Error(`unsupported import in wasm-bindgen output: ${head}`);
     if ((found = /^export \{ (.*) \};$/.exec(head))) {
       for (const name of found[1].split(", ")) if (!/ as default$/.test(name)) names.push(plainName(name));
       continue;
     }
     if (/^export\b/.test(head)) {
       found = /^export (?:class|function|const) ([\w$]+)/.exec(head);
-      if (!found) throw new Error(`the glue exports in a way that is new: ${head}`);
+      if (!found) throw new Error(`unsupported export in wasm-bindgen output: ${head}`);
       names.push(found[1]);
     } else if (!/^(?:let|const|var|function|async function|class|if|\(|[\w$.]+\()/.test(head)) {
-      throw new Error(`the glue holds a statement that is new: ${head}`);
+      throw new Error(`unsupported statement in wasm-bindgen output: ${head}`);
     }
     body.push(statement.comment + statement.code.replace(/^export /, ""));
   }
-  if (!names.includes("initSync")) throw new Error("the glue exports no initSync");
+  if (!names.includes("initSync")) throw new Error("wasm-bindgen output does not export initSync");
   const text = body.join("\n").replace(/^ *DoorFinalization\.(?:un)?register\(.*\);\n/gm, "") + replaced;
-  if (/DoorFinalization/.test(text)) throw new Error("the glue frees engines in a way that is new");
-  if (/\bimport\.meta\b|\bfetch\(/.test(text)) throw new Error("the glue still loads by itself");
+  if (/DoorFinalization/.test(text)) throw new Error("could not remove DoorFinalization from wasm-bindgen output");
+  if (/\bimport\.meta\b|\bfetch\(/.test(text)) throw new Error("could not remove import.meta or fetch() from wasm-bindgen output");
   return `// Written by js/scripts/build.mjs from wasm-bindgen's glue.
 /* @ts-self-types="./glue.d.ts" */
 
@@ -87,7 +87,7 @@ export function factoryTypes(source) {
     const head = statement.code.split("\n", 1)[0];
     if (/^\/\* (?:tslint|eslint)/.test(head) || /^export default /.test(head) || /^export type InitInput\b/.test(head)) continue;
     const found = /^export (?:(class|enum|function|const) |(?:interface|type) )([\w$]+)/.exec(head);
-    if (!found) throw new Error(`the glue's types hold a statement that is new: ${head}`);
+    if (!found) throw new Error(`unsupported statement in wasm-bindgen types: ${head}`);
     const [, value, name] = found;
     if (value) {
       if (!members.includes(name)) members.push(name);
@@ -143,7 +143,7 @@ function declared(head) {
 }
 
 function plainName(name) {
-  if (!/^[\w$]+$/.test(name)) throw new Error(`the glue exports under another name: ${name}`);
+  if (!/^[\w$]+$/.test(name)) throw new Error(`unsupported renamed export in wasm-bindgen output: ${name}`);
   return name;
 }
 

@@ -42,7 +42,7 @@ async function entry(command, lines) {
   const steady = reply === (await run(lines)) && !/^(info|time|lastsave|memory|client\|(list|info|id)|lolwut|object\|idletime|latency|command\|docs|debug)/.test(command.name);
   const fields = [
     ["Syntax", `<code>${escape(command.syntax)}</code>`],
-    ["Cost", escape(command.cost)],
+    ["Complexity", escape(command.cost)],
     ["Since", `Redis ${escape(command.since)}`],
     ["Replies", `<code>${escape(command.reply)}</code>`],
     ["Categories", escape(command.categories.map((name) => `@${name}`).join(" "))],
@@ -70,7 +70,7 @@ export async function render() {
   }
   // They answer as a server without modules does.
   const notYet = new Set(JSON.parse(read("js/reference/not-yet.json")).map(([name]) => name));
-  const rows = declared.map(({ name, since, group, container }) => [name, since, group, notYet.has(name) ? "not yet" : container ? "by its subcommands" : "yes"]).sort(([a], [b]) => (a < b ? -1 : 1));
+  const rows = declared.map(({ name, since, group, container }) => [name, since, group, notYet.has(name) ? "not yet" : container ? "see subcommands" : "yes"]).sort(([a], [b]) => (a < b ? -1 : 1));
   return `<!doctype html>
 <html lang="en">
 <head>
@@ -89,7 +89,7 @@ export async function render() {
 <p>In replies, <code>bytes</code> is a string, <code>[…]</code> an array, <code>&lt;…&gt;</code> a set, <code>{…}</code> a map, <code>?</code> may be nil, <code>|</code> either.</p>
 ${sections.join("\n")}
 <section id="all"><h2>All of Redis' commands</h2>
-<table><thead><tr><th>Command</th><th>Since</th><th>Group</th><th>Here</th></tr></thead>
+<table><thead><tr><th>Command</th><th>Since</th><th>Group</th><th>Supported</th></tr></thead>
 <tbody>
 ${rows.map(([name, since, group, here]) => `<tr><td>${here === "yes" ? `<a href="#${escape(name.replace("|", "-"))}">${escape(wire(name))}</a>` : escape(wire(name))}</td><td>${escape(since)}</td><td>${escape(group)}</td><td>${here}</td></tr>`).join("\n")}
 </tbody></table></section>

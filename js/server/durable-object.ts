@@ -139,7 +139,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
 
   /** The database, for methods of one's own: synchronous. */
   get db(): Cachelet {
-    if (!this.#db) throw new TypeError("the database is opened after the constructor: use it in methods");
+    if (!this.#db) throw new TypeError("this.db is not available in the constructor or field initializers. Use it in methods");
     return this.#db;
   }
 
@@ -157,7 +157,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
     const { instance } = db;
     instance.onSchedule = (at) => this.#arrange(at);
     // The platform ends objects, nobody else; what is kept is loaded again.
-    instance.onShutdown = () => ctx.abort("a client said SHUTDOWN");
+    instance.onShutdown = () => ctx.abort("a client sent SHUTDOWN");
     instance.arrange();
     instance.persistence!.onEmptied = (done) => void this.#readAlarm(done);
     const membership = membershipOf(ctx.storage);
@@ -165,10 +165,10 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
     for (const socket of ctx.getWebSockets(TAG) as ObjectSocket[]) {
       const state = socket.deserializeAttachment();
       try {
-        if (!isBytes(state)) throw new TypeError("it held what is gone");
+        if (!isBytes(state)) throw new TypeError("the connection state was not saved");
         this.#connect(socket, state);
       } catch {
-        socket.close(1012, "the object restarted, and what this connection held is gone");
+        socket.close(1012, "the object restarted and lost this connection's state. Reconnect");
       }
     }
   }
@@ -226,7 +226,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
 
   /** Is one object of a cluster from now on. */
   #join(membership: Membership): Member {
-    if (this.#following) throw new ReplyError("ERR an object that follows a master is in no cluster");
+    if (this.#following) throw new ReplyError("ERR an object with cacheletReplicaOf cannot join a cluster");
     const { ctx, env, db } = this;
     return (this.#member = new Member(
       {
@@ -326,14 +326,14 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
             }
             owes ||= instance.door.owes(session);
             isRefused ||= following?.isRefused(reply) ?? false;
-            replies.push(reply.length > 0 ? reply : encoder.encode("-ERR this command waits: use a session\r\n"));
+            replies.push(reply.length > 0 ? reply : encoder.encode("-ERR blocking commands require a session. Use cacheletClient()\r\n"));
             if (reply.length === 0) break;
           }
         });
       } finally {
         instance.door.end(session);
       }
-      while (replies.length < commands.length) replies.push(encoder.encode("-ERR not run: a command before it waits\r\n"));
+      while (replies.length < commands.length) replies.push(encoder.encode("-ERR not run: an earlier command would block\r\n"));
       return replies;
     });
     if (isRefused) return [await following!.run(commands, database)];
@@ -367,7 +367,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
     const { db } = this;
     const token = this.token === undefined ? (this.env as { CACHELET_TOKEN?: string } | undefined)?.CACHELET_TOKEN : this.token;
     if (token === undefined && isOpen(db)) {
-      return new Response('{"error":"ERR this object has no token yet: set CACHELET_TOKEN, or token in its class"}', { status: 503, headers: { "content-type": "application/json" } });
+      return new Response('{"error":"ERR no token is configured. Set CACHELET_TOKEN, or the token property of the Durable Object class"}', { status: 503, headers: { "content-type": "application/json" } });
     }
     if (request.headers.get("upgrade")?.toLowerCase() === "websocket") return this.#upgrade(request, token ?? undefined);
     this.#rest ??= new Rest(db, { token: token ?? null, asDefaultUser: token === undefined, ...(this.readOnlyToken ? { readOnlyToken: this.readOnlyToken } : {}) });
@@ -379,7 +379,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
       header: (name) => request.headers.get(name),
       body: (most) => bodyOf(request, most),
     });
-    if (db.instance.closed) this.ctx.abort("the engine is gone");
+    if (db.instance.closed) this.ctx.abort("the engine stopped");
     return new Response(body, { status, headers });
   }
 
@@ -412,7 +412,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
     const connection = this.db.instance.connect(transport, { address: "", local: "" });
     if (state && !this.db.instance.door.rarely((engine) => engine.resume(connection.id!, state))) {
       connection.close();
-      throw new TypeError("its user is gone");
+      throw new TypeError("the connection's user no longer exists");
     }
     this.#sockets.set(socket, { connection, saved: "" });
   }
@@ -466,7 +466,7 @@ function answer(replies: readonly Uint8Array[]): Uint8Array | ReadableStream<Uin
   return whole.length <= ANSWER ? whole : new Response(whole as Uint8Array<ArrayBuffer>).body!;
 }
 
-const tooLong = ({ length }: Uint8Array) => new ReplyError(`ERR an answer of ${length} bytes, where an RPC carries ${ANSWER}: cacheletClient takes longer ones`);
+const tooLong = ({ length }: Uint8Array) => new ReplyError(`ERR a reply of ${length} bytes exceeds the RPC limit of ${ANSWER}. Use cacheletClient() for larger replies`);
 
 /** A reply as RPC carries it: objects without a prototype are not, and an error among others becomes a plain one. */
 function plain(reply: Reply): Reply {

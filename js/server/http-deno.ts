@@ -17,7 +17,7 @@ export async function serveHttp(db: Cachelet, site: HttpSite, host: string, port
   const sockets = new Set<() => void>();
   const server = Deno.serve({ hostname: host, port, signal: stop.signal, onListen: () => {} }, async (request) => {
     const url = new URL(request.url);
-    if (!site.isAllowedHost(url.host)) return new Response("this server answers to names of this machine only\n", { status: 403 });
+    if (!site.isAllowedHost(url.host)) return new Response("Host header not allowed. Connect through localhost or a loopback address\n", { status: 403 });
     if (request.headers.get("upgrade")?.toLowerCase() === "websocket") return upgradeTracked(request, db, site.upgrade(), sockets);
     const target = url.pathname + url.search;
     const page = site.pages ? pageAt(site.pages, request.method, target, request.headers.get("accept") ?? "") : undefined;

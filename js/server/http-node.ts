@@ -45,7 +45,7 @@ async function respond(site: HttpSite, request: IncomingMessage, response: Serve
     const value = request.headers[name];
     return value === undefined ? null : Array.isArray(value) ? value.join(", ") : value;
   };
-  if (!site.isAllowedHost(host)) return send(response, { status: 403, headers: {}, body: "this server answers to names of this machine only\n" });
+  if (!site.isAllowedHost(host)) return send(response, { status: 403, headers: {}, body: "Host header not allowed. Connect through localhost or a loopback address\n" });
   const page = site.pages ? pageAt(site.pages, request.method ?? "GET", target, header("accept") ?? "") : undefined;
   if (page?.redirect) return send(response, { status: 302, headers: { location: page.redirect }, body: null });
   if (page?.file) {
@@ -92,6 +92,6 @@ function bodyOf(request: IncomingMessage, most: number): Promise<Uint8Array> {
     });
     request.on("end", () => done(parts.length === 1 ? parts[0]! : Buffer.concat(parts)));
     request.on("error", fail);
-    request.on("close", () => fail(new Error("the client left")));
+    request.on("close", () => fail(new Error("the client disconnected")));
   });
 }

@@ -72,14 +72,14 @@ export async function serve(db: Cachelet, options: ServeOptions = {}): Promise<S
   const port = numberOf(options.port ?? 6380);
   const httpPort = numberOf(options.httpPort ?? 8787);
   const { tlsPort, tls, clusterPort, backlog, unixSocket: path, unixSocketMode: mode } = options;
-  if (tlsPort !== undefined && !tls) throw new TypeError("a port with TLS takes a certificate and its key");
+  if (tlsPort !== undefined && !tls) throw new TypeError("tlsPort requires the tls option, with a certificate and a private key");
   const far = hosts.find(({ host }) => !isLoopback(host))?.host;
   if (far !== undefined) {
     // Both are asked for by name: who opens a port to the world should know by what it is kept.
     const missing = [];
-    if (isOpen(db)) missing.push("a password (requirepass, or one for the default user)");
-    if (httpPort !== false && !options.httpToken) missing.push("a token for HTTP (http-token; or no HTTP, by http-port 0)");
-    if (missing.length > 0) throw new UnsafeAddressError(`${far} can be reached from other machines: that takes ${missing.join(" and ")}`);
+    if (isOpen(db)) missing.push("a password (set requirepass or a password for the default user)");
+    if (httpPort !== false && !options.httpToken) missing.push("an HTTP token (set http-token, or disable HTTP with http-port 0)");
+    if (missing.length > 0) throw new UnsafeAddressError(`${far} can be reached from other machines, so it requires ${missing.join(" and ")}`);
   }
 
   const resp: Listener[] = [];

@@ -74,7 +74,7 @@ export class BodyReader {
     if (code === 0x5b || code === 0x7b) throw new BadBody(`ERR unsupported arg type: "${text[this.#at]}": json.Delim`);
     for (const word of ["true", "false", "null"]) {
       if (!text.startsWith(word, this.#at)) continue;
-      if (word === "null") throw new BadBody("ERR null args are not supported; JSON has null for NaN, Infinity and undefined, too");
+      if (word === "null") throw new BadBody("ERR null args are not supported. Note that JSON encodes NaN, Infinity and undefined as null");
       this.#at += word.length;
       return word;
     }

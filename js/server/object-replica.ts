@@ -28,7 +28,7 @@ export class Following {
 
   /** Follows the master at `address`, which it calls every so many seconds. */
   constructor(address: string, seconds: number) {
-    if (!(seconds > 0)) throw new RangeError(`cacheletCatchUp takes a number of seconds above 0, not ${seconds}`);
+    if (!(seconds > 0)) throw new RangeError(`cacheletCatchUp must be a positive number of seconds, got ${seconds}`);
     this.#master = address === FEED ? undefined : masterAt(address);
     this.#pause = seconds * 1000;
     this.config = this.#master ? settingsFor(this.#master) : { replicaof: `${FEED} 0` };

@@ -22,7 +22,7 @@ export function nameOf(args: readonly Arg[]): string {
 export function refuseSession(args: readonly Arg[], mayWait: boolean): ReplyError | undefined {
   if (!(mayWait && waits(args)) && !isMarked(args, "session")) return undefined;
   return new ReplyError(
-    `ERR Command is not available: '${nameOf(args).toUpperCase().slice(0, 128)}'. It needs a connection that stays: use RESP over TCP or WebSocket`,
+    `ERR Command is not available: '${nameOf(args).toUpperCase().slice(0, 128)}'. It requires a persistent connection. Use RESP over TCP or WebSocket`,
   );
 }
 
@@ -70,7 +70,7 @@ function percentDecoded(text: string): Arg {
   }
 }
 
-export const ABOUT = `Cachelet, a Redis-compatible database. This address speaks Upstash's REST protocol, for @upstash/redis and other HTTP clients:
+export const ABOUT = `Cachelet, a Redis-compatible database. This endpoint implements the Upstash REST API for @upstash/redis and other HTTP clients:
 
   curl -H "Authorization: Bearer TOKEN" HOST/set/greeting/hello
   curl -H "Authorization: Bearer TOKEN" HOST -d '["GET", "greeting"]'

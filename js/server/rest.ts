@@ -88,8 +88,8 @@ export class Rest {
   #session = -1;
 
   constructor(source: Source, options: RestOptions) {
-    if (options.token === undefined) throw new TypeError("a token is needed; `token: null` says that none is wanted");
-    if (options.token === "" || options.readOnlyToken === "") throw new TypeError("an empty token keeps nobody out");
+    if (options.token === undefined) throw new TypeError("the token option is required. Pass token: null to disable authentication");
+    if (options.token === "" || options.readOnlyToken === "") throw new TypeError("token and readOnlyToken must not be empty");
     this.#open = typeof source === "function" ? share(source) : async () => source;
     this.#options = options;
     this.#maxBody = options.maxBody ?? 10 << 20;
@@ -196,7 +196,7 @@ export class Rest {
   async #access(call: Call, query: readonly [string, string][], isGuarded: boolean): Promise<Access | Answer> {
     const { readOnlyToken, asDefaultUser } = this.#options;
     if (!isGuarded) {
-      if (isForeign(call.header, call.host)) return refusal(403, "NOPERM requests of pages from elsewhere need a token");
+      if (isForeign(call.header, call.host)) return refusal(403, "NOPERM cross-origin requests require a token");
       return { reads: false, ...(asDefaultUser ? { password: "" } : {}) };
     }
     const presented = tokenOf(call, query);
@@ -285,7 +285,7 @@ class RequestSession {
     if (refused) return refused;
     const reply = this.db.instance.call(this.#id, args, binary);
     this.#note();
-    return reply === undefined ? new ReplyError(`ERR Command is not available: '${nameOf(args)}' waits`) : reply;
+    return reply === undefined ? new ReplyError(`ERR Command is not available: '${nameOf(args)}' would block. Use RESP over TCP or WebSocket`) : reply;
   }
 
   /** Runs a command of the server's own, whatever the token allows; throws its error. */

@@ -101,14 +101,14 @@ class WebSocketTransport extends SocketTransport {
     const final = (first & 0x80) !== 0;
     if (length === 2) {
       if ((first & 0x70) !== 0) return this.#fail(1002, "reserved bits are set");
-      if ((header[1]! & 0x80) === 0) return this.#fail(1002, "frames of a client must be masked");
+      if ((header[1]! & 0x80) === 0) return this.#fail(1002, "client frames must be masked");
       if (opcode >= CLOSE) {
         if (opcode > PONG) return this.#fail(1002, "unknown opcode");
-        if (!final || short > 125) return this.#fail(1002, "control frames are short and whole");
+        if (!final || short > 125) return this.#fail(1002, "control frame is fragmented or too long");
       } else if (opcode > BINARY) {
         return this.#fail(1002, "unknown opcode");
       } else if ((opcode === CONTINUATION) === (this.#message === CONTINUATION)) {
-        return this.#fail(1002, "a message begins within another, or goes on without one");
+        return this.#fail(1002, "unexpected or missing continuation frame");
       }
     }
     const extended = short === 127 ? 8 : short === 126 ? 2 : 0;
@@ -197,7 +197,7 @@ class WebSocketTransport extends SocketTransport {
 
   /** Closes at once, saying so as far as the peer takes it. */
   override destroy(): void {
-    if (!this.#ended) this.socket.write(frame(CLOSE, closing(1001, "the server stops")));
+    if (!this.#ended) this.socket.write(frame(CLOSE, closing(1001, "the server is shutting down")));
     super.destroy();
   }
 

@@ -54,7 +54,7 @@ export function upgradeWebSocket(request: Request, db: Cachelet, options: Upgrad
 /** The same; what closes the socket stands in `open` for as long as it is open. */
 export function upgradeTracked(request: Request, db: Cachelet, options: UpgradeOptions, open: Set<() => void>): Response {
   if (request.headers.get("upgrade")?.toLowerCase() !== "websocket") {
-    return new Response("a WebSocket upgrade is expected here", { status: 426, headers: { upgrade: "websocket" } });
+    return new Response("expected a WebSocket upgrade request", { status: 426, headers: { upgrade: "websocket" } });
   }
   const status = refusedUpgrade((name) => request.headers.get(name), new URL(request.url), options);
   if (status !== 0) return new Response(null, { status });
@@ -70,7 +70,7 @@ export function upgradeTracked(request: Request, db: Cachelet, options: UpgradeO
     bridge(socket, db, local, open);
     return response;
   }
-  if (typeof WebSocketPair === "undefined") throw new TypeError("this platform has no server WebSockets: use serve() of cachelet/server");
+  if (typeof WebSocketPair === "undefined") throw new TypeError("this platform has no built-in WebSocket server. Use serve() from cachelet/server");
   const { 0: client, 1: server } = new WebSocketPair();
   server.accept?.();
   bridge(server, db, local, open);
@@ -118,7 +118,7 @@ function bridge(socket: ServerSocket, db: Cachelet, local: string, open: Set<() 
   };
   const leave = () => {
     end();
-    socket.close(1001, "the server stops");
+    socket.close(1001, "the server is shutting down");
   };
   const start = () => {
     open.add(leave);

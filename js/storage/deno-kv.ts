@@ -95,7 +95,7 @@ export function denoKV(database?: string | KvLike, { prefix = ["cachelet"] }: De
     description,
     async open({ takeOver = false } = {}) {
       if (typeof database === "object") return DenoStore.open(database, prefix, description, takeOver, false, () => {});
-      if (typeof Deno === "undefined" || !Deno.openKv) throw new StorageError(`${description}: there is no Deno KV here; Deno has it with --unstable-kv`);
+      if (typeof Deno === "undefined" || !Deno.openKv) throw new StorageError(`${description}: Deno KV is not available. Run Deno with --unstable-kv`);
       let kv: KvLike;
       try {
         const { openKv } = Deno;
@@ -182,13 +182,13 @@ class DenoStore implements Store {
       const { versionstamp } = seen;
       await patiently(() => this.#kv.atomic().set(this.#key(KNOCK), this.#mark).commit());
       for (const until = Date.now() + GONE; seen.value !== null && Date.now() < until; seen = await this.#kv.get(key)) {
-        if (seen.versionstamp !== versionstamp) throw new StorageTakenError(`${this.description} is open in another program`);
+        if (seen.versionstamp !== versionstamp) throw new StorageTakenError(`${this.description} is open in another process. Close it there first`);
         await new Promise((wake) => setTimeout(wake, LOOK / 10));
       }
     }
     while (!(await this.#renew(seen.versionstamp))) {
       seen = await this.#kv.get(key);
-      if (!isFree(seen)) throw new StorageTakenError(`${this.description} was opened by another program at the same time`);
+      if (!isFree(seen)) throw new StorageTakenError(`${this.description} was opened by another process at the same time`);
     }
     this.#timer = setInterval(() => void this.#afterAll(() => this.#look()).catch(() => {}), LOOK);
     // A program may end that has nothing else to do.
@@ -247,7 +247,7 @@ class DenoStore implements Store {
           else commit.set(this.#key(operation.name), operation.bytes);
         }
         if ((await patiently(() => commit.commit())).ok) return;
-        this.#why = new StorageTakenError(`${this.description} was taken over`);
+        this.#why = new StorageTakenError(`${this.description} was taken over by another instance`);
         clearInterval(this.#timer);
         throw this.#why;
       });

@@ -122,7 +122,7 @@ class SqlStore implements Store {
       }
     } catch (error) {
       const text = error instanceof Error ? error.message : String(error);
-      throw new StorageError(`${this.description}: ${/SQLITE_FULL/.test(text) ? "it is full" : text}`, error);
+      throw new StorageError(`${this.description}: ${/SQLITE_FULL/.test(text) ? "storage is full" : text}`, error);
     }
   }
 
@@ -183,7 +183,7 @@ class SqlStore implements Store {
   #checkLast(): void {
     const query = `SELECT 1 FROM cachelet WHERE name = ? AND part = ? AND length(bytes) = ? AND hex(substr(bytes, 1, ${HEAD})) = hex(?)`;
     if (!this.#last || this.#read(query, ...this.#last).length > 0) return;
-    const why = `${this.description}: an earlier write was rolled back, so the object has to start again`;
+    const why = `${this.description}: an earlier write was rolled back, so the object must restart`;
     this.#onRollback?.(why);
     throw new StorageError(why);
   }

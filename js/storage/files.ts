@@ -136,7 +136,7 @@ class FileStore implements Store {
 
   #checkMine(): void {
     this.#checkOpen();
-    if (!this.#lock.isMine()) throw new StorageTakenError(`${this.description} was taken over`);
+    if (!this.#lock.isMine()) throw new StorageTakenError(`${this.description} was taken over by another instance`);
   }
 
   get flushing(): number {
@@ -206,7 +206,7 @@ class FileStore implements Store {
   #append(name: string, bytes: Uint8Array): void {
     const path = this.#file(name);
     const doubt = this.#doubtful.get(name);
-    if (doubt) throw new StorageError(`cannot append to ${path}, of which an earlier part may be lost: ${reason(doubt)}`, doubt);
+    if (doubt) throw new StorageError(`cannot append to ${path} because an earlier write may be lost: ${reason(doubt)}`, doubt);
     const log = this.#log(name, path);
     this.#do("append to", path, () => {
       log.isDirty = true;
@@ -432,15 +432,15 @@ const codeOf = (error: unknown) => (error as { code?: unknown })?.code;
 
 const reasons: Record<string, string> = {
   ENOSPC: "the disk is full",
-  EDQUOT: "the user's share of the disk is full",
-  EFBIG: "files may not be that long",
+  EDQUOT: "disk quota exceeded",
+  EFBIG: "file too large",
   EACCES: "permission denied",
   EPERM: "permission denied",
   EROFS: "the file system is read-only",
-  ENOTDIR: "a part of the path is no directory",
-  EEXIST: "there is a file of that name",
+  ENOTDIR: "a path component is not a directory",
+  EEXIST: "the file already exists",
   EMFILE: "too many files are open",
-  EIO: "the disk failed",
+  EIO: "disk I/O error",
 };
 
 /** What the system's error means, with its own word for it. */

@@ -103,11 +103,11 @@ class IndexedStore implements Store {
   /** A connection of which it is known when it ends. */
   #watched(db: IDBDatabase): IDBDatabase {
     db.onversionchange = () => {
-      this.#gone ??= new StorageError(`${this.description} is closed: another tab deletes it`);
+      this.#gone ??= new StorageError(`${this.description} is closed: another tab is deleting it`);
       db.close();
     };
     // The browser's doing: the site's data was cleared, or the disk failed.
-    db.onclose = () => (this.#gone ??= new StorageError(`${this.description} is closed: the browser took it away`));
+    db.onclose = () => (this.#gone ??= new StorageError(`${this.description} is closed: the browser cleared or revoked the storage`));
     return db;
   }
 
@@ -300,7 +300,7 @@ class IndexedStore implements Store {
   }
 }
 
-const taken = (description: string) => new StorageTakenError(`${description} was taken over`);
+const taken = (description: string) => new StorageTakenError(`${description} was taken over by another instance`);
 
 /** The last turn that an owner had, and its mark; 0 where there was none. */
 function lastTurn(db: IDBDatabase): Promise<[turn: number, mark?: unknown]> {
@@ -328,13 +328,13 @@ const whole = (bytes: Uint8Array) => (bytes.length === bytes.buffer.byteLength ?
 function refused(description: string, error: unknown): StorageError {
   const { name, message } = (error ?? {}) as Partial<DOMException>;
   if (name !== undefined && !["AbortError", "DataError", "UnknownError"].includes(name)) return failure(description, error);
-  return new StorageError(`${description}: it could not be written, as where the disk is full${message ? ` (${message})` : ""}`, error);
+  return new StorageError(`${description}: write failed, possibly because the disk is full${message ? ` (${message})` : ""}`, error);
 }
 
 function failure(description: string, error: unknown): StorageError {
   if (error instanceof StorageError) return error;
   const { name, message } = (error ?? {}) as Partial<DOMException>;
-  if (name === "QuotaExceededError") return new StorageError(`${description}: the browser gives it no more room`, error);
+  if (name === "QuotaExceededError") return new StorageError(`${description}: browser storage quota exceeded`, error);
   return new StorageError(`${description}: ${message || name || "the transaction was aborted"}`, error);
 }
 
@@ -347,7 +347,7 @@ async function claim(name: string, description: string, takeOver: boolean): Prom
     const stolen = new Promise<void>((settle) => (steal = settle));
     const over = locks
       .request(name, takeOver ? { steal: true } : { ifAvailable: true }, (lock) => {
-        if (!lock) return reject(new StorageTakenError(`${description} is open in another tab or worker`));
+        if (!lock) return reject(new StorageTakenError(`${description} is open in another tab or worker. Close it there, or use openShared() from cachelet/tabs in every tab`));
         return new Promise<void>((free) => {
           const release = async () => {
             free();
@@ -369,7 +369,7 @@ function openDatabase(name: string, description: string): Promise<IDBDatabase> {
   return new Promise((resolve, reject) => {
     const fail = (error: unknown) => reject(failure(description, error));
     const factory = globalThis.indexedDB as IDBFactory | undefined;
-    if (!factory) throw new StorageError("there is no IndexedDB here");
+    if (!factory) throw new StorageError("IndexedDB is not available in this environment");
     let request: IDBOpenDBRequest;
     try {
       request = factory.open(name, 1);
@@ -383,13 +383,13 @@ function openDatabase(name: string, description: string): Promise<IDBDatabase> {
       if (dataLoss !== undefined && dataLoss !== "none") damage = dataLossMessage || dataLoss;
       request.result.createObjectStore(OBJECTS);
     };
-    request.onblocked = () => fail(new DOMException("another tab keeps an older version of it open", "BlockedError"));
+    request.onblocked = () => fail(new DOMException("another tab has an older version open. Close that tab", "BlockedError"));
     request.onerror = () => fail(request.error);
     request.onsuccess = () => {
       if (request.result.objectStoreNames.contains(OBJECTS) && damage === undefined) return resolve(request.result);
       request.result.close();
-      if (damage !== undefined) fail(new DOMException(`the browser found its files damaged and deleted them: ${damage}. Whatever was in it is gone; opened again it is empty`, "DataError"));
-      else fail(new DOMException("it is another program's", "VersionError"));
+      if (damage !== undefined) fail(new DOMException(`the browser deleted the database because it was corrupt: ${damage}. Open it again to start with an empty database`, "DataError"));
+      else fail(new DOMException("the database was not created by Cachelet. Choose another name", "VersionError"));
     };
   });
 }

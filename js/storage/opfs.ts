@@ -77,9 +77,9 @@ export function opfs(directory: string): Storage {
 
 async function openFiles(directory: string, description: string, takeOver: boolean): Promise<Store> {
   const root = (globalThis.navigator as Navigator | undefined)?.storage?.getDirectory;
-  if (!root) throw new StorageError(`${description}: there is no origin private file system here; browsers have it in pages that come over HTTPS`);
+  if (!root) throw new StorageError(`${description}: the origin private file system is not available. It requires a browser page served over HTTPS or from localhost`);
   if (!("createSyncAccessHandle" in FileSystemFileHandle.prototype)) {
-    throw new StorageError(`${description}: files can be written at once in dedicated workers only; open it in one (new Worker), not in a page, a shared worker or a service worker`);
+    throw new StorageError(`${description}: synchronous file access works in dedicated workers only. Open the database inside a new Worker(), not in a page, shared worker or service worker`);
   }
   const channel = new BroadcastChannel(`cachelet ${description}`);
   const owner = new Owner(description);
@@ -153,7 +153,7 @@ async function claim(open: () => Promise<File>, description: string, patience: n
       return await open();
     } catch (error) {
       if (!LOCKED.includes((error as Error).name)) throw error;
-      if (owner?.isThere || Date.now() > until) throw new StorageTakenError(`${description} is open in another tab or worker`, error);
+      if (owner?.isThere || Date.now() > until) throw new StorageTakenError(`${description} is open in another tab or worker. Close it there first`, error);
       await new Promise((wake) => setTimeout(wake, 20));
     }
   }
@@ -162,7 +162,7 @@ async function claim(open: () => Promise<File>, description: string, patience: n
 function failure(description: string, error: unknown): StorageError {
   if (error instanceof StorageError) return error;
   const { name, message } = error as Error;
-  return new StorageError(`${description}: ${name === "QuotaExceededError" ? "the browser gives it no more room" : message || name}`, error);
+  return new StorageError(`${description}: ${name === "QuotaExceededError" ? "browser storage quota exceeded" : message || name}`, error);
 }
 
 /** Where an object is: in `objects`, or in a log. */
@@ -223,7 +223,7 @@ class OpfsStore implements Store {
       for (const file of all(files)) file.close();
       throw failure(description, error);
     }
-    channel.onmessage = () => void this.#end(new StorageTakenError(`${description} was taken over`));
+    channel.onmessage = () => void this.#end(new StorageTakenError(`${description} was taken over by another instance`));
     owner.answer();
   }
 
@@ -255,7 +255,7 @@ class OpfsStore implements Store {
     this.#generation = Math.max(...generations);
     if (this.#generation === 0) {
       // Before the first index is on the disk nothing else is written.
-      if (this.#objects.getSize() > 0 || this.#logs.some((file) => file.getSize() > 0)) throw new StorageError(`${this.description}: its index is damaged`);
+      if (this.#objects.getSize() > 0 || this.#logs.some((file) => file.getSize() > 0)) throw new StorageError(`${this.description}: the index is corrupt`);
       this.#rewrite();
     }
     const bytes = read(this.#index, 0, this.#index.getSize());
@@ -299,14 +299,14 @@ class OpfsStore implements Store {
     if (this.#why) throw this.#why;
     if (!this.#gone && (await this.#isThere().catch(() => false))) return true;
     if (this.#why) throw this.#why;
-    this.#gone ??= new StorageError(`${this.description} is closed: the browser took it away`);
+    this.#gone ??= new StorageError(`${this.description} is closed: the browser cleared or revoked the storage`);
     const files = await openAll(this.#directory, this.description, LINGER);
     this.#files = files;
     this.#places.clear();
     this.#dirty.clear();
     [this.#freeLogs, this.#leaving, this.#leavingBytes] = [[], [], 0];
     this.#load();
-    if (this.#places.size > 0) void this.#end(new StorageTakenError(`${this.description} was taken over`));
+    if (this.#places.size > 0) void this.#end(new StorageTakenError(`${this.description} was taken over by another instance`));
     if (this.#why) throw this.#why;
     this.#gone = undefined;
     return false;
@@ -552,7 +552,7 @@ class OpfsStore implements Store {
     try {
       flush();
     } catch (error) {
-      void this.#end(new StorageError(`${this.description} is closed: what was written may be lost`, error));
+      void this.#end(new StorageError(`${this.description} is closed: a flush failed, so recent writes may be lost. Open it again`, error));
       throw this.#why;
     }
   }
@@ -632,7 +632,7 @@ function read(file: File, at: number, length: number): Uint8Array<ArrayBuffer> {
   while (done < length) {
     const count = file.read(bytes.subarray(done), { at: at + done });
     if (count === 0) break;
-    if (count > length - done) throw new DOMException(`it cannot be read (error ${count | 0})`, "UnknownError");
+    if (count > length - done) throw new DOMException(`read failed (error ${count | 0})`, "UnknownError");
     done += count;
   }
   return bytes.subarray(0, done);
@@ -641,7 +641,7 @@ function read(file: File, at: number, length: number): Uint8Array<ArrayBuffer> {
 function writeAll(file: File, bytes: Uint8Array, at: number): void {
   for (let done = 0; done < bytes.length; ) {
     const count = file.write(bytes.subarray(done), { at: at + done });
-    if (count === 0 || count > bytes.length - done) throw new DOMException("nothing more could be written", "QuotaExceededError");
+    if (count === 0 || count > bytes.length - done) throw new DOMException("incomplete write", "QuotaExceededError");
     done += count;
   }
 }

@@ -59,7 +59,7 @@ export function workersKV(namespace: KVNamespaceLike, { prefix = "cachelet/", pa
 async function within<T>(ms: number, promise: Promise<T>): Promise<T> {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new Error(`no answer within ${ms / 1000} s`)), ms);
+    timer = setTimeout(() => reject(new Error(`no response within ${ms / 1000} s`)), ms);
   });
   try {
     return await Promise.race([promise, late]);

@@ -11,7 +11,7 @@ export class InterruptedError extends Error {
   readonly outcome = "unknown";
 
   constructor(command: string) {
-    super(`the tab that holds the keyspace went away while ${command} was on its way: whether it happened is unknown`);
+    super(`the leader tab became unavailable during ${command}. The command may or may not have run, so check before retrying`);
     this.command = command;
   }
 }

@@ -436,5 +436,5 @@ function attempt(work: () => void): void {
 /** The error of those who need what this platform lacks. */
 export function requireTabs(): void {
   const { navigator, BroadcastChannel } = globalThis as Partial<typeof globalThis>;
-  if (!navigator?.locks || !BroadcastChannel) throw new StorageError("tabs share a keyspace by Web Locks and BroadcastChannel, which are missing here: browsers have them on pages over HTTPS and on localhost");
+  if (!navigator?.locks || !BroadcastChannel) throw new StorageError("openShared() requires Web Locks and BroadcastChannel. Serve the page over HTTPS or from localhost");
 }

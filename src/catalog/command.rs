@@ -30,16 +30,16 @@ crate::commands! {
         also "connection",
         run count,
     }
-    /// Answers what documentation says of commands: summary, cost, arguments.
+    /// Returns the summary, complexity and arguments of commands.
     "command|docs" {
-        since "7.0.0", cost "O(N) where N is the number of commands asked for", flags [LOADING STALE],
+        since "7.0.0", cost "O(N) where N is the number of requested commands", flags [LOADING STALE],
         args "[command-name...]",
         reply "{any}",
         tips "nondeterministic_output_order",
         also "connection",
         run docs,
     }
-    /// Answers which arguments of a whole command are keys.
+    /// Returns the key arguments of a command line.
     "command|getkeys" {
         since "2.8.13", cost "O(N) where N is the number of arguments", flags [LOADING STALE],
         args "command [arg...]",
@@ -47,7 +47,7 @@ crate::commands! {
         also "connection",
         run getkeys,
     }
-    /// Answers which arguments of a whole command are keys, and what it does to each.
+    /// Returns the key arguments of a command line, with their access flags.
     "command|getkeysandflags" {
         since "7.0.0", cost "O(N) where N is the number of arguments", flags [LOADING STALE],
         args "command [arg...]",
@@ -55,7 +55,7 @@ crate::commands! {
         also "connection",
         run getkeysandflags,
     }
-    /// Explains the subcommands.
+    /// Lists the subcommands.
     "command|help" {
         since "5.0.0", cost "O(1)", flags [LOADING STALE],
         args "",
@@ -65,7 +65,7 @@ crate::commands! {
     }
     /// Describes the given commands: arity, flags, keys.
     "command|info" {
-        since "2.8.13", cost "O(N) where N is the number of commands asked for", flags [LOADING STALE],
+        since "2.8.13", cost "O(N) where N is the number of requested commands", flags [LOADING STALE],
         args "[command-name...]",
         reply "[any]",
         tips "nondeterministic_output_order",

@@ -35,18 +35,20 @@ impl Cluster {
     /// Takes the map of a host. From then on this node talks to nobody.
     pub fn take_map(&mut self, map: &SlotMap) -> Result<(), Fault> {
         if self.is_hosted && map.epoch < self.epoch {
-            let text = format!("ERR The map of epoch {} is older than that of epoch {}", map.epoch, self.epoch);
+            let text = format!("ERR Slot map epoch {} is older than the current epoch {}", map.epoch, self.epoch);
             return Err(Fault::made(text));
         }
         let mut owners = [None; SLOTS as usize];
         for (at, (_, slots)) in map.nodes.iter().enumerate() {
             for slot in slots.iter() {
                 if owners[slot as usize].replace(at).is_some() {
-                    return Err(Fault::made(format!("ERR Slot {slot} has two nodes")));
+                    return Err(Fault::made(format!("ERR Slot {slot} is assigned to two nodes")));
                 }
             }
         }
-        let Some((own, _)) = map.nodes.first() else { return Err(Fault::Text("ERR The map lacks this node")) };
+        let Some((own, _)) = map.nodes.first() else {
+            return Err(Fault::Text("ERR The slot map does not include this node"));
+        };
         self.is_hosted = true;
         let ids: Vec<NodeId> = map.nodes.iter().map(|(name, _)| id_of(name)).collect();
         let gone: Vec<Key> =
@@ -58,7 +60,9 @@ impl Cluster {
         for (id, (name, _)) in ids.iter().zip(&map.nodes).skip(1) {
             let key = match self.find(id).map(|node| node.key) {
                 Some(key) => key,
-                None if self.is_full() => return Err(Fault::Text("ERR This node knows as many nodes as it can")),
+                None if self.is_full() => {
+                    return Err(Fault::Text("ERR The cluster has reached the maximum number of nodes"))
+                }
                 None => self.add(*id, flag::MASTER),
             };
             self.place(key, name);

@@ -143,7 +143,7 @@ impl Cluster {
     /// Joins the cluster of whoever is at an address.
     pub fn meet(&mut self, ip: &str, port: u16, bus: u16) -> Result<(), Fault> {
         if self.is_full() {
-            return Err(Fault::Text("ERR This node knows as many nodes as it can"));
+            return Err(Fault::Text("ERR The cluster has reached the maximum number of nodes"));
         }
         self.begin_handshake(ip, port, bus, true);
         Ok(())

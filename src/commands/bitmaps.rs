@@ -22,14 +22,14 @@ crate::commands! {
     /// The bitmap commands.
     pub static TABLE: DataHandler, group "bitmap";
 
-    /// Sets or clears one bit of a string, which grows to hold it, and answers what the bit was.
+    /// Sets or clears one bit of a string, growing it if needed, and returns the previous bit.
     "setbit" {
         since "2.2.0", cost "O(1)", flags [WRITE DENYOOM],
         args "key@RW.access.update offset:int value:int",
         reply "int",
         run setbit,
     }
-    /// Answers one bit of a string; bits past its end are 0.
+    /// Returns one bit of a string; bits past its end are 0.
     "getbit" {
         since "2.2.0", cost "O(1)", flags [READONLY FAST],
         args "key@RO.access offset:int",
@@ -43,28 +43,28 @@ crate::commands! {
         reply "int",
         run bitcount,
     }
-    /// Answers the position of the first bit that is set or clear, in a whole string or in a range of bytes or bits.
+    /// Returns the position of the first bit that is set or clear, in a whole string or in a range of bytes or bits.
     "bitpos" {
         since "2.8.7", cost "O(N) for N bytes searched", flags [READONLY],
         args "key@RO.access bit:int [range=(start:int [end-unit-block=(end:int [unit=(BYTE | BIT)])])]",
         reply "int",
         run bitpos,
     }
-    /// Combines strings bit by bit, stores the result in a key and answers its length in bytes.
+    /// Combines strings bit by bit, stores the result in a key and returns its length in bytes.
     "bitop" {
         since "2.6.0", cost "O(N) for N bytes in all strings", flags [WRITE DENYOOM],
         args "operation=(AND | OR | XOR | NOT) destkey@OW.update key@RO.access...",
         reply "int",
         run bitop,
     }
-    /// Reads, sets and adds to integers of any width at any bit of a string.
+    /// Reads, sets and increments integer fields at bit offsets in a string.
     "bitfield" {
         since "3.2.0", cost "O(1) for each operation", flags [WRITE DENYOOM],
         args "key@RW.access.update.variable_flags [operation=(GET get-block=(encoding offset:int) | write=([OVERFLOW overflow-block=(WRAP | SAT | FAIL)] write-operation=(SET set-block=(encoding offset:int value:int) | INCRBY incrby-block=(encoding offset:int increment:int))))...]",
         reply "[int?]",
         run bitfield,
     }
-    /// Reads integers of any width at any bit of a string.
+    /// Reads integer fields at bit offsets in a string.
     "bitfield_ro" {
         since "6.0.0", cost "O(1) for each operation", flags [READONLY FAST],
         args "key@RO.access [(GET get-block=(encoding offset:int))...]",

@@ -10,7 +10,7 @@ crate::commands! {
     /// The commands that turn values into bytes and back.
     pub static TABLE: DataHandler, group "generic";
 
-    /// Answers the value of a key in Redis' serialized form.
+    /// Serializes the value of a key for RESTORE.
     "dump" {
         since "2.6.0", cost "O(N) for N bytes of the value", flags [READONLY],
         args "key@RO.access",
@@ -19,7 +19,7 @@ crate::commands! {
         marks [GATHERS],
         run dump,
     }
-    /// Makes a key from a value in Redis' serialized form.
+    /// Creates a key from a DUMP payload.
     "restore" {
         since "2.6.0", cost "O(N) for N bytes of the value, O(N*log(M)) for a sorted set of M members",
         flags [WRITE DENYOOM],
@@ -28,7 +28,7 @@ crate::commands! {
         also "dangerous",
         run restore,
     }
-    /// Makes a key from a value in Redis' serialized form, in a slot that is being taken over.
+    /// Creates a key from a DUMP payload in a slot that is being imported.
     "restore-asking" {
         since "3.0.0", cost "As RESTORE", flags [WRITE DENYOOM ASKING],
         args "key@OW.update ttl:int serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds:int] [FREQ frequency:int]",

@@ -18,35 +18,35 @@ crate::commands! {
     /// The geo commands.
     pub static TABLE: DataHandler, group "geo";
 
-    /// Puts members at positions, adding those that are new; a condition narrows that.
+    /// Adds members to a geospatial index or updates their coordinates.
     "geoadd" {
         since "3.2.0", cost "O(log N) for each member", flags [WRITE DENYOOM],
         args "key@RW.update [condition=(NX | XX)] [CH] data=(longitude:double latitude:double member)...",
         reply "int",
         run geoadd,
     }
-    /// Answers the distance between two members.
+    /// Returns the distance between two members.
     "geodist" {
         since "3.2.0", cost "O(1)", flags [READONLY],
         args "key@RO.access member1 member2 [unit=(M | KM | FT | MI)]",
         reply "bytes?",
         run geodist,
     }
-    /// Answers the positions of members as standard geohashes.
+    /// Returns the positions of members as standard geohashes.
     "geohash" {
         since "3.2.0", cost "O(1) for each member", flags [READONLY],
         args "key@RO.access [member...]",
         reply "[bytes?]",
         run geohash,
     }
-    /// Answers the positions of members.
+    /// Returns the coordinates of members.
     "geopos" {
         since "3.2.0", cost "O(1) for each member", flags [READONLY],
         args "key@RO.access [member...]",
         reply "[[double double]?]",
         run geopos,
     }
-    /// Answers or stores the members within a distance of a position.
+    /// Returns or stores the members within a distance of a position.
     "georadius" {
         since "3.2.0", cost "O(N + log M) for N members in the square around the circle, M in all",
         flags [WRITE DENYOOM MOVABLEKEYS],
@@ -54,7 +54,7 @@ crate::commands! {
         reply "[any] | int",
         run georadius,
     }
-    /// Answers the members within a distance of a position.
+    /// Returns the members within a distance of a position.
     "georadius_ro" {
         since "3.2.10", cost "O(N + log M) for N members in the square around the circle, M in all", flags [READONLY],
         args "key@RO.access longitude:double latitude:double radius:double unit=(M | KM | FT | MI) [WITHCOORD] [WITHDIST] [WITHHASH] [count-block=(COUNT count:int [ANY])] [order=(ASC | DESC)]",
@@ -62,7 +62,7 @@ crate::commands! {
         marks [GATHERS],
         run georadius_ro,
     }
-    /// Answers or stores the members within a distance of a member.
+    /// Returns or stores the members within a distance of a member.
     "georadiusbymember" {
         since "3.2.0", cost "O(N + log M) for N members in the square around the circle, M in all",
         flags [WRITE DENYOOM MOVABLEKEYS],
@@ -70,7 +70,7 @@ crate::commands! {
         reply "[any] | int",
         run georadiusbymember,
     }
-    /// Answers the members within a distance of a member.
+    /// Returns the members within a distance of a member.
     "georadiusbymember_ro" {
         since "3.2.10", cost "O(N + log M) for N members in the square around the circle, M in all", flags [READONLY],
         args "key@RO.access member radius:double unit=(M | KM | FT | MI) [WITHCOORD] [WITHDIST] [WITHHASH] [count-block=(COUNT count:int [ANY])] [order=(ASC | DESC)]",
@@ -78,7 +78,7 @@ crate::commands! {
         marks [GATHERS],
         run georadiusbymember_ro,
     }
-    /// Answers the members in a circle or a box around a member or a position.
+    /// Returns the members in a circle or a box around a member or a position.
     "geosearch" {
         since "6.2.0", cost "O(N + log M) for N members in the square around the area, M in all", flags [READONLY],
         args "key@RO.access from=(FROMMEMBER member | FROMLONLAT fromlonlat=(longitude:double latitude:double)) by=(circle=(BYRADIUS radius:double unit=(M | KM | FT | MI)) | box=(BYBOX width:double height:double unit=(M | KM | FT | MI))) [order=(ASC | DESC)] [count-block=(COUNT count:int [ANY])] [WITHCOORD] [WITHDIST] [WITHHASH]",
@@ -86,7 +86,7 @@ crate::commands! {
         marks [GATHERS],
         run geosearch,
     }
-    /// Stores the members in a circle or a box around a member or a position, and answers how many they are.
+    /// Stores the result of a GEOSEARCH and returns its size.
     "geosearchstore" {
         since "6.2.0", cost "O(N + log M) for N members in the square around the area, M in all",
         flags [WRITE DENYOOM],

@@ -13,28 +13,28 @@ crate::commands! {
     /// The HyperLogLog commands.
     pub static TABLE: DataHandler, group "hyperloglog";
 
-    /// Adds elements to a HyperLogLog, which is created when missing, and tells whether its estimate may have changed.
+    /// Adds elements to a HyperLogLog, creating it if needed, and returns whether its estimate may have changed.
     "pfadd" {
         since "2.8.9", cost "O(1) for each element", flags [WRITE DENYOOM FAST],
         args "key@RW.insert [element...]",
         reply "int",
         run pfadd,
     }
-    /// Estimates how many different elements were added to one or any of several HyperLogLogs.
+    /// Estimates the number of distinct elements in the union of HyperLogLogs.
     "pfcount" {
         since "2.8.9", cost "O(1) with a small constant, O(N) with a large one for N keys", flags [READONLY],
         args "key@RW.access...",
         reply "int",
         run pfcount,
     }
-    /// Makes a HyperLogLog the union of itself and others.
+    /// Merges HyperLogLogs into the destination key.
     "pfmerge" {
         since "2.8.9", cost "O(N) with a large constant for N keys", flags [WRITE DENYOOM],
         args "destkey@RW.access.insert [sourcekey@RO.access...]",
         reply "ok",
         run pfmerge,
     }
-    /// Shows what a HyperLogLog is made of, or changes its representation: GETREG, DECODE, ENCODING, TODENSE.
+    /// Inspects or converts the encoding of a HyperLogLog: GETREG, DECODE, ENCODING, TODENSE.
     "pfdebug" {
         since "2.8.9", cost "O(1) with a large constant", flags [WRITE DENYOOM ADMIN],
         args "subcommand key@RW.access",
@@ -42,7 +42,7 @@ crate::commands! {
         marks [NO_METHOD],
         run pfdebug,
     }
-    /// Checks the HyperLogLog implementation against itself.
+    /// Runs the HyperLogLog self-test.
     "pfselftest" {
         since "2.8.9", cost "O(1) with a very large constant", flags [ADMIN],
         args "",

@@ -20,15 +20,15 @@ crate::commands! {
 
     /// Deletes keys.
     "del" {
-        since "1.0.0", cost "O(N) for N keys; the memory of large values is given back in slices", flags [WRITE],
+        since "1.0.0", cost "O(N) for N keys; the memory of large values is freed incrementally", flags [WRITE],
         args "key@RM.delete...",
         reply "int",
         tips "request_policy:multi_shard response_policy:agg_sum",
         run del,
     }
-    /// Deletes keys and gives their memory back later.
+    /// Deletes keys and frees their memory in the background.
     "unlink" {
-        since "4.0.0", cost "O(N) for N keys; memory is given back in slices", flags [WRITE FAST],
+        since "4.0.0", cost "O(N) for N keys; memory is freed incrementally", flags [WRITE FAST],
         args "key@RM.delete...",
         reply "int",
         tips "request_policy:multi_shard response_policy:agg_sum",
@@ -42,7 +42,7 @@ crate::commands! {
         tips "request_policy:multi_shard response_policy:agg_sum",
         run exists,
     }
-    /// Marks keys as used now and counts those that exist.
+    /// Updates the last access time of keys and counts those that exist.
     "touch" {
         since "3.2.1", cost "O(N) for N keys", flags [READONLY FAST],
         args "key@RO...",
@@ -50,14 +50,14 @@ crate::commands! {
         tips "request_policy:multi_shard response_policy:agg_sum",
         run touch,
     }
-    /// Answers the type of the value that a key holds.
+    /// Returns the type of the value that a key holds.
     "type" {
         since "1.0.0", cost "O(1)", flags [READONLY FAST],
         args "key@RO",
         reply "simple",
         run type_of,
     }
-    /// Renames a key and replaces what the new name held.
+    /// Renames a key, replacing any key with the new name.
     "rename" {
         since "1.0.0", cost "O(1)", flags [WRITE],
         args "key@RW.access.delete newkey@OW.update",
@@ -65,7 +65,7 @@ crate::commands! {
         marks [KEEPS],
         run rename,
     }
-    /// Renames a key if the new name is free.
+    /// Renames a key unless the new name exists.
     "renamenx" {
         since "1.0.0", cost "O(1)", flags [WRITE FAST],
         args "key@RW.access.delete newkey@OW.insert",
@@ -73,14 +73,14 @@ crate::commands! {
         marks [KEEPS],
         run renamenx,
     }
-    /// Copies a key's value and expiry to another key.
+    /// Copies a key's value and TTL to another key.
     "copy" {
         since "6.2.0", cost "O(N) for N elements, O(1) for a string", flags [WRITE DENYOOM],
         args "source@RO.access destination@OW.update [DB destination-db:int] [REPLACE]",
         reply "int",
         run copy,
     }
-    /// Moves a key to another database.
+    /// Moves a key to the database with the given number.
     "move" {
         since "1.0.0", cost "O(1)", flags [WRITE FAST],
         args "key@RW.access.update db:int",
@@ -90,7 +90,7 @@ crate::commands! {
     }
     /// Exchanges two databases.
     "swapdb" {
-        since "4.0.0", cost "O(N) for N watched or waited-for keys", flags [WRITE FAST],
+        since "4.0.0", cost "O(N) for N keys that clients watch or block on", flags [WRITE FAST],
         args "index1:int index2:int",
         reply "ok",
         also "keyspace dangerous",
@@ -127,7 +127,7 @@ crate::commands! {
         group "server",
         run flushall,
     }
-    /// Answers the names of all keys that match a pattern.
+    /// Returns the names of all keys that match a pattern.
     "keys" {
         since "1.0.0", cost "O(N) for N keys in the database", flags [READONLY],
         args "pattern:pattern",
@@ -137,16 +137,16 @@ crate::commands! {
         marks [ALL_KEYS],
         run keys,
     }
-    /// Iterates over the names of the database's keys.
+    /// Iterates over the keys of the database with a cursor.
     "scan" {
-        since "2.8.0", cost "O(1) for each call, O(N) for a whole iteration over N keys", flags [READONLY],
+        since "2.8.0", cost "O(1) for each call, O(N) for a full iteration over N keys", flags [READONLY],
         args "cursor:int [MATCH pattern:pattern] [COUNT count:int] [TYPE type]",
         reply "[bytes [bytes]]",
         tips "nondeterministic_output request_policy:special response_policy:special",
         marks [ALL_KEYS],
         run scan,
     }
-    /// Answers the name of a key chosen at random.
+    /// Returns the name of a key chosen at random.
     "randomkey" {
         since "1.0.0", cost "O(1)", flags [READONLY],
         args "",
@@ -155,7 +155,7 @@ crate::commands! {
         marks [ALL_KEYS],
         run randomkey,
     }
-    /// Lets a key expire after so many seconds.
+    /// Sets the time to live (TTL) of a key in seconds.
     "expire" {
         since "1.0.0", cost "O(1)", flags [WRITE FAST],
         args "key@RW.update seconds:int [condition=(NX | XX | GT | LT)]",
@@ -163,7 +163,7 @@ crate::commands! {
         marks [KEEPS],
         run expire,
     }
-    /// Lets a key expire after so many milliseconds.
+    /// Sets the time to live (TTL) of a key in milliseconds.
     "pexpire" {
         since "2.6.0", cost "O(1)", flags [WRITE FAST],
         args "key@RW.update milliseconds:int [condition=(NX | XX | GT | LT)]",
@@ -171,7 +171,7 @@ crate::commands! {
         marks [KEEPS],
         run pexpire,
     }
-    /// Lets a key expire at an instant in seconds since 1970.
+    /// Expires a key at a Unix time in seconds.
     "expireat" {
         since "1.2.0", cost "O(1)", flags [WRITE FAST],
         args "key@RW.update unix-time-seconds:time [condition=(NX | XX | GT | LT)]",
@@ -179,7 +179,7 @@ crate::commands! {
         marks [KEEPS],
         run expireat,
     }
-    /// Lets a key expire at an instant in milliseconds since 1970.
+    /// Expires a key at a Unix time in milliseconds.
     "pexpireat" {
         since "2.6.0", cost "O(1)", flags [WRITE FAST],
         args "key@RW.update unix-time-milliseconds:time [condition=(NX | XX | GT | LT)]",
@@ -187,7 +187,7 @@ crate::commands! {
         marks [KEEPS],
         run pexpireat,
     }
-    /// Answers in how many seconds a key expires; -1 for never, -2 for no such key.
+    /// Returns the TTL of a key in seconds: -1 if there is none, -2 if the key is missing.
     "ttl" {
         since "1.0.0", cost "O(1)", flags [READONLY FAST],
         args "key@RO.access",
@@ -195,7 +195,7 @@ crate::commands! {
         tips "nondeterministic_output",
         run ttl,
     }
-    /// Answers in how many milliseconds a key expires; -1 for never, -2 for no such key.
+    /// Returns the TTL of a key in milliseconds: -1 if there is none, -2 if the key is missing.
     "pttl" {
         since "2.6.0", cost "O(1)", flags [READONLY FAST],
         args "key@RO.access",
@@ -203,34 +203,34 @@ crate::commands! {
         tips "nondeterministic_output",
         run pttl,
     }
-    /// Answers when a key expires, in seconds since 1970; -1 for never, -2 for no such key.
+    /// Returns when a key expires, as a Unix time in seconds: -1 if never, -2 if the key is missing.
     "expiretime" {
         since "7.0.0", cost "O(1)", flags [READONLY FAST],
         args "key@RO.access",
         reply "int",
         run expiretime,
     }
-    /// Answers when a key expires, in milliseconds since 1970; -1 for never, -2 for no such key.
+    /// Returns when a key expires, as a Unix time in milliseconds: -1 if never, -2 if the key is missing.
     "pexpiretime" {
         since "7.0.0", cost "O(1)", flags [READONLY FAST],
         args "key@RO.access",
         reply "int",
         run pexpiretime,
     }
-    /// Takes the expiry off a key.
+    /// Removes the TTL of a key.
     "persist" {
         since "2.2.0", cost "O(1)", flags [WRITE FAST],
         args "key@RW.update",
         reply "int",
         run persist,
     }
-    /// Looks inside the values of keys.
+    /// Inspects how keys are stored.
     "object" {
         since "2.2.3", cost "Depends on the subcommand", flags [],
         args "",
         reply "container",
     }
-    /// Answers how a key's value is represented in memory.
+    /// Returns the in-memory encoding of a key's value.
     "object|encoding" {
         since "2.2.3", cost "O(1)", flags [READONLY],
         args "key@RO",
@@ -238,7 +238,7 @@ crate::commands! {
         tips "nondeterministic_output",
         run object_encoding,
     }
-    /// Answers how often a key is used, on a logarithmic scale, under an LFU policy.
+    /// Returns how often a key is used, on a logarithmic scale, under an LFU policy.
     "object|freq" {
         since "4.0.0", cost "O(1)", flags [READONLY],
         args "key@RO",
@@ -246,14 +246,14 @@ crate::commands! {
         tips "nondeterministic_output",
         run object_freq,
     }
-    /// Lists what OBJECT can tell.
+    /// Lists the subcommands.
     "object|help" {
         since "6.2.0", cost "O(1)", flags [LOADING STALE],
         args "",
         reply "[simple]",
         run object_help,
     }
-    /// Answers for how many seconds a key has not been used.
+    /// Returns the number of seconds since a key was last accessed.
     "object|idletime" {
         since "2.2.3", cost "O(1)", flags [READONLY],
         args "key@RO",
@@ -261,7 +261,7 @@ crate::commands! {
         tips "nondeterministic_output",
         run object_idletime,
     }
-    /// Answers how many references to a key's value there are.
+    /// Returns the reference count of a key's value.
     "object|refcount" {
         since "2.2.3", cost "O(1)", flags [READONLY],
         args "key@RO",

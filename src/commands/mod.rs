@@ -4,7 +4,7 @@
 //! `commands! { static TABLE: DataHandler, group "…"; … }` holds a block per command:
 //!
 //! ```text
-//! /// Answers the value of a string key.          <- summary, in our own words, one sentence
+//! /// Returns the value of a string key.          <- summary, in our own words, one sentence
 //! "get" {
 //!     since "1.0.0", cost "O(1)", flags [READONLY FAST],
 //!     args "key@RO.access",                        <- grammar: see `grammar`
@@ -59,11 +59,11 @@ pub use context::{
 const NAMES: &[(&str, &str, bool)] = &[
     ("bit", "bitmaps", cfg!(feature = "bitmaps")),
     ("function", "functions", cfg!(feature = "scripts")),
-    ("geo", "geographic positions", cfg!(feature = "geo")),
+    ("geo", "geospatial indexes", cfg!(feature = "geo")),
     ("pf", "HyperLogLogs", cfg!(feature = "hyperloglog")),
     ("restore", "serialized values", cfg!(feature = "dump")),
     ("setbit", "bitmaps", cfg!(feature = "bitmaps")),
-    ("sort", "sorted copies", cfg!(feature = "sort")),
+    ("sort", "SORT results", cfg!(feature = "sort")),
     ("x", "streams", cfg!(feature = "streams")),
 ];
 

@@ -17,7 +17,7 @@ crate::commands! {
     /// The set commands.
     pub static TABLE: DataHandler, group "set";
 
-    /// Adds members to a set, which is created when missing.
+    /// Adds members to a set, creating it if needed.
     "sadd" {
         since "1.0.0", cost "O(1) for each member", flags [WRITE DENYOOM FAST],
         args "key@RW.insert member...",
@@ -31,7 +31,7 @@ crate::commands! {
         reply "int",
         run srem,
     }
-    /// Moves a member from one set to another.
+    /// Atomically moves a member to another set.
     "smove" {
         since "1.0.0", cost "O(1)", flags [WRITE FAST],
         args "source@RW.access.delete destination@RW.insert member",
@@ -39,28 +39,28 @@ crate::commands! {
         marks [KEEPS],
         run smove,
     }
-    /// Tells whether a value is a member of a set.
+    /// Returns whether a value is a member of a set.
     "sismember" {
         since "1.0.0", cost "O(1)", flags [READONLY FAST],
         args "key@RO member",
         reply "int",
         run sismember,
     }
-    /// Tells of each of several values whether it is a member of a set.
+    /// Returns whether each value is a member of a set.
     "smismember" {
         since "6.2.0", cost "O(1) for each member", flags [READONLY FAST],
         args "key@RO.access member...",
         reply "[int]",
         run smismember,
     }
-    /// Answers the number of members of a set.
+    /// Counts the members of a set.
     "scard" {
         since "1.0.0", cost "O(1)", flags [READONLY FAST],
         args "key@RO",
         reply "int",
         run scard,
     }
-    /// Answers all members of a set.
+    /// Lists the members of a set.
     "smembers" {
         since "1.0.0", cost "O(N) for N members", flags [READONLY],
         args "key@RO.access",
@@ -68,7 +68,7 @@ crate::commands! {
         tips "nondeterministic_output_order",
         run smembers,
     }
-    /// Takes one or several members, chosen at random, out of a set and answers them.
+    /// Removes and returns random members of a set.
     "spop" {
         since "1.0.0", cost "O(1); with a count O(N) for N members popped", flags [WRITE FAST],
         args "key@RW.access.delete [count:int]",
@@ -77,15 +77,15 @@ crate::commands! {
         marks [GATHERS],
         run spop,
     }
-    /// Answers one or several members of a set, chosen at random; a negative count allows repetition.
+    /// Returns random members of a set. A negative count allows duplicates.
     "srandmember" {
-        since "1.0.0", cost "O(1); with a count O(N) for N members answered", flags [READONLY],
+        since "1.0.0", cost "O(1); with a count O(N) for N members returned", flags [READONLY],
         args "key@RO.access [count:int]",
         reply "bytes? | count: [bytes]",
         tips "nondeterministic_output",
         run srandmember,
     }
-    /// Answers the members that several sets have in common.
+    /// Returns the intersection of the given sets.
     "sinter" {
         since "1.0.0", cost "O(N*M) for M sets and N members of the smallest", flags [READONLY],
         args "key@RO.access...",
@@ -94,7 +94,7 @@ crate::commands! {
         marks [GATHERS],
         run sinter,
     }
-    /// Answers how many members several sets have in common.
+    /// Returns the size of the intersection of the given sets.
     "sintercard" {
         since "7.0.0", cost "O(N*M) for M sets and N members of the smallest", flags [READONLY MOVABLEKEYS],
         args "numkeys:int key@RO.access... [LIMIT limit:int]",
@@ -102,14 +102,14 @@ crate::commands! {
         marks [GATHERS],
         run sintercard,
     }
-    /// Stores the members that several sets have in common in a key and answers how many.
+    /// Stores the intersection of the given sets and returns its size.
     "sinterstore" {
         since "1.0.0", cost "O(N*M) for M sets and N members of the smallest", flags [WRITE DENYOOM],
         args "destination@OW.update key@RO.access...",
         reply "int",
         run sinterstore,
     }
-    /// Answers the members of any of several sets.
+    /// Returns the union of the given sets.
     "sunion" {
         since "1.0.0", cost "O(N) for N members in all sets", flags [READONLY],
         args "key@RO.access...",
@@ -118,14 +118,14 @@ crate::commands! {
         marks [GATHERS],
         run sunion,
     }
-    /// Stores the members of any of several sets in a key and answers how many.
+    /// Stores the union of the given sets and returns its size.
     "sunionstore" {
         since "1.0.0", cost "O(N) for N members in all sets", flags [WRITE DENYOOM],
         args "destination@OW.update key@RO.access...",
         reply "int",
         run sunionstore,
     }
-    /// Answers the members of the first set that none of the others has.
+    /// Returns the difference between the first set and the others.
     "sdiff" {
         since "1.0.0", cost "O(N*M) for M sets and N members of the first", flags [READONLY],
         args "key@RO.access...",
@@ -134,16 +134,16 @@ crate::commands! {
         marks [GATHERS],
         run sdiff,
     }
-    /// Stores the members of the first set that none of the others has in a key and answers how many.
+    /// Stores the difference between the first set and the others and returns its size.
     "sdiffstore" {
         since "1.0.0", cost "O(N*M) for M sets and N members of the first", flags [WRITE DENYOOM],
         args "destination@OW.update key@RO.access...",
         reply "int",
         run sdiffstore,
     }
-    /// Iterates over the members of a set.
+    /// Iterates over the members of a set with a cursor.
     "sscan" {
-        since "2.8.0", cost "O(1) for each call, O(N) for a whole iteration over N members", flags [READONLY],
+        since "2.8.0", cost "O(1) for each call, O(N) for a full iteration over N members", flags [READONLY],
         args "key@RO.access cursor:int [MATCH pattern:pattern] [COUNT count:int]",
         reply "[bytes [bytes]]",
         tips "nondeterministic_output",

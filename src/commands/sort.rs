@@ -18,9 +18,9 @@ crate::commands! {
     /// The commands that sort.
     pub static TABLE: DataHandler, group "generic";
 
-    /// Answers or stores the elements of a list, set or sorted set in sorted order.
+    /// Returns or stores the elements of a list, set or sorted set in sorted order.
     "sort" {
-        since "1.0.0", cost "O(N+M*log(M)) for N elements of which M are answered; O(N) when they are not sorted",
+        since "1.0.0", cost "O(N+M*log(M)) for N elements of which M are returned; O(N) when they are not sorted",
         flags [WRITE DENYOOM MOVABLEKEYS],
         args "key@RO.access [BY by-pattern:pattern@?RO.access] [LIMIT limit=(offset:int count:int)] \
             [(GET get-pattern:pattern@?RO.access)...] [order=(ASC | DESC)] [ALPHA] [STORE destination@?OW.update]",
@@ -29,9 +29,9 @@ crate::commands! {
         keys_by keys_by,
         run sort,
     }
-    /// Answers the elements of a list, set or sorted set in sorted order.
+    /// Returns the elements of a list, set or sorted set in sorted order.
     "sort_ro" {
-        since "7.0.0", cost "O(N+M*log(M)) for N elements of which M are answered; O(N) when they are not sorted",
+        since "7.0.0", cost "O(N+M*log(M)) for N elements of which M are returned; O(N) when they are not sorted",
         flags [READONLY MOVABLEKEYS],
         args "key@RO.access [BY by-pattern:pattern@?RO.access] [LIMIT limit=(offset:int count:int)] \
             [(GET get-pattern:pattern@?RO.access)...] [order=(ASC | DESC)] [ALPHA]",

@@ -25,7 +25,7 @@ commands! {
     /// The sorted set commands.
     pub static TABLE: DataHandler, group "sorted-set";
 
-    /// Gives members their scores, adding those that are new; conditions and INCR narrow or turn that.
+    /// Sets or increments the scores of sorted set members, adding new members as needed.
     "zadd" {
         since "1.2.0", cost "O(log N) for each member", flags [WRITE DENYOOM FAST],
         args "key@RW.update [condition=(NX | XX)] [comparison=(GT | LT)] [CH] [INCR] data=(score:double member)...",
@@ -39,42 +39,42 @@ commands! {
         reply "double",
         run zincrby,
     }
-    /// Takes members out and counts those that were there.
+    /// Removes members from a sorted set and returns the number removed.
     "zrem" {
         since "1.2.0", cost "O(log N) for each member", flags [WRITE FAST],
         args "key@RW.delete member...",
         reply "int",
         run zrem,
     }
-    /// Counts the members.
+    /// Counts the members of a sorted set.
     "zcard" {
         since "1.2.0", cost "O(1)", flags [READONLY FAST],
         args "key@RO",
         reply "int",
         run zcard,
     }
-    /// Answers the score of a member.
+    /// Returns the score of a member.
     "zscore" {
         since "1.2.0", cost "O(1)", flags [READONLY FAST],
         args "key@RO.access member",
         reply "double?",
         run zscore,
     }
-    /// Answers the scores of several members.
+    /// Returns the scores of several members.
     "zmscore" {
         since "6.2.0", cost "O(1) for each member", flags [READONLY FAST],
         args "key@RO.access member...",
         reply "[double?]",
         run zmscore,
     }
-    /// Answers how many members stand before this one, lowest score first.
+    /// Returns the zero-based rank of a member, lowest score first.
     "zrank" {
         since "2.0.0", cost "O(log N)", flags [READONLY FAST],
         args "key@RO.access member [WITHSCORE]",
         reply "int? | withscore: [int double]?",
         run zrank,
     }
-    /// Answers how many members stand before this one, highest score first.
+    /// Returns the zero-based rank of a member, highest score first.
     "zrevrank" {
         since "2.0.0", cost "O(log N)", flags [READONLY FAST],
         args "key@RO.access member [WITHSCORE]",
@@ -88,127 +88,127 @@ commands! {
         reply "int",
         run zcount,
     }
-    /// Counts the members between two members, all scores being equal.
+    /// Counts the members in a lexicographic range.
     "zlexcount" {
         since "2.8.9", cost "O(log N)", flags [READONLY FAST],
         args "key@RO.access min max",
         reply "int",
         run zlexcount,
     }
-    /// Answers the entries in a range of ranks, scores or members.
+    /// Returns the members in a rank, score or lexicographic range.
     "zrange" {
         since "1.2.0", cost "O(log N + M), M being the entries in the reply", flags [READONLY],
         args "key@RO.access start stop [sortby=(BYSCORE | BYLEX)] [REV] [LIMIT limit=(offset:int count:int)] [WITHSCORES]",
         reply "[bytes] | withscores: [[bytes double]]",
         run zrange,
     }
-    /// Stores the entries in a range of another sorted set.
+    /// Stores the result of a ZRANGE and returns its size.
     "zrangestore" {
         since "6.2.0", cost "O(log N + M), M being the entries stored", flags [WRITE DENYOOM],
         args "dst@OW.update src@RO.access min max [sortby=(BYSCORE | BYLEX)] [REV] [LIMIT limit=(offset:int count:int)]",
         reply "int",
         run zrangestore,
     }
-    /// Answers the entries in a range of ranks, highest score first.
+    /// Returns the members in a range of ranks, highest score first.
     "zrevrange" {
         since "1.2.0", cost "O(log N + M), M being the entries in the reply", flags [READONLY],
         args "key@RO.access start:int stop:int [WITHSCORES]",
         reply "[bytes] | withscores: [[bytes double]]",
         run zrevrange,
     }
-    /// Answers the entries with scores in a range, lowest first.
+    /// Returns the members with scores in a range, lowest first.
     "zrangebyscore" {
         since "1.0.5", cost "O(log N + M), M being the entries in the reply", flags [READONLY],
         args "key@RO.access min:double max:double [WITHSCORES] [LIMIT limit=(offset:int count:int)]",
         reply "[bytes] | withscores: [[bytes double]]",
         run zrangebyscore,
     }
-    /// Answers the entries with scores in a range, highest first.
+    /// Returns the members with scores in a range, highest first.
     "zrevrangebyscore" {
         since "2.2.0", cost "O(log N + M), M being the entries in the reply", flags [READONLY],
         args "key@RO.access max:double min:double [WITHSCORES] [LIMIT limit=(offset:int count:int)]",
         reply "[bytes] | withscores: [[bytes double]]",
         run zrevrangebyscore,
     }
-    /// Answers the members between two members, all scores being equal.
+    /// Returns the members in a lexicographic range. All scores must be equal.
     "zrangebylex" {
         since "2.8.9", cost "O(log N + M), M being the members in the reply", flags [READONLY],
         args "key@RO.access min max [LIMIT limit=(offset:int count:int)]",
         reply "[bytes]",
         run zrangebylex,
     }
-    /// Answers the members between two members from the last one down, all scores being equal.
+    /// Returns the members in a lexicographic range, in reverse order. All scores must be equal.
     "zrevrangebylex" {
         since "2.8.9", cost "O(log N + M), M being the members in the reply", flags [READONLY],
         args "key@RO.access max min [LIMIT limit=(offset:int count:int)]",
         reply "[bytes]",
         run zrevrangebylex,
     }
-    /// Takes out the members in a range of ranks.
+    /// Removes the members in a range of ranks.
     "zremrangebyrank" {
-        since "2.0.0", cost "O(M log N), M being the members taken out", flags [WRITE],
+        since "2.0.0", cost "O(M log N), M being the members removed", flags [WRITE],
         args "key@RW.delete start:int stop:int",
         reply "int",
         run zremrangebyrank,
     }
-    /// Takes out the members with scores in a range.
+    /// Removes the members with scores in a range.
     "zremrangebyscore" {
-        since "1.2.0", cost "O(M log N), M being the members taken out", flags [WRITE],
+        since "1.2.0", cost "O(M log N), M being the members removed", flags [WRITE],
         args "key@RW.delete min:double max:double",
         reply "int",
         run zremrangebyscore,
     }
-    /// Takes out the members between two members, all scores being equal.
+    /// Removes the members in a lexicographic range. All scores must be equal.
     "zremrangebylex" {
-        since "2.8.9", cost "O(M log N), M being the members taken out", flags [WRITE],
+        since "2.8.9", cost "O(M log N), M being the members removed", flags [WRITE],
         args "key@RW.delete min max",
         reply "int",
         run zremrangebylex,
     }
-    /// Takes out the entries with the lowest scores and answers them.
+    /// Removes and returns the members with the lowest scores.
     "zpopmin" {
-        since "5.0.0", cost "O(M log N), M being the entries taken out", flags [WRITE FAST],
+        since "5.0.0", cost "O(M log N), M being the entries removed", flags [WRITE FAST],
         args "key@RW.access.delete [count:int]",
         reply "[bytes double] | [] | count: [[bytes double]]",
         run zpopmin,
     }
-    /// Takes out the entries with the highest scores and answers them.
+    /// Removes and returns the members with the highest scores.
     "zpopmax" {
-        since "5.0.0", cost "O(M log N), M being the entries taken out", flags [WRITE FAST],
+        since "5.0.0", cost "O(M log N), M being the entries removed", flags [WRITE FAST],
         args "key@RW.access.delete [count:int]",
         reply "[bytes double] | [] | count: [[bytes double]]",
         run zpopmax,
     }
-    /// Takes entries out of the first of several sorted sets that is not empty.
+    /// Removes and returns members of the first non-empty sorted set.
     "zmpop" {
-        since "7.0.0", cost "O(K + M log N), K being the keys and M the entries taken out", flags [WRITE MOVABLEKEYS],
+        since "7.0.0", cost "O(K + M log N), K being the keys and M the entries removed", flags [WRITE MOVABLEKEYS],
         args "numkeys:int key@RW.access.delete... where=(MIN | MAX) [COUNT count:int]",
         reply "[bytes [[bytes double]]]?",
         run zmpop,
     }
-    /// Takes out the entry with the lowest score of the first sorted set that has one; waits for one.
+    /// Pops the member with the lowest score from the first non-empty sorted set. Blocks while all are empty.
     "bzpopmin" {
         since "5.0.0", cost "O(log N)", flags [WRITE FAST BLOCKING],
         args "key@RW.access.delete... timeout:double",
         reply "[bytes bytes double]?",
         run bzpopmin,
     }
-    /// Takes out the entry with the highest score of the first sorted set that has one; waits for one.
+    /// Pops the member with the highest score from the first non-empty sorted set. Blocks while all are empty.
     "bzpopmax" {
         since "5.0.0", cost "O(log N)", flags [WRITE FAST BLOCKING],
         args "key@RW.access.delete... timeout:double",
         reply "[bytes bytes double]?",
         run bzpopmax,
     }
-    /// Takes entries out of the first of several sorted sets that is not empty; waits for one.
+    /// Like ZMPOP, but blocks while all sorted sets are empty.
     "bzmpop" {
-        since "7.0.0", cost "O(K + M log N), K being the keys and M the entries taken out",
+        since "7.0.0", cost "O(K + M log N), K being the keys and M the entries removed",
         flags [WRITE BLOCKING MOVABLEKEYS],
         args "timeout:double numkeys:int key@RW.access.delete... where=(MIN | MAX) [COUNT count:int]",
         reply "[bytes [[bytes double]]]?",
         run bzmpop,
     }
-    /// Answers members chosen at random; with a negative count the same one may come again.
+    /// Returns random members of a sorted set. A negative count allows duplicates.
     "zrandmember" {
         since "6.2.0", cost "O(M log N), M being the members in the reply", flags [READONLY],
         args "key@RO.access [options=(count:int [WITHSCORES])]",
@@ -216,7 +216,7 @@ commands! {
         tips "nondeterministic_output",
         run zrandmember,
     }
-    /// Answers the members of any of several sets, their scores put together.
+    /// Returns the union of sorted sets, aggregating their scores.
     "zunion" {
         since "6.2.0", cost "O(N + M log M), N being the members of all inputs and M those in the reply",
         flags [READONLY MOVABLEKEYS],
@@ -225,7 +225,7 @@ commands! {
         marks [GATHERS],
         run zunion,
     }
-    /// Answers the members that several sets share, their scores put together.
+    /// Returns the intersection of sorted sets, aggregating their scores.
     "zinter" {
         since "6.2.0", cost "O(N K + M log M), N being the members of the smallest of K inputs, M those in the reply",
         flags [READONLY MOVABLEKEYS],
@@ -234,7 +234,7 @@ commands! {
         marks [GATHERS],
         run zinter,
     }
-    /// Answers the entries of the first set whose members are in none of the others.
+    /// Returns the difference between the first sorted set and the others.
     "zdiff" {
         since "6.2.0", cost "O(N K + M log M), N being the members of the first of K inputs, M those in the reply",
         flags [READONLY MOVABLEKEYS],
@@ -243,7 +243,7 @@ commands! {
         marks [GATHERS],
         run zdiff,
     }
-    /// Stores the members of any of several sets, their scores put together.
+    /// Stores the union of sorted sets, aggregating their scores.
     "zunionstore" {
         since "2.0.0", cost "O(N + M log M), N being the members of all inputs and M those stored",
         flags [WRITE DENYOOM MOVABLEKEYS],
@@ -251,7 +251,7 @@ commands! {
         reply "int",
         run zunionstore,
     }
-    /// Stores the members that several sets share, their scores put together.
+    /// Stores the intersection of sorted sets, aggregating their scores.
     "zinterstore" {
         since "2.0.0", cost "O(N K + M log M), N being the members of the smallest of K inputs, M those stored",
         flags [WRITE DENYOOM MOVABLEKEYS],
@@ -259,7 +259,7 @@ commands! {
         reply "int",
         run zinterstore,
     }
-    /// Stores the entries of the first set whose members are in none of the others.
+    /// Stores the difference between the first sorted set and the others.
     "zdiffstore" {
         since "6.2.0", cost "O(N K + M log M), N being the members of the first of K inputs, M those stored",
         flags [WRITE DENYOOM MOVABLEKEYS],
@@ -267,7 +267,7 @@ commands! {
         reply "int",
         run zdiffstore,
     }
-    /// Counts the members that several sets share, up to a limit.
+    /// Returns the size of the intersection of sorted sets, up to a limit.
     "zintercard" {
         since "7.0.0", cost "O(N K), N being the members of the smallest of K inputs", flags [READONLY MOVABLEKEYS],
         args "numkeys:int key@RO.access... [LIMIT limit:int]",
@@ -275,9 +275,9 @@ commands! {
         marks [GATHERS],
         run zintercard,
     }
-    /// Walks through a sorted set in steps; what is there throughout is met.
+    /// Iterates over the members of a sorted set with a cursor.
     "zscan" {
-        since "2.8.0", cost "O(1) a call, O(N) for all of it", flags [READONLY],
+        since "2.8.0", cost "O(1) per call, O(N) for a full iteration", flags [READONLY],
         args "key@RO.access cursor:int [MATCH pattern:pattern] [COUNT count:int]",
         reply "[bytes [bytes]]",
         tips "nondeterministic_output",

@@ -29,21 +29,21 @@ commands! {
     /// The stream commands.
     pub static TABLE: DataHandler, group "stream";
 
-    /// Takes entries off a group's list of what is pending, as done with, and counts those that were on it.
+    /// Acknowledges pending entries of a consumer group and returns the number acknowledged.
     "xack" {
-        since "5.0.0", cost "O(log N) for each id, N being what is pending", flags [WRITE FAST],
+        since "5.0.0", cost "O(log N) for each id, N being the pending entries", flags [WRITE FAST],
         args "key@RW.update group id...",
         reply "int",
         run xack,
     }
-    /// Takes entries off a group's list of what is pending and deletes them, as far as other groups let go of them.
+    /// Acknowledges and deletes stream entries. Options control how references from other groups are handled.
     "xackdel" {
         since "8.2.0", cost "O(1) for each id", flags [WRITE FAST],
         args "key@RW.delete group [condition=(KEEPREF | DELREF | ACKED)] IDS ids=(numids:int id...)",
         reply "[int]",
         run xackdel,
     }
-    /// Adds an entry of fields and values to a stream, under a new id, and trims the stream where asked to.
+    /// Appends an entry to a stream and optionally trims the stream.
     "xadd" {
         since "5.0.0", cost "O(1), and O(N) for N entries trimmed", flags [WRITE DENYOOM FAST],
         args "key@RW.update [NOMKSTREAM] [trim=(strategy=(MAXLEN | MINID) [operator=(= | ~)] threshold [LIMIT count:int])] id-selector=(* | id) data=(field value)...",
@@ -51,7 +51,7 @@ commands! {
         tips "nondeterministic_output",
         run xadd,
     }
-    /// Hands a consumer what others have left pending for too long, from an id on, as much as COUNT says.
+    /// Scans for idle pending entries and transfers them to a consumer.
     "xautoclaim" {
         since "6.2.0", cost "O(1) for a small COUNT", flags [WRITE FAST],
         args "key@RW.delete group consumer min-idle-time start [COUNT count:int] [JUSTID]",
@@ -60,78 +60,78 @@ commands! {
         marks [GATHERS KEEPS],
         run xautoclaim,
     }
-    /// Hands a consumer these entries, where others have left them pending for too long.
+    /// Transfers the given pending entries to a consumer if they have been idle long enough.
     "xclaim" {
-        since "5.0.0", cost "O(log N) for each id, N being what is pending", flags [WRITE FAST],
+        since "5.0.0", cost "O(log N) for each id, N being the pending entries", flags [WRITE FAST],
         args "key@RW.update group consumer min-idle-time id... [IDLE ms:int] [TIME unix-time-milliseconds:time] [RETRYCOUNT count:int] [FORCE] [JUSTID] [LASTID lastid]",
         reply "[[bytes [bytes]] | bytes]",
         tips "nondeterministic_output",
         marks [GATHERS KEEPS],
         run xclaim,
     }
-    /// Deletes entries and counts those that were there.
+    /// Deletes stream entries and returns the number deleted.
     "xdel" {
         since "5.0.0", cost "O(1) for each id", flags [WRITE FAST],
         args "key@RW.delete id...",
         reply "int",
         run xdel,
     }
-    /// Deletes entries, and says of each whether it went: groups may keep what they hold, lose it, or hold the entry.
+    /// Deletes stream entries and returns a status for each. Options control how references from groups are handled.
     "xdelex" {
         since "8.2.0", cost "O(1) for each id", flags [WRITE FAST],
         args "key@RW.delete [condition=(KEEPREF | DELREF | ACKED)] IDS ids=(numids:int id...)",
         reply "[int]",
         run xdelex,
     }
-    /// Makes, changes and deletes consumer groups.
+    /// Manages consumer groups.
     "xgroup" {
         since "5.0.0", cost "Depends on the subcommand", flags [],
         args "",
         reply "container",
     }
-    /// Makes a group that is given the entries after an id; `$` is the last one.
+    /// Creates a consumer group that reads the entries after an ID. `$` means the last ID.
     "xgroup|create" {
         since "5.0.0", cost "O(1)", flags [WRITE DENYOOM],
         args "key@RW.insert group id-selector=(id | $) [MKSTREAM] [ENTRIESREAD entriesread:int]",
         reply "ok",
         run xgroup_create,
     }
-    /// Makes a consumer in a group.
+    /// Adds a consumer to a group.
     "xgroup|createconsumer" {
         since "6.2.0", cost "O(1)", flags [WRITE DENYOOM],
         args "key@RW.insert group consumer",
         reply "int",
         run xgroup_createconsumer,
     }
-    /// Deletes a consumer with what it has pending, and counts that.
+    /// Deletes a consumer and returns the number of pending entries it had.
     "xgroup|delconsumer" {
-        since "5.0.0", cost "O(N) for N entries that it has pending", flags [WRITE],
+        since "5.0.0", cost "O(N) for N pending entries", flags [WRITE],
         args "key@RW.delete group consumer",
         reply "int",
         run xgroup_delconsumer,
     }
-    /// Deletes a group with all that is pending in it.
+    /// Deletes a consumer group and its list of pending entries.
     "xgroup|destroy" {
-        since "5.0.0", cost "O(N) for N entries that are pending", flags [WRITE],
+        since "5.0.0", cost "O(N) for N pending entries", flags [WRITE],
         args "key@RW.delete group",
         reply "int",
         run xgroup_destroy,
     }
-    /// Explains the subcommands.
+    /// Lists the subcommands.
     "xgroup|help" {
         since "5.0.0", cost "O(1)", flags [LOADING STALE],
         args "",
         reply "[simple]",
         run xgroup_help,
     }
-    /// Sets the id after which a group is given entries.
+    /// Sets the ID after which a consumer group reads entries.
     "xgroup|setid" {
         since "5.0.0", cost "O(1)", flags [WRITE],
         args "key@RW.update group id-selector=(id | $) [ENTRIESREAD entriesread:int]",
         reply "ok",
         run xgroup_setid,
     }
-    /// Tells about streams and their groups.
+    /// Inspects streams and consumer groups.
     "xinfo" {
         since "5.0.0", cost "Depends on the subcommand", flags [],
         args "",
@@ -152,72 +152,72 @@ commands! {
         reply "[{any}]",
         run xinfo_groups,
     }
-    /// Explains the subcommands.
+    /// Lists the subcommands.
     "xinfo|help" {
         since "5.0.0", cost "O(1)", flags [LOADING STALE],
         args "",
         reply "[simple]",
         run xinfo_help,
     }
-    /// Tells about a stream: its counters, its ends, and in full its entries, groups and what is pending.
+    /// Describes a stream. FULL includes its entries, groups and pending entries.
     "xinfo|stream" {
         since "5.0.0", cost "O(N) for N nodes of a hundred entries", flags [READONLY],
         args "key@RO.access [full-block=(FULL [COUNT count:int])]",
         reply "{any}",
         run xinfo_stream,
     }
-    /// Counts the entries.
+    /// Counts the entries of a stream.
     "xlen" {
         since "5.0.0", cost "O(1)", flags [READONLY FAST],
         args "key@RO",
         reply "int",
         run xlen,
     }
-    /// Tells what is pending in a group: in short, or entry by entry.
+    /// Summarizes or lists the pending entries of a consumer group.
     "xpending" {
-        since "5.0.0", cost "O(N) for N consumers in short, else for N entries looked at", flags [READONLY],
+        since "5.0.0", cost "O(N) for N consumers in the summary form, otherwise for N entries scanned", flags [READONLY],
         args "key@RO.access group [filters=([IDLE min-idle-time:int] start end count:int [consumer])]",
         reply "[int bytes? bytes? [[bytes bytes]]?] | [[bytes bytes int int]]",
         tips "nondeterministic_output",
         run xpending,
     }
-    /// Answers the entries between two ids.
+    /// Returns the stream entries between two IDs.
     "xrange" {
-        since "5.0.0", cost "O(N) for N entries answered", flags [READONLY],
+        since "5.0.0", cost "O(N) for N entries returned", flags [READONLY],
         args "key@RO.access start end [COUNT count:int]",
         reply "[[bytes [bytes]]]?",
         run xrange,
     }
-    /// Answers the entries of several streams after an id each, and waits for one where asked to.
+    /// Reads the entries after a given ID from each stream, optionally blocking until one arrives.
     "xread" {
-        since "5.0.0", cost "O(N) for N entries answered", flags [READONLY BLOCKING MOVABLEKEYS],
+        since "5.0.0", cost "O(N) for N entries returned", flags [READONLY BLOCKING MOVABLEKEYS],
         args "[COUNT count:int] [BLOCK milliseconds:int] STREAMS streams=(key@RO.access... id...)",
         reply "{[[bytes [bytes]]]}?",
         run xread,
     }
-    /// Answers entries as a consumer of a group: new ones, which are pending then, or those it has pending.
+    /// Reads new or pending entries as a consumer in a group, optionally blocking until one arrives.
     "xreadgroup" {
-        since "5.0.0", cost "O(N log M) for N entries answered, M being what is pending", flags [WRITE BLOCKING MOVABLEKEYS],
+        since "5.0.0", cost "O(N log M) for N entries returned, M being the pending entries", flags [WRITE BLOCKING MOVABLEKEYS],
         args "GROUP group-block=(group consumer) [COUNT count:int] [BLOCK milliseconds:int] [NOACK] STREAMS streams=(key@RO.access... id...)",
         reply "{[[bytes [bytes]?]]}?",
         marks [GATHERS KEEPS],
         run xreadgroup,
     }
-    /// Answers the entries between two ids, last one first.
+    /// Returns the stream entries between two IDs, newest first.
     "xrevrange" {
-        since "5.0.0", cost "O(N) for N entries answered", flags [READONLY],
+        since "5.0.0", cost "O(N) for N entries returned", flags [READONLY],
         args "key@RO.access end start [COUNT count:int]",
         reply "[[bytes [bytes]]]?",
         run xrevrange,
     }
-    /// Sets the id after which a stream's next one must come, and the counters kept beside it.
+    /// Sets the last ID and the counters of a stream.
     "xsetid" {
         since "5.0.0", cost "O(1)", flags [WRITE DENYOOM FAST],
         args "key@RW.update last-id [ENTRIESADDED entries-added:int] [MAXDELETEDID max-deleted-id]",
         reply "ok",
         run xsetid,
     }
-    /// Deletes the oldest entries beyond a number, or before an id, and counts them.
+    /// Trims a stream to a maximum length or minimum ID and returns the number of entries deleted.
     "xtrim" {
         since "5.0.0", cost "O(N) for N entries deleted", flags [WRITE],
         args "key@RW.delete trim=(strategy=(MAXLEN | MINID) [operator=(= | ~)] threshold [LIMIT count:int])",

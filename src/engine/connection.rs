@@ -12,7 +12,7 @@ crate::commands! {
     /// The connection commands.
     pub static TABLE: PowerHandler, group "connection";
 
-    /// Proves who the client is.
+    /// Authenticates with a password and an optional user name.
     "auth" {
         since "1.0.0", cost "O(1)", flags [ALLOW_BUSY FAST LOADING NO_AUTH NOSCRIPT STALE],
         args "[username] password",
@@ -21,7 +21,7 @@ crate::commands! {
         secret "*",
         run auth,
     }
-    /// Answers the given message.
+    /// Returns the given message.
     "echo" {
         since "1.0.0", cost "O(1)", flags [FAST LOADING STALE],
         args "message",
@@ -29,7 +29,7 @@ crate::commands! {
         marks [REPEATS HARMLESS],
         run echo,
     }
-    /// Greets the server: chooses the protocol, may authenticate and name the client.
+    /// Selects the protocol version, and optionally authenticates and names the connection.
     "hello" {
         since "6.0.0", cost "O(1)", flags [ALLOW_BUSY FAST LOADING NO_AUTH NOSCRIPT STALE],
         args "[arguments=(protover:int [AUTH auth=(username password)] [SETNAME clientname])]",
@@ -38,7 +38,7 @@ crate::commands! {
         secret "1 AUTH 2",
         run hello,
     }
-    /// Answers PONG, or the given message.
+    /// Returns PONG, or the given message.
     "ping" {
         since "1.0.0", cost "O(1)", flags [FAST],
         args "[message]",
@@ -55,7 +55,7 @@ crate::commands! {
         marks [STATE UNQUEUED LISTENS NO_METHOD TAKES_OVER SESSION],
         run quit,
     }
-    /// Puts the connection back into the state of a new one.
+    /// Resets the connection to its initial state.
     "reset" {
         since "6.2.0", cost "O(1)", flags [ALLOW_BUSY FAST LOADING NO_AUTH NOSCRIPT STALE],
         args "",
@@ -63,7 +63,7 @@ crate::commands! {
         marks [STATE UNQUEUED LISTENS NO_METHOD TAKES_OVER SESSION],
         run reset,
     }
-    /// Chooses the database that the connection works on.
+    /// Selects the connection's database.
     "select" {
         since "1.0.0", cost "O(1)", flags [FAST LOADING STALE],
         args "index:int",

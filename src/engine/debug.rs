@@ -11,30 +11,30 @@ use crate::resp::{Fault, Reply};
 
 /// Subcommands as HELP shows them.
 const SUBCOMMANDS: &[(&str, &str)] = &[
-    ("ASSERT", "The same as PANIC."),
-    ("CHANGE-REPL-ID", "Begins a new history: replicas that come back get a whole snapshot."),
-    ("CONFIG-REWRITE-FORCE-ALL", "Does what CONFIG REWRITE does, and writes parameters at their defaults, too."),
-    ("DICT-RESIZING (0|1)", "Changes nothing here."),
-    ("DIGEST", "Answers a hash of all data, equal on servers that hold the same."),
-    ("DIGEST-VALUE <key> [<key> ...]", "Answers a hash of each key's value."),
-    ("ERROR <message>", "Answers the message as an error."),
-    ("LINK <host> <port> <command> [<arg> ...]", "Asks another server a command and answers its reply."),
-    ("LISTPACK <key>", "Says in the log how many bytes a value has that is held as a listpack."),
-    ("LOADAOF", "Writes the log, and reads all data back from the store."),
-    ("LOG <message>", "Writes the message into the log."),
-    ("OBJECT <key>", "Tells how a key's value is held and when it was last used."),
-    ("OOM", "The same as PANIC."),
-    ("PANIC", "Ends this engine with a panic, as a bug in it would."),
-    ("POPULATE <count> [<prefix>] [<size>]", "Makes so many string keys that are not there yet."),
-    ("PROTOCOL <type>", "Answers an example of a reply type."),
-    ("QUICKLIST-PACKED-THRESHOLD <size>", "Changes nothing here."),
-    ("RELOAD [MERGE]", "Writes all data as an RDB file, and reads it back."),
-    ("REPLICATE <command> [<arg> ...]", "Sends a command to replicas, and to nobody else."),
-    ("REPLYBUFFER (PEAK-RESET-TIME|RESIZING) <value>", "Changes nothing here."),
-    ("SEGFAULT", "The same as PANIC."),
-    ("SET-ACTIVE-EXPIRE (0|1)", "Stops or starts the removal of expired keys that nobody asks for."),
-    ("SLEEP <seconds>", "Stops the server for so long."),
-    ("HELP", "Explains the subcommands."),
+    ("ASSERT", "Alias of PANIC."),
+    ("CHANGE-REPL-ID", "Changes the replication ID, so reconnecting replicas need a full sync."),
+    ("CONFIG-REWRITE-FORCE-ALL", "Like CONFIG REWRITE, but includes parameters with default values."),
+    ("DICT-RESIZING (0|1)", "Accepted for compatibility. Has no effect."),
+    ("DIGEST", "Returns a hash of all data, for comparing servers."),
+    ("DIGEST-VALUE <key> [<key> ...]", "Returns a hash of each key's value."),
+    ("ERROR <message>", "Returns the message as an error."),
+    ("LINK <host> <port> <command> [<arg> ...]", "Sends a command to another server and returns its reply."),
+    ("LISTPACK <key>", "Logs the size of a listpack-encoded value in bytes."),
+    ("LOADAOF", "Flushes the append-only log and reloads all data from storage."),
+    ("LOG <message>", "Writes the message to the server log."),
+    ("OBJECT <key>", "Returns a key's encoding and last access time."),
+    ("OOM", "Alias of PANIC."),
+    ("PANIC", "Crashes the engine with a panic."),
+    ("POPULATE <count> [<prefix>] [<size>]", "Creates <count> string keys, skipping those that exist."),
+    ("PROTOCOL <type>", "Returns an example of a reply type."),
+    ("QUICKLIST-PACKED-THRESHOLD <size>", "Accepted for compatibility. Has no effect."),
+    ("RELOAD [MERGE]", "Saves all data in RDB format and reloads it."),
+    ("REPLICATE <command> [<arg> ...]", "Sends a command to replicas only."),
+    ("REPLYBUFFER (PEAK-RESET-TIME|RESIZING) <value>", "Accepted for compatibility. Has no effect."),
+    ("SEGFAULT", "Alias of PANIC."),
+    ("SET-ACTIVE-EXPIRE (0|1)", "Disables or enables background deletion of expired keys."),
+    ("SLEEP <seconds>", "Blocks the server for the given time."),
+    ("HELP", "Lists the subcommands."),
 ];
 
 /// The double that PROTOCOL answers, as Redis' does.
@@ -125,7 +125,7 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
             let length = engine.keyspace.keys(db).held(args.at(2)).map_or(0, serialized);
             let text = format!("DEBUG LISTPACK: {length} bytes");
             engine.log(3, text.as_bytes());
-            call.reply().simple("Listpack described in the log");
+            call.reply().simple("Listpack size written to the log");
         }
         (b"loadaof", 2) => return super::persistence::load_log(engine, call),
         (b"log", 3) => {
@@ -151,7 +151,9 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
                     b"merge" => {}
                     // There is no file but the one that is made now.
                     b"noflush" | b"nosave" => {
-                        return Err(Fault::Text("ERR Error trying to load the RDB dump: there is no file of before"))
+                        return Err(Fault::Text(
+                            "ERR Error trying to load the RDB dump: NOFLUSH and NOSAVE are not supported",
+                        ))
                     }
                     _ => {
                         return Err(Fault::Text(
@@ -169,7 +171,7 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
         }
         (b"sleep", 3) => {
             // The host stops, and everybody with it.
-            let none = "ERR DEBUG SLEEP is not available: time is handed to this engine, it has none to spend";
+            let none = "ERR DEBUG SLEEP is not available: the host controls this engine's clock";
             engine.ask_file("sleep", args.at(2)).ok_or(Fault::Text(none))?.map_err(Fault::made)?;
             call.reply().ok();
         }

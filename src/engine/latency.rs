@@ -14,13 +14,13 @@ crate::commands! {
     /// The LATENCY commands.
     pub static TABLE: PowerHandler, group "server";
 
-    /// Shows when the server was slow.
+    /// Inspects latency spikes.
     "latency" {
         since "2.8.13", cost "Depends on the subcommand", flags [],
         args "",
         reply "container",
     }
-    /// Answers a report on what was slow, for people.
+    /// Returns a plain-text report on latency.
     "latency|doctor" {
         since "2.8.13", cost "O(1)", flags [ADMIN LOADING NOSCRIPT STALE],
         args "",
@@ -28,7 +28,7 @@ crate::commands! {
         tips "nondeterministic_output request_policy:all_nodes response_policy:special",
         run doctor,
     }
-    /// Draws how long an event took over time.
+    /// Draws an event's latency over time.
     "latency|graph" {
         since "2.8.13", cost "O(1)", flags [ADMIN LOADING NOSCRIPT STALE],
         args "event",
@@ -36,23 +36,23 @@ crate::commands! {
         tips "nondeterministic_output request_policy:all_nodes response_policy:special",
         run graph,
     }
-    /// Explains the subcommands.
+    /// Lists the subcommands.
     "latency|help" {
         since "2.8.13", cost "O(1)", flags [LOADING STALE],
         args "",
         reply "[simple]",
         run super::help,
     }
-    /// Answers how the times of commands are spread: of those that are named, or of all.
+    /// Returns the latency distribution of the given commands, or of all commands.
     "latency|histogram" {
-        since "7.0.0", cost "O(N) where N is the number of commands with times",
+        since "7.0.0", cost "O(N) where N is the number of commands with latency samples",
         flags [ADMIN LOADING NOSCRIPT STALE],
         args "[command...]",
         reply "{any}",
         tips "nondeterministic_output request_policy:all_nodes response_policy:special",
         run histogram,
     }
-    /// Answers the times of an event, the oldest first.
+    /// Returns the latency samples of an event, oldest first.
     "latency|history" {
         since "2.8.13", cost "O(1)", flags [ADMIN LOADING NOSCRIPT STALE],
         args "event",
@@ -60,7 +60,7 @@ crate::commands! {
         tips "nondeterministic_output request_policy:all_nodes response_policy:special",
         run history,
     }
-    /// Answers the last and the longest time of every event.
+    /// Returns the latest and maximum latency of every event.
     "latency|latest" {
         since "2.8.13", cost "O(1)", flags [ADMIN LOADING NOSCRIPT STALE],
         args "",
@@ -68,7 +68,7 @@ crate::commands! {
         tips "nondeterministic_output request_policy:all_nodes response_policy:special",
         run latest,
     }
-    /// Forgets the times of the named events, or of all; answers how many events were forgotten.
+    /// Clears the samples of the given events, or of all events, and returns the number cleared.
     "latency|reset" {
         since "2.8.13", cost "O(1)", flags [ADMIN LOADING NOSCRIPT STALE],
         args "[event...]",
@@ -267,11 +267,10 @@ fn doctor(engine: &mut Engine, mut call: Call) -> Handled {
     let mut text = String::new();
     if latency.threshold == 0 && latency.events.is_empty() {
         text.push_str(
-            "Nothing was measured: the latency monitor is off. CONFIG SET latency-monitor-threshold <milliseconds> turns \
-             it on.\n",
+            "The latency monitor is off. Enable it with CONFIG SET latency-monitor-threshold <milliseconds>.\n",
         );
     } else if latency.events.is_empty() {
-        let _ = writeln!(text, "Nothing took {} ms or longer so far.", latency.threshold);
+        let _ = writeln!(text, "No event has taken {} ms or longer.", latency.threshold);
     }
     for (number, (name, event)) in latency.events.iter().enumerate() {
         let count = event.samples.len().max(1) as u64;
@@ -281,26 +280,20 @@ fn doctor(engine: &mut Engine, mut call: Call) -> Handled {
         let every = (last - first) as f64 / count as f64;
         let _ = writeln!(
             text,
-            "{}. {name}: {count} slow seconds, {} ms on average, {} ms at most, one every {every:.1} seconds.",
+            "{}. {name}: {count} latency spikes, average {} ms, maximum {} ms, one every {every:.1} seconds.",
             number + 1,
             sum / count,
             event.longest
         );
     }
     if latency.events.contains_key("command") {
-        text.push_str(
-            "- Commands took long: SLOWLOG GET names them; those that walk whole collections are the usual ones.\n",
-        );
+        text.push_str("- Some commands were slow. Check SLOWLOG GET for commands that read entire collections.\n");
     }
     if latency.events.contains_key("fast-command") {
-        text.push_str(
-            "- Commands that cannot take long did: the program around this server, or its machine, held the thread.\n",
-        );
+        text.push_str("- Fast commands were delayed. Check whether the host process or machine is overloaded.\n");
     }
     if latency.events.contains_key("expire-cycle") {
-        text.push_str(
-            "- Many keys expired at once: a lower active-expire-effort makes each slice of removal smaller.\n",
-        );
+        text.push_str("- Many keys expired at once. Lower active-expire-effort to shorten each expiration cycle.\n");
     }
     call.reply().verbatim("txt", text.as_bytes());
     Ok(Outcome::Done)

@@ -16,7 +16,7 @@ fn the_longest_of_a_second_is_kept() {
     assert_eq!(ask(&mut engine, id, "LATENCY LATEST"), "*1\r\n*4\r\n$7\r\ncommand\r\n:3\r\n:5\r\n:9\r\n");
     let graph = ask(&mut engine, id, "LATENCY GRAPH command");
     assert!(graph.contains("command - high 9 ms, low 5 ms (all time high 9 ms)\n") && graph.contains("\no"), "{graph}");
-    assert!(ask(&mut engine, id, "LATENCY DOCTOR").contains("1. command: 2 slow seconds, 7 ms on average"));
+    assert!(ask(&mut engine, id, "LATENCY DOCTOR").contains("1. command: 2 latency spikes, average 7 ms"));
     assert_eq!(ask(&mut engine, id, "LATENCY RESET nope command"), ":1\r\n");
     assert_eq!(ask(&mut engine, id, "LATENCY LATEST"), "*0\r\n");
 }

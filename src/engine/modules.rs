@@ -8,14 +8,14 @@ crate::commands! {
     /// The commands of modules.
     pub static TABLE: PowerHandler, group "server";
 
-    /// The commands of modules.
+    /// Exists for compatibility. Modules are not supported.
     "module" {
         since "4.0.0", cost "Depends on subcommand",
         flags [],
         args "",
         reply "container",
     }
-    /// Explains the subcommands.
+    /// Lists the subcommands.
     "module|help" {
         since "5.0.0", cost "O(1)",
         flags [LOADING STALE],
@@ -23,7 +23,7 @@ crate::commands! {
         reply "[simple]",
         run super::help,
     }
-    /// Answers the modules that are loaded: none.
+    /// Returns an empty list. Modules are not supported.
     "module|list" {
         since "4.0.0", cost "O(N) where N is the number of loaded modules",
         flags [ADMIN NOSCRIPT],
@@ -32,7 +32,7 @@ crate::commands! {
         tips "nondeterministic_output_order",
         run list,
     }
-    /// Loads a module.
+    /// Returns an error. Modules are not supported.
     "module|load" {
         since "4.0.0", cost "O(1)",
         flags [ADMIN NOSCRIPT NO_ASYNC_LOADING],
@@ -40,7 +40,7 @@ crate::commands! {
         reply "any",
         run refuse,
     }
-    /// Loads a module with parameters.
+    /// Returns an error. Modules are not supported.
     "module|loadex" {
         since "7.0.0", cost "O(1)",
         flags [ADMIN NOSCRIPT NO_ASYNC_LOADING],
@@ -48,7 +48,7 @@ crate::commands! {
         reply "any",
         run refuse,
     }
-    /// Unloads a module.
+    /// Returns an error. Modules are not supported.
     "module|unload" {
         since "4.0.0", cost "O(1)",
         flags [ADMIN NOSCRIPT NO_ASYNC_LOADING],
@@ -64,5 +64,5 @@ fn list(_: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn refuse(_: &mut Engine, _: Call) -> Handled {
-    Err(Fault::Text("ERR MODULE command not allowed. Modules for redis-server do not run in Cachelet."))
+    Err(Fault::Text("ERR MODULE command not allowed. Cachelet does not support Redis modules."))
 }

@@ -12,7 +12,7 @@ crate::commands! {
     /// The command that watches all others.
     pub static TABLE: PowerHandler, group "server";
 
-    /// Sends every command that the server runs to this connection from now on.
+    /// Streams every command that the server runs to this connection.
     "monitor" {
         since "1.0.0", cost "O(1), and then O(N) for each command run, where N is the number of monitors",
         flags [ADMIN LOADING NOSCRIPT STALE],

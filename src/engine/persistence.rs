@@ -15,21 +15,21 @@ crate::commands! {
     /// The commands that make what is in memory last.
     pub static TABLE: PowerHandler, group "server";
 
-    /// Rewrites the append log: a snapshot takes the place of what it holds.
+    /// Compacts the append-only log by replacing it with a snapshot.
     "bgrewriteaof" {
         since "1.0.0", cost "O(1)", flags [ADMIN NOSCRIPT NO_ASYNC_LOADING],
         args "",
         reply "simple",
         run bgrewriteaof,
     }
-    /// Begins a snapshot, which is written while other commands run.
+    /// Writes a snapshot in the background.
     "bgsave" {
         since "1.0.0", cost "O(1)", flags [ADMIN NOSCRIPT NO_ASYNC_LOADING],
         args "[SCHEDULE]",
         reply "simple",
         run bgsave,
     }
-    /// Answers when the last snapshot was written, in seconds since 1970.
+    /// Returns when the last snapshot was written, as a Unix time in seconds.
     "lastsave" {
         since "1.0.0", cost "O(1)", flags [FAST LOADING STALE],
         args "",
@@ -38,7 +38,7 @@ crate::commands! {
         also "admin dangerous",
         run lastsave,
     }
-    /// Writes a snapshot, and answers when it is durable.
+    /// Writes a snapshot and blocks until it is durable.
     "save" {
         since "1.0.0", cost "O(N) where N is the number of keys in all databases", flags [ADMIN NOSCRIPT NO_MULTI NO_ASYNC_LOADING],
         args "",
@@ -59,7 +59,7 @@ pub(crate) struct StoreWait {
 
 const UNREAD: Fault = Fault::Text("ERR Error trying to load the AOF files, check server logs.");
 
-const NO_STORE: Fault = Fault::Text("ERR this database is kept nowhere: it was opened without storage");
+const NO_STORE: Fault = Fault::Text("ERR persistence is disabled. Open the database with the storage option");
 
 fn attached(engine: &Engine) -> Result<(), Fault> {
     engine.persist.is_attached().then_some(()).ok_or(NO_STORE)
@@ -402,19 +402,19 @@ impl Engine {
         let name = || String::from_utf8_lossy(args.at(0)).into_owned();
         if db >= self.keyspace.databases() {
             let there = self.keyspace.databases();
-            return Err(Unrepeated::Damaged(format!("an effect in database {db}, where there are {there}")));
+            return Err(Unrepeated::Damaged(format!("the log uses database {db}, but 'databases' is {there}")));
         }
         if let Some(session) = self.session_mut(id) {
             session.db = db;
         }
         let command = self.find(args).map_err(|_| match left_out(args.at(0)) {
             Some(family) => Unrepeated::Lacks(family),
-            None => Unrepeated::Damaged(format!("an effect '{}' that is no command", name())),
+            None => Unrepeated::Damaged(format!("unknown command '{}' in the log", name())),
         })?;
         out.clear();
         // A command that failed half-way, as PFADD does at a damaged value, fails half-way again.
         if !self.run_inside(id, command, args, out, OnWait::Leave) {
-            return Err(Unrepeated::Damaged(format!("'{}' would wait", name())));
+            return Err(Unrepeated::Damaged(format!("blocking command '{}' in the log", name())));
         }
         Ok(())
     }
@@ -442,7 +442,7 @@ impl Engine {
         let bytes = units.bytes();
         loop {
             match units.next(&mut spans) {
-                None => return Err(Unrepeated::Damaged("a unit that does not read".into())),
+                None => return Err(Unrepeated::Damaged("invalid log record".into())),
                 Some(Next::End) => return Ok(count),
                 // What happens again happens at the instant at which it happened: nothing expires that had not then.
                 Some(Next::Unit(time)) => self.set_clock(time.saturating_mul(1000)),

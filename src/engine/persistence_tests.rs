@@ -229,10 +229,7 @@ fn a_store_that_is_not_fit_for_a_log_gets_none() {
     engine.end_recovery(recovery, 1_000_000_000);
     let a = engine.open(false);
     let refused = ask(&mut engine, a, "CONFIG SET appendonly yes");
-    assert!(
-        refused.contains("'appendonly') - this database is kept in a store that is not fit for a log"),
-        "{refused}"
-    );
+    assert!(refused.contains("'appendonly') - this storage supports only snapshots"), "{refused}");
     assert_eq!(ask(&mut engine, a, "CONFIG GET appendonly"), "*2\r\n$10\r\nappendonly\r\n$2\r\nno\r\n");
     assert_eq!(ask(&mut engine, a, "CONFIG SET appendonly no"), "+OK\r\n");
 }

@@ -14,7 +14,7 @@ crate::commands! {
     /// The publish and subscribe commands.
     pub static TABLE: PowerHandler, group "pubsub";
 
-    /// Listens to every channel whose name matches one of the patterns.
+    /// Subscribes to channels that match the given patterns.
     "psubscribe" {
         since "2.0.0", cost "O(N) where N is the number of patterns", flags [LOADING NOSCRIPT PUBSUB STALE],
         args "pattern:pattern...",
@@ -22,64 +22,64 @@ crate::commands! {
         marks [KEEPS LISTENS NO_METHOD TAKES_OVER SESSION],
         run psubscribe,
     }
-    /// Sends a message to everybody who listens to a channel, and answers how many received it.
+    /// Publishes a message to a channel and returns the number of receivers.
     "publish" {
         since "2.0.0",
-        cost "O(N+M) where N is the number of receivers and M the number of patterns anybody listens to",
+        cost "O(N+M) where N is the number of receivers and M the number of subscribed patterns",
         flags [FAST LOADING PUBSUB STALE MAY_REPLICATE],
         args "channel message",
         reply "int",
         run publish,
     }
-    /// Tells who listens to what.
+    /// Inspects channels and subscriptions.
     "pubsub" {
         since "2.8.0", cost "Depends on the subcommand", flags [],
         args "",
         reply "container",
     }
-    /// Lists the channels that somebody listens to by name.
+    /// Lists the channels that have subscribers, excluding pattern subscriptions.
     "pubsub|channels" {
         since "2.8.0", cost "O(N) where N is the number of channels", flags [LOADING PUBSUB STALE],
         args "[pattern:pattern]",
         reply "[bytes]",
         run pubsub_channels,
     }
-    /// Explains the subcommands.
+    /// Lists the subcommands.
     "pubsub|help" {
         since "6.2.0", cost "O(1)", flags [LOADING STALE],
         args "",
         reply "[simple]",
         run super::help,
     }
-    /// Counts the distinct patterns that anybody listens to.
+    /// Counts the distinct patterns that have subscribers.
     "pubsub|numpat" {
         since "2.8.0", cost "O(1)", flags [LOADING PUBSUB STALE],
         args "",
         reply "int",
         run pubsub_numpat,
     }
-    /// Counts, for each of the given channels, who listens to it by name.
+    /// Counts the subscribers of each channel, excluding pattern subscriptions.
     "pubsub|numsub" {
         since "2.8.0", cost "O(N) where N is the number of given channels", flags [LOADING PUBSUB STALE],
         args "[channel...]",
         reply "[any]",
         run pubsub_numsub,
     }
-    /// Lists the shard channels that somebody listens to.
+    /// Lists the shard channels that have subscribers.
     "pubsub|shardchannels" {
         since "7.0.0", cost "O(N) where N is the number of shard channels", flags [LOADING PUBSUB STALE],
         args "[pattern:pattern]",
         reply "[bytes]",
         run pubsub_shardchannels,
     }
-    /// Counts, for each of the given shard channels, who listens to it.
+    /// Counts the subscribers of each shard channel.
     "pubsub|shardnumsub" {
         since "7.0.0", cost "O(N) where N is the number of given shard channels", flags [LOADING PUBSUB STALE],
         args "[shardchannel...]",
         reply "[any]",
         run pubsub_shardnumsub,
     }
-    /// Stops listening to patterns; to all when none is given.
+    /// Unsubscribes from the given patterns, or from all of them.
     "punsubscribe" {
         since "2.0.0", cost "O(N) where N is the number of patterns", flags [LOADING NOSCRIPT PUBSUB STALE],
         args "[pattern:pattern...]",
@@ -87,7 +87,7 @@ crate::commands! {
         marks [LISTENS NO_METHOD TAKES_OVER SESSION],
         run punsubscribe,
     }
-    /// Sends a message to everybody who listens to a shard channel, and answers how many received it.
+    /// Publishes a message to a shard channel and returns the number of receivers.
     "spublish" {
         since "7.0.0", cost "O(N) where N is the number of receivers",
         flags [FAST LOADING PUBSUB STALE MAY_REPLICATE],
@@ -95,7 +95,7 @@ crate::commands! {
         reply "int",
         run spublish,
     }
-    /// Listens to shard channels.
+    /// Subscribes to shard channels.
     "ssubscribe" {
         since "7.0.0", cost "O(N) where N is the number of shard channels", flags [LOADING NOSCRIPT PUBSUB STALE],
         args "shardchannel@not_key...",
@@ -103,7 +103,7 @@ crate::commands! {
         marks [KEEPS LISTENS NO_METHOD TAKES_OVER SESSION],
         run ssubscribe,
     }
-    /// Listens to channels.
+    /// Subscribes to channels.
     "subscribe" {
         since "2.0.0", cost "O(N) where N is the number of channels", flags [LOADING NOSCRIPT PUBSUB STALE],
         args "channel...",
@@ -111,7 +111,7 @@ crate::commands! {
         marks [KEEPS LISTENS NO_METHOD TAKES_OVER SESSION],
         run subscribe,
     }
-    /// Stops listening to shard channels; to all when none is given.
+    /// Unsubscribes from the given shard channels, or from all of them.
     "sunsubscribe" {
         since "7.0.0", cost "O(N) where N is the number of shard channels", flags [LOADING NOSCRIPT PUBSUB STALE],
         args "[shardchannel@not_key...]",
@@ -119,7 +119,7 @@ crate::commands! {
         marks [LISTENS NO_METHOD TAKES_OVER SESSION],
         run sunsubscribe,
     }
-    /// Stops listening to channels; to all when none is given.
+    /// Unsubscribes from the given channels, or from all of them.
     "unsubscribe" {
         since "2.0.0", cost "O(N) where N is the number of channels", flags [LOADING NOSCRIPT PUBSUB STALE],
         args "[channel...]",

@@ -10,7 +10,7 @@ crate::commands! {
     /// The server commands that need the engine.
     pub static TABLE: PowerHandler, group "server";
 
-    /// Helps those who test and debug; see its HELP.
+    /// Provides testing and debugging tools. See DEBUG HELP.
     "debug" {
         since "1.0.0", cost "Depends on the subcommand", flags [ADMIN LOADING NOSCRIPT STALE],
         args "subcommand [arg...]",
@@ -18,7 +18,7 @@ crate::commands! {
         marks [NO_METHOD],
         run super::debug::debug,
     }
-    /// Answers figures about the server, in sections.
+    /// Returns server status and metrics, by section.
     "info" {
         since "1.0.0", cost "O(1)", flags [LOADING STALE],
         args "[section...]",
@@ -27,14 +27,14 @@ crate::commands! {
         also "dangerous",
         run super::info::info,
     }
-    /// Draws something, and names the version.
+    /// Returns a drawing and the server version.
     "lolwut" {
         since "5.0.0", cost "", flags [FAST READONLY],
         args "[VERSION version:int]",
         reply "bytes",
         run lolwut,
     }
-    /// Asks the host to stop the server.
+    /// Stops the server.
     "shutdown" {
         since "1.0.0", cost "O(N) when saving, where N is the number of keys, else O(1)",
         flags [ADMIN ALLOW_BUSY LOADING NO_MULTI NOSCRIPT STALE],
@@ -43,7 +43,7 @@ crate::commands! {
         marks [NO_METHOD],
         run shutdown,
     }
-    /// Answers the time: seconds since 1970, and microseconds of the second.
+    /// Returns the current Unix time as seconds and microseconds.
     "time" {
         since "2.6.0", cost "O(1)", flags [FAST LOADING STALE],
         args "",
@@ -80,7 +80,7 @@ fn lolwut(engine: &mut Engine, mut call: Call) -> Handled {
         }
         text.push('\n');
     }
-    text.push_str(&format!("\nCachelet {}, in the words of Redis ver. {REDIS_VERSION}\n", env!("CARGO_PKG_VERSION")));
+    text.push_str(&format!("\nCachelet {}, compatible with Redis ver. {REDIS_VERSION}\n", env!("CARGO_PKG_VERSION")));
     call.reply().verbatim("txt", text.as_bytes());
     Ok(Outcome::Done)
 }
@@ -119,7 +119,7 @@ fn shutdown(engine: &mut Engine, mut call: Call) -> Handled {
         return Err(engine.busy());
     }
     if given("save") && !given("force") && !engine.persist.is_attached() {
-        return Err(Fault::Text("ERR Errors trying to SHUTDOWN: this database is kept nowhere"));
+        return Err(Fault::Text("ERR Errors trying to SHUTDOWN: cannot save because persistence is disabled"));
     }
     let client = engine.caller(&call).client_id;
     // Nothing is answered: the connection ends with the server.

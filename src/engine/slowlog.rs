@@ -20,28 +20,28 @@ crate::commands! {
     /// The SLOWLOG commands.
     pub static TABLE: PowerHandler, group "server";
 
-    /// Shows which commands took long.
+    /// Inspects the log of slow commands.
     "slowlog" {
         since "2.2.12", cost "Depends on the subcommand", flags [],
         args "",
         reply "container",
     }
-    /// Answers the last commands that took long, the latest first.
+    /// Returns recent slow commands, newest first.
     "slowlog|get" {
-        since "2.2.12", cost "O(N) where N is the number of entries answered", flags [ADMIN LOADING STALE],
+        since "2.2.12", cost "O(N) where N is the number of entries returned", flags [ADMIN LOADING STALE],
         args "[count:int]",
         reply "[any]",
         tips "request_policy:all_nodes nondeterministic_output",
         run get,
     }
-    /// Explains the subcommands.
+    /// Lists the subcommands.
     "slowlog|help" {
         since "6.2.0", cost "O(1)", flags [LOADING STALE],
         args "",
         reply "[simple]",
         run super::help,
     }
-    /// Answers how many commands the log holds.
+    /// Counts the entries of the slow log.
     "slowlog|len" {
         since "2.2.12", cost "O(1)", flags [ADMIN LOADING STALE],
         args "",
@@ -49,7 +49,7 @@ crate::commands! {
         tips "request_policy:all_nodes response_policy:agg_sum nondeterministic_output",
         run len,
     }
-    /// Forgets the commands that took long.
+    /// Clears the slow log.
     "slowlog|reset" {
         since "2.2.12", cost "O(N) where N is the number of entries in the log", flags [ADMIN LOADING STALE],
         args "",

@@ -20,7 +20,7 @@ crate::commands! {
     /// The CLIENT commands about tracking.
     pub static TABLE: PowerHandler, group "connection";
 
-    /// Decides whether the keys that the connection's next command reads are tracked.
+    /// Sets whether the keys read by the next command are tracked.
     "client|caching" {
         since "6.0.0", cost "O(1)", flags [LOADING NOSCRIPT STALE],
         args "mode=(YES | NO)",
@@ -28,7 +28,7 @@ crate::commands! {
         marks [STATE NO_METHOD],
         run caching,
     }
-    /// Answers which client gets this one's tracking messages: 0 for itself, -1 while it tracks nothing.
+    /// Returns the ID of the client that receives invalidation messages: 0 for this one, -1 if tracking is off.
     "client|getredir" {
         since "6.0.0", cost "O(1)", flags [LOADING NOSCRIPT STALE],
         args "",
@@ -36,7 +36,7 @@ crate::commands! {
         marks [STATE],
         run getredir,
     }
-    /// Starts or ends telling this connection, or another for it, when keys that it has read are changed.
+    /// Enables or disables invalidation messages for client-side caching.
     "client|tracking" {
         since "6.0.0", cost "O(1); with prefixes O(N) where N is their number, squared",
         flags [LOADING NOSCRIPT STALE],
@@ -45,7 +45,7 @@ crate::commands! {
         marks [STATE KEEPS NO_METHOD],
         run tracking,
     }
-    /// Tells how the connection tracks keys.
+    /// Returns the connection's tracking settings.
     "client|trackinginfo" {
         since "6.2.0", cost "O(1)", flags [LOADING NOSCRIPT STALE],
         args "",

@@ -43,7 +43,7 @@ crate::commands! {
         marks [STATE KEEPS UNQUEUED NO_METHOD REPEATS HARMLESS],
         run multi,
     }
-    /// Runs the queued commands as one unit, unless a watched key was written.
+    /// Runs the queued commands atomically, unless a watched key was modified.
     "exec" {
         since "1.2.0", cost "Depends on commands in the transaction", flags [LOADING NOSCRIPT STALE SKIP_SLOWLOG],
         args "",
@@ -51,7 +51,7 @@ crate::commands! {
         marks [STATE UNQUEUED NO_METHOD HARMLESS],
         run exec,
     }
-    /// Drops the queued commands and forgets the watched keys.
+    /// Discards the queued commands and unwatches all keys.
     "discard" {
         since "2.0.0", cost "O(N), when N is the number of queued commands", flags [FAST LOADING NOSCRIPT STALE ALLOW_BUSY],
         args "",
@@ -59,7 +59,7 @@ crate::commands! {
         marks [STATE UNQUEUED NO_METHOD REPEATS HARMLESS],
         run discard,
     }
-    /// Makes the next EXEC depend on the given keys staying as they are.
+    /// Aborts the next EXEC if any of the given keys is modified.
     "watch" {
         since "2.2.0", cost "O(1) for every key.", flags [FAST LOADING NOSCRIPT STALE ALLOW_BUSY],
         args "key@RO...",
@@ -67,7 +67,7 @@ crate::commands! {
         marks [STATE KEEPS UNQUEUED SESSION REPEATS],
         run watch,
     }
-    /// Forgets the watched keys.
+    /// Unwatches all keys.
     "unwatch" {
         since "2.2.0", cost "O(1)", flags [FAST LOADING NOSCRIPT STALE ALLOW_BUSY],
         args "",

@@ -10,7 +10,7 @@ crate::commands! {
     /// The commands that wait for acknowledgements.
     pub static TABLE: PowerHandler, group "generic";
 
-    /// Waits until so many replicas have the connection's writes, or the time is up; answers how many have.
+    /// Blocks until enough replicas acknowledge the connection's writes or the timeout expires. Returns their number.
     "wait" {
         since "3.0.0", cost "O(1)", flags [BLOCKING],
         args "numreplicas:int timeout:int",
@@ -19,8 +19,8 @@ crate::commands! {
         also "=connection",
         run wait,
     }
-    /// Waits until the connection's writes are in the append-only files of this server and of so many replicas, or the
-    /// time is up; answers in how many of each they are.
+    /// Blocks until the connection's writes are in the append-only logs of this server and enough replicas, or the
+    /// timeout expires. Returns both counts.
     "waitaof" {
         since "7.2.0", cost "O(1)", flags [BLOCKING],
         args "numlocal:int numreplicas:int timeout:int",

@@ -31,7 +31,7 @@ impl fmt::Display for Damaged {
         let Damaged { object, offset, what, is_sound } = self;
         match is_sound {
             true => write!(out, "{object} cannot be read: {what}"),
-            false => write!(out, "{object} is damaged at byte {offset}: {what}"),
+            false => write!(out, "{object} is corrupt at byte {offset}: {what}"),
         }
     }
 }
@@ -229,7 +229,7 @@ impl Recovery {
         if missing {
             let other = |name: &&String| name.starts_with(CHUNKS) || name.starts_with(LOGS);
             return match self.listed.iter().find(other).cloned() {
-                Some(name) => self.damage(MANIFEST.into(), 0, format!("it is missing, though there is {name}")),
+                Some(name) => self.damage(MANIFEST.into(), 0, format!("it is missing, but {name} exists")),
                 None => Ok(()),
             };
         }
@@ -253,7 +253,7 @@ impl Recovery {
                 Ok(())
             }
             Err(Unframed::Newer(version)) => Err(newer(MANIFEST.into(), 0, version)),
-            Err(_) => self.damage(MANIFEST.into(), 0, "its checksum does not fit"),
+            Err(_) => self.damage(MANIFEST.into(), 0, "checksum mismatch"),
         }
     }
 
@@ -307,10 +307,10 @@ impl Recovery {
             return Ok(());
         }
         if missing {
-            return self.damage(name, bytes.len() as u64, "it is missing, or a part of it");
+            return self.damage(name, bytes.len() as u64, "it is missing or incomplete");
         }
         if bytes.len() as u64 != chunk.bytes {
-            let what = format!("it has {} bytes where the manifest says {}", bytes.len(), chunk.bytes);
+            let what = format!("found {} bytes, but the manifest expects {}", bytes.len(), chunk.bytes);
             self.damage(name.clone(), bytes.len() as u64, what)?;
         }
         let mut at = 0;
@@ -323,7 +323,7 @@ impl Recovery {
                             if let Some(Lacks(family)) = damage.as_ref().map(|damage| &damage.kind) {
                                 return Err(lacking(name, at as u64, family));
                             }
-                            let what = damage.map_or("an entry that does not read".into(), |damage| damage.to_string());
+                            let what = damage.map_or("invalid entry".into(), |damage| damage.to_string());
                             self.damage(name.clone(), at as u64, what)?;
                         }
                     }
@@ -331,7 +331,7 @@ impl Recovery {
                 }
                 Err(Unframed::Newer(version)) => return Err(newer(name, at as u64, version)),
                 Err(_) => {
-                    self.damage(name.clone(), at as u64, "a segment whose checksum does not fit")?;
+                    self.damage(name.clone(), at as u64, "segment checksum mismatch")?;
                     match next_frame(bytes, at + 1, Kind::Segment) {
                         Some(next) => at = next,
                         None => break,
@@ -356,7 +356,7 @@ impl Recovery {
             self.chunks.clear();
             self.report.keys = 0;
         }
-        let what = if self.salvage { "it is missing" } else { "it is missing, and the start is empty" };
+        let what = if self.salvage { "it is missing" } else { "it is missing, so the database starts empty" };
         self.report.lost.push(Damaged { object: chunk.name(), offset: 0, what: what.into(), is_sound: false });
     }
 
@@ -364,7 +364,7 @@ impl Recovery {
         let name = log_name(number);
         let mut at = 0;
         if missing && bytes.is_empty() {
-            self.damage(name, 0, "it is missing, or its first part")?;
+            self.damage(name, 0, "it is missing or lacks its first part")?;
             self.ended = true;
             return Ok(());
         }
@@ -377,7 +377,7 @@ impl Recovery {
                     // objects are written whole, nothing tears.
                     let goes_on = next_frame(bytes, at + 1, Kind::Log).is_some();
                     if goes_on || !self.may_tear {
-                        self.damage(name, at as u64, "a frame whose checksum does not fit")?;
+                        self.damage(name, at as u64, "frame checksum mismatch")?;
                         self.ended = true;
                     } else {
                         self.torn = Some((name, at as u64, (bytes.len() - at) as u64));
@@ -386,7 +386,7 @@ impl Recovery {
                 }
             };
             let Some((epoch, first, units)) = Units::new(body) else {
-                self.damage(name, at as u64, "a frame that does not read")?;
+                self.damage(name, at as u64, "invalid frame")?;
                 self.ended = true;
                 return Ok(());
             };
@@ -400,7 +400,7 @@ impl Recovery {
                     self.damage(
                         object,
                         offset,
-                        format!("the effects from {} to {} are missing", self.sequence + 1, first - 1),
+                        format!("log records {} to {} are missing", self.sequence + 1, first - 1),
                     )?;
                     self.ended = true;
                     return Ok(());
@@ -493,12 +493,12 @@ impl Recovery {
 }
 
 fn newer(object: String, offset: u64, version: u8) -> Damaged {
-    beyond(object, offset, format!("format version {version} was written by a later release"))
+    beyond(object, offset, format!("format version {version} was written by a later release. Upgrade Cachelet"))
 }
 
 /// What a build that leaves out a family cannot read.
 fn lacking(object: String, offset: u64, family: &str) -> Damaged {
-    beyond(object, offset, format!("it has {family}, which this build of Cachelet leaves out"))
+    beyond(object, offset, format!("it contains {family}, which require the full build of Cachelet"))
 }
 
 fn beyond(object: String, offset: u64, what: String) -> Damaged {

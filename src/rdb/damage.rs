@@ -90,29 +90,29 @@ impl Kind {
 impl fmt::Display for Kind {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Kind::Truncated => out.write_str("the end comes too early"),
-            Kind::Length => out.write_str("a length that does not read"),
+            Kind::Truncated => out.write_str("unexpected end of data"),
+            Kind::Length => out.write_str("invalid length"),
             Kind::StringEncoding(number) => write!(out, "string encoding {number} does not exist"),
-            Kind::Compression => out.write_str("compressed bytes that do not decompress"),
-            Kind::Nested(name) => write!(out, "a damaged {name}"),
-            Kind::Empty => out.write_str("a value without elements"),
-            Kind::Duplicate => out.write_str("a field or member that comes twice"),
-            Kind::Score => out.write_str("a score that is not a number"),
-            Kind::TooLarge => out.write_str("a value that is too large"),
+            Kind::Compression => out.write_str("invalid compressed data"),
+            Kind::Nested(name) => write!(out, "corrupt {name}"),
+            Kind::Empty => out.write_str("empty collection"),
+            Kind::Duplicate => out.write_str("duplicate field or member"),
+            Kind::Score => out.write_str("NaN score"),
+            Kind::TooLarge => out.write_str("value too large"),
             Kind::Type(number) => write!(out, "type {number} does not exist"),
-            Kind::Module(name) => write!(out, "a value of module type '{name}', which is not loaded"),
-            Kind::Lacks(family) => write!(out, "{family}, which this build of Cachelet leaves out,"),
-            Kind::Expiry => out.write_str("an expiry that no field can have"),
-            Kind::Magic => out.write_str("no RDB file begins like this"),
+            Kind::Module(name) => write!(out, "unsupported module type '{name}'"),
+            Kind::Lacks(family) => write!(out, "{family}, which require the full build of Cachelet,"),
+            Kind::Expiry => out.write_str("invalid field expiration time"),
+            Kind::Magic => out.write_str("invalid RDB header"),
             Kind::Version(version) => {
-                write!(out, "RDB version {version} is not among those that are read, 1 to {NEWEST},")
+                write!(out, "unsupported RDB version {version} (expected 1 to {NEWEST})")
             }
             Kind::Operation(number) => write!(out, "operation {number} does not exist"),
-            Kind::Database(number) => write!(out, "database {number}, which there is not,"),
-            Kind::DoubledKey => out.write_str("a key that comes twice"),
-            Kind::Library(why) => write!(out, "a library of functions that does not load ({why})"),
-            Kind::NoMemory => out.write_str("there is no memory for more than what ends"),
-            Kind::Checksum => out.write_str("the checksum is not that of the bytes before it: it stands"),
+            Kind::Database(number) => write!(out, "database {number} is out of range"),
+            Kind::DoubledKey => out.write_str("duplicate key"),
+            Kind::Library(why) => write!(out, "cannot load function library ({why})"),
+            Kind::NoMemory => out.write_str("out of memory"),
+            Kind::Checksum => out.write_str("checksum mismatch"),
         }
     }
 }

@@ -229,7 +229,7 @@ impl<'b> Reader<'b> {
                 let id = self.length()?;
                 return self.damage_at(at, Kind::Module(module_name(id)));
             }
-            types::MODULE_PRE_GA => return self.damage_at(at, Kind::Module("of before 4.0".into())),
+            types::MODULE_PRE_GA => return self.damage_at(at, Kind::Module("pre-4.0".into())),
             other => return self.damage_at(at, Kind::Type(other)),
         })
     }

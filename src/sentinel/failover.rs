@@ -20,7 +20,7 @@ impl Master {
             if !self.is_delay_told {
                 self.is_delay_told = true;
                 let seconds = left / 1000;
-                core.note(format!("the next failover of {} waits for {seconds} seconds", self.name));
+                core.note(format!("Next failover of {} is delayed by {seconds} seconds", self.name));
             }
             return false;
         }

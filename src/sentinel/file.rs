@@ -30,7 +30,7 @@ impl Sentinel {
                 _ => {
                     return self.set_global(option, value, true).map_err(|why| match why {
                         Refusal::Unknown => BAD,
-                        _ => "Please specify a value that fits: yes or no, or a port.",
+                        _ => "Invalid value. Expected yes, no or a port, depending on the option.",
                     })
                 }
             }
@@ -61,7 +61,7 @@ impl Sentinel {
             _ => {
                 let taken = master.options.set(option, values, true).map_err(|why| match why {
                     Refusal::Unknown => BAD,
-                    _ => "This value does not fit.",
+                    _ => "Invalid value for this option.",
                 })?;
                 if taken != values.len() {
                     return Err(BAD);

@@ -237,7 +237,7 @@ pub fn self_test(rng: &mut Rng) -> Result<(), String> {
         let changed = add(&mut small, &element, 3000);
         let expected = add(&mut large, &element, 0);
         if changed != expected {
-            return Err("Sparse and dense values disagree on what is new".into());
+            return Err("Sparse and dense values disagree on whether an element is new".into());
         }
         if number != checkpoint {
             continue;
@@ -251,7 +251,7 @@ pub fn self_test(rng: &mut Rng) -> Result<(), String> {
         let allowed = (number as f64 * 6.0 * 1.04 / (REGISTERS as f64).sqrt()).ceil() as u64;
         let allowed = if number <= 10 { 1 } else { allowed };
         if estimate.abs_diff(number) > allowed {
-            return Err(format!("Too big an error: {number} elements are counted as {estimate}"));
+            return Err(format!("Estimation error too large: {number} elements are counted as {estimate}"));
         }
     }
     Ok(())

@@ -94,7 +94,7 @@ impl Door {
         inner.engine.recover(recovery, bytes.as_deref()).map_err(|damaged| {
             let advice = match damaged.is_sound {
                 true => "",
-                false => ". Opened with recover \"salvage\", what is whole is kept and the rest is given up",
+                false => ". To load the intact data and discard the rest, open with recover: \"salvage\"",
             };
             JsError::new(&format!("{damaged}. Nothing was changed{advice}"))
         })

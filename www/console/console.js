@@ -23,7 +23,7 @@ export class Console {
   active = "A";
   #idle = isTouched.matches
     ? "Type a command, or HELP."
-    : "Type a command, like SET greeting hello. Tab completes, HELP tells more.";
+    : "Type a command, like SET greeting hello. Press Tab to complete, or type HELP.";
   #history = new History();
   #completions = new Completions([]);
   /** What was logged last, and how often in a row. */
@@ -102,12 +102,11 @@ export class Console {
     this.#history.add(typed);
     if (word === "?" || word === "help")
       return this.#say(
-        "HELP SET tells about a command. Tab completes, the arrows walk through what was typed, Ctrl+C ends a wait, 10x INCR n repeats.",
+        "HELP SET describes a command. Tab completes, the arrow keys browse history, Ctrl+C cancels a blocking command, and 10x INCR n repeats a command.",
       );
     if (word.startsWith("help "))
-      return this.#say(this.#completions.about(typed.trim().slice(5)) || "There is no such command.");
-    if (word === "exit" || word === "quit")
-      return this.#say("This console lives as long as the page does. Close the tab, or go on.");
+      return this.#say(this.#completions.about(typed.trim().slice(5)) || "Unknown command.");
+    if (word === "exit" || word === "quit") return this.#say("This console stays connected until you close the tab.");
     this.run(typed, this.active);
   }
 

@@ -10,7 +10,7 @@ const through = async (bytes, stream) => {
   let size = 0;
   for await (const part of new Blob([bytes]).stream().pipeThrough(stream)) {
     size += part.length;
-    if (size > LARGEST) throw new RangeError("the link holds too much");
+    if (size > LARGEST) throw new RangeError("the link contains too much data");
     parts.push(part);
   }
   return new Uint8Array(await new Blob(parts).arrayBuffer());
@@ -26,7 +26,7 @@ export async function writeLink(lesson, entries) {
     .replaceAll("+", "-")
     .replaceAll("/", "_")
     .replace(/=+$/, "");
-  if (text.length > LONGEST) throw new RangeError("that is too much for a link");
+  if (text.length > LONGEST) throw new RangeError("the session is too large to share as a link");
   return `${location.origin}${location.pathname}#play=${text}`;
 }
 

@@ -84,7 +84,7 @@ export class Machine {
   #repeat(console, line) {
     const [, times, repeated] = /^(\d+)x (.*)$/s.exec(line) ?? [];
     if (!times) return this.send(console, lists([line]));
-    if (Number(times) > MOST) throw new RangeError(`at most ${MOST} times`);
+    if (Number(times) > MOST) throw new RangeError(`a command can be repeated at most ${MOST} times`);
     const filled = repeated.replace(/@(\d+)(b|kb|mb)\b/g, (_, size, unit) =>
       "x".repeat(Math.min(Number(size) * SIZES[unit], SIZES.mb)),
     );
@@ -108,7 +108,7 @@ export class Machine {
 function* lists(lines, write = (line) => line) {
   for (const line of lines) {
     const words = splitLine(write(line));
-    if (words === undefined) throw new SyntaxError("the quotes do not balance");
+    if (words === undefined) throw new SyntaxError("unbalanced quotes");
     if (words.length > 0) yield words;
   }
 }

@@ -58,7 +58,7 @@ export class Play {
     else if (kind === "next") this.#next();
     else if (kind === "break") {
       this.world.interrupt(console);
-      this.#show({ console, fault: "the wait was ended" });
+      this.#show({ console, fault: "blocking command cancelled" });
     } else this.#line(kind, console, line);
   }
 

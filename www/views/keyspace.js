@@ -90,7 +90,7 @@ const drawings = {
  * @param {ReturnType<typeof keysOf>} found
  */
 export function keyspace({ keys, more, total }, before) {
-  if (total === 0) return html`<p class="empty">No keys yet. <code>SET greeting hello</code> makes one.</p>`;
+  if (total === 0) return html`<p class="empty">No keys yet. <code>SET greeting hello</code> creates one.</p>`;
   return html`
     <ul class="keys">
       ${repeat(
@@ -104,7 +104,7 @@ export function keyspace({ keys, more, total }, before) {
           <header><strong>${short(key.name, 60)}</strong> <small>${NAMES[key.type]} · ${key.encoding} · ${key.bytes} B</small></header>
           ${drawings[key.type](key.content, key.count)}
           ${changed && old !== undefined && key.type === "string" ? html`<small class="was">was ${short(old, 40)}</small>` : nothing}
-          ${key.left >= 0 ? html`<span class="ttl"><i style=${`--share:${Math.min(key.left / 600, 100)}%`}></i> ends in ${span(key.left)}</span>` : nothing}
+          ${key.left >= 0 ? html`<span class="ttl"><i style=${`--share:${Math.min(key.left / 600, 100)}%`}></i> expires in ${span(key.left)}</span>` : nothing}
         </li>`;
         },
       )}

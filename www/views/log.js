@@ -11,7 +11,7 @@ export function effects(world) {
   const hasLog = world.server !== undefined && world.db.instance.door.logs();
   const state = ({ number, isLost }) => (isLost ? "lost" : !hasLog ? "" : number <= world.safe ? "safe" : "written");
   return html`
-    <p class="about">${hasLog ? html`Each line is an effect: what happened, so that it can be repeated. <b class="safe">safe</b> is on the disk, <b class="written">written</b> is with the system, which a power cut takes along.` : "What a log would hold. This lesson's server keeps none: what is here ends with the process."}</p>
+    <p class="about">${hasLog ? html`Each line records a write so that it can be replayed. <b class="safe">safe</b> means flushed to disk. <b class="written">written</b> means buffered by the operating system, and lost in a power failure.` : "An append-only log would contain these writes. This server has none, so they are lost when the process exits."}</p>
     ${units.length === 0 ? html`<p class="empty">Nothing was changed yet.</p>` : nothing}
     <ol class="effects" reversed>
       ${repeat(

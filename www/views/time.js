@@ -3,7 +3,7 @@ import { html, nothing } from "lit-html";
 
 const clock = (ms) => new Date(ms).toISOString().slice(11, 19);
 const short = (text) => (text.length > 30 ? `${text.slice(0, 30)}…` : text);
-const named = ([kind, , line]) => ({ next: "the next step", break: "the end of a wait" })[kind] ?? line;
+const named = ([kind, , line]) => ({ next: "the next step", break: "cancelling a blocking command" })[kind] ?? line;
 
 /**
  * @param {import("../learn/play.js").Play} play
@@ -19,14 +19,14 @@ export function time(play, { at, console, entries, futures, act }) {
   const go = ({ target }) => act.seek(Number(target.value) === stops.length - 1 ? entries.length : stops[target.value]);
   return html`
     <span class="group past">
-      <button @click=${act.undo} ?disabled=${stop === 0} title="Take back what was done last">Undo</button>
+      <button @click=${act.undo} ?disabled=${stop === 0} title="Undo the last action">Undo</button>
       <input type="range" min="0" max=${stops.length - 1} .value=${String(stop)} ?disabled=${stops.length === 1} aria-label="Go back in time" aria-valuetext=${next ? `before ${named(next)}` : "now"} @input=${go} />
       ${next ? html`<span>before <code>${short(named(next))}</code></span> <button @click=${() => act.seek(entries.length)}>Back to now</button>` : nothing}
-      ${futures > 0 ? html`<button @click=${act.other} title="What you did in the past began another future">Other future</button>` : nothing}
+      ${futures > 0 ? html`<button @click=${act.other} title="Switch to the other branch of your history">Other future</button>` : nothing}
     </span>
     <span class="group">
       <time title="The clock of this server">${clock(play.world.now)}</time>
-      ${play.world.strides.map(([name, seconds]) => html`<button @click=${() => act.control(`wait ${seconds}`)} data-name=${`+${name}`} title="Move the clock on">+${name}</button>`)}
+      ${play.world.strides.map(([name, seconds]) => html`<button @click=${() => act.control(`wait ${seconds}`)} data-name=${`+${name}`} title="Advance the clock">+${name}</button>`)}
     </span>
     ${
       dangers.length > 0

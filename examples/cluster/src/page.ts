@@ -14,14 +14,14 @@ export const page = (player: string, visits: number, best: readonly [string, num
   meter { width: 10rem; }
 </style>
 <h1>Who clicks most?</h1>
-<p>You are ${escaped(player.slice(0, 8))}, here for the ${visits}. time.</p>
+<p>You are ${escaped(player.slice(0, 8))}. This is visit number ${visits}.</p>
 <p><button id="click">Click</button> <output id="score"></output></p>
 <ol>${best.map(([name, score]) => `<li>${escaped(name.slice(0, 8))}: ${score}</li>`).join("")}</ol>
 <h2>Shards</h2>
 <form id="admin">
   <label>Token <input name="token" type="password" autocomplete="off"></label>
   <label>Shards <input name="count" type="number" min="1" max="64" size="4"></label>
-  <button>Show, or change</button>
+  <button>Show or resize</button>
 </form>
 <table id="shards"></table>
 <p id="moves" role="status"></p>
@@ -39,7 +39,7 @@ export const page = (player: string, visits: number, best: readonly [string, num
     if (!answer.ok) return (at("moves").textContent = await answer.text());
     const { shards, moves, isBusy } = await answer.json();
     at("shards").innerHTML = "<tr><th>shard<th>slots<th>keys<th>memory</tr>" + shards.map((one) => "<tr><td>" + one.shard + "<td><meter max=16384 value=" + one.slots + "></meter> " + one.slots + "<td>" + one.keys + "<td>" + (one.memory / 2 ** 20).toFixed(1) + " MB</tr>").join("");
-    at("moves").textContent = moves.map(({ from, to, slots, problem }) => slots + " slots go from " + from + " to " + to + (problem ? " (" + problem + ")" : "")).join(", ") || (isBusy ? "What moved is being deleted." : "Nothing moves.");
+    at("moves").textContent = moves.map(({ from, to, slots, problem }) => slots + " slots are migrating from " + from + " to " + to + (problem ? " (" + problem + ")" : "")).join(", ") || (isBusy ? "Deleting migrated keys from their old shards." : "No migration in progress.");
     if (isBusy) timer = setTimeout(show, 500);
   }
   at("admin").onsubmit = (event) => {

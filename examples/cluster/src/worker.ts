@@ -69,17 +69,17 @@ export default {
       const limit = `${part}:limit:${player}:${Math.floor(Date.now() / 10_000)}`;
       const score = await cache.call("EVAL", CLICK, 2, limit, `${part}:board`, LIMIT, player);
       return score === null
-        ? new Response("Slower, please.\n", { status: 429 })
+        ? new Response("Too many requests. Try again in a few seconds.\n", { status: 429 })
         : Response.json({ score: Number(score) });
     }
 
     // Every look at the shards asks all of them: this is for you, not for visitors.
     if (pathname === "/shards") {
       if (!env.ADMIN_TOKEN || request.headers.get("authorization") !== `Bearer ${env.ADMIN_TOKEN}`)
-        return new Response("This needs the admin's token.\n", { status: 401 });
+        return new Response("Missing or invalid admin token.\n", { status: 401 });
       if (request.method === "POST") await cache.reshard(Number(searchParams.get("count")));
       return Response.json(await cache.status());
     }
-    return new Response("There is no such page.\n", { status: 404 });
+    return new Response("Not found.\n", { status: 404 });
   },
 };

@@ -231,7 +231,7 @@ export class Cluster extends AsyncClient {
   async fetch(request: Request): Promise<Response> {
     const token = this.#token;
     if (token === undefined || token === "")
-      return new Response('{"error":"ERR this cluster has no token: cluster() takes one"}', {
+      return new Response('{"error":"ERR no token is configured. Pass the token option to cluster()"}', {
         status: 503,
         headers: { "content-type": "application/json" },
       });
@@ -300,11 +300,13 @@ export function cluster(
 ): Cluster {
   checkShards(shards);
   if (typeof name !== "string" || name === "" || /[\s:,]/.test(name))
-    throw new TypeError(`a cluster's name is a word without colons and commas, not ${JSON.stringify(name)}`);
+    throw new TypeError(
+      `invalid cluster name ${JSON.stringify(name)}: it must be a non-empty string without whitespace, colons or commas`,
+    );
   if (typeof (namespace as ObjectNamespace | undefined)?.idFromName !== "function")
-    throw new TypeError("cluster takes a binding to Durable Objects, as env.CACHE");
+    throw new TypeError("cluster() requires a Durable Object namespace binding, such as env.CACHE");
   if (!(Number.isFinite(maxStale) && maxStale > 0))
-    throw new RangeError(`maxStale takes a number of milliseconds above 0, not ${maxStale}`);
+    throw new RangeError(`maxStale must be a positive number of milliseconds, got ${maxStale}`);
   const region = readFrom && regionOf(readFrom);
   const replicas = region && region !== locationHint ? { region, maxStale } : undefined;
   return new Cluster(

@@ -29,7 +29,7 @@ export function events(sessions: Sessions, command: readonly Arg[]): ReadableStr
           (reply) => {
             if (!Array.isArray(reply)) end((reply as Error).message);
             else if ((controller.desiredSize ?? 0) <= 0)
-              end(`ERR more than ${WAITING} bytes of messages waited for this reader`);
+              end(`ERR the subscriber is too slow: more than ${WAITING} bytes are queued`);
             else if (connection) controller.enqueue(encode(eventOf(reply)));
           },
           () => end("ERR the cluster cannot be reached"),

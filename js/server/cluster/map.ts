@@ -77,7 +77,7 @@ export class ClusterMap {
   reshard(shards: number): SlotTable {
     checkShards(shards);
     const state = this.#state;
-    if (!state) throw new ReplyError("ERR this cluster is not there yet: it is born with its first command");
+    if (!state) throw new ReplyError("ERR this cluster does not exist yet. Send a command to create it");
     const { table } = state;
     if (table.shards !== shards) {
       const next = planned(table, shards, state.nextMove);
@@ -93,7 +93,7 @@ export class ClusterMap {
   /** Takes an attempt back: it can be committed no more. Answers the table, which tells whether it was before. */
   fence(move: number, attempt: number): SlotTable {
     const state = this.#state;
-    if (!state) throw new ReplyError("ERR there is no such cluster");
+    if (!state) throw new ReplyError("ERR no such cluster");
     if (state.table.moves.some(({ id }) => id === move) && (state.floors[move] ?? 0) <= attempt) {
       this.#save({ ...state, floors: { ...state.floors, [move]: attempt + 1 } });
     }

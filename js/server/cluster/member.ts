@@ -129,7 +129,7 @@ function namespaceOf(env: unknown, id: unknown): ObjectNamespace {
     }
   }
   throw new ReplyError(
-    "ERR the objects of a cluster call each other: the Worker that has their class needs a binding to it",
+    "ERR cluster shards cannot reach each other. Add a Durable Object binding for their class to the Worker that exports it",
   );
 }
 
@@ -293,7 +293,7 @@ export class Member implements MemberCalls {
 
   /** The shard that this object is. A new one asks the map once whether the cluster has it, and what is its own. */
   #asShard(index: number, table?: SlotTable): Shard | Promise<Shard> {
-    if (this.#map) throw new ReplyError("ERR this object is the map of a cluster");
+    if (this.#map) throw new ReplyError("ERR this object holds a cluster's slot map. Access it through cluster()");
     if (this.#shard) return this.#shard;
     if (table) return (this.#shard = this.#makeShard({ index, table }));
     return (this.#first ??= this.#other("map")
@@ -303,7 +303,7 @@ export class Member implements MemberCalls {
   }
 
   #asMap(): ClusterMap {
-    if (this.#shard) throw new ReplyError("ERR this object is a shard of a cluster");
+    if (this.#shard) throw new ReplyError("ERR this object is a shard of a cluster. Access it through cluster()");
     return (this.#map ??= this.#makeMap());
   }
 

@@ -10,7 +10,7 @@ export function regionOf(place: Region | Request): Region | undefined {
   if (typeof place === "string") {
     // Each name makes objects: a misspelt one would, too.
     if (!REGIONS.includes(place))
-      throw new RangeError(`readFrom takes a request or one of ${REGIONS.join(", ")}, not ${JSON.stringify(place)}`);
+      throw new RangeError(`readFrom must be a Request or one of ${REGIONS.join(", ")}, got ${JSON.stringify(place)}`);
     return place;
   }
   const { continent, longitude } = (place as { cf?: { continent?: string; longitude?: string } }).cf ?? {};

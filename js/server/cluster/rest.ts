@@ -46,7 +46,7 @@ async function answerCommands(call: Call, token: string | null, executor: Execut
   if (path === "/" && method !== "POST" && method !== "PUT") return { status: 200, headers: TEXT, body: ABOUT };
   const query = queryOf(rest.join("?"));
   if (token === null) {
-    if (isForeign(call.header, call.host)) return refusal(403, "NOPERM requests of pages from elsewhere need a token");
+    if (isForeign(call.header, call.host)) return refusal(403, "NOPERM cross-origin requests require a token");
   } else if (!isSecret(tokenOf(call, query) ?? "", token))
     return refusal(401, "WRONGPASS invalid or missing auth token");
 

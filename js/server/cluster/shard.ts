@@ -110,7 +110,7 @@ export class Shard {
   constructor(host: ShardHost, first: { index: number; table: SlotTable } | undefined) {
     this.#host = host;
     const known = host.load();
-    if (!known && !first) throw new TypeError("a new shard needs a table");
+    if (!known && !first) throw new TypeError("a new shard requires a slot table");
     this.#state = known ?? { ...first!, attempt: 1, isClean: true };
     if (!known) host.save(this.#state);
     this.#serve();
@@ -295,7 +295,7 @@ export class Shard {
       if (!batch) return undefined;
       if (batch.source !== source) {
         // What is here of it may be of an export that is gone, and no longer there.
-        if (batch.number !== 1) throw new ReplyError("ERR an export that does not begin with its first batch");
+        if (batch.number !== 1) throw new ReplyError("ERR slot migration is missing its first batch");
         if (taking) {
           this.#save({ taking: undefined });
           this.#remain();

@@ -213,7 +213,7 @@ export class ClusterSession {
       case "monitor":
       case "sync":
       case "psync":
-        return () => new ReplyError(`ERR ${name.toUpperCase()} needs a connection to one shard`);
+        return () => new ReplyError(`ERR ${name.toUpperCase()} requires a connection to a single shard`);
       default:
         return undefined;
     }

@@ -31,7 +31,7 @@ export interface SlotTable {
 /** The number of shards that a caller gave; throws for one that cannot be. */
 export function checkShards(shards: unknown): number {
   if (typeof shards !== "number" || !Number.isInteger(shards) || shards < 1 || shards > MOST_SHARDS) {
-    throw new RangeError(`shards takes a whole number from 1 to ${MOST_SHARDS}, not ${String(shards)}`);
+    throw new RangeError(`shards must be an integer from 1 to ${MOST_SHARDS}, got ${String(shards)}`);
   }
   return shards;
 }

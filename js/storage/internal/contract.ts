@@ -11,17 +11,17 @@ export function check({ description, limits, appends }: Store, operations: reado
   const refuse = (why: string) => {
     throw new StorageError(`${description}: ${why}`);
   };
-  if (operations.length > limits.operations) refuse(`a write of ${operations.length} operations, where ${limits.operations} is most`);
+  if (operations.length > limits.operations) refuse(`a write of ${operations.length} operations exceeds the limit of ${limits.operations}`);
   let total = 0;
   for (const operation of operations) {
     const { kind, name } = operation;
-    if (!isName(name)) refuse(`"${name}" is not a name that objects can have`);
-    if (kind === "append" && !appends) refuse(`nothing can be appended to "${name}" here`);
+    if (!isName(name)) refuse(`invalid object name "${name}"`);
+    if (kind === "append" && !appends) refuse(`cannot append to "${name}": this store does not support appends`);
     const size = kind === "delete" ? 0 : operation.bytes.length;
-    if (size > limits.object) refuse(`"${name}" of ${size} bytes, where ${limits.object} is most`);
+    if (size > limits.object) refuse(`"${name}" of ${size} bytes exceeds the limit of ${limits.object}`);
     total += name.length + size;
   }
-  if (total > limits.bytes) refuse(`a write of ${total} bytes, where ${limits.bytes} is most`);
+  if (total > limits.bytes) refuse(`a write of ${total} bytes exceeds the limit of ${limits.bytes}`);
 }
 
 /** The error for a store that was closed, or that the platform took away. */
@@ -39,7 +39,7 @@ export class Owners<Place extends object, Owner extends Store> {
     return {
       description,
       open: ({ takeOver = false } = {}) => {
-        if (this.#owners.has(place) && !takeOver) throw new StorageTakenError(`${description} is open already in this program`);
+        if (this.#owners.has(place) && !takeOver) throw new StorageTakenError(`${description} is already open in this process. Close it first`);
         const store = make();
         this.#owners.set(place, store);
         return store;
@@ -49,7 +49,7 @@ export class Owners<Place extends object, Owner extends Store> {
 
   /** Throws a {@link StorageTakenError} when another has it. */
   check(place: Place, owner: Owner): void {
-    if (this.#owners.get(place) !== owner) throw new StorageTakenError(`${owner.description} was taken over`);
+    if (this.#owners.get(place) !== owner) throw new StorageTakenError(`${owner.description} was taken over by another instance`);
   }
 
   release(place: Place, owner: Owner): void {

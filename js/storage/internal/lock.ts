@@ -154,7 +154,7 @@ function presentOwner(path: string): string | undefined {
   try {
     owner = JSON.parse(text) as Owner;
   } catch {
-    return age < WRITING ? "another program, which is just opening it" : undefined;
+    return age < WRITING ? "another process that is still starting" : undefined;
   }
   const name = `process ${owner.pid}`;
   if (owner.locked) {
@@ -168,7 +168,7 @@ function presentOwner(path: string): string | undefined {
     if (isThere !== undefined) return isThere ? name : undefined;
   }
   if (age > GONE) return undefined;
-  return `${name}${owner.host === undefined ? "" : ` of ${owner.host}`}, or was ${Math.max(0, Math.round(age / 1000))} s ago; without a sign from it the directory is free after ${GONE / 1000} s`;
+  return `${name}${owner.host === undefined ? "" : ` on ${owner.host}`} (last heartbeat ${Math.max(0, Math.round(age / 1000))} s ago). The lock expires after ${GONE / 1000} s without a heartbeat`;
 }
 
 /** Emptied by who had it. */

@@ -24,42 +24,42 @@ crate::commands! {
     /// The hash commands.
     pub static TABLE: DataHandler, group "hash";
 
-    /// Gives fields of a hash new values and answers how many fields that created.
+    /// Sets hash fields and returns the number of new fields.
     "hset" {
         since "2.0.0", cost "O(1) per field", flags [DENYOOM FAST WRITE],
         args "key@RW.update data=(field value)...",
         reply "int",
         run hset,
     }
-    /// Gives fields of a hash new values.
+    /// Sets hash fields.
     "hmset" {
         since "2.0.0", cost "O(1) per field", flags [DENYOOM FAST WRITE],
         args "key@RW.update data=(field value)...",
         reply "ok",
         run hmset,
     }
-    /// Gives a field of a hash a value if there is no such field.
+    /// Sets a hash field unless it exists.
     "hsetnx" {
         since "2.0.0", cost "O(1)", flags [DENYOOM FAST WRITE],
         args "key@RW.insert field value",
         reply "int",
         run hsetnx,
     }
-    /// Answers the value of a field.
+    /// Returns the value of a field.
     "hget" {
         since "2.0.0", cost "O(1)", flags [FAST READONLY],
         args "key@RO.access field",
         reply "bytes?",
         run hget,
     }
-    /// Answers the values of several fields.
+    /// Returns the values of several fields.
     "hmget" {
         since "2.0.0", cost "O(1) per field", flags [FAST READONLY],
         args "key@RO.access field...",
         reply "[bytes?]",
         run hmget,
     }
-    /// Answers all fields of a hash with their values.
+    /// Returns all fields of a hash with their values.
     "hgetall" {
         since "2.0.0", cost "O(N) in the fields", flags [READONLY],
         args "key@RO.access",
@@ -67,7 +67,7 @@ crate::commands! {
         tips "nondeterministic_output_order",
         run hgetall,
     }
-    /// Answers the names of all fields of a hash.
+    /// Returns the names of all fields of a hash.
     "hkeys" {
         since "2.0.0", cost "O(N) in the fields", flags [READONLY],
         args "key@RO.access",
@@ -75,7 +75,7 @@ crate::commands! {
         tips "nondeterministic_output_order",
         run hkeys,
     }
-    /// Answers the values of all fields of a hash.
+    /// Returns the values of all fields of a hash.
     "hvals" {
         since "2.0.0", cost "O(N) in the fields", flags [READONLY],
         args "key@RO.access",
@@ -83,28 +83,28 @@ crate::commands! {
         tips "nondeterministic_output_order",
         run hvals,
     }
-    /// Answers how many fields a hash has.
+    /// Counts the fields of a hash.
     "hlen" {
         since "2.0.0", cost "O(1)", flags [FAST READONLY],
         args "key@RO",
         reply "int",
         run hlen,
     }
-    /// Answers the length of a field's value.
+    /// Returns the length of a field's value.
     "hstrlen" {
         since "3.2.0", cost "O(1)", flags [FAST READONLY],
         args "key@RO field",
         reply "int",
         run hstrlen,
     }
-    /// Answers whether a hash has a field.
+    /// Returns whether a hash has a field.
     "hexists" {
         since "2.0.0", cost "O(1)", flags [FAST READONLY],
         args "key@RO field",
         reply "int",
         run hexists,
     }
-    /// Removes fields of a hash, and the hash with its last one.
+    /// Deletes hash fields, and the key if no fields remain.
     "hdel" {
         since "2.0.0", cost "O(1) per field", flags [FAST WRITE],
         args "key@RW.delete field...",
@@ -125,23 +125,23 @@ crate::commands! {
         reply "bytes",
         run hincrbyfloat,
     }
-    /// Answers fields chosen at random; with a negative count a field may come up more than once.
+    /// Returns random hash fields. A negative count allows duplicates.
     "hrandfield" {
-        since "6.2.0", cost "O(N) in the fields answered", flags [READONLY],
+        since "6.2.0", cost "O(N) in the fields returned", flags [READONLY],
         args "key@RO.access [options=(count:int [WITHVALUES])]",
         reply "bytes? | count: [bytes] | withvalues: [[bytes bytes]]",
         tips "nondeterministic_output",
         run hrandfield,
     }
-    /// Walks through the fields of a hash, some at a time.
+    /// Iterates over the fields of a hash with a cursor.
     "hscan" {
-        since "2.8.0", cost "O(1) per call, O(N) for a whole walk", flags [READONLY],
+        since "2.8.0", cost "O(1) per call, O(N) for a full iteration", flags [READONLY],
         args "key@RO.access cursor:int [MATCH pattern:pattern] [COUNT count:int] [NOVALUES]",
         reply "[bytes [bytes]]",
         tips "nondeterministic_output",
         run hscan,
     }
-    /// Lets fields expire after so many seconds.
+    /// Sets the time to live (TTL) of hash fields in seconds.
     "hexpire" {
         since "7.4.0", cost "O(1) per field", flags [DENYOOM FAST WRITE],
         args "key@RW.update seconds:int [condition=(NX | XX | GT | LT)] FIELDS fields=(numfields:int field...)",
@@ -149,7 +149,7 @@ crate::commands! {
         marks [KEEPS],
         run hexpire,
     }
-    /// Lets fields expire after so many milliseconds.
+    /// Sets the time to live (TTL) of hash fields in milliseconds.
     "hpexpire" {
         since "7.4.0", cost "O(1) per field", flags [DENYOOM FAST WRITE],
         args "key@RW.update milliseconds:int [condition=(NX | XX | GT | LT)] FIELDS fields=(numfields:int field...)",
@@ -157,7 +157,7 @@ crate::commands! {
         marks [KEEPS],
         run hpexpire,
     }
-    /// Lets fields expire at an instant in seconds since 1970.
+    /// Expires hash fields at a Unix time in seconds.
     "hexpireat" {
         since "7.4.0", cost "O(1) per field", flags [DENYOOM FAST WRITE],
         args "key@RW.update unix-time-seconds:time [condition=(NX | XX | GT | LT)] FIELDS fields=(numfields:int field...)",
@@ -165,7 +165,7 @@ crate::commands! {
         marks [KEEPS],
         run hexpireat,
     }
-    /// Lets fields expire at an instant in milliseconds since 1970.
+    /// Expires hash fields at a Unix time in milliseconds.
     "hpexpireat" {
         since "7.4.0", cost "O(1) per field", flags [DENYOOM FAST WRITE],
         args "key@RW.update unix-time-milliseconds:time [condition=(NX | XX | GT | LT)] FIELDS fields=(numfields:int field...)",
@@ -173,56 +173,56 @@ crate::commands! {
         marks [KEEPS],
         run hpexpireat,
     }
-    /// Answers in how many seconds fields expire; -1 for never, -2 for no such field.
+    /// Returns the TTL of hash fields in seconds: -1 if there is none, -2 if the field is missing.
     "httl" {
         since "7.4.0", cost "O(1) per field", flags [FAST READONLY],
         args "key@RO.access FIELDS fields=(numfields:int field...)",
         reply "[int]",
         run httl,
     }
-    /// Answers in how many milliseconds fields expire; -1 for never, -2 for no such field.
+    /// Returns the TTL of hash fields in milliseconds: -1 if there is none, -2 if the field is missing.
     "hpttl" {
         since "7.4.0", cost "O(1) per field", flags [FAST READONLY],
         args "key@RO.access FIELDS fields=(numfields:int field...)",
         reply "[int]",
         run hpttl,
     }
-    /// Answers when fields expire, in seconds since 1970; -1 for never, -2 for no such field.
+    /// Returns when hash fields expire, as a Unix time in seconds: -1 if never, -2 if the field is missing.
     "hexpiretime" {
         since "7.4.0", cost "O(1) per field", flags [FAST READONLY],
         args "key@RO.access FIELDS fields=(numfields:int field...)",
         reply "[int]",
         run hexpiretime,
     }
-    /// Answers when fields expire, in milliseconds since 1970; -1 for never, -2 for no such field.
+    /// Returns when hash fields expire, as a Unix time in milliseconds: -1 if never, -2 if the field is missing.
     "hpexpiretime" {
         since "7.4.0", cost "O(1) per field", flags [FAST READONLY],
         args "key@RO.access FIELDS fields=(numfields:int field...)",
         reply "[int]",
         run hpexpiretime,
     }
-    /// Takes the expiry off fields.
+    /// Removes the TTL of hash fields.
     "hpersist" {
         since "7.4.0", cost "O(1) per field", flags [FAST WRITE],
         args "key@RW.update FIELDS fields=(numfields:int field...)",
         reply "[int]",
         run hpersist,
     }
-    /// Answers the values of fields and removes the fields, and the hash with its last one.
+    /// Returns and deletes hash fields, and deletes the key if no fields remain.
     "hgetdel" {
         since "8.0.0", cost "O(1) per field", flags [FAST WRITE],
         args "key@RW.access.delete FIELDS fields=(numfields:int field...)",
         reply "[bytes?]",
         run hgetdel,
     }
-    /// Answers the values of fields and sets or takes off their expiry.
+    /// Returns the values of hash fields and sets or removes their TTL.
     "hgetex" {
         since "8.0.0", cost "O(1) per field", flags [FAST WRITE],
         args "key@RW.access.update [expiration=(EX seconds:int | PX milliseconds:int | EXAT unix-time-seconds:time | PXAT unix-time-milliseconds:time | PERSIST)] FIELDS fields=(numfields:int field...)",
         reply "[bytes?]",
         run hgetex,
     }
-    /// Gives fields new values and an expiry; on request only if all or none of them are there.
+    /// Sets hash fields with a TTL, optionally only if all or none of them exist.
     "hsetex" {
         since "8.0.0", cost "O(1) per field", flags [DENYOOM FAST WRITE],
         args "key@RW.update [condition=(FNX | FXX)] [expiration=(EX seconds:int | PX milliseconds:int | EXAT unix-time-seconds:time | PXAT unix-time-milliseconds:time | KEEPTTL)] FIELDS fields=(numfields:int data=(field value)...)",

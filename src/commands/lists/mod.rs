@@ -16,14 +16,14 @@ crate::commands! {
     /// The list commands.
     pub static TABLE: DataHandler, group "list";
 
-    /// Adds elements at the head of a list, one after the other, and makes the list if there is none.
+    /// Adds elements one by one at the head of a list, creating it if needed.
     "lpush" {
         since "1.0.0", cost "O(1) per element", flags [DENYOOM FAST WRITE],
         args "key@RW.insert element...",
         reply "int",
         run lpush,
     }
-    /// Adds elements at the tail of a list and makes the list if there is none.
+    /// Adds elements at the tail of a list, creating it if needed.
     "rpush" {
         since "1.0.0", cost "O(1) per element", flags [DENYOOM FAST WRITE],
         args "key@RW.insert element...",
@@ -44,28 +44,28 @@ crate::commands! {
         reply "int",
         run rpushx,
     }
-    /// Removes and answers the first element of a list, or as many as asked for.
+    /// Removes and returns the first element of a list, or the first `count` elements.
     "lpop" {
-        since "1.0.0", cost "O(N) in the elements answered", flags [FAST WRITE],
+        since "1.0.0", cost "O(N) in the elements returned", flags [FAST WRITE],
         args "key@RW.access.delete [count:int]",
         reply "bytes? | count: [bytes]?",
         run lpop,
     }
-    /// Removes and answers the last element of a list, or as many as asked for.
+    /// Removes and returns the last element of a list, or the last `count` elements.
     "rpop" {
-        since "1.0.0", cost "O(N) in the elements answered", flags [FAST WRITE],
+        since "1.0.0", cost "O(N) in the elements returned", flags [FAST WRITE],
         args "key@RW.access.delete [count:int]",
         reply "bytes? | count: [bytes]?",
         run rpop,
     }
-    /// Answers how many elements a list has.
+    /// Counts the elements of a list.
     "llen" {
         since "1.0.0", cost "O(1)", flags [FAST READONLY],
         args "key@RO",
         reply "int",
         run llen,
     }
-    /// Answers the element at an index; negative indexes count from the tail.
+    /// Returns the element at an index; negative indexes count from the tail.
     "lindex" {
         since "1.0.0", cost "O(N) in the list's nodes up to the index, O(1) at both ends", flags [READONLY],
         args "key@RO.access index:int",
@@ -79,21 +79,21 @@ crate::commands! {
         reply "ok",
         run lset,
     }
-    /// Answers the elements between two indexes, both included.
+    /// Returns the elements between two indexes, inclusive.
     "lrange" {
         since "1.0.0", cost "O(S+N) with S nodes up to the range and N elements in it", flags [READONLY],
         args "key@RO.access start:int stop:int",
         reply "[bytes]",
         run lrange,
     }
-    /// Keeps the elements between two indexes, both included, and removes all others.
+    /// Keeps the elements between two indexes, inclusive, and removes all others.
     "ltrim" {
         since "1.0.0", cost "O(N) in the elements removed", flags [WRITE],
         args "key@RW.delete start:int stop:int",
         reply "ok",
         run ltrim,
     }
-    /// Removes elements that equal a given one: the first `count`, the last `-count`, or with 0 all.
+    /// Removes matching elements from a list: the first `count`, the last `-count`, or all if `count` is 0.
     "lrem" {
         since "1.0.0", cost "O(N) in the list's length", flags [WRITE],
         args "key@RW.delete count:int element",
@@ -107,65 +107,65 @@ crate::commands! {
         reply "int",
         run linsert,
     }
-    /// Answers where in a list an element stands.
+    /// Finds the index of an element in a list.
     "lpos" {
         since "6.0.6", cost "O(N) in the elements compared", flags [READONLY],
         args "key@RO.access element [RANK rank:int] [COUNT num-matches:int] [MAXLEN len:int]",
         reply "int? | count: [int]",
         run lpos,
     }
-    /// Takes an element from one end of a list and adds it at an end of another, in one step.
+    /// Atomically moves an element from either end of a list to either end of another.
     "lmove" {
         since "6.2.0", cost "O(1)", flags [DENYOOM WRITE],
         args "source@RW.access.delete destination@RW.insert wherefrom=(LEFT | RIGHT) whereto=(LEFT | RIGHT)",
         reply "bytes?",
         run lmove,
     }
-    /// Takes the last element of a list and adds it at the head of another, in one step.
+    /// Atomically moves the last element of a list to the head of another.
     "rpoplpush" {
         since "1.2.0", cost "O(1)", flags [DENYOOM WRITE],
         args "source@RW.access.delete destination@RW.insert",
         reply "bytes?",
         run rpoplpush,
     }
-    /// Removes and answers elements of the first list that has any.
+    /// Removes and returns elements of the first non-empty list.
     "lmpop" {
-        since "7.0.0", cost "O(N+M) for N keys and M elements answered", flags [MOVABLEKEYS WRITE],
+        since "7.0.0", cost "O(N+M) for N keys and M elements returned", flags [MOVABLEKEYS WRITE],
         args "numkeys:int key@RW.access.delete... where=(LEFT | RIGHT) [COUNT count:int]",
         reply "[bytes [bytes]]?",
         run lmpop,
     }
-    /// Removes and answers the first element of the first list that has one; waits while all are empty.
+    /// Pops the head of the first non-empty list. Blocks while all are empty.
     "blpop" {
         since "2.0.0", cost "O(N) in the keys", flags [BLOCKING WRITE],
         args "key@RW.access.delete... timeout:double",
         reply "[bytes bytes]?",
         run blpop,
     }
-    /// Removes and answers the last element of the first list that has one; waits while all are empty.
+    /// Pops the tail of the first non-empty list. Blocks while all are empty.
     "brpop" {
         since "2.0.0", cost "O(N) in the keys", flags [BLOCKING WRITE],
         args "key@RW.access.delete... timeout:double",
         reply "[bytes bytes]?",
         run brpop,
     }
-    /// Does what LMOVE does; waits while the source is empty.
+    /// Like LMOVE, but blocks while the source is empty.
     "blmove" {
         since "6.2.0", cost "O(1)", flags [BLOCKING DENYOOM WRITE],
         args "source@RW.access.delete destination@RW.insert wherefrom=(LEFT | RIGHT) whereto=(LEFT | RIGHT) timeout:double",
         reply "bytes?",
         run blmove,
     }
-    /// Does what RPOPLPUSH does; waits while the source is empty.
+    /// Like RPOPLPUSH, but blocks while the source is empty.
     "brpoplpush" {
         since "2.2.0", cost "O(1)", flags [BLOCKING DENYOOM WRITE],
         args "source@RW.access.delete destination@RW.insert timeout:double",
         reply "bytes?",
         run brpoplpush,
     }
-    /// Does what LMPOP does; waits while all lists are empty.
+    /// Like LMPOP, but blocks while all lists are empty.
     "blmpop" {
-        since "7.0.0", cost "O(N+M) for N keys and M elements answered", flags [BLOCKING MOVABLEKEYS WRITE],
+        since "7.0.0", cost "O(N+M) for N keys and M elements returned", flags [BLOCKING MOVABLEKEYS WRITE],
         args "timeout:double numkeys:int key@RW.access.delete... where=(LEFT | RIGHT) [COUNT count:int]",
         reply "[bytes [bytes]]?",
         run blmpop,

@@ -14,13 +14,13 @@ crate::commands! {
     /// The ACL commands.
     pub static TABLE: PowerHandler, group "server";
 
-    /// Steers who may do what.
+    /// Manages users and permissions.
     "acl" {
         since "6.0.0", cost "Depends on the subcommand", flags [],
         args "",
         reply "container",
     }
-    /// Lists the categories of commands, or the commands of one.
+    /// Lists the command categories, or the commands in one category.
     "acl|cat" {
         since "6.0.0", cost "O(N) where N is the number of commands", flags [LOADING NOSCRIPT STALE],
         args "[category]",
@@ -36,21 +36,21 @@ crate::commands! {
         secret "*",
         run deluser,
     }
-    /// Tells whether a user could run a command, without running it.
+    /// Returns whether a user could run a command, without running it.
     "acl|dryrun" {
         since "7.0.0", cost "O(N) where N is the number of the user's rules", flags [ADMIN LOADING NOSCRIPT STALE],
         args "username command [arg...]",
         reply "ok | bytes",
         run dryrun,
     }
-    /// Makes a password that nobody guesses, in hexadecimal digits.
+    /// Generates a secure random password in hexadecimal.
     "acl|genpass" {
         since "6.0.0", cost "O(1)", flags [LOADING NOSCRIPT STALE],
         args "[bits:int]",
         reply "bytes",
         run genpass,
     }
-    /// Answers everything that is known of a user.
+    /// Returns the flags, password hashes and permissions of a user.
     "acl|getuser" {
         since "6.0.0", cost "O(N) where N is the number of the user's rules", flags [ADMIN LOADING NOSCRIPT STALE],
         args "username",
@@ -58,35 +58,35 @@ crate::commands! {
         secret "*",
         run getuser,
     }
-    /// Explains the subcommands.
+    /// Lists the subcommands.
     "acl|help" {
         since "6.0.0", cost "O(1)", flags [LOADING STALE],
         args "",
         reply "[simple]",
         run crate::engine::help,
     }
-    /// Lists the users with their rules, as a file would hold them.
+    /// Lists the users and their rules in ACL file format.
     "acl|list" {
         since "6.0.0", cost "O(N) where N is the number of users", flags [ADMIN LOADING NOSCRIPT STALE],
         args "",
         reply "[bytes]",
         run list,
     }
-    /// Reads the users again from the file of users.
+    /// Reloads the users from the ACL file.
     "acl|load" {
         since "6.0.0", cost "O(N) where N is the number of users", flags [ADMIN LOADING NOSCRIPT STALE],
         args "",
         reply "ok",
         run super::file::load,
     }
-    /// Answers what was refused lately, newest first, or forgets it.
+    /// Lists recent denied commands and failed logins, newest first, or clears the list.
     "acl|log" {
         since "6.0.0", cost "O(N) where N is the number of entries", flags [ADMIN LOADING NOSCRIPT STALE],
         args "[operation=(count:int | RESET)]",
         reply "ok | [any]",
         run log,
     }
-    /// Writes the users into the file of users.
+    /// Saves the users to the ACL file.
     "acl|save" {
         since "6.0.0", cost "O(N) where N is the number of users", flags [ADMIN LOADING NOSCRIPT STALE],
         args "",
@@ -94,7 +94,7 @@ crate::commands! {
         tips "request_policy:all_nodes response_policy:all_succeeded",
         run super::file::save,
     }
-    /// Makes a user, or changes one: by all of the rules given, in order, or by none.
+    /// Creates or updates a user, applying the rules in order and atomically.
     "acl|setuser" {
         since "6.0.0", cost "O(N) where N is the number of rules", flags [ADMIN LOADING NOSCRIPT STALE],
         args "username [rule...]",
@@ -111,7 +111,7 @@ crate::commands! {
         reply "[bytes]",
         run users,
     }
-    /// Answers which user the connection is; null for a client in this program that is none.
+    /// Returns the connection's user name, or null for an in-process client without a user.
     "acl|whoami" {
         since "6.0.0", cost "O(1)", flags [LOADING NOSCRIPT STALE],
         args "",
@@ -185,10 +185,11 @@ fn genpass(engine: &mut Engine, mut call: Call) -> Handled {
              {MOST_BITS}"
         )));
     }
-    let fill =
-        engine.acl.entropy.as_mut().ok_or(Fault::Text(
-            "ERR ACL GENPASS needs a source of entropy, and the host of this engine has given none",
-        ))?;
+    let fill = engine
+        .acl
+        .entropy
+        .as_mut()
+        .ok_or(Fault::Text("ERR ACL GENPASS requires a secure random source, which the host did not provide"))?;
     // Four bits to a digit.
     let digits = (bits as usize).div_ceil(4);
     let mut chance = vec![0; digits.div_ceil(2)];

@@ -159,7 +159,7 @@ impl Engine {
     /// A `user` line of a configuration file: a name and its rules, which for the default user replace all it had.
     pub(crate) fn configure_user(&mut self, args: &[&[u8]]) -> Result<(), String> {
         if cfg!(not(feature = "acl")) {
-            return Err("this build of Cachelet has no users but the default one".into());
+            return Err("ACL users require the full build of Cachelet".into());
         }
         let [name, rules @ ..] = args else { return Err("Bad directive or wrong number of arguments".into()) };
         let is_default = *name == DEFAULT_NAME;

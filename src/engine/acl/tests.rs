@@ -247,7 +247,7 @@ fn a_client_in_this_program_is_bound_by_nothing_until_it_asks_to_be() {
 fn passwords_are_made_of_the_hosts_entropy_alone() {
     let mut engine = engine();
     let id = engine.open(false);
-    assert!(ask(&mut engine, id, "ACL GENPASS").starts_with("-ERR ACL GENPASS needs a source of entropy"));
+    assert!(ask(&mut engine, id, "ACL GENPASS").starts_with("-ERR ACL GENPASS requires a secure random source"));
     engine.set_entropy(|bytes| bytes.fill(0xa7));
     assert_eq!(ask(&mut engine, id, "ACL GENPASS"), format!("$64\r\n{}\r\n", "a7".repeat(32)));
     assert_eq!(ask(&mut engine, id, "ACL GENPASS 5"), "$2\r\na7\r\n");

@@ -14,13 +14,13 @@ crate::commands! {
     /// The CLIENT commands.
     pub static TABLE: PowerHandler, group "connection";
 
-    /// Tells about clients and steers them.
+    /// Inspects and manages client connections.
     "client" {
         since "2.4.0", cost "Depends on the subcommand", flags [],
         args "",
         reply "container",
     }
-    /// Answers the connection's name.
+    /// Returns the connection's name.
     "client|getname" {
         since "2.6.9", cost "O(1)", flags [LOADING NOSCRIPT STALE],
         args "",
@@ -28,14 +28,14 @@ crate::commands! {
         marks [STATE],
         run getname,
     }
-    /// Explains the subcommands.
+    /// Lists the subcommands.
     "client|help" {
         since "5.0.0", cost "O(1)", flags [LOADING STALE],
         args "",
         reply "[simple]",
         run crate::engine::help,
     }
-    /// Answers the connection's number, which is never given twice.
+    /// Returns the connection's unique ID.
     "client|id" {
         since "5.0.0", cost "O(1)", flags [LOADING NOSCRIPT STALE],
         args "",
@@ -52,7 +52,7 @@ crate::commands! {
         marks [STATE],
         run list::info,
     }
-    /// Closes connections, by address or by filters that must all fit.
+    /// Closes the connections that match an address or all given filters.
     "client|kill" {
         since "2.4.0", cost "O(N) where N is the number of connections", flags [ADMIN LOADING NOSCRIPT STALE],
         args "filter=(old-format | new-format=(ID client-id:int | TYPE client-type=(NORMAL | MASTER | SLAVE | REPLICA | PUBSUB) | USER username | ADDR addr | LADDR laddr | SKIPME skipme=(YES | NO) | MAXAGE maxage:int)...)",
@@ -60,7 +60,7 @@ crate::commands! {
         marks [STATE],
         run list::kill,
     }
-    /// Describes connections, one to a line.
+    /// Describes connections, one per line.
     "client|list" {
         since "2.4.0", cost "O(N) where N is the number of connections", flags [ADMIN LOADING NOSCRIPT STALE],
         args "[TYPE client-type=(NORMAL | MASTER | REPLICA | PUBSUB)] [ID client-id:int...]",
@@ -69,7 +69,7 @@ crate::commands! {
         marks [STATE],
         run list::list,
     }
-    /// Exempts the connection from being closed to save memory, or ends that.
+    /// Sets whether the connection is exempt from client eviction.
     "client|no-evict" {
         since "7.0.0", cost "O(1)", flags [ADMIN LOADING NOSCRIPT STALE],
         args "enabled=(ON | OFF)",
@@ -77,7 +77,7 @@ crate::commands! {
         marks [STATE],
         run no_evict,
     }
-    /// Lets the connection's commands leave the time of last use of keys alone, or ends that.
+    /// Sets whether the connection's commands leave the last access time of keys unchanged.
     "client|no-touch" {
         since "7.2.0", cost "O(1)", flags [LOADING NOSCRIPT STALE],
         args "enabled=(ON | OFF)",
@@ -85,7 +85,7 @@ crate::commands! {
         marks [STATE],
         run no_touch,
     }
-    /// Holds back all commands, or those that write, for some milliseconds.
+    /// Pauses all commands, or only writes, for a time in milliseconds.
     "client|pause" {
         since "3.0.0", cost "O(1)", flags [ADMIN LOADING NOSCRIPT STALE],
         args "timeout:int [mode=(WRITE | ALL)]",
@@ -93,7 +93,7 @@ crate::commands! {
         marks [STATE],
         run pause,
     }
-    /// Says whether this connection gets replies.
+    /// Sets whether the connection receives replies.
     "client|reply" {
         since "3.2.0", cost "O(1)", flags [LOADING NOSCRIPT STALE],
         args "action=(ON | OFF | SKIP)",
@@ -101,7 +101,7 @@ crate::commands! {
         marks [STATE NO_METHOD TAKES_OVER SESSION],
         run reply,
     }
-    /// Notes which library speaks.
+    /// Records the name or version of the client library.
     "client|setinfo" {
         since "7.2.0", cost "O(1)", flags [LOADING NOSCRIPT STALE],
         args "attr=(LIB-NAME libname | LIB-VER libver)",
@@ -119,7 +119,7 @@ crate::commands! {
         marks [STATE KEEPS],
         run setname,
     }
-    /// Ends the wait of another connection's command.
+    /// Interrupts another connection's blocking command.
     "client|unblock" {
         since "5.0.0", cost "O(log N) where N is the number of connections", flags [ADMIN LOADING NOSCRIPT STALE],
         args "client-id:int [unblock-type=(TIMEOUT | ERROR)]",
@@ -127,7 +127,7 @@ crate::commands! {
         marks [STATE],
         run unblock,
     }
-    /// Ends a pause.
+    /// Resumes commands after CLIENT PAUSE.
     "client|unpause" {
         since "6.2.0", cost "O(N) where N is the number of paused connections", flags [ADMIN LOADING NOSCRIPT STALE],
         args "",

@@ -234,8 +234,7 @@ impl Engine {
         }
         self.log(
             3,
-            format!("The cluster's configuration cannot be written, and so nothing is said that rests on it: {why}")
-                .as_bytes(),
+            format!("Cannot save the cluster configuration. Messages that depend on it are not sent: {why}").as_bytes(),
         );
         false
     }

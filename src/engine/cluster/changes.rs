@@ -87,7 +87,7 @@ pub(super) fn setslot(engine: &mut Engine, call: Call) -> Handled {
     }
     let (slot, args) = (read_slot(call.args.at(2))?, call.args);
     if engine.is_on_the_move(slot) {
-        return Err(Fault::made(format!("ERR Slot {slot} is on the move: see CLUSTER GETSLOTMIGRATIONS")));
+        return Err(Fault::made(format!("ERR Slot {slot} is being migrated. See CLUSTER GETSLOTMIGRATIONS")));
     }
     engine.inform_cluster();
     let has_keys = engine.entries_of_slot(slot).next().is_some();

@@ -40,9 +40,9 @@ use crate::resp::{Args, Fault, Parsed, Parser};
 const LOOKS: usize = 10_000;
 const DELETED: usize = 500;
 
-pub(in crate::engine) const HELD: Fault = Fault::Text("TRYAGAIN The slot is being handed over to another node");
-const GONE: Fault = Fault::Text("ERR This move of slots is over, or lost keys on its way: begin it again");
-const NO_CLUSTER: Fault = Fault::Text("ERR This build has no cluster");
+pub(in crate::engine) const HELD: Fault = Fault::Text("TRYAGAIN The slot is being migrated to another node");
+const GONE: Fault = Fault::Text("ERR This slot migration has ended or lost keys in transit. Restart it");
+const NO_CLUSTER: Fault = Fault::Text("ERR Cluster mode requires the full build of Cachelet");
 
 /// What is done about slots beside serving them.
 #[derive(Default)]
@@ -77,7 +77,7 @@ impl Engine {
         }
         if self.cluster.is_none() {
             if (1..self.keyspace.databases()).any(|db| !self.keyspace.database(db).is_empty()) {
-                return Err(Fault::Text("ERR A cluster has database 0 alone, and others here have keys"));
+                return Err(Fault::Text("ERR Cluster mode supports only database 0, but other databases contain keys"));
             }
             // A store has its segments for all databases that there were.
             self.make_node(true);
@@ -85,7 +85,7 @@ impl Engine {
         }
         let Some(cluster) = self.cluster.as_mut().filter(|cluster| cluster.is_hosted() || cluster.me().port == 0)
         else {
-            return Err(Fault::Text("ERR The nodes of this cluster agree on its slots themselves"));
+            return Err(Fault::Text("ERR Slots in this cluster are assigned by its nodes, not by the host"));
         };
         cluster.take_map(map)?;
         cluster.take_changed();
@@ -241,7 +241,7 @@ impl Engine {
         let is_mine =
             |slot| self.cluster.as_ref().is_none_or(|cluster| cluster.owner(slot).is_some_and(|node| node.key == ME));
         if let Some(slot) = slots.iter().find(|&slot| is_mine(slot)) {
-            return Err(Fault::made(format!("ERR Slot {slot} is this node's: its keys are not deleted")));
+            return Err(Fault::made(format!("ERR Cannot drop the keys of slot {slot}: this node owns it")));
         }
         self.handover.begin_dropping(slots);
         Ok(())
@@ -362,7 +362,7 @@ impl Engine {
     }
 
     fn apply_batch(&mut self, session: SessionId, slots: &SlotSet, batch: &[u8]) -> Result<(), Fault> {
-        const STRANGE: Fault = Fault::Text("ERR This is no batch of keys");
+        const STRANGE: Fault = Fault::Text("ERR Invalid slot migration batch");
         let (mut parser, mut at, mut out) = (Parser::default(), 0, Vec::new());
         while at < batch.len() {
             let rest = &batch[at..];

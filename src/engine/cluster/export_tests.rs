@@ -124,7 +124,7 @@ fn commands_wait_for_the_new_owner() {
     let mut out = Vec::new();
     here.call(own, kept.args(), &mut out);
     assert!(out.starts_with(b"-TRYAGAIN "));
-    assert_eq!(here.drop_slots(&held).unwrap_err().text(), "ERR Slot 12182 is this node's: its keys are not deleted");
+    assert_eq!(here.drop_slots(&held).unwrap_err().text(), "ERR Cannot drop the keys of slot 12182: this node owns it");
     here.set_slots(&map(2, moved)).unwrap();
     here.hold_slots(&held, false);
     assert_eq!(text(&mut here, client), "-MOVED 12182 there\r\n");
@@ -140,12 +140,16 @@ fn the_gate_follows_the_map_of_a_host() {
     assert_eq!(ask(&mut engine, id, "SET bar 1"), "+OK\r\n");
     assert_eq!(ask(&mut engine, id, "MGET bar foo"), "-CROSSSLOT Keys in request don't hash to the same slot\r\n");
     assert_eq!(ask(&mut engine, id, "GET foo"), "-CLUSTERDOWN Hash slot not served\r\n");
-    assert!(ask(&mut engine, id, "CLUSTER MEET 127.0.0.1 7000").starts_with("-ERR The program that holds this node"));
+    assert!(ask(&mut engine, id, "CLUSTER MEET 127.0.0.1 7000")
+        .starts_with("-ERR This node's slots are managed by the host"));
     assert_eq!(
         engine.set_slots(&map(4, "a:7000 0-16383")).unwrap_err().text(),
-        "ERR The map of epoch 4 is older than that of epoch 5"
+        "ERR Slot map epoch 4 is older than the current epoch 5"
     );
-    assert_eq!(engine.set_slots(&map(6, "a:7000 0-5\nb:1 5")).unwrap_err().text(), "ERR Slot 5 has two nodes");
+    assert_eq!(
+        engine.set_slots(&map(6, "a:7000 0-5\nb:1 5")).unwrap_err().text(),
+        "ERR Slot 5 is assigned to two nodes"
+    );
     engine.set_slots(&map(6, "a:7000 0-8000\nb:7001 8001-16383")).unwrap();
     assert_eq!(ask(&mut engine, id, "GET foo"), "-MOVED 12182 b:7001\r\n");
     assert!(ask(&mut engine, id, "CLUSTER SLOTS").contains("\r\nb\r\n:7001\r\n"));
@@ -190,5 +194,5 @@ fn a_move_that_lost_keys_begins_again() {
     assert!(there.import_keys(import, b"*1\r\n$8\r\nFLUSHALL\r\n").is_err());
     assert!(there.import_keys(import, b"*1\r\n$8\r\nFL").is_err());
     ask(&mut there, client, "FLUSHALL");
-    assert!(there.import_keys(import, &batch).unwrap_err().text().starts_with("ERR This move of slots is over"));
+    assert!(there.import_keys(import, &batch).unwrap_err().text().starts_with("ERR This slot migration has ended"));
 }

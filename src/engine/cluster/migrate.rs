@@ -89,9 +89,7 @@ pub(super) fn migrate(engine: &mut Engine, mut call: Call) -> Handled {
         return Ok(Outcome::Done);
     }
     if engine.is_scripted || engine.caller(&call).transaction.is_some() {
-        return Err(Fault::Text(
-            "ERR MIGRATE waits for another server: that is not available in transactions and scripts",
-        ));
+        return Err(Fault::Text("ERR MIGRATE blocks, so it is not allowed in transactions or scripts"));
     }
     let Some(port) = port else { return Err(Fault::Text("IOERR error or timeout writing to target instance")) };
     let client = engine.caller(&call).client_id;

@@ -27,7 +27,7 @@ crate::commands! {
     /// The cluster's commands.
     pub static TABLE: PowerHandler, group "cluster";
 
-    /// Says that the next command may be for a slot that is being moved here.
+    /// Allows the next command to access a slot that this node is importing.
     "asking" {
         since "3.0.0", cost "O(1)",
         flags [FAST],
@@ -36,14 +36,14 @@ crate::commands! {
         also "connection",
         run changes::asking,
     }
-    /// The commands of a cluster.
+    /// Inspects and manages the cluster.
     "cluster" {
         since "3.0.0", cost "Depends on subcommand",
         flags [],
         args "",
         reply "container",
     }
-    /// Gives this node slots.
+    /// Assigns slots to this node.
     "cluster|addslots" {
         since "3.0.0", cost "O(N) where N is the total number of hash slot arguments",
         flags [ADMIN NO_ASYNC_LOADING STALE],
@@ -51,7 +51,7 @@ crate::commands! {
         reply "any",
         run changes::addslots,
     }
-    /// Gives this node ranges of slots.
+    /// Assigns slot ranges to this node.
     "cluster|addslotsrange" {
         since "7.0.0", cost "O(N) where N is the total number of the slots between the start slot and end slot arguments",
         flags [ADMIN NO_ASYNC_LOADING STALE],
@@ -59,7 +59,7 @@ crate::commands! {
         reply "any",
         run changes::addslotsrange,
     }
-    /// Raises the epoch of the configuration.
+    /// Increments the configuration epoch.
     "cluster|bumpepoch" {
         since "3.0.0", cost "O(1)",
         flags [ADMIN NO_ASYNC_LOADING STALE],
@@ -85,7 +85,7 @@ crate::commands! {
         reply "any",
         run answers::countkeysinslot,
     }
-    /// Takes slots from this node.
+    /// Marks slots as unassigned on this node.
     "cluster|delslots" {
         since "3.0.0", cost "O(N) where N is the total number of hash slot arguments",
         flags [ADMIN NO_ASYNC_LOADING STALE],
@@ -93,7 +93,7 @@ crate::commands! {
         reply "any",
         run changes::delslots,
     }
-    /// Takes ranges of slots from this node.
+    /// Marks slot ranges as unassigned on this node.
     "cluster|delslotsrange" {
         since "7.0.0", cost "O(N) where N is the total number of the slots between the start slot and end slot arguments",
         flags [ADMIN NO_ASYNC_LOADING STALE],
@@ -101,7 +101,7 @@ crate::commands! {
         reply "any",
         run changes::delslotsrange,
     }
-    /// Has a replica take the place of its master.
+    /// Promotes this replica to replace its master.
     "cluster|failover" {
         since "3.0.0", cost "O(1)",
         flags [ADMIN NO_ASYNC_LOADING STALE],
@@ -109,7 +109,7 @@ crate::commands! {
         reply "any",
         run changes::failover,
     }
-    /// Takes all slots from this node.
+    /// Removes all slots from this node.
     "cluster|flushslots" {
         since "3.0.0", cost "O(1)",
         flags [ADMIN NO_ASYNC_LOADING STALE],
@@ -117,7 +117,7 @@ crate::commands! {
         reply "any",
         run changes::flushslots,
     }
-    /// Removes a node from the list of those that are known.
+    /// Removes a node from this node's view of the cluster.
     "cluster|forget" {
         since "3.0.0", cost "O(1)",
         flags [ADMIN NO_ASYNC_LOADING STALE],
@@ -125,7 +125,7 @@ crate::commands! {
         reply "any",
         run changes::forget,
     }
-    /// Ends the moves of slots that this node has begun.
+    /// Cancels the slot migrations that this node started.
     "cluster|cancelslotmigrations" {
         since "9.0.0", cost "O(N) where N is the number of moves",
         flags [ADMIN NO_ASYNC_LOADING STALE],
@@ -133,7 +133,7 @@ crate::commands! {
         reply "any",
         run moves::cancelslotmigrations,
     }
-    /// Answers some keys of a slot.
+    /// Returns up to `count` keys of a slot.
     "cluster|getkeysinslot" {
         since "3.0.0", cost "O(N) where N is the number of requested keys",
         flags [STALE],
@@ -142,7 +142,7 @@ crate::commands! {
         tips "nondeterministic_output",
         run answers::getkeysinslot,
     }
-    /// Answers how the moves of slots stand.
+    /// Returns the status of slot migrations.
     "cluster|getslotmigrations" {
         since "9.0.0", cost "O(N) where N is the number of moves",
         flags [ADMIN STALE],
@@ -151,7 +151,7 @@ crate::commands! {
         tips "nondeterministic_output",
         run moves::getslotmigrations,
     }
-    /// Explains the subcommands.
+    /// Lists the subcommands.
     "cluster|help" {
         since "5.0.0", cost "O(1)",
         flags [LOADING STALE],
@@ -159,7 +159,7 @@ crate::commands! {
         reply "[simple]",
         run help,
     }
-    /// Answers the state of the cluster.
+    /// Returns the state of the cluster.
     "cluster|info" {
         since "3.0.0", cost "O(1)",
         flags [STALE],
@@ -168,7 +168,7 @@ crate::commands! {
         tips "nondeterministic_output",
         run answers::info,
     }
-    /// Answers the slot of a key.
+    /// Returns the slot of a key.
     "cluster|keyslot" {
         since "3.0.0", cost "O(N) where N is the number of bytes in the key",
         flags [STALE],
@@ -176,7 +176,7 @@ crate::commands! {
         reply "any",
         run answers::keyslot,
     }
-    /// Answers the links to the other nodes.
+    /// Returns the links to the other nodes.
     "cluster|links" {
         since "7.0.0", cost "O(N) where N is the total number of Cluster nodes",
         flags [STALE],
@@ -185,7 +185,7 @@ crate::commands! {
         tips "nondeterministic_output",
         run answers::links,
     }
-    /// Joins another node.
+    /// Connects to another node and adds it to the cluster.
     "cluster|meet" {
         since "3.0.0", cost "O(1)",
         flags [ADMIN NO_ASYNC_LOADING STALE],
@@ -193,7 +193,7 @@ crate::commands! {
         reply "any",
         run changes::meet,
     }
-    /// Moves ranges of slots to other Cachelet nodes at once.
+    /// Atomically migrates slot ranges to other Cachelet nodes.
     "cluster|migrateslots" {
         since "9.0.0", cost "O(N) where N is the number of slots; the keys follow in the background",
         flags [ADMIN NO_ASYNC_LOADING STALE],
@@ -201,7 +201,7 @@ crate::commands! {
         reply "any",
         run moves::migrateslots,
     }
-    /// Answers the id of this node.
+    /// Returns the ID of this node.
     "cluster|myid" {
         since "3.0.0", cost "O(1)",
         flags [STALE],
@@ -209,7 +209,7 @@ crate::commands! {
         reply "any",
         run answers::myid,
     }
-    /// Answers the id of this node's shard.
+    /// Returns the ID of this node's shard.
     "cluster|myshardid" {
         since "7.2.0", cost "O(1)",
         flags [STALE],
@@ -218,7 +218,7 @@ crate::commands! {
         tips "nondeterministic_output",
         run answers::myshardid,
     }
-    /// Answers all nodes as the configuration has them.
+    /// Lists all known nodes in nodes.conf format.
     "cluster|nodes" {
         since "3.0.0", cost "O(N) where N is the total number of Cluster nodes",
         flags [STALE],
@@ -227,7 +227,7 @@ crate::commands! {
         tips "nondeterministic_output",
         run answers::nodes,
     }
-    /// Answers the replicas of a master.
+    /// Returns the replicas of a master.
     "cluster|replicas" {
         since "5.0.0", cost "O(N) where N is the number of replicas",
         flags [ADMIN STALE],
@@ -244,7 +244,7 @@ crate::commands! {
         reply "any",
         run changes::replicate,
     }
-    /// Has this node forget its cluster.
+    /// Clears this node's cluster state.
     "cluster|reset" {
         since "3.0.0", cost "O(N) where N is the number of known nodes. The command may execute a FLUSHALL as a side effect",
         flags [ADMIN NOSCRIPT STALE],
@@ -252,7 +252,7 @@ crate::commands! {
         reply "any",
         run changes::reset,
     }
-    /// Writes the configuration of the cluster.
+    /// Saves the cluster configuration file.
     "cluster|saveconfig" {
         since "3.0.0", cost "O(1)",
         flags [ADMIN NO_ASYNC_LOADING STALE],
@@ -268,7 +268,7 @@ crate::commands! {
         reply "any",
         run changes::setconfigepoch,
     }
-    /// Says whose a slot is, or that it moves.
+    /// Sets the owner or migration state of a slot.
     "cluster|setslot" {
         since "3.0.0", cost "O(1)",
         flags [ADMIN NO_ASYNC_LOADING STALE],
@@ -276,7 +276,7 @@ crate::commands! {
         reply "any",
         run changes::setslot,
     }
-    /// Answers the slots and nodes of each shard.
+    /// Returns the slots and nodes of each shard.
     "cluster|shards" {
         since "7.0.0", cost "O(N) where N is the total number of cluster nodes",
         flags [LOADING STALE],
@@ -285,7 +285,7 @@ crate::commands! {
         tips "nondeterministic_output",
         run answers::shards,
     }
-    /// Answers the replicas of a master.
+    /// Alias of CLUSTER REPLICAS.
     "cluster|slaves" {
         since "3.0.0", cost "O(N) where N is the number of replicas",
         flags [ADMIN STALE],
@@ -294,7 +294,7 @@ crate::commands! {
         tips "nondeterministic_output",
         run answers::replicas,
     }
-    /// Answers which nodes have which slots.
+    /// Lists the slot ranges and the nodes that serve them.
     "cluster|slots" {
         since "3.0.0", cost "O(N) where N is the total number of Cluster nodes",
         flags [LOADING STALE],
@@ -303,9 +303,9 @@ crate::commands! {
         tips "nondeterministic_output",
         run answers::slots,
     }
-    /// Carries slots from node to node: theirs alone.
+    /// Transfers slot data between nodes. For internal use.
     "cluster|syncslots" {
-        since "9.0.0", cost "Depends on what is said",
+        since "9.0.0", cost "Depends on the arguments",
         flags [ADMIN NO_ASYNC_LOADING STALE],
         args "subcommand name [argument...]",
         reply "any",
@@ -320,7 +320,7 @@ crate::commands! {
         also "connection",
         run changes::readonly,
     }
-    /// Ends what READONLY allowed.
+    /// Turns off READONLY mode for this connection.
     "readwrite" {
         since "3.0.0", cost "O(1)",
         flags [FAST LOADING STALE],
@@ -337,7 +337,7 @@ crate::commands! {
 
     /// Moves keys to another server.
     "migrate" {
-        since "2.6.0", cost "O(N) where N is the number of keys, and what DUMP, DEL and RESTORE cost", flags [WRITE],
+        since "2.6.0", cost "O(N) where N is the number of keys, plus the cost of DUMP, DEL and RESTORE", flags [WRITE],
         args "host port:int key@RW.access.delete destination-db:int timeout:int [COPY] [REPLACE] [authentication=(AUTH auth | AUTH2 auth2=(username password))] [KEYS keys...]",
         reply "simple",
         tips "nondeterministic_output",
@@ -360,7 +360,7 @@ fn require(engine: &Engine) -> Result<&Cluster, Fault> {
 fn require_mut(engine: &mut Engine) -> Result<&mut Cluster, Fault> {
     let cluster = engine.cluster.as_deref_mut().ok_or(DISABLED)?;
     if cluster.is_hosted() {
-        return Err(Fault::Text("ERR The program that holds this node decides on its slots"));
+        return Err(Fault::Text("ERR This node's slots are managed by the host application"));
     }
     Ok(cluster)
 }

@@ -109,8 +109,8 @@ fn id_of(text: &[u8]) -> Option<NodeId> {
     text.try_into().ok()
 }
 
-const UNKNOWN: Fault = Fault::Text("ERR There is no such move of slots");
-const UNCOMMITTED: Fault = Fault::Text("ERR This move of slots was not committed");
+const UNKNOWN: Fault = Fault::Text("ERR No such slot migration");
+const UNCOMMITTED: Fault = Fault::Text("ERR This slot migration was not committed");
 
 fn read_slots(text: &[u8]) -> Result<SlotSet, Fault> {
     let slots = std::str::from_utf8(text).ok().and_then(SlotSet::read).filter(|slots| !slots.is_empty());
@@ -156,10 +156,10 @@ pub(super) fn syncslots(engine: &mut Engine, mut call: Call) -> Handled {
             }
             if !is_of(args.at(4)) {
                 // The bus will tell whose they are.
-                return Err(Fault::Text("ERR These slots went on from here"));
+                return Err(Fault::Text("ERR These slots have since moved to another node"));
             }
             if let Some(at) = found {
-                engine.end_move(at, Stage::Failed, "The owner asked what became of it");
+                engine.end_move(at, Stage::Failed, "The source requested the outcome before the commit");
             }
             return Err(UNCOMMITTED);
         }
@@ -176,7 +176,7 @@ impl Engine {
         let one = &mut self.handover.moves[at];
         let node = self.cluster.as_ref().and_then(|cluster| cluster.find(&one.target));
         let Some((host, port)) = node.map(|node| (node.ip.clone(), node.port)) else {
-            return self.end_move(at, Stage::Failed, "The target is not known any more");
+            return self.end_move(at, Stage::Failed, "The target is no longer in the cluster");
         };
         one.logs_in = !login.is_empty();
         if one.logs_in {
@@ -241,10 +241,10 @@ impl Engine {
             }
             let text = match stage {
                 Stage::Connecting if text.contains("unknown subcommand") => {
-                    "The target is no Cachelet, and takes slots key by key only: use redis-cli --cluster reshard".into()
+                    "The target is not a Cachelet node. Use redis-cli --cluster reshard to migrate key by key".into()
                 }
                 _ if logged_in => format!("Failed to AUTH to target node: {text}"),
-                _ => format!("The target answered: {text}"),
+                _ => format!("The target replied: {text}"),
             };
             return self.end_move(at, Stage::Failed, &text);
         }
@@ -263,7 +263,7 @@ impl Engine {
                 let epoch = reply.strip_prefix(b":").and_then(parse_i64).and_then(|epoch| u64::try_from(epoch).ok());
                 return match epoch {
                     Some(epoch) => self.give_slots(at, epoch),
-                    None => self.end_move(at, Stage::Failed, "The target answered something strange"),
+                    None => self.end_move(at, Stage::Failed, "Unexpected reply from the target"),
                 };
             }
             _ => self.handover.moves[at].arrived += 1,
@@ -359,7 +359,7 @@ impl Engine {
             // Of moves that were asked for together none goes on alone.
             while let Some(other) = self.handover.moves.iter().position(|one| one.asker == Some((asker, client))) {
                 self.handover.moves[other].asker = None;
-                self.end_move(other, Stage::Cancelled, "Another move of the same command failed");
+                self.end_move(other, Stage::Cancelled, "Another migration started by the same command failed");
             }
             if self.waits_for_link(asker, client) {
                 let fault = Fault::made(format!("ERR {message}"));
@@ -389,7 +389,7 @@ impl Engine {
     pub(in crate::engine) fn forget_moves(&mut self, asker: SessionId) {
         while let Some(at) = self.handover.moves.iter().position(|one| one.asker.is_some_and(|(id, _)| id == asker)) {
             self.handover.moves[at].asker = None;
-            self.end_move(at, Stage::Cancelled, "Who asked for it did not wait");
+            self.end_move(at, Stage::Cancelled, "The requesting client stopped waiting");
         }
     }
 
@@ -408,7 +408,7 @@ impl Engine {
             let is_silent = now - one.heard > patience;
             match one.stage {
                 Stage::Connecting | Stage::Copying | Stage::Receiving if is_silent => {
-                    self.end_move(at, Stage::Failed, "The other node does not answer");
+                    self.end_move(at, Stage::Failed, "The other node timed out");
                 }
                 Stage::Holding if now - one.updated > HOLD => {
                     let slots = one.slots.clone();
@@ -438,7 +438,7 @@ impl Engine {
         if cluster.is_lost_for_good(&target) {
             cluster.reclaim();
             self.settle_cluster();
-            return self.end_move(at, Stage::Failed, "The target failed: the slots stay here");
+            return self.end_move(at, Stage::Failed, "The target failed, so the slots remain on this node");
         }
         self.call_target(at);
     }
@@ -469,11 +469,11 @@ impl Engine {
         let source = cluster.find(call.args.at(4)).filter(|node| node.key != ME);
         let source = source.ok_or_else(|| Fault::naming("ERR Unknown node name: ", call.args.at(4), ""))?;
         if let Some(slot) = slots.iter().find(|&slot| cluster.owner(slot).is_none_or(|owner| owner.key != source.key)) {
-            return Err(Fault::made(format!("ERR Slot {slot} is not the sender's, as this node sees it")));
+            return Err(Fault::made(format!("ERR The sender does not own slot {slot} according to this node")));
         }
         let is_busy = |one: &Move| !one.stage.is_over() && one.slots.meets(&slots);
         if cluster.is_moving() || self.handover.moves.iter().any(is_busy) {
-            return Err(Fault::Text("ERR Some of these slots are on the move"));
+            return Err(Fault::Text("ERR Some of these slots are already being migrated"));
         }
         let (source, target, now) = (source.id, cluster.me().id, self.keyspace.now());
         let transfer = self.begin_import_of_slots(slots.clone())?;
@@ -505,7 +505,7 @@ impl Engine {
         let (source, slots, transfer) = (one.source, one.slots.clone(), one.transfer);
         if self.keyspace.now() - one.heard > HOLD {
             // This node stood still. The owner may have taken the slots back.
-            self.end_move(at, Stage::Failed, "The word to take the slots came late");
+            self.end_move(at, Stage::Failed, "The commit request arrived too late");
             return Err(UNCOMMITTED);
         }
         // An empty batch finds out whether all is still there.

@@ -66,10 +66,7 @@ fn a_move_ends_without_a_trace() {
         ("CLUSTER MIGRATESLOTS SLOTSRANGE 1 2 TO x", "-ERR syntax error\r\n"),
         ("CLUSTER CANCELSLOTMIGRATIONS", "-ERR No migrations ongoing\r\n"),
         ("CLUSTER GETSLOTMIGRATIONS", "*0\r\n"),
-        (
-            "CLUSTER SYNCSLOTS KEYS 0123456789012345678901234567890123456789 x",
-            "-ERR There is no such move of slots\r\n",
-        ),
+        ("CLUSTER SYNCSLOTS KEYS 0123456789012345678901234567890123456789 x", "-ERR No such slot migration\r\n"),
     ] {
         assert_eq!(world.tell(0, line), reply, "{line}");
     }
@@ -93,7 +90,7 @@ fn a_move_ends_without_a_trace() {
     assert_eq!(world.tell(0, &asked), "-ERR I am already migrating slot 3300.\r\n");
     assert!(world
         .tell(0, &format!("CLUSTER SETSLOT 3300 MIGRATING {}", ids[1]))
-        .starts_with("-ERR Slot 3300 is on the move"));
+        .starts_with("-ERR Slot 3300 is being migrated"));
     assert_eq!(world.tell(0, "CLUSTER CANCELSLOTMIGRATIONS"), "+OK\r\n");
     world.until("the target has deleted what came", |world| world.tell(1, "DBSIZE") == ":0\r\n");
     assert_eq!((state(&mut world, 0), state(&mut world, 1)), ("cancelled".into(), "failed".into()));

@@ -30,21 +30,21 @@ crate::commands! {
         args "",
         reply "container",
     }
-    /// Answers the parameters whose names match, with their values.
+    /// Returns the parameters whose names match, with their values.
     "config|get" {
         since "2.0.0", cost "O(N) where N is the number of given patterns", flags [ADMIN LOADING NOSCRIPT STALE],
         args "parameter...",
         reply "{bytes}",
         run get,
     }
-    /// Explains the subcommands.
+    /// Lists the subcommands.
     "config|help" {
         since "5.0.0", cost "O(1)", flags [LOADING STALE],
         args "",
         reply "[simple]",
         run super::help,
     }
-    /// Sets the counters that INFO shows back to zero.
+    /// Resets the counters reported by INFO.
     "config|resetstat" {
         since "2.0.0", cost "O(1)", flags [ADMIN LOADING NOSCRIPT STALE],
         args "",
@@ -52,7 +52,7 @@ crate::commands! {
         tips "request_policy:all_nodes response_policy:all_succeeded",
         run resetstat,
     }
-    /// Writes the configuration into the file that it was read from.
+    /// Saves the current settings to the configuration file.
     "config|rewrite" {
         since "2.8.0", cost "O(1)", flags [ADMIN LOADING NOSCRIPT STALE],
         args "",
@@ -60,7 +60,7 @@ crate::commands! {
         tips "request_policy:all_nodes response_policy:all_succeeded",
         run rewrite,
     }
-    /// Changes parameters: all of those given, or none.
+    /// Sets configuration parameters atomically.
     "config|set" {
         since "2.0.0", cost "O(N) where N is the number of given parameters", flags [ADMIN LOADING NOSCRIPT STALE],
         args "data=(parameter value)...",
@@ -242,7 +242,7 @@ impl Engine {
         }
         match self.ask_file("tls", &text) {
             Some(renewed) => renewed.map(drop),
-            None if self.replication.settings.is_secured => Err("there are no certificates for TLS".into()),
+            None if self.replication.settings.is_secured => Err("no TLS certificates are configured".into()),
             None => Ok(()),
         }
     }

@@ -105,7 +105,7 @@ fn saves_or_not(_: &Engine, value: &Value) -> Result<(), &'static str> {
 fn needs_log_store(engine: &Engine, wanted: bool) -> Result<(), &'static str> {
     needs_store(engine, wanted)?;
     if wanted && !engine.persist.takes_log() {
-        return Err("this database is kept in a store that is not fit for a log: it has snapshots only");
+        return Err("this storage supports only snapshots, not an append-only log");
     }
     Ok(())
 }
@@ -113,7 +113,7 @@ fn needs_log_store(engine: &Engine, wanted: bool) -> Result<(), &'static str> {
 /// Refuses to be what this build cannot be.
 fn can_be_node(wanted: bool) -> Result<(), &'static str> {
     match wanted && !cfg!(feature = "cluster") {
-        true => Err("this build has no cluster"),
+        true => Err("cluster mode requires the full build of Cachelet"),
         false => Ok(()),
     }
 }
@@ -121,7 +121,7 @@ fn can_be_node(wanted: bool) -> Result<(), &'static str> {
 /// Refuses what only makes sense for a database that is kept somewhere.
 fn needs_store(engine: &Engine, wanted: bool) -> Result<(), &'static str> {
     if wanted && !engine.persist.expected {
-        return Err("this database is kept nowhere: it was opened without storage");
+        return Err("persistence is disabled. Open the database with the storage option");
     }
     Ok(())
 }

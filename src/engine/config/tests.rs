@@ -79,11 +79,11 @@ fn set_changes_all_or_nothing_with_the_errors_of_redis() {
         ),
         (
             "hz 20 appendonly yes",
-            "CONFIG SET failed (possibly related to argument 'appendonly') - this database is kept nowhere: it was opened without storage",
+            "CONFIG SET failed (possibly related to argument 'appendonly') - persistence is disabled. Open the database with the storage option",
         ),
         (
             "hz 20 save \"900 1\"",
-            "CONFIG SET failed (possibly related to argument 'save') - this database is kept nowhere: it was opened without storage",
+            "CONFIG SET failed (possibly related to argument 'save') - persistence is disabled. Open the database with the storage option",
         ),
         ("hz 20 save 900", "CONFIG SET failed (possibly related to argument 'save') - Invalid save parameters"),
         (

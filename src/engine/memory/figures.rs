@@ -169,16 +169,15 @@ pub(super) fn doctor(engine: &mut Engine, mut call: Call) -> Handled {
         if peak as f64 > used as f64 * 1.5 && peak > 5 << 20 {
             let _ = writeln!(
                 text,
-                "- At its peak the engine used {peak} bytes, now {used}. What WebAssembly has taken from its host it keeps: a \
-                 new instance would take less."
+                "- Peak usage was {peak} bytes and current usage is {used}. WebAssembly memory never shrinks. \
+                 Restart to release it."
             );
         } else if total as f64 > used as f64 * 1.4 && total > 10 << 20 {
-            let _ =
-                writeln!(text, "- Memory is {total} bytes, of which {used} are in use: the rest lies free in pieces.");
+            let _ = writeln!(text, "- High fragmentation: {used} of {total} allocated bytes are in use.");
         }
         let limit = if engine.memory.limit > 0 { engine.memory.limit.min(limit) } else { limit };
         if exhausted {
-            let _ = writeln!(text, "- Memory is at its end: nothing may grow until something is deleted.");
+            let _ = writeln!(text, "- Out of memory. Delete keys to allow new writes.");
         } else if used as f64 > limit as f64 * 0.9 {
             let _ = writeln!(text, "- {used} of {limit} bytes are in use.");
         }
@@ -186,16 +185,16 @@ pub(super) fn doctor(engine: &mut Engine, mut call: Call) -> Handled {
     let clients = figures.clients;
     let tables: usize = figures.tables.iter().map(|(_, bytes)| bytes).sum();
     if clients > (1 << 20) && clients > tables {
-        let _ = writeln!(text, "- Connections hold {clients} bytes of input and output that was not worked off.");
+        let _ = writeln!(text, "- Client input and output buffers hold {clients} bytes.");
     }
     let waiting = engine.keyspace.garbage_len();
     if waiting > 100_000 {
-        let _ = writeln!(text, "- {waiting} items wait to be freed. MEMORY PURGE frees them at once.");
+        let _ = writeln!(text, "- {waiting} items are waiting to be freed. Run MEMORY PURGE to free them now.");
     }
     if text.is_empty() {
         let _ = writeln!(
             text,
-            "Nothing stands out: {} keys, {tables} bytes of tables, {clients} bytes of connections.",
+            "No memory problems found: {} keys, {tables} bytes in tables, {clients} bytes in connections.",
             figures.keys
         );
     }

@@ -19,13 +19,13 @@ crate::commands! {
     /// The MEMORY commands.
     pub static TABLE: PowerHandler, group "server";
 
-    /// Tells what memory is used for.
+    /// Inspects memory usage.
     "memory" {
         since "4.0.0", cost "Depends on the subcommand", flags [],
         args "",
         reply "container",
     }
-    /// Answers a report on memory, for people.
+    /// Returns a plain-text report on memory usage.
     "memory|doctor" {
         since "4.0.0", cost "O(1)", flags [],
         args "",
@@ -33,14 +33,14 @@ crate::commands! {
         tips "nondeterministic_output request_policy:all_shards response_policy:special",
         run figures::doctor,
     }
-    /// Explains the subcommands.
+    /// Lists the subcommands.
     "memory|help" {
         since "4.0.0", cost "O(1)", flags [LOADING STALE],
         args "",
         reply "[simple]",
         run super::help,
     }
-    /// Answers the allocator's own figures: it keeps none.
+    /// Reports that allocator statistics are not supported.
     "memory|malloc-stats" {
         since "4.0.0", cost "O(1)", flags [],
         args "",
@@ -48,15 +48,15 @@ crate::commands! {
         tips "nondeterministic_output request_policy:all_shards response_policy:special",
         run malloc_stats,
     }
-    /// Frees all that waits to be freed in slices.
+    /// Immediately frees memory that is waiting to be freed in the background.
     "memory|purge" {
-        since "4.0.0", cost "O(N) where N is the number of items that wait to be freed", flags [],
+        since "4.0.0", cost "O(N) where N is the number of items waiting to be freed", flags [],
         args "",
         reply "ok",
         tips "request_policy:all_shards response_policy:all_succeeded",
         run purge,
     }
-    /// Answers what memory is used for, in bytes and shares.
+    /// Returns a breakdown of memory usage.
     "memory|stats" {
         since "4.0.0", cost "O(N) where N is the number of connections and databases", flags [],
         args "",
@@ -64,7 +64,7 @@ crate::commands! {
         tips "nondeterministic_output request_policy:all_shards response_policy:special",
         run figures::stats,
     }
-    /// Answers how many bytes a key and its value occupy.
+    /// Returns how many bytes a key and its value occupy.
     "memory|usage" {
         since "4.0.0", cost "O(N) where N is the number of samples", flags [READONLY],
         args "key@RO [SAMPLES count:int]",

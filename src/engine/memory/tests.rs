@@ -55,7 +55,7 @@ fn figures_that_are_not_known_are_left_out() {
     ] {
         assert!(stats.contains(&format!("\r\n{name}\r\n{value}\r\n")), "{name} in {stats}");
     }
-    assert!(ask(&mut engine, id, "MEMORY DOCTOR").contains("Nothing stands out: 1 keys"));
+    assert!(ask(&mut engine, id, "MEMORY DOCTOR").contains("No memory problems found: 1 keys"));
 }
 
 #[test]

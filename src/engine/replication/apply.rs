@@ -198,7 +198,7 @@ impl Engine {
 
     /// Hangs up where there is no memory for what the master sends: it is asked again for the same.
     pub(super) fn refuse_stream(&mut self, id: SessionId) {
-        self.note("MASTER <-> REPLICA: there is no memory for what the master sends");
+        self.note("MASTER <-> REPLICA: out of memory for the replication stream");
         self.kill(id);
         self.lose_master(id);
     }

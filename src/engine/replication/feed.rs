@@ -10,7 +10,7 @@ impl Engine {
     /// Follows whoever is at the other end of a session.
     pub(super) fn take_feed(&mut self, id: SessionId) -> Result<(), Fault> {
         if !self.replication.master.as_ref().is_some_and(|master| master.calls) {
-            return Err(Fault::Text("ERR This server waits for no feed: REPLICAOF feed 0"));
+            return Err(Fault::Text("ERR This server does not accept a feed. Run REPLICAOF feed 0 first"));
         }
         self.hang_up();
         self.become_link(id);

@@ -59,7 +59,7 @@ impl Engine {
         let needed = ROOM + 8 * input.len() + 3 * held;
         // Where there is no room for both, the old data goes first.
         if !is_room_for(needed) {
-            self.note("MASTER <-> REPLICA sync: Flushing old data, there is no memory for both");
+            self.note("MASTER <-> REPLICA sync: Flushing old data to make room for the new data");
             for db in 0..self.keyspace.databases() {
                 self.keyspace.flush(db, false);
             }

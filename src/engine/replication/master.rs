@@ -254,7 +254,7 @@ impl Engine {
             let Some(session) = self.session_mut(id) else { continue };
             let Some(follower) = session.follower.as_mut().filter(|_| !session.killed) else { continue };
             if !is_room_for(2 * (bytes.len() + session.out.len().max(follower.waiting.len()))) {
-                self.note("Disconnecting a replica: there is no memory for what it is to be sent");
+                self.note("Disconnecting a replica: out of memory for its output buffer");
                 self.kill(id);
                 continue;
             }

@@ -41,14 +41,14 @@ crate::commands! {
     /// The commands of replication.
     pub static TABLE: PowerHandler, group "server";
 
-    /// Hands this master's part over to one of its replicas, once that has everything.
+    /// Swaps roles with a replica once it has caught up.
     "failover" {
         since "6.2.0", cost "O(1)", flags [ADMIN NOSCRIPT STALE],
         args "[TO target=(host port:int [FORCE])] [ABORT] [TIMEOUT milliseconds:int]",
         reply "ok",
         run failover::failover,
     }
-    /// Asks to follow this server from a place in its stream.
+    /// Requests the replication stream from an offset. Sent by replicas.
     "psync" {
         since "2.8.0", cost "", flags [ADMIN NO_ASYNC_LOADING NO_MULTI NOSCRIPT],
         args "replicationid offset:int [failover...]",
@@ -56,7 +56,7 @@ crate::commands! {
         marks [NO_METHOD TAKES_OVER SESSION],
         run master::psync,
     }
-    /// Tells a master about its replica, and what the replica has.
+    /// Reports a replica's settings and offset to its master.
     "replconf" {
         since "3.0.0", cost "O(1)", flags [ADMIN ALLOW_BUSY LOADING NOSCRIPT STALE],
         args "[option...]",
@@ -64,14 +64,14 @@ crate::commands! {
         marks [NO_METHOD SESSION],
         run master::replconf,
     }
-    /// Follows another server, or ends that.
+    /// Starts or stops replicating another server.
     "replicaof" {
         since "5.0.0", cost "O(1)", flags [ADMIN NO_ASYNC_LOADING NOSCRIPT STALE],
         args "args=(host-port=(host port:int) | no-one=(NO ONE))",
         reply "simple",
         run replicaof,
     }
-    /// Tells the server's part in replication, and how far it is.
+    /// Returns the server's replication role and offset.
     "role" {
         since "2.8.12", cost "O(1)", flags [FAST LOADING NOSCRIPT STALE],
         args "",
@@ -79,14 +79,14 @@ crate::commands! {
         also "admin dangerous",
         run info::role,
     }
-    /// Follows another server, or ends that; the older name of REPLICAOF.
+    /// Alias of REPLICAOF.
     "slaveof" {
         since "1.0.0", cost "O(1)", flags [ADMIN NO_ASYNC_LOADING NOSCRIPT STALE],
         args "args=(host-port=(host port:int) | no-one=(NO ONE))",
         reply "simple",
         run replicaof,
     }
-    /// Asks for a snapshot and all that follows it.
+    /// Requests a snapshot followed by the replication stream. Sent by replicas.
     "sync" {
         since "1.0.0", cost "", flags [ADMIN NO_ASYNC_LOADING NO_MULTI NOSCRIPT],
         args "",

@@ -339,7 +339,7 @@ impl Engine {
                     Some(rest) if rest.is_empty() => return,
                     Some(rest) => return self.apply_stream(id, &rest),
                     None => {
-                        self.note("MASTER <-> REPLICA sync: Internal error in RDB, or no memory for it");
+                        self.note("MASTER <-> REPLICA sync: Internal error in RDB, or out of memory");
                         return self.give_up_link(id);
                     }
                 },
@@ -411,7 +411,10 @@ impl Engine {
         }
         // As in Redis: a database that is not here is not selected.
         if self.replication.database >= self.keyspace.databases() {
-            self.note(&format!("The master writes to database {}, which is not here", self.replication.database));
+            self.note(&format!(
+                "The master writes to database {}, which is out of range. Increase 'databases'",
+                self.replication.database
+            ));
             self.replication.database = 0;
         }
         let (database, link) =

@@ -121,7 +121,7 @@ impl Engine {
             _ => writer.next_of_cut(&mut self.keyspace, PIECE),
         };
         let Some(piece) = piece else {
-            self.note("Disconnecting a replica: there is no memory for its snapshot");
+            self.note("Disconnecting a replica: out of memory for its snapshot");
             return self.kill(id);
         };
         let is_read = piece.is_empty();

@@ -60,7 +60,7 @@ fn a_master_that_calls_is_followed_and_its_replica_may_sleep() {
     net.ask(0, "SELECT 2");
     net.ask(0, "SET a 1");
     let client = net.servers[1].open(false);
-    assert!(ask(&mut net.servers[1], client, "REPLCONF FEED 1").starts_with("-ERR This server waits for no feed"));
+    assert!(ask(&mut net.servers[1], client, "REPLCONF FEED 1").starts_with("-ERR This server does not accept a feed"));
     net.ask(1, "REPLICAOF feed 0");
     net.pass(1);
     assert_eq!(net.links.len(), 0, "nobody is called");

@@ -22,7 +22,7 @@ crate::commands! {
         marks [KEEPS],
         run call,
     }
-    /// Calls a function that changes nothing.
+    /// Calls a read-only function.
     "fcall_ro" {
         since "7.0.0", cost "Depends on the function that is executed.", flags [READONLY NOSCRIPT STALE SKIP_MONITOR NO_MANDATORY_KEYS MOVABLEKEYS],
         args "function numkeys:int [key@RO.access...] [arg...]",
@@ -30,7 +30,7 @@ crate::commands! {
         marks [KEEPS],
         run call,
     }
-    /// Keeps libraries of functions, and ends one that runs.
+    /// Manages function libraries.
     "function" {
         since "7.0.0", cost "Depends on subcommand.", flags [],
         args "",
@@ -44,7 +44,7 @@ crate::commands! {
         tips "request_policy:all_shards response_policy:all_succeeded",
         run delete,
     }
-    /// Answers all libraries as bytes for FUNCTION RESTORE.
+    /// Serializes all libraries for FUNCTION RESTORE.
     "function|dump" {
         since "7.0.0", cost "O(N) where N is the number of functions", flags [NOSCRIPT],
         args "",
@@ -59,14 +59,14 @@ crate::commands! {
         tips "request_policy:all_shards response_policy:all_succeeded",
         run flush,
     }
-    /// Explains the subcommands.
+    /// Lists the subcommands.
     "function|help" {
         since "7.0.0", cost "O(1)", flags [LOADING STALE],
         args "",
         reply "[simple]",
         run crate::engine::help,
     }
-    /// Ends the function that runs, unless it has written.
+    /// Stops the running function, unless it has written data.
     "function|kill" {
         since "7.0.0", cost "O(1)", flags [NOSCRIPT ALLOW_BUSY],
         args "",
@@ -82,7 +82,7 @@ crate::commands! {
         tips "nondeterministic_output_order",
         run list,
     }
-    /// Loads a library, whose program registers its functions; answers its name.
+    /// Loads a function library and returns its name.
     "function|load" {
         since "7.0.0", cost "O(1) (considering compilation time is redundant)", flags [WRITE DENYOOM NOSCRIPT],
         args "[REPLACE] function-code",
@@ -90,7 +90,7 @@ crate::commands! {
         tips "request_policy:all_shards response_policy:all_succeeded",
         run load,
     }
-    /// Loads the libraries that FUNCTION DUMP answered.
+    /// Loads libraries from a FUNCTION DUMP payload.
     "function|restore" {
         since "7.0.0", cost "O(N) where N is the number of functions on the payload", flags [WRITE DENYOOM NOSCRIPT],
         args "serialized-value [policy=(FLUSH | APPEND | REPLACE)]",
@@ -98,7 +98,7 @@ crate::commands! {
         tips "request_policy:all_shards response_policy:all_succeeded",
         run restore,
     }
-    /// Tells which function runs, and how many there are.
+    /// Describes the running function and counts the loaded functions.
     "function|stats" {
         since "7.0.0", cost "O(1)", flags [NOSCRIPT ALLOW_BUSY],
         args "",

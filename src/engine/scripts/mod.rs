@@ -26,7 +26,7 @@ crate::commands! {
     /// The commands that run programs on the server.
     pub static TABLE: PowerHandler, group "scripting";
 
-    /// Runs a script in Lua.
+    /// Runs a Lua script.
     "eval" {
         since "2.6.0", cost "Depends on the script that is executed.", flags [NOSCRIPT STALE SKIP_MONITOR NO_MANDATORY_KEYS MOVABLEKEYS],
         args "script numkeys:int [key@RW.access.update...] [arg...]",
@@ -34,7 +34,7 @@ crate::commands! {
         marks [KEEPS],
         run eval,
     }
-    /// Runs a script that changes nothing.
+    /// Runs a read-only Lua script.
     "eval_ro" {
         since "7.0.0", cost "Depends on the script that is executed.", flags [READONLY NOSCRIPT STALE SKIP_MONITOR NO_MANDATORY_KEYS MOVABLEKEYS],
         args "script numkeys:int [key@RO.access...] [arg...]",
@@ -42,7 +42,7 @@ crate::commands! {
         marks [KEEPS],
         run eval,
     }
-    /// Runs a script that the server has, by the SHA-1 of its text.
+    /// Runs a cached script by its SHA-1 hash.
     "evalsha" {
         since "2.6.0", cost "Depends on the script that is executed.", flags [NOSCRIPT STALE SKIP_MONITOR NO_MANDATORY_KEYS MOVABLEKEYS],
         args "sha1 numkeys:int [key@RW.access.update...] [arg...]",
@@ -50,7 +50,7 @@ crate::commands! {
         marks [KEEPS],
         run evalsha,
     }
-    /// Runs a script that the server has, by the SHA-1 of its text, and that changes nothing.
+    /// Runs a cached read-only script by its SHA-1 hash.
     "evalsha_ro" {
         since "7.0.0", cost "Depends on the script that is executed.", flags [READONLY NOSCRIPT STALE SKIP_MONITOR NO_MANDATORY_KEYS MOVABLEKEYS],
         args "sha1 numkeys:int [key@RO.access...] [arg...]",
@@ -58,13 +58,13 @@ crate::commands! {
         marks [KEEPS],
         run evalsha,
     }
-    /// Keeps scripts, and ends one that runs.
+    /// Manages Lua scripts.
     "script" {
         since "2.6.0", cost "Depends on subcommand.", flags [],
         args "",
         reply "container",
     }
-    /// Would let scripts be run step by step, which is not possible here.
+    /// Exists for compatibility. The Lua debugger is not supported.
     "script|debug" {
         since "3.2.0", cost "O(1)", flags [NOSCRIPT],
         args "mode=(YES | SYNC | NO)",
@@ -72,7 +72,7 @@ crate::commands! {
         marks [NO_METHOD],
         run debug,
     }
-    /// Answers which scripts the server has.
+    /// Returns whether each script is cached.
     "script|exists" {
         since "2.6.0", cost "O(N) with N being the number of scripts to check (so checking a single script is an O(1) operation).", flags [NOSCRIPT],
         args "sha1...",
@@ -80,7 +80,7 @@ crate::commands! {
         tips "request_policy:all_shards response_policy:agg_logical_and",
         run exists,
     }
-    /// Forgets all scripts.
+    /// Clears the script cache.
     "script|flush" {
         since "2.6.0", cost "O(N) with N being the number of scripts in cache", flags [NOSCRIPT],
         args "[flush-type=(ASYNC | SYNC)]",
@@ -88,14 +88,14 @@ crate::commands! {
         tips "request_policy:all_nodes response_policy:all_succeeded",
         run flush,
     }
-    /// Explains the subcommands.
+    /// Lists the subcommands.
     "script|help" {
         since "5.0.0", cost "O(1)", flags [LOADING STALE],
         args "",
         reply "[simple]",
         run super::help,
     }
-    /// Ends the script that runs, unless it has written.
+    /// Stops the running script, unless it has written data.
     "script|kill" {
         since "2.6.0", cost "O(1)", flags [NOSCRIPT ALLOW_BUSY],
         args "",
@@ -103,7 +103,7 @@ crate::commands! {
         tips "request_policy:all_shards response_policy:one_succeeded",
         run kill,
     }
-    /// Keeps a script without running it; answers the SHA-1 of its text.
+    /// Caches a script without running it and returns its SHA-1 hash.
     "script|load" {
         since "2.6.0", cost "O(N) with N being the length in bytes of the script body.", flags [NOSCRIPT STALE],
         args "script",
@@ -230,7 +230,7 @@ fn flush(engine: &mut Engine, mut call: Call) -> Handled {
 fn debug(_: &mut Engine, mut call: Call) -> Handled {
     match call.args.at(2).to_ascii_lowercase().as_slice() {
         b"no" => call.reply().ok(),
-        b"yes" | b"sync" => return Err(Fault::Text("ERR the debugger of scripts is not available")),
+        b"yes" | b"sync" => return Err(Fault::Text("ERR the Lua debugger is not supported")),
         _ => return Err(Fault::Text("ERR Use SCRIPT DEBUG YES/SYNC/NO")),
     }
     Ok(Outcome::Done)
@@ -421,12 +421,10 @@ impl Engine {
                 return Ok(Outcome::Done);
             }
             lua::Outcome::Failed(failure) => failure,
-            lua::Outcome::OutOfMemory => {
-                return Err(Fault::Text("ERR the script needs more memory than scripts may have"))
-            }
+            lua::Outcome::OutOfMemory => return Err(Fault::Text("ERR the script exceeded its memory limit")),
             _ => {
                 machine.stop();
-                return Err(Fault::Text("ERR the script was ended: it took more steps than scripts may take"));
+                return Err(Fault::Text("ERR the script exceeded its step limit and was stopped"));
             }
         };
         let mut text = failure_text(machine, failure.error);

@@ -77,7 +77,7 @@ fn an_endless_script_in_a_transaction_ends_with_an_error_that_it_cannot_catch() 
         a,
         "EVAL \"redis.call('set','a',1) while true do pcall(function() while true do end end) end\" 0",
     );
-    assert!(reply.starts_with("-ERR the script was ended"), "{reply}");
+    assert!(reply.starts_with("-ERR the script exceeded its step limit"), "{reply}");
     assert_eq!(ask(&mut engine, a, "GET a"), "$1\r\n1\r\n");
 }
 

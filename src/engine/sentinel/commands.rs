@@ -12,47 +12,47 @@ crate::commands! {
     /// The commands of a sentinel.
     pub static TABLE: PowerHandler, group "sentinel";
 
-    /// Answers figures about the sentinel, in sections.
+    /// Returns Sentinel status and metrics, by section.
     "info" {
         since "1.0.0", cost "O(1)", flags [LOADING STALE],
         args "[section...]", reply "bytes", also "dangerous",
         run info,
     }
-    /// Takes another sentinel's hello.
+    /// Receives a hello message from another Sentinel.
     "publish" {
         since "2.0.0", cost "O(1)", flags [FAST LOADING PUBSUB STALE],
         args "channel message", reply "int",
         run publish,
     }
-    /// Answers the names of the masters that are watched.
+    /// Returns the names of the monitored masters.
     "role" {
         since "2.8.12", cost "O(1)", flags [FAST LOADING NOSCRIPT STALE],
         args "", reply "[any]", also "admin dangerous",
         run role,
     }
-    /// Shows and changes what the sentinel watches.
+    /// Inspects and manages Sentinel monitoring.
     "sentinel" {
         since "2.8.4", cost "Depends on the subcommand", flags [ADMIN],
         args "", reply "container",
     }
-    /// Tells whether enough sentinels can be reached for a failover.
+    /// Returns whether enough sentinels can be reached for a failover.
     "sentinel|ckquorum" {
         since "2.8.4", cost "O(1)", flags [ADMIN], args "master-name", reply "simple",
         run ckquorum,
     }
-    /// Shows parameters of the sentinel by GET, changes them by SET.
+    /// Gets or sets Sentinel parameters.
     "sentinel|config" {
         since "6.2.0", cost "O(N) where N is the number of parameters", flags [ADMIN],
         args "action=(GET | SET) parameter...", reply "any",
         run config,
     }
-    /// Shows and changes periods in milliseconds.
+    /// Gets or sets internal timing parameters, in milliseconds.
     "sentinel|debug" {
         since "7.0.0", cost "O(N) where N is the number of parameters", flags [ADMIN],
         args "[data=(parameter value)...]", reply "any",
         run debug,
     }
-    /// Has a replica take the master's place, without asking other sentinels.
+    /// Starts a failover without agreement from other Sentinels.
     "sentinel|failover" {
         since "2.8.4", cost "O(1)", flags [ADMIN], args "master-name", reply "ok",
         run failover,
@@ -62,87 +62,87 @@ crate::commands! {
         since "2.8.4", cost "O(1)", flags [ADMIN], args "", reply "ok",
         run flushconfig,
     }
-    /// Answers where a master is.
+    /// Returns the host and port of a master.
     "sentinel|get-master-addr-by-name" {
         since "2.8.4", cost "O(1)", flags [ADMIN], args "master-name", reply "[bytes bytes]?",
         run get_master_addr_by_name,
     }
-    /// Explains the subcommands.
+    /// Lists the subcommands.
     "sentinel|help" {
         since "6.2.0", cost "O(1)", flags [LOADING STALE], args "", reply "[simple]",
         run crate::engine::server::help,
     }
-    /// Answers what INFO last said of masters and their replicas.
+    /// Returns the last INFO replies of masters and their replicas.
     "sentinel|info-cache" {
         since "3.2.0", cost "O(N) where N is the number of instances", flags [ADMIN],
         args "master-name...", reply "any",
         run info_cache,
     }
-    /// Tells another sentinel whether a master is down, and whom this one votes for.
+    /// Returns whether a master is down, and this Sentinel's vote for leader.
     "sentinel|is-master-down-by-addr" {
         since "2.8.4", cost "O(1)", flags [ADMIN],
         args "ip port:int current-epoch:int runid", reply "[int bytes int]",
         run is_master_down_by_addr,
     }
-    /// Answers what is known of a master.
+    /// Describes a monitored master.
     "sentinel|master" {
         since "2.8.4", cost "O(1)", flags [ADMIN], args "master-name", reply "{bytes}",
         run master,
     }
-    /// Answers what is known of all masters.
+    /// Describes all monitored masters.
     "sentinel|masters" {
         since "2.8.4", cost "O(N) where N is the number of masters", flags [ADMIN], args "", reply "[{bytes}]",
         run masters,
     }
-    /// Begins to watch a master.
+    /// Starts monitoring a master.
     "sentinel|monitor" {
         since "2.8.4", cost "O(1)", flags [ADMIN], args "name ip port:int quorum:int", reply "ok",
         run monitor,
     }
-    /// Answers the sentinel's name.
+    /// Returns this Sentinel's ID.
     "sentinel|myid" {
         since "6.2.0", cost "O(1)", flags [ADMIN], args "", reply "bytes",
         run myid,
     }
-    /// Answers which scripts run, or are to run.
+    /// Lists running and queued scripts.
     "sentinel|pending-scripts" {
         since "2.8.4", cost "O(N) where N is the number of scripts", flags [ADMIN], args "", reply "[{bytes}]",
         run pending_scripts,
     }
-    /// Watches a master no longer.
+    /// Stops monitoring a master.
     "sentinel|remove" {
         since "2.8.4", cost "O(1)", flags [ADMIN], args "master-name", reply "ok",
         run remove,
     }
-    /// Answers what is known of a master's replicas.
+    /// Describes the replicas of a master.
     "sentinel|replicas" {
         since "5.0.0", cost "O(N) where N is the number of replicas", flags [ADMIN],
         args "master-name", reply "[{bytes}]",
         run replicas,
     }
-    /// Forgets replicas and sentinels of the masters whose names match, and finds them anew.
+    /// Clears and rediscovers the replicas and Sentinels of the masters that match a pattern.
     "sentinel|reset" {
         since "2.8.4", cost "O(N) where N is the number of masters", flags [ADMIN], args "pattern", reply "int",
         run reset,
     }
-    /// Answers what is known of the other sentinels that watch a master.
+    /// Describes the other Sentinels that monitor a master.
     "sentinel|sentinels" {
         since "2.8.4", cost "O(N) where N is the number of sentinels", flags [ADMIN],
         args "master-name", reply "[{bytes}]",
         run sentinels,
     }
-    /// Changes how a master is watched.
+    /// Sets the monitoring options of a master.
     "sentinel|set" {
         since "2.8.4", cost "O(N) where N is the number of options", flags [ADMIN],
         args "master-name data=(option value)...", reply "ok",
         run set,
     }
-    /// Ends the process at a moment that matters, for tests.
+    /// Crashes the process at a chosen failover step, for testing.
     "sentinel|simulate-failure" {
         since "3.2.0", cost "O(1)", flags [ADMIN], args "mode...", reply "any",
         run simulate_failure,
     }
-    /// Answers what is known of a master's replicas; the older name of REPLICAS.
+    /// Alias of SENTINEL REPLICAS.
     "sentinel|slaves" {
         since "2.8.0", cost "O(N) where N is the number of replicas", flags [ADMIN],
         args "master-name", reply "[{bytes}]",

@@ -121,7 +121,7 @@ impl Engine {
             // Once, and before anybody is told: there is nothing older to write.
             if requests.contains(&Request::Save) {
                 if let Err(why) = self.save_sentinel() {
-                    self.log(3, format!("the sentinel's configuration is not saved: {why}").as_bytes());
+                    self.log(3, format!("Cannot save the Sentinel configuration: {why}").as_bytes());
                 }
             }
             requests.into_iter().for_each(|request| self.serve_request(request));

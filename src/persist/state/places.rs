@@ -16,8 +16,7 @@ const LEAVING: i64 = 5 * 60_000;
 /// Milliseconds between two tries to write a snapshot that would take the place of one that was never read.
 const PUT_OFF: i64 = 60_000;
 
-const UNREAD: &str =
-    "ERR the snapshot in the store could not be read when this database was opened, so none takes its place";
+const UNREAD: &str = "ERR refusing to overwrite a snapshot that could not be read when the database was opened";
 
 /// What is known of a store that others write to.
 #[derive(Default)]

@@ -288,7 +288,7 @@ impl FileReader {
                     self.word(reader)?;
                     0
                 }
-                _ => return reader.damage_at(at, Kind::Nested("module's data")),
+                _ => return reader.damage_at(at, Kind::Nested("module data")),
             };
             reader.raw(bytes)?;
         }

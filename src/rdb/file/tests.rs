@@ -219,7 +219,7 @@ fn damage_is_named_with_its_place_and_its_key() {
         (File::new(10).op(0xF4 - 1, b"\x01k").ended(), 12, Kind::Type(0xF3), Some("k")),
         (File::new(10).op(ops::SELECT, b"\x10").ended(), 9, Kind::Database(16), None),
         (File::new(10).text("a", "1").text("a", "2").ended(), 15, Kind::DoubledKey, Some("a")),
-        (File::new(10).op(ops::MODULE_AUX, b"\x01\x02\x01\x06").ended(), 13, Kind::Nested("module's data"), None),
+        (File::new(10).op(ops::MODULE_AUX, b"\x01\x02\x01\x06").ended(), 13, Kind::Nested("module data"), None),
         (File::new(10).key("k", &module).ended(), 12, Kind::Module("MBbloom--".into()), Some("k")),
         (File::new(10).key("k", b"\x10\x03abc").ended(), 12, Kind::Nested("listpack"), Some("k")),
         (File::new(10).key("k", b"\x00\x81\x7f\0\0\0\0\0\0\0").ended(), 21, Kind::TooLarge, Some("k")),

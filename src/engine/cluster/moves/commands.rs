@@ -79,7 +79,7 @@ pub(in crate::engine::cluster) fn migrateslots(engine: &mut Engine, call: Call) 
     }
     let moves = read_moves(engine, &call)?;
     if engine.is_scripted || engine.caller(&call).transaction.is_some() {
-        return Err(Fault::Text("ERR This waits for another node: that is not available in transactions and scripts"));
+        return Err(Fault::Text("ERR This command blocks, so it is not allowed in transactions or scripts"));
     }
     let client = engine.caller(&call).client_id;
     let source = require(engine)?.me().id;
