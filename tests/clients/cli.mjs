@@ -29,7 +29,7 @@ describe("cachelet", () => {
     assert.deepEqual([run([]).status, run(["--help"]).status], [1, 0]);
     const wrong = run(["sevre"]);
     assert.equal(wrong.status, 1);
-    assert.match(wrong.stderr, /there is no 'sevre'; did you mean serve\?/);
+    assert.match(wrong.stderr, /unknown command 'sevre'; did you mean serve\?/);
     for (const command of ["serve", "cli", "import", "export", "healthcheck"]) assert.match(run([command, "--help"]).stdout, new RegExp(`^cachelet ${command} `, "m"));
   });
 });
@@ -42,24 +42,24 @@ describe("cachelet serve", () => {
   };
 
   test("options that do not exist or do not fit", () => {
-    refused(["--prot", "7000"], /there is no parameter 'prot'; did you mean port\?/);
+    refused(["--prot", "7000"], /unknown parameter 'prot'; did you mean port\?/);
     refused(["--max-memory", "100mb"], /did you mean maxmemory\?/);
-    refused(["--something-else", "1"], /there is no parameter 'something-else'$/m);
-    refused(["--port", "seven"], /a port is a number/);
-    refused(["--port", "70000"], /a port is a number/);
-    refused(["--port"], /takes one value/);
+    refused(["--something-else", "1"], /unknown parameter 'something-else'$/m);
+    refused(["--port", "seven"], /expected a port from 0 to 65535/);
+    refused(["--port", "70000"], /expected a port from 0 to 65535/);
+    refused(["--port"], /expected exactly one value/);
     refused(["--hz", "often"], /hz/);
     refused(["--hz", "1", "2"], /Bad directive or wrong number of arguments/);
-    refused(["--loadmodule", "any.so"], /not available/);
-    refused(["-p", "seven"], /a port is a number/);
-    refused(["-q", "7000"], /cannot be read/);
-    refused(["none.conf"], /cannot be read/);
+    refused(["--loadmodule", "any.so"], /not supported by Cachelet/);
+    refused(["-p", "seven"], /expected a port from 0 to 65535/);
+    refused(["-q", "7000"], /cannot read the configuration file/);
+    refused(["none.conf"], /cannot read the configuration file/);
     refused([file("bad.conf", 'hz 10\nrequirepass "open\n')], /line 2/);
     refused([file("unknown.conf", "hz 10\n\nhsah-max 3\n")], /line 3: hsah-max/);
     const self = join(folder, "self.conf");
     writeFileSync(self, `include ${self}\n`);
     refused([self], /includes itself/);
-    refused(["--dir", join(folder, "none")], /cannot be entered/);
+    refused(["--dir", join(folder, "none")], /cannot change to the --dir directory/);
   });
 
   test("an address beyond this machine takes a password and a token", async () => {
@@ -106,8 +106,8 @@ describe("cachelet serve", () => {
 
   test("a port that is taken", async () => {
     const server = await startServer();
-    refused(["--port", String(server.port), "--http-port", "0"], new RegExp(`Failed listening on port ${server.port}: 127\\.0\\.0\\.1:${server.port} is taken`));
-    refused(["--port", String(await freePort()), "--http-port", String(server.httpPort)], /is taken/);
+    refused(["--port", String(server.port), "--http-port", "0"], new RegExp(`Failed listening on port ${server.port}: 127\\.0\\.0\\.1:${server.port} is already in use`));
+    refused(["--port", String(await freePort()), "--http-port", String(server.httpPort)], /is already in use/);
     await server.stop();
   });
 
@@ -126,7 +126,7 @@ describe("cachelet serve", () => {
     const child = spawn(process.execPath, [cli, "serve", "-p", String(port)], { stdio: ["ignore", "pipe", "inherit"] });
     let output = "";
     for await (const part of child.stdout) if ((output += part).includes("8787")) break;
-    assert.match(output, /no HTTP: .*127\.0\.0\.1:8787 is taken/);
+    assert.match(output, /no HTTP: .*127\.0\.0\.1:8787 is already in use/);
     const raw = await Raw.open(port);
     assert.equal(await raw.call("PING"), "PONG");
     await raw.close();
@@ -154,7 +154,7 @@ describe("cachelet serve", () => {
     const get = async (name) => (await raw.call("CONFIG", "GET", name))[1];
     assert.deepEqual([await get("maxclients"), await get("hz"), await get("databases"), await get("port"), await get("notify-keyspace-events")], ["77", "30", "3", String(server.port), "AKE"]);
     assert.match((await raw.call("SELECT", "3")).message, /out of range/);
-    assert.match(server.output(), /say nothing here: .*dynamic-hz/);
+    assert.match(server.output(), /ignored parameters: .*dynamic-hz/);
     await raw.close();
     assert.equal(await server.stop("SIGINT"), 0);
     assert.ok(!existsSync(pidfile));
@@ -203,19 +203,19 @@ describe("cachelet serve", () => {
       return reply;
     };
     let server = await startServer();
-    assert.match(server.output(), /^ {2}kept in memory alone/m);
-    assert.match((await ask(server, "CONFIG", "SET", "appendonly", "yes")).message, /kept nowhere/);
+    assert.match(server.output(), /^ {2}data is in memory only/m);
+    assert.match((await ask(server, "CONFIG", "SET", "appendonly", "yes")).message, /persistence is disabled/);
     await server.stop();
 
     server = await startServer({ args: ["--dir", dir, "--appendonly", "yes", "--appendfsync", "always"] });
-    assert.ok(server.output().includes(`  kept in ${join(dir, "cachelet-data")}: append log, appendfsync always; snapshots, save 3600 1 300 100 60 10000\n`), server.output());
+    assert.ok(server.output().includes(`  persisting to ${join(dir, "cachelet-data")}: append log, appendfsync always; snapshots, save 3600 1 300 100 60 10000\n`), server.output());
     assert.doesNotMatch(server.output(), /^ {2}found/m);
     await ask(server, "SET", "a", "1");
     await ended(server, "SIGTERM");
 
     // The log wins, and is left behind when it is no longer asked for.
     server = await startServer({ args: ["--dir", dir, "--save", "60", "1", "--save", "300 10", "--appendonly", "no"] });
-    assert.match(server.output(), /^ {2}found .*, 1 changes in the log: 1 keys of \d+ bytes, in \d+ ms$/m);
+    assert.match(server.output(), /^ {2}found .*, 1 changes in the log: loaded 1 keys from \d+ bytes in \d+ ms$/m);
     assert.match(server.output(), /no append log; snapshots, save 60 1 300 10$/m);
     for (const [how, value] of [["SIGINT", "1"], ["SHUTDOWN", "2"], ["SHUTDOWN NOSAVE", "3"], ["SHUTDOWN SAVE", "4"], ["SHUTDOWN NOW FORCE", "5"]]) {
       assert.equal(await ask(server, "GET", "a"), value, how);
@@ -247,10 +247,10 @@ describe("cachelet serve", () => {
     const bytes = readFileSync(join(dir, chunk));
     bytes[bytes.length >> 1] ^= 1;
     writeFileSync(join(dir, chunk), bytes);
-    refused(["--storage", dir], /chunk\/\d+\.\d+ is damaged at byte \d+: .*Started with --recover salvage/);
-    refused(["--storage", dir, "--recover", "perhaps"], /is refuse or salvage/);
+    refused(["--storage", dir], /chunk\/\d+\.\d+ is corrupt at byte \d+: .*start with --recover salvage/);
+    refused(["--storage", dir, "--recover", "perhaps"], /expected refuse or salvage/);
     const salvaged = await startServer({ args: ["--storage", dir, "--recover", "salvage"] });
-    assert.match(salvaged.output(), /^ {2}lost: chunk\/\d+\.\d+ is damaged at byte \d+: [^.]*$/m);
+    assert.match(salvaged.output(), /^ {2}lost: chunk\/\d+\.\d+ is corrupt at byte \d+: [^.]*$/m);
     assert.equal(await salvaged.stop(), 0);
   });
 
@@ -263,7 +263,7 @@ describe("cachelet serve", () => {
       rmSync(dir, { recursive: true });
       assert.equal((await raw.call("SHUTDOWN")).message, "ERR Errors trying to SHUTDOWN. Check logs.");
       server.child.kill("SIGTERM");
-      while (!/asked to end\nnot all is durable: .*\nso the server goes on/.test(server.output())) await new Promise((wake) => setTimeout(wake, 20));
+      while (!/termination requested\ncould not persist all writes: .*\nthe server is still running/.test(server.output())) await new Promise((wake) => setTimeout(wake, 20));
       assert.equal(await raw.call("GET", "a"), "1");
       raw.send(`${last}\r\n`);
       if (server.child.exitCode === null) await once(server.child, "exit");
@@ -333,13 +333,13 @@ describe("cachelet cli", () => {
     assert.match(ask(["get", "a"], "", { REDISCLI_AUTH: "wrong" }).stderr, /AUTH failed/);
     assert.match(ask(["-a", "secret", "get", "a"], "", { REDISCLI_AUTH: "" }).stdout, /^1\n$/);
     assert.match(ask(["-u", `redis://:secret@127.0.0.1:${server.port}/2`, "set", "db", "two"], "", { REDISCLI_AUTH: "" }).stdout, /OK/);
-    assert.match(ask(["--nonsense"]).stderr, /there is no option --nonsense; see/);
+    assert.match(ask(["--nonsense"]).stderr, /unknown option --nonsense\nSee/);
     assert.match(ask(["--no-rwa"]).stderr, /did you mean --no-raw\?/);
   });
 
   test("nobody there", async () => {
     const { status, stderr } = run(["cli", "-p", String(await freePort()), "ping"]);
-    assert.deepEqual([status, /nobody listens at 127\.0\.0\.1:\d+;/.test(stderr)], [1, true]);
+    assert.deepEqual([status, /no server is listening at 127\.0\.0\.1:\d+\./.test(stderr)], [1, true]);
   });
 
   test("lines that Notepad or PowerShell saved", () => {

@@ -87,7 +87,7 @@ describe("a cluster of both kinds", () => {
   test("a range moves at once while clients write several keys, but not to a redis-server", async () => {
     const [a, b, c] = nodes;
     const move = (from, to) => from.link.ask("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 2000, "NODE", to.id);
-    assert.match(String(await move(a, b)), /ERR The target is no Cachelet.*redis-cli --cluster reshard/);
+    assert.match(String(await move(a, b)), /ERR The target is not a Cachelet node.*redis-cli --cluster reshard/);
     await counters.during(
       async () => {
         for (const [from, to] of [

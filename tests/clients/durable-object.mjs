@@ -297,9 +297,9 @@ test("damage in an object's storage is refused with its place, and salvaged wher
     await ask(`/harm/${how}?object=${how}d`);
     await ask(`/fall?object=${how}d`);
   }
-  await assert.rejects(ask("/read?object=refused"), /log\/\d+ is damaged at byte \d+: .*recover "salvage"/);
+  await assert.rejects(ask("/read?object=refused"), /log\/\d+ is corrupt at byte \d+: .*recover: "salvage"/);
   const [lost] = JSON.parse(await ask("/lost?object=salvaged"));
-  assert.match(lost, /^log\/\d+ is damaged at byte \d+/);
+  assert.match(lost, /^log\/\d+ is corrupt at byte \d+/);
   const { a, b, list } = JSON.parse(await ask("/read?object=salvaged"));
   assert.ok(list.length < 20);
   assert.deepEqual([a ?? "0", b ?? "0"], [String(list.length), String(list.length)], "whole transactions are left");

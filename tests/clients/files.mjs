@@ -245,8 +245,8 @@ describe("append logs", () => {
   test("the files of a folder are found, and what is wrong with a manifest is said", () => {
     const dir = folder();
     const names = (path) => dataFiles(path).map((file) => file.path.slice(dir.length + 1));
-    assert.throws(() => dataFiles(join(dir, "none")), /there is no/);
-    assert.throws(() => dataFiles(dir), /neither/);
+    assert.throws(() => dataFiles(join(dir, "none")), /does not exist/);
+    assert.throws(() => dataFiles(dir), /contains no appendonlydir/);
     writeFileSync(join(dir, "dump.rdb"), "");
     assert.deepEqual(names(dir), ["dump.rdb"]);
     writeFileSync(join(dir, "appendonly.aof"), "");
@@ -263,11 +263,11 @@ describe("append logs", () => {
     for (const [lines, message] of [
       [["file a.1.base.rdb seq 1 type b", "file a.1.base.rdb seq 2 type b"], /more than one base/],
       [["file a.2.incr.aof seq 2 type i", "file a.1.incr.aof seq 1 type i"], /out of order/],
-      [["file gone.aof seq 2 type i"], /names gone.aof, which is not there/],
+      [["file gone.aof seq 2 type i"], /lists gone.aof, which does not exist/],
       [["file a.1.incr.aof seq x type i"], /line 1/],
       [["# nothing", "file ../dump.rdb seq 1 type b"], /line 2/],
       [["what is this"], /line 1/],
-      [["# nothing"], /names no file/],
+      [["# nothing"], /lists no files/],
     ]) {
       write(...lines);
       assert.throws(() => dataFiles(dir), message);

@@ -59,7 +59,7 @@ describe("import", () => {
     const wanted = await contents(server.link);
     t.diagnostic(`${wanted.size} keys: ${JSON.stringify(census(wanted))}`);
     const to = await cachelet();
-    assert.match(good("import", join(server.dir, "dump.rdb"), "-p", to.port), new RegExp(`${wanted.size} keys were put into 127.0.0.1:${to.port}`));
+    assert.match(good("import", join(server.dir, "dump.rdb"), "-p", to.port), new RegExp(`${wanted.size} keys imported into 127.0.0.1:${to.port}`));
     same(await contents(to.link), wanted);
     await server.stop();
     await to.stop();
@@ -98,7 +98,7 @@ describe("import", () => {
     good("export", file, "-p", server.port);
     await server.link.call("SET", "a", "old");
     await server.link.call("SET", "b", "stays");
-    refused(/127.0.0.1:\d+ holds 2 keys: .* --replace/, "import", file, "-p", server.port);
+    refused(/127.0.0.1:\d+ holds 2 keys\. .* --replace/, "import", file, "-p", server.port);
     const values = async () => (await server.link.call("MGET", "a", "b")).map((bytes) => Buffer.from(bytes).toString());
     assert.deepEqual(await values(), ["old", "stays"]);
     good("import", file, "-p", server.port, "--replace");
@@ -108,7 +108,7 @@ describe("import", () => {
     const db = openSync({ storage: files(storage) });
     db.mset({ a: "old", b: "stays" });
     await db.close();
-    refused(/holds 2 keys: .* --replace/, "import", file, "--storage", storage);
+    refused(/holds 2 keys\. .* --replace/, "import", file, "--storage", storage);
     assert.match(good("import", file, "--storage", storage, "--replace"), /holds 2 keys/);
     assert.deepEqual([...(await kept(storage))].map(([key, [, , value]]) => `${key} ${value}`), ["0 a new", "0 b stays"]);
   });
@@ -125,7 +125,7 @@ describe("import", () => {
         try {
           return openSync({ storage: files(storage) });
         } catch (error) {
-          if (!/just opening it/.test(error.message)) throw error;
+          if (!/still starting/.test(error.message)) throw error;
           await new Promise((wake) => setTimeout(wake, 100));
         }
       }
@@ -161,7 +161,7 @@ describe("import", () => {
     await from.link.call("FLUSHALL");
     await from.link.call("CONFIG", "SET", "proto-max-bulk-len", "1mb");
     // It says so and hangs up, or only hangs up, as far as can be seen from here.
-    refused(/key "large" of database 0: ERR Protocol error|127.0.0.1:\d+ has taken [01] of 2 keys/, "import", from.dir, "-p", from.port);
+    refused(/key "large" of database 0: ERR Protocol error|127.0.0.1:\d+ confirmed [01] of 2 keys/, "import", from.dir, "-p", from.port);
     await from.link.call("FLUSHALL");
     await from.link.call("CONFIG", "SET", "proto-max-bulk-len", "512mb", "maxmemory", "1");
     refused(/key "small" of database 0: OOM/, "import", from.dir, "-p", from.port);
@@ -199,13 +199,13 @@ describe("import", () => {
     for (const [bytes, message] of [
       [sound.subarray(0, 5000), /x.rdb: .* at byte 5000/],
       [flipped, /x.rdb: .* at byte \d+/],
-      ["REDIS0010\xff", /x.rdb: the end comes too early at byte 10/],
-      ["REDIS0099", /x.rdb: RDB version 99/],
+      ["REDIS0010\xff", /x.rdb: unexpected end of data at byte 10/],
+      ["REDIS0099", /x.rdb: unsupported RDB version 99/],
       ["", /x.rdb: the file is empty/],
-      ["not a file of Redis", /x.rdb: .*neither RDB nor a command begins at byte 0/],
-      ["*1\r\n$8\r\nSHUTDOWN\r\n", /x.rdb: the command "shutdown".* at byte 0/],
+      ["not a file of Redis", /x.rdb: .*expected RDB data or a command at byte 0/],
+      ["*1\r\n$8\r\nSHUTDOWN\r\n", /x.rdb: unknown or non-write command "shutdown".* at byte 0/],
       // A key of module type, whose number has its name in six bits a letter.
-      [Buffer.concat([Buffer.from("REDIS0010\x07\x01m\x81", "latin1"), moduleType("MBbloom--", 4), Buffer.of(0)]), /x.rdb: a value of module type 'MBbloom--', which is not loaded,? .*at key "m"/],
+      [Buffer.concat([Buffer.from("REDIS0010\x07\x01m\x81", "latin1"), moduleType("MBbloom--", 4), Buffer.of(0)]), /x.rdb: unsupported module type 'MBbloom--' .*at key "m"/],
     ]) {
       for (const target of targets) refused(message, "import", file("x.rdb", Buffer.from(bytes, "latin1")), ...target);
     }
@@ -215,15 +215,15 @@ describe("import", () => {
 
     const to = ["-p", server.port, "--replace"];
     const log = "*3\r\n$3\r\nSET\r\n$1\r\nb\r\n$1\r\n1\r\n";
-    assert.match(good("import", file("torn.aof", `${log}*3\r\n$3\r\nSE`), ...to), /torn.aof ends within a command .* cut at byte 27, 10 bytes are lost/);
+    assert.match(good("import", file("torn.aof", `${log}*3\r\n$3\r\nSE`), ...to), /torn.aof ends with an incomplete command .* ignored 10 bytes from byte 27/);
     assert.equal(await server.link.call("DBSIZE"), 2);
     file("c.manifest", "file one.aof seq 1 type b\nfile two.aof seq 1 type i\n");
     file("one.aof", `${log}*3\r\n`);
     file("two.aof", log);
-    refused(/one.aof: the file ends at byte 31, within what begins at byte 27/, "import", join(dir, "c.manifest"), ...to);
+    refused(/one.aof: the file ends at byte 31, inside a command or transaction that starts at byte 27/, "import", join(dir, "c.manifest"), ...to);
     file("one.aof", log);
     appendFileSync(join(dir, "two.aof"), "\0\0\0");
-    refused(/two.aof: what is neither RDB nor a command begins at byte 27/, "import", join(dir, "c.manifest"), ...to);
+    refused(/two.aof: expected RDB data or a command at byte 27/, "import", join(dir, "c.manifest"), ...to);
     assert.equal(await server.link.call("DBSIZE"), 2);
     await server.stop();
   });
@@ -311,7 +311,7 @@ describe("export", () => {
     const again = join(dir, "again");
     good("import", names[1], "--storage", again);
     same(await kept(again), wanted);
-    refused(/there is no .*none/, "export", names[0], "--storage", join(dir, "none"));
+    refused(/none\S* does not exist/, "export", names[0], "--storage", join(dir, "none"));
     assert.ok(!existsSync(join(dir, "none")));
   });
 
@@ -365,16 +365,16 @@ describe("export", () => {
 
   test("what cannot be is said before anything is done", async () => {
     const dir = folder();
-    refused(/which file/, "import");
-    refused(/one file at a time/, "import", "a", "b");
-    refused(/there is no .*none/, "import", join(dir, "none"));
-    refused(/neither appendonlydir nor/, "import", dir);
-    refused(/is a folder/, "export", dir);
+    refused(/missing FILE/, "import");
+    refused(/expected one file/, "import", "a", "b");
+    refused(/none\S* does not exist/, "import", join(dir, "none"));
+    refused(/contains no appendonlydir/, "import", dir);
+    refused(/is a directory/, "export", dir);
     refused(/no such file or directory/, "export", join(dir, "none/x"), "--storage", folder());
-    refused(/no option --flush/, "import", dir, "--flush");
-    refused(/no option --replace/, "export", join(dir, "x"), "--replace");
-    refused(/--port takes a number/, "export", join(dir, "x"), "--port", "x");
-    refused(/nobody listens/, "export", join(dir, "x"), "-p", await freePort());
+    refused(/unknown option --flush/, "import", dir, "--flush");
+    refused(/unknown option --replace/, "export", join(dir, "x"), "--replace");
+    refused(/--port must be a number/, "export", join(dir, "x"), "--port", "x");
+    refused(/no server is listening/, "export", join(dir, "x"), "-p", await freePort());
     assert.deepEqual(readdirSync(dir), []);
     for (const name of ["import", "export"]) assert.match(good(name, "--help"), /cachelet import FILE[^]*cachelet export FILE[^]*--replace[^]*--aof/);
     assert.match(good("--help"), /cachelet import FILE[^]*cachelet export FILE/);

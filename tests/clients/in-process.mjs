@@ -215,7 +215,7 @@ test("clusters are refused: their addresses may be real", () => {
     () => nodeRedis.createCluster({ rootNodes: [] }),
     () => nodeRedis.createSentinel({ name: "a", sentinelRootNodes: [] }),
   ]) {
-    assert.throws(refused, /inside the process/);
+    assert.throws(refused, /in-process servers do not support Cluster/);
   }
 });
 

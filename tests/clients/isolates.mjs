@@ -142,13 +142,13 @@ test("a part that is not to be seen yet is waited for; then the start is empty a
   assert.ok((await patient("seen")).missing > 0);
   const { lost, keys } = await empty("open", { place, hidden: "chunk", timeouts: { patience: 400 }, save: "1 1" });
   assert.equal(keys, 0);
-  assert.match(lost.join(), /^chunk\/\S+ is damaged at byte 0: it is missing, and the start is empty$/);
+  assert.match(lost.join(), /^chunk\/\S+ is corrupt at byte 0: it is missing, so the database starts empty$/);
   await empty("set", { key: "new", value: "1" });
-  await assert.rejects(empty("save"), /could not be read when this database was opened/);
+  await assert.rejects(empty("save"), /could not be read when the database was opened/);
   await pause(1500);
   // Nor does a save point, and writes go on.
   await empty("set", { key: "new", value: "2" });
-  await assert.rejects(empty("save"), /could not be read when this database was opened/);
+  await assert.rejects(empty("save"), /could not be read when the database was opened/);
   assert.deepEqual(await next("open", { place }), { found: true, lost: [], keys: 60 });
 });
 
@@ -183,7 +183,7 @@ test("save points that no request lives to see the end of refuse no writes", asy
     await pause(400);
   }
   // SAVE is refused until the last abandoned save has timed out, and the short timeout applies to SAVE too.
-  const save = () => a("save").catch((error) => assert.match(error.message, /already in progress|no answer within/));
+  const save = () => a("save").catch((error) => assert.match(error.message, /already in progress|no response within/));
   assert.equal(await until("a save succeeds", save), "OK");
   await next("open", { place });
   assert.equal(await next("get", { key: "round" }), "7");

@@ -287,7 +287,7 @@ test("a feed brings what the master has, also to an object that slept, and goes 
   assert.deepEqual(await ask("FED/read", "a"), [null]);
   await feeding({ CACHELET_TOKEN: "wrong" }, async (ended, output) => {
     assert.equal((await ended)[0], 1);
-    assert.match(output(), /answers 401/);
+    assert.match(output(), /upgrade with HTTP 401/);
   });
   let born;
   await feeding({ CACHELET_TOKEN: TOKEN }, async () => {

@@ -205,9 +205,7 @@ for (const [name, runner] of [
       );
       rmSync(join(dir, "logger"));
       await served({ runner, args, env: { PATH: dir } }, async (ask, server) => {
-        await until("it says so", () =>
-          server.output().includes("nothing is written into the system's log: logger is missing"),
-        );
+        await until("it says so", () => server.output().includes("cannot write to syslog: logger is missing"));
       });
     });
   });

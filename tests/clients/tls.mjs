@@ -88,11 +88,11 @@ for (const [platform, runner] of [
       assert.ok((await client.client("LIST")).includes(` addr=${path}:0 `));
       await client.quit();
       assert.equal(run("cli", "-s", path, "get", "n").stdout, "1\n");
-      await assert.rejects(start(...args), /is taken by another program/);
+      await assert.rejects(start(...args), /is already in use/);
       assert.equal(run("cli", "-s", path, "get", "n").stdout, "1\n");
       assert.equal(await server.stop(), 0);
       assert.ok(!existsSync(path));
-      assert.match(run("cli", "-s", path, "ping").stderr, /nobody listens at .*\.sock/);
+      assert.match(run("cli", "-s", path, "ping").stderr, /no server is listening at .*\.sock/);
     });
   });
 }
@@ -133,10 +133,10 @@ test("clients change the certificate while the server runs", async () => {
 test("what TLS lacks is named", () => {
   const refused = (args, text) =>
     assert.match(run("serve", "--http-port", "0", "--tls-port", "1", ...args).stderr, text);
-  refused([], /takes tls-cert-file|tls-auth-clients/);
-  refused(["--tls-auth-clients", "no"], /takes tls-cert-file/);
+  refused([], /requires tls-cert-file|tls-auth-clients/);
+  refused(["--tls-auth-clients", "no"], /requires tls-cert-file/);
   refused(["--tls-auth-clients", "no", "--tls-cert-file", "none.crt"], /tls-cert-file: ENOENT/);
   refused(["--tls-auth-clients", "maybe"], /one of the following: no, yes, optional/);
-  refused(["--tls-protocols", "SSLv3", "--tls-auth-clients", "no"], /are TLSv1\.2 and TLSv1\.3/);
-  refused(["--tls-cluster", "yes"], /not available/);
+  refused(["--tls-protocols", "SSLv3", "--tls-auth-clients", "no"], /only TLSv1\.2 and TLSv1\.3 are supported/);
+  refused(["--tls-cluster", "yes"], /not supported by Cachelet/);
 });

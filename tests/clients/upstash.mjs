@@ -98,7 +98,7 @@ function suite(where, start, { subscribes = true } = {}) {
       assert.deepEqual(await single.xread("stream", "0"), entries);
       await single.xgroup("stream", { type: "CREATE", group: "g", id: "0" });
       assert.deepEqual(await single.multi().xreadgroup("g", "one", "stream", ">").xreadgroup("g", "one", "stream", ">").exec(), [entries, null]);
-      await assert.rejects(single.set("n", NaN), /JSON has null for NaN/);
+      await assert.rejects(single.set("n", NaN), /JSON encodes NaN/);
     });
 
     test("the client for Workers, without base64 and with it", async () => {

@@ -154,7 +154,7 @@ for (const compatibilityDate of ["2026-04-01", "2024-09-01"]) {
       const headers = { authorization: "Bearer t" };
       const { status, text } = await ask("/subscribe/room?told", { headers });
       assert.equal(status, 400);
-      assert.match(text, /need a Durable Object/);
+      assert.match(text, /require a Durable Object/);
       const peer = await Peer.open(port, { path: "/socket?told" });
       assert.equal(peer.status, 501);
     });
@@ -185,7 +185,7 @@ test(
       assert.equal(published.status, 200);
       const { opcode, payload } = await peer.read();
       assert.deepEqual([opcode, payload.readUInt16BE(0)], [CLOSE, 1008]);
-      assert.match(payload.subarray(2).toString(), /needs a Durable Object/);
+      assert.match(payload.subarray(2).toString(), /require a Durable Object/);
       peer.socket.destroy();
     } finally {
       await miniflare.dispose();

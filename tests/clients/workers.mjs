@@ -37,10 +37,7 @@ const names = Array.from({ length: 200 }, (_, at) => `key:${at}`);
 
 test("clients of clusters use it at once; another is sent elsewhere; options reach all workers", async () => {
   const server = await start(3, "--dir", folder(), "--requirepass", "secret", "--maxmemory", "100mb");
-  assert.match(
-    server.output(),
-    /RESP {2}127\.0\.0\.1:\d+ to \d+: a cluster, for cluster clients; others are answered MOVED/,
-  );
+  assert.match(server.output(), /RESP {2}127\.0\.0\.1:\d+ to \d+: use a cluster client\. Other clients get MOVED/);
   const io = clusterClient(server, { password: "secret" });
   await Promise.all(names.map((name) => io.set(name, name)));
   const other = await createCluster({
@@ -87,7 +84,7 @@ test("what is stored is there at the next start, at other ports; fewer workers a
     [cli, "serve", "--port", String(first.port), "--http-port", "none", "--workers", "1", ...args],
     { encoding: "utf8" },
   );
-  assert.match(fewer.stderr, /is of more than 1 workers/);
+  assert.match(fewer.stderr, /was created with more than 1 workers/);
   assert.equal(fewer.status, 1);
 
   const second = await start(2, ...args);
@@ -115,7 +112,7 @@ test("a worker that dies comes back with what it stored", async () => {
     await Promise.all(names.map((name) => io.incr(name))),
     names.map(() => 2),
   );
-  await until("it is there again", () => /worker 1 died[^]*worker 1 is there again/.test(server.output()));
+  await until("it is there again", () => /worker 1 died[^]*worker 1 restarted/.test(server.output()));
   assert.equal(await server.stop(), 0);
 });
 
@@ -195,7 +192,7 @@ test("a replica takes the place of a worker that dies while clients write: what 
       server
         .output()
         .slice(said)
-        .includes(`worker ${worker + 1} is there again`),
+        .includes(`worker ${worker + 1} restarted`),
     );
   }
   isOver = true;

@@ -161,7 +161,7 @@ async function edge(seed, commands) {
       return db.call(...args);
     } catch (error) {
       if (error instanceof EngineLostError) throw error;
-      counts.refused += /^OOM|no room/.test(error.message);
+      counts.refused += /^OOM|out of memory for/.test(error.message);
       return error;
     }
   };

@@ -108,7 +108,7 @@ test("servers of a lesson are killed, cut off and taken back, and are there agai
   await server("M").getByText("master").waitFor();
   await page.getByRole("button", { name: "S1", exact: true }).click();
   await page.getByRole("tab", { name: "Keys" }).click();
-  await page.getByText("S1 has no keys of its own").waitFor();
+  await page.getByText("S1 stores no keys").waitFor();
   await page.selectOption("#lesson", "01-counters");
   await page.getByRole("button", { name: "Console B" }).waitFor();
   await page.getByRole("tab", { name: "Memory" }).waitFor();
@@ -142,7 +142,7 @@ test("a link brings a state along, as text that runs only when it is allowed to"
   const link = new URL(await page.evaluate(() => navigator.clipboard.readText()));
   await end();
   const other = await visit({ at: link.pathname + link.hash });
-  await other.page.getByText("This link brings 1 lines along").waitFor();
+  await other.page.getByText("This link contains 1 lines").waitFor();
   assert.equal(await other.page.locator(".key").count(), 0);
   await other.page.getByRole("button", { name: "Run them" }).click();
   await other.page.locator(".key .value").getByText("<img src=x onerror=alert(1)>").waitFor();

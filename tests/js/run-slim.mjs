@@ -86,7 +86,7 @@ test("the common suites pass, but for what uses commands that are left out", asy
   // /metrics asks SLOWLOG.
   const lacks = (failure) =>
     failure.startsWith("rest: figures for Prometheus") ||
-    [...failure.matchAll(/(?:unknown (?:sub)?command '|the command ")([\w|]+)/gi)].some(([, name]) =>
+    [...failure.matchAll(/(?:unknown (?:sub)?command '|non-write command ")([\w|]+)/gi)].some(([, name]) =>
       [...left].some((method) => method.toLowerCase().startsWith(name.toLowerCase())),
     );
   const failures = counts.failures.filter((failure) => !lacks(failure));

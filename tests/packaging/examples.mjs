@@ -69,7 +69,7 @@ test("a game over several Durable Objects goes on while their number changes", (
     served(folder, `${wrangler} --var ADMIN_TOKEN:local`, async (port) => {
       const url = `http://127.0.0.1:${port}`;
       const first = await fetch(`${url}/`);
-      assert.match(await first.text(), /here for the 1\. time/);
+      assert.match(await first.text(), /visit number 1\./);
       const cookie = first.headers.get("set-cookie").split(";")[0];
       const click = async () =>
         (await (await fetch(`${url}/click`, { method: "POST", headers: { cookie } })).json()).score;

@@ -169,7 +169,7 @@ async function soak(kind, seconds, seed) {
       try {
         life = await start(kind, place.path, seed);
       } catch (error) {
-        if (/found its files damaged and deleted them/.test(error.message)) {
+        if (/deleted the database because it was corrupt/.test(error.message)) {
           // The browser's doing, which it tells the first to open it.
           result.deleted++;
           renew();

@@ -36,7 +36,7 @@ export const browsers = ({ context, url, clear, freeze, kinds }) => (test) => {
 
   using("another tab cannot open it until the first one is closed, however it goes", 2, async (t, first, second) => {
     t.equal(await open(first, "tabs"), "done");
-    t.equal(await open(second, "tabs"), 'StorageTakenError: IndexedDB "tabs" is open in another tab or worker');
+    t.equal(await open(second, "tabs"), 'StorageTakenError: IndexedDB "tabs" is open in another tab or worker. Close it there, or use openShared() from cachelet/tabs in every tab');
     t.equal(await put(first, "a", 3), "done");
     await first.close();
     await t.until(async () => (await open(second, "tabs")) === "done");
@@ -51,7 +51,7 @@ export const browsers = ({ context, url, clear, freeze, kinds }) => (test) => {
     t.equal(await open(second, "frozen", { takeOver: true }), "done");
     t.equal(await put(second, "b", 3), "done");
     await freeze(first, false);
-    t.equal(await put(first, "c", 3), 'StorageTakenError: IndexedDB "frozen" was taken over');
+    t.equal(await put(first, "c", 3), 'StorageTakenError: IndexedDB "frozen" was taken over by another instance');
     t.equal(await list(second), ["a", "b"]);
   });
 
@@ -60,7 +60,7 @@ export const browsers = ({ context, url, clear, freeze, kinds }) => (test) => {
     t.equal(await open(first, "unlocked"), "done");
     t.equal(await put(first, "a", 3), "done");
     t.equal(await open(second, "unlocked"), "done");
-    t.equal(await put(first, "a", 4), 'StorageTakenError: IndexedDB "unlocked" was taken over');
+    t.equal(await put(first, "a", 4), 'StorageTakenError: IndexedDB "unlocked" was taken over by another instance');
     t.equal(await put(second, "b", 4), "done");
     t.equal(await second.evaluate(async () => (await window.store.get("a")).length), 3);
     t.equal(await list(second), ["a", "b"]);
@@ -75,8 +75,8 @@ export const browsers = ({ context, url, clear, freeze, kinds }) => (test) => {
       request.onerror = () => done("failed");
     }));
     t.equal(deleted, "deleted");
-    t.equal(await put(first, "b", 3), 'StorageError: IndexedDB "deleted" is closed: another tab deletes it');
-    t.equal(await first.evaluate(() => window.attempt(() => window.store.get("a"))), 'StorageError: IndexedDB "deleted" is closed: another tab deletes it');
+    t.equal(await put(first, "b", 3), 'StorageError: IndexedDB "deleted" is closed: another tab is deleting it');
+    t.equal(await first.evaluate(() => window.attempt(() => window.store.get("a"))), 'StorageError: IndexedDB "deleted" is closed: another tab is deleting it');
     await first.evaluate(() => window.store.close());
     t.equal(await open(second, "deleted"), "done");
     t.equal(await list(second), []);
@@ -110,7 +110,7 @@ export const browsers = ({ context, url, clear, freeze, kinds }) => (test) => {
 
   using("OPFS: a worker of another tab cannot open it until the first one has ended, however it goes", 2, async (t, first, second) => {
     t.equal(await open(first, "opfs tabs"), "done");
-    t.equal(await open(second, "opfs tabs"), 'StorageTakenError: OPFS "opfs tabs" is open in another tab or worker');
+    t.equal(await open(second, "opfs tabs"), 'StorageTakenError: OPFS "opfs tabs" is open in another tab or worker. Close it there first');
     t.equal(await put(first, "a", 3), "done");
     await first.evaluate(() => window.endWorker());
     t.equal(await open(first, "opfs tabs"), "done");
@@ -128,18 +128,18 @@ export const browsers = ({ context, url, clear, freeze, kinds }) => (test) => {
     t.equal(await open(second, "opfs asked", { takeOver: true }), "done");
     t.equal(await put(second, "b", 3), "done");
     await freeze(first, false);
-    t.equal(await put(first, "c", 3), 'StorageTakenError: OPFS "opfs asked" was taken over');
+    t.equal(await put(first, "c", 3), 'StorageTakenError: OPFS "opfs asked" was taken over by another instance');
     t.equal(await list(second), ["a", "b"]);
     const busy = second.evaluate(() => window.busy(3_000));
-    t.equal(await whileHeld(() => open(first, "opfs asked", { takeOver: true })), 'StorageTakenError: OPFS "opfs asked" is open in another tab or worker');
+    t.equal(await whileHeld(() => open(first, "opfs asked", { takeOver: true })), 'StorageTakenError: OPFS "opfs asked" is open in another tab or worker. Close it there first');
     await busy;
     // It hears now what it was asked, and lets go: nobody has it.
-    await t.until(async () => /was taken over$/.test(await put(second, "d", 3)));
+    await t.until(async () => /was taken over by another instance$/.test(await put(second, "d", 3)));
     t.equal(await open(first, "opfs asked"), "done");
   });
 
   using("OPFS: where files cannot be written at once it says where they can", 1, async (t, page) => {
-    const told = 'StorageError: OPFS "shared": files can be written at once in dedicated workers only; open it in one (new Worker), not in a page, a shared worker or a service worker';
+    const told = 'StorageError: OPFS "shared": synchronous file access works in dedicated workers only. Open the database inside a new Worker(), not in a page, shared worker or service worker';
     t.equal(await page.evaluate(() => window.attempt(() => window.openHere("shared"))), told);
     t.equal(await page.evaluate(() => window.openShared()), told);
   });
@@ -153,9 +153,9 @@ export const browsers = ({ context, url, clear, freeze, kinds }) => (test) => {
     await make("cachelet:newer", 7);
     t.ok(/^StorageError: IndexedDB "newer": .*version/.test(await open(page, "newer")));
     await make("cachelet:other", 1);
-    t.equal(await open(page, "other"), `StorageError: IndexedDB "other": it is another program's`);
+    t.equal(await open(page, "other"), `StorageError: IndexedDB "other": the database was not created by Cachelet. Choose another name`);
     // The lock was given back.
-    t.equal(await open(page, "other"), `StorageError: IndexedDB "other": it is another program's`);
+    t.equal(await open(page, "other"), `StorageError: IndexedDB "other": the database was not created by Cachelet. Choose another name`);
   });
 };
 
@@ -206,7 +206,7 @@ export const wholeBrowsers = ({ root, url, kinds, launchIn, startIn, kills: most
       let written = 0;
       let told;
       while ((told = await put(page, `n${written}`, 4_000_000)) === "done" && written < 30) written++;
-      t.ok(/^StorageError: .*full": (the browser gives it no more room|it could not be written, as where the disk is full)/.test(told), told);
+      t.ok(/^StorageError: .*full": (browser storage quota exceeded|write failed, possibly because the disk is full)/.test(told), told);
       t.ok(written > 2, `${written}`);
       if (/IOError/.test(told)) t.skip("this Chromium lets a site fill the disk, and then deletes its databases");
       t.equal((await list(page)).length, written);
@@ -245,7 +245,7 @@ export const wholeBrowsers = ({ root, url, kinds, launchIn, startIn, kills: most
     writeFileSync(join(folder, database, "CURRENT"), "damaged");
     await within(async (page) => {
       const told = await open(page, "damaged");
-      t.ok(/^StorageError: IndexedDB "damaged": the browser found its files damaged and deleted them: .*opened again it is empty$/.test(told), told);
+      t.ok(/^StorageError: IndexedDB "damaged": the browser deleted the database because it was corrupt: .*Open it again to start with an empty database$/.test(told), told);
       t.equal(await open(page, "damaged"), "done");
       t.equal(await list(page), []);
     });
@@ -268,7 +268,7 @@ export const wholeBrowsers = ({ root, url, kinds, launchIn, startIn, kills: most
           const opened = new Promise((done) => (isOpen = done));
           await page.exposeFunction("acknowledge", (index) => (index === "open" ? isOpen() : void (acknowledged[kind] = index)));
           const told = await open(page, `${kind} killed`);
-          if (/the browser found its files damaged and deleted them/.test(told)) {
+          if (/the browser deleted the database because it was corrupt/.test(told)) {
             // Not ours to prevent, and not silent: see indexeddb.ts.
             console.log(`after kill ${kills} and record ${acknowledged[kind]}: ${told}`);
             acknowledged[kind] = -1;

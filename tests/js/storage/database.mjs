@@ -77,9 +77,9 @@ export const database = (place, options = {}) => (test) => {
   test("a store that is not fit for a log says so", async (t) => {
     if (logs) t.skip("it is fit for one");
     const storage = await place.fresh();
-    await t.rejects(opened(storage, { config: { appendonly: "yes" } }), { name: "StorageError", message: /is not fit for an append log/ });
+    await t.rejects(opened(storage, { config: { appendonly: "yes" } }), { name: "StorageError", message: /supports only snapshots\. Omit appendonly/ });
     const db = await opened(again(storage));
-    t.throws(() => db.call("CONFIG", "SET", "appendonly", "yes"), { message: /not fit for a log/ });
+    t.throws(() => db.call("CONFIG", "SET", "appendonly", "yes"), { message: /only snapshots, not an append-only log/ });
     await db.close();
   });
 

@@ -111,7 +111,7 @@ export const failures = (test) => {
     await db.close();
     const name = [...objects.keys()].find((name) => name.startsWith("chunk/"));
     objects.get(name)[40] ^= 1;
-    await t.rejects(open({ storage: memory(objects) }), { name: "StorageError", message: new RegExp(`^memory: ${name.replaceAll(".", "\\.")} is damaged at byte \\d+: .*recover "salvage"`) });
+    await t.rejects(open({ storage: memory(objects) }), { name: "StorageError", message: new RegExp(`^memory: ${name.replaceAll(".", "\\.")} is corrupt at byte \\d+: .*recover: "salvage"`) });
     db = await open({ storage: memory(objects), recover: "salvage" });
     t.ok(db.recovered.lost.length > 0 && db.dbsize() > 80 && db.dbsize() < 100, `${db.dbsize()} keys`);
     const left = db.dbsize();
@@ -124,12 +124,12 @@ export const failures = (test) => {
 
   test("without storage: what is for it says so", async (t) => {
     const db = await open();
-    await t.rejects(db.durable(), { name: "TypeError", message: /kept nowhere/ });
-    t.throws(() => db.call("SAVE"), { message: /kept nowhere/ });
-    t.throws(() => db.bgsave(), { message: /kept nowhere/ });
-    t.throws(() => db.call("CONFIG", "SET", "appendonly", "yes"), { message: /kept nowhere/ });
+    await t.rejects(db.durable(), { name: "TypeError", message: /persistence is disabled/ });
+    t.throws(() => db.call("SAVE"), { message: /persistence is disabled/ });
+    t.throws(() => db.bgsave(), { message: /persistence is disabled/ });
+    t.throws(() => db.call("CONFIG", "SET", "appendonly", "yes"), { message: /persistence is disabled/ });
     t.equal(db.recovered, undefined);
-    await t.rejects(open({ config: { appendonly: "yes" } }), { name: "RangeError", message: /kept nowhere/ });
+    await t.rejects(open({ config: { appendonly: "yes" } }), { name: "RangeError", message: /persistence is disabled/ });
     await db.close();
   });
 };

@@ -83,7 +83,7 @@ export const directories = (root) => (test) => {
   test("a lock of another host counts until its owner has not touched it for a while", (t) => withFrozenClock(() => {
     const directory = fresh();
     lock(directory, 1, { pid: 1, started: "then", host: "elsewhere" }, 3);
-    t.throws(() => files(directory).open(), { name: "StorageTakenError", message: /process 1 of elsewhere, or was 3 s ago/ });
+    t.throws(() => files(directory).open(), { name: "StorageTakenError", message: /process 1 on elsewhere \(last heartbeat 3 s ago\)/ });
     lock(directory, 1, { pid: 1, started: "then", host: "elsewhere" }, 30);
     files(directory).open().close();
   }));
@@ -91,7 +91,7 @@ export const directories = (root) => (test) => {
   test("a lock that does not say whose it is counts for a moment", (t) => withFrozenClock(() => {
     const directory = fresh();
     lock(directory, 1, "", 0);
-    t.throws(() => files(directory).open(), { name: "StorageTakenError", message: /just opening it/ });
+    t.throws(() => files(directory).open(), { name: "StorageTakenError", message: /still starting/ });
     lock(directory, 1, '{"pid": 4', 30);
     files(directory).open().close();
   }));
@@ -197,8 +197,8 @@ export const directories = (root) => (test) => {
   test("what the system refuses names the file", (t) => {
     const directory = fresh();
     writeFileSync(join(directory, "taken"), "");
-    t.throws(() => files(join(directory, "taken")).open(), { name: "StorageError", message: /cannot make .*taken: there is a file of that name \(EEXIST\)/ });
-    t.throws(() => files(join(directory, "taken/below")).open(), { name: "StorageError", message: /no directory \(ENOTDIR\)/ });
+    t.throws(() => files(join(directory, "taken")).open(), { name: "StorageError", message: /cannot make .*taken: the file already exists \(EEXIST\)/ });
+    t.throws(() => files(join(directory, "taken/below")).open(), { name: "StorageError", message: /not a directory \(ENOTDIR\)/ });
     const store = files(join(directory, "db")).open();
     mkdirSync(join(directory, "db/log_1"));
     mkdirSync(join(directory, "db/chunk"));

@@ -21,10 +21,10 @@ const failing = (test) => {
     const store = files("model").open();
     store.write([append("log/1", bytesOf(10)), append("log/2", bytesOf(10))], true);
     machine.failing = "flush";
-    t.throws(() => store.write([append("log/1", bytesOf(20))], true), { name: "StorageError", message: "cannot flush model/log_1: the disk failed (EIO)" });
+    t.throws(() => store.write([append("log/1", bytesOf(20))], true), { name: "StorageError", message: "cannot flush model/log_1: disk I/O error (EIO)" });
     machine.failing = "";
     // The system would say that all is well now.
-    const lost = { name: "StorageError", message: /model\/log_1, of which an earlier part may be lost: the disk failed \(EIO\)$/ };
+    const lost = { name: "StorageError", message: /model\/log_1 because an earlier write may be lost: disk I\/O error \(EIO\)$/ };
     t.throws(() => store.write([append("log/1", bytesOf(1))], false), lost);
     t.throws(() => store.write([append("log/1", bytesOf(1))], true), lost);
     store.write([append("log/2", bytesOf(1))], true);
@@ -45,7 +45,7 @@ const failing = (test) => {
     const store = files("model").open();
     store.write([put("a", bytesOf(10))], true);
     machine.failing = "flush";
-    t.throws(() => store.write([put("a", bytesOf(20))], true), { name: "StorageError", message: "cannot write model/a: the disk failed (EIO)" });
+    t.throws(() => store.write([put("a", bytesOf(20))], true), { name: "StorageError", message: "cannot write model/a: disk I/O error (EIO)" });
     machine.failing = "";
     t.equal(store.get("a"), bytesOf(10));
     store.sync();
@@ -61,7 +61,7 @@ const failing = (test) => {
       store.write([put("a", bytesOf(20))], false);
       for (let turn = 0; turn < turns; turn++) await undefined;
       if (turns > 0) machine.failing = "";
-      t.throws(() => store.sync(), { name: "StorageError", message: "cannot write model/a: the disk failed (EIO)" });
+      t.throws(() => store.sync(), { name: "StorageError", message: "cannot write model/a: disk I/O error (EIO)" });
       machine.failing = "";
       t.equal(store.get("a"), bytesOf(10));
       store.sync();

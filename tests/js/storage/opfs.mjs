@@ -95,7 +95,7 @@ export const originFiles = (test) => {
       file.write(Uint8Array.of(bytes[4] ^ 1), { at: 4 });
       return bytes.slice(0, 12);
     });
-    await t.rejects(opfs(directory).open(), { name: "StorageError", message: `OPFS "${directory}": its index is damaged` });
+    await t.rejects(opfs(directory).open(), { name: "StorageError", message: `OPFS "${directory}": the index is corrupt` });
     await using(directory, "index-1", (file) => file.write(header, { at: 0 }));
     const next = await opfs(directory).open();
     t.equal(next.list(""), ["a"]);

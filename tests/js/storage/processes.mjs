@@ -246,7 +246,7 @@ store.close();
     const told = filled(t, done);
     t.equal(told.failures.append[0], "StorageError");
     // Deno has no code for it.
-    t.ok([`cannot append to ${directory}/db/log: files may not be that long (EFBIG)`, `cannot append to ${directory}/db/log: File too large (os error 27)`].includes(told.failures.append[1]), told.failures.append[1]);
+    t.ok([`cannot append to ${directory}/db/log: file too large (EFBIG)`, `cannot append to ${directory}/db/log: File too large (os error 27)`].includes(told.failures.append[1]), told.failures.append[1]);
     t.equal(told.kept, 1000);
   });
 

@@ -41,7 +41,7 @@ export const objects = (ctx, durableObject) => (test) => {
     const store = durableObject(storage).open();
     store.write([put("failing", bytesOf(5)), append("failing-log", bytesOf(30))], true);
     left = 2;
-    t.throws(() => store.write([put("failing", bytesOf(6)), append("failing-log", bytesOf(40)), put("third")], true), { name: "StorageError", message: "Durable Object storage: it is full" });
+    t.throws(() => store.write([put("failing", bytesOf(6)), append("failing-log", bytesOf(40)), put("third")], true), { name: "StorageError", message: "Durable Object storage: storage is full" });
     left = Infinity;
     t.equal([store.get("failing"), store.get("failing-log"), store.get("third")], [bytesOf(5), bytesOf(30), undefined]);
     store.write([append("failing-log", bytesOf(2))], true);

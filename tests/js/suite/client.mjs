@@ -142,7 +142,7 @@ export default (test) => {
     t.throws(() => db.hset("h", {}), { name: "ReplyError", message: /wrong number of arguments/ });
     t.throws(() => db.hset("h", { a: undefined }), { name: "TypeError" });
     t.throws(() => db.hset("h", { a: { b: 1 } }), { name: "TypeError" });
-    t.throws(() => db.hset("h", new Map([["a", 1]])), { name: "TypeError", message: "hset takes objects with field and value" });
+    t.throws(() => db.hset("h", new Map([["a", 1]])), { name: "TypeError", message: "hset expects objects with field and value" });
   });
 
   test("fields that expire; groups behind their number", async (t) => {
@@ -264,7 +264,7 @@ export default (test) => {
       t.throws(() => db.sadd("k", "a", [wrong]), { name: "TypeError" });
       t.throws(() => db.call("SET", "k", wrong), { name: "TypeError" });
     }
-    t.throws(() => db.zrange("z", 0, -1, { withscore: true }), { name: "TypeError", message: /no option withscore; it has .*withscores/ });
+    t.throws(() => db.zrange("z", 0, -1, { withscore: true }), { name: "TypeError", message: /no option withscore\. Valid options: .*withscores/ });
     t.throws(() => db.set("k", ["v", "EX", 1]), { name: "TypeError" }, "an array where one value stands adds no words");
     t.throws(() => db.get(["k"]), { name: "TypeError" });
     t.equal(db.dbsize(), 0);

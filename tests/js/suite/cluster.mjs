@@ -104,7 +104,10 @@ export default (test) => {
     await first.durable();
     await first.close();
     await t.rejects(first.get("a"), { name: "ClosedError" });
-    await t.rejects(openCluster({ workers: 3, storage }), { name: "RangeError", message: /was stored by 2 workers/ });
+    await t.rejects(openCluster({ workers: 3, storage }), {
+      name: "RangeError",
+      message: /was created with 2 workers/,
+    });
     const again = await openCluster({ workers: 2, storage });
     t.equal(
       await again.mget(names),

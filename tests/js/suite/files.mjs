@@ -115,7 +115,7 @@ export default (test) => {
     t.equal(other.type("a"), "list");
     t.equal(importRdbSync(other, file, { replace: true }).keys, 1);
     t.equal([other.get("a"), other.ttl("a"), other.get("b")], ["new", 100, "stays"]);
-    t.throws(() => importRdbSync(other, log("SET a 1"), { replace: true }), { name: "ImportError", message: /only read into an empty database/ });
+    t.throws(() => importRdbSync(other, log("SET a 1"), { replace: true }), { name: "ImportError", message: /only be imported into an empty database/ });
     t.equal(other.get("a"), "new");
   });
 
@@ -135,7 +135,7 @@ export default (test) => {
     await t.until(() => /loading:1/.test(other.info("persistence")));
     t.throws(() => other.get("string"), { name: "ReplyError", code: "LOADING" });
     t.throws(() => other.ping(), { code: "LOADING" });
-    await t.rejects(importRdb(other, file), { name: "ImportError", message: /being read/ });
+    await t.rejects(importRdb(other, file), { name: "ImportError", message: /another import/ });
     t.throws(() => other.get("string"), { name: "ReplyError", code: "LOADING" });
     goOn();
     t.equal((await done).keys, 12);
@@ -153,12 +153,12 @@ export default (test) => {
     flipped[file.length - 1] ^= 1;
     for (const [bytes, message] of [
       [flipped, /checksum.* at byte \d+/],
-      [file.subarray(0, file.length - 10), /the end comes too early at byte \d+/],
-      [file.subarray(0, 5), /too early at byte 5/],
+      [file.subarray(0, file.length - 10), /unexpected end of data at byte \d+/],
+      [file.subarray(0, 5), /unexpected end of data at byte 5/],
       [encoder.encode("REDIS0099"), /RDB version 99/],
-      [encoder.encode("REDXS0010 and more"), /neither RDB nor a command begins at byte 0/],
+      [encoder.encode("REDXS0010 and more"), /expected RDB data or a command at byte 0/],
       [new Uint8Array(), /the file is empty/],
-      [encoder.encode("REDIS0010\x00\x01a\x011\x00\x01a\x012\xff"), /comes twice at byte 15, in database 0 at key "a"/],
+      [encoder.encode("REDIS0010\x00\x01a\x011\x00\x01a\x012\xff"), /duplicate key at byte 15, in database 0 at key "a"/],
     ]) {
       t.throws(() => importRdbSync(other, pieces(bytes, 50_000)), { name: "ImportError", message });
       await t.rejects(importRdb(other, slowly(bytes, 50_000)), { name: "ImportError", message });
@@ -224,7 +224,7 @@ export default (test) => {
     db.call("SELECT", "5");
     t.equal(db.get("n"), "3");
     const other = await t.open();
-    await t.rejects(importParts(other, [rdb, first.subarray(0, first.length - 3), second]), { name: "ImportError", message: /ends at byte \d+, within what begins at byte \d+/ });
+    await t.rejects(importParts(other, [rdb, first.subarray(0, first.length - 3), second]), { name: "ImportError", message: /ends at byte \d+, inside a command or transaction that starts at byte \d+/ });
     t.equal(other.call("INFO", "keyspace"), "# Keyspace\r\n");
   });
 
@@ -232,20 +232,20 @@ export default (test) => {
     const start = log("SET a x");
     const at = `byte ${start.length}`;
     for (const [rest, message] of [
-      [log("EVAL return 0"), new RegExp(`the command "eval".* at ${at}`)],
-      [log("GET a"), new RegExp(`the command "get".* at ${at}`)],
-      [log("SHUTDOWN"), new RegExp(`the command "shutdown".* at ${at}`)],
-      [log("CONFIG SET requirepass x"), new RegExp(`the command "config".* at ${at}`)],
-      [log("INCR a"), /ERR value is not an integer.*the command "incr" at byte/],
-      [log("MULTI", "INCR a", "EXEC"), /ERR value is not an integer.*the command "exec" at byte/],
-      [log("BLPOP none 0"), /would wait.*"blpop"/],
+      [log("EVAL return 0"), new RegExp(`non-write command "eval".* at ${at}`)],
+      [log("GET a"), new RegExp(`non-write command "get".* at ${at}`)],
+      [log("SHUTDOWN"), new RegExp(`non-write command "shutdown".* at ${at}`)],
+      [log("CONFIG SET requirepass x"), new RegExp(`non-write command "config".* at ${at}`)],
+      [log("INCR a"), /ERR value is not an integer.*: command "incr" at byte/],
+      [log("MULTI", "INCR a", "EXEC"), /ERR value is not an integer.*: command "exec" at byte/],
+      [log("BLPOP none 0"), /blocking is not allowed.*"blpop"/],
       [log("SELECT 99"), /DB index is out of range.*"select"/],
-      [encoder.encode("SET b 1\r\n"), new RegExp(`neither RDB nor a command begins at ${at}`)],
-      [encoder.encode("\0\0\0\0"), new RegExp(`neither RDB nor a command begins at ${at}`)],
-      [encoder.encode("*0\r\n"), /without a name/],
-      [encoder.encode("*-1\r\n"), /neither RDB nor/],
-      [encoder.encode("*1\r\n$3\r\nSETxx"), /another length/],
-      [encoder.encode("*1\r\n$99999999999999\r\n"), /neither RDB nor/],
+      [encoder.encode("SET b 1\r\n"), new RegExp(`expected RDB data or a command at ${at}`)],
+      [encoder.encode("\0\0\0\0"), new RegExp(`expected RDB data or a command at ${at}`)],
+      [encoder.encode("*0\r\n"), /empty command/],
+      [encoder.encode("*-1\r\n"), /expected RDB data or a command/],
+      [encoder.encode("*1\r\n$3\r\nSETxx"), /argument length mismatch/],
+      [encoder.encode("*1\r\n$99999999999999\r\n"), /expected RDB data or a command/],
     ]) {
       const db = await t.open();
       t.throws(() => importRdbSync(db, joined([start, rest])), { name: "ImportError", message });

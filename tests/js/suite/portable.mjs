@@ -74,7 +74,7 @@ export default (test) => {
     t.equal(await p.transaction(["n"], async () => undefined), null);
     await t.rejects(
       p.transaction("n", async (client, multi) => (await p.incr("n"), multi.ping()), { tries: 3 }),
-      { message: /3 times/ },
+      { message: /3 attempts/ },
     );
   });
 

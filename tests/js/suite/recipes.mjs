@@ -139,7 +139,7 @@ export default (test) => {
   test("redlock: a database that never answers does not stop it", async (t) => {
     const databases = await Promise.all([1, 2].map(async () => (await t.open()).portable()));
     const hung = { script: () => () => new Promise(() => {}) };
-    const lock = redlock([...databases, hung], { ttl: 600_000, patience: 100 });
+    const lock = redlock([...databases, hung], { ttl: 600_000, timeout: 100 });
     let held;
     await t.until(async () => (held = await lock("report")));
     await held.release();
@@ -149,7 +149,7 @@ export default (test) => {
 
   test("work queue: a job survives the worker that died, and one that throws is tried again", async (t) => {
     const db = (await t.open()).portable();
-    const jobs = workQueue(db, { patience: 1 });
+    const jobs = workQueue(db, { visibilityTimeout: 1 });
     await jobs.add({ n: 1 });
     // A worker that took a job and was never heard of again.
     await db.xgroupCreate("jobs", "workers", "0");

@@ -214,7 +214,7 @@ export default (test) => {
       ['"GET"', "expected JSON array"],
       ['{"a":1}', "expected JSON array"],
       ["[]", "ERR empty command"],
-      ['["GET", null]', "ERR null args are not supported; JSON has null for NaN, Infinity and undefined, too"],
+      ['["GET", null]', "ERR null args are not supported. Note that JSON encodes NaN, Infinity and undefined as null"],
       ['["GET", {"a":1}]', 'ERR unsupported arg type: "{": json.Delim'],
       ['["GET", ["a"]]', 'ERR unsupported arg type: "[": json.Delim'],
       ['["GET" "a"]', "ERR failed to parse command"],

@@ -116,6 +116,6 @@ export default (test) => {
     });
     t.throws(() => slots.set({ epoch: 4, nodes: [{ name: "a b", slots: [] }] }), { name: "TypeError" });
     t.throws(() => slots.export([[5, 20000]]), { name: "ReplyError", message: /slot/ });
-    t.throws(() => slots.drop([[0, 1]]), { name: "ReplyError", message: /is this node's/ });
+    t.throws(() => slots.drop([[0, 1]]), { name: "ReplyError", message: /this node owns it/ });
   });
 };

@@ -21,7 +21,7 @@ window.openStore = async (name, options) => void (window.store = await indexedDB
 /** Opens the keyspace as `window.db`. */
 window.join = async (name, { durability = "relaxed", ...options } = {}) => {
   window.db = await openShared(name, { module: await compiled, storage: indexedDB(name, { durability }), ...options });
-  return window.db.isLeading;
+  return window.db.isLeader;
 };
 
 /** What became of a promise, in a form that leaves the page. */

@@ -80,7 +80,7 @@ export function tabs({ context, url, clear, crash, only = [] }) {
       return pages;
     };
     const call = (page, ...args) => page.evaluate((args) => window.call(...args), args);
-    const leads = (page) => page.evaluate(() => window.db.isLeading);
+    const leads = (page) => page.evaluate(() => window.db.isLeader);
     const leaderOf = async (pages) => {
       const all = await Promise.all(pages.map(leads));
       return pages.filter((_, index) => all[index]);
