@@ -1,8 +1,13 @@
 // A chat room: who comes late reads the last messages, and nobody misses one between reading and listening.
 // Not for messages that must be kept for good: the room forgets the oldest. And where a message may be missed, publish and subscribe cost less.
 
-/** @param {import("cachelet").AsyncClient} db */
-export function chatRoom(db, name = "lobby", { /** @deprecated */ kept = 1000, maxLength = kept } = {}) {
+/**
+ * @param {import("cachelet").AsyncClient} db
+ * @param {string} [name]
+ * @param {{ maxLength?: number, kept?: number }} [options]
+ *   `kept` is a deprecated alias of `maxLength`.
+ */
+export function chatRoom(db, name = "lobby", { kept = 1000, maxLength = kept } = {}) {
   const key = `chat:${name}`;
   const read = (/** @type {[string, string[]][]} */ entries) =>
     entries.map(([id, [, from, , text]]) => ({ id, from, text, at: new Date(Number(id.split("-")[0])) }));

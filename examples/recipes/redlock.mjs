@@ -8,11 +8,12 @@ const RAISE =
   "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end if tonumber(redis.call('GET', KEYS[2])) < tonumber(ARGV[2]) then redis.call('SET', KEYS[2], ARGV[2]) end return 1";
 const RELEASE = "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end return redis.call('DEL', KEYS[1])";
 
-/** @param {import("cachelet").AsyncClient[]} databases an odd number of them, each on a machine of its own. Each answer may take `timeout` ms. */
-export function redlock(
-  databases,
-  { ttl = 10_000, prefix = "redlock:", /** @deprecated */ patience = 500, timeout = patience } = {},
-) {
+/**
+ * @param {import("cachelet").AsyncClient[]} databases an odd number of them, each on a machine of its own. Each answer may take `timeout` ms.
+ * @param {{ ttl?: number, prefix?: string, timeout?: number, patience?: number }} [options]
+ *   `patience` is a deprecated alias of `timeout`.
+ */
+export function redlock(databases, { ttl = 10_000, prefix = "redlock:", patience = 500, timeout = patience } = {}) {
   const most = Math.floor(databases.length / 2) + 1;
   const [take, raise, release] = [TAKE, RAISE, RELEASE].map((text) =>
     databases.map((db) => db.script(text, { keys: 2 })),

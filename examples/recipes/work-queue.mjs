@@ -2,11 +2,12 @@
 // Not for jobs that must not run twice, unless they check that themselves. For delays, priorities and retries with pauses take BullMQ, which
 // runs on a database in your program, too.
 
-/** @param {import("cachelet").AsyncClient} db */
-export function workQueue(
-  db,
-  { name = "jobs", /** @deprecated */ patience = 60_000, visibilityTimeout = patience } = {},
-) {
+/**
+ * @param {import("cachelet").AsyncClient} db
+ * @param {{ name?: string, visibilityTimeout?: number, patience?: number }} [options]
+ *   `patience` is a deprecated alias of `visibilityTimeout`.
+ */
+export function workQueue(db, { name = "jobs", patience = 60_000, visibilityTimeout = patience } = {}) {
   return {
     /** Adds a job; answers its id. */
     add: (/** @type {unknown} */ job) => db.xadd(name, "*", { job: JSON.stringify(job) }),
