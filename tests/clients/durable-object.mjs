@@ -119,7 +119,7 @@ const checks = {
     same(await stub.call("SET", "plain", "1"), "OK");
     same(await stub.call("CONFIG", "GET", "appendfsync"), { appendfsync: "always" });
     same((await stub.call("INCR", "h").catch((error) => error.message)).includes("WRONGTYPE"), true);
-    same((await stub.call("BLPOP", "none", 0).catch((error) => error.message)).includes("waits"), true);
+    same((await stub.call("BLPOP", "none", 0).catch((error) => error.message)).includes("blocking commands require a session"), true);
     same(await stub.call("SAVE"), "OK");
     await db.durable();
   },
