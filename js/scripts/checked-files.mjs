@@ -5,7 +5,7 @@ import { join, sep } from "node:path";
 import { filesBelow, root } from "./shell.mjs";
 
 /** Dependencies, build output, generated code and the frozen fixtures of releases. */
-const EXCLUDED = /(?:^|\/)(?:node_modules|target|dist|generated|released)\//;
+const EXCLUDED = /(?:^|\/)(?:node_modules|target|dist|generated)\/|^tests\/released\//;
 
 /**
  * Paths relative to the project. Files that predate the linter are listed in lint-exempt.txt and left out.

@@ -27,7 +27,7 @@ const known = {
 };
 
 /** Where Debian keeps a library, in the folder of whatever processor this is. */
-export const libraryPath = (name) =>
+const libraryPath = (name) =>
   existsSync("/usr/lib") ? (readdirSync("/usr/lib").map((folder) => join("/usr/lib", folder, known[name].library)).find((path) => existsSync(path)) ?? null) : null;
 
 /**

@@ -72,6 +72,7 @@ export default {
 `;
 
 const miniflare = new Miniflare({
+  cf: false,
   compatibilityDate: "2026-04-01",
   ...(await modulesOf("objects-bench", source)),
   durableObjects: { CACHE: { className: "Cache", useSQLite: true } },

@@ -105,6 +105,7 @@ export default {
 `;
   const contents = await bundle(folder, [["durableObject", "durable-object"], ["workersKV", "workers-kv"]], body);
   const miniflare = new Miniflare({
+    cf: false,
     compatibilityDate: "2026-04-01",
     modules: [{ type: "ESModule", path: "worker.mjs", contents }],
     modulesRoot: "/",

@@ -19,5 +19,5 @@ export async function cargo([command, ...args], { cargo, env } = native) {
 export async function wasmTests(variables) {
   const runner = await bindgenTool(rust, "test-runner");
   const env = { ...wasmEnv(rust), CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_RUNNER: runner, ...variables };
-  await cargo(["test", ...WASM, "--test", "wasm"], { cargo: rust.cargo, env });
+  await cargo(["test", ...WASM, "--profile", "dev", "--test", "wasm"], { cargo: rust.cargo, env });
 }

@@ -49,8 +49,6 @@ const suites = { OPFS: conformance({ fresh, many: 300 }), "OPFS, its own": origi
 const calls = {
   suites: async () => {
     const module = await WebAssembly.compileStreaming(fetch("/cachelet.wasm"));
-    // Its format is the same everywhere, and trying it takes other browsers half a minute.
-    if ("${name}" !== "chromium") delete suites["OPFS, its own"];
     return run({ ...suites, "OPFS, a database in it": database({ fresh }, { module }) }, {}, "${name}");
   },
   open: async (name, options) => {

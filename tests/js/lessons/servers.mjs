@@ -1,19 +1,18 @@
 // The thread of redis.mjs: one redis-server at a time, in a folder of its own, with a clock that stands still until it is moved.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate as turn, setTimeout as sleep } from "node:timers/promises";
 import { workerData } from "node:worker_threads";
 import { Decoder, encodeCommand } from "../../../dist/engine/resp.js";
-import { libraryPath } from "../../../js/scripts/needs.mjs";
 import { redisProgram } from "../../../js/scripts/servers.mjs";
+import { FakeClock } from "../fake-clock.mjs";
 
 const program = redisProgram("redis-server");
-const faketime = process.env.CACHELET_LIBFAKETIME ?? libraryPath("libfaketime");
-const BEGINS = Date.UTC(2026, 0, 1, 12) / 1000;
+const BEGINS = Date.UTC(2026, 0, 1, 12);
 /** A lesson without a disk has a log all the same: it tells the effects. */
 const WITHOUT_DISK = ["--save", "", "--appendonly", "yes", "--appendfsync", "no"];
 
@@ -82,7 +81,7 @@ async function until(field, holds) {
 }
 
 async function launch() {
-  const { folder, options, environment } = server;
+  const { folder, options, clock } = server;
   server.child = spawn(
     program,
     [
@@ -96,7 +95,7 @@ async function launch() {
       join(folder, "log"),
       ...options,
     ],
-    { stdio: "ignore", env: environment },
+    { stdio: "ignore", env: clock.env },
   );
   server.gone = once(server.child, "exit");
   let isGone = false;
@@ -123,35 +122,16 @@ async function end() {
     rmSync(`/dev/shm/${name}_${server.child.pid}`, { force: true });
 }
 
-function setClock(seconds) {
-  server.now = seconds;
-  // In one step, since the server may look at any time.
-  writeFileSync(
-    join(server.folder, "clock~"),
-    `${new Date(seconds * 1000).toISOString().slice(0, 19).replace("T", " ")}\n`,
-  );
-  renameSync(join(server.folder, "clock~"), join(server.folder, "clock"));
-}
-
 const calls = {
   async start(options) {
     const folder = mkdtempSync(join(home, "lesson-"));
-    const environment = {
-      ...process.env,
-      TZ: "UTC",
-      LD_PRELOAD: faketime,
-      FAKETIME_TIMESTAMP_FILE: join(folder, "clock"),
-      FAKETIME_NO_CACHE: "1",
-      FAKETIME_DONT_FAKE_MONOTONIC: "1",
-    };
     server = {
       folder,
-      environment,
+      clock: new FakeClock(folder, BEGINS),
       options: options?.map((word) => (word === '""' ? "" : word)) ?? WITHOUT_DISK,
       hasDisk: options !== undefined,
       read: new Map(),
     };
-    setClock(BEGINS);
     await launch();
   },
 
@@ -177,8 +157,8 @@ const calls = {
 
   /** Moves the clock; the server has looked at it, and finished what it began then. */
   async pass(seconds) {
-    setClock(server.now + seconds);
-    await until("lru_clock", (clock) => Number(clock) === (server.now & 0xffffff));
+    server.clock.advance(seconds * 1000);
+    await until("lru_clock", (clock) => Number(clock) === ((server.clock.now / 1000) & 0xffffff));
     await until("rdb_bgsave_in_progress", (is) => is === "0");
     await until("aof_rewrite_in_progress", (is) => is === "0");
   },

@@ -38,13 +38,11 @@ const RULES = {
   allnear: (a, b) => isAlike(a, b) && a.items?.length === b.items?.length && a.items.every((item, i) => isNear(item, b.items[i])),
   clocks: (a, b) => withoutTimes(a) === withoutTimes(b),
   count: (a, b) => a.type === ":" && b.type === ":" && Math.abs(Number(a.head) - Number(b.head)) <= 2,
-  lag: (a, b) => withoutLag(withoutTimes(a)) === withoutLag(withoutTimes(b)),
   groups: (a, b) => withoutCounts(a) === withoutCounts(b),
   encoding: (a, b) => COMPACT.has(a.body) && COMPACT.has(b.body),
 };
 
 const withoutCounts = (frame) => frame.text.replace(/(\r\n(?:lag|consumers|entries-read)\r\n)(?::-?\d+|\$-1|_)/g, "$1");
-const withoutLag = (text) => text.replace(/(\r\n(?:lag|entries-read)\r\n)(?::-?\d+|\$-1|\*-1|_)/g, "$1");
 
 /** Without what was counted since or is an instant of today. */
 const withoutTimes = (frame) => frame.text.replace(/(\r\n(?:idle|inactive)\r\n):\d+/g, "$1").replace(/:1\d{12}\r/g, "");

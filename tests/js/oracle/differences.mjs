@@ -42,8 +42,6 @@ export const FREE = [
 /** Intentional differences from Redis 7.4; docs/differences.md lists them. */
 export const INTENDED = [
   { commands: ["object|encoding"], when: (argv) => argv.includes(AFTER_SORT), ours: /listpack/, theirs: /skiplist/, reason: "`SORT` does not convert a small sorted set from `listpack` to `skiplist`" },
-  { commands: ["xinfo|groups", "xinfo|stream"], rule: "lag", reason: "consumer group lag follows the corrected calculation of Redis 7.4.2" },
-  { commands: ["xread"], when: (argv) => argv.includes("+"), ours: /^([*%]\d|[*]-1|_)/, theirs: /^([*]-1|_|-ERR the stream last element ID is 0-0)\r/, reason: "the `+` ID returns the last remaining entry after newer ones are deleted, as in later Redis versions" },
   { commands: ["blpop", "brpop", "blmove", "brpoplpush", "blmpop", "bzpopmin", "bzpopmax", "bzmpop"], when: (argv) => !/^b/i.test(argv[0]), ours: /^/, theirs: null, parts: true, reason: "blocked clients also wake up when a list or sorted set replaces a value of another type" },
   { commands: ["sort", "sort_ro"], ours: /^/, theirs: /^-ERR One or more scores can't be converted/, parts: true, reason: "Redis can reject valid scores because of a stale `errno`, and Cachelet does not" },
   { commands: ["lset"], ours: /^-ERR index out of range/, theirs: /^[+]OK/, parts: true, reason: "an index that exceeds 32 bits is out of range instead of being truncated" },
