@@ -336,6 +336,11 @@ impl Machine {
         self.heap.new_native(native).unwrap_or_else(|_| self.exhausted())
     }
 
+    /// The metatable that all strings share. It cannot be reached from the globals.
+    pub fn string_metatable(&self) -> Value {
+        Value::table(self.string_meta)
+    }
+
     /// Makes a table read-only for scripts, and all tables and metatables that can be reached from it.
     pub fn protect(&mut self, table: Value) {
         let mut open = vec![table];

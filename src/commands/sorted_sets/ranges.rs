@@ -135,13 +135,8 @@ fn range(ctx: &mut Context, args: Args, form: Form) -> Handled {
     let range = set.map(|set| {
         let mut span = bounds.span(set, reverse);
         if by != By::Rank {
-            // A negative offset is past everything in the small form, and counts from the end in the large one. A negative count is
-            // no limit.
-            let from_end = || match set.encoding() {
-                "skiplist" => span.count.checked_sub(usize::try_from(limit.0.unsigned_abs()).unwrap_or(usize::MAX)),
-                _ => None,
-            };
-            let skipped = usize::try_from(limit.0).ok().or_else(from_end).unwrap_or(usize::MAX).min(span.count);
+            // A negative offset selects nothing. A negative count means no limit.
+            let skipped = usize::try_from(limit.0).unwrap_or(usize::MAX).min(span.count);
             span = Span { start: span.start + skipped, count: span.count - skipped };
             span.count = span.count.min(usize::try_from(limit.1).unwrap_or(usize::MAX));
         }

@@ -70,6 +70,7 @@ pub(super) fn open(machine: &mut Machine) {
     machine.set_field(globals, b"redis", redis);
     machine.refuse_unknown(globals);
     machine.protect(globals);
+    machine.protect(machine.string_metatable());
 }
 
 /// An error that a function raises.
