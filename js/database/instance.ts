@@ -252,6 +252,7 @@ export class Instance {
       this.lastTick = now;
       // A timer so late does not come any more: its request is over, or a test had put its own timers in place of the platform's.
       if (now > this.#timerAt + LATE) this.#timerAt = Infinity;
+      this.isFollowed = false;
       // There is nothing to keep house of yet; only when there will be.
       if (isFirst) this.#schedule(this.door.nextTick());
       else this.tick();

@@ -59,6 +59,15 @@ const suite = (test) => {
     }
   });
 
+  test("active expiry resumes after fake timers that started at 0", async (t) => {
+    const db = openSync();
+    await faked(0, () => db.set("x", "1"));
+    db.get("missing");
+    db.set("a", "1", { px: 30 });
+    await t.until(() => db.instance.stats().keys === 1, "the expired key was not deleted");
+    await db.close();
+  });
+
   test("what was written while they were replaced is kept, and what is written afterwards", async (t) => {
     for (const now of [0, Date.now(), Date.now() + 1e10]) {
       const storage = folder();
