@@ -144,6 +144,10 @@ for (const [name, runner] of [
         async (ask) => {
           await ask("SET", "old", "1");
           assert.equal(await ask("BGREWRITEAOF"), "Background append only file rewriting started");
+          // Otherwise the snapshot could include the next writes, and leave no log to corrupt.
+          await until("the rewrite is done", async () =>
+            /aof_rewrite_in_progress:0/.test(await ask("INFO", "persistence")),
+          );
           await ask("SET", "a", "1", "PX", "100000");
           await ask(
             "FUNCTION",

@@ -59,6 +59,9 @@ pub struct FileReader {
     /// The string that was read last, and whether it is the key of the value that is being read.
     word: Vec<u8>,
     in_value: bool,
+    /// Bytes passed to the parser, counting each retry of an incomplete value.
+    #[cfg(test)]
+    pub(super) parsed: usize,
 }
 
 impl FileReader {
@@ -93,6 +96,10 @@ impl FileReader {
             // A value is made beside its bytes, and may take another form.
             if !is_room_for(2 * pending.len()) {
                 return Err(Damage::new(self.offset, Kind::NoMemory));
+            }
+            #[cfg(test)]
+            {
+                self.parsed += pending.len();
             }
             let (done, ended) = self.items(&pending, last, space)?;
             pending.drain(..done);

@@ -459,10 +459,10 @@ fn a_value_in_many_pieces_is_not_begun_too_often() {
     writer.length(200_000);
     (0..200_000).for_each(|number| writer.number(number));
     let file = File::new(10).key("big", &[&[types::SET][..], writer.bytes()].concat()).sealed();
-    let started = std::time::Instant::now();
+    let mut reader = FileReader::new(false);
     let mut space = empty();
-    read_into(&mut space, &file, 500).expect("a sound file");
+    feed(&mut space, &mut reader, &file, 500).expect("a sound file");
     assert_eq!(space.keys(0).peek(b"big").expect("a key").value().len(), 200_000);
-    // About 1,800 pieces: begun anew with each it would take minutes.
-    assert!(started.elapsed().as_secs() < 20);
+    // Starting over with each of the 1,800 pieces would parse the file about 900 times.
+    assert!((file.len()..5 * file.len()).contains(&reader.parsed), "parsed {} bytes", reader.parsed);
 }
