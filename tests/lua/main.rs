@@ -9,10 +9,13 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 /// Lines that may differ: what the real one's contains, and why.
-const DIFFERENCES: &[(&str, &str)] = &[(
-    "error(p",
-    "Redis' pcall asks the metamethods of an error for its field `err`; here the table itself is looked at.",
-)];
+const DIFFERENCES: &[(&str, &str)] = &[
+    ("nesting of [[...]] is deprecated", "lua5.1 rejects [[ in a long string, but Redis accepts it"),
+    (
+        "error(p",
+        "Redis' pcall asks the metamethods of an error for its field `err`; here the table itself is looked at.",
+    ),
+];
 
 const PRELUDE: &str = include_str!("prelude.lua");
 

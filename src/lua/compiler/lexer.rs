@@ -395,15 +395,6 @@ impl<'a> Lexer<'a> {
                     let what: &[u8] = if comment { b"unfinished long comment" } else { b"unfinished long string" };
                     return self.error(what, Some(Token::Eof));
                 }
-                Some(b'[') => {
-                    self.save();
-                    if self.bracket_level() == level {
-                        self.save();
-                        if level == 0 {
-                            return self.error(b"nesting of [[...]] is deprecated", Some(Token::Char(b'[')));
-                        }
-                    }
-                }
                 Some(b']') => {
                     self.save();
                     if self.bracket_level() == level {
