@@ -18,7 +18,7 @@ Pass redis.conf parameters as options, for example --port 7000 --maxmemory 100mb
   --workers 4                    Run a cluster with one thread per node, on consecutive ports. Use a cluster client
   --cluster-replicas 1           Replicas per master, with --workers
   --requirepass secret           Password for clients
-  --appendonly yes               Persist data with an append-only log. Use --save 60 1 for snapshots only
+  --appendonly yes               Persist data with an append-only log. For snapshots only: --appendonly no --save 60 1
   --storage directory            Persist data in this directory instead of cachelet-data
   --recover salvage              Load the intact part of corrupt storage instead of refusing to start
   --http-port 8787               Port for REST, WebSocket, the console and /metrics (default: 8787), "any" or "none"

@@ -51,5 +51,5 @@ export async function install(packages, { why, takes }) {
   say("fetching apt's package lists (under a minute)");
   await run_(["update", "-q"]);
   if (await run_(installing)) return;
-  throw new Advice(`apt-get could not install ${packages.join(" ")}.\n  Its message stands above. Run it by hand:\n    ${command}\n  and start again.`);
+  throw new Advice(`apt-get could not install ${packages.join(" ")}.\n  See its message above. Run it manually:\n    ${command}\n  and start again.`);
 }

@@ -108,7 +108,7 @@ async function compiled(title, manifest, folder, features, files) {
   if (onCi) args.push("--locked");
   const compile = () => run(rust.cargo, args, { env: wasmEnv(rust) });
   if (!(await withProgress(`compiling ${title} with Rust ${rust.version} (one to three minutes)`, compile))) {
-    throw new Advice("the engine did not compile; the compiler's message stands above.");
+    throw new Advice("the engine did not compile; see the compiler's message above.");
   }
 
   const { name } = readCrate();
@@ -132,7 +132,7 @@ async function compiled(title, manifest, folder, features, files) {
 async function optimise(wasm, flags) {
   const tool = find("wasm-opt");
   if (!tool) throw new Advice("wasm-pack.toml enables wasm-opt, and there is none in PATH.\n  apt-get install binaryen, or set enabled = false in [wasm-opt].");
-  if (!(await run(tool, [...flags, wasm, "-o", `${wasm}.opt`]))) throw new Advice("wasm-opt failed; its message stands above.");
+  if (!(await run(tool, [...flags, wasm, "-o", `${wasm}.opt`]))) throw new Advice("wasm-opt failed; see its message above.");
   return `${wasm}.opt`;
 }
 
@@ -165,9 +165,9 @@ async function buildFacade() {
     outputs.push(join(dist, file));
   }
   if (typescript.length > 0) {
-    say("compiling the facade (seconds)");
+    say("compiling TypeScript");
     const tsc = join(root, "node_modules/typescript/bin/tsc");
-    if (!(await run(process.execPath, [tsc, "--project", root]))) throw new Advice("the facade did not compile; the compiler's message stands above.");
+    if (!(await run(process.execPath, [tsc, "--project", root]))) throw new Advice("the TypeScript code did not compile; see the compiler's message above.");
     for (const file of typescript) {
       const base = join(dist, file.slice(0, -".ts".length));
       outputs.push(`${base}.js`, `${base}.d.ts`);
@@ -196,7 +196,7 @@ async function buildPackage() {
 
 /** Print the size beside its budget, and hold it. */
 function checkSize(manifest, quiet) {
-  if (isQuick) return say("the engine is a quick build: not for use, nor for measurements");
+  if (isQuick) return say("this is a quick build: do not use it in production or for benchmarks");
   for (const [name, budget] of [["cachelet.wasm", manifest.size["gzip-budget"]], ["slim.wasm", manifest.slim["gzip-budget"]]]) holdSize(join(root, manifest.build["out-dir"], name), budget, quiet);
 }
 

@@ -47,7 +47,7 @@ export async function fuzz(native, host, seconds, names = targets) {
     if (held) say(`fuzz target ${name}: ${runs} runs in ${seconds} s, nothing found`);
     else process.stdout.write(output);
     done[held ? "passed" : "failed"]++;
-    if (!held) say(`fuzz target ${name} found something: its last lines stand above, its input in ${artifacts}`);
+    if (!held) say(`fuzz target ${name} failed; see its output above. The input is in ${artifacts}`);
   }
   return done;
 }

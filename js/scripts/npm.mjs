@@ -20,6 +20,6 @@ export async function dependencies() {
     stdio: ["ignore", "ignore", "inherit"],
     shell: process.platform === "win32",
   });
-  if (!done) throw new Advice("npm ci failed; its message stands above.\n  It needs the npm registry, and package-lock.json in step with package.json (npm install writes it).");
+  if (!done) throw new Advice("npm ci failed; see its message above.\n  It needs the npm registry, and package-lock.json in sync with package.json (npm install writes it).");
   noteInstalled();
 }

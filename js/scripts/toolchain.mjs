@@ -67,7 +67,7 @@ export async function nativeRust(rust) {
   const ours = [...installedRusts(null)].find(isRustups);
   if (rustup && ours && !noInstall) {
     const command = ["component", "add", "clippy", "rustfmt", "--toolchain", basename(ours.home)];
-    say(`adding clippy and rustfmt for the tests: rustup ${command.join(" ")} (seconds; given up after two minutes)`);
+    say(`adding clippy and rustfmt for the tests: rustup ${command.join(" ")}`);
     if ((await run(rustup, command, { stdio: "ignore", timeout: 120_000 })) && isComplete(dirname(ours.rustc))) {
       return { cargo: ours.cargo, env: cleanEnv(ours), clippy: true, rustfmt: true };
     }
@@ -126,10 +126,10 @@ async function addRustupTarget(rusts) {
   if (!rustup || !ours) return null;
   const command = ["target", "add", target, "--toolchain", basename(ours.home)];
   if (noInstall) {
-    say(`rust ${ours.version} has no ${target}, and CACHELET_NO_INSTALL is set. Where rustup can download, this is all it takes:\n    rustup ${command.join(" ")}`);
+    say(`rust ${ours.version} has no ${target}, and CACHELET_NO_INSTALL is set. Run:\n    rustup ${command.join(" ")}`);
     return null;
   }
-  say(`adding ${target} to rustup's Rust ${ours.version}: rustup ${command.join(" ")} (seconds; given up after two minutes)`);
+  say(`adding ${target} to rustup's Rust ${ours.version}: rustup ${command.join(" ")}`);
   const added = await run(rustup, command, { timeout: 120_000 });
   if (added && hasTarget(ours)) return ours;
   say("rustup could not add the target; trying conda-forge");
