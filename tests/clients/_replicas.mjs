@@ -122,15 +122,20 @@ const data = declarations.filter((command) => isData(command) || /^(flushdb|flus
 
 /**
  * Commands on data that begin with a seed: those of 7.4, or with `newer` all that there are here. Without `timedFields` no field of a
- * hash gets an expiry: 7.4.1 does not tell its replicas of all that it does to those.
+ * hash gets an expiry: 7.4.1 does not tell its replicas of all that it does to those. `plainNumbers` leaves out
+ * hexadecimal and padded numbers, which Redis 7.4 accepts as scores and Valkey 9 rejects.
  */
-export function writer(seed, { newer = false, timedFields = true } = {}) {
+export function writer(seed, { newer = false, timedFields = true, plainNumbers = false } = {}) {
   const mine = data.filter(({ name }) => (newer || known.has(name)) && (timedFields || !/^hp?expire/.test(name)));
   const generator = new Generator(
     new Map(mine.map((command) => [command.name, newer ? tokensOf(command.arguments) : known.get(command.name)])),
   );
   generator.reseed(seed);
-  return generator;
+  const command = () => {
+    const next = generator.command();
+    return plainNumbers && next.argv.some((arg) => /^\(?(?:0x| \d)/.test(arg)) ? command() : next;
+  };
+  return { chance: generator.chance, command };
 }
 
 /** Sends `count` commands, some of them in transactions, and now and then to another database. */

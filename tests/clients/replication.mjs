@@ -223,7 +223,7 @@ test("Valkey follows, and is followed", async () => {
   const { redis: other } = served(valkey);
   const chain = [await cachelet(), await other(), await cachelet()];
   for (let at = 1; at < chain.length; at++) await follow(chain[at], chain[at - 1]);
-  await writeTo(chain[0], seed + 130, 1000, { timedFields: false });
+  await writeTo(chain[0], seed + 130, 1000, { timedFields: false, plainNumbers: true });
   await settled(...chain);
 });
 

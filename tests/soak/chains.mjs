@@ -24,8 +24,11 @@ let seed = Number(process.env.CACHELET_SEED ?? 1);
 for (const order of [...pairs, ...longer(pairs)].filter((chain) => chain.includes(ours))) {
   test(order.map(({ name }) => name).join(" > "), async () => {
     const chain = await Promise.all(order.map(({ start }) => start("--repl-backlog-size", 16_384)));
+    const plainNumbers = order.some(({ name }) => name === "Valkey");
     const writeSome = () =>
-      Promise.all([seed++, seed++].map((from) => write(chain[0], writer(from, { timedFields: false }), 500)));
+      Promise.all(
+        [seed++, seed++].map((from) => write(chain[0], writer(from, { timedFields: false, plainNumbers }), 500)),
+      );
     const cut = () => Promise.all(chain.slice(0, -1).map((server) => server.call("CLIENT", "KILL", "TYPE", "replica")));
     await writeSome();
     for (let at = 1; at < chain.length; at++) await follow(chain[at], chain[at - 1]);
