@@ -138,25 +138,42 @@ export function writer(seed, { newer = false, timedFields = true, plainNumbers =
   return { chance: generator.chance, command };
 }
 
-/** Sends `count` commands, some of them in transactions, and now and then to another database. */
-export async function write(server, generator, count) {
-  const link = await Link.open(server.port);
+/** Redis does not replicate a BITFIELD whose writes all fail, even if it extended the string. */
+const mayNotReplicate = (server, { name, argv }) =>
+  server.kind === "redis" && name === "bitfield" && argv.some((arg) => /^fail$/i.test(arg));
+
+const BATCH_SIZE = 50;
+
+/** Sends one pipeline of commands, some of them in transactions, and sometimes selects another database. */
+function writeBatch(server, link, generator) {
   const { chance } = generator;
-  for (let sent = 0; sent < count;) {
-    const replies = [];
-    const send = (argv) => replies.push(link.ask(...argv.map((arg) => Buffer.from(arg, "latin1"))));
-    for (let i = 0; i < 50; i++, sent++) {
-      const inside = chance.percent(10);
-      if (chance.percent(2)) send(["SELECT", String(chance.below(3))]);
-      if (inside) send(["MULTI"]);
-      for (let n = inside ? chance.below(5) : 1; n > 0; n--) {
-        const { name, argv } = generator.command();
-        // All of the data seldom goes. What a range by member takes is not defined where scores differ.
-        if ((!name.startsWith("flush") || chance.percent(5)) && !hasMixedScores(argv)) send(argv);
-      }
-      if (inside) send(["EXEC"]);
+  const replies = [];
+  const send = (argv) => replies.push(link.ask(...argv.map((arg) => Buffer.from(arg, "latin1"))));
+  for (let i = 0; i < BATCH_SIZE; i++) {
+    const inside = chance.percent(10);
+    if (chance.percent(2)) send(["SELECT", String(chance.below(3))]);
+    if (inside) send(["MULTI"]);
+    for (let n = inside ? chance.below(5) : 1; n > 0; n--) {
+      const command = generator.command();
+      if (command.name.startsWith("flush") && !chance.percent(5)) continue;
+      // Lexicographic ranges are unspecified when scores differ.
+      if (!hasMixedScores(command.argv) && !mayNotReplicate(server, command)) send(command.argv);
     }
-    await Promise.all(replies);
+    if (inside) send(["EXEC"]);
   }
-  link.close();
+  return Promise.all(replies);
+}
+
+/**
+ * Sends `count` commands from each generator (one or an array), each on its own connection. The connections take turns,
+ * so the seeds determine the order of the commands.
+ */
+export async function write(server, generators, count) {
+  const clients = await Promise.all(
+    [generators].flat().map(async (generator) => ({ generator, link: await Link.open(server.port) })),
+  );
+  for (let sent = 0; sent < count; sent += BATCH_SIZE) {
+    for (const { link, generator } of clients) await writeBatch(server, link, generator);
+  }
+  for (const { link } of clients) link.close();
 }

@@ -15,9 +15,9 @@ const old = await referenceServer("redis70");
 const { redis, cachelet } = served();
 const seed = Number(process.env.CACHELET_SEED ?? 1);
 
-/** Two clients write at once. */
+/** Two clients write in turns. */
 const writeTo = (server, from, count = 1000, options) =>
-  Promise.all([write(server, writer(from, options), count), write(server, writer(from + 1, options), count)]);
+  write(server, [writer(from, options), writer(from + 1, options)], count);
 
 test("a database follows a redis-server: what is there, and what follows", async () => {
   const master = await redis();

@@ -26,8 +26,10 @@ for (const order of [...pairs, ...longer(pairs)].filter((chain) => chain.include
     const chain = await Promise.all(order.map(({ start }) => start("--repl-backlog-size", 16_384)));
     const plainNumbers = order.some(({ name }) => name === "Valkey");
     const writeSome = () =>
-      Promise.all(
-        [seed++, seed++].map((from) => write(chain[0], writer(from, { timedFields: false, plainNumbers }), 500)),
+      write(
+        chain[0],
+        [seed++, seed++].map((from) => writer(from, { timedFields: false, plainNumbers })),
+        500,
       );
     const cut = () => Promise.all(chain.slice(0, -1).map((server) => server.call("CLIENT", "KILL", "TYPE", "replica")));
     await writeSome();
