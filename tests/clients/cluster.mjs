@@ -193,6 +193,9 @@ describe("a cluster of both kinds", () => {
     const again = await node(cachelet, before.dir, "--appendonly", "yes");
     await isUp(again);
     assert.match(await c.call("INFO", "stats"), /sync_full:1\r\nsync_partial_ok:1\r\n/);
+    for (const server of nodes) {
+      await until("the node knows the replica", async () => (await server.call("CLUSTER", "NODES")).includes(again.id));
+    }
     await again.stop();
     for (const server of nodes) await server.call("CLUSTER", "FORGET", again.id);
   });
@@ -227,6 +230,13 @@ describe("a cluster of both kinds", () => {
       await isServed(replica);
     }
     await agree(all.filter((server) => !server.isGone));
+    // While ioredis is reconnecting, it rejects a command that it sent to a dead node instead of retrying it.
+    const { client } = counters;
+    await until("ioredis routes to the new masters", async () => {
+      await new Promise((resolve) => client.refreshSlotsCache(resolve));
+      const masters = new Set(client.slots.map(([address]) => address));
+      return client.status === "ready" && replicas.every(({ address }) => masters.has(address));
+    });
     await counters.check();
     await counters.write(500);
     await counters.check();

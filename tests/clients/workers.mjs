@@ -108,11 +108,15 @@ test("a worker that dies comes back with what it stored", async () => {
   const raw = await Raw.open(server.port);
   raw.send("DEBUG PANIC\r\n");
   await raw.closed;
+  await until("it is there again", () => /worker 1 died[^]*worker 1 restarted/.test(server.output()));
+  // ioredis can reject commands with "Connection is closed" while it reconnects.
+  await until("the client has reconnected", async () =>
+    (await Promise.allSettled(names.map((name) => io.get(name)))).every(({ status }) => status === "fulfilled"),
+  );
   assert.deepEqual(
     await Promise.all(names.map((name) => io.incr(name))),
     names.map(() => 2),
   );
-  await until("it is there again", () => /worker 1 died[^]*worker 1 restarted/.test(server.output()));
   assert.equal(await server.stop(), 0);
 });
 
