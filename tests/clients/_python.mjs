@@ -2,7 +2,8 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { ask, cacheDir, findAll } from "../../js/scripts/shell.mjs";
+import { locate } from "../../js/scripts/needs.mjs";
+import { cacheDir } from "../../js/scripts/shell.mjs";
 import { root, startServer } from "./_server.mjs";
 
 /** The folder `name` of the cache with these wheels in it, lines of a requirements file with their hashes. */
@@ -41,7 +42,7 @@ function library(python, name, wheels) {
 
 /** A Python with these wheels: the program, and the environment that it is run in. */
 export function pythonWith({ name, wheels }) {
-  const python = findAll("python3", ["/usr/bin"]).find((path) => ask(path, ["-m", "pip", "--version"]) !== null);
+  const python = locate("python");
   if (!python) throw new Error("Python with pip is not installed (Debian: apt-get install python3-pip)");
   return { python, env: { ...process.env, PYTHONPATH: library(python, name, wheels), PYTHONDONTWRITEBYTECODE: "1" } };
 }

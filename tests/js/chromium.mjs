@@ -1,10 +1,10 @@
 // Chromium for tests: without a sandbox when run as root, and without calls home, because it may have no internet.
 import { spawn } from "node:child_process";
 import { chromium } from "playwright-core";
-import { find } from "../../js/scripts/shell.mjs";
+import { locate } from "../../js/scripts/needs.mjs";
 import { ending } from "./pages.mjs";
 
-const executablePath = process.env.CACHELET_CHROMIUM ?? find("chromium", "chromium-browser", "google-chrome");
+const executablePath = locate("chromium");
 if (!executablePath) throw new Error("Chromium is not installed (Debian: apt-get install chromium)");
 const quiet = ["quic", "background-networking", "component-update", "sync"].map((name) => `--disable-${name}`);
 
