@@ -74,6 +74,13 @@ export interface Store {
   /** An object's bytes, `undefined` where there is none. */
   get(name: string): Awaitable<Uint8Array | undefined>;
 
+  /**
+   * Copies an object's bytes from `offset` on into `target`. Returns the number of bytes copied, which is less than
+   * `target.length` only at the end of the object, or `undefined` if the object does not exist. Without this method,
+   * recovery holds each object in memory whole, so implement it if the store appends.
+   */
+  read?(name: string, offset: number, target: Uint8Array): Awaitable<number | undefined>;
+
   /** The names that start with `prefix`, sorted. */
   list(prefix: string): Awaitable<string[]>;
 
