@@ -22,7 +22,7 @@ crate::commands! {
     }
     /// Estimates the number of distinct elements in the union of HyperLogLogs.
     "pfcount" {
-        since "2.8.9", cost "O(1) with a small constant, O(N) with a large one for N keys", flags [READONLY],
+        since "2.8.9", cost "O(1) with a small constant, O(N) with a large one for N keys", flags [READONLY MAY_REPLICATE],
         args "key@RW.access...",
         reply "int",
         run pfcount,

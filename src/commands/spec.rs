@@ -78,7 +78,14 @@ pub mod marks {
     /// It reads or changes what its connection keeps for the commands to come.
     pub const STATE: u16 = 1 << 10;
 
-    /// Their names for what is generated.
+    /// It runs the script whose source is its first argument.
+    pub const RUNS_SOURCE: u16 = 1 << 11;
+    /// It runs the cached script whose SHA-1 hash is its first argument.
+    pub const RUNS_SHA: u16 = 1 << 12;
+    /// It runs the function whose name is its first argument.
+    pub const RUNS_FUNCTION: u16 = 1 << 13;
+
+    /// The names of the marks that code generation reads.
     pub const NAMES: &[(u16, &str)] = &[
         (STATE, "state"),
         (GATHERS, "gathers"),
@@ -169,6 +176,11 @@ impl Spec {
     #[inline]
     pub fn is_marked(&self, marks: u16) -> bool {
         self.marks & marks != 0
+    }
+
+    /// Whether it runs a script or a function.
+    pub fn runs_script(&self) -> bool {
+        self.marks & (marks::RUNS_SOURCE | marks::RUNS_SHA | marks::RUNS_FUNCTION) != 0
     }
 
     /// Whether the argument at `at` must never be shown or kept. js/secrets.ts reads the same declaration.

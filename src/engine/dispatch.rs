@@ -120,7 +120,7 @@ impl Engine {
             self.command_stats[command.index as usize].rejected += admitted.is_err() as u64;
             admitted.map(|()| command)
         });
-        if self.pause.is_some() && admitted.as_ref().is_ok_and(|&command| self.holds_back(id, command)) {
+        if self.pause.is_some() && admitted.as_ref().is_ok_and(|&command| self.holds_back(id, command, args)) {
             return false;
         }
         if self.is_held && admitted.as_ref().is_ok_and(|&command| self.waits_for_script(id, command)) {
@@ -311,10 +311,10 @@ impl Engine {
         }
         self.check_memory(id, command, args)?;
         if self.persist.refuses() {
-            self.check_store(command.spec)?;
+            self.check_store(command.spec, self.request_flags(id, command, args))?;
         }
         if self.replication.guards {
-            self.check_role(id, command)?;
+            self.check_role(self.request_flags(id, command, args))?;
         }
         let session = self.session(id).expect("the caller is open");
         if session.only_listens() {
@@ -331,7 +331,7 @@ impl Engine {
         if self.is_held {
             self.check_busy(id, command)?;
         }
-        if session.monitor && command.spec.flags & (flags::WRITE | flags::READONLY | flags::MAY_REPLICATE) != 0 {
+        if session.monitor && (command.spec.has(flags::READONLY) || self.request_flags(id, command, args).may_write()) {
             return Err(Fault::Text("ERR Replica can't interact with the keyspace"));
         }
         Ok(())

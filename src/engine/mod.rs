@@ -20,6 +20,7 @@ mod import;
 mod info;
 mod latency;
 mod links;
+mod may_write;
 mod memory;
 mod modules;
 mod monitor;

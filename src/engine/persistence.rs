@@ -2,8 +2,9 @@
 
 use super::dispatch::OnWait;
 use super::effects::{LOG, REPLICAS};
+use super::may_write::RequestFlags;
 use super::{Call, Engine, PowerHandler, Session, SessionId};
-use crate::commands::spec::{flags, Spec};
+use crate::commands::spec::Spec;
 use crate::commands::{left_out, Handled, Outcome, TimeoutReply, Wait};
 use crate::keyspace::Keyspace;
 use crate::persist::{
@@ -206,9 +207,9 @@ impl Engine {
 
     /// Why a command is refused while the store fails.
     #[inline]
-    pub(super) fn check_store(&self, spec: &Spec) -> Result<(), Fault> {
+    pub(super) fn check_store(&self, spec: &Spec, request: RequestFlags) -> Result<(), Fault> {
         match self.persist.refusal() {
-            Some(fault) if spec.has(flags::WRITE) || spec.name == "ping" => Err(fault),
+            Some(fault) if request.writes() || spec.name == "ping" => Err(fault),
             _ => Ok(()),
         }
     }

@@ -1,9 +1,9 @@
 //! What every session is held to: how much it may leave unread or unsent, how long it may be idle, how many there
 //! may be, and pauses. Clients in this program are exempt: they have no connection that could be cut.
 
-use crate::commands::spec::flags;
 use crate::engine::table::Command;
 use crate::engine::{Engine, Session, SessionId};
+use crate::resp::Args;
 
 /// Milliseconds between two walks over all sessions.
 const WALK_EVERY: i64 = 1000;
@@ -89,19 +89,15 @@ impl Engine {
 
     /// Whether a pause holds this command back.
     #[cold]
-    pub(crate) fn holds_back(&mut self, id: SessionId, command: Command) -> bool {
+    pub(crate) fn holds_back(&mut self, id: SessionId, command: Command, args: Args) -> bool {
         let Some(pause) = self.pause else { return false };
         if self.keyspace.now() >= pause.until {
             self.unpause();
             return false;
         }
+        let applies = pause.all || self.request_flags(id, command, args).may_write();
         let Some(session) = self.session_mut(id) else { return false };
-        let changes = |command: &Command| command.spec.flags & (flags::WRITE | flags::MAY_REPLICATE) != 0;
-        let queued = session.transaction.as_ref().filter(|_| command.spec.name == "exec");
-        let held = !session.internal
-            && (pause.all
-                || changes(&command)
-                || queued.is_some_and(|transaction| transaction.queue.iter().any(|(command, _)| changes(command))));
+        let held = applies && !session.internal;
         session.paused = held;
         held
     }

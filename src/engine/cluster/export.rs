@@ -29,7 +29,6 @@
 use super::gate::CROSS_SLOT;
 use crate::bytes::{key_slot, SlotSet};
 use crate::cluster::{flag, SlotMap, ME};
-use crate::commands::spec::flags;
 use crate::engine::dispatch::OnWait;
 use crate::engine::{Command, Engine, SessionId};
 use crate::keyspace::{ExportId, Next, SEGMENTS};
@@ -159,7 +158,7 @@ impl Engine {
         self.keyspace.end_export(id);
     }
 
-    /// Has commands with keys of these slots wait, or go on. So do writes that name no key.
+    /// Has commands with keys of these slots wait, or go on. So do writes that name no key, and scripts that may write.
     pub fn hold_slots(&mut self, slots: &SlotSet, holds: bool) {
         self.set_held(slots, holds);
         self.finish();
@@ -195,23 +194,9 @@ impl Engine {
     /// Whether a command waits because its slot is held.
     pub(in crate::engine) fn waits_for_slots(&mut self, id: SessionId, command: Command, args: Args) -> bool {
         let Some(held) = self.handover.held.as_ref().filter(|_| super::IS_HERE) else { return false };
-        let touches = |command: &Command, args: Args| {
-            let (mut any, mut found) = (false, false);
-            command.spec.visit_keys(args, &mut |at, _| {
-                any = true;
-                found |= held.has(key_slot(args.at(at)));
-            });
-            let writes = command.spec.has(flags::WRITE) || command.spec.has(flags::MAY_REPLICATE);
-            found || !any && writes && !command.spec.has(flags::PUBSUB)
-        };
-        let transaction = self.session(id).and_then(|session| session.transaction.as_ref());
-        let waits = match transaction {
-            Some(transaction) if command.spec.name == "exec" => {
-                transaction.queue.iter().any(|(command, args)| touches(command, args.args()))
-            }
-            Some(_) => false,
-            None => touches(&command, args),
-        };
+        let in_transaction = self.session(id).is_some_and(|session| session.transaction.is_some());
+        let runs_now = !in_transaction || command.spec.name == "exec";
+        let waits = runs_now && self.may_write_key(id, command, args, true, &|key| held.has(key_slot(key)));
         if let Some(session) = self.session_mut(id) {
             session.paused |= waits;
         }

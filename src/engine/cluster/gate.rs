@@ -77,6 +77,7 @@ fn route(
     keyspace: &mut Keyspace,
     requests: &[(&Spec, Args)],
     said: Said,
+    writes: bool,
 ) -> Result<Option<u16>, Fault> {
     let mut keys = Keys::default();
     for (spec, args) in requests {
@@ -93,7 +94,7 @@ fn route(
     }
     let Some(slot) = keys.slot else { return Ok(None) };
     let some = |flag: u32| requests.iter().any(|(spec, _)| spec.has(flag));
-    let (writes, is_of_channels) = (some(flags::WRITE), requests.iter().any(|(spec, _)| is_of_channels(spec)));
+    let is_of_channels = requests.iter().any(|(spec, _)| is_of_channels(spec));
     if !cluster.is_ok() {
         match (is_of_channels, cluster.settings.reads_when_down) {
             (true, _) if !cluster.settings.shard_channels_when_down => return Err(DOWN),
@@ -118,8 +119,7 @@ fn route(
         || cluster.me().is(flag::REPLICA)
             && cluster.me().master == owner.key
             && (said.read_only || is_of_channels)
-            && !writes
-            && (is_of_channels || !some(flags::MAY_REPLICATE));
+            && !writes;
     if serves {
         Ok(Some(slot))
     } else {
@@ -146,6 +146,7 @@ impl Engine {
     /// Sends a command away whose keys are elsewhere.
     pub(in crate::engine) fn check_slots(&mut self, id: SessionId, command: Command, args: Args) -> Result<(), Fault> {
         let Some(cluster) = self.cluster.as_deref().filter(|_| super::IS_HERE) else { return Ok(()) };
+        let writes = self.request_flags(id, command, args).writes();
         let Some(session) = self.sessions.get_mut(id as usize).and_then(Option::as_deref_mut) else { return Ok(()) };
         let said = session.said;
         let (is_exec, is_inside) = (command.spec.name == "exec", session.transaction.is_some());
@@ -156,9 +157,11 @@ impl Engine {
             Some(transaction) => {
                 let queue: Vec<_> =
                     transaction.queue.iter().map(|(command, args)| (command.spec, args.args())).collect();
-                route(cluster, &mut self.keyspace, &queue, said)
+                route(cluster, &mut self.keyspace, &queue, said, writes)
             }
-            None if command.spec.visits_keys() => route(cluster, &mut self.keyspace, &[(command.spec, args)], said),
+            None if command.spec.visits_keys() => {
+                route(cluster, &mut self.keyspace, &[(command.spec, args)], said, writes)
+            }
             None => Ok(None),
         }
         .map(|_| ())
@@ -172,12 +175,14 @@ impl Engine {
         args: Args,
         slot: &mut Option<u16>,
         crosses: bool,
+        is_read_only: bool,
     ) -> Result<(), Fault> {
         let Some(cluster) = self.cluster.as_deref().filter(|_| super::IS_HERE) else { return Ok(()) };
         let said =
             self.sessions.get(id as usize).and_then(Option::as_deref).map_or(Said::default(), |session| session.said);
         let said = Said { asking: said.asked, ..said };
-        let found = route(cluster, &mut self.keyspace, &[(spec, args)], said).map_err(|fault| match fault {
+        let writes = spec.has(flags::WRITE);
+        let found = route(cluster, &mut self.keyspace, &[(spec, args)], said, writes).map_err(|fault| match fault {
             CROSS_SLOT => {
                 let name = spec.name;
                 Fault::made(format!(
@@ -191,7 +196,8 @@ impl Engine {
             }
             _ => Fault::Text("ERR Script attempted to access a non local key in a cluster node"),
         })?;
-        if found.is_some_and(|found| self.holds_slot(found)) {
+        // A script that may write can only have started before the slot was held, and the export waits for it.
+        if is_read_only && found.is_some_and(|found| self.holds_slot(found)) {
             return Err(super::export::HELD);
         }
         if let Some(found) = found.filter(|_| !crosses) {

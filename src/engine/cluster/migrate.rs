@@ -8,7 +8,6 @@
 //! which cannot wait, is sent once more after the last reply.
 
 use crate::bytes::number::parse_i64;
-use crate::commands::spec::flags;
 use crate::commands::{Handled, Outcome, TimeoutReply, Wait};
 use crate::engine::blocking::KeptArgs;
 use crate::engine::dispatch::OnWait;
@@ -165,23 +164,9 @@ impl Engine {
 
     /// Whether a command would write a key that is on its way, and so waits.
     pub(in crate::engine) fn waits_for_migration(&mut self, id: SessionId, command: Command, args: Args) -> bool {
-        let Some(session) = self.session(id).filter(|session| !session.internal) else { return false };
-        let touches = |command: &Command, args: Args| {
-            if !command.spec.has(flags::WRITE) && !command.spec.has(flags::MAY_REPLICATE) {
-                return false;
-            }
-            let (mut any, mut found) = (false, false);
-            command.spec.visit_keys(args, &mut |at, _| {
-                any = true;
-                found |= self.is_on_its_way(args.at(at));
-            });
-            found || !any && !command.spec.has(flags::PUBSUB)
-        };
-        let queued = session.transaction.as_ref().filter(|_| command.spec.name == "exec");
-        let waits = match queued {
-            Some(transaction) => transaction.queue.iter().any(|(command, args)| touches(command, args.args())),
-            None => touches(&command, args),
-        };
+        let waits = !self.migrations.is_empty()
+            && self.session(id).is_some_and(|session| !session.internal)
+            && self.may_write_key(id, command, args, false, &|key| self.is_on_its_way(key));
         if let Some(session) = self.session_mut(id) {
             session.paused |= waits;
         }

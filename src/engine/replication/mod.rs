@@ -27,10 +27,10 @@ mod turns;
 pub(super) use info::info;
 pub(crate) use master::Follower;
 
-use super::{Call, Command, Engine, PowerHandler, SessionId};
+use super::may_write::RequestFlags;
+use super::{Call, Engine, PowerHandler, SessionId};
 use crate::bytes::{hash_bytes, Rng};
 use crate::cluster::Facts;
-use crate::commands::spec::flags;
 use crate::commands::{Handled, Outcome};
 use crate::resp::Fault;
 use backlog::Backlog;
@@ -312,12 +312,9 @@ impl Engine {
     }
 
     /// The gate of a server that may not write, or not alone.
-    pub(super) fn check_role(&self, id: SessionId, command: Command) -> Result<(), Fault> {
+    pub(super) fn check_role(&self, request: RequestFlags) -> Result<(), Fault> {
         let replication = &self.replication;
-        let queued = self.session(id).and_then(|session| session.transaction.as_ref());
-        let queue = queued.filter(|_| command.spec.name == "exec").map_or(&[][..], |open| &open.queue);
-        let some = |is: fn(&Command) -> bool| is(&command) || queue.iter().any(|(command, _)| is(command));
-        let writes = some(|command| command.spec.has(flags::WRITE));
+        let writes = request.writes();
         let Some(master) = &replication.master else {
             let lacks = writes && self.good_followers() < replication.settings.min_replicas;
             return if lacks { Err(Fault::Text("NOREPLICAS Not enough good replicas to write.")) } else { Ok(()) };
@@ -325,10 +322,7 @@ impl Engine {
         if writes && replication.settings.is_read_only {
             return Err(Fault::Text("READONLY You can't write against a read only replica."));
         }
-        if !master.is_connected()
-            && !replication.settings.serves_stale
-            && some(|command| !command.spec.has(flags::STALE))
-        {
+        if !master.is_connected() && !replication.settings.serves_stale && !request.allows_stale() {
             return Err(Fault::Text(
                 "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.",
             ));

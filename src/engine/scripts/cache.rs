@@ -60,7 +60,7 @@ pub(super) struct Cache {
 }
 
 /// Flags of a first line `#!lua flags=…`, and its length. That of a request over HTTP may say what only Upstash's servers know.
-fn shebang(source: &[u8], is_request: bool) -> Result<(u8, usize), Fault> {
+pub(super) fn shebang(source: &[u8], is_request: bool) -> Result<(u8, usize), Fault> {
     if !source.starts_with(b"#!") {
         return Ok((0, 0));
     }
@@ -100,7 +100,14 @@ impl Cache {
     }
 
     pub fn has(&self, sha: &[u8]) -> bool {
-        <[u8; 40]>::try_from(sha.to_ascii_lowercase()).is_ok_and(|key| self.scripts.contains_key(&key))
+        self.flags(sha).is_some()
+    }
+
+    /// The flags of a cached script. This does not count as a use.
+    pub fn flags(&self, sha: &[u8]) -> Option<u8> {
+        let mut key = <[u8; 40]>::try_from(sha).ok()?;
+        key.make_ascii_lowercase();
+        self.scripts.get(&key).map(|kept| kept.script.flags)
     }
 
     /// How many there are, and the bytes of their texts.

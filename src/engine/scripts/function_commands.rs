@@ -16,10 +16,10 @@ crate::commands! {
 
     /// Calls a function.
     "fcall" {
-        since "7.0.0", cost "Depends on the function that is executed.", flags [NOSCRIPT STALE SKIP_MONITOR NO_MANDATORY_KEYS MOVABLEKEYS],
+        since "7.0.0", cost "Depends on the function that is executed.", flags [NOSCRIPT STALE SKIP_MONITOR MAY_REPLICATE NO_MANDATORY_KEYS MOVABLEKEYS],
         args "function numkeys:int [key@RW.access.update...] [arg...]",
         reply "any",
-        marks [KEEPS],
+        marks [KEEPS RUNS_FUNCTION],
         run call,
     }
     /// Calls a read-only function.
@@ -27,7 +27,7 @@ crate::commands! {
         since "7.0.0", cost "Depends on the function that is executed.", flags [READONLY NOSCRIPT STALE SKIP_MONITOR NO_MANDATORY_KEYS MOVABLEKEYS],
         args "function numkeys:int [key@RO.access...] [arg...]",
         reply "any",
-        marks [KEEPS],
+        marks [KEEPS RUNS_FUNCTION],
         run call,
     }
     /// Manages function libraries.

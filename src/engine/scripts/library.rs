@@ -7,6 +7,7 @@ use crate::bytes::sha1_hex;
 use crate::commands::spec::flags;
 use crate::engine::dispatch::OnWait;
 use crate::engine::effects::{LOG, REPLICAS};
+use crate::engine::may_write::RequestFlags;
 use crate::engine::table::{Command, Run as Runs};
 use crate::engine::Engine;
 use crate::lua::{Machine, Value};
@@ -211,26 +212,27 @@ impl Engine {
         }
         if self.is_clustered() && spec.visits_keys() {
             let crosses = !run.has(Script::DECLARED) || run.has(Script::ALLOW_CROSS_SLOT);
-            self.check_script_slots(id, spec, args, &mut run.slot, crosses)?;
+            let is_read_only = run.has(Script::NO_WRITES);
+            self.check_script_slots(id, spec, args, &mut run.slot, crosses, is_read_only)?;
         }
-        let writes = spec.has(flags::WRITE);
-        if run.has(Script::NO_WRITES) && (writes || spec.has(flags::MAY_REPLICATE)) {
+        let request = RequestFlags::declared(spec);
+        if run.has(Script::NO_WRITES) && request.may_write() {
             return Err(Fault::Text("ERR Write commands are not allowed from read-only scripts."));
         }
         // What was begun goes on to its end.
         if !run.has_written {
-            if self.persist.refuses() {
-                self.check_store(spec)?;
+            if self.persist.refuses() && request.writes() {
+                self.check_store(spec, request)?;
             }
             if self.replication.guards {
-                self.check_role(id, command)?;
+                self.check_role(request)?;
             }
             if spec.has(flags::DENYOOM) && run.lacks_memory && !run.has(Script::ALLOW_OOM) {
                 return Err(Fault::NO_MEMORY);
             }
         }
         self.check_room(id, command, args)?;
-        run.has_written |= writes;
+        run.has_written |= request.writes();
         if let Some(session) = self.session_mut(id) {
             session.resp3 = run.resp3;
         }

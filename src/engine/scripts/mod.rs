@@ -2,6 +2,7 @@
 //! database, as one unit of effects. The machine leaves at every call of `redis`, and what was called is done from here.
 
 mod cache;
+mod command_flags;
 mod convert;
 pub(super) mod function_commands;
 mod functions;
@@ -28,10 +29,10 @@ crate::commands! {
 
     /// Runs a Lua script.
     "eval" {
-        since "2.6.0", cost "Depends on the script that is executed.", flags [NOSCRIPT STALE SKIP_MONITOR NO_MANDATORY_KEYS MOVABLEKEYS],
+        since "2.6.0", cost "Depends on the script that is executed.", flags [NOSCRIPT STALE SKIP_MONITOR MAY_REPLICATE NO_MANDATORY_KEYS MOVABLEKEYS],
         args "script numkeys:int [key@RW.access.update...] [arg...]",
         reply "any",
-        marks [KEEPS],
+        marks [KEEPS RUNS_SOURCE],
         run eval,
     }
     /// Runs a read-only Lua script.
@@ -39,15 +40,15 @@ crate::commands! {
         since "7.0.0", cost "Depends on the script that is executed.", flags [READONLY NOSCRIPT STALE SKIP_MONITOR NO_MANDATORY_KEYS MOVABLEKEYS],
         args "script numkeys:int [key@RO.access...] [arg...]",
         reply "any",
-        marks [KEEPS],
+        marks [KEEPS RUNS_SOURCE],
         run eval,
     }
     /// Runs a cached script by its SHA-1 hash.
     "evalsha" {
-        since "2.6.0", cost "Depends on the script that is executed.", flags [NOSCRIPT STALE SKIP_MONITOR NO_MANDATORY_KEYS MOVABLEKEYS],
+        since "2.6.0", cost "Depends on the script that is executed.", flags [NOSCRIPT STALE SKIP_MONITOR MAY_REPLICATE NO_MANDATORY_KEYS MOVABLEKEYS],
         args "sha1 numkeys:int [key@RW.access.update...] [arg...]",
         reply "any",
-        marks [KEEPS],
+        marks [KEEPS RUNS_SHA],
         run evalsha,
     }
     /// Runs a cached read-only script by its SHA-1 hash.
@@ -55,7 +56,7 @@ crate::commands! {
         since "7.0.0", cost "Depends on the script that is executed.", flags [READONLY NOSCRIPT STALE SKIP_MONITOR NO_MANDATORY_KEYS MOVABLEKEYS],
         args "sha1 numkeys:int [key@RO.access...] [arg...]",
         reply "any",
-        marks [KEEPS],
+        marks [KEEPS RUNS_SHA],
         run evalsha,
     }
     /// Manages Lua scripts.
