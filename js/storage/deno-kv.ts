@@ -24,6 +24,9 @@ const PATIENCE = 10_000;
 /** Ends the mark of an owner that holds the lock beside the file. */
 const LOCKED = " locked";
 
+/** Deno KV lists values along with their keys, so a batch can take 64 KiB per entry. */
+const LIST_BATCH = 32;
+
 const OWNER = ".owner";
 const KNOCK = ".knock";
 
@@ -230,7 +233,7 @@ class DenoStore implements Store {
     const range = { start: this.#key(prefix || "a"), end: this.#key(after(prefix)) };
     const read = async () => {
       const names: string[] = [];
-      for await (const { key } of this.#kv.list(range, { batchSize: 100 })) names.push(key.at(-1) as string);
+      for await (const { key } of this.#kv.list(range, { batchSize: LIST_BATCH })) names.push(key.at(-1) as string);
       return names;
     };
     return this.#try(() => patiently(read));

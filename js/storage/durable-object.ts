@@ -20,6 +20,7 @@
 import { StorageError } from "../errors/index.js";
 import type { InstantStorage, Limits, Operation, Store } from "./adapter.js";
 import { after, check, closed, Owners } from "./internal/contract.js";
+import { RowReader } from "./internal/row-reader.js";
 
 const limits: Limits = { object: 8 << 20, operations: 1_000, bytes: 32 << 20 };
 
@@ -78,6 +79,8 @@ class SqlStore implements Store {
   /** The row that was written last, unless it was deleted since. */
   #last: [name: string, part: number, length: number, head: Uint8Array] | undefined;
   readonly #onRollback: ((why: string) => void) | undefined;
+  #reader: RowReader | undefined;
+  #isReleaseQueued = false;
   #isClosed = false;
 
   constructor(storage: ObjectStorage, onRollback: ((why: string) => void) | undefined) {
@@ -91,7 +94,7 @@ class SqlStore implements Store {
     watch(this.#storage, (done) => {
       if (this.#isClosed) return;
       this.#tails.clear();
-      this.#last = undefined;
+      this.#last = this.#reader = undefined;
       listener(done);
     });
   }
@@ -128,14 +131,49 @@ class SqlStore implements Store {
 
   /** {@link #try} for reading: where there is no table there is nothing. */
   #read(query: string, ...bindings: unknown[]): Record<string, unknown>[] {
-    return this.#try(() => {
-      try {
-        return this.#rows(query, ...bindings);
-      } catch (error) {
-        if (/no such table/.test(String(error))) return [];
-        throw error;
-      }
-    });
+    return this.#try(() => [...this.#cursor(query, ...bindings)]);
+  }
+
+  /** Fetches rows on demand, unless the storage is a wrapper that offers only `toArray`. */
+  #cursor(query: string, ...bindings: unknown[]): Iterable<Record<string, unknown>> {
+    try {
+      const cursor = this.#storage.sql.exec(query, ...bindings);
+      return Symbol.iterator in cursor ? (cursor as Iterable<Record<string, unknown>>) : cursor.toArray();
+    } catch (error) {
+      if (/no such table/.test(String(error))) return [];
+      throw error;
+    }
+  }
+
+  read(name: string, offset: number, target: Uint8Array): number | undefined {
+    if (!this.#isReleaseQueued) {
+      this.#isReleaseQueued = true;
+      // Recovery is synchronous. Its cursor and cache must not outlive it, even if nothing is written afterwards.
+      queueMicrotask(() => {
+        this.#isReleaseQueued = false;
+        this.#releaseReader();
+      });
+    }
+    try {
+      return this.#try(() => (this.#reader ??= new RowReader(this.#cursor.bind(this))).read(name, offset, target));
+    } catch (error) {
+      this.#dropReader();
+      throw error;
+    }
+  }
+
+  #releaseReader(): void {
+    try {
+      this.#reader?.release();
+    } catch {
+      // No caller asked for these rows. A later read starts over and reports the error if it persists.
+      this.#reader = undefined;
+    }
+  }
+
+  #dropReader(): void {
+    this.#releaseReader();
+    this.#reader = undefined;
   }
 
   get(name: string): Uint8Array | undefined {
@@ -159,6 +197,7 @@ class SqlStore implements Store {
   write(operations: readonly Operation[]): void {
     this.sync();
     check(this, operations);
+    this.#dropReader();
     this.#checkLast();
     const last = this.#last;
     const work = () => {
@@ -231,6 +270,7 @@ class SqlStore implements Store {
   }
 
   close(): void {
+    this.#dropReader();
     this.#isClosed = true;
     owners.release(this.#storage, this);
   }

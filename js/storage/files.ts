@@ -46,6 +46,9 @@ export function files(directory: string | URL): InstantStorage {
 /** Most objects that are flushed meanwhile. */
 const UNDER_WAY = 16;
 
+/** A background flush holds a file descriptor until the event loop runs. Beyond this many, puts flush synchronously. */
+const MAX_BACKGROUND_FLUSHES = 64;
+
 /** An object that is put, but not in its place yet. */
 interface Put {
   readonly name: string;
@@ -84,6 +87,7 @@ class FileStore implements Store {
   /** What is put and not in its place yet, in order. */
   readonly #puts: Put[] = [];
   #count = 0;
+  #backgroundFlushes = 0;
   /** What went wrong with one of them while nobody was there to be told. */
   #late: unknown;
   #directory: number | undefined;
@@ -144,6 +148,18 @@ class FileStore implements Store {
   }
 
   get(name: string): Uint8Array | undefined {
+    return this.#withFile(name, (fd) => {
+      const bytes = new Uint8Array(fstatSync(fd).size);
+      return bytes.subarray(0, readInto(fd, 0, bytes));
+    });
+  }
+
+  read(name: string, offset: number, target: Uint8Array): number | undefined {
+    return this.#withFile(name, (fd) => readInto(fd, offset, target));
+  }
+
+  /** Opens an object for reading. Returns undefined if it does not exist. */
+  #withFile<T>(name: string, use: (fd: number) => T): T | undefined {
     this.#checkOpen();
     const path = this.#pending(name)?.path ?? this.#file(name);
     return this.#do("read", path, () => {
@@ -155,14 +171,7 @@ class FileStore implements Store {
         throw error;
       }
       try {
-        const bytes = new Uint8Array(fstatSync(fd).size);
-        let done = 0;
-        while (done < bytes.length) {
-          const read = readSync(fd, bytes, done, Math.min(PIECE, bytes.length - done), done);
-          if (read === 0) break;
-          done += read;
-        }
-        return bytes.subarray(0, done);
+        return use(fd);
       } finally {
         closeSync(fd);
       }
@@ -270,9 +279,10 @@ class FileStore implements Store {
   }
 
   #put(name: string, bytes: Uint8Array, durable: boolean): void {
-    if (durable || this.#pending(name)) this.#settle();
+    const isDeferred = !durable && this.#backgroundFlushes < MAX_BACKGROUND_FLUSHES;
+    if (!isDeferred || this.#pending(name)) this.#settle();
     const path = `${this.#path}/.new-${this.#lock.number}-${++this.#count}`;
-    const put: Put = { name, path, fd: this.#do("write", this.#file(name), () => openSync(path, "w")), isDeferred: !durable, isFlushed: false, error: undefined, isLeft: false };
+    const put: Put = { name, path, fd: this.#do("write", this.#file(name), () => openSync(path, "w")), isDeferred, isFlushed: false, error: undefined, isLeft: false };
     try {
       this.#do("write", this.#file(name), () => writeAll(put.fd, bytes));
     } catch (error) {
@@ -280,9 +290,16 @@ class FileStore implements Store {
       this.#discard(path);
       throw error;
     }
-    if (durable) return this.#place(put);
+    if (isDeferred) this.#flushInBackground(put);
+    else this.#place(put);
+  }
+
+  /** Separate from {@link #put}, where the callback would keep the object's bytes alive through the shared scope. */
+  #flushInBackground(put: Put): void {
     this.#puts.push(put);
+    this.#backgroundFlushes++;
     fsync(put.fd, (error) => {
+      this.#backgroundFlushes--;
       put.isFlushed = true;
       put.error = error ?? undefined;
       if (put.isLeft) closeSync(put.fd);
@@ -405,6 +422,16 @@ class FileStore implements Store {
       this.#lock.release(isFlushed);
     }
   }
+}
+
+function readInto(fd: number, offset: number, target: Uint8Array): number {
+  let done = 0;
+  while (done < target.length) {
+    const read = readSync(fd, target, done, Math.min(PIECE, target.length - done), offset + done);
+    if (read === 0) break;
+    done += read;
+  }
+  return done;
 }
 
 function writeAll(fd: number, bytes: Uint8Array): void {

@@ -42,6 +42,13 @@ class MemoryStore implements Store {
     return this.#objects.get(name)?.slice();
   }
 
+  read(name: string, offset: number, target: Uint8Array): number | undefined {
+    this.#checkOpen();
+    const bytes = this.#objects.get(name)?.subarray(offset, offset + target.length);
+    if (bytes) target.set(bytes);
+    return bytes?.length;
+  }
+
   list(prefix: string): string[] {
     this.#checkOpen();
     return [...this.#objects.keys()].filter((name) => name.startsWith(prefix)).sort();

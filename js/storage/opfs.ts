@@ -34,6 +34,7 @@ const limits: Limits = { object: 2 ** 30, operations: 100_000, bytes: 2 ** 31 };
 
 const LOGS = 8;
 const BLOCK = 4096;
+const COPY_BYTES = 256 << 10;
 const MAGIC = 0x31494c43;
 const HEADER = 12;
 /** Room that an index has for deletions, and by how much it grows. */
@@ -435,6 +436,15 @@ class OpfsStore implements Store {
     });
   }
 
+  read(name: string, offset: number, target: Uint8Array): number | undefined {
+    return this.#try(() => {
+      const place = this.#places.get(name);
+      if (!place) return undefined;
+      const [file, start, length] = "log" in place ? [this.#logs[place.log]!, 0, place.size] : [this.#objects, place.offset, place.length];
+      return readInto(file, start + offset, target.subarray(0, Math.max(length - offset, 0)));
+    });
+  }
+
   list(prefix: string): string[] {
     return this.#try(() => [...this.#places.keys()].filter((name) => name.startsWith(prefix)).sort());
   }
@@ -507,19 +517,27 @@ class OpfsStore implements Store {
   }
 
   /** Appends to what is in no log yet: it goes there, or is written anew. */
-  #begin(name: string, old: Extent | Place | undefined, bytes: Uint8Array): void {
-    const before = old ? this.get(name)! : new Uint8Array();
-    const whole = new Uint8Array(before.length + bytes.length);
-    whole.set(before);
-    whole.set(bytes, before.length);
+  #begin(name: string, old: { offset: number; length: number } | undefined, bytes: Uint8Array): void {
+    const { offset, length } = old ?? { offset: 0, length: 0 };
+    const copyTo = (file: File, at: number) => {
+      for (let done = 0; done < length; done += COPY_BYTES) writeAll(file, read(this.#objects, offset + done, Math.min(COPY_BYTES, length - done)), at + done);
+      writeAll(file, bytes, at + length);
+    };
     const log = this.#freeLogs.at(-1);
     if (log === undefined) {
-      const extent = this.#place([{ kind: "put", name, bytes: whole }]).get(0)!;
-      return this.#change([name, extent.offset, whole.length]);
+      const extent = this.#space.take(length + bytes.length);
+      try {
+        copyTo(this.#objects, extent.offset);
+      } catch (error) {
+        this.#space.release(extent);
+        throw error;
+      }
+      this.#flushing(() => this.#objects.flush());
+      return this.#change([name, extent.offset, length + bytes.length]);
     }
     const file = this.#logs[log]!;
     try {
-      writeAll(file, whole, 0);
+      copyTo(file, 0);
       file.flush();
       this.#change([name, log]);
     } catch (error) {
@@ -628,6 +646,11 @@ const extentOf = ({ offset, length }: { offset: number; length: number }): Exten
 
 function read(file: File, at: number, length: number): Uint8Array<ArrayBuffer> {
   const bytes = new Uint8Array(length);
+  return bytes.subarray(0, readInto(file, at, bytes));
+}
+
+function readInto(file: File, at: number, bytes: Uint8Array): number {
+  const { length } = bytes;
   let done = 0;
   while (done < length) {
     const count = file.read(bytes.subarray(done), { at: at + done });
@@ -635,7 +658,7 @@ function read(file: File, at: number, length: number): Uint8Array<ArrayBuffer> {
     if (count > length - done) throw new DOMException(`read failed (error ${count | 0})`, "UnknownError");
     done += count;
   }
-  return bytes.subarray(0, done);
+  return done;
 }
 
 function writeAll(file: File, bytes: Uint8Array, at: number): void {

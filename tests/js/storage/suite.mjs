@@ -86,6 +86,37 @@ export const conformance = (place) => (test) => {
     t.equal(await store.list(""), []);
   });
 
+  using("read, which every built-in store that appends has, copies any range of the current object", async (t, store) => {
+    if (!store.read) return t.ok(!store.appends || store.description.startsWith("faulty"));
+    const expectRange = async (name, whole, offset, length) => {
+      const buffer = new Uint8Array(length + 2).fill(7);
+      const expected = buffer.slice();
+      const range = whole.subarray(offset, offset + length);
+      expected.set(range, 1);
+      t.equal(await store.read(name, offset, buffer.subarray(1, -1)), range.length);
+      same(t, buffer, expected, `${name}, ${length} bytes at ${offset}`);
+    };
+    t.equal(await store.read("a", 0, new Uint8Array(1)), undefined);
+    const whole = bytesOf(300_000);
+    await store.write([put("a", whole), put("b"), put("empty", new Uint8Array()), put("grown", whole.subarray(0, 280_000))], false);
+    await expectRange("a", whole, 5, 10);
+    await store.write([append("grown", whole.subarray(280_000))], false);
+    let end = 0;
+    for (const length of [3, 800, 200, 70_000, 1, 150_000, 78_996]) {
+      await store.write([append("log", whole.subarray(end, (end += length)))], false);
+      await expectRange("log", whole.subarray(0, end), end - 2, 10);
+    }
+    for (const [offset, length] of [[200_000, 65_536], [0, 65_536], [802, 2], [7, 0], [299_999, 5], [300_000, 5], [400_000, 5], [0, 300_001]]) {
+      for (const name of ["a", "log", "grown"]) await expectRange(name, whole, offset, length);
+    }
+    await expectRange("empty", new Uint8Array(), 0, 5);
+    await store.write([put("log", bytesOf(20)), remove("a")], true);
+    await expectRange("log", bytesOf(20), 10, 100);
+    t.equal(await store.read("a", 0, new Uint8Array()), undefined);
+    await store.close();
+    await fails(t, () => store.read("log", 0, new Uint8Array(1)), { name: "StorageError" });
+  });
+
   using("an empty object is there", async (t, store) => {
     await store.write([put("empty", new Uint8Array())], false);
     same(t, await store.get("empty"), new Uint8Array());

@@ -26,6 +26,43 @@ export const objects = (ctx, durableObject) => (test) => {
     next.close();
   });
 
+  test("read fetches rows on demand, is billed no more rows than get, and leaves no cursor open", async (t) => {
+    const cursors = [];
+    const exec = (...query) => cursors[cursors.push(ctx.storage.sql.exec(...query)) - 1];
+    const billed = () => cursors.reduce((sum, cursor) => sum + cursor.rowsRead, 0);
+    const store = durableObject({ sql: { exec }, transactionSync: (work) => ctx.storage.transactionSync(work) }).open();
+    for (const length of [...Array(300).fill(700), 5, 6_000_000, 5, 300_000, 50_000]) store.write([append("mixed", bytesOf(length))], true);
+    cursors.length = 0;
+    const whole = store.get("mixed");
+    const billedForGet = billed();
+    cursors.length = 0;
+    const buffer = new Uint8Array(65_536);
+    const expectAt = (offset) => {
+      const expected = whole.subarray(offset, offset + buffer.length);
+      t.equal(store.read("mixed", offset, buffer), expected.length);
+      t.ok(expected.every((byte, index) => byte === buffer[index]), `at ${offset}`);
+    };
+    expectAt(0);
+    t.ok(billed() < 100);
+    for (let offset = 0; offset < whole.length; offset += buffer.length) {
+      expectAt(offset);
+      expectAt(Math.max(offset - 300_000, 0));
+    }
+    t.equal(billed(), billedForGet);
+    for (let offset = 0; offset < whole.length; offset += buffer.length) expectAt(offset);
+    t.ok(billed() <= 2 * billedForGet, "a second pass reads each row once");
+
+    store.write([put("other")], true);
+    ctx.storage.sql.exec("CREATE TABLE dropped (a)");
+    expectAt(0);
+    await null;
+    // SQLite refuses this while any cursor is open.
+    ctx.storage.sql.exec("DROP TABLE dropped");
+    expectAt(3_000_000);
+    store.write([{ kind: "delete", name: "mixed" }], true);
+    store.close();
+  });
+
   test("a write that fails in the middle has done nothing, and the next appends where the last one ended", (t) => {
     // What it does to its storage fails at the third row.
     let left = Infinity;
