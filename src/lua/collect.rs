@@ -1,11 +1,15 @@
 //! Garbage: marks what can be reached from the machine's roots, by a list of what is still to be looked into, and frees
 //! the rest. O(objects).
 
+use super::heap::OVERHEAD;
 use super::machine::{Machine, MAIN};
 use super::operations::Event;
 use super::table::NONE;
 use super::thread::Thread;
 use super::value::Value;
+
+/// Bytes of garbage allowed on a small heap. Garbage counts toward `maxmemory`, so this is low.
+const MIN_GROWTH: usize = 128 << 10;
 
 /// Objects that were reached and not looked into.
 type Open = Vec<Value>;
@@ -154,6 +158,7 @@ impl Machine {
             if proto.marked.replace(self.epoch) == self.epoch {
                 continue;
             }
+            self.heap.used += proto.size();
             for &constant in proto.constants.iter().chain(&proto.upvalues) {
                 self.mark(constant, open);
             }
@@ -182,9 +187,27 @@ impl Machine {
         }
     }
 
+    /// Ends the current program and frees all unreachable objects. The host must have pinned its values. O(n).
+    pub fn collect_garbage(&mut self) {
+        self.stop();
+        self.error = Value::NIL;
+        self.collect();
+        self.heap.idle_threshold = self.heap.used + MIN_GROWTH.max(self.heap.used / 4);
+    }
+
+    /// Like [`Machine::collect_garbage`], but collects only if the heap has grown enough to justify the work.
+    pub fn clean_up(&mut self) {
+        self.stop();
+        if self.heap.used >= self.heap.idle_threshold.min(self.heap.threshold) {
+            self.collect_garbage();
+        }
+    }
+
     /// Frees what cannot be reached.
     pub(crate) fn collect(&mut self) {
-        self.epoch += 1;
+        self.epoch = self.epoch.checked_add(1).unwrap_or(1);
+        // Recounting the survivors prevents accounting errors from accumulating.
+        self.heap.used = 0;
         let mut open = Open::new();
         let mut weak = Vec::new();
         let mut roots = vec![self.globals, self.error, self.next_function, self.index_function, Value::thread(MAIN)];
@@ -201,6 +224,7 @@ impl Machine {
         while let Some(value) = open.pop() {
             self.look_into(value, &mut open, &mut weak);
         }
+        self.heap.used += thread.size();
         self.thread = thread;
         for place in weak {
             self.clear_weak(place as usize);
@@ -229,17 +253,16 @@ impl Machine {
 
     fn sweep(&mut self) {
         let heap = &mut self.heap;
-        let mut freed = heap.strings.sweep();
-        heap.tables.sweep(|table| freed += table.held() + size_of::<super::table::Table>() + 40);
-        heap.closures.sweep(|closure| freed += closure.upvalues.len() * 4 + size_of_val(&closure) + 40);
-        heap.upvalues.sweep(|upvalue| freed += size_of_val(&upvalue) + 8);
-        heap.natives.sweep(|native| freed += size_of_val(&native) + 40);
-        heap.threads.sweep(|thread| freed += thread.stack.len() * size_of::<Value>() + size_of_val(&thread) + 40);
-        heap.proxies.sweep(|proxy| freed += size_of_val(&proxy) + 40);
-        heap.give_back(freed);
+        heap.used += heap.strings.sweep()
+            + heap.tables.sweep(|table| table.held() + size_of_val(table) + OVERHEAD)
+            + heap.closures.sweep(|closure| closure.upvalues.len() * 4 + size_of_val(closure) + OVERHEAD)
+            + heap.upvalues.sweep(|upvalue| size_of_val(upvalue) + 8)
+            + heap.natives.sweep(|native| size_of_val(native) + OVERHEAD)
+            + heap.threads.sweep(|thread| thread.size() + size_of_val(thread) + OVERHEAD)
+            + heap.proxies.sweep(|_| OVERHEAD);
         // Twice what is left, but never so much that garbage could use up the limit.
         let room = heap.limit.saturating_sub(heap.used) / 2;
-        heap.threshold = heap.used + room.min(heap.used.max(1 << 20));
+        heap.threshold = heap.used + room.min(heap.used.max(MIN_GROWTH));
         let visited = heap.tables.marks.len() + heap.strings.texts.marks.len();
         heap.steps -= (visited / 4) as i64;
     }

@@ -37,6 +37,10 @@ impl Machine {
                 Some(frame) if !frame.is_native() => *frame,
                 _ => return Ok(()),
             };
+            // Every call, return and caught error passes through here, with all live values on the stack.
+            if self.heap.used >= self.heap.threshold {
+                self.collect();
+            }
             let closure = frame.closure as usize;
             let proto = self.heap.closures.slots[closure].proto.clone();
             let code = &proto.code[..];
@@ -316,9 +320,7 @@ impl Machine {
                             Next::Values(count) => {
                                 self.in_native = false;
                                 self.adjust(function, count, want);
-                                if want >= 0 {
-                                    collect!();
-                                }
+                                collect!();
                             }
                             next => {
                                 if self.proceed(next, arguments, want, Entry::Call)? {

@@ -151,6 +151,19 @@ pub(crate) struct Proto {
     pub marked: Cell<u32>,
 }
 
+impl Proto {
+    /// Allocated bytes, excluding nested functions and the chunk's names.
+    pub fn size(&self) -> usize {
+        size_of::<Proto>()
+            + 2 * super::heap::OVERHEAD
+            + self.code.capacity() * size_of::<Code>()
+            + self.lines.capacity() * size_of::<u32>()
+            + (self.constants.capacity() + self.upvalues.capacity()) * size_of::<Value>()
+            + self.protos.capacity() * size_of::<Rc<Proto>>()
+            + self.locals.capacity() * size_of::<Local>()
+    }
+}
+
 /// A function with what it captured.
 #[derive(Default)]
 pub(crate) struct Closure {

@@ -26,7 +26,7 @@ pub(crate) enum Fault {
 pub(crate) const SHORT: usize = 40;
 
 /// What an allocation and an arena's place cost beside the bytes themselves, about.
-const OVERHEAD: usize = 40;
+pub(crate) const OVERHEAD: usize = 40;
 
 /// What is asked of the host's memory before it is taken.
 const LARGE: usize = 64 << 10;
@@ -76,15 +76,19 @@ impl<T: Default> Arena<T> {
         self.marks[place as usize] == BLACK
     }
 
-    /// Frees what is not marked and says of each what it was. O(n).
-    pub fn sweep(&mut self, mut freed: impl FnMut(T)) {
+    /// Frees unmarked objects and returns the total `size` of the survivors. O(n).
+    pub fn sweep(&mut self, size: fn(&T) -> usize) -> usize {
+        let mut live = 0;
         for at in 0..self.marks.len() {
             match self.marks[at] {
                 WHITE => {
                     self.marks[at] = FREE;
-                    freed(std::mem::take(&mut self.slots[at]));
+                    self.slots[at] = T::default();
                 }
-                BLACK => self.marks[at] = WHITE,
+                BLACK => {
+                    self.marks[at] = WHITE;
+                    live += size(&self.slots[at]);
+                }
                 _ => {}
             }
         }
@@ -102,6 +106,7 @@ impl<T: Default> Arena<T> {
         if self.free.len() < self.free.capacity() / 4 {
             self.free.shrink_to(self.free.len() * 2);
         }
+        live
     }
 }
 
@@ -202,9 +207,8 @@ impl Strings {
         *bucket = place;
     }
 
-    /// Frees strings that are not marked; the bytes that gives back.
+    /// Frees unmarked strings and returns the size of the survivors.
     pub fn sweep(&mut self) -> usize {
-        let mut freed = 0;
         let mut short = 0;
         for bucket in self.buckets.iter_mut() {
             // Chains are cut before the places are free: what is left is linked again.
@@ -220,8 +224,7 @@ impl Strings {
             }
         }
         self.count = short;
-        self.texts.sweep(|text| freed += text.bytes.len() + OVERHEAD);
-        freed
+        self.texts.sweep(|text| text.bytes.len() + OVERHEAD)
     }
 }
 
@@ -241,12 +244,14 @@ pub(crate) struct Heap {
     pub threads: Arena<Thread>,
     pub proxies: Arena<Proxy>,
     pub natives: Arena<Native>,
-    /// Bytes in use, as accounted.
+    /// Bytes that survived the last collection, plus those allocated since.
     pub used: usize,
     /// Most bytes that may be in use.
     pub limit: usize,
     /// Bytes at which garbage is collected.
     pub threshold: usize,
+    /// The equivalent of `threshold` between programs, when their temporary data is garbage.
+    pub idle_threshold: usize,
     /// Steps that are left to the run. What takes longer than an instruction takes several.
     pub steps: i64,
     /// Whether the host could not be given a value for want of memory.
@@ -266,6 +271,7 @@ impl Heap {
             used: 0,
             limit,
             threshold: 1 << 20,
+            idle_threshold: 0,
             steps: 0,
             full: false,
         }

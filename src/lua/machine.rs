@@ -435,11 +435,6 @@ impl Machine {
         self.heap.used
     }
 
-    /// Frees what nothing refers to. O(n). Only between programs: what the host holds must be pinned.
-    pub fn collect_garbage(&mut self) {
-        self.collect();
-    }
-
     // Errors.
 
     /// Raises a message with the place where the running native was called.

@@ -88,6 +88,13 @@ pub(crate) struct Thread {
     pub environment: u32,
 }
 
+impl Thread {
+    /// Bytes that the thread has allocated.
+    pub fn size(&self) -> usize {
+        self.stack.len() * size_of::<Value>()
+    }
+}
+
 impl Default for Thread {
     fn default() -> Self {
         Thread {

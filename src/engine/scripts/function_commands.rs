@@ -125,7 +125,7 @@ impl Engine {
             self.keyspace.libraries = libraries.map(|(_, library)| library.code.clone()).collect();
             self.keyspace.changes.dirty += 1;
         }
-        self.scripts = Some(scripts);
+        self.put_scripts(scripts);
         done
     }
 
@@ -308,7 +308,7 @@ impl Engine {
             parse_i64(args.at(2)).ok_or(Fault::Text("ERR Bad number of keys provided"))?;
             self.begin_script(&mut scripts, &mut call, script, super::count_keys(args)?)
         });
-        self.scripts = Some(scripts);
+        self.put_scripts(scripts);
         handled
     }
 }

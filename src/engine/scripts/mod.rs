@@ -200,7 +200,7 @@ fn load(engine: &mut Engine, mut call: Call) -> Handled {
     let is_request = engine.caller(&call).is_request;
     let mut scripts = engine.take_scripts();
     let loaded = scripts.cache.load(&mut scripts.machine, call.args.at(2), false, is_request);
-    engine.scripts = Some(scripts);
+    engine.put_scripts(scripts);
     call.reply().bulk(&loaded?.name);
     Ok(Outcome::Done)
 }
@@ -289,6 +289,18 @@ impl Engine {
         })
     }
 
+    /// Puts the interpreter back after [`Engine::take_scripts`], and releases the data of a finished script.
+    fn put_scripts(&mut self, mut scripts: Box<Scripts>) {
+        if scripts.paused.is_none() {
+            let machine = &mut scripts.machine;
+            for name in [b"KEYS", b"ARGV"] {
+                machine.set_field(machine.globals(), name, lua::Value::NIL);
+            }
+            machine.clean_up();
+        }
+        self.scripts = Some(scripts);
+    }
+
     /// Loads all libraries anew: what functions have kept for themselves is forgotten.
     pub(super) fn reload_functions(&mut self) {
         if let Some(scripts) = self.scripts.as_mut().filter(|_| cfg!(feature = "scripts")) {
@@ -316,7 +328,7 @@ impl Engine {
         };
         self.stats.evicted_scripts += std::mem::take(&mut scripts.cache.evicted);
         let handled = found.and_then(|script| self.begin_script(&mut scripts, &mut call, script, keys));
-        self.scripts = Some(scripts);
+        self.put_scripts(scripts);
         handled
     }
 
@@ -462,3 +474,5 @@ fn failure_text(machine: &Machine, error: lua::Value) -> Vec<u8> {
 
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod limits_tests;

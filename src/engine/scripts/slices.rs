@@ -165,7 +165,7 @@ impl Engine {
         let resp3 = self.session(id).is_some_and(|session| session.resp3);
         let mut out = Vec::new();
         let handled = self.answer_script(&mut scripts.machine, &paused.run, ended, &mut Reply::new(&mut out, resp3));
-        self.scripts = Some(scripts);
+        self.put_scripts(scripts);
         self.is_held = false;
         if let Err(fault) = handled {
             out.clear();
