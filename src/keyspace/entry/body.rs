@@ -46,9 +46,10 @@ pub(super) fn width(number: i64) -> usize {
 }
 
 /// Bytes that a length takes.
-pub(super) fn length_size(length: usize) -> usize {
+pub(super) fn length_size(mut length: usize) -> usize {
     let mut size = 1;
-    while length >> (7 * size) != 0 {
+    while length > 0x7F {
+        length >>= 7;
         size += 1;
     }
     size

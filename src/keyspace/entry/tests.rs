@@ -222,3 +222,13 @@ fn any_sequence_of_changes_leaves_what_a_model_says() {
         check(&entry, &key, &model);
     }
 }
+
+/// The longest encoding has more bits than a word. In wasm32, a key of 256 MiB needs it.
+#[test]
+fn the_size_of_a_length_is_correct_up_to_the_largest_word() {
+    for bits in 1..=usize::BITS {
+        let expected = bits.div_ceil(7) as usize;
+        assert_eq!(length_size(1 << (bits - 1)), expected);
+        assert_eq!(length_size(usize::MAX >> (usize::BITS - bits)), expected);
+    }
+}
