@@ -5,7 +5,7 @@
 //! A [`Map`] says where least is in use. It costs a walk over the heap, and to clear a window one over all that owners have: O(blocks)
 //! both.
 
-use super::{has_piece, push_sparing, room_for, RESERVE};
+use super::{has_piece, hide_provenance, room_for, RESERVE};
 use std::alloc::{alloc, dealloc, Layout};
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -46,17 +46,23 @@ struct Chunk {
     is_used: bool,
 }
 
+/// A pointer to any address in the heap, even if that address was computed from a block that does not contain it.
+fn heap_pointer(address: usize) -> *const u8 {
+    hide_provenance(std::ptr::with_exposed_provenance_mut(address))
+}
+
 /// The chunk whose word stands at `at`.
 ///
 /// # Safety
 /// `at` lies in the extent of a [`Ground`], at a word.
 unsafe fn chunk(at: usize) -> Chunk {
     // SAFETY: by the caller's promise.
-    let head = unsafe { std::ptr::with_exposed_provenance::<usize>(at).read() };
+    let head = unsafe { heap_pointer(at).cast::<usize>().read_volatile() };
     Chunk { range: at..at + (head & !FLAGS), is_used: head & USED != 0 }
 }
 
-/// All chunks from `at` on, which is one's word.
+/// All chunks from `at` on, which is one's word. Do not allocate or free while iterating: that can merge chunks and
+/// leave the iterator inside a block.
 fn chunks(ground: &dyn Ground, mut at: usize) -> impl Iterator<Item = Chunk> {
     let end = ground.extent().end;
     std::iter::from_fn(move || {
@@ -92,12 +98,15 @@ impl Stretch {
     /// `block` was handed out by `ground` and was not freed.
     pub unsafe fn from<T>(ground: &dyn Ground, block: *const T, bytes: usize) -> Option<Stretch> {
         let start = (block as usize).wrapping_sub(WORD);
-        let mut stretch = Stretch { window: start..start, used: 0, blocks: Vec::new() };
+        // The list must not grow during the walk. Allocating it can add one block to the stretch: its own.
+        let within = chunks(ground, start).take_while(|chunk| chunk.range.start - start <= bytes);
+        let blocks = room_for(within.filter(|chunk| chunk.is_used).count() + 1)?;
+        let mut stretch = Stretch { window: start..start, used: 0, blocks };
         for Chunk { range, is_used } in chunks(ground, start) {
             stretch.window.end = range.end;
             if is_used {
                 stretch.used += range.len();
-                push_sparing(&mut stretch.blocks, Block { at: range.start + WORD, bytes: range.len() - WORD })?;
+                stretch.blocks.push(Block { at: range.start + WORD, bytes: range.len() - WORD });
             }
             if stretch.window.len() >= bytes {
                 return Some(stretch);
@@ -111,9 +120,10 @@ impl Block {
     /// What stands in it, as far as there is place in `into`.
     pub fn read<'b>(&self, into: &'b mut [u8]) -> &'b [u8] {
         let count = self.bytes.min(into.len());
+        let start = heap_pointer(self.at);
         for (at, byte) in into[..count].iter_mut().enumerate() {
             // SAFETY: a byte of a block that is in use. Nobody may have written it yet: read as volatile it is what the memory holds.
-            *byte = unsafe { std::ptr::with_exposed_provenance::<u8>(self.at + at).read_volatile() };
+            *byte = unsafe { start.add(at).read_volatile() };
         }
         &into[..count]
     }

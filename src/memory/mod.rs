@@ -68,7 +68,16 @@ pub fn is_room_for(bytes: usize) -> bool {
 /// Whether `bytes` can be had in one piece, with or without the reserve.
 #[cold]
 pub fn has_piece(bytes: usize) -> bool {
-    sparing(|| std::hint::black_box(Vec::<u8>::new()).try_reserve_exact(bytes).is_ok())
+    room_for::<u8>(bytes).map(drop_probe).is_some()
+}
+
+/// Frees a buffer that was allocated only to test for free memory. The compiler may remove an allocation that is never
+/// used and assume that it succeeded, so this writes to the buffer first.
+fn drop_probe(mut probe: Vec<u8>) {
+    if let Some(byte) = probe.spare_capacity_mut().first_mut() {
+        // SAFETY: the pointer comes from a mutable reference.
+        unsafe { byte.as_mut_ptr().write_volatile(0) };
+    }
 }
 
 /// Whether `bytes` can be had in two equal pieces, with or without the reserve.
@@ -78,7 +87,8 @@ pub fn can_reserve(bytes: usize) -> bool {
     sparing(|| {
         let (mut one, mut other) = (Vec::<u8>::new(), Vec::<u8>::new());
         let can = one.try_reserve_exact(bytes - bytes / 2).is_ok() && other.try_reserve_exact(bytes / 2).is_ok();
-        drop(std::hint::black_box((one, other)));
+        drop_probe(one);
+        drop_probe(other);
         can
     })
 }
@@ -161,7 +171,7 @@ pub fn leaving<R>(whole: usize, work: impl FnOnce() -> Option<R>) -> Option<R> {
             return None;
         }
         let result = work();
-        drop(std::hint::black_box(rest));
+        drop_probe(rest);
         result
     })
 }
@@ -174,6 +184,21 @@ pub fn allocated(bytes: usize) -> usize {
         0 => 0,
         _ => (bytes + WORD).next_multiple_of(2 * WORD).max(4 * WORD),
     }
+}
+
+/// Returns `pointer` without the compiler's knowledge of which allocation it points into.
+///
+/// The compiler treats each result of the global allocator as a separate object of exactly the requested size, but the
+/// allocator also accesses the header before it and the neighboring chunks. If `dealloc` is inlined into the function
+/// that allocated the block, LLVM sees those accesses as out of bounds and replaces the header with an undefined value.
+/// Every pointer that comes from a block's owner must therefore pass through here before it is used to reach a header.
+///
+/// The compiler may assume nothing about the result of a volatile read. In contrast, `black_box` and `#[inline(never)]`
+/// are only hints, and LLVM folds a round trip through an integer.
+#[inline(always)]
+fn hide_provenance(pointer: *mut u8) -> *mut u8 {
+    // SAFETY: this reads an initialized local variable.
+    unsafe { (&raw const pointer).read_volatile() }
 }
 
 /// An allocator that can tell how much a block takes.
@@ -362,11 +387,13 @@ unsafe impl<H: Heap> GlobalAlloc for Counted<H> {
     }
 
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+        let block = hide_provenance(block);
         self.count(0, unsafe { self.heap.size_of(block) });
         unsafe { self.heap.dealloc(block, layout) }
     }
 
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
+        let block = hide_provenance(block);
         // SAFETY: the caller keeps the size within what a layout may have.
         let new = unsafe { Layout::from_size_align_unchecked(size, layout.align()) };
         self.counted(new, || unsafe { self.heap.realloc(block, layout, size) }, Some(block))

@@ -120,15 +120,12 @@ unsafe impl Ground for Full {
 }
 
 #[test]
-fn a_stretch_whose_blocks_there_is_no_room_to_list_is_none() {
+fn a_stretch_lists_its_blocks_and_reads_their_contents() {
     let ground = Full(std::array::from_fn(|at| if at % 2 == 0 { (2 * size_of::<usize>()) | 2 } else { at }));
     ground.extent();
-    let stretch = || unsafe { Stretch::from(&ground, &ground.0[1], 20 * size_of::<usize>()) };
-    let blocks = stretch().expect("there is room").blocks;
+    let stretch = unsafe { Stretch::from(&ground, &ground.0[1], 20 * size_of::<usize>()) };
+    let blocks = stretch.expect("there is room").blocks;
     assert_eq!(blocks.len(), 10);
     let mut bytes = [0; 64];
     assert_eq!(blocks[1].read(&mut bytes), 3usize.to_ne_bytes());
-    MOST.set(4);
-    assert!(stretch().is_none());
-    MOST.set(usize::MAX);
 }

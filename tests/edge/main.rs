@@ -7,6 +7,7 @@
 mod arena;
 mod cache;
 mod load;
+mod walk;
 
 use cachelet::bytes::Rng;
 use cachelet::engine::{Engine, SessionId, Setup};
