@@ -1,8 +1,8 @@
 // The fuzz targets under libFuzzer: `node js/scripts/fuzz.mjs [seconds a target] [target...]`. Ends with 1 when one
 // finds something, and says where the input is.
 //
-// Built with the stable compiler: coverage is a pass of LLVM that needs no nightly flag, and the engine has next to no
-// unsafe code, so AddressSanitizer (which does) would tell little. What it takes is a C++ compiler, for libFuzzer itself.
+// Built with the stable compiler: coverage is a pass of LLVM that needs no nightly flag. AddressSanitizer does need one,
+// so tests/cargo/valgrind.mjs checks memory accesses instead. Compiling libFuzzer requires a C++ compiler.
 import { spawn } from "node:child_process";
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -34,18 +34,19 @@ export async function fuzz(native, host, seconds, names = targets) {
   if (!(await run(native.cargo, ["test", "-q", "--test", "hostile", "fuzzer_starts_from"], { cwd: root, env: { ...env, CACHELET_FUZZ_SEEDS: seeds } }))) return { ...done, failed: 1 };
   // With --target the flags reach what runs in the fuzzer, and not the scripts that build it.
   const flags = ["-Cpasses=sancov-module", ...coverage, "-Ccodegen-units=1", "--cfg=fuzzing"];
-  const build = ["build", "-q", "--release", "--locked", "--manifest-path", join(crate, "Cargo.toml"), "--target", host, "--target-dir", folder];
+  const build = ["build", "-q", "--release", "--locked", "--manifest-path", join(crate, "Cargo.toml"), "--target", host, "--target-dir", folder, ...names.flatMap((name) => ["--bin", name])];
   if (!(await run(native.cargo, build, { cwd: root, env: { ...env, CARGO_ENCODED_RUSTFLAGS: flags.join("\x1f") } }))) return { ...done, failed: 1 };
   for (const name of names) {
     const [corpus, found, artifacts] = [join(seeds, name), join(crate, "found", name), join(folder, "artifacts", name)];
     mkdirSync(corpus, { recursive: true });
     mkdirSync(artifacts, { recursive: true });
     const known = filesBelow(found).length > 0 ? [found] : [];
-    const args = [...limits, "-seed=1", "-max_len=1024", "-len_control=20", "-print_final_stats=1", "-verbosity=0", `-max_total_time=${seconds}`, `-artifact_prefix=${artifacts}/`, corpus, ...known];
+    const args = [...limits, "-seed=1", "-max_len=1024", "-len_control=20", "-print_final_stats=1", `-max_total_time=${seconds}`, `-artifact_prefix=${artifacts}/`, corpus, ...known];
     const { held, output } = await watch(join(folder, host, "release", name), args, env);
     const runs = /^stat::number_of_executed_units: (\d+)$/m.exec(output)?.[1] ?? "?";
-    if (held) say(`fuzz target ${name}: ${runs} runs in ${seconds} s, nothing found`);
-    else process.stdout.write(output);
+    const edges = /DONE\s+cov: (\d+)/.exec(output)?.[1] ?? "?";
+    if (held) say(`fuzz target ${name}: ${runs} runs in ${seconds} s, ${edges} edges covered, nothing found`);
+    else process.stdout.write(output.replace(/^#\d+\t.*\n/gm, ""));
     done[held ? "passed" : "failed"]++;
     if (!held) say(`fuzz target ${name} failed; see its output above. The input is in ${artifacts}`);
   }

@@ -67,6 +67,28 @@ const SENTINEL: &[&str] = &[
     "SENTINEL SENTINELS main",
 ];
 
+/// Keys of every type, so that damage to a full sync or a migration reaches each decoder. They share the slot of `b`.
+const KEYS: &[&str] = &[
+    "RPUSH {b}list a 1 aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa",
+    "HSET {b}hash a 1 b 2",
+    "HPEXPIRE {b}hash 9000 FIELDS 1 a",
+    "SADD {b}integers 1 70000",
+    "SADD {b}set a b",
+    "ZADD {b}sorted 1 a 2.5 b",
+    "XADD {b}stream 1-1 a 1",
+    "XGROUP CREATE {b}stream group 0",
+    "XREADGROUP GROUP group consumer STREAMS {b}stream >",
+];
+
+/// Writes the initial keys to the first engine, once it accepts writes.
+fn populate(network: &mut Network) {
+    until(network, 0, "SET b there", "OK");
+    for line in KEYS {
+        let reply = ask(&mut network.engines[0], line);
+        assert!(!reply.starts_with('-'), "{line}: {reply}");
+    }
+}
+
 /// What a new client is answered.
 fn ask(engine: &mut Engine, line: &str) -> String {
     let id = engine.open(false);
@@ -95,7 +117,7 @@ fn node_id(engine: &mut Engine) -> String {
 fn chain(length: usize) -> Network {
     let mut network = Network::default();
     (0..length).for_each(|_| network.start(false, &SERVER));
-    until(&mut network, 0, "SET b there", "OK");
+    populate(&mut network);
     for at in 1..length {
         until(&mut network, at, &format!("REPLICAOF 10.0.0.{} 6379", at - 1), "OK");
         until(&mut network, at, "GET b", "there");
@@ -114,7 +136,7 @@ fn cluster() -> Network {
     for (at, line) in lines {
         until(&mut network, at, &format!("CLUSTER {line}"), "OK");
     }
-    until(&mut network, 0, "SET b there", "OK");
+    populate(&mut network);
     network
 }
 
