@@ -41,6 +41,7 @@ export async function build({ force = false, quiet = false, serverOnly = false, 
   await dependencies();
   await exclusively(join(root, "target/.building"), "build", async () => {
     const manifest = readManifest();
+    if (isQuick) manifest.build.profile = "quick";
     // Side by side: the compiler spends most of its time in one thread.
     const [outputs] = await Promise.all([
       step("wasm", force, wasmInputs(), () => buildWasm(manifest)),
@@ -81,7 +82,8 @@ function wasmInputs() {
   return fingerprint(isQuick ? ["quick"] : [], ["Cargo.toml", "Cargo.lock", "wasm-pack.toml", "js/scripts/build.mjs", "js/scripts/glue.mjs", "js/scripts/packed.mjs", ...bindgenSources(), ...sources]);
 }
 
-async function buildWasm(manifest) {
+/** Compiles the full engine and its glue into the manifest's `out-dir`. */
+export async function buildWasm(manifest) {
   const { packedTypes } = await import("./packed.mjs");
   const { features = [] } = manifest.rustc;
   return compiled("the engine", manifest, "target", features.length > 0 ? ["--features", features.join(",")] : [], (wasm, glue) => [
@@ -101,12 +103,12 @@ function buildSlim(manifest) {
 async function compiled(title, manifest, folder, features, files) {
   const { rust, bindgen } = await tools();
   const { target } = manifest.rustc;
-  const profile = isQuick ? "quick" : (manifest.build.profile ?? "release");
+  const profile = manifest.build.profile ?? "release";
   const out = join(root, manifest.build["out-dir"]);
 
   const args = ["build", "--lib", "--target", target, "--profile", profile, "--target-dir", join(root, folder), ...features];
   if (onCi) args.push("--locked");
-  const compile = () => run(rust.cargo, args, { env: wasmEnv(rust) });
+  const compile = () => run(rust.cargo, args, { env: wasmEnv(rust, manifest.rustc) });
   if (!(await withProgress(`compiling ${title} with Rust ${rust.version} (one to three minutes)`, compile))) {
     throw new Advice("the engine did not compile; see the compiler's message above.");
   }

@@ -22,6 +22,7 @@ const known = {
     megabytes: 400,
   },
   libfaketime: { library: "faketime/libfaketimeMT.so.1", packages: ["libfaketime"], megabytes: 1 },
+  valgrind: { programs: ["valgrind"], packages: ["valgrind"], megabytes: 100 },
   openssl: { programs: ["openssl"], packages: ["openssl"], megabytes: 2 },
   chromedriver: { programs: ["chromedriver"], packages: ["chromium-driver"], megabytes: 20 },
 };

@@ -37,7 +37,15 @@ const TIERS = {
     "js/run-workerd.mjs",
     "scripts/",
   ],
-  full: ["cargo/fuzz.mjs", "js/run-firefox.mjs", "js/run-webkit.mjs", "projects/", "soak/"],
+  full: [
+    "cargo/fuzz.mjs",
+    "cargo/valgrind.mjs",
+    "js/run-firefox.mjs",
+    "js/run-optimized.mjs",
+    "js/run-webkit.mjs",
+    "projects/",
+    "soak/",
+  ],
 };
 
 /** @returns {TestFile[]} */

@@ -40,11 +40,12 @@ export function wasmRust() {
   });
 }
 
-/** The environment for cargo with wasm32 as target; `features` as in wasm-pack.toml, `docFlags` for rustdoc. */
-export function wasmEnv(rust, features = readManifest().rustc["target-features"] ?? [], docFlags = []) {
+/** The environment for cargo with wasm32 as target; `settings` is the [rustc] table of wasm-pack.toml, `docFlags` for rustdoc. */
+export function wasmEnv(rust, settings = readManifest().rustc, docFlags = []) {
+  const features = settings["target-features"] ?? [];
   const flags = [];
   if (features.length > 0) flags.push(`-Ctarget-feature=${features.join(",")}`);
-  flags.push(...(readManifest().rustc.flags ?? []), ...hidePaths());
+  flags.push(...(settings.flags ?? []), ...hidePaths());
   const env = cleanEnv(rust);
   // The encoded form survives spaces in paths. With --target it reaches wasm code only, not build scripts.
   env.CARGO_ENCODED_RUSTFLAGS = flags.join("\x1f");
