@@ -139,8 +139,9 @@ fn pfcount(ctx: &mut Context, args: Args) -> Handled {
         return Ok(Outcome::Done);
     }
     // Counted as a read; what it may write is only what a read found out.
-    ctx.keys.read(key);
-    let Some(bytes) = open(&mut ctx.keys, key)? else {
+    let exists = ctx.keys.read(key).is_some();
+    let found = if exists { open(&mut ctx.keys, key)? } else { None };
+    let Some(bytes) = found else {
         ctx.reply.int(0);
         return Ok(Outcome::Done);
     };

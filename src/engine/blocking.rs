@@ -55,6 +55,8 @@ pub(crate) struct Waits {
     deadlines: OrderedSet<(i64, SessionId)>,
     /// Keys that were written and that somebody waits for, in order.
     ready: VecDeque<(usize, Box<[u8]>)>,
+    /// Written keys whose blocked clients could not be served because of a pause.
+    deferred: OrderedSet<(usize, Box<[u8]>)>,
     pub(crate) count: usize,
 }
 
@@ -68,6 +70,11 @@ impl Waits {
         if self.queues.contains_key(&name) && !self.ready.contains(&name) {
             self.ready.push_back(name);
         }
+    }
+
+    /// Makes the keys that a pause deferred ready again.
+    pub(crate) fn resume_deferred(&mut self) {
+        self.ready.extend(std::mem::take(&mut self.deferred).iter().cloned());
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -209,8 +216,8 @@ impl Engine {
     #[cold]
     #[inline(never)]
     fn serve_ready(&mut self) {
-        // What an import reads is whole only at its end.
-        if self.keyspace.holds_expiry {
+        // Blocked clients must not see the intermediate state of an import or a script.
+        if self.keyspace.holds_expiry || self.is_running_script() {
             return;
         }
         while let Some((db, key)) = self.waits.ready.pop_front() {
@@ -226,6 +233,13 @@ impl Engine {
     /// Runs a session's waiting command again if `key` is what it waits for.
     fn retry_for(&mut self, id: SessionId, db: usize, key: &[u8]) {
         let Some(blocked) = self.session(id).and_then(|session| session.blocked.as_ref()) else { return };
+        if self.is_running_script() {
+            return;
+        }
+        if self.is_paused_for(id, blocked.command, blocked.args.args()) {
+            self.waits.deferred.insert((db, key.into()));
+            return;
+        }
         let (kind, any_change) = (blocked.wait.kind, blocked.wait.any_change);
         let fits = self.keyspace.keys(db).peek(key).is_some_and(|entry| entry.value().type_name() == kind);
         if fits || any_change {

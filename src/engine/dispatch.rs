@@ -1,5 +1,6 @@
 //! The way of a command: found in the table, through the gates, queued or run, and what it changed passed on.
 
+use super::may_write::RequestFlags;
 use super::table::{Command, Run};
 use super::{Engine, ReplyMode, Session, SessionId};
 use crate::commands::spec::{flags, marks, Spec};
@@ -82,7 +83,7 @@ impl Engine {
     /// whether each has its own name.
     #[inline]
     pub(crate) fn is_unobserved(&self) -> bool {
-        self.pause.is_none() && !self.is_held && self.monitors.is_empty() && !self.tracks() && self.renamed.is_none()
+        !self.pauses.is_active && !self.is_held && self.monitors.is_empty() && !self.tracks() && self.renamed.is_none()
     }
 
     /// Runs a command that passes all gates: what [`Engine::run_gated`] comes to for it.
@@ -110,6 +111,9 @@ impl Engine {
 
     #[inline(never)]
     fn run_gated(&mut self, id: SessionId, args: Args, out: &mut Vec<u8>) -> bool {
+        if self.pauses.is_active {
+            self.expire_pauses();
+        }
         let mut start = out.len();
         let found = if self.renamed.is_some() { self.find_renamed(id, args) } else { self.find(args) };
         if !found.as_ref().is_ok_and(|command| command.is_plain) {
@@ -120,17 +124,11 @@ impl Engine {
             self.command_stats[command.index as usize].rejected += admitted.is_err() as u64;
             admitted.map(|()| command)
         });
-        if self.pause.is_some() && admitted.as_ref().is_ok_and(|&command| self.holds_back(id, command, args)) {
-            return false;
-        }
-        if self.is_held && admitted.as_ref().is_ok_and(|&command| self.waits_for_script(id, command)) {
-            return false;
-        }
-        if self.holds_keys()
-            && admitted.as_ref().is_ok_and(|&command| {
-                self.waits_for_migration(id, command, args) || self.waits_for_slots(id, command, args)
-            })
-        {
+        if admitted.as_ref().is_ok_and(|&command| self.postpones(id, command, args)) {
+            // Admission consumed ASKING, and the next attempt needs it again.
+            if let Some(session) = self.session_mut(id) {
+                session.said.asking = session.said.asked;
+            }
             return false;
         }
         let (now, limit) = (self.keyspace.now(), self.limits.input);
@@ -200,6 +198,15 @@ impl Engine {
             }
         }
         true
+    }
+
+    /// Postpones an admitted command if it must wait for a pause, a running script or a migration.
+    #[inline]
+    fn postpones(&mut self, id: SessionId, command: Command, args: Args) -> bool {
+        self.pauses.is_active && self.waits_for_pause(id, command, args)
+            || self.is_held && self.waits_for_script(id, command)
+            || self.holds_keys()
+                && (self.waits_for_migration(id, command, args) || self.waits_for_slots(id, command, args))
     }
 
     /// Answers a request for which there was no memory to read it in.
@@ -415,7 +422,10 @@ impl Engine {
     ) -> bool {
         let client = self.session(id).map_or(0, |session| session.client_id);
         let outer = self.current.replace((id, client));
+        // A write that is exempt from a pause must delete an expired value rather than build on it.
+        self.keyspace.defers_expiry = self.pauses.is_active && !RequestFlags::declared(command.spec).writes();
         let outcome = self.perform(id, command, args, out);
+        self.keyspace.defers_expiry = self.pauses.is_active;
         self.settle_changes();
         self.observe(id, command, args, on_wait == OnWait::Leave);
         self.current = outer;
@@ -474,9 +484,11 @@ impl Engine {
             }
             self.waits.written(name.0, &name.1);
             if let Some(watchers) = self.watches.get(&name) {
+                let is_gone = self.keyspace.find(name.0, &name.1).is_none();
                 for id in watchers.clone() {
                     if let Some(session) = self.session_mut(id) {
-                        session.watch_broken = true;
+                        // Deleting a key that had already expired at WATCH changes nothing for that client.
+                        session.watch_broken |= !(is_gone && session.watched_expired.contains(&name));
                     }
                 }
             }

@@ -58,7 +58,7 @@ use crate::resp::{join, lost, Parsed, Reply};
 use crate::structures::ordered::OrderedMap;
 use acl::Acl;
 use blocking::Waits;
-use client::limits::Pause;
+use client::pause::{PauseReason, Pauses};
 use config::{Config, DebugAllowed};
 use effects::EffectStream;
 use latency::Latency;
@@ -187,7 +187,7 @@ pub struct Engine {
     pub(crate) limits: SessionLimits,
     /// Open sessions with a transport, those turned away not counted.
     pub(crate) connections: usize,
-    pub(crate) pause: Option<Pause>,
+    pub(crate) pauses: Pauses,
     /// When the sessions are next looked through for idle ones.
     pub(crate) next_walk: i64,
     pub(crate) config: Config,
@@ -279,7 +279,7 @@ impl Engine {
             acl,
             limits: SessionLimits::default(),
             connections: 0,
-            pause: None,
+            pauses: Pauses::default(),
             next_walk: i64::MAX,
             config: Config::new(setup.databases),
             renamed: None,
@@ -605,7 +605,7 @@ impl Engine {
     #[inline]
     pub fn call(&mut self, id: SessionId, args: crate::resp::Args, out: &mut Vec<u8>) {
         if args.len() > 0 && self.session(id).is_some_and(|session| !session.holds_input()) {
-            if !self.run(id, args, out) {
+            if !self.run(id, args, out) && !self.refuse_paused(id, args, out) {
                 self.refuse_held(id, args, out);
             }
             if let Some(session) = self.session_mut(id) {
@@ -732,13 +732,14 @@ impl Engine {
             return self.next_tick();
         }
         self.take_turns();
+        self.expire_pauses();
         self.walk_sessions();
         self.time_out_waits();
-        let mut more = self.active_expiry && !self.is_paused() && self.expire_some();
+        let mut more = self.active_expiry && self.expire_some();
         more |= self.evict_some();
         self.settle_changes();
         self.serve_waits();
-        more |= self.drop_some();
+        more |= !self.pauses.is_stepping_down() && self.drop_some();
         more |= self.keyspace.free_some(2000);
         let commands = self.stats.commands;
         self.keep_snapshot(|persist, space| persist.tick(space, commands));
@@ -747,6 +748,8 @@ impl Engine {
         self.tick_cluster();
         self.tick_moves();
         self.tick_sentinel();
+        // An abandoned failover releases the blocked clients that its pause had deferred.
+        self.serve_waits();
         self.finish();
         if more && self.turns.is_empty() {
             return Some(self.keyspace.now() + 1);
@@ -765,6 +768,7 @@ impl Engine {
         let garbage = (self.keyspace.has_garbage() || self.is_evicting() || self.is_dropping()).then_some(now + 1);
         let others = [
             self.next_session_walk(),
+            self.pauses.next_deadline(),
             self.persist.next_tick(now),
             self.next_replication(),
             self.next_cluster_tick(),
@@ -786,5 +790,7 @@ impl Engine {
     }
 }
 
+#[cfg(test)]
+mod failover_workload;
 #[cfg(test)]
 mod tests;

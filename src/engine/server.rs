@@ -163,18 +163,21 @@ impl Engine {
     /// it said FORCE: then the end is the end.
     pub fn refuse_shutdown(&mut self) -> bool {
         let wished = std::mem::take(&mut self.shutdown);
-        let Some(Ending { by, is_forced, .. }) = self.shutdown_by.take().filter(|_| wished) else { return true };
+        let Some(Ending { by, is_forced, .. }) = self.shutdown_by.take().filter(|_| wished) else {
+            self.go_on_writing();
+            return true;
+        };
         self.shutdown = is_forced;
         if is_forced {
             return false;
         }
         self.shutdown_saves = None;
-        self.go_on_writing();
         if let Some((id, client)) = by {
             if self.session(id).is_some_and(|session| session.client_id == client && !session.internal) {
                 self.write_to(id, |reply| reply.error(&Fault::Text("ERR Errors trying to SHUTDOWN. Check logs.")));
             }
         }
+        self.go_on_writing();
         true
     }
 }

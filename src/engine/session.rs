@@ -76,6 +76,8 @@ pub struct Session {
     /// Watched keys with their databases; and whether one was written, or had expired.
     pub(crate) watched: Vec<(usize, Box<[u8]>)>,
     pub(crate) watch_broken: bool,
+    /// The watched keys that had expired at WATCH but could not be deleted, during a pause or on a replica.
+    pub(crate) watched_expired: Vec<(usize, Box<[u8]>)>,
     /// Subscribed channels, patterns, shard channels.
     pub(crate) channels: OrderedSet<Box<[u8]>>,
     pub(crate) patterns: OrderedSet<Box<[u8]>>,
@@ -117,7 +119,7 @@ pub struct Session {
     pub(crate) refused: bool,
     /// It speaks Upstash's REST protocol, whose scripts may have a flag more.
     pub(crate) is_request: bool,
-    /// A client in this program: no transport, exempt from authentication and from pauses.
+    /// A client in this program: no transport, exempt from authentication and from CLIENT PAUSE.
     pub(crate) internal: bool,
     /// The last effect that one of its commands had, by its number in the log; and which of its commands that was.
     pub(crate) logged: (u64, u64),
@@ -155,6 +157,7 @@ impl Session {
             transaction: None,
             watched: Vec::new(),
             watch_broken: false,
+            watched_expired: Vec::new(),
             channels: OrderedSet::new(),
             patterns: OrderedSet::new(),
             shard_channels: OrderedSet::new(),

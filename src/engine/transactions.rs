@@ -103,11 +103,14 @@ fn watch(engine: &mut Engine, mut call: Call) -> Handled {
     let db = engine.caller(&call).db;
     for key in call.args.iter_from(1) {
         // A key that is due but still there counts as gone already: its removal later is no change.
-        engine.keyspace.keys(db).exists(key);
+        let is_hidden = engine.keyspace.keys(db).expire_or_hide(key);
         engine.settle_changes();
         let name: (usize, Box<[u8]>) = (db, key.into());
         let session = engine.caller(&call);
         if !session.watched.contains(&name) {
+            if is_hidden {
+                session.watched_expired.push(name.clone());
+            }
             session.watched.push(name.clone());
             engine.watches.or_default(name).push(call.session);
         }
@@ -129,8 +132,11 @@ fn exec(engine: &mut Engine, mut call: Call) -> Handled {
     };
     let running = transaction.queue.len();
     // A watched key that has expired meanwhile counts as written.
-    for (db, key) in engine.caller(&call).watched.clone() {
-        engine.keyspace.keys(db).exists(&key);
+    for name in engine.caller(&call).watched.clone() {
+        if engine.keyspace.keys(name.0).expire_or_hide(&name.1) {
+            let session = engine.caller(&call);
+            session.watch_broken |= !session.watched_expired.contains(&name);
+        }
     }
     engine.settle_changes();
     let broken = engine.caller(&call).watch_broken;
@@ -165,6 +171,7 @@ impl Engine {
     pub(crate) fn unwatch_all(&mut self, id: SessionId) {
         let Some(session) = self.session_mut(id) else { return };
         session.watch_broken = false;
+        session.watched_expired = Vec::new();
         for name in std::mem::take(&mut session.watched) {
             if let Some(watchers) = self.watches.get_mut(&name) {
                 watchers.retain(|&watcher| watcher != id);

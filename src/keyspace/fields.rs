@@ -61,10 +61,11 @@ impl Keys<'_> {
     }
 
     /// Removes all fields of the hash at `key` that are due: for commands that look at all fields in any case.
+    /// During a pause and on a replica, they are only hidden.
     pub fn settle_hash(&mut self, key: &[u8]) {
         let place = self.place(key);
         self.settle(place, key);
-        if self.space.backlog {
+        if self.space.backlog && !self.space.retains_expired() {
             self.expire_fields(place, key, usize::MAX);
         }
     }

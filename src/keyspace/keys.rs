@@ -92,7 +92,7 @@ impl Keys<'_> {
 
     #[cold]
     fn settle_slowly(&mut self, place: Place, key: &[u8]) -> bool {
-        if self.space.hides_expired {
+        if self.space.retains_expired() {
             return self.hide_expired(place, key);
         }
         if self.space.holds_expiry {
@@ -215,7 +215,14 @@ impl Keys<'_> {
 
     /// The value of a key that this command has read already: for commands that work on several keys at once.
     pub fn held(&self, key: &[u8]) -> Option<ValueRef<'_>> {
-        self.space.databases[self.db].find(self.place(key), key).map(Entry::value)
+        let entry = self.space.databases[self.db].find(self.place(key), key)?;
+        let is_hidden = self.space.retains_expired() && self.is_past(entry.deadline());
+        (!is_hidden).then(|| entry.value())
+    }
+
+    /// Deletes `key` if it has expired. Returns true if it has expired but is only hidden for now.
+    pub fn expire_or_hide(&mut self, key: &[u8]) -> bool {
+        self.settle(self.place(key), key)
     }
 
     /// Whether the key is there. Counts and marks nothing.
@@ -450,7 +457,7 @@ impl Keys<'_> {
             if !due {
                 return Some(key);
             }
-            if !self.space.hides_expired {
+            if !self.space.retains_expired() {
                 self.expire_now(&key);
             }
         }

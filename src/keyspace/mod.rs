@@ -134,6 +134,8 @@ pub struct Keyspace {
     pub replays: bool,
     /// What has expired is hidden, and stays until a master's deletion comes.
     pub hides_expired: bool,
+    /// Writes are paused: expired keys and fields are hidden as on a replica, and deleted after the pause.
+    pub defers_expiry: bool,
     /// It is that of a cluster's node, which has one database.
     pub is_clustered: bool,
 }
@@ -189,6 +191,7 @@ impl Keyspace {
             holds_expiry: false,
             replays: false,
             hides_expired: false,
+            defers_expiry: false,
             is_clustered: false,
         }
     }
@@ -369,10 +372,15 @@ impl Keyspace {
         self.has_garbage()
     }
 
+    /// Whether expired keys and fields are hidden instead of deleted.
+    fn retains_expired(&self) -> bool {
+        self.hides_expired || self.defers_expiry
+    }
+
     /// One slice of active expiry: visits about `budget` entries of segments in which something is due, removes
     /// keys and fields that have expired, about twice as many at most, and says whether more may be due now.
     pub fn expire_some(&mut self, budget: usize) -> bool {
-        if self.holds_expiry || self.hides_expired {
+        if self.holds_expiry || self.retains_expired() {
             return false;
         }
         let mut visited = 0;

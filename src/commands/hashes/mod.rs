@@ -437,7 +437,8 @@ fn hrandfield(ctx: &mut Context, args: Args) -> Handled {
     };
     let reply = &mut ctx.reply;
     let (nested, start) = (with_values && reply.resp3(), reply.written());
-    let answered = if count < 0 { many } else { many.min(hash.len()) };
+    let available = hash.shown();
+    let answered = if count < 0 && available > 0 { many } else { many.min(available) };
     reply.array(if with_values && !nested { answered.saturating_mul(2) } else { answered });
     let mut add = |field: Item, value: Item| {
         if nested {
@@ -454,8 +455,15 @@ fn hrandfield(ctx: &mut Context, args: Args) -> Handled {
         if many > most / SMALLEST_BULK {
             return Err(Fault::OutOfRange);
         }
-        for _ in 0..many {
-            let Some((field, value)) = hash.random(&mut rng) else { break };
+        // While expired fields are hidden, each draw would scan the hash. Scan it once instead.
+        let mut visible = Vec::new();
+        if hash.hides_some() {
+            visible.try_reserve_exact(available).map_err(|_| Fault::NO_MEMORY)?;
+            visible.extend(hash.iter());
+        }
+        for _ in 0..answered {
+            let drawn = if visible.is_empty() { hash.random(&mut rng) } else { Some(visible[rng.below(available)]) };
+            let Some((field, value)) = drawn else { break };
             if add(field, value) > most {
                 return Err(Fault::OutOfRange);
             }

@@ -1,9 +1,7 @@
 //! What every session is held to: how much it may leave unread or unsent, how long it may be idle, how many there
-//! may be, and pauses. Clients in this program are exempt: they have no connection that could be cut.
+//! may be. Clients in this program are exempt: they have no connection that could be cut.
 
-use crate::engine::table::Command;
 use crate::engine::{Engine, Session, SessionId};
-use crate::resp::Args;
 
 /// Milliseconds between two walks over all sessions.
 const WALK_EVERY: i64 = 1000;
@@ -55,58 +53,7 @@ impl Default for SessionLimits {
     }
 }
 
-/// A pause that CLIENT PAUSE began.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Pause {
-    pub(crate) until: i64,
-    /// All commands are held back, not only those that write.
-    pub(crate) all: bool,
-}
-
 impl Engine {
-    /// Starts a pause, or adds to the one that runs: the later end and the wider reach win.
-    pub(crate) fn pause(&mut self, until: i64, all: bool) {
-        let running = self.pause.unwrap_or(Pause { until, all });
-        self.pause = Some(Pause { until: running.until.max(until), all: running.all || all });
-    }
-
-    /// Ends a pause: what was held back runs next.
-    pub(crate) fn unpause(&mut self) {
-        if self.pause.take().is_some() {
-            self.resume_paused();
-        }
-    }
-
-    /// Has all sessions go on that were held back; what still does so holds them again.
-    pub(crate) fn resume_paused(&mut self) {
-        for (id, session) in self.sessions.iter_mut().enumerate() {
-            if let Some(session) = session.as_mut().filter(|session| session.paused) {
-                session.paused = false;
-                self.resumable.push_back(id as SessionId);
-            }
-        }
-    }
-
-    /// Whether a pause holds this command back.
-    #[cold]
-    pub(crate) fn holds_back(&mut self, id: SessionId, command: Command, args: Args) -> bool {
-        let Some(pause) = self.pause else { return false };
-        if self.keyspace.now() >= pause.until {
-            self.unpause();
-            return false;
-        }
-        let applies = pause.all || self.request_flags(id, command, args).may_write();
-        let Some(session) = self.session_mut(id) else { return false };
-        let held = applies && !session.internal;
-        session.paused = held;
-        held
-    }
-
-    /// Whether changes that time alone would make must wait.
-    pub(crate) fn is_paused(&self) -> bool {
-        self.pause.is_some_and(|pause| self.keyspace.now() < pause.until)
-    }
-
     /// Closes a session at once. Nothing it waited for, watched or listened to reaches it any more.
     pub(crate) fn kill(&mut self, id: SessionId) {
         self.next_epoch();
@@ -195,9 +142,6 @@ impl Engine {
     /// once a second and only while there is something to look for.
     pub(crate) fn walk_sessions(&mut self) {
         let now = self.keyspace.now();
-        if self.pause.is_some_and(|pause| pause.until <= now) {
-            self.unpause();
-        }
         if now < self.next_walk {
             return;
         }
@@ -218,8 +162,7 @@ impl Engine {
 
     /// When [`Engine::walk_sessions`] is wanted.
     pub(crate) fn next_session_walk(&self) -> Option<i64> {
-        let walk = (self.next_walk != i64::MAX).then_some(self.next_walk);
-        walk.into_iter().chain(self.pause.map(|pause| pause.until)).min()
+        (self.next_walk != i64::MAX).then_some(self.next_walk)
     }
 
     /// Turns a new session away when there are too many.

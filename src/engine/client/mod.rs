@@ -1,8 +1,10 @@
 //! CLIENT: what is known of every session, and what one may do to others. [`limits`] holds what every session is
-//! held to (output, idleness, number, pauses), [`list`] the lines of CLIENT LIST and the filters over them.
+//! held to (output, idleness, number), [`pause`](mod@pause) write pauses,
+//! [`list`] the lines of CLIENT LIST and the filters over them.
 
 pub(super) mod limits;
 pub(super) mod list;
+pub(super) mod pause;
 
 use super::connection::{is_printable, BAD_CLIENT_NAME};
 use super::{Call, Engine, PowerHandler, ReplyMode};
@@ -192,12 +194,12 @@ fn pause(engine: &mut Engine, call: Call) -> Handled {
         return Err(Fault::NegativeTimeout);
     }
     let until = engine.keyspace.now().checked_add(millis).ok_or(Fault::Text("ERR timeout is out of range"))?;
-    engine.pause(until, all);
+    engine.pause_clients(until, all);
     ok(call)
 }
 
 fn unpause(engine: &mut Engine, call: Call) -> Handled {
-    engine.unpause();
+    engine.unpause(pause::PauseReason::Client);
     ok(call)
 }
 

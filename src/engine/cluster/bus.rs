@@ -7,7 +7,7 @@ use crate::cluster::{flag, Action, Cluster, Ends};
 use crate::engine::blocking::KeptArgs;
 use crate::engine::dispatch::OnWait;
 use crate::engine::links::{Link, Purpose};
-use crate::engine::{Engine, SessionId};
+use crate::engine::{Engine, PauseReason, SessionId};
 use crate::keyspace::{Entry, SEGMENTS};
 
 /// An address without its port.
@@ -115,9 +115,15 @@ impl Engine {
         self.cluster.as_ref().filter(|_| self.has_joined()).map(|cluster| cluster.next_tick())
     }
 
-    /// Whether writers are held back because a replica takes over.
-    pub(in crate::engine) fn hands_slots_over(&self) -> bool {
-        super::IS_HERE && self.cluster.as_ref().is_some_and(|cluster| cluster.holds_writers())
+    /// Processes the bus messages that arrived while a script was running. This node may have lost its slots since,
+    /// and must find that out before it accepts another write.
+    pub(in crate::engine) fn resume_bus(&mut self) {
+        for id in 0..self.sessions.len() as SessionId {
+            let link = self.session(id).and_then(|session| session.link.as_ref());
+            if link.is_some_and(|link| matches!(link.purpose, Purpose::Bus)) {
+                self.receive_from_node(id);
+            }
+        }
     }
 
     /// Takes what another node sent.
@@ -212,8 +218,8 @@ impl Engine {
                 Action::Clear => self.run_here(&[b"FLUSHALL"]),
                 Action::Publish(false, channel, message) => drop(self.publish(&channel, &message)),
                 Action::Publish(true, channel, message) => drop(self.publish_to_shard(&channel, &message)),
-                Action::Pause(0) => self.unpause(),
-                Action::Pause(until) => self.pause(until, false),
+                Action::Pause(0) => self.unpause(PauseReason::Failover),
+                Action::Pause(until) => self.pause_writes(PauseReason::Failover, until),
                 Action::Note(text) => self.log(2, text.as_bytes()),
             }
         }

@@ -373,4 +373,6 @@ fn read_slot(text: &[u8]) -> Result<u16, Fault> {
 }
 
 #[cfg(test)]
+mod failover_simulation;
+#[cfg(test)]
 mod simulation;

@@ -6,6 +6,7 @@
 
 use crate::bytes::crc16::SLOTS;
 use crate::bytes::Rng;
+use crate::engine::failover_workload::seeds;
 use crate::engine::tests::{ask, engine, text};
 use crate::engine::{Engine, SessionId};
 use std::cell::RefCell;
@@ -354,9 +355,7 @@ fn run(seed: u64) {
 
 #[test]
 fn an_epoch_has_one_winner_and_a_slot_one_owner() {
-    let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
-    let first = number("CACHELET_SEED").unwrap_or(1);
-    (first..first + number("CACHELET_SEEDS").unwrap_or(20)).for_each(run);
+    seeds(20).for_each(run);
 }
 
 #[test]

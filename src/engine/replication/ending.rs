@@ -1,7 +1,7 @@
 //! The end of a master waits until its replicas have all that was written, for `shutdown-timeout` at most.
 
 use crate::bytes::number::parse_i64;
-use crate::engine::Engine;
+use crate::engine::{Engine, PauseReason};
 
 impl Engine {
     /// Whether the end that was asked for may come; `None` when it was called off. While replicas lag behind it may not, and
@@ -16,18 +16,20 @@ impl Engine {
         if !super::IS_HERE || at_once || self.replication.followers.is_empty() || self.replication.is_replica() {
             return Some(true);
         }
+        // Pause even if no replica lags: the host keeps serving clients while it finishes writing to storage.
+        self.pause_writes(PauseReason::Shutdown, i64::MAX);
         self.feed_followers();
+        // A running script's writes reach the stream only when it ends. NOSAVE is the way to abandon a script.
+        let awaits_script = self.is_running_script() && self.shutdown_saves != Some(false);
         let (now, offset) = (self.keyspace.now(), self.replication.offset);
         // Who asked by SYNC never says how far it is.
-        let lags = self.followers().any(|follower| !follower.is_silent && follower.applied < offset);
+        let lags = awaits_script || self.followers().any(|follower| !follower.is_silent && follower.applied < offset);
         let until = match self.replication.ends_by {
             Some(until) => until,
             None => {
                 let seconds = self.parameter("shutdown-timeout").and_then(|text| parse_i64(&text)).unwrap_or(0);
                 if lags && seconds > 0 {
                     self.note("Waiting for replicas before shutting down.");
-                    self.replication.paused_before = Some(self.pause);
-                    self.pause(i64::MAX, false);
                 }
                 now + seconds * 1000
             }
@@ -52,11 +54,9 @@ impl Engine {
     /// The end was called off: clients may write again.
     pub(in crate::engine) fn go_on_writing(&mut self) {
         self.replication.ends_by = None;
-        if let Some(before) = self.replication.paused_before.take() {
-            // A pause that a client had begun goes on.
-            self.pause = before;
-            self.resume_paused();
-        }
+        self.unpause(PauseReason::Shutdown);
+        self.serve_waits();
+        self.finish();
     }
 }
 

@@ -6,7 +6,7 @@
 
 use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome};
-use crate::engine::{Call, Engine};
+use crate::engine::{Call, Engine, PauseReason};
 use crate::resp::Fault;
 
 /// Milliseconds between two looks at how far the replicas are.
@@ -77,7 +77,7 @@ pub(super) fn failover(engine: &mut Engine, mut call: Call) -> Handled {
         Some(failover) => {
             engine.check_failover(&failover)?;
             engine.replication.failover = Some(failover);
-            engine.pause(i64::MAX, false);
+            engine.pause_writes(PauseReason::Failover, i64::MAX);
         }
     }
     call.reply().ok();
@@ -109,7 +109,7 @@ impl Engine {
         if self.replication.failover.take().is_some_and(|failover| failover.is_asked) {
             self.follow_nobody();
         }
-        self.unpause();
+        self.unpause(PauseReason::Failover);
     }
 
     /// Goes on with a hand-over: asks a replica that has everything, or the one that is to be asked by force.
@@ -141,7 +141,7 @@ impl Engine {
     /// The replica that was asked goes on with the stream: it is the master now.
     pub(super) fn end_failover(&mut self) {
         if self.replication.failover.take().is_some() {
-            self.unpause();
+            self.unpause(PauseReason::Failover);
         }
     }
 

@@ -320,8 +320,7 @@ impl Engine {
         if now >= self.replication.next_ping {
             self.replication.next_ping = now + period;
             // While it hands over its part, or ends, nothing new is to be caught up with.
-            let is_leaving = self.replication.failover.is_some() || self.replication.ends_by.is_some();
-            if !is_leaving && !self.hands_slots_over() {
+            if !self.pauses.is_stepping_down() {
                 self.tell_followers(&[b"PING"]);
             }
             let late = |follower: &Follower| {
@@ -364,9 +363,9 @@ impl Engine {
         }
     }
 
-    /// Asks all followers how far they are.
+    /// Asks all followers how far they are. This moves the offset, so during a pause it is left to [`Engine::unpause`].
     pub(in crate::engine) fn ask_followers(&mut self) {
-        if !self.replication.followers.is_empty() {
+        if !self.replication.followers.is_empty() && !self.is_paused() {
             self.tell_followers(&[b"REPLCONF", b"GETACK", b"*"]);
         }
     }

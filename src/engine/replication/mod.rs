@@ -171,8 +171,6 @@ pub(crate) struct Replication {
     failover: Option<failover::Failover>,
     /// Until when the end waits for followers, which it does not before it is asked for.
     ends_by: Option<i64>,
-    /// The pause that there was when the end began to hold writes back.
-    paused_before: Option<Option<super::Pause>>,
     /// When the last follower left, in milliseconds since 1970.
     alone_since: i64,
     /// Commands have to pass [`Engine::check_slots`] and [`Engine::check_role`].
@@ -315,14 +313,23 @@ impl Engine {
     pub(super) fn check_role(&self, request: RequestFlags) -> Result<(), Fault> {
         let replication = &self.replication;
         let writes = request.writes();
-        let Some(master) = &replication.master else {
+        if !replication.is_replica() {
             let lacks = writes && self.good_followers() < replication.settings.min_replicas;
             return if lacks { Err(Fault::Text("NOREPLICAS Not enough good replicas to write.")) } else { Ok(()) };
-        };
+        }
         if writes && replication.settings.is_read_only {
             return Err(Fault::Text("READONLY You can't write against a read only replica."));
         }
-        if !master.is_connected() && !replication.settings.serves_stale && !request.allows_stale() {
+        if request.allows_stale() {
+            return Ok(());
+        }
+        self.check_stale()
+    }
+
+    /// Fails on a replica that has lost its master and is configured not to serve stale data.
+    pub(super) fn check_stale(&self) -> Result<(), Fault> {
+        let Replication { master, settings, .. } = &self.replication;
+        if !settings.serves_stale && master.as_ref().is_some_and(|master| !master.is_connected()) {
             return Err(Fault::Text(
                 "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.",
             ));
@@ -359,6 +366,6 @@ impl Engine {
 #[cfg(test)]
 mod simulation;
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;
 #[cfg(test)]
 mod turns_tests;

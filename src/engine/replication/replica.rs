@@ -390,6 +390,7 @@ impl Engine {
         if let Some((id, held)) = held.filter(|(_, held)| !held.is_empty()) {
             self.receive_from_master(id, &held);
         }
+        self.resume_bus();
         self.begin_snapshots();
     }
 

@@ -2,6 +2,7 @@
 
 use super::tests::Net;
 use crate::bytes::Rng;
+use crate::engine::failover_workload::{seeds, Workload};
 
 const SERVERS: usize = 4;
 
@@ -129,7 +130,57 @@ fn run(seed: u64) {
 
 #[test]
 fn whatever_breaks_all_hold_the_same_in_the_end() {
-    let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
-    let first = number("CACHELET_SEED").unwrap_or(1);
-    (first..first + number("CACHELET_SEEDS").unwrap_or(100)).for_each(run);
+    seeds(100).for_each(run);
+}
+
+#[test]
+fn failover_loses_no_acknowledged_write() {
+    for seed in seeds(30) {
+        let (mut net, mut rng) = (Net::new(2, seed), Rng::new(seed));
+        net.ask(1, "REPLICAOF 127.0.0.1 0");
+        net.pass(1);
+        let mut workload = Workload::new(seed, &mut net.servers[0]);
+        let start = 1 + rng.below(10);
+        for step in 0..60 {
+            if step == start {
+                // If writes kept the replica from catching up, FORCE would lose them.
+                assert_eq!(net.tell(0, "FAILOVER TO 127.0.0.1 1 TIMEOUT 4000 FORCE"), "+OK\r\n");
+            }
+            if rng.below(10) == 0 {
+                net.tell(0, "CLIENT UNPAUSE");
+            }
+            workload.write(&mut net.servers[0]);
+            workload.write_in_process(&mut net.servers[0]);
+            net.pass_with_delays(&mut rng, 100);
+        }
+        net.pass(1000);
+        assert!(net.tell(1, "ROLE").contains("master"), "seed {seed}");
+        workload.verify(&mut net.servers, 0, 1);
+    }
+}
+
+#[test]
+fn shutdown_leaves_every_acknowledged_write_on_the_replica() {
+    for seed in seeds(30) {
+        let (mut net, mut rng) = (Net::new(2, seed), Rng::new(seed));
+        net.ask(1, "REPLICAOF 127.0.0.1 0");
+        net.pass(1);
+        let mut workload = Workload::new(seed, &mut net.servers[0]);
+        workload.write(&mut net.servers[0]);
+        // With some seeds, the replica has already caught up when the shutdown starts.
+        (0..rng.below(3)).for_each(|_| net.pass(1000));
+        net.tell(0, "SHUTDOWN");
+        loop {
+            let may_exit = net.servers[0].may_end() == Some(true);
+            // Requests keep arriving until the host has closed its sockets.
+            workload.write(&mut net.servers[0]);
+            workload.write_in_process(&mut net.servers[0]);
+            if may_exit {
+                break;
+            }
+            net.pass_with_delays(&mut rng, 100);
+        }
+        net.tell(0, "CLIENT KILL TYPE normal");
+        workload.verify(&mut net.servers, 0, 1);
+    }
 }

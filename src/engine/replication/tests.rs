@@ -1,11 +1,12 @@
 //! Servers in memory: what each has for its sessions goes to the other side at once.
 
+use crate::bytes::Rng;
 use crate::engine::tests::{ask, engine, text};
 use crate::engine::{Engine, SessionId};
 
 /// Servers whose links are connected by their port, which is their place here.
-pub(super) struct Net {
-    pub(super) servers: Vec<Engine>,
+pub(crate) struct Net {
+    pub(crate) servers: Vec<Engine>,
     pub(super) links: Vec<Wire>,
     clients: Vec<SessionId>,
 }
@@ -19,22 +20,23 @@ pub(super) struct Wire {
 }
 
 impl Net {
-    pub(super) fn new(count: usize, seed: u64) -> Self {
+    pub(crate) fn new(count: usize, seed: u64) -> Self {
         let mut servers: Vec<Engine> = (0..count).map(|_| engine()).collect();
         for (at, server) in servers.iter_mut().enumerate() {
             server.begin(seed * 100 + at as u64, 1_000_000);
             server.configure("enable-debug-command", &[b"yes"]).unwrap();
+            server.set_host_parameter("port", at.to_string().as_bytes());
         }
         let clients = servers.iter_mut().map(|server| server.open(false)).collect();
         Net { servers, links: Vec::new(), clients }
     }
 
     /// What a server answers, and nothing else happens.
-    pub(super) fn tell(&mut self, server: usize, line: &str) -> String {
+    pub(crate) fn tell(&mut self, server: usize, line: &str) -> String {
         ask(&mut self.servers[server], self.clients[server], line)
     }
 
-    pub(super) fn ask(&mut self, server: usize, line: &str) -> String {
+    pub(crate) fn ask(&mut self, server: usize, line: &str) -> String {
         let reply = self.tell(server, line);
         self.settle();
         reply
@@ -52,6 +54,7 @@ impl Net {
                 if let Some((_, port)) = self.servers[at].next_dial(id) {
                     let there = port as usize;
                     let session = self.servers[there].open(false);
+                    self.servers[there].session_mut(session).unwrap().address = "127.0.0.1:1".into();
                     self.links.push(Wire { ends: [(at, id), (there, session)], transit: Default::default() });
                 }
                 self.take_output(at, id);
@@ -89,7 +92,7 @@ impl Net {
     }
 
     /// Moves bytes until there are none.
-    pub(super) fn settle(&mut self) {
+    pub(crate) fn settle(&mut self) {
         self.collect();
         while (0..self.links.len()).any(|place| self.deliver(place, 0, usize::MAX) | self.deliver(place, 1, usize::MAX))
         {
@@ -110,12 +113,32 @@ impl Net {
         self.servers[server].tick();
     }
 
-    pub(super) fn pass(&mut self, millis: i64) {
+    pub(crate) fn pass(&mut self, millis: i64) {
         (0..self.servers.len()).for_each(|server| self.wait(server, millis));
         self.settle();
     }
 
-    pub(super) fn digest(&mut self, server: usize) -> String {
+    /// Advances all clocks, and delivers the bytes in transit on a random part of the links.
+    pub(crate) fn pass_with_delays(&mut self, rng: &mut Rng, millis: i64) {
+        (0..self.servers.len()).for_each(|server| self.wait(server, millis));
+        self.collect();
+        for end in (0..2 * self.links.len()).filter(|_| rng.below(3) > 0) {
+            self.deliver(end / 2, end % 2, usize::MAX);
+        }
+    }
+
+    /// Replaces a server that has no links yet.
+    pub(crate) fn replace(&mut self, server: usize, mut engine: Engine) {
+        self.clients[server] = engine.open(false);
+        self.servers[server] = engine;
+    }
+
+    /// A server's replication offset.
+    pub(crate) fn offset(&self, server: usize) -> u64 {
+        self.servers[server].replication.written()
+    }
+
+    pub(crate) fn digest(&mut self, server: usize) -> String {
         let session = self.servers[server].open(false);
         let digest = ask(&mut self.servers[server], session, "DEBUG DIGEST");
         self.servers[server].close(session);

@@ -11,13 +11,16 @@ impl Engine {
     pub(in crate::engine) fn command_flags(&self, spec: &Spec, args: Args) -> u32 {
         // An unknown script keeps MAY_REPLICATE: an earlier command of the same transaction might load it.
         let Some(script) = self.script_flags(spec, args) else { return spec.flags };
+        if script & Script::DECLARED == 0 {
+            return spec.flags;
+        }
         let mut adjusted = spec.flags;
         if script & Script::ALLOW_STALE == 0 {
             adjusted &= !flags::STALE;
         }
         if script & Script::NO_WRITES != 0 {
             adjusted &= !flags::MAY_REPLICATE;
-        } else if script & Script::DECLARED != 0 {
+        } else {
             adjusted |= flags::WRITE;
         }
         adjusted

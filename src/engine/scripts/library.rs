@@ -204,16 +204,14 @@ impl Engine {
         if spec.has(flags::NOSCRIPT) {
             return Err(Fault::Text("ERR This Redis command is not allowed from script"));
         }
+        if !spec.has(flags::STALE) && !run.has_written && self.check_stale().is_err() {
+            return Err(Fault::Text("ERR Can not execute the command on a stale replica"));
+        }
         if self.session(id).is_some_and(|session| !session.unrestricted) {
             self.check_permission(id, command, args).map_err(|fault| {
                 let text = fault.bytes();
                 Fault::made([b"ERR ACL failure in script: ", text.strip_prefix(b"NOPERM ").unwrap_or(&text)].concat())
             })?;
-        }
-        if self.is_clustered() && spec.visits_keys() {
-            let crosses = !run.has(Script::DECLARED) || run.has(Script::ALLOW_CROSS_SLOT);
-            let is_read_only = run.has(Script::NO_WRITES);
-            self.check_script_slots(id, spec, args, &mut run.slot, crosses, is_read_only)?;
         }
         let request = RequestFlags::declared(spec);
         if run.has(Script::NO_WRITES) && request.may_write() {
@@ -230,6 +228,11 @@ impl Engine {
             if spec.has(flags::DENYOOM) && run.lacks_memory && !run.has(Script::ALLOW_OOM) {
                 return Err(Fault::NO_MEMORY);
             }
+        }
+        if self.is_clustered() && spec.visits_keys() {
+            let crosses = !run.has(Script::DECLARED) || run.has(Script::ALLOW_CROSS_SLOT);
+            let is_read_only = run.has(Script::NO_WRITES);
+            self.check_script_slots(id, spec, args, &mut run.slot, crosses, is_read_only)?;
         }
         self.check_room(id, command, args)?;
         run.has_written |= request.writes();

@@ -339,6 +339,9 @@ impl Engine {
         let lacks_memory = !self.has_room();
         let Some(session) = self.session(id) else { return Ok(Outcome::Done) };
         let (db, can_wait) = (session.db, !session.internal && session.transaction.is_none());
+        if flags & Script::ALLOW_STALE == 0 {
+            self.check_stale()?;
+        }
         // Without a first line that says so nothing is known of a script before it runs.
         if script.flags & Script::DECLARED != 0 && script.flags & Script::NO_WRITES == 0 {
             if lacks_memory && script.flags & Script::ALLOW_OOM == 0 {

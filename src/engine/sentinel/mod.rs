@@ -235,4 +235,6 @@ fn write_map(reply: &mut Reply, fields: &[(&str, String)]) {
 }
 
 #[cfg(test)]
+mod simulation;
+#[cfg(test)]
 mod tests;

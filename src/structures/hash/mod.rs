@@ -415,11 +415,12 @@ impl Hash {
         })
     }
 
-    /// A field by chance, with its value; all are equally likely, hidden ones too. O(1), for a listpack O(its bytes).
+    /// A field by chance, with its value; all are equally likely. O(1), but O(n) for a listpack or while some are hidden.
     pub fn random(&self, rng: &mut Rng) -> Option<(Item<'_>, Item<'_>)> {
         let (pack, width) = match &self.form {
             Form::Pack(pack) => (pack, 2),
             Form::Timed(pack) => (pack, timed::WIDTH),
+            Form::Table(table) if table.hides_some() => return self.iter().nth(rng.below(self.shown().max(1))),
             Form::Table(table) => {
                 let field = table.dict.random(rng)?;
                 return Some((Item::Bytes(field.key()), Item::Bytes(field.value())));
@@ -432,12 +433,12 @@ impl Hash {
         Some((pack.get(at), pack.get(pack.next(at)?)))
     }
 
-    /// Visits `count` different fields by chance, all if there are no more; no field may be hidden. O(n), or O(count)
+    /// Visits `count` different fields by chance, all if there are no more, and no hidden ones. O(n), or O(count)
     /// where that is less than a third of a table.
     pub fn random_distinct<'a>(&'a self, count: usize, rng: &mut Rng, visit: &mut dyn FnMut(Item<'a>, Item<'a>)) {
         let mut wanted = count.min(self.len());
         match &self.form {
-            Form::Table(table) if wanted < table.dict.len() / 3 => {
+            Form::Table(table) if wanted < table.dict.len() / 3 && !table.hides_some() => {
                 // A field is known by where it lies: nothing moves while it is borrowed.
                 let mut seen = IdMap::default();
                 while seen.len() < wanted {
@@ -449,7 +450,7 @@ impl Hash {
                 }
             }
             _ => {
-                let mut left = self.len();
+                let mut left = self.shown();
                 for (field, value) in self.iter() {
                     if wanted == 0 {
                         return;
