@@ -13,6 +13,9 @@ export type Reply = string | number | bigint | boolean | null | Uint8Array | Rep
 /** Thrown inside the decoder when the bytes end before the reply does. */
 const INCOMPLETE = Symbol("incomplete");
 
+/** Deeper replies become an error, because decoding or serializing them could overflow the stack. */
+const MAX_DEPTH = 1024;
+
 /**
  * Reads replies one after another out of bytes.
  *
@@ -25,6 +28,8 @@ export class Decoder {
   binary = false;
   /** The type byte of the reply read last: `>` tells a push from a reply. */
   type = 0;
+  /** Elements below `MAX_DEPTH` that have yet to be skipped. */
+  #excess = 0;
 
   /** Read from `bytes[start..end]` from now on. */
   reset(bytes: Uint8Array, start = 0, end = bytes.length): this {
@@ -50,7 +55,7 @@ export class Decoder {
   }
 
   /** The next reply, which must be whole. */
-  read(): Reply {
+  read(depth = 0): Reply {
     if (this.at >= this.end) throw INCOMPLETE;
     const type = this.bytes[this.at++]!;
     switch (type) {
@@ -73,27 +78,20 @@ export class Decoder {
         return new ReplyError(this.#line());
       case 0x2a: // *
       case 0x7e: // ~
-      case 0x3e: { // >
-        const length = this.#length();
-        return length < 0 ? null : this.#items(length);
-      }
-      case 0x25: { // %
-        const length = this.#length();
-        const map: { [key: string]: Reply } = Object.create(null);
-        for (let i = 0; i < length; i++) {
-          const name = this.#name();
-          map[name] = this.read();
-        }
-        return map;
-      }
+      case 0x3e: // >
+      case 0x25: // %
+        return this.#aggregate(type === 0x25, depth);
       case 0x2c: { // ,
         const text = this.#line();
         return text === "inf" ? Infinity : text === "-inf" ? -Infinity : Number(text);
       }
       case 0x23: // #
         return this.#line() === "t";
-      case 0x28: // (
-        return BigInt(this.#line());
+      case 0x28: { // (
+        // A script can put any text in a big number.
+        const text = this.#line();
+        return /^[+-]?\d+$/.test(text) ? BigInt(text) : text;
+      }
       case 0x3d: { // =
         const length = this.#length();
         const start = this.at;
@@ -114,8 +112,17 @@ export class Decoder {
   }
 
   /** The key of a map. */
-  #name(): string {
-    if (this.bytes[this.at] !== 0x24) return String(this.read());
+  #name(depth: number): string {
+    if (this.bytes[this.at] !== 0x24) {
+      const start = this.at;
+      const key = this.read(depth);
+      try {
+        return String(key);
+      } catch {
+        // A script can use a map as a key. It has no toString(), so its encoding serves as the name.
+        return readName(this.bytes, start, this.at);
+      }
+    }
     this.at++;
     const length = this.#length();
     const start = this.at;
@@ -124,10 +131,18 @@ export class Decoder {
     return readName(this.bytes, start, start + length);
   }
 
-  #items(length: number): Reply[] {
-    const items: Reply[] = [];
-    for (let i = 0; i < length; i++) items.push(this.read());
-    return items;
+  #aggregate(isMap: boolean, depth: number): Reply {
+    const length = this.#length();
+    if (length < 0) return null;
+    if (depth === 0) this.#excess = 0;
+    const items = isMap ? Object.create(null) : [];
+    if (depth === MAX_DEPTH) this.#excess += isMap ? 2 * length : length;
+    else if (isMap) for (let i = 0; i < length; i++) items[this.#name(depth + 1)] = this.read(depth + 1);
+    else for (let i = 0; i < length; i++) items.push(this.read(depth + 1));
+    if (depth > 0 || this.#excess === 0) return items;
+    // Consuming the right number of elements, at any level, ends exactly where the next reply starts.
+    while (this.#excess-- > 0) this.read(MAX_DEPTH);
+    return new ReplyError("ERR the reply is nested too deeply");
   }
 
   #length(): number {

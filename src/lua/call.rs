@@ -4,7 +4,7 @@
 use super::heap::Fault;
 use super::libraries::{self, Task};
 use super::machine::{Failure, Machine, Outcome, MARGIN, WINDOW};
-use super::table::NONE;
+use super::table::{take_walked, NONE};
 use super::thread::{Entry, Frame, Status, Thread};
 use super::value::Value;
 
@@ -52,7 +52,7 @@ impl Machine {
     pub(crate) fn drive(&mut self) -> Outcome {
         loop {
             if self.heap.full {
-                self.stop();
+                self.collect_garbage();
                 return Outcome::OutOfMemory;
             }
             let result = match std::mem::take(&mut self.signal) {
@@ -81,8 +81,12 @@ impl Machine {
             }
             match fault {
                 Fault::Raised => {}
-                Fault::Memory => {
+                Fault::Overrun => {
                     self.stop();
+                    return Outcome::Overrun;
+                }
+                Fault::Memory | Fault::Exhausted => {
+                    self.collect_garbage();
                     return Outcome::OutOfMemory;
                 }
                 Fault::Stopped => {
@@ -116,7 +120,7 @@ impl Machine {
                 self.called_by_code = matches!(entry, Entry::Call | Entry::Operation);
                 self.in_native = true;
                 let run = self.heap.natives.slots[callee.place() as usize].run;
-                run(self, Arguments { function, count })?
+                self.retrying(function + 1 + count, |machine| run(machine, Arguments { function, count }))?
             } else {
                 self.insert_callable(function, count, entry)?;
                 count += 1;
@@ -171,6 +175,7 @@ impl Machine {
             Next::Call | Next::Again | Next::Resume => std::mem::replace(&mut self.next_task, Task::None),
             _ => Task::Wait,
         };
+        self.heap.used += task.size();
         self.thread.tasks.push(task);
         match next {
             Next::Host(number) => {
@@ -182,7 +187,7 @@ impl Machine {
             Next::Again => Err(Fault::Stopped),
             Next::Resume => self.resume(function + 1 + count).map(|()| false),
             Next::Yield => {
-                let values = self.values(function + 1, count);
+                let values = self.values(function + 1, count)?;
                 self.thread.status = Status::Suspended;
                 self.leave_thread(values, false)?;
                 Ok(false)
@@ -191,8 +196,27 @@ impl Machine {
         }
     }
 
-    fn values(&self, start: u32, count: u32) -> Vec<Value> {
-        self.thread.stack[start as usize..(start + count) as usize].to_vec()
+    fn values(&mut self, start: u32, count: u32) -> Result<Vec<Value>, Fault> {
+        self.heap.room_for(count as usize * size_of::<Value>())?;
+        self.heap.steps -= count as i64 / 8;
+        Ok(self.thread.stack[start as usize..(start + count) as usize].to_vec())
+    }
+
+    /// Makes room for one more frame.
+    #[inline(always)]
+    pub(crate) fn reserve_frame(&mut self) -> Result<(), Fault> {
+        if self.thread.frames.len() < self.thread.frames.capacity() {
+            return Ok(());
+        }
+        self.grow_frames()
+    }
+
+    #[inline(never)]
+    fn grow_frames(&mut self) -> Result<(), Fault> {
+        let frames = &mut self.thread.frames;
+        let additional = frames.len().max(4);
+        super::budget::try_reserve(frames, additional)?;
+        self.heap.adopt(additional * size_of::<Frame>())
     }
 
     #[inline(always)]
@@ -200,7 +224,7 @@ impl Machine {
         if self.thread.frames.len() + 1 >= self.thread.capacity as usize {
             return self.overflow();
         }
-        Ok(())
+        self.reserve_frame()
     }
 
     #[cold]
@@ -302,12 +326,22 @@ impl Machine {
 
     /// Has the native on top go on.
     fn step(&mut self) -> Result<(), Fault> {
+        // A library function that calls other library functions in a loop never reaches the checks in `execute`.
+        self.heap.steps -= take_walked();
+        if self.heap.steps < 0 {
+            return Err(Fault::Stopped);
+        }
+        if self.heap.used >= self.heap.threshold.get() {
+            self.collect_below(self.delivered.0 + self.delivered.1);
+        }
         let (Some(frame), Some(task)) = (self.thread.frames.pop(), self.thread.tasks.pop()) else { return Ok(()) };
         let arguments = Arguments { function: frame.function, count: frame.base - frame.function - 1 };
         self.called_by_code = matches!(frame.entry, Entry::Call | Entry::Operation);
         self.in_native = true;
+        self.heap.give_back(task.size());
         let next = libraries::step(self, arguments, task)?;
         if self.proceed(next, arguments, frame.want, frame.entry)? {
+            self.heap.steps -= 1;
             let (function, count) = self.next_call;
             self.invoke(function, count, -1, Entry::Task)?;
         }
@@ -372,6 +406,7 @@ impl Machine {
                         tail_calls: 0,
                         entry: Entry::Call,
                     };
+                    self.reserve_frame()?;
                     self.thread.frames.push(frame);
                     self.thread.tasks.push(Task::Handler);
                     self.thread.stack[start + 1] = handler;
@@ -404,6 +439,8 @@ impl Machine {
     /// Ends everything above the native at `at`, which returns `results` and `more`.
     fn catch(&mut self, at: usize, task: usize, results: [Value; 2], more: Option<Value>) -> Result<(), Fault> {
         let frame = self.thread.frames[at];
+        // The error is in `results`. A second reference would keep it from being collected.
+        self.error = Value::NIL;
         self.thread.frames.truncate(at);
         self.thread.tasks.truncate(task);
         if self.thread.capacity > FRAMES && at as u32 + 2 < FRAMES {
@@ -437,9 +474,9 @@ impl Machine {
     /// Goes over to the coroutine `next_call.0`; its arguments stand from `next_call.1` up to `end`.
     fn resume(&mut self, end: u32) -> Result<(), Fault> {
         let (place, start) = self.next_call;
-        let values = self.values(start, end - start);
+        let values = self.values(start, end - start)?;
         if self.current == NONE {
-            self.current = self.heap.threads.add(Thread::default());
+            self.current = self.heap.threads.add(Thread::default())?;
         }
         let mut other = std::mem::take(&mut self.heap.threads.slots[place as usize]);
         other.resumer = self.current;
@@ -468,7 +505,7 @@ impl Machine {
 
     /// Goes back to who resumed the thread, which gets `values`, or the error in them.
     fn leave_thread(&mut self, values: Vec<Value>, failed: bool) -> Result<(), Fault> {
-        let place = self.thread.resumer;
+        let place = std::mem::replace(&mut self.thread.resumer, NONE);
         let other = std::mem::take(&mut self.heap.threads.slots[place as usize]);
         if self.thread.status == Status::Dead {
             self.heap.give_back(self.thread.stack.len() * size_of::<Value>());
@@ -493,7 +530,7 @@ impl Machine {
             self.finish(start, count);
             return Ok(());
         }
-        let values = self.values(start, count);
+        let values = self.values(start, count)?;
         self.thread.status = Status::Dead;
         self.leave_thread(values, false)
     }

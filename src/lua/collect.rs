@@ -1,7 +1,9 @@
 //! Garbage: marks what can be reached from the machine's roots, by a list of what is still to be looked into, and frees
 //! the rest. O(objects).
 
-use super::heap::OVERHEAD;
+use super::arena::Mark;
+use super::function::Proto;
+use super::heap::{Fault, OVERHEAD, SHORT};
 use super::machine::{Machine, MAIN};
 use super::operations::Event;
 use super::table::NONE;
@@ -11,32 +13,77 @@ use super::value::Value;
 /// Bytes of garbage allowed on a small heap. Garbage counts toward `maxmemory`, so this is low.
 const MIN_GROWTH: usize = 128 << 10;
 
-/// Objects that were reached and not looked into.
-type Open = Vec<Value>;
+/// Capacity of the work list. It is bounded because the collector must work when memory is exhausted.
+const MAX_PENDING: usize = 1024;
+
+/// Constructors of the types that can refer to other objects.
+const CONTAINERS: [fn(u32) -> Value; 5] = [Value::table, Value::closure, Value::native, Value::thread, Value::proxy];
+
+/// The work list: reached objects whose references are not marked yet.
+#[derive(Default)]
+struct Open {
+    pending: Vec<Value>,
+    /// Some objects did not fit and are marked [`Mark::Deferred`].
+    overflowed: bool,
+}
 
 impl Machine {
+    /// The marks of a container's arena. Empty for other types.
+    #[inline(always)]
+    fn marks(&mut self, value: Value) -> &mut [Mark] {
+        if value.is_table() {
+            &mut self.heap.tables.marks
+        } else if value.is_closure() {
+            &mut self.heap.closures.marks
+        } else if value.is_native() {
+            &mut self.heap.natives.marks
+        } else if value.is_thread() {
+            &mut self.heap.threads.marks
+        } else if value.is_proxy() {
+            &mut self.heap.proxies.marks
+        } else {
+            &mut []
+        }
+    }
+
     /// Marks a value and notes it if it refers to others.
     #[inline(never)]
     fn mark(&mut self, value: Value, open: &mut Open) {
-        let place = value.place();
-        let is_new = if value.is_string() {
-            self.heap.strings.texts.mark(place);
-            false
-        } else if value.is_table() {
-            self.heap.tables.mark(place)
-        } else if value.is_closure() {
-            self.heap.closures.mark(place)
-        } else if value.is_native() {
-            self.heap.natives.mark(place)
-        } else if value.is_thread() {
-            self.heap.threads.mark(place)
-        } else if value.is_proxy() {
-            self.heap.proxies.mark(place)
-        } else {
-            false
-        };
-        if is_new {
-            open.push(value);
+        if value.is_string() {
+            self.heap.strings.texts.mark(value.place());
+        } else if let Some(mark @ Mark::Unreached) = self.marks(value).get_mut(value.place() as usize) {
+            if open.pending.len() < MAX_PENDING {
+                *mark = Mark::Reached;
+                open.pending.push(value);
+            } else {
+                *mark = Mark::Deferred;
+                open.overflowed = true;
+            }
+        }
+    }
+
+    fn drain(&mut self, open: &mut Open) {
+        while let Some(value) = open.pending.pop() {
+            self.look_into(value, open);
+        }
+    }
+
+    /// Marks everything that is reachable from the objects marked so far.
+    fn propagate(&mut self, open: &mut Open) {
+        self.drain(open);
+        while std::mem::take(&mut open.overflowed) {
+            for container in CONTAINERS {
+                let mut index = 0;
+                while let Some(skipped) =
+                    self.marks(container(0))[index..].iter().position(|&mark| mark == Mark::Deferred)
+                {
+                    index += skipped;
+                    self.marks(container(0))[index] = Mark::Reached;
+                    open.pending.push(container(index as u32));
+                    self.drain(open);
+                }
+                self.heap.steps -= self.marks(container(0)).len() as i64 / 8;
+            }
         }
     }
 
@@ -87,8 +134,8 @@ impl Machine {
         end.max(thread.top as usize)
     }
 
-    /// Looks into an object; tables with weak references are noted in `weak`.
-    fn look_into(&mut self, value: Value, open: &mut Open, weak: &mut Vec<u32>) {
+    /// Marks the references of an object.
+    fn look_into(&mut self, value: Value, open: &mut Open) {
         let place = value.place() as usize;
         if value.is_table() {
             let meta = self.heap.tables.slots[place].meta;
@@ -98,12 +145,13 @@ impl Machine {
                 let mode = self.metamethod(value, Event::Mode);
                 if mode.is_string() {
                     let mode = self.heap.strings.bytes(mode);
+                    let mode = &mode[..mode.len().min(SHORT)];
                     weak_keys = mode.contains(&b'k');
                     weak_values = mode.contains(&b'v');
                 }
             }
             if weak_keys || weak_values {
-                weak.push(value.place());
+                self.heap.tables.marks[place] = Mark::Weak;
             }
             let (items, nodes) = (self.heap.tables.slots[place].array.len(), self.heap.tables.slots[place].nodes.len());
             for at in 0..items {
@@ -123,7 +171,7 @@ impl Machine {
             }
         } else if value.is_closure() {
             let proto = self.heap.closures.slots[place].proto.clone();
-            self.mark_proto(proto, open);
+            self.mark_proto(&proto, open);
             for at in 0..self.heap.closures.slots[place].upvalues.len() {
                 let upvalue = self.heap.closures.slots[place].upvalues[at];
                 if self.heap.upvalues.mark(upvalue) {
@@ -152,39 +200,34 @@ impl Machine {
     }
 
     /// Marks the constants and names of a function and of those in it, once a collection.
-    fn mark_proto(&mut self, proto: std::rc::Rc<super::function::Proto>, open: &mut Open) {
-        let mut protos = vec![proto];
-        while let Some(proto) = protos.pop() {
+    fn mark_proto(&mut self, root: &std::rc::Rc<Proto>, open: &mut Open) {
+        if root.marked.get() == self.epoch {
+            return;
+        }
+        // One iterator per level of nesting, which the compiler limits.
+        let mut levels = vec![std::slice::from_ref(root).iter()];
+        while let Some(level) = levels.last_mut() {
+            let Some(proto) = level.next() else {
+                levels.pop();
+                continue;
+            };
             if proto.marked.replace(self.epoch) == self.epoch {
                 continue;
             }
-            self.heap.used += proto.size();
+            self.heap.used += proto.size() + proto.source.len() / std::rc::Rc::strong_count(&proto.source);
             for &constant in proto.constants.iter().chain(&proto.upvalues) {
                 self.mark(constant, open);
             }
             for local in &proto.locals {
                 self.mark(local.name, open);
             }
-            protos.extend(proto.protos.iter().cloned());
+            levels.push(proto.protos.iter());
         }
     }
 
     /// Whether an object that a weak table names will be freed.
-    fn is_dying(&self, value: Value) -> bool {
-        let place = value.place();
-        if value.is_table() {
-            !self.heap.tables.is_marked(place)
-        } else if value.is_closure() {
-            !self.heap.closures.is_marked(place)
-        } else if value.is_native() {
-            !self.heap.natives.is_marked(place)
-        } else if value.is_thread() {
-            !self.heap.threads.is_marked(place)
-        } else if value.is_proxy() {
-            !self.heap.proxies.is_marked(place)
-        } else {
-            false
-        }
+    fn is_dying(&mut self, value: Value) -> bool {
+        self.marks(value).get(value.place() as usize) == Some(&Mark::Unreached)
     }
 
     /// Ends the current program and frees all unreachable objects. The host must have pinned its values. O(n).
@@ -198,9 +241,47 @@ impl Machine {
     /// Like [`Machine::collect_garbage`], but collects only if the heap has grown enough to justify the work.
     pub fn clean_up(&mut self) {
         self.stop();
-        if self.heap.used >= self.heap.idle_threshold.min(self.heap.threshold) {
+        if self.heap.used >= self.heap.idle_threshold.min(self.heap.threshold.get()) {
             self.collect_garbage();
         }
+    }
+
+    /// Collects garbage, treating the stack below `top` as live even if it lies beyond the running function.
+    #[cold]
+    pub(crate) fn collect_below(&mut self, top: u32) {
+        let saved = self.thread.top;
+        self.thread.top = saved.max(top);
+        self.collect();
+        self.thread.top = saved;
+    }
+
+    /// Runs `attempt`, and once more after a collection if it lacked memory. The caller's values must all be reachable
+    /// from the running function or the stack below `top`.
+    #[inline(always)]
+    pub(crate) fn retrying<T>(
+        &mut self,
+        top: u32,
+        mut attempt: impl FnMut(&mut Self) -> Result<T, Fault>,
+    ) -> Result<T, Fault> {
+        let mut collected = false;
+        loop {
+            match attempt(self) {
+                Err(Fault::Memory) if !collected => self.collect_below(top),
+                result => return result,
+            }
+            collected = true;
+        }
+    }
+
+    /// Lets the host create values, and once more after a collection if they did not fit. Values that the host created
+    /// earlier must be pinned. [`Machine::is_full`] reports whether the second attempt failed too.
+    pub fn build<T>(&mut self, mut create: impl FnMut(&mut Self) -> T) -> T {
+        let values = create(self);
+        if !std::mem::take(&mut self.heap.full) {
+            return values;
+        }
+        self.collect();
+        create(self)
     }
 
     /// Frees what cannot be reached.
@@ -208,26 +289,27 @@ impl Machine {
         self.epoch = self.epoch.checked_add(1).unwrap_or(1);
         // Recounting the survivors prevents accounting errors from accumulating.
         self.heap.used = 0;
-        let mut open = Open::new();
-        let mut weak = Vec::new();
+        let mut open = Open::default();
         let mut roots = vec![self.globals, self.error, self.next_function, self.index_function, Value::thread(MAIN)];
         roots.push(Value::thread(self.current));
-        roots.extend_from_slice(self.pins());
         roots.extend_from_slice(&self.events);
         for root in roots {
             self.mark(root, &mut open);
+        }
+        for index in 0..self.pins().len() {
+            self.mark(self.pins()[index], &mut open);
         }
         self.mark_place(self.string_meta, &mut open);
         let mut thread = std::mem::take(&mut self.thread);
         let used = self.used_stack(&thread);
         self.mark_thread(&mut thread, used, &mut open);
-        while let Some(value) = open.pop() {
-            self.look_into(value, &mut open, &mut weak);
-        }
+        self.propagate(&mut open);
         self.heap.used += thread.size();
         self.thread = thread;
-        for place in weak {
-            self.clear_weak(place as usize);
+        for index in 0..self.heap.tables.marks.len() {
+            if self.heap.tables.marks[index] == Mark::Weak {
+                self.clear_weak(index);
+            }
         }
         self.sweep();
     }
@@ -260,10 +342,10 @@ impl Machine {
             + heap.natives.sweep(|native| size_of_val(native) + OVERHEAD)
             + heap.threads.sweep(|thread| thread.size() + size_of_val(thread) + OVERHEAD)
             + heap.proxies.sweep(|_| OVERHEAD);
-        // Twice what is left, but never so much that garbage could use up the limit.
-        let room = heap.limit.saturating_sub(heap.used) / 2;
-        heap.threshold = heap.used + room.min(heap.used.max(MIN_GROWTH));
-        let visited = heap.tables.marks.len() + heap.strings.texts.marks.len();
-        heap.steps -= (visited / 4) as i64;
+        // A collection takes time in proportion to the survivors and the slots, so allow that much garbage.
+        let cost = heap.used + heap.tables.marks.len() + heap.strings.texts.marks.len() + heap.closures.marks.len();
+        let latest = heap.threshold_for(heap.limit.saturating_sub(heap.used));
+        heap.threshold.set(latest.min(heap.used + cost.max(MIN_GROWTH)));
+        heap.steps -= (cost / 16) as i64;
     }
 }

@@ -5,13 +5,14 @@
 //! it needs no check. The stack always reaches that far.
 
 use super::call::{Arguments, Next};
-use super::function::{unpack_size, Op, Upvalue, CONSTANT, LIST_CHUNK};
+use super::function::{unpack_size, Code, Op, Proto, Upvalue, CONSTANT, LIST_CHUNK};
 use super::heap::Fault;
 use super::machine::{Machine, MARGIN, WINDOW};
 use super::number;
 use super::table::{take_walked, NONE};
 use super::thread::Entry;
 use super::value::Value;
+use std::rc::Rc;
 
 /// The registers of the function whose first one is `base`.
 #[inline(always)]
@@ -37,8 +38,11 @@ impl Machine {
                 Some(frame) if !frame.is_native() => *frame,
                 _ => return Ok(()),
             };
+            if self.heap.steps < 0 {
+                return Err(Fault::Stopped);
+            }
             // Every call, return and caught error passes through here, with all live values on the stack.
-            if self.heap.used >= self.heap.threshold {
+            if self.heap.used >= self.heap.threshold.get() {
                 self.collect();
             }
             let closure = frame.closure as usize;
@@ -80,9 +84,17 @@ impl Machine {
             }
             macro_rules! collect {
                 () => {
-                    if self.heap.used >= self.heap.threshold {
+                    if self.heap.used >= self.heap.threshold.get() {
                         save!();
                         self.collect();
+                    }
+                };
+            }
+            // Comparing long strings is slow enough to matter even in code without loops.
+            macro_rules! check_long {
+                ($value:expr) => {
+                    if $value.is_long() {
+                        self.heap.work(0)?;
                     }
                 };
             }
@@ -186,6 +198,7 @@ impl Machine {
                     }
                     Op::GetTable => {
                         let (object, key) = (r!(i.b), operand!(i.c));
+                        check_long!(key);
                         if object.is_table() {
                             let table = self.heap.table(object);
                             let value = table.get(&self.heap.strings, key);
@@ -213,6 +226,7 @@ impl Machine {
                     }
                     Op::SetTable => {
                         let (object, key, value) = (r!(i.a), operand!(i.b), operand!(i.c));
+                        check_long!(key);
                         if object.is_table() {
                             let table = &mut self.heap.tables.slots[object.place() as usize];
                             if table.meta == NONE && !table.readonly {
@@ -228,7 +242,8 @@ impl Machine {
                         }
                     }
                     Op::NewTable => {
-                        let table = self.heap.new_table(unpack_size(i.b as u32), unpack_size(i.c as u32))?;
+                        let (items, fields) = (unpack_size(i.b as u32), unpack_size(i.c as u32));
+                        let table = self.retrying(0, |machine| machine.heap.new_table(items, fields))?;
                         r!(i.a) = Value::table(table);
                         collect!();
                     }
@@ -262,6 +277,7 @@ impl Machine {
                     Op::Jump => jump!(i.c),
                     Op::Equal => {
                         let (b, c) = (operand!(i.b), operand!(i.c));
+                        check_long!(b);
                         let mut holds = self.heap.strings.same(b, c);
                         if !holds {
                             if let Some(handler) = self.equality(b, c) {
@@ -293,9 +309,6 @@ impl Machine {
                         if callee.is_closure() {
                             self.enter(function, count, want, Entry::Call)?;
                             self.heap.steps -= 1;
-                            if self.heap.steps < 0 {
-                                return Err(Fault::Stopped);
-                            }
                             continue 'frame;
                         }
                         if !callee.is_native() {
@@ -316,7 +329,7 @@ impl Machine {
                         self.in_native = true;
                         let run = self.heap.natives.slots[callee.place() as usize].run;
                         let arguments = Arguments { function, count };
-                        match run(self, arguments)? {
+                        match self.retrying(function + 1 + count, |machine| run(machine, arguments))? {
                             Next::Values(count) => {
                                 self.in_native = false;
                                 self.adjust(function, count, want);
@@ -346,12 +359,9 @@ impl Machine {
                         self.thread.frames.pop();
                         self.enter(frame.function, count, frame.want, frame.entry)?;
                         if let Some(entered) = self.thread.frames.last_mut() {
-                            entered.tail_calls = frame.tail_calls + 1;
+                            entered.tail_calls = frame.tail_calls.saturating_add(1);
                         }
-                        self.heap.steps -= 1 + pc as i64 + count as i64 / 8;
-                        if self.heap.steps < 0 {
-                            return Err(Fault::Stopped);
-                        }
+                        self.heap.steps -= 1 + pc as i64 + count as i64 / 8 + take_walked();
                         continue 'frame;
                     }
                     Op::Return => {
@@ -360,7 +370,7 @@ impl Machine {
                         if !self.thread.open.is_empty() {
                             self.close_upvalues(base as u32);
                         }
-                        self.heap.steps -= pc as i64;
+                        self.heap.steps -= pc as i64 + (count / 8) as i64 + take_walked();
                         self.leave(start, count)?;
                         continue 'frame;
                     }
@@ -403,17 +413,9 @@ impl Machine {
                     }
                     Op::Close => self.close_upvalues((base + i.a as usize) as u32),
                     Op::Closure => {
-                        let mut upvalues = Vec::with_capacity(i.b as usize);
-                        for capture in &code[pc..pc + i.b as usize] {
-                            upvalues.push(match capture.op {
-                                Op::Move => self.find_upvalue((base + capture.b as usize) as u32)?,
-                                _ => self.heap.closures.slots[closure].upvalues[capture.b as usize],
-                            });
-                        }
+                        let (inner, captures) = (&proto.protos[i.c as usize], &code[pc..pc + i.b as usize]);
+                        r!(i.a) = self.retrying(0, |machine| machine.instantiate(inner, captures, closure, base))?;
                         pc += i.b as usize;
-                        let environment = self.heap.closures.slots[closure].environment;
-                        let inner = proto.protos[i.c as usize].clone();
-                        r!(i.a) = self.heap.new_closure(inner, upvalues.into_boxed_slice(), environment)?;
                         collect!();
                     }
                     Op::Vararg => {
@@ -423,7 +425,7 @@ impl Machine {
                         let to = base + i.a as usize;
                         let wanted = if i.b == 0 { extra } else { i.b as usize - 1 };
                         if i.b == 0 {
-                            self.heap.steps -= extra as i64 / 8;
+                            self.heap.work(extra / 8)?;
                             self.ensure(to + extra + WINDOW + MARGIN)?;
                             self.thread.top = (to + extra) as u32;
                         }
@@ -457,6 +459,25 @@ impl Machine {
         }
     }
 
+    /// Creates a closure of `proto` inside the closure `parent`, whose registers start at `base`.
+    fn instantiate(
+        &mut self,
+        proto: &Rc<Proto>,
+        captures: &[Code],
+        parent: usize,
+        base: usize,
+    ) -> Result<Value, Fault> {
+        let mut upvalues = Vec::with_capacity(captures.len());
+        for capture in captures {
+            upvalues.push(match capture.op {
+                Op::Move => self.find_upvalue((base + capture.b as usize) as u32)?,
+                _ => self.heap.closures.slots[parent].upvalues[capture.b as usize],
+            });
+        }
+        let environment = self.heap.closures.slots[parent].environment;
+        self.heap.new_closure(proto.clone(), upvalues.into_boxed_slice(), environment)
+    }
+
     /// The upvalue for a place in the stack, made if no closure has it yet.
     fn find_upvalue(&mut self, slot: u32) -> Result<u32, Fault> {
         let mut at = self.thread.open.len();
@@ -471,8 +492,9 @@ impl Machine {
             }
             at -= 1;
         }
+        self.heap.reserve(&mut self.thread.open, 1)?;
         self.heap.take(size_of::<Upvalue>() + 8)?;
-        let place = self.heap.upvalues.add(Upvalue { value: Value::NIL, slot, thread: self.current });
+        let place = self.heap.upvalues.add(Upvalue { value: Value::NIL, slot, thread: self.current })?;
         self.thread.open.insert(at, place);
         Ok(place)
     }
@@ -480,6 +502,7 @@ impl Machine {
     /// Makes start, limit and step numbers and goes back by one step.
     fn prepare_loop(&mut self, at: usize) -> Result<(), Fault> {
         let mut numbers = [0.0; 3];
+        self.heap.work(0)?;
         for (index, name) in [(0, &b"initial"[..]), (1, b"limit"), (2, b"step")] {
             match self.to_number(self.thread.stack[at + index]) {
                 Some(number) => numbers[index] = number,
@@ -528,7 +551,7 @@ impl Machine {
         let last = start + count;
         if last > self.heap.table(table).array.len() {
             let nodes = self.heap.table(table).nodes.len();
-            self.heap.resize(table.place(), last, nodes)?;
+            self.retrying(0, |machine| machine.heap.resize(table.place(), last, nodes))?;
         }
         for index in (1..=count).rev() {
             let value = self.thread.stack[at + index];

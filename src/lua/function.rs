@@ -165,12 +165,21 @@ impl Proto {
 }
 
 /// A function with what it captured.
-#[derive(Default)]
 pub(crate) struct Closure {
     pub proto: Rc<Proto>,
     pub upvalues: Box<[u32]>,
     /// The table of its globals.
     pub environment: u32,
+}
+
+impl Default for Closure {
+    /// Fills a free slot. The prototype is shared because freeing a closure must not allocate.
+    fn default() -> Self {
+        thread_local! {
+            static EMPTY: Rc<Proto> = Rc::default();
+        }
+        Closure { proto: EMPTY.with(Rc::clone), upvalues: Box::default(), environment: 0 }
+    }
 }
 
 /// A variable that outlives its function, or a place in a stack until then.

@@ -2,9 +2,10 @@
 //!
 //! Strings up to [`SHORT`] bytes are kept once, so that they are equal when their values are; longer ones are compared.
 
+use super::arena::{Arena, Mark};
 use super::function::{Closure, Proto, Upvalue};
 use super::libraries::Native;
-use super::table::{Hops, Table, NONE};
+use super::table::{walk, Hops, Table, NONE};
 use super::thread::Thread;
 use super::value::Value;
 use crate::memory;
@@ -16,8 +17,13 @@ use std::rc::Rc;
 pub(crate) enum Fault {
     /// An error that `pcall` can catch; its value is in `Machine::error`.
     Raised,
-    /// The bytes that the machine may have are used up.
+    /// An allocation failed. A library function that returns this is called again after a collection, so it must not
+    /// have changed its arguments or any other visible state.
     Memory,
+    /// An allocation failed in an operation that cannot be repeated.
+    Exhausted,
+    /// An operation that cannot be suspended took too many steps.
+    Overrun,
     /// The run ends here and can go on: the steps are used up, or the host is called.
     Stopped,
 }
@@ -28,87 +34,8 @@ pub(crate) const SHORT: usize = 40;
 /// What an allocation and an arena's place cost beside the bytes themselves, about.
 pub(crate) const OVERHEAD: usize = 40;
 
-/// What is asked of the host's memory before it is taken.
-const LARGE: usize = 64 << 10;
-
-pub(crate) const WHITE: u8 = 0;
-pub(crate) const BLACK: u8 = 1;
-pub(crate) const FREE: u8 = 2;
-
-/// Objects of one kind, named by their places.
-pub(crate) struct Arena<T> {
-    pub slots: Vec<T>,
-    pub marks: Vec<u8>,
-    free: Vec<u32>,
-}
-
-impl<T: Default> Arena<T> {
-    fn new() -> Self {
-        Arena { slots: Vec::new(), marks: Vec::new(), free: Vec::new() }
-    }
-
-    #[inline(never)]
-    pub fn add(&mut self, object: T) -> u32 {
-        if let Some(place) = self.free.pop() {
-            self.slots[place as usize] = object;
-            self.marks[place as usize] = WHITE;
-            return place;
-        }
-        self.slots.push(object);
-        self.marks.push(WHITE);
-        self.slots.len() as u32 - 1
-    }
-
-    /// Marks an object; whether it was not.
-    #[inline(always)]
-    pub fn mark(&mut self, place: u32) -> bool {
-        match self.marks.get_mut(place as usize) {
-            Some(mark) if *mark == WHITE => {
-                *mark = BLACK;
-                true
-            }
-            _ => false,
-        }
-    }
-
-    #[inline(always)]
-    pub fn is_marked(&self, place: u32) -> bool {
-        self.marks[place as usize] == BLACK
-    }
-
-    /// Frees unmarked objects and returns the total `size` of the survivors. O(n).
-    pub fn sweep(&mut self, size: fn(&T) -> usize) -> usize {
-        let mut live = 0;
-        for at in 0..self.marks.len() {
-            match self.marks[at] {
-                WHITE => {
-                    self.marks[at] = FREE;
-                    self.slots[at] = T::default();
-                }
-                BLACK => {
-                    self.marks[at] = WHITE;
-                    live += size(&self.slots[at]);
-                }
-                _ => {}
-            }
-        }
-        // What is free at the end goes back to the host; the lowest places are taken first.
-        while self.marks.last() == Some(&FREE) {
-            self.marks.pop();
-            self.slots.pop();
-        }
-        if self.slots.len() < self.slots.capacity() / 4 {
-            self.slots.shrink_to(self.slots.len() * 2);
-            self.marks.shrink_to(self.slots.len() * 2);
-        }
-        self.free.clear();
-        self.free.extend((0..self.marks.len() as u32).rev().filter(|&at| self.marks[at as usize] == FREE));
-        if self.free.len() < self.free.capacity() / 4 {
-            self.free.shrink_to(self.free.len() * 2);
-        }
-        live
-    }
-}
+/// Initial size of the string table.
+const MIN_BUCKETS: usize = 1024;
 
 /// A string's bytes.
 pub(crate) struct Text {
@@ -140,9 +67,19 @@ fn hash(bytes: &[u8]) -> u32 {
         .fold(bytes.len() as u32, |hash, &byte| hash ^ (hash << 5).wrapping_add(hash >> 2).wrapping_add(byte as u32))
 }
 
+/// Compares two strings, and charges steps for a long common prefix.
+pub(crate) fn compare_bytes(mut a: &[u8], mut b: &[u8]) -> std::cmp::Ordering {
+    const CHUNK: usize = 128;
+    while a.len() > CHUNK && b.len() > CHUNK && a[..CHUNK] == b[..CHUNK] {
+        walk(CHUNK / 8);
+        (a, b) = (&a[CHUNK..], &b[CHUNK..]);
+    }
+    a.cmp(b)
+}
+
 impl Strings {
     fn new() -> Self {
-        Strings { texts: Arena::new(), buckets: vec![NONE; 1024], count: 0 }
+        Strings { texts: Arena::default(), buckets: vec![NONE; MIN_BUCKETS], count: 0 }
     }
 
     /// The bytes of a string.
@@ -154,6 +91,7 @@ impl Strings {
     pub fn hash(&self, value: Value) -> u32 {
         let text = &self.texts.slots[value.place() as usize];
         if text.hash.get() == 0 {
+            walk(text.bytes.len() / 4);
             text.hash.set(hash(&text.bytes));
         }
         text.hash.get()
@@ -165,7 +103,13 @@ impl Strings {
         if a.is_number() && b.is_number() {
             return a.raw_number() == b.raw_number();
         }
-        a == b || (a.is_long() && b.is_long() && self.bytes(a) == self.bytes(b))
+        a == b || (a.is_long() && b.is_long() && self.same_bytes(a, b))
+    }
+
+    #[inline(never)]
+    fn same_bytes(&self, a: Value, b: Value) -> bool {
+        let (a, b) = (self.bytes(a), self.bytes(b));
+        a.len() == b.len() && compare_bytes(a, b).is_eq()
     }
 
     fn find(&self, hash: u32, bytes: &[u8]) -> Option<u32> {
@@ -188,12 +132,19 @@ impl Strings {
         self.find(hash, bytes).map(|place| Value::short(place, hash))
     }
 
-    fn grow(&mut self) {
-        let count = self.buckets.len() * 2;
+    /// Rebuilds the string table with `count` buckets, or at its current size if there is no memory for that.
+    fn rehash(&mut self, mut count: usize) {
+        if count != self.buckets.len() {
+            match memory::room_for(count) {
+                Some(buckets) => self.buckets = buckets,
+                None => count = self.buckets.len(),
+            }
+        }
         self.buckets.clear();
+        self.count = 0;
         self.buckets.resize(count, NONE);
         for at in 0..self.texts.slots.len() {
-            if self.texts.marks[at] != FREE && self.texts.slots[at].bytes.len() <= SHORT {
+            if self.texts.marks[at] != Mark::Free && self.texts.slots[at].bytes.len() <= SHORT {
                 self.link(at as u32);
             }
         }
@@ -205,26 +156,14 @@ impl Strings {
         let bucket = &mut self.buckets[text.hash.get() as usize & last];
         text.next = *bucket;
         *bucket = place;
+        self.count += 1;
     }
 
     /// Frees unmarked strings and returns the size of the survivors.
     pub fn sweep(&mut self) -> usize {
-        let mut short = 0;
-        for bucket in self.buckets.iter_mut() {
-            // Chains are cut before the places are free: what is left is linked again.
-            let mut at = std::mem::replace(bucket, NONE);
-            while at != NONE {
-                let next = self.texts.slots[at as usize].next;
-                if self.texts.is_marked(at) {
-                    self.texts.slots[at as usize].next = *bucket;
-                    *bucket = at;
-                    short += 1;
-                }
-                at = next;
-            }
-        }
-        self.count = short;
-        self.texts.sweep(|text| text.bytes.len() + OVERHEAD)
+        let live = self.texts.sweep(|text| text.bytes.len() + OVERHEAD);
+        self.rehash((live / OVERHEAD).min(self.texts.slots.len()).next_power_of_two().max(MIN_BUCKETS));
+        live
     }
 }
 
@@ -249,50 +188,38 @@ pub(crate) struct Heap {
     /// Most bytes that may be in use.
     pub limit: usize,
     /// Bytes at which garbage is collected.
-    pub threshold: usize,
+    pub threshold: Cell<usize>,
     /// The equivalent of `threshold` between programs, when their temporary data is garbage.
     pub idle_threshold: usize,
     /// Steps that are left to the run. What takes longer than an instruction takes several.
     pub steps: i64,
     /// Whether the host could not be given a value for want of memory.
     pub full: bool,
+    /// Reports the memory of the whole instance.
+    pub host_usage: Option<fn() -> memory::Usage>,
+    /// Bytes allocated since `host_usage` was last checked.
+    pub unchecked: Cell<usize>,
 }
 
 impl Heap {
     pub fn new(limit: usize) -> Self {
         Heap {
             strings: Strings::new(),
-            tables: Arena::new(),
-            closures: Arena::new(),
-            upvalues: Arena::new(),
-            threads: Arena::new(),
-            proxies: Arena::new(),
-            natives: Arena::new(),
+            tables: Arena::default(),
+            closures: Arena::default(),
+            upvalues: Arena::default(),
+            threads: Arena::default(),
+            proxies: Arena::default(),
+            natives: Arena::default(),
             used: 0,
             limit,
-            threshold: 1 << 20,
+            threshold: Cell::new(1 << 20),
             idle_threshold: 0,
             steps: 0,
             full: false,
+            host_usage: None,
+            unchecked: Cell::new(0),
         }
-    }
-
-    /// Accounts for `bytes` that are about to be taken.
-    #[inline(never)]
-    pub fn take(&mut self, bytes: usize) -> Result<(), Fault> {
-        self.steps -= (bytes >> 6) as i64;
-        self.room_for(bytes)?;
-        self.used += bytes;
-        Ok(())
-    }
-
-    /// Whether `bytes` may be taken and can be had.
-    #[inline(never)]
-    pub fn room_for(&self, bytes: usize) -> Result<(), Fault> {
-        if bytes > self.limit.saturating_sub(self.used) || (bytes >= LARGE && !memory::can_reserve(bytes)) {
-            return Err(Fault::Memory);
-        }
-        Ok(())
     }
 
     #[inline]
@@ -304,19 +231,18 @@ impl Heap {
     pub fn string(&mut self, bytes: &[u8]) -> Result<Value, Fault> {
         if bytes.len() > SHORT {
             self.take(bytes.len() + OVERHEAD)?;
-            return Ok(self.add_long(bytes.into()));
+            return self.add_long(bytes.into());
         }
         let hash = hash(bytes);
         if let Some(place) = self.strings.find(hash, bytes) {
             return Ok(Value::short(place, hash));
         }
         self.take(bytes.len() + OVERHEAD)?;
-        if self.strings.count >= self.strings.buckets.len() {
-            self.strings.grow();
+        if self.strings.count == self.strings.buckets.len() {
+            self.strings.rehash(self.strings.count * 2);
         }
-        let place = self.strings.texts.add(Text { bytes: bytes.into(), hash: Cell::new(hash), next: NONE });
+        let place = self.strings.texts.add(Text { bytes: bytes.into(), hash: Cell::new(hash), next: NONE })?;
         self.strings.link(place);
-        self.strings.count += 1;
         Ok(Value::short(place, hash))
     }
 
@@ -325,7 +251,7 @@ impl Heap {
         if end - start > SHORT {
             self.take(end - start + OVERHEAD)?;
             let bytes = self.strings.bytes(value)[start..end].into();
-            return Ok(self.add_long(bytes));
+            return self.add_long(bytes);
         }
         // Few enough to be copied aside.
         let mut copy = [0; SHORT];
@@ -334,8 +260,8 @@ impl Heap {
         self.string(copy)
     }
 
-    fn add_long(&mut self, bytes: Box<[u8]>) -> Value {
-        Value::long(self.strings.texts.add(Text { bytes, hash: Cell::new(0), next: NONE }))
+    fn add_long(&mut self, bytes: Box<[u8]>) -> Result<Value, Fault> {
+        self.strings.texts.add(Text { bytes, hash: Cell::new(0), next: NONE }).map(Value::long)
     }
 
     /// A string of bytes that need not be copied, if they are many.
@@ -343,20 +269,20 @@ impl Heap {
         if bytes.len() <= SHORT {
             return self.string(&bytes);
         }
-        self.take(bytes.len() + OVERHEAD)?;
-        Ok(self.add_long(bytes.into_boxed_slice()))
+        self.adopt(bytes.len() + OVERHEAD)?;
+        self.add_long(bytes.into_boxed_slice())
     }
 
     /// A function with what it captured.
     pub fn new_closure(&mut self, proto: Rc<Proto>, upvalues: Box<[u32]>, environment: u32) -> Result<Value, Fault> {
         self.take(OVERHEAD + size_of::<Closure>() + upvalues.len() * 4)?;
-        Ok(Value::closure(self.closures.add(Closure { proto, upvalues, environment })))
+        Ok(Value::closure(self.closures.add(Closure { proto, upvalues, environment })?))
     }
 
     /// A function that is not written in Lua.
     pub fn new_native(&mut self, native: Native) -> Result<Value, Fault> {
         self.take(OVERHEAD + size_of::<Native>())?;
-        Ok(Value::native(self.natives.add(native)))
+        Ok(Value::native(self.natives.add(native)?))
     }
 
     /// A new table with room for so many values.
@@ -366,7 +292,7 @@ impl Heap {
         if array | nodes != 0 {
             table.resize(&self.strings, array, nodes);
         }
-        Ok(self.tables.add(table))
+        self.tables.add(table)
     }
 
     #[inline(always)]
@@ -419,7 +345,8 @@ impl Heap {
         let before = self.tables.slots[table as usize].held();
         self.take(Table::bytes(array, Table::node_count(nodes)))?;
         self.tables.slots[table as usize].resize(&self.strings, array, nodes);
+        self.steps -= (before / 8) as i64;
         self.give_back(before);
-        Ok(())
+        self.work(0)
     }
 }

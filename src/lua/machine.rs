@@ -4,8 +4,8 @@ use super::call::Signal;
 use super::compiler;
 use super::heap::{Fault, Heap};
 use super::libraries::{self, Native, Task};
-use super::table::NONE;
-use super::thread::{Status, Thread};
+use super::table::{take_walked, NONE};
+use super::thread::{Frame, Status, Thread};
 use super::value::{Kind, Value};
 
 /// Most bytes that the registers of one function can take; what lies beyond is room for its calls.
@@ -25,6 +25,8 @@ pub enum Outcome {
     Failed(Failure),
     /// The steps are used up: the next [`Machine::run`] goes on.
     OutOfSteps,
+    /// An operation that cannot be suspended, such as `cjson.encode`, took too many steps. The program has ended.
+    Overrun,
     /// The machine's bytes are used up: the program is over, whatever it would have caught.
     OutOfMemory,
     /// The program called a function of the host, whose arguments [`Machine::arguments`] has. [`Machine::answer`] or
@@ -98,7 +100,8 @@ pub struct Machine {
     /// Where short strings are joined.
     pub(crate) text: Vec<u8>,
     pins: Vec<Value>,
-    free_pins: Vec<u32>,
+    /// The first unused pin, or [`NONE`]. Each unused pin holds the index of the next as a number.
+    free_pin: u32,
     results: (u32, u32),
     pub(crate) epoch: u32,
 }
@@ -130,23 +133,33 @@ impl Machine {
             clock: 0.0,
             text: Vec::new(),
             pins: Vec::new(),
-            free_pins: Vec::new(),
+            free_pin: NONE,
             results: (0, 0),
             epoch: 0,
         };
-        machine.heap.threads.add(Thread::default());
+        let _ = machine.heap.threads.add(Thread::default());
         machine.thread.depth = 1;
         // A new machine has room for its libraries: a megabyte at least.
         let _ = libraries::open(&mut machine);
         machine
     }
 
-    /// Compiles `source`; errors name it `chunk`, as in `user_script:1: …`. The error is a string.
+    /// Sets the source of the instance's memory usage, so that programs are stopped before the instance runs out.
+    pub fn set_memory_source(&mut self, source: Option<fn() -> crate::memory::Usage>) {
+        self.heap.host_usage = source;
+    }
+
+    /// Ends the current program and compiles `source`. Errors name it `chunk`, as in `user_script:1: …`. The error is a
+    /// string, or `nil` if a resource limit was reached. May collect garbage.
     pub fn load(&mut self, source: &[u8], chunk: &[u8]) -> Result<Value, Value> {
-        match self.compile(source, chunk, self.thread.depth) {
+        self.stop();
+        match self.retrying(0, |machine| machine.compile(source, chunk, machine.thread.depth)) {
             Ok(function) => Ok(function),
             Err(Fault::Raised) => Err(self.error),
-            Err(Fault::Memory | Fault::Stopped) => Err(self.string(b"not enough memory")),
+            Err(_) => {
+                self.collect_garbage();
+                Err(Value::NIL)
+            }
         }
     }
 
@@ -181,7 +194,9 @@ impl Machine {
         loop {
             // Closures that outlive the program keep their variables.
             self.close_upvalues(0);
-            self.heap.give_back(self.thread.stack.len() * size_of::<Value>());
+            self.heap.give_back(
+                self.thread.stack.len() * size_of::<Value>() + self.thread.frames.capacity() * size_of::<Frame>(),
+            );
             match std::mem::take(&mut self.thread).resumer {
                 NONE => break,
                 resumer => self.thread = std::mem::take(&mut self.heap.threads.slots[resumer as usize]),
@@ -196,6 +211,9 @@ impl Machine {
         self.raised_at = None;
         self.hopeless = false;
         self.heap.full = false;
+        self.heap.steps = 0;
+        take_walked();
+        self.delivered = (0, 0);
     }
 
     /// Runs what was started for about so many steps.
@@ -204,9 +222,24 @@ impl Machine {
         self.drive()
     }
 
-    /// Steps that are left of those that the last run was given.
-    pub fn steps_left(&self) -> u64 {
-        self.heap.steps.max(0) as u64
+    /// The steps that remain of the last run. Negative if it took more than it was given.
+    pub fn steps_left(&mut self) -> i64 {
+        self.heap.steps -= take_walked();
+        self.heap.steps
+    }
+
+    /// Charges steps for work that the host did for the program.
+    pub fn charge(&mut self, steps: usize) {
+        self.heap.steps -= steps as i64;
+    }
+
+    /// Checks that the host can allocate a block, of at most twice the limit, for a call from the program. If not, the
+    /// next run ends with [`Outcome::OutOfMemory`]. May collect garbage.
+    pub fn require(&mut self, bytes: usize) -> bool {
+        let fits =
+            bytes / 2 <= self.heap.limit && self.retrying(0, |machine| machine.heap.host_room_for(bytes)).is_ok();
+        self.heap.full |= !fits;
+        fits
     }
 
     /// The arguments of the host's function that was called.
@@ -219,8 +252,9 @@ impl Machine {
     pub fn answer(&mut self, values: &[Value]) {
         let Some(frame) = self.thread.frames.last() else { return };
         let start = frame.function as usize;
-        if self.thread.stack.len() < start + values.len() + MARGIN {
-            self.thread.stack.resize(start + values.len() + MARGIN, Value::NIL);
+        if self.ensure(start + values.len() + MARGIN).is_err() {
+            self.exhausted();
+            return;
         }
         self.thread.stack[start..start + values.len()].copy_from_slice(values);
         self.delivered = (start as u32, values.len() as u32);
@@ -401,16 +435,18 @@ impl Machine {
 
     /// Keeps a value from collection.
     pub fn pin(&mut self, value: Value) -> Pin {
-        match self.free_pins.pop() {
-            Some(place) => {
-                self.pins[place as usize] = value;
-                Pin(place)
-            }
-            None => {
-                self.pins.push(value);
-                Pin(self.pins.len() as u32 - 1)
-            }
+        let index = self.free_pin;
+        if index == NONE {
+            self.pins.push(value);
+            return Pin(self.pins.len() as u32 - 1);
         }
+        self.free_pin = std::mem::replace(&mut self.pins[index as usize], value).raw_number() as u32;
+        Pin(index)
+    }
+
+    /// Makes sure that the next [`Machine::pin`] does not allocate. Returns false if memory is exhausted.
+    pub fn reserve_pin(&mut self) -> bool {
+        self.free_pin != NONE || self.heap.reserve(&mut self.pins, 1).is_ok()
     }
 
     /// The value that is kept.
@@ -421,8 +457,8 @@ impl Machine {
     /// Lets go of a value.
     pub fn release(&mut self, pin: Pin) {
         if let Some(value) = self.pins.get_mut(pin.0 as usize) {
-            *value = Value::NIL;
-            self.free_pins.push(pin.0);
+            *value = Value::calculated(self.free_pin as f64);
+            self.free_pin = pin.0;
         }
     }
 
@@ -448,8 +484,7 @@ impl Machine {
     #[inline(never)]
     pub(crate) fn raised(&mut self, message: &[u8], placed: bool) -> Fault {
         let mut text = if placed { self.position(1) } else { Vec::new() };
-        text.extend_from_slice(message);
-        match self.heap.own_string(text) {
+        match self.heap.append(&mut text, message).and_then(|()| self.heap.own_string(text)) {
             Ok(error) => self.error = error,
             Err(fault) => return fault,
         }

@@ -24,6 +24,8 @@
 //! them; [`compiler`] makes [`function`]s of text; [`execute`] runs them, [`operations`] does for it what is rare,
 //! [`call`] changes which function runs; [`libraries`] are what a program finds. [`machine`] is the door.
 
+mod arena;
+mod budget;
 mod call;
 mod collect;
 mod compiler;
@@ -39,6 +41,7 @@ mod table;
 mod thread;
 mod value;
 
+pub use budget::excerpt;
 pub use machine::{Failure, Machine, Outcome, Pin};
 pub use value::{Kind, Value};
 

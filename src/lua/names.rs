@@ -1,7 +1,9 @@
 //! What an error message says of the place where it happened: the line, and how the program calls the value.
 
+use super::budget::excerpt;
 use super::function::{Op, Proto, CONSTANT};
 use super::machine::Machine;
+use super::table::walk;
 use super::value::Value;
 
 /// The instruction that gave `register` its value when `last` is about to run.
@@ -60,6 +62,7 @@ fn local(proto: &Proto, register: u8, pc: usize) -> Option<Value> {
 /// How the program calls what is in a register: what kind of variable it is, and its name if that is known.
 pub(crate) fn describe(proto: &Proto, pc: usize, mut register: u8) -> Option<(&'static [u8], Option<Value>)> {
     loop {
+        walk(pc + proto.locals.len());
         if let Some(name) = local(proto, register, pc) {
             return Some((b"local", Some(name)));
         }
@@ -89,7 +92,7 @@ impl Machine {
         let frame = self.thread.frames.last().filter(|frame| !frame.is_native())?;
         let proto = &self.heap.closures.slots[frame.closure as usize].proto;
         let (kind, name) = describe(proto, frame.pc.saturating_sub(1) as usize, register)?;
-        Some((kind, name.map_or(b"?".to_vec(), |name| self.heap.strings.bytes(name).to_vec())))
+        Some((kind, name.map_or(b"?".to_vec(), |name| excerpt(self.heap.strings.bytes(name)).to_vec())))
     }
 
     /// The frame at a level: 1 is the function that called the running native; `None` behind the last. A call that
@@ -98,6 +101,7 @@ impl Machine {
         if level == 0 {
             return Some(None);
         }
+        walk(self.thread.frames.len().min(level as usize));
         let mut task = self.thread.tasks.len();
         for (at, frame) in self.thread.frames.iter().enumerate().rev() {
             if frame.is_native() {

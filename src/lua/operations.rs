@@ -2,11 +2,11 @@
 //! function is only set up here: its result comes back through [`Machine::finish_operation`].
 
 use super::function::Op;
-use super::heap::{Fault, SHORT};
+use super::heap::{compare_bytes, Fault, SHORT};
 use super::libraries::Task;
 use super::machine::{Machine, MARGIN, WINDOW};
 use super::number;
-use super::table::NONE;
+use super::table::{walk, NONE};
 use super::thread::{Entry, Frame};
 use super::value::Value;
 use std::cmp::Ordering;
@@ -155,8 +155,9 @@ impl Machine {
     #[inline(never)]
     fn grow_stack(&mut self, length: usize) -> Result<(), Fault> {
         let length = length.max(self.thread.stack.len() * 2);
-        self.heap.take((length - self.thread.stack.len()) * size_of::<Value>())?;
-        self.thread.stack.reserve_exact(length - self.thread.stack.len());
+        let additional = length - self.thread.stack.len();
+        self.heap.adopt(additional * size_of::<Value>())?;
+        super::budget::try_reserve(&mut self.thread.stack, additional)?;
         // Every program begins so: a copy takes far less than a loop.
         if length <= BLANK.len() {
             self.thread.stack.extend_from_slice(&BLANK[self.thread.stack.len()..length]);
@@ -228,7 +229,7 @@ impl Machine {
         value: Value,
         mut register: Option<u8>,
     ) -> Result<bool, Fault> {
-        for _ in 0..CHAIN {
+        for link in 0..CHAIN {
             let handler;
             if object.is_table() {
                 if self.heap.table(object).readonly {
@@ -250,7 +251,12 @@ impl Machine {
                             return self.fault(b"table index is NaN");
                         }
                         // 5.1 gives the key a node before it looks for a metamethod.
-                        self.heap.set(object, key, if has_meta { Value::NIL } else { value })?;
+                        let stored = if has_meta { Value::NIL } else { value };
+                        match link {
+                            0 => self.retrying(0, |machine| machine.heap.set(object, key, stored))?,
+                            // A collection could free a table that only a weak metatable refers to.
+                            _ => self.heap.set(object, key, stored)?,
+                        }
                         if !has_meta {
                             return Ok(false);
                         }
@@ -282,7 +288,11 @@ impl Machine {
         if value.is_number() {
             Some(value.raw_number())
         } else if value.is_string() {
-            number::read(self.heap.strings.bytes(value))
+            let text = self.heap.strings.bytes(value);
+            if value.is_long() {
+                walk(text.len() / 2);
+            }
+            number::read(text)
         } else {
             None
         }
@@ -297,6 +307,7 @@ impl Machine {
         b: Value,
         registers: [Option<u8>; 2],
     ) -> Result<Option<Value>, Fault> {
+        self.heap.work(0)?;
         if let (Some(a), Some(b)) = (self.to_number(a), self.to_number(b)) {
             return Ok(Some(Value::number(number::calculate(op, a, b))));
         }
@@ -347,7 +358,7 @@ impl Machine {
     #[inline]
     pub(crate) fn order(&self, a: Value, b: Value) -> Option<Ordering> {
         if a.is_string() && b.is_string() {
-            return Some(self.heap.strings.bytes(a).cmp(self.heap.strings.bytes(b)));
+            return Some(compare_bytes(self.heap.strings.bytes(a), self.heap.strings.bytes(b)));
         }
         None
     }
@@ -390,6 +401,7 @@ impl Machine {
     /// `a < b` or `a <= b`: the answer, or `None` once a metamethod was called for it.
     #[inline(never)]
     pub(crate) fn compare(&mut self, a: Value, b: Value, or_equal: bool) -> Result<Option<bool>, Fault> {
+        self.heap.work(0)?;
         if let Some(order) = self.order(a, b) {
             return Ok(Some(if or_equal { order.is_le() } else { order.is_lt() }));
         }
@@ -430,6 +442,7 @@ impl Machine {
                 // The frame that goes on with the result is none of 5.1's, and its call counts once.
                 let free = self.free_place();
                 self.ensure(free as usize + WINDOW + MARGIN)?;
+                self.reserve_frame()?;
                 self.thread.frames.push(Frame {
                     closure: NONE,
                     function: free,
@@ -447,28 +460,34 @@ impl Machine {
             while start > first && is_text(self.thread.stack[start as usize - 1]) {
                 start -= 1;
             }
-            let mut text = std::mem::take(&mut self.text);
-            let mut length = 0;
-            for at in start..=last {
-                let value = self.thread.stack[at as usize];
-                length += if value.is_string() { self.heap.strings.bytes(value).len() } else { 16 };
-            }
-            self.heap.room_for(length)?;
-            text.reserve_exact(length);
-            for at in start..=last {
-                self.push_text(&mut text, self.thread.stack[at as usize]);
-            }
-            self.thread.stack[start as usize] = if text.len() <= SHORT {
-                let joined = self.heap.string(&text)?;
-                text.clear();
-                self.text = text;
-                joined
-            } else {
-                self.heap.own_string(text)?
-            };
+            self.thread.stack[start as usize] = self.retrying(0, |machine| machine.join(start, last))?;
             last = start;
         }
         Ok(Some(self.thread.stack[first as usize]))
+    }
+
+    /// Concatenates the strings and numbers in `first..=last` of the stack.
+    fn join(&mut self, first: u32, last: u32) -> Result<Value, Fault> {
+        const MAX_NUMBER_LENGTH: usize = 24;
+        let mut text = std::mem::take(&mut self.text);
+        let values = &self.thread.stack[first as usize..=last as usize];
+        let mut length = 0usize;
+        for &value in values {
+            let part = if value.is_string() { self.heap.strings.bytes(value).len() } else { MAX_NUMBER_LENGTH };
+            length = length.saturating_add(part);
+        }
+        self.heap.reserve(&mut text, length)?;
+        for &value in values {
+            self.push_text(&mut text, value);
+        }
+        if text.len() > SHORT {
+            self.heap.work(0)?;
+            return self.heap.own_string(text);
+        }
+        let joined = self.heap.string(&text);
+        text.clear();
+        self.text = text;
+        joined
     }
 
     /// Counts a call of 5.1 to itself.

@@ -17,7 +17,7 @@ pub(crate) fn take_walked() -> i64 {
     WALKED.replace(0) as i64
 }
 
-/// Notes a long walk.
+/// Charges steps from code that has no mutable access to the heap.
 #[cold]
 #[inline(never)]
 pub(crate) fn walk(far: usize) {
@@ -321,9 +321,9 @@ impl Table {
             self.array.reserve_exact(array - self.array.len());
             self.array.resize(array, Value::NIL);
         } else if array < self.array.len() {
-            let rest = self.array.split_off(array);
-            self.array.shrink_to_fit();
-            for (at, value) in rest.into_iter().enumerate() {
+            let old = std::mem::take(&mut self.array);
+            self.array = old[..array].to_vec();
+            for (at, &value) in old[array..].iter().enumerate() {
                 if !value.is_nil() {
                     self.put(strings, Value::calculated((array + at + 1) as f64), value);
                 }
@@ -337,7 +337,8 @@ impl Table {
     }
 
     fn put(&mut self, strings: &Strings, key: Value, value: Value) {
-        if let Some(place) = self.place(strings, key) {
+        // The keys are distinct. Searching the nodes for each would be quadratic if they collide.
+        if let Some(place) = key.as_number().and_then(index).and_then(|at| self.array.get_mut(at as usize - 1)) {
             *place = value;
         } else if !self.add(strings, key, value) {
             // The sizes were counted: this is for the one that is not.
@@ -422,7 +423,7 @@ impl Table {
             }
         };
         if position - start > 16 {
-            walk((position - start) / 8);
+            walk((position - start) / 2);
         }
         entry
     }

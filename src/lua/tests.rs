@@ -136,3 +136,37 @@ fn protected_globals_are_as_in_redis() {
     assert_eq!(run(&mut machine, "x = 1"), "user_script:1: Attempt to modify a readonly table");
     assert_eq!(run(&mut machine, "string.x = 1"), "user_script:1: Attempt to modify a readonly table");
 }
+
+#[test]
+fn encoders_stop_at_the_memory_limit() {
+    for source in [
+        "local t={1} for i=1,40 do t={t,t} end return #cjson.encode(t)",
+        "local t={} for i=1,8 do t[i]=t end return #cmsgpack.pack(t)",
+    ] {
+        assert_eq!(run(&mut Machine::new(MEGABYTE), source), "OutOfMemory");
+    }
+}
+
+#[test]
+fn garbage_does_not_make_an_allocation_fail() {
+    for (expression, result) in [
+        ("#(s .. s)", "500000"),
+        ("#s:rep(2)", "500000"),
+        ("#table.concat({ s, s })", "500000"),
+        ("#s:gmatch('((.*))')()", "250000"),
+        ("#('ab'):gsub('.', function() return s end)", "500000"),
+    ] {
+        let source = format!("local s = ('x'):rep(25e4) local big = s:rep(2) big = nil return {expression}");
+        assert_eq!(run(&mut Machine::new(MEGABYTE), &source), result, "{expression}");
+    }
+}
+
+#[test]
+fn objects_survive_an_overflow_of_the_collectors_work_list() {
+    let source = "local t, weak, sum = {}, setmetatable({}, { __mode = 'v' }), 0
+        for i = 1, 5000 do local box = { i } t[i] = { function() return box[1] end } weak[i], weak[-i] = box, {} end
+        collectgarbage()
+        for i = 1, 5000 do sum = sum + t[i][1]() + weak[i][1] end
+        return sum, weak[-1]";
+    assert_eq!(run(&mut machine(), source), "25005000 nil");
+}

@@ -92,6 +92,10 @@ impl Thread {
     /// Bytes that the thread has allocated.
     pub fn size(&self) -> usize {
         self.stack.len() * size_of::<Value>()
+            + self.frames.capacity() * size_of::<Frame>()
+            + self.open.capacity() * size_of::<u32>()
+            + self.tasks.capacity() * size_of::<Task>()
+            + self.tasks.iter().map(Task::size).sum::<usize>()
     }
 }
 

@@ -39,7 +39,7 @@ const GARBAGE: usize = 64;
 /// Where figures of memory come from, and what the engine is held to.
 #[derive(Debug)]
 pub(crate) struct Memory {
-    source: Option<fn() -> Usage>,
+    pub(in crate::engine) source: Option<fn() -> Usage>,
     /// Bytes in use when the engine was new.
     pub(super) startup: usize,
     /// `maxmemory` in bytes; 0 for none.

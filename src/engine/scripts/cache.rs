@@ -1,14 +1,17 @@
 //! The scripts that the machine has, by the SHA-1 of their text. Those that SCRIPT LOAD brought stay; of those that EVAL
-//! brought the last 500 do.
+//! brought the last 500 do, or fewer if they are large.
 
 use crate::bytes::sha1_hex;
-use crate::lua::{Machine, Pin};
+use crate::lua::{Machine, Pin, Value};
 use crate::resp::Fault;
 use crate::structures::ordered::OrderedMap;
 use std::rc::Rc;
 
 /// Scripts of EVAL that are kept.
 const EVALS: usize = 500;
+
+/// Compiled size of those scripts beyond which the oldest are evicted, so that they cannot fill the Lua heap.
+const EVAL_BYTES: usize = 4 << 20;
 
 /// A script as it is run: one of EVAL, or a function of a library.
 #[derive(Clone)]
@@ -45,6 +48,8 @@ struct Kept {
     script: Script,
     /// Bytes of its text.
     size: usize,
+    /// Approximate bytes of its compiled form.
+    compiled: usize,
     /// When it was last run, if only EVAL brought it.
     used: Option<u64>,
 }
@@ -55,6 +60,8 @@ pub(super) struct Cache {
     scripts: OrderedMap<[u8; 40], Kept>,
     uses: u64,
     evals: usize,
+    /// The sum of `compiled` over the evictable scripts.
+    eval_bytes: usize,
     /// How many made way for others, until that is counted.
     pub evicted: u64,
 }
@@ -85,6 +92,12 @@ pub(super) fn shebang(source: &[u8], is_request: bool) -> Result<(u8, usize), Fa
         }
     }
     Ok((flags, end))
+}
+
+/// Converts an error of [`Machine::load`].
+pub(super) fn compile_error(machine: &Machine, prefix: &str, error: Value) -> Fault {
+    let message = if error.is_nil() { b"not enough memory" } else { machine.bytes(error) };
+    Fault::made([prefix.as_bytes(), message].concat())
 }
 
 impl Cache {
@@ -129,17 +142,33 @@ impl Cache {
             if let Some(kept) = self.scripts.get_mut(&sha).filter(|kept| !by_eval && kept.used.is_some()) {
                 kept.used = None;
                 self.evals -= 1;
+                self.eval_bytes -= kept.compiled;
             }
             return Ok(script);
         }
-        let function = machine.load(&source[start..], b"@user_script").map_err(|error| {
-            Fault::made([b"ERR Error compiling script (new function): ", machine.bytes(error)].concat())
-        })?;
+        let (function, compiled) = loop {
+            let before = machine.used();
+            let loaded = machine.load(&source[start..], b"@user_script");
+            // The index doubles when it is full.
+            let count = self.scripts.len();
+            let index_size = if count.is_power_of_two() { 2 * count * size_of::<([u8; 40], Kept)>() } else { 0 };
+            let has_slot = machine.reserve_pin() && crate::memory::is_room_for(2 * index_size);
+            match if has_slot { loaded } else { Err(Value::NIL) } {
+                Ok(function) => break (function, machine.used().saturating_sub(before).max(source.len())),
+                Err(Value::NIL) if self.evals > 0 => {
+                    while self.evals > 0 {
+                        self.forget_oldest(machine);
+                    }
+                }
+                Err(error) => return Err(compile_error(machine, "ERR Error compiling script (new function): ", error)),
+            }
+        };
         let script = Script { name: sha.as_slice().into(), function: machine.pin(function), flags };
         let used = by_eval.then_some(self.uses);
-        self.scripts.insert(sha, Kept { script: script.clone(), size: source.len(), used });
+        self.scripts.insert(sha, Kept { script: script.clone(), size: source.len(), compiled, used });
         self.evals += by_eval as usize;
-        if self.evals > EVALS {
+        self.eval_bytes += if by_eval { compiled } else { 0 };
+        while self.evals > EVALS || self.evals > 1 && self.eval_bytes > EVAL_BYTES {
             self.forget_oldest(machine);
         }
         Ok(script)
@@ -149,6 +178,7 @@ impl Cache {
     pub fn clear(&mut self, machine: &mut Machine) {
         self.scripts.values().for_each(|kept| machine.release(kept.script.function));
         *self = Cache::default();
+        machine.collect_garbage();
     }
 
     fn forget_oldest(&mut self, machine: &mut Machine) {
@@ -157,6 +187,7 @@ impl Cache {
         if let Some(kept) = self.scripts.remove(&sha) {
             machine.release(kept.script.function);
             self.evals -= 1;
+            self.eval_bytes -= kept.compiled;
             self.evicted += 1;
         }
     }

@@ -2,7 +2,7 @@
 
 use crate::bytes::number::parse_f64;
 use crate::lua::{Machine, Value};
-use crate::resp::{piece, Piece, Reply};
+use crate::resp::{is_lost, piece, Args, Fault, Piece, Reply};
 
 /// A table that is being filled with the replies that follow.
 struct Filled {
@@ -26,6 +26,28 @@ fn named(machine: &mut Machine, name: &[u8], value: Value) -> Value {
     let table = machine.table(0, 1);
     machine.set_field(table, name, value);
     table
+}
+
+/// Creates the tables of keys and arguments. A script gets them as the globals `KEYS` and `ARGV`.
+pub(super) fn create_arguments(machine: &mut Machine, args: Args, keys: usize, is_function: bool) -> [Value; 2] {
+    let tables = [3..3 + keys, 3 + keys..args.len()].map(|range| {
+        let table = machine.table(range.len(), 0);
+        for (index, at) in range.enumerate() {
+            let value = machine.string(args.at(at));
+            machine.set(table, Value::number((index + 1) as f64), value);
+        }
+        table
+    });
+    if !is_function && !machine.is_full() {
+        set_argument_globals(machine, tables);
+    }
+    tables
+}
+
+/// Sets `KEYS` and `ARGV`.
+pub(super) fn set_argument_globals(machine: &mut Machine, [keys, arguments]: [Value; 2]) {
+    machine.set_field(machine.globals(), b"KEYS", keys);
+    machine.set_field(machine.globals(), b"ARGV", arguments);
 }
 
 /// The value of a whole reply that a command wrote.
@@ -81,6 +103,9 @@ pub(super) fn value_of(machine: &mut Machine, mut reply: &[u8], resp3: bool) -> 
                 continue;
             }
         };
+        if machine.is_full() {
+            break;
+        }
         // What is whole now stands in what holds it.
         loop {
             match open.last_mut() {
@@ -146,18 +171,32 @@ enum Written {
     },
 }
 
-/// Deepest nesting that is answered: that which Redis' stack of Lua has room for.
-const DEPTH: usize = 7995;
+/// Maximum nesting of a reply, which also stops cycles. Clients decode and serialize replies recursively.
+const MAX_DEPTH: usize = 1000;
+
+/// Maximum size of a reply, counting a shared value each time it occurs. Every value that fits in Lua's memory without
+/// sharing is smaller.
+const MAX_SIZE: usize = 2 * super::MEMORY;
+
+/// The sizes of a table and of an element, which approximate the memory that a client needs for them.
+const TABLE_SIZE: usize = 128;
+const ELEMENT_SIZE: usize = 8;
+
+const TOO_DEEP: Fault =
+    Fault::Text("ERR reached lua stack limit: the script's reply is cyclic or nested more than 1000 levels deep");
+const TOO_LARGE: Fault = Fault::Text("ERR the script's reply exceeds the size limit of 64 MiB");
 
 /// Writes what a script returned. `resp3` says which protocol the script chose for itself, which decides on booleans.
-pub(super) fn write(machine: &Machine, value: Value, reply: &mut Reply, resp3: bool) {
+/// On an error, the caller must discard the partial reply.
+pub(super) fn write(machine: &mut Machine, value: Value, reply: &mut Reply, resp3: bool) -> Result<(), Fault> {
+    let (steps, mut size, mut depth) = (machine.steps_left(), 0, 0);
     let mut open: Vec<Written> = Vec::new();
     let mut next = Some(value);
     loop {
         let value = match next.take() {
             Some(value) => value,
             None => match open.last_mut() {
-                None => return,
+                None => return Ok(()),
                 Some(Written::Array { table, at, length }) if *at < *length => {
                     *at += 1;
                     machine.get(*table, Value::number(*at as f64))
@@ -179,14 +218,32 @@ pub(super) fn write(machine: &Machine, value: Value, reply: &mut Reply, resp3: b
                 }
                 Some(_) => {
                     open.pop();
+                    depth -= 1;
                     continue;
                 }
             },
         };
-        if open.len() >= DEPTH {
-            reply.error(&crate::resp::Fault::Text("ERR reached lua stack limit"));
-        } else if value.is_table() {
-            open.extend(write_table(machine, value, reply));
+        size += machine.bytes(value).len();
+        if size > MAX_SIZE {
+            return Err(TOO_LARGE);
+        }
+        if is_lost() {
+            return Ok(());
+        }
+        if value.is_table() {
+            let start = reply.written();
+            if let Some(table) = write_table(machine, value, reply, &mut size) {
+                open.push(table);
+                depth += 1;
+            }
+            size += TABLE_SIZE + reply.written() - start;
+            // Steps count the work that produces no output, such as skipping the empty slots of a table.
+            if size > MAX_SIZE || steps - machine.steps_left() > MAX_SIZE as i64 {
+                return Err(TOO_LARGE);
+            }
+            if depth > MAX_DEPTH {
+                return Err(TOO_DEEP);
+            }
         } else if value.is_string() {
             reply.bulk(machine.bytes(value));
         } else if let Some(number) = value.as_number() {
@@ -216,28 +273,35 @@ fn integer(number: f64) -> i64 {
 }
 
 /// Writes a line of a script's own bytes; what would end it early becomes a blank.
-fn line(reply: &mut Reply, kind: u8, text: &[u8]) {
-    let mut line = vec![kind];
-    line.extend(text.iter().map(|&byte| if matches!(byte, b'\r' | b'\n') { b' ' } else { byte }));
-    line.extend_from_slice(b"\r\n");
-    reply.raw(&line);
+pub(super) fn line(reply: &mut Reply, kind: u8, parts: &[&[u8]]) {
+    reply.raw(&[kind]);
+    for part in parts {
+        for (index, piece) in part.split(|byte| matches!(byte, b'\r' | b'\n')).enumerate() {
+            if index > 0 {
+                reply.raw(b" ");
+            }
+            reply.raw(piece);
+        }
+    }
+    reply.raw(b"\r\n");
 }
 
-/// Writes a table that stands for a reply, or begins with one that holds others.
-fn write_table(machine: &Machine, table: Value, reply: &mut Reply) -> Option<Written> {
+/// Writes a table that stands for a reply, or begins with one that holds others and adds its elements to `size`.
+fn write_table(machine: &Machine, table: Value, reply: &mut Reply, size: &mut usize) -> Option<Written> {
     let text = |name: &[u8]| Some(machine.field(table, name)).filter(|value| value.is_string());
     let inner = |name: &[u8]| Some(machine.field(table, name)).filter(|value| value.is_table());
-    let count = |table: Value| {
+    let mut count = |table: Value| {
         let (mut at, mut count) = (0, 0);
         while let Some((_, _, behind)) = machine.next(table, at) {
             (at, count) = (behind, count + 1);
         }
+        *size += 2 * count * ELEMENT_SIZE;
         count
     };
     if let Some(text) = text(b"err") {
-        reply.error(&crate::resp::Fault::made(machine.bytes(text)));
+        line(reply, b'-', &[machine.bytes(text)]);
     } else if let Some(text) = text(b"ok") {
-        line(reply, b'+', machine.bytes(text));
+        line(reply, b'+', &[machine.bytes(text)]);
     } else if let Some(number) = machine.field(table, b"double").as_number() {
         reply.double(number);
     } else if let Some(map) = inner(b"map") {
@@ -249,19 +313,23 @@ fn write_table(machine: &Machine, table: Value, reply: &mut Reply) -> Option<Wri
     } else if let Some(digits) = text(b"big_number") {
         let digits = machine.bytes(digits);
         match reply.resp3() {
-            true => line(reply, b'(', digits),
+            true => line(reply, b'(', &[digits]),
             false => reply.bulk(digits),
         }
     } else if let Some(verbatim) = inner(b"verbatim_string")
         .filter(|&inner| machine.field(inner, b"string").is_string() && machine.field(inner, b"format").is_string())
     {
-        let format = String::from_utf8_lossy(machine.bytes(machine.field(verbatim, b"format"))).into_owned();
+        // The protocol requires exactly three bytes.
+        let given = machine.bytes(machine.field(verbatim, b"format"));
+        let format: String =
+            (0..3).map(|at| given.get(at).filter(|byte| byte.is_ascii()).map_or(' ', |&byte| byte as char)).collect();
         reply.verbatim(&format, machine.bytes(machine.field(verbatim, b"string")));
     } else {
         let mut length = 0;
         while !machine.get(table, Value::number((length + 1) as f64)).is_nil() {
             length += 1;
         }
+        *size += length * ELEMENT_SIZE;
         reply.array(length);
         return Some(Written::Array { table, at: 0, length });
     }

@@ -124,6 +124,8 @@ impl Engine {
             let libraries = scripts.functions.libraries.iter();
             self.keyspace.libraries = libraries.map(|(_, library)| library.code.clone()).collect();
             self.keyspace.changes.dirty += 1;
+            scripts.machine.collect_garbage();
+            scripts.functions.baseline = scripts.machine.used();
         }
         self.put_scripts(scripts);
         done
@@ -303,7 +305,10 @@ impl Engine {
     fn run_function(&mut self, mut call: Call) -> Handled {
         let args = call.args;
         let mut scripts = self.take_scripts();
-        let found = scripts.functions.find(args.at(1)).ok_or(Fault::Text("ERR Function not found"));
+        let found = scripts.functions.find(args.at(1)).map(Ok).unwrap_or_else(|| {
+            scripts.functions.reload_failed(&mut scripts.machine, scripts.environment)?;
+            scripts.functions.find(args.at(1)).ok_or(Fault::Text("ERR Function not found"))
+        });
         let handled = found.and_then(|script| {
             parse_i64(args.at(2)).ok_or(Fault::Text("ERR Bad number of keys provided"))?;
             self.begin_script(&mut scripts, &mut call, script, super::count_keys(args)?)

@@ -3,10 +3,11 @@
 //!
 //! [`Keyspace::libraries`]: crate::keyspace::Keyspace::libraries
 
-use super::cache::FLAGS;
+use super::cache::{compile_error, FLAGS};
 use super::convert::error;
-use super::library::{log_line, register_constants, Line, FUNCTIONS, LOG_LEVELS};
-use super::{failure_text, Script};
+use super::library::{argument_size, log_line, register_constants, Line, FUNCTIONS, LOG_LEVELS, NO_MEMORY};
+use super::outcome::failure_text;
+use super::{Script, COMMAND};
 use crate::lua::{Machine, Outcome, Pin, Value};
 use crate::resp::{split_inline, Fault};
 use crate::structures::ordered::OrderedMap;
@@ -14,6 +15,9 @@ use std::rc::Rc;
 
 /// Steps that a library's program may take: it only registers functions.
 const STEPS: u64 = 10_000_000;
+
+/// Growth of the Lua heap since the last library was loaded beyond which a function is assumed to have filled it.
+const LARGE_STATE: usize = 256 << 10;
 
 const BAD_NAME: &str =
     "ERR Library names can only contain letters, numbers, or underscores(_) and must be at least one character long";
@@ -27,7 +31,7 @@ pub(super) struct Function {
 /// A library as it is run.
 pub(super) struct Library {
     pub code: Rc<[u8]>,
-    /// In the order in which they were registered.
+    /// In the order in which they were registered. Empty if [`Functions::reload`] failed.
     pub functions: Vec<Function>,
 }
 
@@ -39,6 +43,8 @@ pub(super) struct Functions {
     names: OrderedMap<Vec<u8>, (Script, Rc<[u8]>)>,
     /// What libraries had for the log while they were loaded.
     pub lines: Vec<Line>,
+    /// The size of the Lua heap after the last library was loaded.
+    pub baseline: usize,
 }
 
 /// The globals of functions. While a library is loaded they are others, which hold little more than what registers a function.
@@ -140,17 +146,20 @@ fn register_all(
 ) -> Result<Vec<Function>, Fault> {
     let program = machine
         .load(program, b"@user_function")
-        .map_err(|error| Fault::made([b"ERR Error compiling function: ", machine.bytes(error)].concat()))?;
+        .map_err(|error| compile_error(machine, "ERR Error compiling function: ", error))?;
     let [table, meta, loading] = [globals.table, globals.meta, globals.loading].map(|pin| machine.pinned(pin));
     machine.set_environment(program, table);
     machine.set_field(meta, b"__index", loading);
     machine.start(program, &[]);
     let mut functions = Vec::new();
     let mut left = STEPS;
+    let mut retained = 0usize;
     let failed = loop {
         match machine.run(left) {
             Outcome::Call(number) => {
+                retained = retained.saturating_add(retained_size(machine));
                 let answer = match FUNCTIONS.get(number as usize) {
+                    _ if !machine.require(retained) || !machine.reserve_pin() => Err(NO_MEMORY),
                     Some(&"register_function") => register(machine, &mut functions),
                     _ => log_line(machine).map(|line| lines.push(line)),
                 };
@@ -161,11 +170,13 @@ fn register_all(
                         machine.raise(error);
                     }
                 }
-                left = machine.steps_left();
+                // Registering a function compares its name with all earlier ones.
+                machine.charge(COMMAND + functions.len() / 16);
+                left = machine.steps_left().max(0) as u64;
             }
             Outcome::Done => break None,
-            Outcome::Failed(failure) => break Some(failure_text(machine, failure.error)),
-            Outcome::OutOfSteps => break Some(b"ERR FUNCTION LOAD timeout".to_vec()),
+            Outcome::Failed(failure) => break Some(failure_text(machine, failure.error).0),
+            Outcome::OutOfSteps | Outcome::Overrun => break Some(b"ERR FUNCTION LOAD timeout".to_vec()),
             Outcome::OutOfMemory => break Some(b"ERR not enough memory".to_vec()),
         }
     };
@@ -179,6 +190,20 @@ fn register_all(
     };
     release(machine, &functions);
     Err(fault)
+}
+
+/// An upper bound for the memory outside the Lua heap that a call takes until its library is loaded.
+fn retained_size(machine: &Machine) -> usize {
+    /// A name is copied for the function, for two indexes and possibly for an error message.
+    const COPIES: usize = 4;
+    const ENTRY_SIZE: usize = 64;
+    let (mut size, mut position) = (argument_size(machine), 0);
+    let named = machine.arguments().first().copied().unwrap_or(Value::NIL);
+    while let Some((key, value, next)) = machine.next(named, position) {
+        size = size.saturating_add(ENTRY_SIZE + machine.bytes(key).len() + machine.bytes(value).len());
+        position = next;
+    }
+    size.saturating_add(ENTRY_SIZE).saturating_mul(COPIES)
 }
 
 fn release(machine: &mut Machine, functions: &[Function]) {
@@ -292,11 +317,49 @@ impl Functions {
         if self.libraries.contains_key(&name) && !replaces {
             return Err(Fault::naming("ERR Library '", &name, "' already exists"));
         }
+        // Copy the code first, because running it may use up the memory.
+        let code: Rc<[u8]> = code.into();
         let functions = register_all(machine, globals, &code[start..], &mut self.lines)?;
         let mut loaded = Functions::default();
-        loaded.link(name.clone(), Library { code: code.into(), functions });
+        loaded.link(name.clone(), Library { code, functions });
         self.join(machine, loaded, true)?;
         Ok(name)
+    }
+
+    /// Loads a library that was accepted earlier. If memory is too short now, it stays listed without functions, so that
+    /// its code is still saved and [`Functions::reload_failed`] can try again.
+    pub fn reload(&mut self, machine: &mut Machine, globals: Environment, code: Rc<[u8]>) -> Result<(), Fault> {
+        let (name, start) = metadata(&code)?;
+        if self.remove(machine, &name) {
+            machine.collect_garbage();
+        }
+        let (functions, result) = match register_all(machine, globals, &code[start..], &mut Vec::new()) {
+            Ok(functions) => (functions, Ok(())),
+            Err(fault) => (Vec::new(), Err(fault)),
+        };
+        self.link(name, Library { code, functions });
+        self.baseline = machine.used();
+        result
+    }
+
+    /// Tries again to load the libraries for which [`Functions::reload`] failed.
+    pub fn reload_failed(&mut self, machine: &mut Machine, globals: Environment) -> Result<(), Fault> {
+        loop {
+            let Some(library) = self.libraries.values().find(|library| library.functions.is_empty()) else {
+                return Ok(());
+            };
+            self.reload(machine, globals, library.code.clone())?;
+        }
+    }
+
+    /// Reloads the library of a function that ran out of memory, if a collection did not free that memory. Variables of
+    /// the library would otherwise hold it until a restart.
+    pub fn release_state(&mut self, machine: &mut Machine, globals: Environment, function: &[u8]) {
+        let library = self.names.get(&function.to_ascii_lowercase()).and_then(|(_, name)| self.libraries.get(name));
+        if let Some(library) = library.filter(|_| machine.used() > self.baseline + LARGE_STATE) {
+            // A failure is reported by the next FCALL.
+            let _ = self.reload(machine, globals, library.code.clone());
+        }
     }
 
     /// Takes in all of `others`, in the place of libraries of the same names if it `replaces`; or nothing.

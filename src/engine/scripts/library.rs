@@ -10,7 +10,7 @@ use crate::engine::effects::{LOG, REPLICAS};
 use crate::engine::may_write::RequestFlags;
 use crate::engine::table::{Command, Run as Runs};
 use crate::engine::Engine;
-use crate::lua::{Machine, Value};
+use crate::lua::{excerpt, Machine, Value};
 use crate::resp::{Args, Fault, Span};
 
 /// The functions, by their number as the machine's host functions.
@@ -90,8 +90,34 @@ pub(super) fn log_line(machine: &Machine) -> Result<Line, &'static str> {
     if !(0.0..=3.0).contains(&level) {
         return Err("ERR Invalid log level.");
     }
-    let words = words.iter().filter(|word| word.is_string() || word.is_number());
-    Ok((level as u8, words.map(|&word| machine.text(word)).collect::<Vec<_>>().join(&b' ')))
+    let mut line = Vec::new();
+    for (index, &word) in words.iter().filter(|word| word.is_string() || word.is_number()).enumerate() {
+        if index > 0 {
+            line.push(b' ');
+        }
+        if word.is_number() {
+            line.extend_from_slice(&machine.text(word));
+        }
+        line.extend_from_slice(excerpt(machine.bytes(word)));
+        if excerpt(&line).len() < line.len() || excerpt(machine.bytes(word)).len() < machine.bytes(word).len() {
+            line = [excerpt(&line), b"..."].concat();
+            break;
+        }
+    }
+    Ok((level as u8, line))
+}
+
+/// Raised after [`Machine::require`] fails. Scripts never see it, because the machine stops first.
+pub(super) const NO_MEMORY: &str = "ERR not enough memory";
+
+/// Bytes that each buffer of [`Words`] may retain between calls.
+const RETAINED: usize = 16 << 10;
+
+/// An upper bound for the total length of the current call's arguments as strings.
+pub(super) fn argument_size(machine: &Machine) -> usize {
+    const MAX_NUMBER_LENGTH: usize = 32;
+    let length = |&value: &Value| if value.is_number() { MAX_NUMBER_LENGTH } else { machine.bytes(value).len() };
+    machine.arguments().iter().map(length).fold(0, usize::saturating_add)
 }
 
 const FEW_FOR_LOG: &str = "ERR redis.log() requires two arguments or more.";
@@ -109,18 +135,24 @@ impl Engine {
                     Err(text) => Err(Fault::Text(text)),
                 };
                 let (value, failed) = match answer {
-                    Ok(()) => (value_of(machine, &words.reply, run.resp3), words.reply.first() == Some(&b'-')),
+                    Ok(()) => (
+                        machine.build(|machine| value_of(machine, &words.reply, run.resp3)),
+                        words.reply.first() == Some(&b'-'),
+                    ),
                     Err(fault) => (error(machine, &fault.bytes(), false), true),
                 };
                 match failed && name == "call" {
                     true => machine.raise(value),
                     false => machine.answer(&[value]),
                 }
+                machine.charge(words.reply.len() / 16);
+                words.trim();
                 return;
             }
             "error_reply" | "status_reply" if given != 1 || !first.is_string() => {
                 Ok(error(machine, b"ERR wrong number or type of arguments", false))
             }
+            "error_reply" if !machine.require(argument_size(machine)) => Err(NO_MEMORY),
             "error_reply" => {
                 let text = machine.bytes(first);
                 let text = text.strip_prefix(b"-").unwrap_or(text).to_vec();
@@ -134,8 +166,10 @@ impl Engine {
             }
             "sha1hex" if given != 1 => Err("ERR wrong number of arguments"),
             "sha1hex" => {
-                let text = if first.is_number() { machine.text(first) } else { machine.bytes(first).to_vec() };
-                Ok(machine.string(&sha1_hex(&text)))
+                machine.charge(machine.bytes(first).len());
+                let hash =
+                    if first.is_number() { sha1_hex(&machine.text(first)) } else { sha1_hex(machine.bytes(first)) };
+                Ok(machine.string(&hash))
             }
             "log" => log_line(machine).map(|(level, text)| {
                 self.log(level, &text);
@@ -169,6 +203,7 @@ impl Engine {
             "breakpoint" => Ok(Value::FALSE),
             _ => Ok(Value::NIL),
         };
+        words.trim();
         match answer {
             Ok(Value::NIL) if name != "breakpoint" => machine.answer(&[]),
             Ok(value) => machine.answer(&[value]),
@@ -182,8 +217,10 @@ impl Engine {
     /// The command that a script names. Its arity is checked by who runs it.
     fn find_for_script(&self, args: Args) -> Result<Command, Fault> {
         const UNKNOWN: Fault = Fault::Text("ERR Unknown Redis command called from script");
-        let command =
-            self.table().find_name(&self.real_name(args.at(0))).filter(|command| !command.spec.name.contains('|'));
+        let command = self
+            .table()
+            .find_name(&self.real_name(excerpt(args.at(0))))
+            .filter(|command| !command.spec.name.contains('|'));
         let command = command.ok_or(UNKNOWN)?;
         match args.get(1) {
             Some(sub) if command.has_subcommands => self.table().find_sub(command.spec, sub).ok_or(UNKNOWN),
@@ -247,18 +284,34 @@ impl Engine {
 }
 
 impl Words {
+    /// Frees the buffers after a large call.
+    fn trim(&mut self) {
+        if self.bytes.capacity().max(self.reply.capacity()).max(self.spans.capacity() * size_of::<Span>()) > RETAINED {
+            *self = Words::default();
+        }
+    }
+
     fn args(&self) -> Args<'_> {
         Args::new(&self.bytes, &self.spans)
     }
 }
 
 /// Takes the arguments of the call that waits as those of a command.
-fn gather(machine: &Machine, words: &mut Words) -> Result<(), &'static str> {
+fn gather(machine: &mut Machine, words: &mut Words) -> Result<(), &'static str> {
     words.bytes.clear();
     words.spans.clear();
     if machine.arguments().is_empty() {
         return Err("ERR Please specify at least one argument for this redis lib call");
     }
+    let (size, count) = (argument_size(machine), machine.arguments().len());
+    if size > words.bytes.capacity() || count > words.spans.capacity() {
+        if !machine.require(size.saturating_add(count * size_of::<Span>())) {
+            return Err(NO_MEMORY);
+        }
+        words.bytes.reserve_exact(size);
+        words.spans.reserve_exact(count);
+    }
+    machine.charge(count + size / 16);
     for &value in machine.arguments() {
         let start = words.bytes.len();
         if value.is_string() {

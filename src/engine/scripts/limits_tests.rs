@@ -36,3 +36,33 @@ fn a_loop_of_calls_runs_in_constant_memory() {
         assert_constant_memory(1, |_| format!("EVAL \"for i = 1, 2e4 do {call} end assert(gcinfo() < 500)\" 0"));
     }
 }
+
+#[test]
+fn a_script_that_reaches_a_limit_fails_alone_and_returns_its_memory() {
+    let mut engine = engine();
+    let id = engine.open(true);
+    for (script, message) in [
+        ("local t={} for i=1,1e9 do t[i]={i} end", "memory limit"),
+        ("local t={} t[1]=t t[2]=t return t", "stack limit"),
+        ("local t={1} for i=1,40 do t={t,t} end return t", "size limit"),
+        ("error({('x'):rep(3e7)})", "unknown error"),
+    ] {
+        let reply = ask(&mut engine, id, &format!("EVAL \"{script}\" 0"));
+        assert!(reply.starts_with("-ERR") && reply.contains(message), "{reply}");
+        assert!(engine.script_figures().0 < 200 << 10, "{script}");
+        assert_eq!(ask(&mut engine, id, "EVAL \"return 1\" 0"), ":1\r\n");
+    }
+}
+
+#[test]
+fn a_library_that_cannot_be_reloaded_is_reported_and_not_dropped() {
+    let mut engine = engine();
+    let id = engine.open(true);
+    let library = |name: &str| {
+        format!("#!lua name={name}\nlocal s=('x'):rep(2e7) redis.register_function('{name}', function() return #s end)")
+    };
+    engine.keyspace.libraries = ["a", "b"].iter().map(|name| library(name).as_bytes().into()).collect();
+    assert!(ask(&mut engine, id, "FCALL b 0").contains("not enough memory"));
+    assert_eq!(ask(&mut engine, id, "FUNCTION DELETE a"), "+OK\r\n");
+    assert_eq!(ask(&mut engine, id, "FCALL b 0"), ":20000000\r\n");
+}

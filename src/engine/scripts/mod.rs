@@ -7,6 +7,7 @@ mod convert;
 pub(super) mod function_commands;
 mod functions;
 mod library;
+mod outcome;
 mod slices;
 
 use super::monitor::Shown;
@@ -15,7 +16,7 @@ use crate::bytes::number::parse_i64;
 use crate::commands::spec::Spec;
 use crate::commands::{Handled, Outcome};
 use crate::lua::{self, Machine};
-use crate::resp::{Args, Fault, Reply};
+use crate::resp::{Args, Fault};
 use cache::Cache;
 pub(super) use cache::Script;
 use functions::{Environment, Functions};
@@ -122,10 +123,13 @@ const MEMORY: usize = 32 << 20;
 pub(super) const STEPS: u64 = 500_000_000;
 
 /// Steps that a command counts for.
-const COMMAND: u64 = 100;
+const COMMAND: usize = 100;
 
 /// Steps of a slice, after which others are heard.
 const SLICE: u64 = 2_000_000;
+
+/// The error of a script that reached the Lua limit or the memory limit of the instance.
+const OUT_OF_MEMORY: Fault = Fault::Text("ERR the script exceeded its memory limit");
 
 /// The machine, and the scripts and functions that it has.
 pub(crate) struct Scripts {
@@ -179,7 +183,8 @@ impl Scripts {
     /// Loads libraries that were loaded before.
     fn load_all(&mut self, libraries: &[Rc<[u8]>]) {
         for code in libraries {
-            let _ = self.load_function(code, true);
+            // A failure is reported by FCALL, which tries again.
+            let _ = self.functions.reload(&mut self.machine, self.environment, code.clone());
         }
     }
 
@@ -284,6 +289,7 @@ impl Engine {
         let scripts = self.scripts.take();
         scripts.unwrap_or_else(|| {
             let mut scripts = Box::new(Scripts::new(self.keyspace.rng.next_u64() as i32));
+            scripts.machine.set_memory_source(self.memory.source);
             scripts.load_all(&self.keyspace.libraries);
             scripts
         })
@@ -292,11 +298,8 @@ impl Engine {
     /// Puts the interpreter back after [`Engine::take_scripts`], and releases the data of a finished script.
     fn put_scripts(&mut self, mut scripts: Box<Scripts>) {
         if scripts.paused.is_none() {
-            let machine = &mut scripts.machine;
-            for name in [b"KEYS", b"ARGV"] {
-                machine.set_field(machine.globals(), name, lua::Value::NIL);
-            }
-            machine.clean_up();
+            convert::set_argument_globals(&mut scripts.machine, [lua::Value::NIL; 2]);
+            scripts.machine.clean_up();
         }
         self.scripts = Some(scripts);
     }
@@ -364,20 +367,10 @@ impl Engine {
             Run { script, spec, session: id, flags, resp3, has_written, deaf, lacks_memory, slot, db, callers_db: db };
         self.show_monitors(id, call.spec, call.args, Shown::Client);
         let machine = &mut scripts.machine;
-        let globals = machine.globals();
-        let mut given = [lua::Value::NIL; 2];
-        let lists = [("KEYS", 3, keys), ("ARGV", 3 + keys, call.args.len() - 3 - keys)];
-        for (given, (name, from, count)) in given.iter_mut().zip(lists) {
-            let table = machine.table(count, 0);
-            *given = table;
-            // Functions get them as arguments.
-            if !is_function {
-                machine.set_field(globals, name.as_bytes(), table);
-            }
-            for at in 0..count {
-                let value = machine.string(call.args.at(from + at));
-                machine.set(table, lua::Value::number((at + 1) as f64), value);
-            }
+        let given = machine.build(|machine| convert::create_arguments(machine, call.args, keys, is_function));
+        if machine.is_full() {
+            machine.collect_garbage();
+            return Err(OUT_OF_MEMORY);
         }
         machine.set_clock((self.keyspace.now_us() - self.started_us) as f64 / 1e6);
         machine.start(machine.pinned(function), if is_function { &given } else { &[] });
@@ -385,12 +378,15 @@ impl Engine {
         self.begin_unit();
         let mut left = self.script_steps;
         loop {
-            match self.run_slice(scripts, &mut run) {
+            let ended = self.run_slice(scripts, &mut run);
+            // A slice runs over by the length of its last operation.
+            left = left.saturating_sub(SLICE + scripts.machine.steps_left().min(0).unsigned_abs());
+            match ended {
                 lua::Outcome::OutOfSteps if can_wait => return Ok(self.pause_script(scripts, run)),
-                lua::Outcome::OutOfSteps if left > SLICE => left -= SLICE,
+                lua::Outcome::OutOfSteps if left > 0 => {}
                 ended => {
                     self.end_unit();
-                    return self.answer_script(&mut scripts.machine, &run, ended, &mut call.reply());
+                    return self.answer_script(scripts, &run, ended, &mut call.reply());
                 }
             }
         }
@@ -408,7 +404,8 @@ impl Engine {
             match scripts.machine.run(left) {
                 lua::Outcome::Call(number) => {
                     self.serve_script(&mut scripts.machine, run, &mut scripts.words, number);
-                    left = scripts.machine.steps_left().min(left).saturating_sub(COMMAND);
+                    scripts.machine.charge(COMMAND);
+                    left = scripts.machine.steps_left().max(0) as u64;
                     if left == 0 {
                         break lua::Outcome::OutOfSteps;
                     }
@@ -422,56 +419,6 @@ impl Engine {
             session.resp3 = resp3;
         }
         ended
-    }
-
-    /// Writes what became of a script.
-    fn answer_script(&mut self, machine: &mut Machine, run: &Run, ended: lua::Outcome, reply: &mut Reply) -> Handled {
-        let failure = match ended {
-            lua::Outcome::Done => {
-                let value = machine.results().first().copied().unwrap_or(lua::Value::NIL);
-                let error = machine.field(value, b"err");
-                if error.is_string() && !machine.field(value, b"ignore_error_stats_update").is_true() {
-                    self.count_error(Fault::made(machine.bytes(error)).code());
-                }
-                convert::write(machine, value, reply, run.resp3);
-                return Ok(Outcome::Done);
-            }
-            lua::Outcome::Failed(failure) => failure,
-            lua::Outcome::OutOfMemory => return Err(Fault::Text("ERR the script exceeded its memory limit")),
-            _ => {
-                machine.stop();
-                return Err(Fault::Text("ERR the script exceeded its step limit and was stopped"));
-            }
-        };
-        let mut text = failure_text(machine, failure.error);
-        if let Some((chunk, line)) = failure.place {
-            text.extend_from_slice(b" script: ");
-            text.extend_from_slice(&run.script.name);
-            text.extend_from_slice(b", on ");
-            text.extend_from_slice(&chunk);
-            text.extend_from_slice(format!(":{line}.").as_bytes());
-        }
-        let is_counted = machine.field(failure.error, b"ignore_error_stats_update").is_true();
-        let fault = Fault::made(text);
-        if !is_counted {
-            return Err(fault);
-        }
-        // The command that failed was counted.
-        if let Some(command) = self.table.find_name(run.spec.name.as_bytes()) {
-            self.command_stats[command.index as usize].failed += 1;
-        }
-        reply.error(&fault);
-        Ok(Outcome::Done)
-    }
-}
-
-/// What clients are told of an error that nothing caught.
-fn failure_text(machine: &Machine, error: lua::Value) -> Vec<u8> {
-    let text = machine.field(error, b"err");
-    match error.is_table() {
-        true if text.is_string() => machine.bytes(text).to_vec(),
-        true => b"ERR unknown error".to_vec(),
-        false => [b"ERR ", &machine.text(error)[..]].concat(),
     }
 }
 

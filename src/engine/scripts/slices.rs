@@ -11,7 +11,7 @@ use crate::engine::slowlog::Stopwatch;
 use crate::engine::table::Command;
 use crate::engine::{Engine, SessionId};
 use crate::lua;
-use crate::resp::{join, Fault, Reply};
+use crate::resp::{join, lost, Fault, Reply};
 use std::rc::Rc;
 
 /// The `kind` of the wait for a script's end.
@@ -164,11 +164,11 @@ impl Engine {
         let id = paused.run.session;
         let resp3 = self.session(id).is_some_and(|session| session.resp3);
         let mut out = Vec::new();
-        let handled = self.answer_script(&mut scripts.machine, &paused.run, ended, &mut Reply::new(&mut out, resp3));
+        let handled = self.answer_script(&mut scripts, &paused.run, ended, &mut Reply::new(&mut out, resp3));
         self.put_scripts(scripts);
         self.is_held = false;
-        if let Err(fault) = handled {
-            out.clear();
+        if let Err(fault) = if lost() { Err(Fault::REPLY_LOST) } else { handled } {
+            out = Vec::new();
             self.refuse(id, &fault, &mut out);
         }
         self.keyspace.set_clock(now_us);

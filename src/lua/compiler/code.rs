@@ -89,6 +89,8 @@ pub(super) struct Builder {
     pub proto: Proto,
     /// Constants by value, with their indices.
     known: Table,
+    /// Bytes of `proto` and `known` that the heap has accounted for.
+    pub charged: usize,
     /// The last instruction that something jumps to.
     target: i32,
     /// Jumps to the instruction that comes next.
@@ -110,6 +112,7 @@ impl Builder {
         Builder {
             proto: Proto { registers: 2, chunk, source, ..Proto::default() },
             known: Table::default(),
+            charged: 0,
             target: -1,
             pending: NO_JUMP,
             free: 0,
@@ -143,6 +146,23 @@ impl Compiler<'_> {
 
     fn at(&mut self, pc: i32) -> &mut Code {
         &mut self.f().proto.code[pc as usize]
+    }
+
+    /// Accounts for the growth of the current function, and reserves space so that `emit` makes no large allocation. The
+    /// parser calls this for each token and each step.
+    pub fn make_room(&mut self) -> Done {
+        /// More instructions than one step emits. The maximum is an assignment to 200 variables.
+        const HEADROOM: usize = 512;
+        let heap = &mut *self.lexer.heap;
+        let Some(f) = self.functions.last_mut() else { return Ok(()) };
+        if f.proto.code.len() >= HEADROOM {
+            heap.reserve(&mut f.proto.code, HEADROOM)?;
+            heap.reserve(&mut f.proto.lines, HEADROOM)?;
+        }
+        let growth = (f.proto.size() + f.known.held()).saturating_sub(f.charged);
+        heap.adopt(growth)?;
+        f.charged += growth;
+        Ok(heap.work(0)?)
     }
 
     /// Appends an instruction; its line is that of the last token read.
@@ -356,11 +376,12 @@ impl Compiler<'_> {
             return Ok(index as u32);
         }
         let index = f.proto.constants.len() as u32;
-        heap.take(size_of::<Value>())?;
+        heap.reserve(&mut f.proto.constants, 1)?;
         f.proto.constants.push(value);
         let place = Value::calculated(index as f64);
         if !f.known.add(&heap.strings, key, place) {
             let (array, nodes) = f.known.best_sizes(key);
+            heap.room_for(Table::bytes(array, Table::node_count(nodes)))?;
             f.known.resize(&heap.strings, array, nodes);
             match f.known.place(&heap.strings, key) {
                 Some(old) => *old = place,
@@ -701,7 +722,9 @@ impl Compiler<'_> {
     /// Declares a variable that has no value yet.
     pub fn declare(&mut self, name: Value) -> Done {
         self.limit(self.functions.len() - 1, |f| f.active.len() + 1, 200, b"local variables")?;
-        let f = self.f();
+        let last = self.functions.len() - 1;
+        let f = &mut self.functions[last];
+        self.lexer.heap.reserve(&mut f.proto.locals, 1)?;
         f.active.push(f.proto.locals.len() as u32);
         f.proto.locals.push(Local { name, start: 0, end: 0 });
         Ok(())
@@ -755,6 +778,7 @@ impl Compiler<'_> {
         for level in (0..=innermost).rev() {
             let strings = &self.lexer.heap.strings;
             let f = &mut self.functions[level];
+            crate::lua::table::walk(f.visible / 4);
             let is = |at: &usize| strings.same(f.proto.locals[f.active[*at] as usize].name, name);
             let Some(register) = (0..f.visible).rev().find(is).map(|at| at as u8) else { continue };
             if level == innermost {

@@ -162,8 +162,11 @@ fn is_space(byte: u8) -> bool {
 }
 
 impl<'a> Lexer<'a> {
-    pub fn new(heap: &'a mut Heap, source: &'a [u8], chunk: &'a [u8]) -> Self {
-        Lexer {
+    pub fn new(heap: &'a mut Heap, source: &'a [u8], chunk: &'a [u8]) -> Result<Self, Fault> {
+        // No token is longer than the source, so the buffer never grows.
+        let mut buffer = Vec::new();
+        heap.reserve(&mut buffer, source.len())?;
+        Ok(Lexer {
             heap,
             source,
             at: 0,
@@ -172,9 +175,9 @@ impl<'a> Lexer<'a> {
             token: Token::Eof,
             value: Value::NIL,
             ahead: None,
-            buffer: Vec::new(),
+            buffer,
             chunk,
-        }
+        })
     }
 
     /// An error at the current line, near `token` if there is one.
@@ -195,7 +198,7 @@ impl<'a> Lexer<'a> {
             text.extend_from_slice(b" near '");
             match token {
                 Token::Name | Token::String | Token::Number => {
-                    text.extend_from_slice(crate::bytes::c_text(&self.buffer))
+                    text.extend_from_slice(crate::bytes::c_text(crate::lua::excerpt(&self.buffer)))
                 }
                 _ => text.extend_from_slice(&token.text()),
             }

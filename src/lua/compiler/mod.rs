@@ -134,8 +134,8 @@ pub(super) fn compile(
     depth: u32,
 ) -> Result<Rc<Proto>, Result<Vec<u8>, Fault>> {
     let chunk = short_name(name, SYNTAX_NAME);
-    heap.steps -= source.len() as i64;
-    let lexer = Lexer::new(heap, source, &chunk);
+    heap.work(source.len()).map_err(Err)?;
+    let lexer = Lexer::new(heap, source, &chunk).map_err(Err)?;
     let code = Compiler { lexer, functions: Vec::new() };
     let mut parser = Parser { code, steps: Vec::new(), e: Place::Void.into(), count: 0, level: depth };
     parser.chunk(name).map_err(|syntax| match syntax {
@@ -148,13 +148,16 @@ type Done = Result<(), Syntax>;
 
 impl Parser<'_> {
     fn chunk(&mut self, name: &[u8]) -> Result<Rc<Proto>, Syntax> {
-        let mut main = Builder::new(0, short_name(name, NAME).into(), name.into());
+        let source = super::excerpt(name);
+        self.code.lexer.heap.take(source.len())?;
+        let mut main = Builder::new(0, short_name(name, NAME).into(), source.into());
         main.proto.is_vararg = true;
         self.code.functions.push(main);
         self.code.lexer.advance()?;
         self.enter()?;
         self.steps.push(Step::Statement(Statement::Chunk));
         while let Some(step) = self.steps.pop() {
+            self.code.make_room()?;
             self.perform(step)?;
         }
         self.check(Token::Eof)?;
@@ -167,6 +170,7 @@ impl Parser<'_> {
     }
 
     fn advance(&mut self) -> Done {
+        self.code.make_room()?;
         self.code.lexer.advance()
     }
 
@@ -637,8 +641,10 @@ impl Parser<'_> {
         self.code.emit(Op::Return, 0, 1, 0);
         let Some(builder) = self.code.functions.pop() else { return Err(Syntax::Fault(Fault::Raised)) };
         let mut proto = builder.proto;
-        let bytes = proto.code.len() * 12 + proto.constants.len() * 8 + proto.locals.len() * 16 + 128;
-        self.code.lexer.heap.take(bytes)?;
+        proto.code.shrink_to_fit();
+        proto.lines.shrink_to_fit();
+        self.code.lexer.heap.give_back(builder.charged);
+        self.code.lexer.heap.adopt(proto.size())?;
         // A field with a name is what most programs read.
         for code in &mut proto.code {
             if code.op == Op::GetTable && code.c >= 256 && proto.constants[code.c as usize - 256].is_short() {
@@ -652,7 +658,9 @@ impl Parser<'_> {
     fn function_end(&mut self, line: u32) -> Done {
         self.close_pair(Token::End, Token::Function, line)?;
         let (proto, captures) = self.close()?;
-        let f = self.code.f();
+        let parent = self.code.functions.len() - 1;
+        let f = &mut self.code.functions[parent];
+        self.code.lexer.heap.reserve(&mut f.proto.protos, 1)?;
         f.proto.protos.push(Rc::new(proto));
         let index = f.proto.protos.len() as i32 - 1;
         self.e = Place::Open(self.code.emit(Op::Closure, 0, captures.len() as u32, index)).into();

@@ -2,6 +2,7 @@
 
 use super::{Native, Task};
 use crate::lua::call::{Arguments, Next};
+use crate::lua::excerpt;
 use crate::lua::heap::{Fault, Proxy};
 use crate::lua::machine::Machine;
 use crate::lua::operations::Event;
@@ -63,7 +64,7 @@ fn assert(machine: &mut Machine, arguments: Arguments) -> Result {
         return machine.fail(b"assertion failed!");
     }
     let message = machine.string_argument(arguments, 2)?;
-    let message = crate::bytes::c_text(machine.heap.strings.bytes(message)).to_vec();
+    let message = machine.heap.copy(crate::bytes::c_text(machine.heap.strings.bytes(message)))?;
     machine.fail(&message)
 }
 
@@ -72,14 +73,14 @@ fn collectgarbage(machine: &mut Machine, arguments: Arguments) -> Result {
         value if value.is_nil() => b"collect".to_vec(),
         _ => {
             let option = machine.string_argument(arguments, 1)?;
-            machine.heap.strings.bytes(option).to_vec()
+            excerpt(machine.heap.strings.bytes(option)).to_vec()
         }
     };
     machine.optional_integer(arguments, 2, 0)?;
     let result = match &option[..] {
         b"collect" | b"step" => {
             // The next instruction that may collect does.
-            machine.heap.threshold = 0;
+            machine.heap.threshold.set(0);
             if option == b"step" {
                 return machine.give(arguments, Value::TRUE);
             }
@@ -105,7 +106,7 @@ fn error(machine: &mut Machine, arguments: Arguments) -> Result {
     let mut value = machine.argument(arguments, 1);
     if (value.is_string() || value.is_number()) && level > 0 {
         let mut text = machine.position(level as u32);
-        machine.push_text(&mut text, value);
+        machine.heap.append_value(&mut text, value)?;
         value = machine.heap.own_string(text)?;
     }
     machine.error = value;
@@ -279,6 +280,7 @@ fn tonumber(machine: &mut Machine, arguments: Arguments) -> Result {
     if !(2..=36).contains(&base) {
         return machine.bad_argument(2, b"base out of range");
     }
+    machine.heap.work(machine.heap.strings.bytes(text).len())?;
     let number = in_base(machine.heap.strings.bytes(text), base as u32);
     machine.give(arguments, number.map_or(Value::NIL, Value::number))
 }
@@ -374,7 +376,7 @@ fn newproxy(machine: &mut Machine, arguments: Arguments) -> Result {
         return machine.bad_argument(1, b"boolean or proxy expected");
     };
     machine.heap.take(64)?;
-    let proxy = machine.heap.proxies.add(Proxy { meta });
+    let proxy = machine.heap.proxies.add(Proxy { meta })?;
     machine.give(arguments, Value::proxy(proxy))
 }
 
@@ -409,15 +411,15 @@ fn compile(machine: &mut Machine, arguments: Arguments, source: &[u8], chunk: &[
 
 fn chunk_name(machine: &mut Machine, arguments: Arguments, default: &[u8]) -> std::result::Result<Vec<u8>, Fault> {
     if machine.argument(arguments, 2).is_nil() {
-        return Ok(default.to_vec());
+        return Ok(excerpt(default).to_vec());
     }
     let name = machine.string_argument(arguments, 2)?;
-    Ok(crate::bytes::c_text(machine.heap.strings.bytes(name)).to_vec())
+    Ok(crate::bytes::c_text(excerpt(machine.heap.strings.bytes(name))).to_vec())
 }
 
 fn loadstring(machine: &mut Machine, arguments: Arguments) -> Result {
     let source = machine.string_argument(arguments, 1)?;
-    let source = machine.heap.strings.bytes(source).to_vec();
+    let source = machine.heap.copy(machine.heap.strings.bytes(source))?;
     let chunk = chunk_name(machine, arguments, crate::bytes::c_text(&source))?;
     compile(machine, arguments, &source, &chunk)
 }
@@ -441,11 +443,10 @@ pub(super) fn load_piece(machine: &mut Machine, arguments: Arguments, mut source
     let (start, count) = machine.delivered;
     let piece = if count > 0 { machine.thread.stack[start as usize] } else { Value::NIL };
     let before = source.len();
-    if !piece.is_nil() && !machine.push_text(&mut source, piece) {
+    if !piece.is_nil() && !machine.retrying(start + count, |machine| machine.heap.append_value(&mut source, piece))? {
         let error = machine.heap.string(b"reader function must return a string")?;
         return machine.give_all(arguments, &[Value::NIL, error]);
     }
-    machine.heap.room_for(source.len())?;
     if source.len() > before {
         return read_piece(machine, arguments, source, false);
     }

@@ -37,7 +37,7 @@ fn new_thread(machine: &mut Machine, arguments: Arguments) -> std::result::Resul
     let mut stack = vec![Value::NIL; length];
     stack[0] = function;
     let environment = machine.thread.environment;
-    Ok(machine.heap.threads.add(Thread { stack, environment, status: Status::Suspended, ..Thread::default() }))
+    machine.heap.threads.add(Thread { stack, environment, status: Status::Suspended, ..Thread::default() })
 }
 
 fn create(machine: &mut Machine, arguments: Arguments) -> Result {
@@ -99,7 +99,7 @@ fn refuse(machine: &mut Machine, arguments: Arguments, error: Value, wrapped: bo
     machine.error = error;
     if error.is_string() || error.is_number() {
         let mut text = machine.position(1);
-        machine.push_text(&mut text, error);
+        machine.heap.append_value(&mut text, error)?;
         machine.error = machine.heap.own_string(text)?;
     }
     Err(Fault::Raised)

@@ -2,7 +2,7 @@
 
 use super::integer;
 use crate::lua::call::{Arguments, Next};
-use crate::lua::heap::Fault;
+use crate::lua::heap::{Fault, Heap};
 use crate::lua::machine::Machine;
 use crate::lua::number;
 use std::io::Write;
@@ -151,9 +151,11 @@ pub(super) fn unsigned(value: f64) -> u64 {
     }
 }
 
-fn push_quoted(out: &mut Vec<u8>, text: &[u8]) {
+fn push_quoted(heap: &Heap, out: &mut Vec<u8>, text: &[u8]) -> Result<(), Fault> {
+    crate::lua::table::walk(text.len());
     out.push(b'"');
     for &byte in text {
+        heap.make_room(out, 0)?;
         match byte {
             b'"' | b'\\' | b'\n' => out.extend_from_slice(&[b'\\', byte]),
             b'\r' => out.extend_from_slice(b"\\r"),
@@ -162,16 +164,18 @@ fn push_quoted(out: &mut Vec<u8>, text: &[u8]) {
         }
     }
     out.push(b'"');
+    Ok(())
 }
 
 pub(super) fn format(machine: &mut Machine, arguments: Arguments) -> Result<Next, Fault> {
     let format = machine.string_argument(arguments, 1)?;
-    let format = machine.heap.strings.bytes(format).to_vec();
-    let mut out = Vec::with_capacity(format.len() + 16);
+    let format = machine.heap.copy(machine.heap.strings.bytes(format))?;
+    let mut out = Vec::with_capacity(format.len().min(256) + 16);
     let (mut at, mut argument) = (0, 1);
     while at < format.len() {
         let plain = format[at..].iter().position(|&byte| byte == b'%').unwrap_or(format.len() - at);
-        out.extend_from_slice(&format[at..at + plain]);
+        // This also leaves room for one directive, unless it is a long string.
+        machine.heap.append(&mut out, &format[at..at + plain])?;
         at += plain + 1;
         if at > format.len() {
             break;
@@ -214,16 +218,16 @@ pub(super) fn format(machine: &mut Machine, arguments: Arguments) -> Result<Next
             }
             b'q' => {
                 let text = machine.string_argument(arguments, argument)?;
-                push_quoted(&mut out, machine.heap.strings.bytes(text));
+                push_quoted(&machine.heap, &mut out, machine.heap.strings.bytes(text))?;
             }
             b's' => {
                 let text = machine.string_argument(arguments, argument)?;
                 let text = machine.heap.strings.bytes(text);
                 if directive.precision.is_none() && text.len() >= 100 {
                     // Too long to be formatted: it is taken whole.
-                    out.extend_from_slice(text);
+                    machine.heap.append(&mut out, text)?;
                 } else {
-                    let text = crate::bytes::c_text(text);
+                    let text = crate::bytes::c_text(&text[..text.len().min(100)]);
                     let shown = text.len().min(directive.precision.unwrap_or(text.len()));
                     directive.pad(&mut out, b"", &text[..shown], false);
                 }
@@ -237,7 +241,7 @@ pub(super) fn format(machine: &mut Machine, arguments: Arguments) -> Result<Next
                 return machine.fail(&text);
             }
         }
-        machine.heap.room_for(out.len())?;
+        machine.heap.work(8)?;
     }
     machine.give_string(arguments, out)
 }

@@ -4,7 +4,7 @@
 
 use super::{Native, Run};
 use crate::lua::call::{Arguments, Next};
-use crate::lua::heap::Fault;
+use crate::lua::heap::{Fault, Heap};
 use crate::lua::machine::Machine;
 use crate::lua::number;
 use crate::lua::value::{Kind, Value};
@@ -123,7 +123,7 @@ fn set_choice(machine: &mut Machine, arguments: Arguments, at: u32, which: Setti
             value.is_true() as usize
         } else {
             let text = machine.string_argument(arguments, at)?;
-            let text = crate::bytes::c_text(machine.heap.strings.bytes(text)).to_vec();
+            let text = crate::bytes::c_text(crate::lua::excerpt(machine.heap.strings.bytes(text))).to_vec();
             match NAMES[..count].iter().position(|&name| name == text) {
                 Some(chosen) => chosen,
                 None => return machine.bad_argument(at, &[b"invalid option '", &text[..], b"'"].concat()),
@@ -176,8 +176,20 @@ fn cannot<T>(machine: &mut Machine, value: Value, why: &[u8]) -> Result<T> {
     machine.fail(&text)
 }
 
-fn push_string(out: &mut Vec<u8>, text: &[u8]) {
+fn push_string(heap: &mut Heap, out: &mut Vec<u8>, value: Value) -> Result<()> {
+    let text = heap.strings.bytes(value);
+    heap.make_room(out, text.len())?;
     out.push(b'"');
+    for chunk in text.chunks(64) {
+        // The padding covers the longest escapes, at six bytes each.
+        heap.make_room(out, 0)?;
+        push_escaped(out, chunk);
+    }
+    out.push(b'"');
+    heap.work(text.len() / 2)
+}
+
+fn push_escaped(out: &mut Vec<u8>, text: &[u8]) {
     for &byte in text {
         let short = match byte {
             b'"' | b'\\' | b'/' => byte,
@@ -198,7 +210,6 @@ fn push_string(out: &mut Vec<u8>, text: &[u8]) {
         };
         out.extend_from_slice(&[b'\\', short]);
     }
-    out.push(b'"');
 }
 
 fn push_number(machine: &mut Machine, out: &mut Vec<u8>, settings: Value, value: Value) -> Result<()> {
@@ -253,13 +264,12 @@ fn encode(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
     let mut steps = vec![Step::Value(machine.argument(arguments, 1))];
     let (mut depth, mut places) = (0i32, 0);
     while let Some(step) = steps.pop() {
-        machine.heap.steps -= 1;
+        machine.heap.work(1)?;
+        machine.heap.make_room(&mut out, 0)?;
+        machine.heap.reserve(&mut steps, 2)?;
         match step {
             Step::Value(value) => match value.kind() {
-                Kind::String => {
-                    push_string(&mut out, machine.heap.strings.bytes(value));
-                    machine.heap.room_for(out.len() * 2)?;
-                }
+                Kind::String => push_string(&mut machine.heap, &mut out, value)?,
                 Kind::Number => push_number(machine, &mut out, settings, value)?,
                 Kind::Boolean => out.extend_from_slice(if value.is_true() { b"true" } else { b"false" }),
                 Kind::Nil => out.extend_from_slice(b"null"),
@@ -294,9 +304,6 @@ fn encode(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
                 if at > 1 {
                     out.push(b',');
                 }
-                if at & 0xFFF == 0 {
-                    machine.heap.room_for(out.len() * 2)?;
-                }
                 steps.push(Step::Items(table, at.wrapping_add(1), last));
                 steps.push(Step::Value(machine.heap.table(table).get_index(at as u32)));
             }
@@ -310,7 +317,7 @@ fn encode(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
                     out.push(b',');
                 }
                 if key.is_string() {
-                    push_string(&mut out, machine.heap.strings.bytes(key));
+                    push_string(&mut machine.heap, &mut out, key)?;
                 } else if key.is_number() {
                     out.push(b'"');
                     push_number(machine, &mut out, settings, key)?;
@@ -336,6 +343,7 @@ enum Token {
     /// One of `{}[]:,`, or zero for the end.
     Mark(u8),
     Error(&'static [u8]),
+    OutOfMemory,
 }
 
 struct Reader {
@@ -405,7 +413,7 @@ impl Reader {
                 self.at += 1;
                 return Token::Mark(first);
             }
-            b'"' => return self.string(text),
+            b'"' => return self.string(&machine.heap, text),
             b'-' | b'0'..=b'9' => {
                 if !self.lenient && is_lax_number(rest) {
                     return Token::Error(b"invalid number");
@@ -436,12 +444,14 @@ impl Reader {
         }
     }
 
-    fn string(&mut self, text: &[u8]) -> Token {
+    fn string(&mut self, heap: &Heap, text: &[u8]) -> Token {
         let mut out = Vec::new();
         self.at += 1;
         loop {
             let plain = text[self.at..].iter().take_while(|byte| !matches!(byte, b'"' | b'\\' | 0)).count();
-            out.extend_from_slice(&text[self.at..self.at + plain]);
+            if heap.append(&mut out, &text[self.at..self.at + plain]).is_err() {
+                return Token::OutOfMemory;
+            }
             self.at += plain;
             let error: &[u8] = match text.get(self.at) {
                 Some(b'"') => {
@@ -485,6 +495,7 @@ impl Reader {
     #[cold]
     fn fail<T>(&self, machine: &mut Machine, expected: &[u8], found: &Token) -> Result<T> {
         let found: &[u8] = match found {
+            Token::OutOfMemory => return Err(Fault::Memory),
             Token::Error(error) => error,
             Token::Text(_) => b"T_STRING",
             Token::Value(value) if value.is_number() => b"T_NUMBER",
@@ -521,6 +532,7 @@ fn decode(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
     if let [0, _, ..] | [_, 0, ..] = machine.heap.strings.bytes(text) {
         return machine.fail(b"JSON parser does not support UTF-16 or UTF-32");
     }
+    machine.heap.work(machine.heap.strings.bytes(text).len() / 4)?;
     let lenient = setting(machine, settings, Setting::DecodeInvalid) != 0;
     let most = setting(machine, settings, Setting::DecodeDepth);
     let mut reader = Reader { text, at: 0, start: 0, lenient };
@@ -528,7 +540,7 @@ fn decode(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
     let mut places = 0;
     let mut token = reader.next(machine);
     let result = 'values: loop {
-        machine.heap.steps -= 1;
+        machine.heap.work(1)?;
         let mut value = match token {
             Token::Value(value) => value,
             Token::Text(bytes) => machine.heap.own_string(bytes)?,
@@ -545,6 +557,7 @@ fn decode(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
                 let table = Value::table(machine.heap.new_table(0, 0)?);
                 token = reader.next(machine);
                 if !matches!(token, Token::Mark(end) if end == mark + 2) {
+                    machine.heap.reserve(&mut open, 1)?;
                     open.push(Open { table, items: is_list.then_some(0), key: Value::NIL });
                     if !is_list {
                         token = key(machine, &mut reader, &mut open, token)?;

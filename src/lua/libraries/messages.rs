@@ -98,6 +98,8 @@ fn measure(machine: &Machine, table: Value) -> (Option<u32>, usize) {
 fn push_value(machine: &mut Machine, out: &mut Vec<u8>, value: Value) -> Result<()> {
     let mut steps = vec![Step::Value(value, 0)];
     while let Some(step) = steps.pop() {
+        machine.heap.work(1)?;
+        machine.heap.make_room(out, 0)?;
         match step {
             Step::Value(value, depth) => match value.kind() {
                 Kind::String => {
@@ -106,8 +108,7 @@ fn push_value(machine: &mut Machine, out: &mut Vec<u8>, value: Value) -> Result<
                         length @ 32..=255 => push(out, 0xD9, length as u64, 1),
                         length => push_length(out, length, 0xA0, 31, [0xDA, 0xDB]),
                     }
-                    out.extend_from_slice(text);
-                    machine.heap.room_for(out.len())?;
+                    machine.heap.append(out, text)?;
                 }
                 Kind::Boolean => out.push(0xC2 + value.is_true() as u8),
                 Kind::Number => push_number(out, value.raw_number()),
@@ -235,12 +236,13 @@ fn read_value(machine: &mut Machine, data: Value, at: &mut usize, values: usize)
             }
             Read::List(left) | Read::Map(left) => {
                 let table = Value::table(machine.heap.new_table(0, 0)?);
+                machine.heap.reserve(&mut open, 1)?;
                 open.push(Open { table, left, item: matches!(found, Read::List(_)) as u32, key: None });
                 None
             }
         };
         *at += size;
-        machine.heap.steps -= 1;
+        machine.heap.work(1)?;
         // Puts the value where it belongs; a table that is complete is one itself.
         loop {
             let Some(top) = open.last_mut() else { return Ok(value.unwrap_or(Value::NIL)) };
@@ -296,6 +298,7 @@ fn unpack_from(machine: &mut Machine, arguments: Arguments, limit: i64, offset: 
     let most = if all { usize::MAX } else { limit as usize + 1 };
     while at < length && values.len() < most {
         let value = read_value(machine, data, &mut at, values.len())?;
+        machine.heap.reserve(&mut values, 1)?;
         values.push(value);
     }
     if !all {

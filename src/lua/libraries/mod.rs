@@ -74,6 +74,15 @@ impl Task {
         matches!(self, Task::Concat(..) | Task::Handler)
     }
 
+    /// Bytes of the buffers that the task holds while it is suspended.
+    pub fn size(&self) -> usize {
+        match self {
+            Task::Load(source, ..) => source.capacity(),
+            Task::Search(search) => search.size(),
+            _ => 0,
+        }
+    }
+
     /// The values that it holds outside the stack.
     pub fn values(&self) -> [Value; 3] {
         match self {
@@ -153,11 +162,11 @@ pub(super) fn refuse_unknown(machine: &mut Machine, arguments: Arguments) -> Res
         return machine.fail(b"Wrong number of arguments to luaProtectedTableError");
     }
     let mut name = Vec::new();
-    if !machine.push_text(&mut name, machine.argument(arguments, 2)) {
+    if !machine.heap.append_value(&mut name, machine.argument(arguments, 2))? {
         return machine.fail(b"Second argument to luaProtectedTableError must be a string or number");
     }
     let mut text = b"Script attempted to access nonexistent global variable '".to_vec();
-    text.extend_from_slice(crate::bytes::c_text(&name));
+    text.extend_from_slice(crate::bytes::c_text(super::excerpt(&name)));
     text.push(b'\'');
     machine.fail(&text)
 }
@@ -323,6 +332,9 @@ impl Machine {
     #[inline(never)]
     fn number_argument(&mut self, arguments: Arguments, number: u32) -> Result<f64, Fault> {
         let value = self.argument(arguments, number);
+        if value.is_long() {
+            self.heap.work(0)?;
+        }
         match self.to_number(value) {
             Some(number) => Ok(number),
             None => self.bad_type(arguments, number, b"number"),

@@ -3,6 +3,12 @@
 //!
 //! A pattern ends at its first zero byte, as in 5.1.
 
+use crate::lua::budget::MAX_OVERRUN;
+use crate::lua::heap::{Fault, Heap};
+
+/// Choices that a match may allocate without a memory check.
+const UNCHECKED_CHOICES: usize = 32;
+
 /// Most captures of a pattern.
 const CAPTURES: usize = 32;
 
@@ -31,6 +37,8 @@ pub(super) enum Matched {
     No,
     /// The steps are used up: [`Matcher::go_on`] continues.
     Later,
+    /// The list of choices is full. Call [`Matcher::grow`] and continue.
+    Full,
 }
 
 /// A match on its way.
@@ -158,6 +166,11 @@ impl Matcher {
         self.choices.capacity() * size_of::<Choice>()
     }
 
+    /// Makes room for more choices.
+    pub fn grow(&mut self, heap: &Heap) -> Result<(), Fault> {
+        heap.reserve(&mut self.choices, 1)
+    }
+
     /// Matches until it is known, or `steps` are used up. Exponential in the worst case, as in 5.1.
     pub fn go_on(&mut self, subject: &[u8], pattern: &[u8], steps: &mut i64) -> Result<Matched, &'static [u8]> {
         loop {
@@ -165,12 +178,15 @@ impl Matcher {
             if *steps < 0 {
                 return Ok(Matched::Later);
             }
+            if self.choices.len() >= UNCHECKED_CHOICES && self.choices.len() == self.choices.capacity() {
+                return Ok(Matched::Full);
+            }
             let goes_on = self.advance(subject, pattern, steps)?;
             if !goes_on {
                 if self.item >= pattern.len() {
                     return Ok(Matched::At(self.at));
                 }
-                if !self.go_back(subject, pattern) {
+                if !self.go_back(subject, pattern, steps) {
                     return Ok(Matched::No);
                 }
             }
@@ -217,6 +233,7 @@ impl Matcher {
                         return Err(b"missing '[' after '%f' in pattern");
                     }
                     let end = item_end(pattern, set)?;
+                    *steps -= (end - set) as i64 / 4;
                     let before = if at == 0 { 0 } else { subject[at - 1] };
                     if is_in_set(before, pattern, set, end - 1) || !is_in_set(byte(subject, at), pattern, set, end - 1)
                     {
@@ -248,6 +265,9 @@ impl Matcher {
             _ => {}
         }
         let end = item_end(pattern, item)?;
+        // Testing a byte against a set takes time in proportion to the set.
+        let set_cost = (end - item) as i64 / 16 * 4;
+        *steps -= set_cost;
         let matches = at < subject.len() && is_match(subject[at], pattern, item, end);
         match byte(pattern, end) {
             b'?' => {
@@ -271,6 +291,10 @@ impl Matcher {
                 let mut most = least.max(at + matches as usize);
                 while most < subject.len() && is_match(subject[most], pattern, item, end) {
                     most += 1;
+                    *steps -= set_cost;
+                    if *steps < -MAX_OVERRUN {
+                        return Err(b"pattern too complex");
+                    }
                 }
                 *steps -= (most - at) as i64 / 4;
                 if most > least {
@@ -317,7 +341,7 @@ impl Matcher {
     }
 
     /// Takes the last choice that has something left; whether there was one.
-    fn go_back(&mut self, subject: &[u8], pattern: &[u8]) -> bool {
+    fn go_back(&mut self, subject: &[u8], pattern: &[u8], steps: &mut i64) -> bool {
         while let Some(choice) = self.choices.pop() {
             match choice {
                 Choice::Opened => self.level -= 1,
@@ -334,6 +358,7 @@ impl Matcher {
                     return true;
                 }
                 Choice::More(at, item, end) => {
+                    *steps -= (end - item) as i64 / 4;
                     let at = at as usize;
                     if at < subject.len() && is_match(subject[at], pattern, item as usize, end as usize) {
                         self.choices.push(Choice::More(at as u32 + 1, item, end));

@@ -59,7 +59,7 @@ fn len(machine: &mut Machine, arguments: Arguments) -> Result {
 fn sub(machine: &mut Machine, arguments: Arguments) -> Result {
     let text = machine.string_argument(arguments, 1)?;
     let length = bytes!(machine, text).len();
-    let first = place(machine.integer_argument(arguments, 2)?, length).max(1) as usize;
+    let first = place(machine.integer_argument(arguments, 2)?, length).clamp(1, length as i64 + 1) as usize;
     let last = place(machine.optional_integer(arguments, 3, -1)?, length).min(length as i64) as usize;
     if first > last {
         return machine.give_string(arguments, Vec::new());
@@ -79,8 +79,7 @@ fn dump(machine: &mut Machine, arguments: Arguments) -> Result {
 /// Gives the text changed byte by byte.
 fn mapped(machine: &mut Machine, arguments: Arguments, change: fn(&mut [u8])) -> Result {
     let text = machine.string_argument(arguments, 1)?;
-    machine.heap.room_for(bytes!(machine, text).len())?;
-    let mut text = bytes!(machine, text).to_vec();
+    let mut text = machine.heap.copy(bytes!(machine, text))?;
     change(&mut text);
     machine.give_string(arguments, text)
 }
@@ -121,6 +120,7 @@ fn byte(machine: &mut Machine, arguments: Arguments) -> Result {
     }
     let start = arguments.function as usize;
     machine.ensure(start + count + crate::lua::machine::MARGIN)?;
+    machine.heap.steps -= count as i64 / 2;
     for at in 0..count {
         let byte = bytes!(machine, text)[first as usize - 1 + at];
         machine.thread.stack[start + at] = Value::calculated(byte as f64);
@@ -129,6 +129,7 @@ fn byte(machine: &mut Machine, arguments: Arguments) -> Result {
 }
 
 fn char(machine: &mut Machine, arguments: Arguments) -> Result {
+    machine.heap.room_for(arguments.count as usize)?;
     let mut text = Vec::with_capacity(arguments.count as usize);
     for at in 1..=arguments.count {
         let code = machine.integer_argument(arguments, at)? as i32;
@@ -155,6 +156,8 @@ pub(crate) struct Search {
     purpose: Purpose,
     subject: Value,
     pattern: Value,
+    /// Length of the pattern up to its first zero byte.
+    pattern_length: usize,
     /// Whether the pattern is plain text.
     plain: bool,
     anchored: bool,
@@ -176,6 +179,7 @@ impl Search {
             purpose,
             subject,
             pattern,
+            pattern_length: 0,
             plain: false,
             anchored: false,
             start,
@@ -186,6 +190,11 @@ impl Search {
             count: 0,
             most: i64::MAX,
         }
+    }
+
+    /// Bytes that the search has allocated.
+    pub fn size(&self) -> usize {
+        size_of::<Search>() + self.matcher.held() + self.out.capacity()
     }
 
     pub fn values(&self) -> [Value; 3] {
@@ -205,13 +214,17 @@ enum Found {
 
 /// Searches, and keeps the search if it must wait.
 fn run(machine: &mut Machine, arguments: Arguments, mut search: Search) -> Result {
+    search.pattern_length = crate::bytes::c_text(bytes!(machine, search.pattern)).len();
+    machine.heap.steps -= search.pattern_length as i64 / 2;
     match advance(machine, arguments, &mut search)? {
         Found::End(next) => Ok(next),
         Found::Later => {
+            machine.heap.room_for(size_of::<Search>())?;
             machine.next_task = Task::Search(Box::new(search));
             Ok(Next::Again)
         }
         Found::Ask => {
+            machine.heap.room_for(size_of::<Search>())?;
             machine.next_task = Task::Search(Box::new(search));
             Ok(Next::Call)
         }
@@ -223,7 +236,7 @@ pub(super) fn search_on(machine: &mut Machine, arguments: Arguments, mut search:
     if search.purpose == Purpose::Replace && !search.matching {
         let (start, count) = machine.delivered;
         let value = if count > 0 { machine.thread.stack[start as usize] } else { Value::NIL };
-        replace(machine, &mut search, value)?;
+        machine.retrying(start + count, |machine| replace(machine, &mut search, value))?;
         behind(machine, &mut search, true);
     }
     match advance(machine, arguments, &mut search)? {
@@ -256,7 +269,7 @@ fn find_plain(machine: &mut Machine, search: &mut Search) -> Option<bool> {
             }
             Some(skip) => {
                 search.start += skip;
-                machine.heap.steps -= 1 + ((skip >> 5) + (wanted.len() >> 6)) as i64;
+                machine.heap.steps -= 1 + ((skip >> 5) + (wanted.len() >> 4)) as i64;
                 if subject[search.start..].starts_with(wanted) {
                     return Some(true);
                 }
@@ -279,6 +292,8 @@ fn advance(machine: &mut Machine, arguments: Arguments, search: &mut Search) -> 
             }
         });
     }
+    // A search that was suspended cannot start again, so it retries its own allocations.
+    let top = arguments.function + arguments.count + 1;
     loop {
         if search.purpose == Purpose::Replace && !search.matching && search.count >= search.most {
             return finish_replace(machine, arguments, search).map(Found::End);
@@ -288,14 +303,15 @@ fn advance(machine: &mut Machine, arguments: Arguments, search: &mut Search) -> 
             search.matching = true;
         }
         let subject = machine.heap.strings.bytes(search.subject);
-        let pattern = crate::bytes::c_text(machine.heap.strings.bytes(search.pattern));
+        let pattern = &bytes!(machine, search.pattern)[..search.pattern_length];
         let matched = search.matcher.go_on(subject, pattern, &mut machine.heap.steps);
         let length = subject.len();
         let end = match matched {
             Err(message) => return machine.fail(message),
-            Ok(Matched::Later) => {
-                machine.heap.room_for(search.matcher.held() + search.out.len())?;
-                return Ok(Found::Later);
+            Ok(Matched::Later) => return Ok(Found::Later),
+            Ok(Matched::Full) => {
+                search.matcher.grow(&machine.heap)?;
+                continue;
             }
             Ok(Matched::At(end)) => Some(end),
             Ok(Matched::No) => None,
@@ -305,17 +321,24 @@ fn advance(machine: &mut Machine, arguments: Arguments, search: &mut Search) -> 
             if let Some(end) = end {
                 search.count += 1;
                 search.end = end;
-                if let Some(asked) = replacement(machine, arguments, search)? {
+                let written = search.out.len();
+                let asked = machine.retrying(top, |machine| {
+                    search.out.truncate(written);
+                    replacement(machine, arguments, search)
+                })?;
+                machine.heap.work(0)?;
+                if let Some(asked) = asked {
                     return Ok(asked);
                 }
             }
+            machine.retrying(top, |machine| machine.heap.make_room(&mut search.out, 1))?;
             if !behind(machine, search, end.is_some()) {
                 return finish_replace(machine, arguments, search).map(Found::End);
             }
             continue;
         }
         if let Some(end) = end {
-            return found(machine, arguments, search, end).map(Found::End);
+            return machine.retrying(top, |machine| found(machine, arguments, search, end)).map(Found::End);
         }
         search.start += 1;
         if search.start > length || search.anchored {
@@ -340,6 +363,11 @@ fn capture(machine: &mut Machine, search: &Search, index: usize, end: usize) -> 
 fn found(machine: &mut Machine, arguments: Arguments, search: &Search, end: usize) -> Result {
     let mut to = arguments.function as usize;
     let is_find = search.purpose == Purpose::Find;
+    // Create the captures before changing anything, so that the call can be retried.
+    let (count, free) = (search.matcher.count(!is_find), to + arguments.count as usize + 1);
+    for index in 0..count {
+        machine.thread.stack[free + index] = capture(machine, search, index, end)?;
+    }
     if search.purpose == Purpose::Each {
         // An empty match moves on by one.
         let next = end + (end == search.start) as usize;
@@ -351,9 +379,8 @@ fn found(machine: &mut Machine, arguments: Arguments, search: &Search, end: usiz
         machine.thread.stack[to + 1] = Value::calculated(end as f64);
         to += 2;
     }
-    let count = search.matcher.count(!is_find);
     for index in 0..count {
-        machine.thread.stack[to + index] = capture(machine, search, index, end)?;
+        machine.thread.stack[to + index] = machine.thread.stack[free + index];
     }
     Ok(Next::Values((count + 2 * is_find as usize) as u32))
 }
@@ -459,7 +486,7 @@ fn replace_by_text(machine: &mut Machine, search: &mut Search, with: Value) -> s
     while at < length {
         let text = bytes!(machine, with);
         let plain = text[at..].iter().position(|&byte| byte == b'%').unwrap_or(length - at);
-        search.out.extend_from_slice(&text[at..at + plain]);
+        machine.heap.append(&mut search.out, &text[at..at + plain])?;
         at += plain;
         if at == length {
             break;
@@ -469,31 +496,31 @@ fn replace_by_text(machine: &mut Machine, search: &mut Search, with: Value) -> s
         match code {
             b'0' => {
                 let whole = &bytes!(machine, search.subject)[search.start..search.end];
-                search.out.extend_from_slice(whole);
+                machine.heap.append(&mut search.out, whole)?;
             }
             b'1'..=b'9' => match search.matcher.capture((code - b'1') as usize, search.start, search.end) {
                 Err(message) => return machine.fail(message),
                 Ok(Capture::Position(at)) => crate::bytes::number::push_i64(&mut search.out, at as i64),
                 Ok(Capture::Text(start, end)) => {
-                    search.out.extend_from_slice(&bytes!(machine, search.subject)[start..end]);
+                    machine.heap.append(&mut search.out, &bytes!(machine, search.subject)[start..end])?;
                 }
             },
             other => search.out.push(other),
         }
     }
-    machine.heap.room_for(search.out.len())
+    machine.heap.work(length / 2)
 }
 
 /// Appends what a table or a function gave: text, or the match itself for `false` and `nil`.
 fn replace(machine: &mut Machine, search: &mut Search, value: Value) -> std::result::Result<(), Fault> {
     if !value.is_true() {
         let whole = &bytes!(machine, search.subject)[search.start..search.end];
-        search.out.extend_from_slice(whole);
-    } else if !machine.push_text(&mut search.out, value) {
+        machine.heap.append(&mut search.out, whole)?;
+    } else if !machine.heap.append_value(&mut search.out, value)? {
         let text = [b"invalid replacement value (a ", value.kind().name(), b")"].concat();
         return machine.fail(&text);
     }
-    machine.heap.room_for(search.out.len())
+    Ok(())
 }
 
 /// Goes on behind a match or a byte without one; whether there can be another.
@@ -516,7 +543,9 @@ fn behind(machine: &Machine, search: &mut Search, matched: bool) -> bool {
 
 fn finish_replace(machine: &mut Machine, arguments: Arguments, search: &mut Search) -> Result {
     let mut text = std::mem::take(&mut search.out);
-    text.extend_from_slice(bytes!(machine, search.subject).get(search.start..).unwrap_or_default());
+    machine.retrying(arguments.function + arguments.count + 1, |machine| {
+        machine.heap.append(&mut text, bytes!(machine, search.subject).get(search.start..).unwrap_or_default())
+    })?;
     let text = machine.heap.own_string(text)?;
     machine.give_all(arguments, &[text, Value::calculated(search.count as f64)])
 }

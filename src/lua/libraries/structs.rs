@@ -27,7 +27,7 @@ struct Format {
 impl Format {
     fn new(machine: &mut Machine, arguments: Arguments) -> Result<Format> {
         let text = machine.string_argument(arguments, 1)?;
-        let text = crate::bytes::c_text(machine.heap.strings.bytes(text)).to_vec();
+        let text = machine.heap.copy(crate::bytes::c_text(machine.heap.strings.bytes(text)))?;
         Ok(Format { text, at: 0, big: false, align: 1 })
     }
 
@@ -48,6 +48,7 @@ impl Format {
     fn next(&mut self, machine: &mut Machine, position: usize) -> Result<Option<(u8, usize, usize)>> {
         let Some(&option) = self.text.get(self.at) else { return Ok(None) };
         self.at += 1;
+        machine.heap.work(1)?;
         let size = match option {
             b'b' | b'B' | b'x' => 1,
             b'h' | b'H' => 2,
@@ -117,6 +118,7 @@ fn pack(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
     let mut out = Vec::new();
     let mut argument = 2;
     while let Some((option, size, skip)) = format.next(machine, out.len())? {
+        machine.heap.make_room(&mut out, skip)?;
         out.resize(out.len() + skip, 0);
         match option {
             b'b' | b'B' | b'h' | b'H' | b'l' | b'L' | b'T' | b'i' | b'I' => {
@@ -146,7 +148,7 @@ fn pack(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
                 if length < size {
                     return machine.bad_argument(argument, b"string too short");
                 }
-                machine.heap.room_for(out.len() + size)?;
+                machine.heap.make_room(&mut out, size)?;
                 out.extend_from_slice(&machine.heap.strings.bytes(text)[..size]);
                 if option == b's' {
                     out.push(0);
@@ -166,9 +168,10 @@ fn unpack(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
     if position < 1 {
         return machine.bad_argument(3, b"offset must be 1 or greater");
     }
-    let mut position = position as usize - 1;
+    let mut position = (position - 1).min(i32::MAX as i64) as usize;
     let mut values: Vec<Value> = Vec::new();
     while let Some((option, mut size, skip)) = format.next(machine, position)? {
+        machine.heap.reserve(&mut values, 2)?;
         position += skip;
         let fits = |position: usize, size: usize| size <= length && position <= length - size;
         if !fits(position, size) {
@@ -209,6 +212,7 @@ fn unpack(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
             b's' => {
                 let text = &machine.heap.strings.bytes(data)[position..];
                 let Some(end) = text.iter().position(|&byte| byte == 0) else {
+                    machine.heap.work(text.len() / 4)?;
                     return machine.fail(b"unfinished string in data");
                 };
                 values.push(machine.heap.part(data, position, position + end)?);

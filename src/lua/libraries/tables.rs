@@ -4,6 +4,7 @@ use super::Task;
 use crate::lua::call::{Arguments, Next};
 use crate::lua::heap::Fault;
 use crate::lua::machine::Machine;
+use crate::lua::table::take_walked;
 use crate::lua::value::Value;
 
 type Result = std::result::Result<Next, Fault>;
@@ -34,6 +35,32 @@ fn item(machine: &Machine, table: Value, at: i32) -> Value {
     machine.heap.get(table, number(at))
 }
 
+/// Keeps a function that has already moved items from being called again after a failed allocation.
+fn without_retry(fault: Fault) -> Fault {
+    if fault == Fault::Memory {
+        Fault::Exhausted
+    } else {
+        fault
+    }
+}
+
+/// Sets an item while rearranging a table.
+fn store(machine: &mut Machine, table: Value, key: Value, value: Value) -> std::result::Result<(), Fault> {
+    machine.raw_set(table, key, value).map_err(without_retry)
+}
+
+/// Like [`store`] for the first argument, but collects garbage if the table cannot grow.
+fn store_rooted(
+    machine: &mut Machine,
+    arguments: Arguments,
+    index: i32,
+    value: Value,
+) -> std::result::Result<(), Fault> {
+    let (table, free) = (machine.argument(arguments, 1), arguments.function + arguments.count + 1);
+    machine.thread.stack[free as usize] = value;
+    machine.retrying(free + 1, |machine| machine.raw_set(table, number(index), value)).map_err(without_retry)
+}
+
 fn length(machine: &mut Machine, arguments: Arguments) -> std::result::Result<(Value, i32), Fault> {
     let table = machine.table_argument(arguments, 1)?;
     Ok((table, machine.heap.table(table).length() as i32))
@@ -49,10 +76,9 @@ fn concat(machine: &mut Machine, arguments: Arguments) -> Result {
     let (table, length) = length(machine, arguments)?;
     let last = machine.optional_integer(arguments, 4, length as i64)? as i32;
     let mut text = Vec::new();
-    let mut room = 1 << 12;
     for at in first as i64..=last as i64 {
         let value = item(machine, table, at as i32);
-        if !machine.push_text(&mut text, value) {
+        if !machine.heap.append_value(&mut text, value)? {
             let mut message = b"invalid value (".to_vec();
             message.extend_from_slice(value.kind().name());
             message.extend_from_slice(b") at index ");
@@ -61,13 +87,9 @@ fn concat(machine: &mut Machine, arguments: Arguments) -> Result {
             return machine.fail(&message);
         }
         if at < last as i64 {
-            text.extend_from_slice(machine.heap.strings.bytes(separator));
+            machine.heap.append_value(&mut text, separator)?;
         }
-        if text.len() > room {
-            machine.heap.room_for(text.len() * 2)?;
-            room = text.len() * 2;
-        }
-        machine.heap.steps -= 1;
+        machine.heap.work(1)?;
     }
     machine.give_string(arguments, text)
 }
@@ -166,17 +188,17 @@ pub(super) fn insert_on(machine: &mut Machine, arguments: Arguments, mut end: i3
     let at = machine.integer_argument(arguments, 2)? as i32;
     while end > at {
         if end & 1 == 0 {
-            machine.heap.steps -= 1;
+            machine.heap.steps -= 1 + take_walked();
             if machine.heap.steps < 0 {
                 machine.next_task = Task::Insert(end);
                 return Ok(Next::Again);
             }
         }
         let value = item(machine, table, end - 1);
-        machine.raw_set(table, number(end), value)?;
+        store_rooted(machine, arguments, end, value)?;
         end -= 1;
     }
-    machine.raw_set(table, number(at), machine.argument(arguments, 3))?;
+    store_rooted(machine, arguments, at, machine.argument(arguments, 3))?;
     Ok(Next::Values(0))
 }
 
@@ -190,9 +212,9 @@ fn remove(machine: &mut Machine, arguments: Arguments) -> Result {
     machine.heap.steps -= (end - at) as i64 / 4;
     for at in at..end {
         let value = item(machine, table, at + 1);
-        machine.raw_set(table, number(at), value)?;
+        store(machine, table, number(at), value)?;
     }
-    machine.raw_set(table, number(end), Value::NIL)?;
+    store(machine, table, number(end), Value::NIL)?;
     machine.give(arguments, removed)
 }
 
@@ -263,8 +285,8 @@ impl Sort {
         let before = self.high - 1;
         self.pivot = item(machine, self.table, self.i);
         let other = item(machine, self.table, before);
-        machine.raw_set(self.table, number(self.i), other)?;
-        machine.raw_set(self.table, number(before), self.pivot)?;
+        store(machine, self.table, number(self.i), other)?;
+        store(machine, self.table, number(before), self.pivot)?;
         (self.i, self.j) = (self.low, before);
         Ok(self.up(machine))
     }
@@ -287,8 +309,8 @@ impl Sort {
         match self.stage {
             Stage::Ends => {
                 if less {
-                    machine.raw_set(table, number(low), self.a)?;
-                    machine.raw_set(table, number(high), self.b)?;
+                    store(machine, table, number(low), self.a)?;
+                    store(machine, table, number(high), self.b)?;
                 }
                 if high - low == 1 {
                     return Ok(self.end_range(machine));
@@ -299,8 +321,8 @@ impl Sort {
             }
             Stage::Middle => {
                 if less {
-                    machine.raw_set(table, number(self.i), self.b)?;
-                    machine.raw_set(table, number(low), self.a)?;
+                    store(machine, table, number(self.i), self.b)?;
+                    store(machine, table, number(low), self.a)?;
                     return self.partition(machine);
                 }
                 let last = item(machine, table, high);
@@ -308,8 +330,8 @@ impl Sort {
             }
             Stage::Last => {
                 if less {
-                    machine.raw_set(table, number(self.i), self.a)?;
-                    machine.raw_set(table, number(high), self.b)?;
+                    store(machine, table, number(self.i), self.a)?;
+                    store(machine, table, number(high), self.b)?;
                 }
                 self.partition(machine)
             }
@@ -331,13 +353,13 @@ impl Sort {
                 }
                 let (from_below, from_above) = (item(machine, table, self.i), self.b);
                 if self.j >= self.i {
-                    machine.raw_set(table, number(self.i), from_above)?;
-                    machine.raw_set(table, number(self.j), from_below)?;
+                    store(machine, table, number(self.i), from_above)?;
+                    store(machine, table, number(self.j), from_below)?;
                     return Ok(self.up(machine));
                 }
                 let pivot = item(machine, table, high - 1);
-                machine.raw_set(table, number(high - 1), from_below)?;
-                machine.raw_set(table, number(self.i), pivot)?;
+                store(machine, table, number(high - 1), from_below)?;
+                store(machine, table, number(self.i), pivot)?;
                 // The smaller part comes first.
                 let i = self.i;
                 if i - low < high - i {
@@ -387,7 +409,7 @@ fn compare(machine: &mut Machine, arguments: Arguments, mut sort: Box<Sort>) -> 
             machine.next_task = Task::Sort(sort);
             return Ok(Next::Again);
         }
-        machine.heap.steps -= 1;
+        machine.heap.steps -= 1 + take_walked();
         let (mut a, mut b) = (sort.a, sort.b);
         let mut function = sort.function;
         if function.is_nil() {
