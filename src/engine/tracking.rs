@@ -230,9 +230,13 @@ impl Engine {
             let key = args.at(at);
             let make = || TrackedKey { key: key.into(), holders: Vec::with_capacity(1) };
             let (entry, _) = table.keys.get_or_insert_with(key, make);
-            if let Err(place) = entry.holders.binary_search(&holder) {
-                entry.holders.insert(place, holder);
-                table.holders += 1;
+            // Session IDs are reused. Replacing the previous client bounds the list by the peak number of connections.
+            match entry.holders.binary_search_by_key(&id, |other| other.session) {
+                Ok(place) => entry.holders[place] = holder,
+                Err(place) => {
+                    entry.holders.insert(place, holder);
+                    table.holders += 1;
+                }
             }
         });
     }

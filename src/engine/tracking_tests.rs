@@ -81,3 +81,19 @@ fn clients_are_marked_in_the_list() {
     assert!(line.contains(" flags=t ") && line.contains(" redir=1 "), "{line}");
     assert!(ask(&mut engine, b, "INFO").contains("\r\ntracking_clients:2\r\n"));
 }
+
+#[test]
+fn disconnected_readers_of_an_unchanged_key_do_not_accumulate() {
+    let mut engine = engine();
+    let resident = tracker(&mut engine, "");
+    for _ in 0..100 {
+        let visitor = tracker(&mut engine, "");
+        ask(&mut engine, visitor, "GET k");
+        engine.close(visitor);
+    }
+    let last = tracker(&mut engine, "");
+    ask(&mut engine, last, "GET k");
+    assert_eq!(engine.tracking.counts(), (1, 1, 0));
+    ask(&mut engine, resident, "SET k 1");
+    assert_eq!(text(&mut engine, last), ">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n");
+}
