@@ -15,6 +15,7 @@ mod debug;
 mod digest;
 mod dispatch;
 mod effects;
+mod expiry_pace;
 mod hibernation;
 mod import;
 mod info;
@@ -199,6 +200,7 @@ pub struct Engine {
     pub(crate) expiry_budget: usize,
     /// Milliseconds between two slices of active expiry, from `hz`.
     pub(crate) expiry_interval: i64,
+    expiry_pace: expiry_pace::ExpiryPace,
     /// DEBUG SET-ACTIVE-EXPIRE.
     pub(crate) active_expiry: bool,
     /// SHUTDOWN was asked for.
@@ -286,6 +288,7 @@ impl Engine {
             debug_allowed: DebugAllowed::default(),
             expiry_budget: 2000,
             expiry_interval: 100,
+            expiry_pace: Default::default(),
             active_expiry: true,
             shutdown: false,
             shutdown_saves: None,
@@ -735,7 +738,7 @@ impl Engine {
         self.expire_pauses();
         self.walk_sessions();
         self.time_out_waits();
-        let mut more = self.active_expiry && self.expire_some();
+        let mut more = self.expire_for_tick();
         more |= self.evict_some();
         self.settle_changes();
         self.serve_waits();
@@ -764,7 +767,7 @@ impl Engine {
             return Some(now);
         }
         // Active expiry need not be punctual: nobody sees an expired key. `hz` rounds a second bound its cost.
-        let expiry = self.keyspace.next_expiry().map(|at| at.max(now + self.expiry_interval));
+        let expiry = self.keyspace.next_expiry().map(|at| at.max(now + self.expiry_delay()));
         let garbage = (self.keyspace.has_garbage() || self.is_evicting() || self.is_dropping()).then_some(now + 1);
         let others = [
             self.next_session_walk(),

@@ -90,6 +90,11 @@ impl Database {
         self.volatile
     }
 
+    /// The number of keys with a TTL, plus the number of hashes with field TTLs.
+    pub(crate) fn expiring(&self) -> usize {
+        self.volatile + self.timed
+    }
+
     /// Bytes of its tables, without what entries point at. O(segments).
     pub fn table_bytes(&self) -> usize {
         self.segments.iter().map(|segment| size_of::<Segment>() + segment.entries.table_bytes()).sum()

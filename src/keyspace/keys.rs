@@ -135,7 +135,7 @@ impl Keys<'_> {
     /// Frees what was a key; a large value in slices, later.
     pub(super) fn discard(&mut self, entry: Entry) {
         if entry.value().is_large() {
-            self.space.garbage.push(entry.into_value());
+            self.space.free_later(entry.into_value());
         }
     }
 
@@ -299,7 +299,7 @@ impl Keys<'_> {
                 self.retime(key, true, false, NEVER);
             }
             if old.view().is_large() {
-                self.space.garbage.push(old);
+                self.space.free_later(old);
             }
         }
         new

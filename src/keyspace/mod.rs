@@ -10,6 +10,7 @@ mod export;
 mod fields;
 mod footprint;
 mod keys;
+mod lazy_free;
 mod tracker;
 mod value;
 mod versions;
@@ -112,6 +113,7 @@ pub struct Keyspace {
     pub limits: EncodingLimits,
     /// Values taken out of the keyspace by UNLINK and its like, freed a slice at a time.
     pub(crate) garbage: Vec<Value>,
+    pub(crate) garbage_limit: lazy_free::GarbageLimit,
     /// Sorted sets, by database and key, that still hold members which were taken out of them.
     thinned: Vec<(usize, Box<[u8]>)>,
     /// Tables of databases that were flushed lazily, freed likewise.
@@ -180,6 +182,7 @@ impl Keyspace {
             stats: Stats::default(),
             limits: EncodingLimits::new(seed),
             garbage: Vec::new(),
+            garbage_limit: Default::default(),
             thinned: Vec::new(),
             flushed: Vec::new(),
             expiry_at: (0, 0),
@@ -291,6 +294,7 @@ impl Keyspace {
         let old = std::mem::take(&mut self.databases[index]);
         let count = old.len();
         if lazily {
+            self.limit_garbage();
             self.flushed.extend(old.into_tables());
         }
         self.changes.dirty += count as u64;

@@ -140,6 +140,7 @@ impl Engine {
     /// nothing holds `maxmemory`. To be called while the engine is new: what is in use then counts as its own need.
     pub fn set_memory_source(&mut self, source: Option<fn() -> Usage>) {
         self.memory.source = source;
+        self.keyspace.garbage_limit.source = source;
         self.memory.startup = self.memory_usage().map_or(0, |usage| usage.used);
     }
 
