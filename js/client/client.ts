@@ -35,6 +35,8 @@ export class Cachelet<B = string> {
   /** The view with the other kind of replies, on the same session. */
   #other: Cachelet<unknown> | undefined;
   #portable: AsyncClient<B> | undefined;
+  /** Shared with the binary view. */
+  readonly #subscriptions: Set<{ unsubscribe(): void }>;
   readonly #isFirst: boolean;
   #closing: Promise<void> | undefined;
 
@@ -44,6 +46,7 @@ export class Cachelet<B = string> {
     this.instance = instance;
     this.session = isView ? role.session : instance.door.open(true);
     this.isBinary = isView;
+    this.#subscriptions = isView ? role.#subscriptions : new Set();
     this.copies = instance.door.copies;
     this.#isFirst = role === "first";
     if (isView) this.#other = role;
@@ -188,7 +191,7 @@ export class Cachelet<B = string> {
 
   #listen(command: string, channels: Many, listener?: Listener<B>, options?: SubscribeOptions): Subscription<B> {
     if (this.closed) throw new ClosedError("this client");
-    return new Subscription(sessionsOf(this.instance), command, channels, this.isBinary, listener, options);
+    return new Subscription(sessionsOf(this.instance), this.#subscriptions, command, channels, this.isBinary, listener, options);
   }
 
   /** Iterates over keys, with SCAN's guarantees: what is there throughout is met, perhaps more than once. */
@@ -248,6 +251,7 @@ export class Cachelet<B = string> {
   }
 
   #close(): Promise<void> {
+    for (const subscription of this.#subscriptions) subscription.unsubscribe();
     void this.#portable?.close();
     const other = this.#other;
     if (other) void other.#portable?.close();

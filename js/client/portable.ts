@@ -176,6 +176,7 @@ export class AsyncClient<B = string> {
   readonly #isBinary: boolean;
   readonly #spare: Lane[] = [];
   readonly #busy = new Map<Lane, (error: unknown) => void>();
+  readonly #subscriptions = new Set<{ unsubscribe(): void }>();
   #other: AsyncClient<unknown> | undefined;
   #isClosed = false;
 
@@ -339,7 +340,7 @@ export class AsyncClient<B = string> {
 
   async #listen(command: string, channels: Many, listener?: Listener<B>, options?: SubscribeOptions): Promise<Subscription<B>> {
     if (this.#isClosed) throw new ClosedError("this client");
-    const subscription = new Subscription(this.#executor, command, channels, this.#isBinary, listener, options);
+    const subscription = new Subscription(this.#executor, this.#subscriptions, command, channels, this.#isBinary, listener, options);
     await this.#executor.arrived?.();
     return subscription;
   }
@@ -368,6 +369,7 @@ export class AsyncClient<B = string> {
   async close(): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;
+    for (const subscription of this.#subscriptions) subscription.unsubscribe();
     for (const lane of this.#spare.splice(0)) lane.close();
     for (const fail of [...this.#busy.values()]) fail(new ClosedError("this client"));
     await this.#other?.close();

@@ -163,6 +163,8 @@ export function sessionsOf(instance: Instance): Sessions {
 /** Messages of some channels. Iterate over it once, or give a listener; `unsubscribe` ends it. */
 export class Subscription<B = string> implements AsyncIterableIterator<Message<B>> {
   readonly #sessions: Sessions;
+  /** The open subscriptions of its client, which ends them when it closes. */
+  readonly #siblings: Set<{ unsubscribe(): void }>;
   readonly #channels: string;
   readonly #limit: number;
   readonly #listener: Listener<B> | undefined;
@@ -184,9 +186,10 @@ export class Subscription<B = string> implements AsyncIterableIterator<Message<B
   #rest = () => {};
 
   /** @internal */
-  constructor(sessions: Sessions, command: string, channels: Many, binary: boolean, listener?: Listener<B>, options: SubscribeOptions = {}) {
+  constructor(sessions: Sessions, siblings: Set<{ unsubscribe(): void }>, command: string, channels: Many, binary: boolean, listener?: Listener<B>, options: SubscribeOptions = {}) {
     const names = Array.isArray(channels) ? (channels as readonly Arg[]) : [channels as Arg];
     this.#sessions = sessions;
+    this.#siblings = siblings;
     this.#channels = names.map(textOf).join(", ");
     this.#limit = options.limit ?? LIMIT;
     this.#listener = listener;
@@ -197,6 +200,7 @@ export class Subscription<B = string> implements AsyncIterableIterator<Message<B
     const inbox = new Inbox(binary, (reply, isPush, size) => this.#take(reply, isPush, size), () => this.#end(sessions.whyEnded()));
     const connection = sessions.connect(inbox);
     this.#connection = connection;
+    siblings.add(this);
     connection.receive(encodeCommand([command, ...names]));
     if (this.#confirmed instanceof ReplyError) {
       this.unsubscribe();
@@ -290,7 +294,7 @@ export class Subscription<B = string> implements AsyncIterableIterator<Message<B
     }
     if (this.#size + size > this.#limit) {
       // Not while the engine hands out its output: ending a session there would change what it walks over.
-      this.#finish(new LaggedError(this.#channels, this.#limit));
+      this.#end(new LaggedError(this.#channels, this.#limit));
       return;
     }
     this.#size += size;
@@ -310,7 +314,8 @@ export class Subscription<B = string> implements AsyncIterableIterator<Message<B
     const { message, size } = this.#queue[this.#head]!;
     this.#size -= size;
     this.#head++;
-    if (this.#head > 1024 && this.#head * 2 > this.#queue.length) {
+    // Releases delivered messages, which no longer count towards the limit.
+    if (this.#head * 2 > this.#queue.length) {
       this.#queue = this.#queue.slice(this.#head);
       this.#head = 0;
     }
@@ -333,10 +338,7 @@ export class Subscription<B = string> implements AsyncIterableIterator<Message<B
 
   #end(error: unknown): void {
     if (this.#isOver) return;
-    this.#finish(error);
-  }
-
-  #finish(error: unknown): void {
+    this.#siblings.delete(this);
     this.#isOver = true;
     this.#error = error;
     this.#signal?.removeEventListener("abort", this.#abort);

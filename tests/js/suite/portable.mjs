@@ -274,6 +274,17 @@ export default (test) => {
     t.equal(await p.publish("c", "x"), 0);
   });
 
+  test("closing a client ends its subscriptions and no others", async (t) => {
+    const db = await t.open();
+    db.subscribe("news");
+    for (const client of [db.client(), db.portable().client()]) {
+      const subscriptions = [await client.subscribe("news"), await client.binary().psubscribe("n*")];
+      await client.close();
+      t.equal(db.publish("news", "hello"), 1);
+      for (const subscription of subscriptions) t.equal((await subscription.next()).done, true);
+    }
+  });
+
   test("who subscribes is told when it holds", async (t) => {
     const db = await t.open();
     for (const client of [db, db.portable()]) {
