@@ -16,7 +16,7 @@ export interface CacheletStub {
 }
 
 /** A session in the object, as RPC shows it: calls can be made before it is there. */
-interface Session {
+interface Session extends Partial<Disposable> {
   receive(bytes: Uint8Array): Promise<void>;
   close(): Promise<void>;
 }
@@ -54,8 +54,14 @@ export class RemoteExecutor implements Executor {
     let isOpen = true;
     const end = () => {
       if (!isOpen) return;
-      isOpen = false;
+      release();
       transport.close();
+    };
+    // A stub that is not disposed retains the session on both sides until the request ends.
+    const release = () => {
+      isOpen = false;
+      const dispose = () => remote[Symbol.dispose]?.();
+      remote.close().then(dispose, dispose);
     };
     const remote = this.#stub.attach((bytes) => void (isOpen && transport.write(bytes)), end) as Session;
     const failed = (error: unknown) => {
@@ -68,9 +74,7 @@ export class RemoteExecutor implements Executor {
       },
       drained() {},
       close() {
-        if (!isOpen) return;
-        isOpen = false;
-        remote.close().catch(() => {});
+        if (isOpen) release();
       },
     };
   }

@@ -9,7 +9,7 @@
 // stands beside its socket and is made again when the object wakes. A transaction, watched keys or a wait are not: such a
 // connection is closed with 1012 when the object went meanwhile. What time asks for (expiry, a snapshot's next slice) is an
 // alarm's when it is not due at once, so that nothing but work keeps the object awake.
-import { DurableObject, RpcTarget } from "cloudflare:workers";
+import { DurableObject } from "cloudflare:workers";
 import type { Arg } from "../engine/types.js";
 import { isBytes } from "../engine/bytes.js";
 import type { Cachelet } from "../client/client.js";
@@ -18,6 +18,7 @@ import type { Connection, Transport } from "../database/instance.js";
 import { openSync } from "../platform/workerd.js";
 import { concat, Decoder, type Reply } from "../engine/resp.js";
 import { durableObject, type ObjectStorage } from "../storage/durable-object.js";
+import { attach, type Attached, type Remote } from "./attached-session.js";
 import { type ClusterName, Member, type MemberCalls, type Membership, membershipOf } from "./cluster/member.js";
 import { isOpen } from "./guard.js";
 import { Following } from "./object-replica.js";
@@ -62,34 +63,6 @@ const ANSWER = 30 << 20;
 const LATE = 60_000;
 
 const encoder = new TextEncoder();
-
-/** A session that another program attached to. */
-class Attached extends RpcTarget {
-  #connection: Connection | undefined;
-
-  constructor(connection: Connection) {
-    super();
-    this.#connection = connection;
-  }
-
-  /** Takes RESP. */
-  receive(bytes: Uint8Array): void {
-    this.#connection?.receive(bytes);
-  }
-
-  close(): void {
-    this.#connection?.close();
-    this.#connection = undefined;
-  }
-
-  /** The other side is gone, or has let go of it. */
-  [Symbol.dispose](): void {
-    this.close();
-  }
-}
-
-/** A function of another program. Where it is to be called later, a duplicate is kept. */
-type Remote<F> = F & { dup?(): Remote<F> };
 
 /**
  * A database in a Durable Object of a class with SQLite. Fields set in a subclass are what it is opened with. A subclass may have members
@@ -256,13 +229,12 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
 
   /** RPC of `cluster`: {@link attach} at a shard; it ends when one of `slots` goes elsewhere. */
   async cacheletAttach(cluster: ClusterName, index: number, epoch: number, slots: readonly number[] | undefined, write: Remote<(bytes: Uint8Array) => unknown>, ended: Remote<() => unknown>): Promise<Attached> {
-    const [send, end] = [write.dup?.() ?? write, ended.dup?.() ?? ended];
-    const leave = await (this.#member ?? this.#join({ cluster })).attach(index, epoch, slots, () => {
-      attached.close();
-      void Promise.resolve(end()).catch(() => {});
-    });
-    const attached = await this.attach(send, () => (leave(), end()));
-    return attached;
+    let endSession = () => {};
+    const leave = await (this.#member ?? this.#join({ cluster })).attach(index, epoch, slots, () => endSession());
+    return attach(write, ended, (transport) => {
+      endSession = transport.close;
+      return this.#openSession(transport);
+    }, leave);
   }
 
   /** Does something; an engine that was lost takes the object with it, and the next request finds what is kept. */
@@ -344,17 +316,11 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
 
   /** RPC: opens a session that stays; `write` gets its RESP3, `ended` is called when it ends. */
   async attach(write: Remote<(bytes: Uint8Array) => unknown>, ended: Remote<() => unknown>): Promise<Attached> {
-    const [send, end] = [write.dup?.() ?? write, ended.dup?.() ?? ended];
-    let connection: Connection | undefined;
-    const transport: Transport = {
-      write: (bytes) => {
-        Promise.resolve(send(bytes)).catch(() => connection?.close());
-        return true;
-      },
-      close: () => void Promise.resolve(end()).catch(() => {}),
-    };
-    connection = this.#following?.attach(transport) ?? this.#work(() => this.db.instance.connect(transport, { internal: true }));
-    return new Attached(connection);
+    return attach(write, ended, (transport) => this.#openSession(transport));
+  }
+
+  #openSession(transport: Transport): Connection {
+    return this.#following?.attach(transport) ?? this.#work(() => this.db.instance.connect(transport, { internal: true }));
   }
 
   /** RPC: resolves when all so far is durable. */
