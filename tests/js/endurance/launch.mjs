@@ -1,0 +1,16 @@
+// @ts-check
+// Starts main.mjs with the V8 flags that make heap sizes repeatable.
+import { spawnSync } from "node:child_process";
+import { fileURLToPath } from "node:url";
+
+const FLAGS = ["--expose-gc", "--no-flush-bytecode", "--single-threaded-gc"];
+
+/** A short run would end while the optimizing compiler is still adding its data to the heap. */
+const SHORT_FLAGS = ["--no-opt"];
+
+/** @param {"short" | "long"} length */
+export function launch(length) {
+  const main = fileURLToPath(new URL("main.mjs", import.meta.url));
+  const args = [...FLAGS, ...(length === "short" ? SHORT_FLAGS : []), main, length, ...process.argv.slice(2)];
+  process.exitCode = spawnSync(process.execPath, args, { stdio: "inherit" }).status ?? 1;
+}
