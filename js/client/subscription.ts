@@ -198,16 +198,15 @@ export class Subscription<B = string> implements AsyncIterableIterator<Message<B
     this.#wanted = new Set(names.map(textOf)).size;
     options.signal?.throwIfAborted();
     const inbox = new Inbox(binary, (reply, isPush, size) => this.#take(reply, isPush, size), () => this.#end(sessions.whyEnded()));
-    const connection = sessions.connect(inbox);
-    this.#connection = connection;
+    this.#connection = sessions.connect(inbox);
     siblings.add(this);
-    connection.receive(encodeCommand([command, ...names]));
+    this.#connection.receive(encodeCommand([command, ...names]));
     if (this.#confirmed instanceof ReplyError) {
       this.unsubscribe();
       throw this.#confirmed;
     }
     if (listener) void this.done;
-    if (listener && sessions.isForRequests) this.#rest = sessions.attend({ look: () => this.#announce(), lost: () => this.unsubscribe() });
+    if (listener && sessions.isForRequests) this.#rest = sessions.attend({ look: () => this.#announce(), lost: this.#abort });
     this.#signal?.addEventListener("abort", this.#abort);
   }
 
@@ -222,7 +221,7 @@ export class Subscription<B = string> implements AsyncIterableIterator<Message<B
 
   /** Ends the subscription. Messages that came before can still be iterated over. */
   unsubscribe(): void {
-    this.#end(undefined);
+    this.#end();
   }
 
   [Symbol.dispose](): void {
@@ -243,7 +242,7 @@ export class Subscription<B = string> implements AsyncIterableIterator<Message<B
     const message = this.#shift();
     if (message) return Promise.resolve({ value: message, done: false });
     if (!this.#isOver) return new Promise((resolve, reject) => this.#wait(resolve, reject));
-    if (this.#error === undefined) return Promise.resolve({ value: undefined, done: true });
+    if (this.#error === undefined) return this.return();
     const error = this.#error;
     this.#error = undefined;
     return Promise.reject(error);
@@ -259,7 +258,7 @@ export class Subscription<B = string> implements AsyncIterableIterator<Message<B
       resolve({ value: message, done: false });
     };
     this.#waiting.push(waiting);
-    waiting.rest = this.#sessions.attend({ look, lost: () => this.unsubscribe() });
+    waiting.rest = this.#sessions.attend({ look, lost: this.#abort });
   }
 
   /** Ends the subscription: what leaving a `for await` does. */
@@ -336,17 +335,15 @@ export class Subscription<B = string> implements AsyncIterableIterator<Message<B
     }
   }
 
-  #end(error: unknown): void {
+  #end(error?: unknown): void {
     if (this.#isOver) return;
     this.#siblings.delete(this);
     this.#isOver = true;
     this.#error = error;
     this.#signal?.removeEventListener("abort", this.#abort);
     this.#rest();
-    const connection = this.#connection;
-    this.#connection = undefined;
-    if (error instanceof LaggedError) soon(() => connection?.close());
-    else connection?.close();
+    if (error instanceof LaggedError) soon(() => this.#connection?.close());
+    else this.#connection?.close();
     for (const { resolve, reject, rest } of this.#waiting.splice(0)) {
       rest();
       if (error === undefined) resolve({ value: undefined, done: true });
