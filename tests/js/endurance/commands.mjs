@@ -7,6 +7,7 @@ const COUNT = "local count = redis.call('INCR', KEYS[1]) redis.call('PEXPIRE', K
 /** @type {Record<string, import("./node.mjs").Workload>} */
 export const commands = {
   eval: {
+    profiles: ["node", "worker"],
     short: 4_000,
     long: 2_000_000,
     start:
@@ -51,6 +52,7 @@ export const commands = {
       },
   },
   "lazy-free": {
+    profiles: ["node", "worker"],
     short: 1_000,
     long: 200_000,
     start({ db }) {

@@ -11,6 +11,7 @@ const WRAP = { short: 2_000, long: 1_000_000, manualClock: true };
 export const libraries = {
   "wrap-tags": {
     ...WRAP,
+    profiles: ["node", "worker"],
     start({ db, keys }) {
       const cache = createCache(db, { ttl: "1h" });
       return async (index) => {

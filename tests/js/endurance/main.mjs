@@ -17,6 +17,7 @@ const WIDTHS = [10, 17, 19, 19, 18, 13, 7];
 
 const length = process.argv[2] === "long" ? "long" : "short";
 const words = process.argv.slice(3);
+const defaultProfiles = length === "long" ? ["node", "worker"] : ["node"];
 
 assert.deepEqual(
   Object.keys(recipes)
@@ -28,7 +29,7 @@ assert.deepEqual(
 
 const runs = Object.entries({ ...commands, ...recipes, ...leaks, ...connections, ...libraries }).flatMap(
   ([name, workload]) =>
-    (workload.profiles ?? ["node", "worker"]).map((profile) => ({
+    (workload.profiles ?? defaultProfiles).map((profile) => ({
       name: `${name}/${profile}`,
       planned: workload[length],
       expectedLeak: workload.expectedLeak,

@@ -27,7 +27,7 @@ import { compactLog, engineSizes, infoField, storeLimit } from "./engine.mjs";
  * @property {number} long Operations in the long run.
  * @property {boolean} [manualClock] Makes expiration independent of the machine's speed.
  * @property {boolean} [disconnects] Measurements wait until the server has noticed all disconnects.
- * @property {string[]} [profiles] Default: `node` and `worker`.
+ * @property {string[]} [profiles] Default: `node`, and in the long run also `worker`.
  * @property {keyof import("./growth.mjs").Sizes} [expectedLeak] The size that a deliberate leak must increase.
  */
 
