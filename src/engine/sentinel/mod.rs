@@ -235,6 +235,6 @@ fn write_map(reply: &mut Reply, fields: &[(&str, String)]) {
 }
 
 #[cfg(test)]
-mod simulation;
+mod simulation_tests;
 #[cfg(test)]
 mod tests;

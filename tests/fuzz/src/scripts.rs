@@ -32,7 +32,7 @@ fn end(source: &[u8], arguments: &[&[u8]], slice: u64) -> Option<Vec<u8>> {
                 return Some(machine.results().iter().flat_map(|&value| machine.text(value)).collect());
             }
             Outcome::Failed(failure) => return Some(machine.text(failure.error)),
-            Outcome::OutOfMemory => return None,
+            Outcome::OutOfMemory | Outcome::Overrun => return None,
         }
     }
     None
