@@ -30,7 +30,7 @@ export interface HostSettings {
   /** Folder that the database is kept in, below {@link dir}; empty where it is kept in memory alone. */
   storage: string;
   /** What to do about damage in it. */
-  recover: "refuse" | "salvage";
+  recover: "refuse" | "salvage" | "evict";
   /** The port behind TLS, 0 for none. */
   tlsPort: number;
   /** The port of the cluster's bus, 0 for who is no node; and the file that holds a node's view of its cluster. */
@@ -287,7 +287,7 @@ function apply(given: Given, door: Door, settings: HostSettings, engine: Given[]
       return;
     case "recover": {
       const word = one().toLowerCase();
-      settings.recover = word === "refuse" || word === "salvage" ? word : fail("expected refuse or salvage");
+      settings.recover = word === "refuse" || word === "salvage" || word === "evict" ? word : fail("expected refuse, salvage or evict");
       return;
     }
     case "aclfile":

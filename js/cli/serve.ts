@@ -21,6 +21,7 @@ Pass redis.conf parameters as options, for example --port 7000 --maxmemory 100mb
   --appendonly yes               Persist data with an append-only log. For snapshots only: --appendonly no --save 60 1
   --storage directory            Persist data in this directory instead of cachelet-data
   --recover salvage              Load the intact part of corrupt storage instead of refusing to start
+  --recover evict                Evict keys while loading if the stored data does not fit in memory
   --http-port 8787               Port for REST, WebSocket, the console and /metrics (default: 8787), "any" or "none"
   --http-token secret            Token for REST requests (Authorization: Bearer secret)
   --http-read-only-token secret  Token for read-only REST requests

@@ -7,6 +7,7 @@ import { WANT_ASKED, WANT_BEGIN, WANT_FAILS, WANT_HOLD, WANT_TICK, WANT_WRITE } 
 import { ClosedError, StorageError, StorageTakenError } from "../errors/index.js";
 import { later, soon } from "../engine/timers.js";
 import type { Awaitable, Storage, Store } from "../storage/adapter.js";
+import { readStore } from "./store-reader.js";
 
 /** What is kept: see `Instance`. */
 interface Kept {
@@ -51,10 +52,11 @@ async function inTime<T>(steps: Steps<T>): Promise<T> {
 /** How a database is read back. */
 export interface RecoverOptions {
   /**
-   * What to do about damage: refuse it with an error that names the object and the offset (the default), or keep what is
-   * whole and say in {@link Recovered.lost} what went.
+   * What to do if the store cannot be loaded completely. `"refuse"`, the default, fails and changes nothing.
+   * `"salvage"` loads the intact part of a corrupt store. `"evict"` drops keys until the rest fits in `memoryLimit`.
+   * {@link Recovered.lost} reports what was dropped.
    */
-  recover?: "refuse" | "salvage";
+  recover?: "refuse" | "salvage" | "evict";
   /** The store is known to be left by whoever had it: see {@link Storage.open}. */
   takeOver?: boolean;
   /** Settings that were made; see `OpenOptions`. */
@@ -87,28 +89,17 @@ function* openSteps(instance: Kept, storage: Storage, options: RecoverOptions): 
     // Before that nobody knows whether the store is fit for a log; after it, the log that is there could not go on.
     for (const [name, value] of Object.entries(defaults(store))) if (!(name in (options.config ?? {}))) door.configure(name, [value]);
     const listed = (store.eventual ? [] : yield store.list("")) as string[];
-    door.beginRecovery(store, listed, options.recover === "salvage");
+    door.beginRecovery(store, listed, options.recover === "salvage", options.recover === "evict");
     if (options.onLoading) yield options.onLoading();
-    let isFirst = true;
     let rested = Date.now();
-    for (let wanted = door.wanted(); wanted.length > 0; wanted = door.wanted()) {
-      // Several at once where that helps; the first one's bytes are not kept while the last one's arrive.
-      const coming = store.synchronous ? wanted : wanted.map((name) => store.get(name));
-      for (const each of coming) if (isPromise(each)) each.catch(() => {});
-      for (const [index, each] of coming.entries()) {
-        let bytes = (yield typeof each === "string" ? store.get(each) : each) as Uint8Array | undefined;
-        // The first object of all says what else there is.
-        if (bytes === undefined && !isFirst && store.late) bytes = (yield store.late(wanted[index]!)) as Uint8Array | undefined;
-        isFirst = false;
-        if (options.onLoading && Date.now() - rested >= STRETCH) {
-          yield new Promise<void>((go) => later(go, 0));
-          rested = Date.now();
-        }
-        // Somebody may have said SHUTDOWN.
-        if (instance.closed) throw new ClosedError();
-        door.recover(bytes);
-      }
-    }
+    const checkOpen = () => {
+      // Somebody may have said SHUTDOWN.
+      if (instance.closed) throw new ClosedError();
+    };
+    yield* readStore(door, store, () => {
+      if (!options.onLoading || Date.now() - rested < STRETCH) return checkOpen();
+      return new Promise<void>((go) => later(go, 0)).then(() => ((rested = Date.now()), checkOpen()));
+    });
     const recovered = door.endRecovery();
     if (store.onEmptied && listed.length === 0) door.rarely((engine) => engine.rest_store());
     recovered.ms = Date.now() - begun;

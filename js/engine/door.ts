@@ -7,7 +7,7 @@ import { Copies, type Reader } from "./copies.js";
 import { ClosedError, EngineLostError } from "../errors/index.js";
 import {
   CODE_ASCII, CODE_INTEGER, CODE_NULL, CODE_OK, CODE_WAITS, OPERATION_APPEND, OPERATION_DELETE, OPERATION_PUT, STORE_APPENDS,
-  STORE_EVENTUAL, STORE_LOGS, TICK_END, TICK_NEVER, WANT_HOLD, WANT_WRITE, WORD_BASE, WORD_COPIED, WORD_DATABASE, WORD_EPOCH,
+  STORE_EVENTUAL, STORE_LOGS, STORE_SYNCHRONOUS, TICK_END, TICK_NEVER, WANT_HOLD, WANT_WRITE, WORD_BASE, WORD_COPIED, WORD_DATABASE, WORD_EPOCH,
   WORD_INTEGER, WORD_LENGTH, WORD_TEXT, WORD_VERSION,
 } from "../generated/numbers.js";
 import type { Recovered } from "./recovered.js";
@@ -542,21 +542,26 @@ export class Door {
   }
 
   /** Begins to read a keyspace back from a store in which these objects are. */
-  beginRecovery(store: Pick<Store, "limits" | "appends" | "logs" | "eventual">, listed: readonly string[], salvage: boolean): void {
+  beginRecovery(store: Pick<Store, "limits" | "appends" | "logs" | "eventual"> & { synchronous?: boolean }, listed: readonly string[], salvage: boolean, evict = false): void {
     const { object, operations, bytes } = store.limits;
-    const flags = (store.appends ? STORE_APPENDS : 0) | (store.logs ? STORE_LOGS : 0) | (store.eventual ? STORE_EVENTUAL : 0);
-    this.guard(() => this.engine?.begin_recovery(object, operations, bytes, flags, listed.join("\n"), salvage));
+    const flags = (store.appends ? STORE_APPENDS : 0) | (store.logs ? STORE_LOGS : 0) | (store.eventual ? STORE_EVENTUAL : 0) | (store.synchronous ? STORE_SYNCHRONOUS : 0);
+    this.guard(() => this.engine?.begin_recovery(object, operations, bytes, flags, listed.join("\n"), salvage, evict));
   }
 
-  /** The objects that the recovery wants next, in order; none when it has all. */
-  wanted(): string[] {
-    const names = this.guard(() => this.engine!.wanted());
+  /** The object that the recovery wants next, followed with `prefetch` by those after it. Empty when it has all. */
+  wanted(prefetch = false): string[] {
+    const names = this.guard(() => this.engine!.wanted(prefetch));
     return names === "" ? [] : names.split("\n");
   }
 
-  /** Hands the object wanted first to the recovery. Throws what is damaged, and where. */
-  recover(bytes: Uint8Array | undefined): void {
-    this.guard(() => this.engine?.recover(bytes));
+  /** The offset in that object to read from. */
+  wantedOffset(): number {
+    return this.guard(() => this.engine!.wanted_offset());
+  }
+
+  /** Takes the wanted object's bytes from `start` on, or `undefined` if it is missing. Throws if the store cannot be loaded. */
+  recover(bytes: Uint8Array | undefined, start = 0, isEnd = true): void {
+    this.guard(() => this.engine?.recover(bytes, start, isEnd));
   }
 
   /** Ends the recovery: what happens from here on is kept. */

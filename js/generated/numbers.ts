@@ -77,6 +77,9 @@ export const STORE_LOGS = 2;
 /** Others may see late what was written. */
 export const STORE_EVENTUAL = 4;
 
+/** Every operation completes at once. */
+export const STORE_SYNCHRONOUS = 8;
+
 // Operations on a store.
 
 /** Writes an object whole. */

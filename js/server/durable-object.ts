@@ -81,7 +81,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
   /** Most bytes of the engine's memory; an isolate has 128 MB in all. `maxmemory` is half of it unless {@link config} says otherwise. */
   memoryLimit = 96 << 20;
   /** What to do about damage in the storage. */
-  recover: "refuse" | "salvage" = "refuse";
+  recover: "refuse" | "salvage" | "evict" = "refuse";
   /**
    * A master that the object follows: `redis://user:password@host:port`, to which it also passes on what writes; or `feed`, where
    * `cachelet feed` brings what the master has.

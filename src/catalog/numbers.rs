@@ -80,6 +80,8 @@ numbers! {
         LOGS = 2,
         /// Others may see late what was written.
         EVENTUAL = 4,
+        /// Every operation completes at once.
+        SYNCHRONOUS = 8,
     }
     /// Operations on a store.
     operation: u32 {

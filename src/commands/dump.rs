@@ -96,6 +96,7 @@ fn restore(ctx: &mut Context, args: Args) -> Handled {
     let body = rdb::open(payload).ok_or(Fault::Text("ERR DUMP payload version or checksum are wrong"))?;
     let value = rdb::restore(body, &ctx.keys.space().limits).map_err(|damage| match &damage.kind {
         kind if kind.is_unsupported() => Fault::made(format!("ERR Bad data format: {kind}")),
+        rdb::Kind::NoMemory => Fault::NO_MEMORY,
         _ => Fault::Text("ERR Bad data format"),
     })?;
     let now = ctx.keys.now();

@@ -1,16 +1,11 @@
-//! The commands of persistence, the gate that stands when a store fails, and repeating a log.
+//! The commands of persistence, and the admission check that applies while a store fails.
 
-use super::dispatch::OnWait;
-use super::effects::{LOG, REPLICAS};
 use super::may_write::RequestFlags;
 use super::{Call, Engine, PowerHandler, Session, SessionId};
 use crate::commands::spec::Spec;
-use crate::commands::{left_out, Handled, Outcome, TimeoutReply, Wait};
-use crate::keyspace::Keyspace;
-use crate::persist::{
-    Damaged, Fsync, Goal, Next, Reason, Recovery, Report, Store, Target, Units, Unrepeated, Want, Write,
-};
-use crate::resp::{Args, Fault};
+use crate::commands::{Handled, Outcome, TimeoutReply, Wait};
+use crate::persist::{Fsync, Goal, Reason, Want, Write};
+use crate::resp::Fault;
 
 crate::commands! {
     /// The commands that make what is in memory last.
@@ -58,7 +53,8 @@ pub(crate) struct StoreWait {
     snapshot: Option<u64>,
 }
 
-const UNREAD: Fault = Fault::Text("ERR Error trying to load the AOF files, check server logs.");
+/// By default, `auto-aof-rewrite-min-size` is at most this fraction of the memory limit.
+const MIN_REWRITE_SHARE: u64 = 24;
 
 const NO_STORE: Fault = Fault::Text("ERR persistence is disabled. Open the database with the storage option");
 
@@ -86,7 +82,10 @@ fn save(engine: &mut Engine, call: Call) -> Handled {
         engine.keep_snapshot(|persist, space| persist.begin(space, Reason::Save));
         // A client in this program may have its answer from this very call; others are served meanwhile.
         let at_once = engine.caller(&call).internal;
-        engine.persist.hurry(&mut engine.keyspace, at_once);
+        engine.advance_snapshot(|persist, space| persist.hurry(space, at_once));
+        if let Some(why) = engine.persist.why_unsaved().filter(|_| engine.persist.running().is_none()) {
+            return Err(Fault::Text(why));
+        }
         engine.persist.snapshot_number()
     } else {
         engine.persist.queue(Reason::Save);
@@ -222,74 +221,10 @@ impl Engine {
     /// Says that this engine will be given a store: what CONFIG says of persistence may then be set.
     pub fn expect_store(&mut self) {
         self.persist.expected = true;
-    }
-
-    /// Begins to read a keyspace back. The host fetches what the recovery wants and hands it to [`Engine::recover`].
-    pub fn begin_recovery(&mut self, store: Store, listed: Vec<String>, salvage: bool) -> Recovery {
-        crate::persist::track(&mut self.keyspace);
-        self.loader = Some(self.replayer());
-        self.is_held = true;
-        Recovery::new(store, listed, salvage)
-    }
-
-    /// Takes the object that `recovery` wants first.
-    pub fn recover(&mut self, recovery: &mut Recovery, bytes: Option<&[u8]>) -> Result<(), Damaged> {
-        recovery.feed(bytes, self)
-    }
-
-    /// Ends a recovery: from here on what happens is kept in the store.
-    pub fn end_recovery(&mut self, recovery: Recovery, now_us: i64) -> Report {
-        self.loader = None;
-        self.is_held = false;
-        self.set_clock(now_us);
-        let report = recovery.finish(&mut self.persist, &mut self.keyspace);
-        self.continue_numbers();
-        self.ready_functions();
-        self.reset_stats();
-        self.refresh_listeners();
-        self.settle_position();
-        report
-    }
-
-    /// Reads back all that the store has, in the place of what is in memory; that stays where something is damaged.
-    fn read_back(&mut self) -> Result<(), Fault> {
-        let listed = self.ask_file("store list", b"").and_then(Result::ok);
-        let Some((store, listed)) = self.persist.store().zip(listed).filter(|_| self.persist.log.is_some()) else {
-            return Err(UNREAD);
-        };
-        if !self.persist.is_durable() {
-            return Err(UNREAD);
+        let size = self.memory_usage().map_or(u64::MAX, |usage| usage.limit as u64 / MIN_REWRITE_SHARE);
+        if size < self.persist.rewrite_min_size {
+            self.configure("auto-aof-rewrite-min-size", &[size.to_string().as_bytes()]).expect("a valid size");
         }
-        if !crate::memory::is_room_for(self.memory_usage().map_or(0, |usage| usage.used)) {
-            return Err(Fault::NO_MEMORY);
-        }
-        let listed = String::from_utf8_lossy(&listed).lines().map(str::to_owned).collect();
-        let mut recovery = Recovery::new(store, listed, false);
-        // Nobody is told of what happens again, nor is it counted.
-        let beside = self.keyspace.beside();
-        let own = std::mem::replace(&mut self.keyspace, beside);
-        let counted = (self.stats, self.command_stats.clone(), self.error_stats.clone(), self.persist.changes);
-        let deaf = std::mem::replace(&mut self.effects.deaf, LOG | REPLICAS);
-        let (scripts, loader, held) = (self.scripts.take(), self.loader, self.is_held);
-        (self.loader, self.is_held) = (Some(self.replayer()), true);
-        let mut read = Ok(());
-        while let Some(name) = recovery.wanted(0).first().filter(|_| read.is_ok()) {
-            let bytes = self.ask_file("store get", name.as_bytes()).and_then(Result::ok);
-            read = recovery.feed(bytes.as_deref(), self);
-        }
-        let beside = std::mem::replace(&mut self.keyspace, own);
-        (self.stats, self.command_stats, self.error_stats, self.persist.changes) = counted;
-        self.effects.deaf = deaf;
-        (self.scripts, self.loader, self.is_held) = (scripts, loader, held);
-        if let Err(damaged) = read {
-            self.log(3, damaged.to_string().as_bytes());
-            return Err(UNREAD);
-        }
-        self.keyspace.libraries.clone_from(&beside.libraries);
-        self.keyspace.adopt(beside);
-        self.reload_functions();
-        self.log(2, b"Append Only File loaded by DEBUG LOADAOF");
-        Ok(())
     }
 
     /// Says that the store is empty, though it was not: all is written again.
@@ -306,6 +241,11 @@ impl Engine {
     /// The next write for the store, which still flushes so many objects by itself; [`Engine::wrote`] says how it went
     /// before another is handed out.
     pub fn next_write(&mut self, flushing: u32) -> Option<Write> {
+        // A script that runs in slices has made only some of its writes.
+        if self.persist.needs_driving() && !self.is_running_script() {
+            self.advance_snapshot(|persist, space| persist.drive(space));
+            self.serve_store_waits(None);
+        }
         self.keep_position();
         self.persist.next(self.keyspace.now(), flushing)
     }
@@ -390,69 +330,6 @@ impl Engine {
             1 => Fsync::Always,
             _ => Fsync::No,
         };
-    }
-
-    fn replayer(&mut self) -> SessionId {
-        let id = self.replayer.unwrap_or_else(|| self.open(true));
-        self.replayer = Some(id);
-        id
-    }
-
-    /// Repeats one effect.
-    fn repeat(&mut self, id: SessionId, db: usize, args: Args, out: &mut Vec<u8>) -> Result<(), Unrepeated> {
-        let name = || String::from_utf8_lossy(args.at(0)).into_owned();
-        if db >= self.keyspace.databases() {
-            let there = self.keyspace.databases();
-            return Err(Unrepeated::Damaged(format!("the log uses database {db}, but 'databases' is {there}")));
-        }
-        if let Some(session) = self.session_mut(id) {
-            session.db = db;
-        }
-        let command = self.find(args).map_err(|_| match left_out(args.at(0)) {
-            Some(family) => Unrepeated::Lacks(family),
-            None => Unrepeated::Damaged(format!("unknown command '{}' in the log", name())),
-        })?;
-        out.clear();
-        // A command that failed half-way, as PFADD does at a damaged value, fails half-way again.
-        if !self.run_inside(id, command, args, out, OnWait::Leave) {
-            return Err(Unrepeated::Damaged(format!("blocking command '{}' in the log", name())));
-        }
-        Ok(())
-    }
-}
-
-impl Target for Engine {
-    fn space(&mut self) -> &mut Keyspace {
-        &mut self.keyspace
-    }
-
-    fn replay(&mut self, units: Units<'_>) -> Result<u64, Unrepeated> {
-        // For a replica's commands nothing had expired: its master says when something has.
-        let holds = self.replication.is_replica();
-        (self.keyspace.replays, self.keyspace.holds_expiry) = (true, holds);
-        let repeated = self.repeat_all(units);
-        (self.keyspace.replays, self.keyspace.holds_expiry) = (false, false);
-        repeated
-    }
-}
-
-impl Engine {
-    fn repeat_all(&mut self, mut units: Units<'_>) -> Result<u64, Unrepeated> {
-        let id = self.replayer();
-        let (mut spans, mut out, mut count) = (Vec::new(), Vec::new(), 0);
-        let bytes = units.bytes();
-        loop {
-            match units.next(&mut spans) {
-                None => return Err(Unrepeated::Damaged("invalid log record".into())),
-                Some(Next::End) => return Ok(count),
-                // What happens again happens at the instant at which it happened: nothing expires that had not then.
-                Some(Next::Unit(time)) => self.set_clock(time.saturating_mul(1000)),
-                Some(Next::Effect(db)) => {
-                    self.repeat(id, db, Args::new(bytes, &spans), &mut out)?;
-                    count += 1;
-                }
-            }
-        }
     }
 }
 

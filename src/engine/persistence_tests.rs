@@ -1,10 +1,17 @@
 use crate::engine::tests::{ask, engine, text};
 use crate::engine::{Engine, SessionId};
-use crate::persist::{Operation, Store, MANIFEST};
+use crate::persist::{Mode, Operation, Store, MANIFEST};
 use std::collections::BTreeMap;
 
-const STORE: Store =
-    Store { object: 1 << 20, operations: 100, bytes: 1 << 20, appends: true, logs: true, eventual: false };
+const STORE: Store = Store {
+    object: 1 << 20,
+    operations: 100,
+    bytes: 1 << 20,
+    appends: true,
+    logs: true,
+    eventual: false,
+    synchronous: true,
+};
 
 /// An engine with an empty store that takes everything.
 fn kept(config: &[(&str, &str)]) -> (Engine, SessionId) {
@@ -13,8 +20,8 @@ fn kept(config: &[(&str, &str)]) -> (Engine, SessionId) {
     for (name, value) in config {
         engine.configure(name, &[value.as_bytes()]).unwrap();
     }
-    let mut recovery = engine.begin_recovery(STORE, Vec::new(), false);
-    engine.recover(&mut recovery, None).unwrap();
+    let mut recovery = engine.begin_recovery(STORE, Vec::new(), Mode::Refuse);
+    engine.recover_from(&mut recovery, &mut |_, _| None).unwrap();
     engine.end_recovery(recovery, 1_000_000_000);
     settle(&mut engine);
     let session = engine.open(false);
@@ -224,8 +231,8 @@ fn a_snapshot_does_not_ask_for_what_would_wait_for_its_own_objects_unless_somebo
 fn a_store_that_is_not_fit_for_a_log_gets_none() {
     let mut engine = engine();
     engine.expect_store();
-    let mut recovery = engine.begin_recovery(Store { logs: false, eventual: true, ..STORE }, Vec::new(), false);
-    engine.recover(&mut recovery, None).unwrap();
+    let mut recovery = engine.begin_recovery(Store { logs: false, eventual: true, ..STORE }, Vec::new(), Mode::Refuse);
+    engine.recover_from(&mut recovery, &mut |_, _| None).unwrap();
     engine.end_recovery(recovery, 1_000_000_000);
     let a = engine.open(false);
     let refused = ask(&mut engine, a, "CONFIG SET appendonly yes");
@@ -310,10 +317,8 @@ fn what_is_in_memory_is_written_again_when_the_store_was_emptied() {
     let mut next = self::engine();
     next.expect_store();
     next.configure("appendonly", &[b"yes"]).unwrap();
-    let mut recovery = next.begin_recovery(STORE, objects.keys().cloned().collect(), false);
-    while let Some(name) = recovery.wanted(1).first() {
-        next.recover(&mut recovery, objects.get(name).map(Vec::as_slice)).unwrap();
-    }
+    let mut recovery = next.begin_recovery(STORE, objects.keys().cloned().collect(), Mode::Refuse);
+    next.recover_from(&mut recovery, &mut |_, name| objects.get(name).cloned()).unwrap();
     next.end_recovery(recovery, 1_000_000_000);
     let session = next.open(false);
     assert_eq!(ask(&mut next, session, "MGET a b c"), "*3\r\n$1\r\n1\r\n$1\r\n2\r\n$1\r\n3\r\n");
@@ -348,10 +353,8 @@ fn reopened_after(engine: &mut Engine, store: &mut BTreeMap<String, Vec<u8>>, ma
     next.expect_store();
     next.configure("appendonly", &[b"yes"]).unwrap();
     next.set_master(master);
-    let mut recovery = next.begin_recovery(STORE, store.keys().cloned().collect(), false);
-    while let Some(name) = recovery.wanted(0).first().cloned() {
-        next.recover(&mut recovery, store.get(&name).map(Vec::as_slice)).unwrap();
-    }
+    let mut recovery = next.begin_recovery(STORE, store.keys().cloned().collect(), Mode::Refuse);
+    next.recover_from(&mut recovery, &mut |_, name| store.get(name).cloned()).unwrap();
     next.end_recovery(recovery, 1_000_000_000);
     let session = next.open(false);
     (next, session)
@@ -410,13 +413,13 @@ fn while_a_keyspace_is_read_back_others_are_told_that_it_loads() {
     let mut engine = engine();
     engine.configure("maxmemory", &[b"1"]).unwrap();
     let a = engine.open(false);
-    let mut recovery = engine.begin_recovery(STORE, Vec::new(), false);
+    let mut recovery = engine.begin_recovery(STORE, Vec::new(), Mode::Refuse);
     for line in ["PING", "SET a 1", "GET a", "REPLICAOF host 1"] {
         assert_eq!(ask(&mut engine, a, line), "-LOADING Redis is loading the dataset in memory\r\n");
     }
     assert!(ask(&mut engine, a, "INFO persistence").contains("loading:1"));
     engine.tick();
-    engine.recover(&mut recovery, None).unwrap();
+    engine.recover_from(&mut recovery, &mut |_, _| None).unwrap();
     engine.end_recovery(recovery, 1_000_000_000);
     assert_eq!(ask(&mut engine, a, "PING"), "+PONG\r\n");
 }

@@ -29,6 +29,8 @@ pub(super) struct Export {
     found: Vec<Box<[u8]>>,
     /// Written since they were sent.
     written: Dict<Box<[u8]>>,
+    /// The key that is being sent, until it is complete or is written.
+    current: Option<Box<[u8]>>,
     /// The keys of the last batch, and whether it said that all were deleted before: it may not have arrived.
     sent: (Vec<Box<[u8]>>, bool),
     /// All keys were deleted at once. The other side is told so before anything else.
@@ -41,13 +43,14 @@ impl Export {
     /// Begins anew: the other side is to delete all that it has.
     pub(super) fn restart(&mut self) {
         (self.walk, self.is_emptied) = ((0, 0), true);
-        self.found = Vec::new();
+        (self.found, self.current) = (Vec::new(), None);
         self.written.clear();
         self.sent = Default::default();
     }
 
     /// Notes that a key is written.
     pub(super) fn note(&mut self, segment: usize, key: &[u8]) {
+        self.current.take_if(|current| **current == *key);
         if segment > self.walk.0 || self.is_lost || !self.slots.has(key_slot(key)) || self.written.contains(key) {
             return;
         }
@@ -67,6 +70,8 @@ pub enum Next {
     Emptied,
     /// What became of this key.
     Key(Box<[u8]>),
+    /// The rest of the previous key, which has not changed. This repeats until [`Keyspace::exported_key`] is called.
+    Rest(Box<[u8]>),
 }
 
 impl Keyspace {
@@ -81,6 +86,7 @@ impl Keyspace {
             walk: (0, 0),
             found: Vec::new(),
             written: Dict::new(self.seed),
+            current: None,
             sent: Default::default(),
             is_emptied: true,
             is_lost: false,
@@ -109,8 +115,19 @@ impl Keyspace {
         let (keys, was_emptied) = std::mem::take(&mut export.sent);
         if !has_arrived {
             export.is_emptied |= was_emptied;
-            keys.into_iter().for_each(|key| drop(export.written.insert(key)));
+            keys.into_iter().chain(export.current.take()).for_each(|key| drop(export.written.insert(key)));
         }
+    }
+
+    /// Says that the current key has been added to the batch completely.
+    pub fn exported_key(&mut self, id: ExportId) {
+        let Some(export) = self.export(id) else { return };
+        export.sent.0.extend(export.current.take());
+    }
+
+    /// Whether a key has been sent only in part.
+    pub fn is_inside_exported_key(&self, id: ExportId) -> bool {
+        self.tracker.exports.iter().any(|export| export.id == id && export.current.is_some())
     }
 
     /// What to send next. `budget` is how many more keys the walk may look at in search of it.
@@ -120,6 +137,9 @@ impl Keyspace {
             if std::mem::take(&mut export.is_emptied) {
                 export.sent.1 = true;
                 return Some(Next::Emptied);
+            }
+            if let Some(key) = &export.current {
+                return Some(Next::Rest(key.clone()));
             }
             let (segment, at) = export.walk;
             let key = match export.found.pop() {
@@ -131,7 +151,7 @@ impl Keyspace {
                 None => None,
             };
             if let Some(key) = key {
-                export.sent.0.push(key.clone());
+                export.current = Some(key.clone());
                 return Some(Next::Key(key));
             }
             if segment == SEGMENTS || *budget == 0 {
@@ -178,7 +198,8 @@ impl Keyspace {
     pub fn left_to_export(&self, id: ExportId) -> usize {
         let Some(export) = self.tracker.exports.iter().find(|export| export.id == id) else { return 0 };
         let ahead: usize = (export.walk.0..SEGMENTS).map(|segment| self.databases[0].segment_len(segment)).sum();
-        let noted = export.found.len() + export.written.len() + export.is_emptied as usize;
+        let flags = export.is_emptied as usize + export.current.is_some() as usize;
+        let noted = export.found.len() + export.written.len() + flags;
         // What is ahead may be of other slots, but the walk has to see it.
         noted + if export.walk.0 < SEGMENTS { ahead.max(1) } else { 0 }
     }

@@ -10,7 +10,8 @@ use super::entry::Entry;
 use super::export::Export;
 use super::{Keyspace, SEGMENTS};
 use crate::bytes::hash_bytes;
-use crate::memory::{allocated, collect_sparing, is_room_for, promised};
+use crate::memory::{allocated, has_piece, is_room_for, promised};
+use crate::structures::dict::{CURSOR_BITS, SEGMENT_ITEMS};
 use crate::structures::ordered::OrderedMap;
 use std::rc::Rc;
 
@@ -19,6 +20,9 @@ const WRITTEN: u16 = 1;
 
 /// The flag of a segment whose writes are noted for an export.
 const NOTED: u16 = 1 << 8;
+
+/// Above this size, the estimate of a copy's size is accurate to within an eighth.
+const LARGE_COPY: usize = 1 << 20;
 
 /// A cut that is being read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,6 +47,8 @@ pub enum Lost {
     Whole,
     /// Memory had no room for an entry's old form.
     Memory,
+    /// A key in the segment at this position was written, and it exceeds the cut's copy limit.
+    Large(usize),
 }
 
 /// What was in a segment by hash of the key, mostly one entry or none; cuts share the entries.
@@ -56,6 +62,8 @@ struct Kept {
     /// Bytes that were copied.
     bytes: usize,
     lost: Option<Lost>,
+    /// The size of the largest key that may be copied.
+    copy_limit: Option<usize>,
     /// A command was about two databases since it began.
     crossed: bool,
     /// Where each database of its instant is now; nothing while all are where they were.
@@ -130,6 +138,11 @@ impl Tracker {
     /// Why a cut cannot be read to its end, if so.
     pub fn lost(&self, cut: Cut) -> Option<Lost> {
         self.kept[cut.0].lost
+    }
+
+    /// Makes a write to an unread key of more than `bytes` end the cut with [`Lost::Large`], instead of copying the key.
+    pub fn limit_copies(&mut self, cut: Cut, bytes: usize) {
+        self.kept[cut.0].copy_limit = Some(bytes);
     }
 
     /// Bytes that were copied for a cut.
@@ -284,19 +297,42 @@ impl Keyspace {
         !open.is_empty()
     }
 
-    /// The entries that the segment at `position`, as that was counted then, had at the instant of a cut; none where it was read already. Nothing where memory has no
-    /// room for the list.
-    pub fn cut_entries(&self, cut: Cut, position: usize) -> Option<Vec<&Entry>> {
-        let position = self.tracker.place(cut, position);
-        if !self.tracker.wants(cut, position) {
-            return Some(Vec::new());
+    /// Whether a cut still has the segment that was at `position` when it began.
+    pub fn cut_has(&self, cut: Cut, position: usize) -> bool {
+        self.tracker.wants(cut, self.tracker.place(cut, position))
+    }
+
+    /// Some of the entries that a segment had when a cut began: those with hash positions in `from..to`. Without `to`,
+    /// this chooses a range with at most about a thousand entries. Returns the entries and the end of the range.
+    pub fn cut_batch(&self, cut: Cut, position: usize, from: u64, to: Option<u64>) -> (Vec<&Entry>, u64) {
+        const SHIFT: u32 = 64 - CURSOR_BITS;
+        const END: u64 = 1 << CURSOR_BITS;
+        if !self.cut_has(cut, position) {
+            return (Vec::new(), END);
         }
-        let entries = self.databases[position / SEGMENTS].segment(position % SEGMENTS);
-        let Some(kept) = self.tracker.kept[cut.0].entries.get(&position) else {
-            return collect_sparing(entries);
-        };
-        let is_same = |entry: &&Entry| !kept.contains_key(&hash_bytes(self.seed, entry.key()));
-        collect_sparing(entries.filter(is_same).chain(kept.values().flatten().map(|entry| &**entry)))
+        let position = self.tracker.place(cut, position);
+        let live = self.databases[position / SEGMENTS].segments.get(position % SEGMENTS).map(|one| &one.entries);
+        let kept = self.tracker.kept[cut.0].entries.get(&position);
+        let old = || kept.into_iter().flat_map(|kept| kept.iter_from(&(from << SHIFT)));
+        let to = to.unwrap_or_else(|| {
+            let old_end = old().nth(SEGMENT_ITEMS).map_or(END, |(hash, _)| (hash >> SHIFT) + 1);
+            live.map_or(END, |live| live.table_at(from).1.end).min(old_end)
+        });
+        let (mut entries, mut at) = (Vec::new(), from);
+        while let Some((items, range)) = live.filter(|_| at < to).map(|live| live.table_at(at)) {
+            let needs_no_check = kept.is_none() && from <= range.start && range.end <= to;
+            entries.extend(items.filter(|entry| {
+                needs_no_check || {
+                    let hash = hash_bytes(self.seed, entry.key());
+                    (from..to).contains(&(hash >> SHIFT)) && !kept.is_some_and(|kept| kept.contains_key(&hash))
+                }
+            }));
+            at = range.end;
+        }
+        for (_, copies) in old().take_while(|(hash, _)| *hash >> SHIFT < to) {
+            entries.extend(copies.iter().map(|copy| &**copy));
+        }
+        (entries, to)
     }
 
     /// Says that a cut has read the segment at `position`: nothing is kept of it any more.
@@ -337,8 +373,13 @@ impl Keyspace {
             if old.is_none() {
                 let there = || self.databases[position / SEGMENTS].all_at(place);
                 let bytes: usize = there().map(|entry| entry.footprint(0)).sum();
-                // What the command takes that writes was found to be there.
-                if !is_room_for(2 * bytes + promised()) {
+                if kept.copy_limit.is_some_and(|limit| bytes > limit) {
+                    kept.lost = Some(Lost::Large(position));
+                    continue;
+                }
+                // The copy must leave the memory that was promised to the running command.
+                let fits_in_one = bytes > LARGE_COPY && has_piece(bytes + bytes / 8 + promised());
+                if !fits_in_one && !is_room_for(2 * bytes + promised()) {
                     kept.lost = Some(Lost::Memory);
                     continue;
                 }

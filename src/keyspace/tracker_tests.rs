@@ -21,6 +21,16 @@ fn write(space: &mut Keyspace, rng: &mut Rng) {
     }
 }
 
+fn entries(space: &Keyspace, cut: Cut, position: usize) -> Vec<&Entry> {
+    let (mut all, mut from) = (Vec::new(), 0);
+    while from < 1 << CURSOR_BITS {
+        let (batch, to) = space.cut_batch(cut, position, from, None);
+        all.extend(batch);
+        from = to;
+    }
+    all
+}
+
 #[test]
 fn each_cut_reads_as_the_keyspace_was_while_others_are_read_and_all_is_written_to() {
     let mut space = Keyspace::new(1, 7);
@@ -37,7 +47,7 @@ fn each_cut_reads_as_the_keyspace_was_while_others_are_read_and_all_is_written_t
             // At speeds of their own.
             for _ in 0..rng.below(1 + cut.0) {
                 if *at < SEGMENTS {
-                    read.extend(space.cut_entries(*cut, *at).expect("room").into_iter().map(shown));
+                    read.extend(entries(&space, *cut, *at).into_iter().map(shown));
                     space.has_read(*cut, *at);
                     *at += 1;
                 }
@@ -69,7 +79,7 @@ fn a_cut_reads_on_when_databases_are_exchanged() {
     let cut = space.cut().expect("the first");
     let mut read = vec![Content::new(); 3];
     for at in 0..3 * SEGMENTS {
-        read[at / SEGMENTS].extend(space.cut_entries(cut, at).expect("room").into_iter().map(shown));
+        read[at / SEGMENTS].extend(entries(&space, cut, at).into_iter().map(shown));
         space.has_read(cut, at);
         let (a, b) = (rng.below(3), rng.below(3));
         if rng.below(40) == 0 {

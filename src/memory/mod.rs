@@ -165,6 +165,10 @@ const SMALL: usize = 4 << 10;
 /// [`sparing`], and half a reserve is left afterwards, unless `whole` bytes, what the block then holds, are next to nothing: once the reserve is gone
 /// what can do without memory leaves the rest to what cannot.
 pub fn leaving<R>(whole: usize, work: impl FnOnce() -> Option<R>) -> Option<R> {
+    #[cfg(test)]
+    if whole > tests::LARGEST.get() {
+        return None;
+    }
     sparing(|| {
         let mut rest = Vec::<u8>::new();
         if whole > SMALL && rest.try_reserve_exact(RESERVE / 2).is_err() {

@@ -1,6 +1,6 @@
 //! Frames: pieces of bytes that know their length and whether they are whole.
 
-use super::{VERSION, WITH_LIBRARIES, WITH_POSITION};
+use super::VERSION;
 use crate::rdb::crc64;
 use serde::{Deserialize, Serialize};
 
@@ -18,8 +18,6 @@ pub(super) enum Kind {
 /// Why bytes are no frame.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Unframed {
-    /// They end before the frame does.
-    Cut,
     /// The checksum is another's, or the length cannot be.
     Unsound,
     /// A sound frame of a format that came later.
@@ -28,14 +26,9 @@ pub(super) enum Unframed {
 
 /// Makes room for a frame's head and begins its payload; see [`seal`].
 pub(super) fn begin(out: &mut Vec<u8>, kind: Kind) -> usize {
-    begin_as(out, kind, VERSION)
-}
-
-/// The same in another version of the format.
-pub(super) fn begin_as(out: &mut Vec<u8>, kind: Kind, version: u8) -> usize {
     let start = out.len();
     out.extend_from_slice(&[0; HEAD]);
-    out.extend_from_slice(&[kind as u8, version]);
+    out.extend_from_slice(&[kind as u8, VERSION]);
     start
 }
 
@@ -47,23 +40,27 @@ pub(super) fn seal(out: &mut [u8], start: usize) {
     out[start + 4..start + HEAD].copy_from_slice(&sum.to_le_bytes());
 }
 
-/// The frame at the start of `bytes`: its body, and how many bytes it takes with its head. A frame of another kind is
-/// unsound here.
-pub(super) fn read(bytes: &[u8], kind: Kind) -> Result<(&[u8], usize), Unframed> {
-    let head = bytes.get(..HEAD).ok_or(Unframed::Cut)?;
-    let length = u32::from_le_bytes(head[..4].try_into().expect("four bytes")) as usize;
-    if length < 2 {
-        return Err(Unframed::Unsound);
-    }
-    let payload = bytes.get(HEAD..HEAD + length).ok_or(Unframed::Cut)?;
-    if crc64(0, payload) != u64::from_le_bytes(head[4..].try_into().expect("eight bytes")) {
-        return Err(Unframed::Unsound);
-    }
-    match payload[1] {
-        _ if payload[0] != kind as u8 => Err(Unframed::Unsound),
-        VERSION => Ok((&payload[2..], HEAD + length)),
-        WITH_LIBRARIES | WITH_POSITION if kind == Kind::Manifest => Ok((&payload[2..], HEAD + length)),
-        version => Err(Unframed::Newer(version)),
+/// The payload length and the checksum of a frame with at least [`HEAD`] bytes.
+pub(super) fn head(bytes: &[u8]) -> (u64, u64) {
+    let length = u32::from_le_bytes(bytes[..4].try_into().expect("four bytes"));
+    (length.into(), u64::from_le_bytes(bytes[4..HEAD].try_into().expect("eight bytes")))
+}
+
+/// Whether this release reads a format version. Formats 2 and 3 changed only the manifest.
+pub(super) fn is_known(kind: Kind, version: u8) -> bool {
+    version == 1 || version == VERSION || kind == Kind::Manifest && (2..VERSION).contains(&version)
+}
+
+/// Reads an object that consists of one frame, and returns its format version and body.
+pub(super) fn read(bytes: &[u8], kind: Kind) -> Result<(u8, &[u8]), Unframed> {
+    let (start, payload) = bytes.split_at_checked(HEAD).ok_or(Unframed::Unsound)?;
+    match *payload {
+        _ if head(start) != (payload.len() as u64, crc64(0, payload)) => Err(Unframed::Unsound),
+        [found, version, ..] if found == kind as u8 => match is_known(kind, version) {
+            true => Ok((version, &payload[2..])),
+            false => Err(Unframed::Newer(version)),
+        },
+        _ => Err(Unframed::Unsound),
     }
 }
 

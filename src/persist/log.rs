@@ -3,7 +3,6 @@
 use super::frame::{self, Kind};
 use crate::keyspace::{EffectReader, Words};
 use crate::memory::leaving;
-use crate::resp::Span;
 
 /// Bytes of a frame's head at most, and of a buffer that is kept for what follows.
 const HEAD: usize = 48;
@@ -60,7 +59,8 @@ impl LogBuffer {
     }
 
     /// Takes all whole units out as one frame of the log `epoch`. One that is open stays: half of it must never be repeated.
-    pub(super) fn frame(&mut self, epoch: u64) -> Vec<u8> {
+    /// `memory` is the number of bytes that the engine uses.
+    pub(super) fn frame(&mut self, epoch: u64, memory: usize) -> Vec<u8> {
         let open = self.open.take().map(|open| {
             let effects = self.units.split_off(open.effects);
             self.units.truncate(open.start);
@@ -70,7 +70,7 @@ impl LogBuffer {
         });
         let mut out = Vec::with_capacity(HEAD + if self.units.capacity() <= MODEST { self.units.len() } else { 0 });
         let start = frame::begin(&mut out, Kind::Log);
-        frame::put(&mut out, &(epoch, self.last + 1 - self.count));
+        frame::put(&mut out, &(epoch, self.last + 1 - self.count, (memory >> 10) as u32));
         if self.units.capacity() <= MODEST {
             out.extend_from_slice(&self.units);
             // The next command will want the buffer.
@@ -120,60 +120,20 @@ impl EffectReader for LogBuffer {
     }
 }
 
-/// Reads the units of a frame's body, effect by effect.
-pub struct Units<'b> {
-    body: &'b [u8],
-    rest: &'b [u8],
-    time: i64,
-    inside: bool,
+/// The start of a log frame's body.
+pub(super) struct Header {
+    pub epoch: u64,
+    /// The number of the frame's first effect.
+    pub first: u64,
+    /// Bytes that the engine used when it wrote the frame. Formats before 4 do not record it.
+    pub memory: Option<u64>,
 }
 
-/// What comes next in a frame.
-pub enum Next {
-    /// A unit begins, at this instant (milliseconds since 1970).
-    Unit(i64),
-    /// An effect in this database; its words are the spans.
-    Effect(usize),
-    /// Nothing more.
-    End,
-}
-
-impl<'b> Units<'b> {
-    /// The frame's log, the number of its first effect, and its units.
-    pub(super) fn new(body: &'b [u8]) -> Option<(u64, u64, Self)> {
-        let mut rest = body;
-        let (epoch, first) = frame::take(&mut rest)?;
-        Some((epoch, first, Units { body, rest, time: 0, inside: false }))
-    }
-
-    /// What the spans lie in.
-    pub fn bytes(&self) -> &'b [u8] {
-        self.body
-    }
-
-    /// The next piece; `spans` are an effect's words. `None` when it does not read.
-    pub fn next(&mut self, spans: &mut Vec<Span>) -> Option<Next> {
-        if !self.inside {
-            if self.rest.is_empty() {
-                return Some(Next::End);
-            }
-            self.time = self.time.checked_add(frame::take(&mut self.rest)?)?;
-            self.inside = true;
-            return Some(Next::Unit(self.time));
-        }
-        let words: u32 = frame::take(&mut self.rest)?;
-        if words == 0 {
-            self.inside = false;
-            return self.next(spans);
-        }
-        let db: u32 = frame::take(&mut self.rest)?;
-        spans.clear();
-        for _ in 0..words {
-            let word: &[u8] = frame::take(&mut self.rest)?;
-            let end = self.body.len() - self.rest.len();
-            spans.push(Span { start: (end - word.len()) as u32, len: word.len() as u32 });
-        }
-        Some(Next::Effect(db as usize))
+impl Header {
+    pub(super) fn take(body: &mut &[u8], version: u8) -> Option<Self> {
+        let (epoch, first) = frame::take(body)?;
+        let memory = if version < super::VERSION { None } else { Some(u64::from(frame::take::<u32>(body)?) << 10) };
+        Some(Header { epoch, first, memory })
     }
 }
 

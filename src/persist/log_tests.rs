@@ -7,19 +7,19 @@ fn set(log: &mut LogBuffer, key: &str) {
 
 /// What a frame holds: the number of its first effect; the instant, and the keys, of each unit.
 fn read(frame: &[u8]) -> (u64, Vec<(i64, String)>) {
-    let (body, _) = frame::read(frame, Kind::Log).expect("a frame");
-    let (_, first, mut units) = Units::new(body).expect("units");
-    let (mut found, mut spans) = (Vec::new(), Vec::new());
-    loop {
-        match units.next(&mut spans).expect("a piece that reads") {
-            Next::Unit(time) => found.push((time, String::new())),
-            Next::Effect(_) => {
-                let key = crate::resp::Args::new(units.bytes(), &spans).at(1);
-                found.last_mut().expect("a unit").1.push_str(std::str::from_utf8(key).expect("text"));
-            }
-            Next::End => return (first, found),
+    let (version, mut body) = frame::read(frame, Kind::Log).expect("a frame");
+    let first = Header::take(&mut body, version).expect("a header").first;
+    let (mut found, mut time) = (Vec::new(), 0);
+    while !body.is_empty() {
+        time += frame::take::<i64>(&mut body).expect("a time");
+        let mut keys = String::new();
+        while frame::take::<u32>(&mut body).expect("a count") > 0 {
+            let (_db, _name, key, _value): (u32, &str, &str, &str) = frame::take(&mut body).expect("an effect");
+            keys.push_str(key);
         }
+        found.push((time, keys));
     }
+    (first, found)
 }
 
 #[test]
@@ -32,7 +32,7 @@ fn a_unit_that_is_open_is_handed_over_when_it_is_whole() {
     set(&mut log, "b");
     set(&mut log, "c");
     assert_eq!(log.last(), 7);
-    assert_eq!(read(&log.frame(1)), (7, vec![(1000, "a".into())]));
+    assert_eq!(read(&log.frame(1, 0)), (7, vec![(1000, "a".into())]));
     assert!(log.is_empty());
     set(&mut log, "d");
     log.end();
@@ -40,5 +40,5 @@ fn a_unit_that_is_open_is_handed_over_when_it_is_whole() {
     set(&mut log, "e");
     log.end();
     assert_eq!(log.last(), 11);
-    assert_eq!(read(&log.frame(1)), (8, vec![(1500, "bcd".into()), (1400, "e".into())]));
+    assert_eq!(read(&log.frame(1, 0)), (8, vec![(1500, "bcd".into()), (1400, "e".into())]));
 }

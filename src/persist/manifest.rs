@@ -16,17 +16,42 @@ pub(super) struct Chunk {
     pub bytes: u64,
     /// How many objects it is cut into.
     pub parts: u32,
+    /// `None` for a chunk from before format 4. The summaries are stored after the manifest.
+    #[serde(skip)]
+    pub summary: Option<Summary>,
+}
+
+/// What can be known about a chunk without reading it. All its keys are in the database of its last segment.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Summary {
+    pub keys: u64,
+    /// Keys with a TTL.
+    pub volatile: u64,
+    /// Bytes of memory that the keys take, without the keyspace's hash tables.
+    pub memory: u64,
+    /// The size of the largest string or element, if it exceeds 64 KiB.
+    pub largest: u64,
+    /// When the first key or hash field expires, in milliseconds since 1970.
+    pub next_expiry: Option<i64>,
 }
 
 impl Chunk {
     pub(super) fn name(&self) -> String {
-        format!("{}{:012}.{:05}", super::CHUNKS, self.id.0, self.id.1)
+        chunk_name(self.id)
     }
 
     /// The names of its objects, added to `to`.
     pub(super) fn names(&self, to: &mut Vec<String>) {
         names(self.name(), if self.bytes == 0 { 0 } else { self.parts }, to);
     }
+}
+
+pub(super) fn chunk_name((snapshot, number): (u64, u32)) -> String {
+    format!("{}{snapshot:012}.{number:05}", super::CHUNKS)
+}
+
+pub(super) fn part_name(name: &str, part: u32) -> String {
+    format!("{name}.{part:05}")
 }
 
 /// The names of the objects that `name` is cut into, added to `to`.
@@ -40,7 +65,7 @@ pub(super) fn names(name: String, parts: u32, to: &mut Vec<String>) {
 /// The names of the parts of `name`, added to `to`.
 pub(super) fn part_names(name: &str, parts: u32, to: &mut Vec<String>) {
     for part in 0..parts {
-        to.push(format!("{name}.{part:05}"));
+        to.push(part_name(name, part));
     }
 }
 
@@ -62,6 +87,9 @@ pub(super) struct Manifest {
     pub chunks: Vec<Chunk>,
     /// Objects that this manifest no longer names and that stay one snapshot longer, for those who still see the last one.
     pub leaving: Vec<Chunk>,
+    /// Bytes that the engine used when the snapshot began. Formats before 4 do not record it.
+    #[serde(skip)]
+    pub memory: Option<u64>,
     /// The texts of the libraries of functions. They stand behind the manifest, where there are some.
     #[serde(skip)]
     pub libraries: Vec<Rc<[u8]>>,
@@ -94,6 +122,11 @@ impl Manifest {
         self.chunks.iter().map(|chunk| chunk.bytes).sum()
     }
 
+    /// Bytes of memory that the snapshot's keys take, as far as it is recorded.
+    pub(super) fn data_memory(&self) -> u64 {
+        self.chunks.iter().filter_map(|chunk| chunk.summary).fold(0, |sum, summary| summary.memory.saturating_add(sum))
+    }
+
     fn part_names(snapshot: u64, parts: u32) -> Vec<String> {
         let mut to = Vec::new();
         part_names(&format!("{}{snapshot:012}.manifest", super::CHUNKS), parts, &mut to);
@@ -104,19 +137,14 @@ impl Manifest {
     pub(super) fn write(&self, limit: usize) -> Vec<(String, Vec<u8>)> {
         let framed = |root: &Root| {
             let mut out = Vec::new();
-            let (libraries, position) = match root {
-                Root::Whole(_) => (self.libraries.as_slice(), self.position.as_ref()),
-                Root::Elsewhere { .. } => (&[][..], None),
-            };
-            let version = match position {
-                Some(_) => super::WITH_POSITION,
-                None if libraries.is_empty() => super::VERSION,
-                None => super::WITH_LIBRARIES,
-            };
-            let start = frame::begin_as(&mut out, Kind::Manifest, version);
+            let start = frame::begin(&mut out, Kind::Manifest);
             frame::put(&mut out, root);
-            libraries.iter().for_each(|code| frame::put_bytes(&mut out, code));
-            position.into_iter().for_each(|position| frame::put_bytes(&mut out, &[b"\0", &position[..]].concat()));
+            if let Root::Whole(_) = root {
+                frame::put(&mut out, &self.memory);
+                self.chunks.iter().for_each(|chunk| frame::put(&mut out, &chunk.summary));
+                self.libraries.iter().for_each(|code| frame::put_bytes(&mut out, code));
+                self.position.iter().for_each(|position| frame::put_bytes(&mut out, &[b"\0", &position[..]].concat()));
+            }
             frame::seal(&mut out, start);
             out
         };
@@ -135,11 +163,14 @@ impl Manifest {
 
     /// Reads the object under the manifest's name, or its parts put together.
     pub(super) fn read(bytes: &[u8]) -> Result<Found, Unframed> {
-        let (mut body, taken) = frame::read(bytes, Kind::Manifest)?;
-        if taken != bytes.len() {
-            return Err(Unframed::Unsound);
+        let (version, mut body) = frame::read(bytes, Kind::Manifest)?;
+        let mut root = frame::take(&mut body);
+        if let (Some(Root::Whole(manifest)), super::VERSION) = (&mut root, version) {
+            manifest.memory = frame::take(&mut body).ok_or(Unframed::Unsound)?;
+            for chunk in &mut manifest.chunks {
+                chunk.summary = frame::take(&mut body).ok_or(Unframed::Unsound)?;
+            }
         }
-        let root = frame::take(&mut body);
         let (mut libraries, mut position) = (Vec::new(), None);
         while !body.is_empty() {
             let text: &[u8] = frame::take(&mut body).ok_or(Unframed::Unsound)?;

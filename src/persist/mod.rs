@@ -13,12 +13,20 @@
 //!
 //! ```text
 //! frame:    length u32 LE | CRC64 of the payload, u64 LE | payload
-//! payload:  kind u8 | format version u8 | body, in postcard unless said otherwise
-//!           M  the manifest | in version 2 the texts of all libraries of functions | in version 3 among them, behind a zero byte, the place
-//!              of the data in a stream of replication
-//!           S  database, segment, count | key, expiry, access | type u8 and value as in RDB | key, ...
-//!           L  epoch, number of the first effect | time since the last unit | argc, database, words | ... | 0 | ...
+//! payload:  kind u8 | format version u8 | body, in postcard unless noted
+//!   M  manifest | memory in use | summary of each chunk | function library, ... | 0 and the replication position
+//!   S  database, segment, continues | key, expiry, access | type u8 and value as in RDB | key, ...
+//!   L  epoch, number of the first effect, KiB of memory in use | time since the last unit | argc, database, words | ... | 0 | ...
 //! ```
+//!
+//! A segment takes as many S frames as it needs. The last value of a frame may be cut at any byte. Its rest then follows
+//! in frames with `continues` set, which contain nothing else.
+//!
+//! Formats 1 to 3 have no memory figures and no summaries. They store each segment in one S frame, with its number of
+//! keys in place of `continues`. Function libraries were added in format 2, and the replication position in format 3.
+//!
+//! The format allows chunks to be loaded on demand. Each covers a known range of segments and can be decoded alone, and
+//! its summary gives the key count, memory and next expiration without reading it.
 //!
 //! A snapshot costs what changed: chunks all of whose segments are as they were stay, and the next manifest names
 //! them again. The log's frames carry the number of their first effect, so a hole shows, and a piece that was written
@@ -31,8 +39,8 @@ mod recovery;
 mod snapshot;
 mod state;
 
-pub use log::{LogBuffer, Next, Units};
-pub use recovery::{Damaged, Recovery, Report, Target, Unrepeated};
+pub use log::LogBuffer;
+pub use recovery::{Cause, Damaged, Failure, Mode, Recovery, Report, Target};
 pub(crate) use state::Reason;
 pub use state::{Fsync, Goal, Operation, Persistence, Store, Want, Write};
 
@@ -50,11 +58,5 @@ pub const CHUNKS: &str = "chunk/";
 /// What the names of the log's segments begin with.
 pub const LOGS: &str = "log/";
 
-/// Version of the format.
-const VERSION: u8 = 1;
-
-/// Version of a manifest that has libraries of functions behind it.
-const WITH_LIBRARIES: u8 = 2;
-
-/// Version of one that has a place in a stream there, too.
-const WITH_POSITION: u8 = 3;
+/// The format that is written.
+const VERSION: u8 = 4;

@@ -4,67 +4,38 @@
 //! kept as it was (see [`crate::keyspace::Cut`]). Neighbours share a chunk of about [`Plan::target`] bytes;
 //! a chunk none of whose segments was written since it was made is left as it is.
 
-use super::frame::{self, Kind};
-use super::manifest::{Chunk, Manifest};
-use crate::keyspace::{Cut, EncodingLimits, Keyspace, SEGMENTS};
-use crate::memory::is_room_for;
-use crate::rdb::{Damage, Reader, Writer};
+mod chunk;
 
-/// The segment at `position` as it was when the snapshot began, as a frame; nothing for one without keys. `None` where memory has no
-/// room for it, and for `beside` bytes.
-///
-/// # Cost
-/// O(bytes of its values). A segment has a thousandth of the keys, but a value is never cut.
-fn take(space: &Keyspace, position: usize, beside: usize) -> Option<Vec<u8>> {
-    let entries = space.cut_entries(Cut::SNAPSHOT, position)?;
-    let mut out = Vec::new();
-    if entries.is_empty() {
-        return Some(out);
-    }
-    // What is written doubles as it grows.
-    if !is_room_for(4 * entries.iter().map(|entry| entry.footprint(0)).sum::<usize>() + beside) {
-        return None;
-    }
-    let (db, segment) = (position / SEGMENTS, position % SEGMENTS);
-    let start = frame::begin(&mut out, Kind::Segment);
-    frame::put(&mut out, &(db as u32, segment as u32, entries.len() as u32));
-    let mut writer = Writer::continuing(out);
-    for entry in entries {
-        let out = writer.buffer();
-        frame::put_bytes(out, entry.key());
-        frame::put(out, &(entry.expire_at(), entry.access()));
-        writer.kind(entry.value());
-        writer.value(entry.value());
-    }
-    let mut out = writer.into_bytes();
-    frame::seal(&mut out, start);
-    Some(out)
+use super::manifest::{Chunk, Manifest};
+use crate::keyspace::{Cut, Keyspace, SEGMENTS};
+use crate::rdb::Piece;
+use chunk::ChunkWriter;
+
+/// An object's name and contents.
+pub(super) type Object = (String, Vec<u8>);
+
+/// How a snapshot is laid out.
+pub(super) struct Layout<'a> {
+    /// About how many bytes a chunk has.
+    pub target: usize,
+    /// The most bytes of an object. Longer chunks are stored in parts.
+    pub part: usize,
+    /// The number of the first chunk.
+    pub first: u32,
+    /// The positions of segments to write before all others.
+    pub urgent: &'a [usize],
 }
 
-/// Puts the entries of a segment's frame into the keyspace; how many. `None` when it does not read, with the damage where a
-/// value is to blame.
-pub(super) fn load(space: &mut Keyspace, mut body: &[u8]) -> Result<u64, Option<Damage>> {
-    let limits: EncodingLimits = space.limits;
-    let (db, segment, count): (u32, u32, u32) = frame::take(&mut body).ok_or(None)?;
-    if db as usize >= space.databases() || segment as usize >= SEGMENTS {
-        return Err(None);
-    }
-    for _ in 0..count {
-        let key: &[u8] = frame::take(&mut body).ok_or(None)?;
-        let (expire_at, access): (Option<i64>, u32) = frame::take(&mut body).ok_or(None)?;
-        let mut reader = Reader::new(body);
-        let kind = reader.byte()?;
-        let value = reader.value(kind, &limits)?;
-        body = &body[reader.position()..];
-        if !space.keys(db as usize).load(key, value, expire_at, access) {
-            return Err(None);
-        }
-    }
-    if body.is_empty() {
-        Ok(count as u64)
-    } else {
-        Err(None)
-    }
+/// How far a slice of a snapshot got.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Slice {
+    /// More remains.
+    Partial,
+    /// Memory is short. The snapshot can continue once the finished objects have been stored and freed.
+    Stalled,
+    /// Memory ran out, and the snapshot cannot continue.
+    Failed,
+    Last,
 }
 
 /// A snapshot that runs.
@@ -75,10 +46,14 @@ pub(super) struct Plan {
     pub replaced: Vec<Chunk>,
     /// Ranges of positions to be written, the next one last.
     ranges: Vec<(usize, usize)>,
-    /// Where the chunk that is being filled begins, and what is in it.
+    /// How many of the next ranges are urgent.
+    urgent: usize,
+    /// Where the current chunk begins, and the segment that is being written.
     from: usize,
     at: usize,
-    filling: Vec<u8>,
+    chunk: ChunkWriter,
+    /// The number of the first attempt, if this snapshot was restarted.
+    pub origin: u64,
     /// When it began, and how many changes it will have saved.
     pub begun_us: i64,
     pub changes: u64,
@@ -86,17 +61,14 @@ pub(super) struct Plan {
     pub log_bytes: u64,
     /// About how many bytes a chunk has.
     target: usize,
-    /// Most bytes of an object.
-    limit: usize,
     /// Bytes that were copied before a write.
     pub copied: usize,
-    /// Number of its first chunk.
-    pub first: u32,
 }
 
 impl Plan {
     /// Decides what is to be written, and marks it as wanted.
-    pub(super) fn new(space: &mut Keyspace, last: &Manifest, next: Manifest, target: usize, limit: usize) -> Self {
+    pub(super) fn new(space: &mut Keyspace, last: &Manifest, next: Manifest, layout: Layout) -> Self {
+        let target = layout.target;
         let tracker = &mut space.tracker;
         let all = tracker.len();
         let mut ranges: Vec<(usize, usize)> = Vec::new();
@@ -106,8 +78,10 @@ impl Plan {
             _ => ranges.push((from, to)),
         };
         // A small chunk beside one that is written is written with it: else they would only become more.
-        let written =
-            |chunk: &Chunk| (chunk.from as usize..chunk.to as usize).any(|at| at >= all || tracker.is_written(at));
+        let written = |chunk: &Chunk| {
+            let is_old_format = chunk.summary.is_none();
+            is_old_format || (chunk.from as usize..chunk.to as usize).any(|at| at >= all || tracker.is_written(at))
+        };
         let is_written: Vec<bool> = last.chunks.iter().map(written).collect();
         for (at, chunk) in last.chunks.iter().enumerate() {
             let beside = (at > 0 && is_written[at - 1]) || is_written.get(at + 1) == Some(&true);
@@ -126,94 +100,89 @@ impl Plan {
         let wanted = ranges.iter().flat_map(|&(from, to)| from..to);
         wanted.for_each(|position| space.tracker.set_written(position, false));
         ranges.reverse();
+        let mut urgent = 0;
+        for &position in layout.urgent {
+            let Some(index) = ranges.iter().position(|&(from, to)| (from..to).contains(&position)) else { continue };
+            let (from, to) = ranges[index];
+            ranges[index] = (position + 1, to);
+            ranges.insert(index + 1, (from, position));
+            ranges.push((position, position + 1));
+            urgent += 1;
+        }
         let from = ranges.last().map_or(0, |range| range.0);
-        let manifest = Manifest { chunks: kept, ..next };
         Plan {
-            manifest,
+            origin: next.snapshot,
+            chunk: ChunkWriter::new((next.snapshot, layout.first), layout.part),
+            manifest: Manifest { chunks: kept, ..next },
             replaced,
             ranges,
+            urgent,
             from,
             at: from,
-            filling: Vec::new(),
             begun_us: space.now_us(),
             changes: 0,
             log_bytes: 0,
             target,
-            limit,
             copied: 0,
-            first: 0,
         }
     }
 
-    /// Goes on until about `budget` bytes are taken; the objects that were finished meanwhile. True when all is taken, nothing when
-    /// memory has no room to go on.
-    pub(super) fn go_on(
-        &mut self,
-        space: &mut Keyspace,
-        budget: usize,
-        done: &mut Vec<(String, Vec<u8>)>,
-    ) -> Option<bool> {
+    /// Whether urgent segments have yet to be written.
+    pub(super) fn is_urgent(&self) -> bool {
+        self.urgent > 0
+    }
+
+    /// Encodes about `budget` bytes, and adds the objects that this completes to `done`.
+    pub(super) fn go_on(&mut self, space: &mut Keyspace, budget: usize, done: &mut Vec<Object>) -> Slice {
         let mut taken = 0;
         while let Some(&(_, to)) = self.ranges.last() {
             while self.at < to {
-                // A look at a segment costs a little, too.
                 if taken >= budget {
-                    return Some(false);
+                    return Slice::Partial;
                 }
-                let before = self.filling.len();
-                self.take(space)?;
-                taken += self.filling.len() - before + 4;
-                if self.filling.len() >= self.target {
-                    self.finish(done);
+                let before = self.chunk.bytes();
+                let Some(piece) = self.chunk.write_frame(space, self.at, done) else { return Slice::Failed };
+                // An empty segment costs a little time, too.
+                taken += (self.chunk.bytes() - before) as usize + 4;
+                if piece == Piece::Last {
+                    space.has_read(Cut::SNAPSHOT, self.at);
+                    self.at += 1;
+                    let ends_database = self.at % SEGMENTS == 0 && self.chunk.bytes() > 0;
+                    if ends_database || self.chunk.bytes() >= self.target as u64 {
+                        self.finish(done);
+                    }
+                }
+                if piece == Piece::NoMemory || self.chunk.take_shortage() {
+                    return Slice::Stalled;
                 }
             }
             self.finish(done);
             self.ranges.pop();
+            self.urgent = self.urgent.saturating_sub(1);
             if let Some(&(from, _)) = self.ranges.last() {
                 (self.from, self.at) = (from, from);
             }
         }
         self.copied = space.tracker.copied(Cut::SNAPSHOT);
         space.end_cut(Cut::SNAPSHOT);
-        Some(true)
+        self.chunk.free_buffers();
+        Slice::Last
     }
 
-    /// Takes the next segment into the chunk that is being filled.
-    fn take(&mut self, space: &mut Keyspace) -> Option<()> {
-        // Beside it the chunk doubles, and is cut into objects.
-        self.filling.append(&mut take(space, self.at, 3 * self.filling.len())?);
-        space.has_read(Cut::SNAPSHOT, self.at);
-        self.at += 1;
-        Some(())
+    /// Ends the current chunk.
+    fn finish(&mut self, done: &mut Vec<Object>) {
+        if self.at > self.from {
+            let chunk = self.chunk.finish(self.from..self.at, done);
+            let at = self.manifest.chunks.partition_point(|other| other.from < chunk.from);
+            self.manifest.chunks.insert(at, chunk);
+            self.from = self.at;
+        }
     }
 
-    /// Ends the chunk that is being filled.
-    fn finish(&mut self, done: &mut Vec<(String, Vec<u8>)>) {
-        if self.at == self.from {
-            return;
-        }
-        let bytes = std::mem::take(&mut self.filling);
-        let number = self.manifest.chunks.iter().filter(|chunk| chunk.id.0 == self.manifest.snapshot).count();
-        let parts = bytes.len().div_ceil(self.limit) as u32;
-        let chunk = Chunk {
-            id: (self.manifest.snapshot, self.first.wrapping_add(number as u32)),
-            from: self.from as u32,
-            to: self.at as u32,
-            bytes: bytes.len() as u64,
-            parts,
-        };
-        if parts == 1 {
-            done.push((chunk.name(), bytes));
-        } else {
-            let mut names = Vec::new();
-            chunk.names(&mut names);
-            for (name, piece) in names.into_iter().zip(bytes.chunks(self.limit)) {
-                done.push((name, piece.to_vec()));
-            }
-        }
-        let at = self.manifest.chunks.partition_point(|other| other.from < chunk.from);
-        self.manifest.chunks.insert(at, chunk);
-        self.from = self.at;
+    /// Adds the names of all objects that this snapshot has produced.
+    pub(super) fn names(&self, to: &mut Vec<String>) {
+        self.own().for_each(|chunk| chunk.names(to));
+        self.chunk.part_names(to);
     }
 
     /// The snapshot is given up: what it was to write counts as written to again.
@@ -228,7 +197,7 @@ impl Plan {
     }
 
     /// The chunks that this snapshot made itself.
-    pub(super) fn own(&self) -> impl Iterator<Item = &Chunk> {
+    fn own(&self) -> impl Iterator<Item = &Chunk> {
         let number = self.manifest.snapshot;
         self.manifest.chunks.iter().filter(move |chunk| chunk.id.0 == number)
     }

@@ -1,5 +1,6 @@
-//! What is to be written next, and what became of it. One write is under way at a time; the log goes before snapshots.
+//! What is to be written next, and what became of it. One write is under way at a time; the log goes first.
 
+mod pace;
 mod places;
 mod snapshots;
 mod writes;
@@ -9,6 +10,7 @@ use super::manifest::Manifest;
 use super::recovery::Recovered;
 use super::snapshot::Plan;
 use crate::keyspace::Keyspace;
+use crate::memory::Usage;
 
 /// What a store takes, and what it promises.
 #[derive(Clone, Copy, Debug)]
@@ -25,6 +27,8 @@ pub struct Store {
     pub logs: bool,
     /// Others may still see what the last manifest named: it stays one snapshot longer.
     pub eventual: bool,
+    /// Each write completes before the next command runs.
+    pub synchronous: bool,
 }
 
 /// `appendfsync`.
@@ -99,6 +103,8 @@ pub(crate) enum Reason {
 enum Step {
     Log {
         frame: Frame,
+        /// Bytes of the frame that have been handed to the store.
+        sent: usize,
         parts: u32,
         segment: u64,
         durable: bool,
@@ -147,7 +153,14 @@ const QUEUED: usize = 1 << 20;
 
 /// About how long a chunk is, and for stores that charge for every object.
 const CHUNK: usize = 256 << 10;
-const LARGE_CHUNK: usize = 4 << 20;
+const LARGE_CHUNK: usize = 2 << 20;
+
+/// The most bytes of one part of a chunk, in general and for stores that charge for every object.
+const PART: usize = 1 << 20;
+const LARGE_PART: usize = LARGE_CHUNK + LARGE_CHUNK / 4;
+
+/// The most bytes of a log object in a store that cannot append. Recovery prefetches several of them.
+pub(super) const LOG_PART: usize = 64 << 10;
 
 /// Most objects of a snapshot that the store may flush beside the thread while another is written.
 const FLUSHING: u32 = 3;
@@ -205,6 +218,8 @@ pub struct Persistence {
     segments: Vec<(u64, u32)>,
     log_bytes: u64,
     base_bytes: u64,
+    /// The memory that the keys of the last snapshot take.
+    base_memory: u64,
     sequence: u64,
     written: u64,
     durable: u64,
@@ -227,6 +242,9 @@ pub struct Persistence {
     /// Objects of the snapshot that are to be written, and those that are not needed any more.
     chunks: Vec<(String, Vec<u8>)>,
     allowance: usize,
+    pace: pace::Pace,
+    /// Reads the allocator's statistics.
+    pub(crate) usage: Option<fn() -> Usage>,
     /// When the last tick was, and how many commands had run by then.
     last_tick: (i64, u64),
     /// Ticks that were left to clients since the last slice.
@@ -234,6 +252,8 @@ pub struct Persistence {
     /// SAVE waits for it.
     is_waited_for: bool,
     deletes: Vec<String>,
+    /// The stored manifest still names objects in `deletes`, so they must stay until the next one is written.
+    defers_deletes: bool,
     /// How many of them may go before the next tick.
     deletions: usize,
     /// Changes since the last snapshot.
@@ -248,6 +268,8 @@ pub struct Persistence {
     /// The data's place in a stream of replication at this instant, for a snapshot that begins now.
     pub(crate) position: Option<Vec<u8>>,
     step: Option<Step>,
+    /// The previous write was for the log.
+    log_had_turn: bool,
     /// What is left of a write that is more than the store takes at once.
     rest: Option<Write>,
 }
@@ -273,6 +295,7 @@ impl Default for Persistence {
             segments: Vec::new(),
             log_bytes: 0,
             base_bytes: 0,
+            base_memory: 0,
             sequence: 0,
             written: 0,
             durable: 0,
@@ -290,10 +313,13 @@ impl Default for Persistence {
             again: None,
             chunks: Vec::new(),
             allowance: 0,
+            pace: pace::Pace::default(),
+            usage: None,
             last_tick: (0, 0),
             yielded: 0,
             is_waited_for: false,
             deletes: Vec::new(),
+            defers_deletes: false,
             deletions: 0,
             changes: 0,
             last_save: 0,
@@ -304,6 +330,7 @@ impl Default for Persistence {
             loaded: 0,
             position: None,
             step: None,
+            log_had_turn: false,
             rest: None,
         }
     }
@@ -340,10 +367,10 @@ impl Persistence {
         self.sequence = recovered.sequence;
         (self.written, self.durable, self.asked) = (self.sequence, self.sequence, 0);
         self.epoch = recovered.manifest.epoch;
-        self.base_bytes = recovered.manifest.bytes();
+        (self.base_bytes, self.base_memory) = (recovered.manifest.bytes(), recovered.manifest.data_memory());
         // A log that nobody wants now does not go on later: what happens meanwhile is not in it.
         self.established = recovered.manifest.log && !recovered.anew && self.log_wanted;
-        self.deletes = recovered.leftover;
+        (self.deletes, self.defers_deletes) = (recovered.leftover, recovered.anew);
         self.last_save = if recovered.manifest.at > 0 { recovered.manifest.at } else { space.now() };
         self.manifest = recovered.manifest;
         self.changes = recovered.changes;
@@ -462,7 +489,8 @@ impl Persistence {
         if self.store.is_none() {
             return Want { write: false, hold: false, tick: false, asked: false, begin: false, fails: false };
         }
-        let write = self.rest.is_some()
+        let write = self.has_rest()
+            || self.needs_driving()
             || self.step.is_none()
                 && (self.log_is_due(now) || self.snapshot_is_due(now) || self.deletions > 0 || self.looks().is_some());
         Want {
@@ -477,7 +505,7 @@ impl Persistence {
 
     /// Whether somebody waits for what is to be written.
     fn is_hurried(&self) -> bool {
-        self.is_waited_for || self.asked > self.durable
+        self.is_waited_for || self.asked > self.durable || self.is_driven()
     }
 
     /// Whether there is what must be durable before it is acknowledged.
@@ -511,18 +539,23 @@ impl Persistence {
 
     fn snapshot_is_due(&self, now: i64) -> bool {
         let settled = matches!(self.plan, Some((_, _, Phase::Settling | Phase::Naming)));
-        (!self.chunks.is_empty() && (self.allowance > 0 || self.is_waited_for) || settled && self.chunks.is_empty())
+        let may_write = self.allowance > 0 || self.is_waited_for || self.is_driven();
+        (!self.chunks.is_empty() && may_write || settled && self.chunks.is_empty())
             && now >= self.retry_at
             && self.looks().is_none()
     }
 
+    fn memory_used(&self) -> Option<usize> {
+        self.usage.map(|usage| usage().used)
+    }
+
     /// Puts what waits into a frame of the log.
     fn push_frame(&mut self) {
-        let epoch = self.epoch;
+        let (epoch, memory) = (self.epoch, self.memory_used().unwrap_or(0));
         if let Some(log) = self.log.as_mut() {
             self.sequence = log.last();
             if !log.is_empty() {
-                let bytes = log.frame(epoch);
+                let bytes = log.frame(epoch, memory);
                 self.frames.push(Frame { bytes, last: log.last(), epoch });
             }
         }
@@ -550,7 +583,14 @@ impl Persistence {
     /// Whether writes are refused.
     #[inline]
     pub(crate) fn refuses(&self) -> bool {
-        self.log_failure.is_some() || (self.saves.failed && self.stop_writes && !self.save_points.is_empty())
+        let stops = self.saves.failed && self.stop_writes && !self.save_points.is_empty();
+        // Deleting keys is the remedy for a lack of memory, so that failure must not block writes.
+        self.log_failure.is_some() || stops && !self.lacked_memory()
+    }
+
+    /// Whether the last snapshot failed for lack of memory.
+    fn lacked_memory(&self) -> bool {
+        self.snapshot_failure.as_deref() == Some(pace::NO_MEMORY)
     }
 
     /// Why writes are refused, in Redis' words.

@@ -81,6 +81,11 @@ pub enum Kind {
 }
 
 impl Kind {
+    /// Whether decoding can continue once there is more input or more memory.
+    pub fn is_resumable(&self) -> bool {
+        matches!(self, Kind::Truncated | Kind::NoMemory)
+    }
+
     /// Whether the bytes may well be sound, but hold what is not supported here.
     pub fn is_unsupported(&self) -> bool {
         matches!(self, Kind::Module(_) | Kind::Lacks(_))

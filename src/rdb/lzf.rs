@@ -9,7 +9,8 @@
 //! What is compressed makes the same choices as Redis' compressor with a clean table, so that a dump is the same
 //! bytes. (Redis' own table is not cleaned between calls; once in a great while it finds a match more.)
 
-use crate::memory::{is_room_for, room_for};
+use super::Kind;
+use crate::memory::room_for;
 
 const HASH_BITS: u32 = 16;
 /// Copies reach this far back.
@@ -23,7 +24,7 @@ const RUN: usize = 32;
 const WORD: usize = 8;
 
 /// Most bytes that compressed bytes can stand for, each: a copy of 264 takes three.
-const MOST_PER_BYTE: u64 = 88;
+pub(super) const MOST_PER_BYTE: u64 = 88;
 
 /// Compresses; keeps its table from call to call.
 #[derive(Default)]
@@ -75,10 +76,25 @@ impl Compressor {
         done
     }
 
+    /// Appends `block` in LZF form, as literals if it does not compress. Blocks written one after another form one
+    /// valid stream. Returns false, having appended nothing, if there is no memory for the table.
+    pub fn compress_block(&mut self, block: &[u8], out: &mut Vec<u8>) -> bool {
+        if self.begin(0).is_none() {
+            return false;
+        }
+        if !self.compress(block, out) {
+            put_literals(out, block);
+        }
+        true
+    }
+
     /// Readies the table for a call on `length` bytes and returns the call's base; nothing where memory has no room for it.
     fn begin(&mut self, length: usize) -> Option<usize> {
         if self.places.is_empty() || self.base.checked_add(length as u32).is_none() {
-            self.places = room_for(1 << HASH_BITS)?;
+            if self.places.is_empty() {
+                self.places = room_for(1 << HASH_BITS)?;
+            }
+            self.places.clear();
             self.places.resize(1 << HASH_BITS, 0);
             self.base = 0;
         }
@@ -168,18 +184,40 @@ fn matching(input: &[u8], seen: usize, at: usize) -> usize {
     length.max(3)
 }
 
-/// Decompresses `input`, which must stand for exactly `length` bytes. `None` for anything unsound. The control bytes
-/// are read through before anything is allocated. O(input + length).
-pub fn decompress(input: &[u8], length: u64) -> Option<Vec<u8>> {
-    if length > (input.len() as u64).saturating_mul(MOST_PER_BYTE) || measure(input)? != length {
-        return None;
+/// Decompresses `input`, which must stand for exactly `length` bytes. The control bytes are validated before anything is
+/// allocated. O(input + length).
+pub fn decompress(input: &[u8], length: u64) -> Result<Vec<u8>, Kind> {
+    if length > (input.len() as u64).saturating_mul(MOST_PER_BYTE) || measure(input) != Some(length) {
+        return Err(Kind::Compression);
     }
-    let whole = usize::try_from(length).ok()?;
-    // What it becomes is made beside it.
-    if !is_room_for(whole.checked_mul(4)?) {
-        return None;
+    let whole = usize::try_from(length).map_err(|_| Kind::TooLarge)?;
+    inflate(input, room_for(whole).ok_or(Kind::NoMemory)?, whole).ok_or(Kind::Compression)
+}
+
+/// Decompresses the complete runs at the start of `input` and appends them to `out`, which must not exceed `length`
+/// bytes. Returns the number of input bytes used, or `None` for invalid data.
+pub fn decompress_some(input: &[u8], out: &mut Vec<u8>, length: usize) -> Option<usize> {
+    let mut at = 0;
+    while let Some(step) = input.get(at).and_then(|_| Step::read(input, at)) {
+        if step.back > out.len() || step.length > length - out.len() {
+            return None;
+        }
+        if step.back == 0 {
+            out.extend_from_slice(&input[at + 1..at + step.size]);
+        } else {
+            // A copy may overlap its own output, which repeats a pattern.
+            let (from, end) = (out.len() - step.back, out.len() + step.length);
+            while out.len() < end {
+                out.extend_from_within(from..from + (out.len() - from).min(end - out.len()));
+            }
+        }
+        at += step.size;
     }
-    let mut out = room_for(whole)?;
+    Some(at)
+}
+
+/// Decompresses validated input into an empty buffer with a capacity of `whole` bytes.
+fn inflate(input: &[u8], mut out: Vec<u8>, whole: usize) -> Option<Vec<u8>> {
     out.resize(whole, 0);
     let (mut at, mut end) = (0, 0);
     while at < input.len() {
@@ -290,8 +328,8 @@ mod tests {
             let mut out = b"kept".to_vec();
             if compressor.compress(&input, &mut out) {
                 assert!(out.len() <= 4 + input.len() - 4);
-                assert_eq!(decompress(&out[4..], length as u64).as_deref(), Some(&input[..]));
-                assert_eq!(decompress(&out[4..], length as u64 + 1), None);
+                assert_eq!(decompress(&out[4..], length as u64).as_deref(), Ok(&input[..]));
+                assert_eq!(decompress(&out[4..], length as u64 + 1), Err(Kind::Compression));
                 shorter += 1;
             }
             assert_eq!(&out[..4], b"kept");
@@ -313,12 +351,12 @@ mod tests {
             out[at] ^= 1 << rng.below(8);
             out.truncate(1 + rng.below(out.len()));
             if let Some(length) = measure(&out) {
-                assert_eq!(decompress(&out, length).map(|out| out.len() as u64), Some(length));
+                assert_eq!(decompress(&out, length).map(|out| out.len() as u64), Ok(length));
             }
         }
-        assert_eq!(decompress(&[0, b'a', 0x20, 9], 4), None);
-        assert_eq!(decompress(&[0xE0, 0xFF], u64::MAX), None);
-        assert_eq!(decompress(&[], 0), Some(Vec::new()));
+        assert_eq!(decompress(&[0, b'a', 0x20, 9], 4), Err(Kind::Compression));
+        assert_eq!(decompress(&[0xE0, 0xFF], u64::MAX), Err(Kind::Compression));
+        assert_eq!(decompress(&[], 0), Ok(Vec::new()));
     }
 
     #[test]

@@ -9,16 +9,20 @@
 //! server that is not older; only a hash whose fields expire asks for version 12 (7.4). Both work on slices and know nothing of footers and files: those are made of their parts,
 //! files in [`mod@file`].
 //!
-//! What comes from outside is checked whole before it becomes a value. Nothing is allocated on the word of a length:
-//! either the bytes are there, or they are counted first.
+//! What comes from outside is checked whole before it becomes a value. A stated length is never allocated until the
+//! data, or for a large string a fixed fraction of it, has arrived.
 
 mod crc64;
 mod damage;
+mod decode;
+mod encode;
 pub mod file;
+mod input;
 mod libraries;
 mod lzf;
 mod old;
 mod read;
+mod segment;
 mod stream;
 mod text;
 mod write;
@@ -27,8 +31,12 @@ mod tests;
 
 pub use crc64::crc64;
 pub use damage::{Damage, Kind};
+pub use decode::Decoder;
+pub use encode::{Progress, UNIT};
+pub use input::Input;
 pub use libraries::{dump_libraries, read_libraries};
 pub use read::Reader;
+pub use segment::{Piece, SegmentCursor};
 pub use text::{Length, Text};
 pub use write::Writer;
 

@@ -12,133 +12,206 @@
 //! ```
 
 use super::damage::{Damage, Kind};
-use super::read::Reader;
+use super::encode::{Encoded, Encoder, Part};
+use super::read::{Read, Reader};
 use super::types;
-use super::write::Writer;
 use crate::bytes::number::I64_TEXT;
 use crate::keyspace::Value;
-use crate::structures::stream::{Group, Stream, StreamId};
-use std::collections::BTreeMap;
+use crate::structures::listpack::Item;
+use crate::structures::stream::{ConsumerId, Group, Stream, StreamId};
 
-impl Writer {
-    fn id(&mut self, id: StreamId) {
-        self.length(id.ms);
-        self.length(id.seq);
-    }
+/// The stages of encoding. Those from `GROUP` on repeat for each consumer group.
+const NODE_COUNT: u8 = 0;
+const NODES: u8 = 1;
+const GROUP: u8 = 2;
+const DELIVERIES: u8 = 3;
+const CONSUMER: u8 = 4;
+const CONSUMER_IDS: u8 = 5;
 
-    /// The second edition, which 7.0 reads: when consumers were active is lost in it.
-    pub(super) fn stream(&mut self, stream: &Stream) {
+impl Encoder<'_> {
+    /// Writes the second edition, which Redis 7.0 reads. It omits when consumers were last active.
+    pub(super) fn stream(&mut self, stream: &Stream) -> Encoded {
         let log = &stream.log;
-        self.length(log.node_count() as u64);
-        for (id, pack) in log.nodes() {
-            self.string(&id.to_key());
-            self.string(&pack.to_bytes());
+        self.stage(NODE_COUNT, &[Part::Length(log.node_count() as u64)])?;
+        if self.progress.stage == NODES {
+            for (id, pack) in log.nodes_from(self.progress.id) {
+                self.progress.id = id;
+                self.unit(&[Part::Text(Item::Bytes(&id.to_key())), Part::Pack(pack)])?;
+            }
+            let (last, first, deleted, groups) = (log.last, log.first(), log.max_deleted, stream.groups.len() as u64);
+            let counters =
+                [log.len(), last.ms, last.seq, first.ms, first.seq, deleted.ms, deleted.seq, log.added, groups];
+            self.end_stage(&counters.map(Part::Length), GROUP);
         }
-        self.length(log.len());
-        self.id(log.last);
-        self.id(log.first());
-        self.id(log.max_deleted);
-        self.length(log.added);
-        self.length(stream.groups.len() as u64);
-        stream.groups.iter().for_each(|group| self.group(group));
+        for group in stream.groups.iter().skip(self.progress.group) {
+            self.group(group)?;
+            (self.progress.stage, self.progress.index) = (GROUP, 0);
+            self.progress.group += 1;
+        }
+        Ok(())
     }
 
-    fn group(&mut self, group: &Group) {
-        self.string(group.name());
-        self.id(group.last);
-        self.length(group.entries_read.unwrap_or(-1) as u64);
-        self.length(group.pending() as u64);
-        for (id, delivery) in group.pending_from(StreamId::MIN) {
-            self.raw(&id.to_key());
-            self.raw(&delivery.time.to_le_bytes());
-            self.length(delivery.count as u64);
+    fn group(&mut self, group: &Group) -> Encoded {
+        let numbers = [group.last.ms, group.last.seq, group.entries_read.unwrap_or(-1) as u64, group.pending() as u64];
+        let [ms, seq, read, pending] = numbers.map(Part::Length);
+        self.stage(GROUP, &[Part::Text(Item::Bytes(group.name())), ms, seq, read, pending])?;
+        if self.progress.stage == DELIVERIES {
+            for (id, delivery) in group.pending_from(self.progress.id) {
+                self.progress.id = id;
+                let (time, count) = (delivery.time.to_le_bytes(), delivery.count as u64);
+                self.unit(&[Part::Raw(&id.to_key()), Part::Raw(&time), Part::Length(count)])?;
+            }
+            self.end_stage(&[Part::Length(group.consumers().len() as u64)], CONSUMER);
         }
-        self.length(group.consumers().len() as u64);
-        for consumer in group.consumers() {
-            self.string(consumer.name());
-            self.raw(&consumer.seen.to_le_bytes());
-            self.length(consumer.pending() as u64);
-            consumer.pending_from(StreamId::MIN).for_each(|id| self.raw(&id.to_key()));
+        for consumer in group.consumers().skip(self.progress.index) {
+            let (name, seen) = (Item::Bytes(consumer.name()), consumer.seen.to_le_bytes());
+            self.stage(CONSUMER, &[Part::Text(name), Part::Raw(&seen), Part::Length(consumer.pending() as u64)])?;
+            debug_assert_eq!(self.progress.stage, CONSUMER_IDS);
+            for id in consumer.pending_from(self.progress.id) {
+                self.progress.id = id;
+                self.unit(&[Part::Raw(&id.to_key())])?;
+            }
+            self.end_stage(&[], CONSUMER);
+            self.progress.index += 1;
         }
+        Ok(())
     }
 }
 
-impl Reader<'_> {
-    fn id(&mut self) -> Result<StreamId, Damage> {
-        Ok(StreamId::new(self.length()?, self.length()?))
+/// A stream that is being decoded. Each step reads one item of the innermost list that has items left.
+#[derive(Default)]
+pub(super) struct StreamDecoder {
+    kind: u8,
+    /// The offsets of the stream and of the current group, for errors.
+    start: u64,
+    group_start: u64,
+    stream: Stream,
+    /// Items left in each list, or `None` before its count has been read.
+    nodes: Option<u64>,
+    groups: Option<u64>,
+    consumers: Option<u64>,
+    deliveries: u64,
+    consumer_ids: u64,
+    /// The current group and consumer.
+    group: Option<Box<[u8]>>,
+    consumer: Option<ConsumerId>,
+    /// Deliveries of the current group that no consumer has claimed.
+    unassigned: u64,
+}
+
+fn read_id(reader: &mut Reader) -> Read<StreamId> {
+    Ok(StreamId::new(reader.length()?, reader.length()?))
+}
+
+fn read_time(reader: &mut Reader) -> Read<i64> {
+    Ok(i64::from_le_bytes(reader.fixed()?))
+}
+
+impl StreamDecoder {
+    pub(super) fn new(kind: u8, start: u64) -> Self {
+        StreamDecoder { kind, start, ..StreamDecoder::default() }
     }
 
-    fn key(&mut self) -> Result<StreamId, Damage> {
-        Ok(StreamId::from_key(self.fixed()?))
-    }
-
-    fn time(&mut self) -> Result<i64, Damage> {
-        Ok(i64::from_le_bytes(self.fixed()?))
-    }
-
-    pub(super) fn stream(&mut self, kind: u8) -> Result<Value, Damage> {
-        let at = self.position();
-        let unsound = |reader: &Self| reader.damage_at(at, Kind::Nested("stream"));
-        let mut stream = Stream::default();
-        for _ in 0..self.length()? {
-            let key = self.string()?;
-            let Ok(key) = <[u8; 16]>::try_from(key.bytes(&mut [0; I64_TEXT])) else { return unsound(self) };
-            let pack = self.listpack()?;
-            if !stream.log.push_node(StreamId::from_key(key), pack) {
-                return unsound(self);
+    /// Reads one item, and returns the stream after the last one.
+    pub(super) fn step(&mut self, reader: &mut Reader) -> Read<Option<Value>> {
+        let is_valid = match (self.nodes, self.groups) {
+            (None, _) => {
+                self.nodes = Some(reader.length()?);
+                true
             }
-        }
-        let (len, last) = (self.length()?, self.id()?);
-        let (mut max_deleted, mut added) = (StreamId::MIN, len);
-        if kind != types::STREAM_LISTPACKS {
-            // The first entry's id follows from the nodes.
-            self.id()?;
-            max_deleted = self.id()?;
-            added = self.length()?;
-        }
-        if len != stream.log.len() || !stream.log.restore_counters(last, max_deleted, added) {
-            return unsound(self);
-        }
-        for _ in 0..self.length()? {
-            self.group(kind, &mut stream)?;
-        }
-        Ok(Value::Stream(Box::new(stream)))
-    }
-
-    fn group(&mut self, kind: u8, stream: &mut Stream) -> Result<(), Damage> {
-        let at = self.position();
-        let unsound = |reader: &Self| reader.damage_at(at, Kind::Nested("consumer group"));
-        let Stream { log, groups } = stream;
-        let (name, last) = (self.string()?, self.id()?);
-        let entries_read = match kind {
-            types::STREAM_LISTPACKS => log.position(last),
-            _ => Some(self.length()? as i64).filter(|read| *read != -1),
+            (Some(left @ 1..), _) => {
+                let is_valid = self.node(reader)?;
+                self.nodes = Some(left - 1);
+                is_valid
+            }
+            (_, None) => self.counters(reader)?,
+            (_, Some(0)) if self.group.is_none() => {
+                return Ok(Some(Value::Stream(Box::new(std::mem::take(&mut self.stream)))));
+            }
+            (_, Some(left)) => {
+                let is_valid =
+                    if self.group.is_none() { self.begin_group(reader, left)? } else { self.in_group(reader)? };
+                return if is_valid {
+                    Ok(None)
+                } else {
+                    Err(Damage::new(self.group_start, Kind::Nested("consumer group")))
+                };
+            }
         };
-        let Some(group) = groups.add(name.bytes(&mut [0; I64_TEXT]), last, entries_read) else { return unsound(self) };
-        let mut pending = BTreeMap::new();
-        for _ in 0..self.length()? {
-            let (id, time, count) = (self.key()?, self.time()?, self.length()? as i64);
-            if pending.insert(id, (time, count)).is_some() {
-                return unsound(self);
-            }
-        }
-        for _ in 0..self.length()? {
-            let (name, seen) = (self.string()?, self.time()?);
-            // Older editions have nothing better than when it last asked.
-            let active = if kind == types::STREAM_LISTPACKS_3 { self.time()? } else { seen };
-            let Some(consumer) = group.add_consumer(name.bytes(&mut [0; I64_TEXT]), seen) else { return unsound(self) };
-            group.consumer_mut(consumer).active = active;
-            for _ in 0..self.length()? {
-                let Some((id, (time, count))) = pending.remove_entry(&self.key()?) else { return unsound(self) };
-                group.deliver(id, consumer, time, count);
-            }
-        }
-        // What is pending is pending at somebody.
-        if pending.is_empty() {
-            Ok(())
+        if is_valid {
+            Ok(None)
         } else {
-            unsound(self)
+            Err(Damage::new(self.start, Kind::Nested("stream")))
         }
+    }
+
+    fn node(&mut self, reader: &mut Reader) -> Read<bool> {
+        reader.index_bytes = self.stream.log.node_count();
+        let Ok(key) = <[u8; 16]>::try_from(reader.string()?.bytes(&mut [0; I64_TEXT])) else { return Ok(false) };
+        Ok(self.stream.log.push_node(StreamId::from_key(key), reader.listpack()?))
+    }
+
+    fn counters(&mut self, reader: &mut Reader) -> Read<bool> {
+        let (len, last) = (reader.length()?, read_id(reader)?);
+        let (mut max_deleted, mut added) = (StreamId::MIN, len);
+        if self.kind != types::STREAM_LISTPACKS {
+            // The first entry's ID follows from the nodes.
+            read_id(reader)?;
+            (max_deleted, added) = (read_id(reader)?, reader.length()?);
+        }
+        self.groups = Some(reader.length()?);
+        Ok(len == self.stream.log.len() && self.stream.log.restore_counters(last, max_deleted, added))
+    }
+
+    fn begin_group(&mut self, reader: &mut Reader, groups_left: u64) -> Read<bool> {
+        self.group_start = reader.offset();
+        reader.index_bytes = 2 * size_of::<Group>() * self.stream.groups.len();
+        let (name, last) = (reader.element()?.into_boxed(), read_id(reader)?);
+        let entries_read = match self.kind {
+            types::STREAM_LISTPACKS => self.stream.log.position(last),
+            _ => Some(reader.length()? as i64).filter(|read| *read != -1),
+        };
+        let deliveries = reader.length()?;
+        reader.reserve(name.len())?;
+        (self.deliveries, self.unassigned) = (deliveries, deliveries);
+        (self.groups, self.consumers) = (Some(groups_left - 1), None);
+        Ok(self.stream.groups.add(self.group.insert(name), last, entries_read).is_some())
+    }
+
+    fn in_group(&mut self, reader: &mut Reader) -> Read<bool> {
+        let Some(group) = self.group.as_ref().and_then(|name| self.stream.groups.get_mut(name)) else {
+            return Ok(false);
+        };
+        reader.index_bytes = group.pending() + 128 * group.consumers().len();
+        if self.deliveries > 0 {
+            let (id, time, count) = (StreamId::from_key(reader.fixed()?), read_time(reader)?, reader.length()?);
+            reader.reserve(0)?;
+            self.deliveries -= 1;
+            return Ok(group.add_unassigned(id, time, count as i64));
+        }
+        if let Some(consumer) = self.consumer.filter(|_| self.consumer_ids > 0) {
+            let id = StreamId::from_key(reader.fixed()?);
+            reader.reserve(0)?;
+            (self.consumer_ids, self.unassigned) = (self.consumer_ids - 1, self.unassigned.wrapping_sub(1));
+            return Ok(group.assign(id, consumer));
+        }
+        match self.consumers {
+            None => self.consumers = Some(reader.length()?),
+            Some(0) => {
+                self.group = None;
+                return Ok(self.unassigned == 0);
+            }
+            Some(left) => {
+                let (name, seen) = (reader.element()?, read_time(reader)?);
+                // Older editions record only when a consumer was last seen.
+                let active = if self.kind == types::STREAM_LISTPACKS_3 { read_time(reader)? } else { seen };
+                (self.consumer_ids, self.consumers) = (reader.length()?, Some(left - 1));
+                self.consumer = group.add_consumer(name.bytes(&mut [0; I64_TEXT]), seen);
+                let Some(consumer) = self.consumer else { return Ok(false) };
+                group.consumer_mut(consumer).active = active;
+            }
+        }
+        Ok(true)
     }
 }
 

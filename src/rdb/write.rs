@@ -1,4 +1,4 @@
-//! Writing lengths, strings and values.
+//! Writing lengths and strings. `encode.rs` builds values from them.
 //!
 //! ```text
 //! length:  00vvvvvv | 01vvvvvv v | 80 u32 BE | 81 u64 BE
@@ -10,12 +10,9 @@
 use super::lzf::Compressor;
 use super::types;
 use crate::bytes::number::{format_i64, parse_i64, I64_TEXT};
-use crate::keyspace::{StrRef, ValueRef};
-use crate::structures::hash::Hash;
-use crate::structures::list::{List, NodeRef};
+use crate::keyspace::ValueRef;
 use crate::structures::listpack::Item;
 use crate::structures::set::Set;
-use crate::structures::sorted_set::SortedSet;
 
 /// Strings longer than this are compressed, where that makes them shorter.
 const COMPRESSED: usize = 20;
@@ -30,8 +27,8 @@ pub(super) const PACKED: u64 = 2;
 /// Writes values one after the other.
 #[derive(Default)]
 pub struct Writer {
-    out: Vec<u8>,
-    compressor: Compressor,
+    pub(super) out: Vec<u8>,
+    pub(super) compressor: Compressor,
 }
 
 impl Writer {
@@ -144,7 +141,7 @@ impl Writer {
         true
     }
 
-    fn item(&mut self, item: Item<'_>) {
+    pub(super) fn item(&mut self, item: Item<'_>) {
         match item {
             Item::Bytes(bytes) => self.string(bytes),
             Item::Int(number) => self.number(number),
@@ -174,78 +171,5 @@ impl Writer {
             ValueRef::Hash(_) => types::HASH,
             ValueRef::Stream(_) => types::STREAM_LISTPACKS_2,
         });
-    }
-
-    /// A value, without its type. O(its bytes).
-    pub fn value(&mut self, value: ValueRef) {
-        match value {
-            ValueRef::Str(StrRef::Int(number)) => self.number(number),
-            ValueRef::Str(StrRef::Bytes(bytes)) => self.string(bytes),
-            ValueRef::List(list) => self.list(list),
-            ValueRef::Set(set) => self.set(set),
-            ValueRef::SortedSet(set) => self.sorted_set(set),
-            ValueRef::Hash(hash) => self.hash(hash),
-            ValueRef::Stream(stream) => self.stream(stream),
-        }
-    }
-
-    fn list(&mut self, list: &List) {
-        let nodes = list.nodes();
-        self.length(nodes.len() as u64);
-        for node in nodes {
-            match node {
-                NodeRef::Pack(pack) => {
-                    self.length(PACKED);
-                    self.string(&pack.to_bytes());
-                }
-                NodeRef::Plain(bytes) => {
-                    self.length(PLAIN);
-                    self.string(bytes);
-                }
-            }
-        }
-    }
-
-    fn set(&mut self, set: &Set) {
-        if let Set::Intset(set) = set {
-            return self.string(&set.to_bytes());
-        }
-        self.length(set.len() as u64);
-        set.iter().for_each(|member| self.item(member));
-    }
-
-    fn sorted_set(&mut self, set: &SortedSet) {
-        if let Some(pack) = set.listpack() {
-            return self.string(&pack.to_bytes());
-        }
-        self.length(set.len() as u64);
-        // From the top down: whoever loads it puts each member before all others.
-        for (member, score) in set.range(0, set.len(), true) {
-            self.item(member);
-            self.double(score);
-        }
-    }
-
-    fn hash(&mut self, hash: &Hash) {
-        if let Some(pack) = hash.listpack() {
-            return self.string(&pack.to_bytes());
-        }
-        let soonest = hash.soonest();
-        if let Some(pack) = hash.timed_listpack() {
-            self.raw(&soonest.unwrap_or(0).to_le_bytes());
-            return self.string(&pack.to_bytes());
-        }
-        if let Some(soonest) = soonest {
-            self.raw(&soonest.to_le_bytes());
-        }
-        self.length(hash.len() as u64);
-        for (field, value, expiry) in hash.all_entries() {
-            if let Some(soonest) = soonest {
-                // From the first to expire on, plus one: zero is for a field that does not.
-                self.length(expiry.map_or(0, |at| (at - soonest + 1) as u64));
-            }
-            self.item(field);
-            self.item(value);
-        }
     }
 }

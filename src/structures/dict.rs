@@ -552,6 +552,16 @@ impl<T: Keyed> Dict<T> {
         0
     }
 
+    /// The items of the table that contains a scan position, and the range of positions that this table covers. The
+    /// items are in no particular order. A clone has the same ranges.
+    pub fn table_at(&self, position: u64) -> (impl Iterator<Item = &T>, std::ops::Range<u64>) {
+        let (table, start, end) = match &self.form {
+            Form::One(table) => (table, 0, 1 << CURSOR_BITS),
+            Form::Many(directory) => directory.segment_at(position),
+        };
+        (table.iter(), start..end)
+    }
+
     /// Bytes of the tables and the directory, without what items point at. O(segments).
     pub fn table_bytes(&self) -> usize {
         match &self.form {

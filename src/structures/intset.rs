@@ -124,11 +124,21 @@ impl Intset {
 
     /// The whole set in Redis' form.
     pub fn to_bytes(&self) -> Vec<u8> {
-        let mut bytes = Vec::with_capacity(HEADER + self.values().len());
-        bytes.extend_from_slice(&(self.width() as u32).to_le_bytes());
-        bytes.extend_from_slice(&(self.len() as u32).to_le_bytes());
-        bytes.extend_from_slice(self.values());
+        let mut bytes = Vec::with_capacity(self.byte_len());
+        self.visit_bytes(&mut |slice| bytes.extend_from_slice(slice));
         bytes
+    }
+
+    /// The length of [`Intset::to_bytes`].
+    pub fn byte_len(&self) -> usize {
+        HEADER + self.values().len()
+    }
+
+    /// Visits [`Intset::to_bytes`] in slices, without copying the values.
+    pub fn visit_bytes(&self, visit: &mut dyn FnMut(&[u8])) {
+        visit(&(self.width() as u32).to_le_bytes());
+        visit(&(self.len() as u32).to_le_bytes());
+        visit(self.values());
     }
 
     fn of_values(values: &[u8], len: usize, width: usize) -> Self {

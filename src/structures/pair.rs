@@ -157,14 +157,14 @@ impl Pair {
     }
 
     #[inline]
-    pub(super) fn value(&self) -> &[u8] {
+    pub(crate) fn value(&self) -> &[u8] {
         let parts = self.parts();
         self.slice(parts.value, parts.end)
     }
 
     /// When it expires, in milliseconds since 1970.
     #[inline]
-    pub(super) fn expiry(&self) -> Option<i64> {
+    pub(crate) fn expiry(&self) -> Option<i64> {
         if !self.is_timed() {
             return None;
         }

@@ -4,6 +4,7 @@
 use super::{micros, Door};
 use crate::bytes::SlotSet;
 use crate::cluster::SlotMap;
+use crate::memory::room_for;
 use crate::resp::Fault;
 use js_sys::Uint8Array;
 use wasm_bindgen::prelude::*;
@@ -75,10 +76,16 @@ impl Door {
     }
 
     /// Applies a batch.
-    pub fn import_keys(&mut self, id: u32, batch: &[u8], now: f64) -> Result<(), JsError> {
+    pub fn import_keys(&mut self, id: u32, batch: &Uint8Array, now: f64) -> Result<(), JsError> {
         let engine = &mut self.inner.engine;
         engine.set_clock(micros(now));
-        engine.import_keys(id, batch).map_err(thrown)
+        // wasm-bindgen's own copy would abort if memory is full.
+        let length = batch.length() as usize;
+        let buffer = room_for(length).or_else(|| engine.make_piece(length).then(|| room_for(length)).flatten());
+        let mut bytes = buffer.ok_or_else(|| thrown(Fault::NO_MEMORY))?;
+        bytes.resize(length, 0);
+        batch.copy_to(&mut bytes);
+        engine.import_keys(id, &bytes).map_err(thrown)
     }
 
     /// Ends an import.

@@ -4,7 +4,7 @@ use super::shapes::{shown, Recovered};
 use super::{at, micros, Door};
 use crate::catalog::numbers::{operation, store as flag, want as bit};
 use crate::engine::SessionId;
-use crate::persist::{Goal, Operation, Store};
+use crate::persist::{Cause, Goal, Mode, Operation, Recovery, Store};
 use js_sys::{Array, Function, Uint8Array};
 use std::cell::RefCell;
 use wasm_bindgen::prelude::*;
@@ -33,8 +33,8 @@ fn log(level: u8, text: &[u8]) {
     }
 }
 
-/// Chunks that are fetched ahead.
-const AHEAD: usize = 16;
+/// About how many bytes are fetched ahead from an asynchronous store.
+const PREFETCH: u64 = 2 << 20;
 
 #[wasm_bindgen]
 impl Door {
@@ -58,7 +58,8 @@ impl Door {
 
     /// Begins to read back a keyspace from a store that takes objects of so many bytes, and so many operations and bytes in
     /// one write; `flags` are those of [`flag`]. `listed` are
-    /// the names of all its objects, sorted, a line each. With `salvage` what is whole of a damaged store is kept.
+    /// the names of all its objects, sorted, a line each. `salvage` and `evict` are values of the `recover` option.
+    #[allow(clippy::too_many_arguments)]
     pub fn begin_recovery(
         &mut self,
         object: f64,
@@ -67,6 +68,7 @@ impl Door {
         flags: u32,
         listed: &str,
         salvage: bool,
+        evict: bool,
     ) {
         // Beyond what a frame's length can say nothing is written in one piece.
         let size = |number: f64| (number as usize).min(1 << 30);
@@ -77,24 +79,45 @@ impl Door {
             appends: flags & flag::APPENDS != 0,
             logs: flags & flag::LOGS != 0,
             eventual: flags & flag::EVENTUAL != 0,
+            synchronous: flags & flag::SYNCHRONOUS != 0,
+        };
+        let mode = match (salvage, evict) {
+            (true, _) => Mode::Salvage,
+            (_, true) => Mode::Evict,
+            _ => Mode::Refuse,
         };
         let listed = listed.lines().map(str::to_owned).collect();
-        self.inner.recovery = Some(self.inner.engine.begin_recovery(store, listed, salvage));
+        self.inner.recovery = Some(self.inner.engine.begin_recovery(store, listed, mode));
     }
 
-    /// The next objects that the recovery wants, a line each; none when it has all.
-    pub fn wanted(&self) -> String {
-        self.inner.recovery.as_ref().map_or(String::new(), |recovery| recovery.wanted(AHEAD).join("\n"))
+    /// The object that the recovery wants next, and with `prefetch` those that follow, a line each.
+    pub fn wanted(&self, prefetch: bool) -> String {
+        let Some(recovery) = &self.inner.recovery else { return String::new() };
+        let Some((name, _)) = recovery.wanted() else { return String::new() };
+        let mut names = if prefetch { recovery.upcoming(PREFETCH) } else { Vec::new() };
+        names.insert(0, name.into());
+        names.join("\n")
     }
 
-    /// Takes the object wanted first, `undefined` where there is none. Throws what is damaged, and where.
-    pub fn recover(&mut self, bytes: Option<Vec<u8>>) -> Result<(), JsError> {
+    /// The offset to read from in the wanted object.
+    pub fn wanted_offset(&self) -> f64 {
+        self.inner.recovery.as_ref().and_then(Recovery::wanted).map_or(0, |(_, offset)| offset) as f64
+    }
+
+    /// Takes the wanted object's bytes from `start` on, or `undefined` if it does not exist. `is_end` says that the
+    /// object ends with them. Throws if the store cannot be loaded.
+    pub fn recover(&mut self, bytes: Option<Uint8Array>, start: f64, is_end: bool) -> Result<(), JsError> {
         let inner = &mut *self.inner;
         let Some(recovery) = &mut inner.recovery else { return Ok(()) };
-        inner.engine.recover(recovery, bytes.as_deref()).map_err(|damaged| {
-            let advice = match damaged.is_sound {
-                true => "",
-                false => ". To load the intact data and discard the rest, open with recover: \"salvage\"",
+        let range = bytes.as_ref().map(|bytes| start as u64..start as u64 + u64::from(bytes.length()));
+        let mut copy = |from: usize, window: &mut [u8]| {
+            bytes.iter().for_each(|bytes| bytes.subarray(from as u32, (from + window.len()) as u32).copy_to(window));
+        };
+        recovery.feed(range, is_end, &mut copy, &mut inner.engine).map_err(|damaged| {
+            let advice = match damaged.cause {
+                Cause::Corrupt => ". To load the intact data and discard the rest, open with recover: \"salvage\"",
+                Cause::Memory => ". To evict keys until the rest fits, open with recover: \"evict\"",
+                Cause::Unsupported => "",
             };
             JsError::new(&format!("{damaged}. Nothing was changed{advice}"))
         })

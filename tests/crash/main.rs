@@ -8,15 +8,31 @@ mod histories;
 
 use cachelet::bytes::Rng;
 use cachelet::engine::{Engine, Setup};
-use cachelet::persist::{Report, Store};
+use cachelet::persist::{Mode, Report, Store};
 use disk::{Crash, Disk};
 use histories::{digest, History, State};
 
 /// A store that appends, as files do; one that takes small objects in whole writes; one whose readers lag.
 const STORES: [Store; 3] = [
-    Store { object: 1 << 20, operations: 1000, bytes: 1 << 20, appends: true, logs: true, eventual: false },
-    Store { object: 700, operations: 4, bytes: 2000, appends: false, logs: true, eventual: false },
-    Store { object: 1 << 20, operations: 8, bytes: 1 << 20, appends: false, logs: false, eventual: true },
+    Store {
+        object: 1 << 20,
+        operations: 1000,
+        bytes: 1 << 20,
+        appends: true,
+        logs: true,
+        eventual: false,
+        synchronous: true,
+    },
+    Store { object: 700, operations: 4, bytes: 2000, appends: false, logs: true, eventual: false, synchronous: false },
+    Store {
+        object: 1 << 20,
+        operations: 8,
+        bytes: 1 << 20,
+        appends: false,
+        logs: false,
+        eventual: true,
+        synchronous: false,
+    },
 ];
 
 /// An engine with its disk: a program that runs until it crashes.
@@ -43,18 +59,9 @@ impl Life {
             engine.configure(name, &[value.as_bytes()]).unwrap();
         }
         let listed = if disk.store.eventual { Vec::new() } else { disk.names() };
-        let mut recovery = engine.begin_recovery(disk.store, listed, salvage);
-        loop {
-            // As a host does that fetches several at once.
-            let names = recovery.wanted(1);
-            if names.is_empty() {
-                break;
-            }
-            for name in names {
-                let bytes = disk.get(&name);
-                engine.recover(&mut recovery, bytes.as_deref()).map_err(|damaged| damaged.to_string())?;
-            }
-        }
+        let mut recovery =
+            engine.begin_recovery(disk.store, listed, if salvage { Mode::Salvage } else { Mode::Refuse });
+        engine.recover_from(&mut recovery, &mut |_, name| disk.get(name)).map_err(|damaged| damaged.to_string())?;
         let report = engine.end_recovery(recovery, now * 1000);
         let session = engine.open(true);
         let states = vec![histories::state(&engine)];

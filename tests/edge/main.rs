@@ -12,7 +12,7 @@ mod walk;
 use cachelet::bytes::Rng;
 use cachelet::engine::{Engine, SessionId, Setup};
 use cachelet::memory::leaving;
-use cachelet::persist::Store;
+use cachelet::persist::{Mode, Store};
 use cachelet::rdb::file::FileWriter;
 use cachelet::resp::{Args, Span};
 use std::collections::HashMap;
@@ -20,8 +20,15 @@ use std::collections::HashMap;
 /// Bytes of a request that the door always has room for.
 const REQUEST: usize = 64 << 10;
 const NOW: i64 = 1_700_000_000_000_000;
-const STORE: Store =
-    Store { object: 1 << 20, operations: 100, bytes: 1 << 20, appends: true, logs: true, eventual: false };
+const STORE: Store = Store {
+    object: 1 << 20,
+    operations: 100,
+    bytes: 1 << 20,
+    appends: true,
+    logs: true,
+    eventual: false,
+    synchronous: true,
+};
 
 /// What a run came to.
 #[derive(Debug, Default)]
@@ -59,8 +66,8 @@ impl Host {
             engine.configure(name, &[value.as_bytes()]).unwrap();
         }
         if keeps {
-            let mut recovery = engine.begin_recovery(STORE, Vec::new(), false);
-            engine.recover(&mut recovery, None).unwrap();
+            let mut recovery = engine.begin_recovery(STORE, Vec::new(), Mode::Refuse);
+            engine.recover_from(&mut recovery, &mut |_, _| None).unwrap();
             engine.end_recovery(recovery, NOW);
         }
         // A client in the program, three over sockets, and one that nothing but the test speaks through.

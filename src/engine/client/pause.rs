@@ -1,9 +1,9 @@
-//! Write pauses, as started by CLIENT PAUSE, by a coordinated failover and by a shutdown.
+//! Write pauses, as started by CLIENT PAUSE, by a coordinated failover, by a shutdown and by an exclusive snapshot.
 //!
 //! A pause lets replicas catch up, so the data must not change: requests that may write wait, blocked writers are not
 //! served, nothing is evicted, and expired keys and hash fields are hidden instead of deleted.
 //!
-//! | Session | CLIENT PAUSE | Failover or shutdown |
+//! | Session | CLIENT PAUSE | Failover, shutdown or snapshot |
 //! | --- | --- | --- |
 //! | Network client | Waits | Writes wait |
 //! | REST request | Writes fail with TRYAGAIN | Writes fail with TRYAGAIN |
@@ -13,7 +13,8 @@
 use crate::engine::{Command, Engine, SessionId};
 use crate::resp::{Args, Fault};
 
-const WRITES_PAUSED: Fault = Fault::Text("TRYAGAIN Writes are paused by CLIENT PAUSE, a failover or a shutdown");
+const WRITES_PAUSED: Fault =
+    Fault::Text("TRYAGAIN Writes are paused by CLIENT PAUSE, a failover, a shutdown or a snapshot");
 
 /// Why clients are paused. Each pause ends separately, so that CLIENT UNPAUSE cannot release writes into a failover.
 #[derive(Clone, Copy)]
@@ -21,13 +22,16 @@ pub(crate) enum PauseReason {
     Client,
     Failover,
     Shutdown,
+    Snapshot,
 }
 
 /// The pauses in effect.
 #[derive(Default)]
 pub(crate) struct Pauses {
     /// When the pause for each [`PauseReason`] ends, in milliseconds since 1970.
-    deadlines: [Option<i64>; 3],
+    deadlines: [Option<i64>; 4],
+    /// An exclusive snapshot is running, even if its pause has timed out.
+    pub(crate) for_snapshot: bool,
     /// CLIENT PAUSE ALL: reads wait too.
     includes_reads: bool,
     /// Whether any deadline is set. The fast path reads only this field.
@@ -88,7 +92,7 @@ impl Engine {
     /// Ends the pauses that have timed out.
     #[cold]
     pub(crate) fn expire_pauses(&mut self) {
-        for reason in [PauseReason::Client, PauseReason::Failover, PauseReason::Shutdown] {
+        for reason in [PauseReason::Client, PauseReason::Failover, PauseReason::Shutdown, PauseReason::Snapshot] {
             if self.pauses.deadlines[reason as usize].is_some_and(|deadline| deadline <= self.keyspace.now()) {
                 self.unpause(reason);
                 self.serve_waits();
@@ -120,7 +124,8 @@ impl Engine {
         }
         // These callers may be refused rather than delayed, and a transaction must be refused as a whole.
         let only_queues = session.transaction.is_some() && command.spec.name != "exec";
-        may_write && !only_queues && (session.is_request || self.pauses.is_stepping_down())
+        let applies_to_all = self.pauses.is_stepping_down() || self.pauses.has(PauseReason::Snapshot);
+        may_write && !only_queues && (session.is_request || applies_to_all)
     }
 
     /// Postpones a request if a pause applies to it, and returns whether it did.

@@ -13,10 +13,10 @@
 //! ```
 //!
 //! - **Batches.** RESP commands, to be applied in order: `FLUSHDB` for all keys of these slots, which begins every export and follows a
-//!   FLUSHALL; `RESTORE key ttl payload REPLACE ABSTTL` for a key that is here; `DEL key` for one that is gone. A batch ends behind the key with
-//!   which it has the bytes asked for, so it has one key at least, whatever its size.
+//!   FLUSHALL; `DEL key` for a key that is gone; the commands of `key_commands.rs` for one that is here. A large key spans
+//!   batches, and is sent again from its start if it is written meanwhile. Batches are not idempotent.
 //! - **Lost batches.** `export_keys` is told how many batches have arrived. Where that is one less than it made, it makes the last one again,
-//!   as the keys are now. Any other number is refused: begin anew.
+//!   as the keys are now, each from its start. Any other number is refused: begin anew. A call that fails makes no batch and skips no key.
 //! - **Memory.** The names of the keys written since they were sent, each once, and those of the last batch.
 //! - **Ends.** Without a flip: `end_export`, `hold_slots(slots, false)`, and there `end_import_of_slots`, `drop_slots`. An export does not outlive its
 //!   engine. What was held is held again only if the host says so: it asks who owns the slots before it opens its doors.
@@ -26,22 +26,25 @@
 //!
 //! No client reaches any of this by a command.
 
-use super::gate::CROSS_SLOT;
+use super::key_commands::{KeyCursor, Words};
 use crate::bytes::{key_slot, SlotSet};
 use crate::cluster::{flag, SlotMap, ME};
-use crate::engine::dispatch::OnWait;
 use crate::engine::{Command, Engine, SessionId};
 use crate::keyspace::{ExportId, Next, SEGMENTS};
-use crate::memory::is_room_for;
-use crate::resp::{Args, Fault, Parsed, Parser};
+use crate::memory::{is_room_for, leaving};
+use crate::resp::{Args, Fault};
 
 /// Keys that one batch looks at, at most, and that one slice deletes.
 const LOOKS: usize = 10_000;
 const DELETED: usize = 500;
 
+/// An upper bound on the memory for the arguments of one command, while it is being built.
+const WORDS: usize = 96 << 10;
+
+const NO_MEMORY: Fault = Fault::Text("OOM not enough memory to export a key");
 pub(in crate::engine) const HELD: Fault = Fault::Text("TRYAGAIN The slot is being migrated to another node");
-const GONE: Fault = Fault::Text("ERR This slot migration has ended or lost keys in transit. Restart it");
-const NO_CLUSTER: Fault = Fault::Text("ERR Cluster mode requires the full build of Cachelet");
+pub(super) const GONE: Fault = Fault::Text("ERR This slot migration has ended or lost keys in transit. Restart it");
+pub(super) const NO_CLUSTER: Fault = Fault::Text("ERR Cluster mode requires the full build of Cachelet");
 
 /// What is done about slots beside serving them.
 #[derive(Default)]
@@ -51,17 +54,39 @@ pub(in crate::engine) struct Handover {
     /// The keys of these are being deleted, and the segment that is next.
     dropped: Option<SlotSet>,
     next: usize,
-    /// How many batches each export made.
-    exports: Vec<(ExportId, u32)>,
+    exports: Vec<Export>,
     /// Of each import its slots, and how often databases had been emptied when it began.
-    imports: Vec<(u32, SlotSet, u32)>,
+    pub(super) imports: Vec<(u32, SlotSet, u32)>,
     /// See `moves.rs`.
     pub(super) moves: Vec<super::moves::Move>,
 }
 
+struct Export {
+    id: ExportId,
+    /// How many batches it has made.
+    batches: u32,
+    /// The position in the current key, if that is large and has been started.
+    cursor: Option<KeyCursor>,
+}
+
+/// Appends commands to a batch, or nothing if memory is short. Returns the number of bytes needed in that case.
+fn append(out: &mut Vec<u8>, commands: &[Words]) -> Result<(), usize> {
+    let size = commands.iter().map(|words| 16 + words.iter().map(|word| word.len() + 16).sum::<usize>()).sum();
+    if out.capacity() - out.len() < size {
+        let more = size.max(out.len() / 2);
+        // A connection copies the batch, and a target that ends up as full as this node must be able to hold it.
+        let has_room = out.is_empty() || is_room_for(3 * out.len() + size);
+        leaving(more, || has_room.then(|| out.try_reserve_exact(more).ok()).flatten()).ok_or(size)?;
+    }
+    for words in commands {
+        super::migrate::write_command(out, &words.iter().map(|word| &**word).collect::<Vec<_>>());
+    }
+    Ok(())
+}
+
 impl Handover {
     /// Has the keys of some slots deleted. `dropped` is never an empty set: the search for its next segment would not end.
-    fn begin_dropping(&mut self, slots: &SlotSet) {
+    pub(super) fn begin_dropping(&mut self, slots: &SlotSet) {
         if !slots.is_empty() {
             self.dropped.get_or_insert_default().set_all(slots, true);
         }
@@ -101,60 +126,80 @@ impl Engine {
             return Err(NO_CLUSTER);
         }
         let id = self.keyspace.begin_export(slots);
-        self.handover.exports.push((id, 0));
+        self.handover.exports.push(Export { id, batches: 0, cursor: None });
         Ok(id)
     }
 
     /// Appends about `most` bytes of commands to `out`, of which the other side has `arrived` batches; what is still to be sent then tells
     /// [`Engine::left_to_export`].
     pub fn export_keys(&mut self, id: ExportId, arrived: u32, most: usize, out: &mut Vec<u8>) -> Result<(), Fault> {
-        let mut exports = self.handover.exports.iter_mut();
-        let Some((_, made)) = exports.find(|export| super::IS_HERE && export.0 == id) else { return Err(GONE) };
-        if arrived != *made && arrived.wrapping_add(1) != *made || self.keyspace.exported_slots(id).is_none() {
+        let index = self.handover.exports.iter().position(|export| super::IS_HERE && export.id == id).ok_or(GONE)?;
+        let made = self.handover.exports[index].batches;
+        if arrived != made && arrived.wrapping_add(1) != made || self.keyspace.exported_slots(id).is_none() {
             return Err(GONE);
         }
-        self.keyspace.end_batch(id, arrived == *made);
-        *made = arrived + 1;
+        self.keyspace.end_batch(id, arrived == made);
+        self.handover.exports[index].batches = arrived;
+        let (start, mut budget, mut has_compacted) = (out.len(), LOOKS, false);
         // What a script writes is whole when it ends.
-        if self.is_running_script() {
-            return Ok(());
-        }
-        let (start, mut budget) = (out.len(), LOOKS);
-        while out.len() - start < most {
-            match self.keyspace.next_to_export(id, &mut budget) {
+        while out.len() - start < most && !self.is_running_script() {
+            let key = match self.keyspace.next_to_export(id, &mut budget) {
                 None => break,
-                Some(Next::Emptied) => super::migrate::write_command(out, &[b"FLUSHDB"]),
-                Some(Next::Key(key)) => self.write_key(&key, out)?,
+                Some(Next::Emptied) => {
+                    out.extend_from_slice(b"*1\r\n$7\r\nFLUSHDB\r\n");
+                    continue;
+                }
+                Some(Next::Key(key)) => {
+                    self.handover.exports[index].cursor = None;
+                    key
+                }
+                Some(Next::Rest(key)) => key,
+            };
+            match self.write_key(index, &key, out) {
+                Ok(true) => self.keyspace.exported_key(id),
+                Ok(false) => {}
+                Err(_) if out.len() > start => break,
+                Err(needed) if !std::mem::replace(&mut has_compacted, true) && self.make_piece(needed) => {}
+                Err(_) => return Err(NO_MEMORY),
             }
         }
+        self.handover.exports[index].batches = arrived + 1;
         Ok(())
     }
 
-    fn write_key(&mut self, key: &[u8], out: &mut Vec<u8>) -> Result<(), Fault> {
-        let now = self.keyspace.now();
+    /// Appends a key's next command, and returns whether the key is complete. If memory is short, nothing changes and
+    /// the error is the number of bytes needed.
+    fn write_key(&mut self, export: usize, key: &[u8], out: &mut Vec<u8>) -> Result<bool, usize> {
+        let (now, saved) = (self.keyspace.now(), &mut self.handover.exports[export].cursor);
+        let delete = || vec![b"DEL".into(), key.into()];
         let entry = self.keyspace.find(0, key).filter(|entry| entry.expire_at().is_none_or(|at| at > now));
-        let Some(entry) = entry else {
-            super::migrate::write_command(out, &[b"DEL", key]);
-            return Ok(());
+        let Some(entry) = entry else { return append(out, &[delete()]).map(|()| true) };
+        let Some(mut cursor) = saved.or_else(|| KeyCursor::begin(entry)) else {
+            // The payload's buffer doubles as it grows.
+            let needed = 3 * entry.footprint(0);
+            is_room_for(needed).then_some(()).ok_or(needed)?;
+            let (ttl, payload) = (entry.expire_at().unwrap_or(0).to_string(), crate::rdb::dump(entry.value()));
+            let words: [&[u8]; 6] = [b"RESTORE", key, ttl.as_bytes(), &payload, b"REPLACE", b"ABSTTL"];
+            return append(out, &[words.map(Into::into).into()]).map(|()| true);
         };
-        // Its form on the way, and that in the batch.
-        if !is_room_for(2 * entry.footprint(0) + out.len()) {
-            return Err(Fault::NO_MEMORY);
-        }
-        let payload = crate::rdb::dump(entry.value());
-        let ttl = entry.expire_at().unwrap_or(0).to_string();
-        super::migrate::write_command(out, &[b"RESTORE", key, ttl.as_bytes(), &payload, b"REPLACE", b"ABSTTL"]);
-        Ok(())
+        is_room_for(WORDS).then_some(()).ok_or(WORDS)?;
+        let Some(command) = cursor.next(entry) else { return Ok(true) };
+        append(out, &[delete(), command][saved.is_some() as usize..])?;
+        *saved = Some(cursor);
+        Ok(false)
     }
 
-    /// About how many keys are to be sent; 0 when the other side has all, once the last batch is there.
+    /// About how many keys are to be sent, with the rest of a large key counting as many. It is 0 when the other side
+    /// has all, once the last batch is there.
     pub fn left_to_export(&self, id: ExportId) -> usize {
-        self.keyspace.left_to_export(id).max(self.is_running_script() as usize)
+        let cursor = self.handover.exports.iter().find(|export| export.id == id).and_then(|export| export.cursor);
+        let rest = cursor.filter(|_| self.keyspace.is_inside_exported_key(id)).map_or(0, |cursor| cursor.weight());
+        (self.keyspace.left_to_export(id) + rest).max(self.is_running_script() as usize)
     }
 
     /// Ends an export.
     pub fn end_export(&mut self, id: ExportId) {
-        self.handover.exports.retain(|export| export.0 != id);
+        self.handover.exports.retain(|export| export.id != id);
         self.keyspace.end_export(id);
     }
 
@@ -315,71 +360,10 @@ impl Engine {
     }
 
     /// Sees to it that nothing old is left in a slot that gets keys again.
-    fn take_slot_back(&mut self, slot: u16) {
+    pub(super) fn take_slot_back(&mut self, slot: u16) {
         if self.drops_slot(slot) {
             self.drop_from(slot as usize % SEGMENTS, usize::MAX);
         }
-    }
-
-    /// Begins to take keys of slots that are still another's.
-    pub fn begin_import_of_slots(&mut self, slots: SlotSet) -> Result<u32, Fault> {
-        if !super::IS_HERE {
-            return Err(NO_CLUSTER);
-        }
-        let imports = &mut self.handover.imports;
-        let id = imports.last().map_or(1, |last| last.0 + 1);
-        imports.push((id, slots, self.keyspace.tracker.wholes));
-        Ok(id)
-    }
-
-    /// Applies a batch.
-    pub fn import_keys(&mut self, id: u32, batch: &[u8]) -> Result<(), Fault> {
-        let import = self.handover.imports.iter().find(|import| super::IS_HERE && import.0 == id);
-        // Who deleted all keys here deleted some that are not sent again.
-        let is_whole = |import: &&(u32, SlotSet, u32)| import.2 == self.keyspace.tracker.wholes;
-        let slots = import.filter(is_whole).ok_or(GONE)?.1.clone();
-        let session = self.open(true);
-        let heard = std::mem::take(&mut self.keyspace.changes.record_events);
-        let applied = self.apply_batch(session, &slots, batch);
-        self.keyspace.changes.record_events = heard;
-        self.close(session);
-        applied
-    }
-
-    fn apply_batch(&mut self, session: SessionId, slots: &SlotSet, batch: &[u8]) -> Result<(), Fault> {
-        const STRANGE: Fault = Fault::Text("ERR Invalid slot migration batch");
-        let (mut parser, mut at, mut out) = (Parser::default(), 0, Vec::new());
-        while at < batch.len() {
-            let rest = &batch[at..];
-            let Ok(Parsed::Request(taken)) = parser.next(rest, usize::MAX, true) else { return Err(STRANGE) };
-            at += taken;
-            let args = parser.args(rest);
-            if args.is(0, "flushdb") {
-                self.handover.begin_dropping(slots);
-                continue;
-            }
-            if !args.is(0, "restore") && !args.is(0, "del") {
-                return Err(STRANGE);
-            }
-            let command = self.find(args)?;
-            let slot = key_slot(args.at(1));
-            if !slots.has(slot) {
-                return Err(CROSS_SLOT);
-            }
-            self.take_slot_back(slot);
-            self.check_memory(session, command, args)?;
-            out.clear();
-            self.run_inside(session, command, args, &mut out, OnWait::Refuse);
-            if let Some(text) = out.strip_prefix(b"-") {
-                return Err(Fault::made(text.trim_ascii_end()));
-            }
-        }
-        Ok(())
-    }
-
-    /// Ends an import: its keys stay.
-    pub fn end_import_of_slots(&mut self, id: u32) {
-        self.handover.imports.retain(|import| import.0 != id);
     }
 }
 

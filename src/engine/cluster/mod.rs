@@ -6,6 +6,8 @@ mod bus;
 mod changes;
 mod export;
 mod gate;
+mod import;
+mod key_commands;
 mod migrate;
 mod moves;
 

@@ -26,7 +26,7 @@ use crate::cluster::{flag, NodeId, ME};
 use crate::commands::{Handled, Outcome};
 use crate::engine::links::Purpose;
 use crate::engine::{Call, Engine, SessionId};
-use crate::resp::{Ending, Fault};
+use crate::resp::{lost, Ending, Fault};
 
 /// Bytes of a batch.
 const BATCH: usize = 1 << 20;
@@ -37,7 +37,7 @@ const FEW: usize = 100;
 /// Batches after which clients wait all the same, where ever more is written.
 const PATIENCE: u32 = 50;
 
-/// Milliseconds for which clients wait before the move lets them go on, and tries again later.
+/// Milliseconds for which clients wait for a silent target before the move lets them go on, and tries again later.
 const HOLD: i64 = 5000;
 
 /// Milliseconds between two questions what became of a move.
@@ -201,6 +201,9 @@ impl Engine {
         if let Some(session) = self.session_mut(id) {
             tell(&mut session.out, &words);
         }
+        if lost() {
+            return self.end_move(at, Stage::Failed, "Not enough memory to send a batch of keys");
+        }
         self.list(id);
     }
 
@@ -293,7 +296,8 @@ impl Engine {
             let one = &mut self.handover.moves[at];
             one.stalled = if left < one.least { 0 } else { one.stalled + 1 };
             one.least = one.least.min(left);
-            if stage == Stage::Copying && (left <= FEW || one.stalled > PATIENCE) {
+            // Only the first batch shows whether the few keys are large.
+            if stage == Stage::Copying && (left <= FEW && arrived > 0 || one.stalled > PATIENCE) {
                 (one.stage, one.updated) = (Stage::Holding, self.keyspace.now());
                 let slots = one.slots.clone();
                 self.set_held(&slots, true);
@@ -310,7 +314,7 @@ impl Engine {
             if self.is_running_script() {
                 return;
             }
-            if self.left_to_export(transfer) == 0 {
+            if self.left_to_export(transfer) == 0 && self.handover.moves[at].stage == Stage::Holding {
                 break;
             }
         }
@@ -410,7 +414,7 @@ impl Engine {
                 Stage::Connecting | Stage::Copying | Stage::Receiving if is_silent => {
                     self.end_move(at, Stage::Failed, "The other node timed out");
                 }
-                Stage::Holding if now - one.updated > HOLD => {
+                Stage::Holding if now - one.updated.max(one.heard) > HOLD => {
                     let slots = one.slots.clone();
                     let one = &mut self.handover.moves[at];
                     (one.stage, one.updated, one.least, one.stalled) = (Stage::Copying, now, usize::MAX, 0);

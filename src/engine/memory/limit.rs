@@ -60,6 +60,8 @@ pub(crate) struct Memory {
     pub(super) moves: Moves,
     /// Bytes that were free, and wanted in one piece, when that was last not to be had.
     pub(super) in_vain: Option<(usize, usize)>,
+    /// The size that [`Engine::make_piece`] was last asked for.
+    pub(in crate::engine) last_missed: usize,
 }
 
 /// How it stands with memory.
@@ -88,6 +90,7 @@ impl Default for Memory {
             ground: None,
             moves: Moves::default(),
             in_vain: None,
+            last_missed: 0,
         }
     }
 }
@@ -141,6 +144,7 @@ impl Engine {
     pub fn set_memory_source(&mut self, source: Option<fn() -> Usage>) {
         self.memory.source = source;
         self.keyspace.garbage_limit.source = source;
+        self.persist.usage = source;
         self.memory.startup = self.memory_usage().map_or(0, |usage| usage.used);
     }
 

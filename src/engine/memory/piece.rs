@@ -52,6 +52,7 @@ impl Engine {
     /// Has `bytes` free in one piece, if that is possible; whether it is. For who would else refuse.
     #[cold]
     pub fn make_piece(&mut self, bytes: usize) -> bool {
+        self.memory.last_missed = bytes;
         let (Some(ground), Some(usage)) = (self.memory.ground, self.memory_usage()) else { return false };
         let evicts = self.evicts();
         // Some of it is left when it is taken, see `leaving`.
@@ -91,9 +92,9 @@ impl Engine {
         std::hint::black_box(held.collect::<Option<Vec<_>>>()).is_some()
     }
 
-    /// Whether keys may go now.
+    /// Whether keys may go now. Recovery has its own, optional eviction.
     fn evicts(&self) -> bool {
-        self.may_evict() && !self.is_paused()
+        self.may_evict() && !self.is_paused() && !self.is_recovering()
     }
 
     /// Whether beside `bytes` there is what writes leave to others; evicts for it.

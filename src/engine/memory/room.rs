@@ -12,7 +12,7 @@ use crate::commands::spec::{flags, marks, Spec};
 use crate::engine::table::Command;
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::{EncodingLimits, Entry, ValueRef};
-use crate::memory::{is_room_for, promise};
+use crate::memory::{is_room_for, promise, Usage, RESERVE};
 use crate::resp::{Args, Fault};
 use crate::structures::list::NodeRef;
 
@@ -111,14 +111,9 @@ impl Engine {
             return false;
         }
         let (size, tight) = (args.size() + queued.unwrap_or(0), usage.is_tight());
-        let (mut need, mut pieces) = (0, Vec::new());
-        if keeps || command.spec.flags & (flags::BLOCKING | flags::PUBSUB) != 0 {
-            if size > LARGE && queued.is_none() && !self.memory.has_long_forms && keeps_apart(command.spec) {
-                pieces.extend(args.iter_from(1).map(<[u8]>::len).filter(|&length| length > LARGE));
-            }
-            // A copy where it is kept, another while a value takes another form, and what grows doubles.
-            need += 4 * (size - pieces.iter().sum::<usize>()) + ELEMENT * args.len();
-        }
+        let stores_arguments = keeps || command.spec.flags & (flags::BLOCKING | flags::PUBSUB) != 0;
+        let (mut need, mut pieces) =
+            if stores_arguments { self.need_of_arguments(command, args, queued) } else { (0, Vec::new()) };
         if tight {
             need += self.need_of_keys(id, command, args);
         }
@@ -135,6 +130,41 @@ impl Engine {
         match pieces.is_empty() && !usage.exhausted && is_room_for(need) || need == 0 {
             true => true,
             false => self.has_pieces(&mut pieces, need),
+        }
+    }
+
+    /// The memory for storing a command's arguments: a total for the small ones, and the size of each large one.
+    #[inline]
+    fn need_of_arguments(&self, command: Command, args: Args, queued: Option<usize>) -> (usize, Vec<usize>) {
+        let (size, mut pieces) = (args.size() + queued.unwrap_or(0), Vec::new());
+        if size > LARGE && queued.is_none() && !self.memory.has_long_forms && keeps_apart(command.spec) {
+            pieces.extend(args.iter_from(1).map(<[u8]>::len).filter(|&length| length > LARGE));
+        }
+        // A copy where it is kept, another while a value takes another form, and what grows doubles.
+        (4 * (size - pieces.iter().sum::<usize>()) + ELEMENT * args.len(), pieces)
+    }
+
+    /// Checks that there is memory to replay a logged command. The error is the number of bytes needed.
+    ///
+    /// The command was accepted once, so this asks for less than [`Engine::is_room_for`]: it reserves nothing for
+    /// other clients, and drops the safety factor from the estimate for the command's keys.
+    pub(in crate::engine) fn check_replay_memory(
+        &mut self,
+        id: SessionId,
+        command: Command,
+        args: Args,
+    ) -> Result<(), usize> {
+        let may_end = |usage: Usage| usage.is_tight() || args.size() > LARGE;
+        if !command.needs.keeps && !command.needs.gathers || !self.memory_usage().is_some_and(may_end) {
+            return Ok(());
+        }
+        let (mut need, mut pieces) = self.need_of_arguments(command, args, None);
+        need += self.need_of_keys(id, command, args) / 3 + RESERVE / 2;
+        let all = need + pieces.iter().sum::<usize>();
+        if pieces.is_empty() && is_room_for(need) || self.has_pieces(&mut pieces, need) {
+            Ok(())
+        } else {
+            Err(all)
         }
     }
 

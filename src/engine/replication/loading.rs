@@ -6,11 +6,8 @@ use super::{Backlog, HistoryId};
 use crate::bytes::number::parse_i64;
 use crate::engine::Engine;
 use crate::keyspace::{Changes, Keyspace};
-use crate::memory::is_room_for;
 use crate::rdb::file::FileReader;
-
-/// Bytes that are left free while a snapshot is read.
-const ROOM: usize = 8 << 20;
+use crate::rdb::{Damage, Kind};
 
 /// Bytes of the mark behind a snapshot whose length was not known.
 const MARK: usize = 40;
@@ -49,37 +46,61 @@ impl Engine {
         true
     }
 
-    /// Reads on in the snapshot; what stands behind it, or `None` when it is damaged.
-    pub(super) fn load_snapshot(&mut self, input: &[u8]) -> Option<Vec<u8>> {
-        let held = match &self.replication.master.as_ref()?.stage {
-            Stage::Snapshot(loading) => loading.reader.unfinished(),
-            _ => return None,
-        };
-        // What came of a value is moved, and the value made beside it.
-        let needed = ROOM + 8 * input.len() + 3 * held;
-        // Where there is no room for both, the old data goes first.
-        if !is_room_for(needed) {
-            self.note("MASTER <-> REPLICA sync: Flushing old data to make room for the new data");
-            for db in 0..self.keyspace.databases() {
-                self.keyspace.flush(db, false);
-            }
-            self.settle_changes();
-            self.cut_followers();
-            // What is left is nobody's history.
-            (self.replication.backlog, self.replication.id) = (None, None);
-            if !is_room_for(needed) {
+    fn loading(&mut self) -> Option<&mut Loading> {
+        match &mut self.replication.master.as_mut()?.stage {
+            Stage::Snapshot(loading) => Some(loading),
+            _ => None,
+        }
+    }
+
+    /// Runs a step of loading. If memory runs out, the old data is dropped and the step is repeated.
+    fn load_step<T>(&mut self, step: impl Fn(&mut Loading) -> Result<T, Damage>) -> Option<T> {
+        let mut has_compacted = false;
+        loop {
+            let loading = self.loading()?;
+            let (damage, needed) = match step(loading) {
+                Ok(result) => return Some(result),
+                Err(damage) => (damage, loading.reader.needed()),
+            };
+            let can_retry = damage.kind == Kind::NoMemory
+                && (self.drop_old_data() || !std::mem::replace(&mut has_compacted, true) && self.make_piece(needed));
+            if !can_retry {
+                self.note(&format!("MASTER <-> REPLICA sync: Cannot load the snapshot: {damage}"));
                 return None;
             }
         }
-        let master = self.replication.master.as_mut()?;
-        let Stage::Snapshot(loading) = &mut master.stage else { return None };
+    }
+
+    /// Frees the data that the snapshot will replace. Returns false if there was none.
+    fn drop_old_data(&mut self) -> bool {
+        let had_garbage = self.keyspace.has_garbage();
+        while self.keyspace.free_some(100_000) {}
+        if had_garbage || (0..self.keyspace.databases()).all(|db| self.keyspace.database(db).is_empty()) {
+            return had_garbage;
+        }
+        self.note("MASTER <-> REPLICA sync: Flushing old data to make room for the new data");
+        for db in 0..self.keyspace.databases() {
+            self.keyspace.flush(db, false);
+        }
+        self.settle_changes();
+        self.cut_followers();
+        // The remaining state belongs to no replication history.
+        (self.replication.backlog, self.replication.id) = (None, None);
+        true
+    }
+
+    /// Continues to load the snapshot. Returns the input that follows it, or `None` if it cannot be loaded.
+    pub(super) fn load_snapshot(&mut self, input: &[u8]) -> Option<Vec<u8>> {
+        let loading = self.loading()?;
         let mut rest = Vec::new();
         if loading.mark.is_none() {
             let left = loading.length.map_or(u64::MAX, |length| length - loading.read);
             let own = input.len().min(usize::try_from(left).unwrap_or(usize::MAX));
             loading.read += own as u64;
             let is_last = loading.length == Some(loading.read);
-            let behind = loading.reader.feed(&input[..own], is_last, &mut loading.space).ok()?;
+            self.load_step(|loading| loading.reader.push(&input[..own]))?;
+            let behind = self.load_step(|loading| loading.reader.parse(is_last, &mut loading.space))?;
+            let loading = self.loading()?;
             loading.space.changes = Changes::default();
             let Some(behind) = behind else { return Some(rest) };
             rest = [&behind, &input[own..]].concat();
@@ -87,6 +108,7 @@ impl Engine {
         } else {
             rest.extend_from_slice(input);
         }
+        let loading = self.loading()?;
         let mark = loading.mark.as_mut()?;
         let skipped = (*mark).min(rest.len());
         *mark -= skipped;
@@ -103,6 +125,7 @@ impl Engine {
         let Stage::Snapshot(loading) = std::mem::replace(&mut master.stage, Stage::Sizing) else { return };
         self.note("MASTER <-> REPLICA sync: Loading DB in memory");
         self.keyspace.adopt(loading.space);
+        self.persist.changes += loading.reader.report.keys + loading.reader.report.functions;
         self.keyspace.libraries = loading.reader.libraries.iter().map(|code| code[..].into()).collect();
         self.scripts = None;
         self.ready_functions();

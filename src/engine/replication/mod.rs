@@ -167,6 +167,8 @@ pub(crate) struct Replication {
     noted: u64,
     /// Full synchronisations, partial ones, and those that were asked for in vain.
     syncs: [u64; 3],
+    /// Consecutive snapshots for replicas that were lost because copy-on-write ran out of memory.
+    lost_snapshots: u8,
     next_ping: i64,
     failover: Option<failover::Failover>,
     /// Until when the end waits for followers, which it does not before it is asked for.

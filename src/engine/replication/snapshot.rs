@@ -9,17 +9,22 @@
 use super::master::Stage;
 use super::{Follower, IS_HERE};
 use crate::engine::{Engine, SessionId};
-use crate::keyspace::Cut;
+use crate::keyspace::{Cut, Lost};
 use crate::rdb::file::FileWriter;
 
 /// Bytes of a snapshot that are read at once, and that a session is given at once.
 const PIECE: usize = 32 << 10;
+
+/// After this many snapshots in a row were lost for lack of memory, the next one pauses writes.
+const SHARED_ATTEMPTS: u8 = 2;
 
 /// A snapshot on its way.
 pub(super) struct Sending {
     cut: Cut,
     writer: Box<FileWriter>,
     end: End,
+    /// Writes are paused until it has been sent.
+    is_exclusive: bool,
 }
 
 /// How a follower knows where its snapshot ends.
@@ -77,6 +82,7 @@ impl Engine {
             }
         };
         self.replication.syncs[0] += 1;
+        let is_exclusive = self.replication.lost_snapshots >= SHARED_ATTEMPTS;
         self.note("Starting a snapshot for SYNC with a replica");
         let (history, offset) = (self.history(), self.replication.offset);
         let Some(session) = self.session_mut(id) else { return true };
@@ -86,12 +92,18 @@ impl Engine {
         }
         session.out.extend_from_slice(size.as_bytes());
         if let Some(follower) = &mut session.follower {
-            let sending = Sending { cut, writer: Box::new(writer), end };
+            let sending = Sending { cut, writer: Box::new(writer), end, is_exclusive };
             (follower.stage, follower.snapshot) = (Stage::Snapshot, Some(sending));
             follower.waiting.clear();
         }
         self.list(id);
+        self.update_snapshot_pause();
         true
+    }
+
+    /// Whether a replica is receiving a snapshot that needs writes to be paused.
+    pub(in crate::engine) fn sends_exclusive_snapshot(&self) -> bool {
+        IS_HERE && self.followers().any(|follower| follower.snapshot.as_ref().is_some_and(|one| one.is_exclusive))
     }
 
     /// The database that readers of the stream have selected at its end; -1 when the next command says.
@@ -104,16 +116,24 @@ impl Engine {
 
     /// Gives a follower the next piece of its snapshot when it has taken the last, and the stream behind it.
     pub(in crate::engine) fn feed_snapshot(&mut self, id: SessionId) {
+        let is_sending = |follower: &Follower| IS_HERE && follower.snapshot.is_some();
+        if self.session(id).and_then(|session| session.follower.as_deref()).is_some_and(is_sending) {
+            self.make_snapshot_room();
+        }
         let session = self.sessions.get_mut(id as usize).and_then(Option::as_deref_mut);
         let Some(session) = session.filter(|_| IS_HERE) else { return };
         let Some(Follower { snapshot, stage, waiting, .. }) = session.follower.as_deref_mut() else { return };
         if !session.out.is_empty() || session.killed {
             return;
         }
-        let Some(Sending { cut, writer, end }) = snapshot else { return };
+        let Some(Sending { cut, writer, end, .. }) = snapshot else { return };
         let cut = *cut;
         // It is not of one instant any more: the replica asks again.
-        if self.keyspace.tracker.lost(cut).is_some() {
+        if let Some(lost) = self.keyspace.tracker.lost(cut) {
+            if lost == Lost::Memory {
+                self.note("Disconnecting a replica: out of memory for the keys written during its snapshot");
+                self.replication.lost_snapshots = self.replication.lost_snapshots.saturating_add(1);
+            }
             return self.kill(id);
         }
         let piece = match end {
@@ -121,7 +141,7 @@ impl Engine {
             _ => writer.next_of_cut(&mut self.keyspace, PIECE),
         };
         let Some(piece) = piece else {
-            self.note("Disconnecting a replica: out of memory for its snapshot");
+            self.note("Disconnecting a replica: out of memory for its snapshot, or the data was flushed");
             return self.kill(id);
         };
         let is_read = piece.is_empty();
@@ -145,6 +165,8 @@ impl Engine {
         if is_read && *stage != Stage::Snapshot {
             *snapshot = None;
             self.keyspace.end_cut(cut);
+            self.replication.lost_snapshots = 0;
+            self.update_snapshot_pause();
             self.begin_snapshots();
         }
         self.list(id);
@@ -164,6 +186,7 @@ impl Engine {
         let follower = self.session_mut(id).and_then(|session| session.follower.as_mut());
         if let Some(sending) = follower.and_then(|follower| follower.snapshot.take()) {
             self.keyspace.end_cut(sending.cut);
+            self.update_snapshot_pause();
         }
     }
 }

@@ -534,11 +534,11 @@ fn a_replica_is_hung_up_on_while_there_is_no_memory_for_its_snapshot() {
     for number in 0..100 {
         net.ask(0, &format!("SET {{a}}{number} 1"));
     }
-    crate::memory::tests::MOST.set(10);
+    crate::memory::tests::LARGEST.set(64 << 10);
     net.ask(1, "REPLICAOF host 0");
     net.pass(1);
     assert!(net.ask(1, "INFO replication").contains("master_link_status:down"));
-    crate::memory::tests::MOST.set(usize::MAX);
+    crate::memory::tests::LARGEST.set(usize::MAX);
     net.pass(1100);
     net.pass(1100);
     assert!(net.ask(1, "INFO replication").contains("master_link_status:up"));

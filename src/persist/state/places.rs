@@ -41,6 +41,7 @@ impl Persistence {
         (self.rest, self.step, self.again) = (None, None, None);
         self.manifest = Manifest::default();
         (self.log_bytes, self.base_bytes, self.changes, self.loaded) = (0, 0, 0, 0);
+        self.pace = Default::default();
         self.segments.clear();
         self.deletes.clear();
         self.deletions = 0;
@@ -72,9 +73,9 @@ impl Persistence {
         self.rests && self.pending_log() > 0
     }
 
-    /// Why no snapshot is written, where that is for what the store did not show.
+    /// Why the last snapshot was not written, unless the store itself failed.
     pub(crate) fn why_unsaved(&self) -> Option<&'static str> {
-        self.shared.unread.is_some().then_some(UNREAD)
+        self.shared.unread.is_some().then_some(UNREAD).or(self.lacked_memory().then_some(super::pace::NO_MEMORY))
     }
 
     /// The objects to read before the snapshot that runs may be written, for [`Persistence::look`].
@@ -153,7 +154,7 @@ impl Persistence {
             match self.shared.stray.last_mut().filter(|last| last.id == id) {
                 Some(last) => last.parts = last.parts.max(parts),
                 // Some bytes: without any it would have no object.
-                None => self.shared.stray.push(Chunk { id, from: 0, to: 1, bytes: 1, parts }),
+                None => self.shared.stray.push(Chunk { id, from: 0, to: 1, bytes: 1, parts, summary: None }),
             }
         }
     }

@@ -1,12 +1,12 @@
 //! Snapshots as they run: begun by a command, a save point or a log that has grown; taken in slices; named by a manifest.
 
 use super::{
-    Fsync, Past, Persistence, Phase, Reason, Step, CHUNK, DELETIONS, FILE_DELETIONS, HURRIED, LARGE_CHUNK, PIECES,
-    QUEUED, RETRY, SAVE_RETRY, SHARED, SLICE, SOON,
+    Fsync, Past, Persistence, Phase, Reason, Step, CHUNK, DELETIONS, FILE_DELETIONS, HURRIED, LARGE_CHUNK, LARGE_PART,
+    PART, PIECES, RETRY, SAVE_RETRY, SHARED, SLICE, SOON,
 };
-use crate::keyspace::{Cut, Keyspace, Lost};
+use crate::keyspace::{Cut, Keyspace};
 use crate::persist::manifest::{names, Chunk, Manifest};
-use crate::persist::snapshot::Plan;
+use crate::persist::snapshot::{Layout, Plan};
 use crate::persist::LOGS;
 
 impl Persistence {
@@ -41,17 +41,21 @@ impl Persistence {
             log,
             epoch: self.epoch,
             log_from: self.segment,
+            memory: Some(self.memory_used().unwrap_or(0) as u64),
             libraries: space.libraries.clone(),
             position: self.position.take().filter(|_| !log),
             ..Manifest::default()
         };
-        let target = if store.eventual { LARGE_CHUNK } else { CHUNK };
+        let (target, part) = if store.eventual { (LARGE_CHUNK, LARGE_PART) } else { (CHUNK, PART) };
         // Where others write as well, nobody knows for how long what was written before stays: all is written anew.
         let nothing = Manifest::default();
         let last = if store.eventual { &nothing } else { &self.manifest };
-        let mut plan = Plan::new(space, last, next, target, store.object);
-        if store.eventual {
-            plan.first = space.rng.next_u64() as u32;
+        let first = if store.eventual { space.rng.next_u64() as u32 } else { 0 };
+        self.pace.review_urgent(space);
+        let layout = Layout { target, part: part.min(store.object), first, urgent: &self.pace.urgent };
+        let mut plan = Plan::new(space, last, next, layout);
+        if store.synchronous {
+            space.tracker.limit_copies(Cut::SNAPSHOT, self.pace.copy_limit());
         }
         self.shared.looked = false;
         self.rests = false;
@@ -88,7 +92,8 @@ impl Persistence {
 
     /// Whether the snapshot of that number is being written, or waits for its turn.
     pub(crate) fn is_writing(&self, number: u64) -> bool {
-        self.running_number().is_some_and(|running| running <= number) || (self.again.is_some() && self.number < number)
+        let is_running = self.plan.as_ref().is_some_and(|(plan, _, _)| plan.origin <= number);
+        is_running || (self.again.is_some() && self.number < number)
     }
 
     /// Whether the snapshot of that number, or a later one, is in the store.
@@ -98,42 +103,8 @@ impl Persistence {
 
     /// Somebody waits for the running snapshot: it is taken in longer slices, or all `at_once`.
     pub(crate) fn hurry(&mut self, space: &mut Keyspace, at_once: bool) {
-        self.take_some(space, if at_once { usize::MAX } else { HURRIED });
-        self.is_waited_for = true;
-    }
-
-    fn take_some(&mut self, space: &mut Keyspace, budget: usize) {
-        if let Some((_, reason, Phase::Taking)) = self.plan {
-            match space.tracker.lost(Cut::SNAPSHOT) {
-                Some(Lost::Memory) => return self.lacks_memory(space),
-                Some(Lost::Whole) => {
-                    self.give_up(space);
-                    self.begin(space, reason);
-                }
-                None => {}
-            }
-        }
-        if let Some((plan, _, phase @ Phase::Taking)) = &mut self.plan {
-            let mut done = Vec::new();
-            let Some(all) = plan.go_on(space, budget, &mut done) else { return self.lacks_memory(space) };
-            if all {
-                *phase = Phase::Settling;
-                // A manifest too long for one object stands in parts, which its own object names.
-                let mut parts = plan.manifest.write(self.store.map_or(usize::MAX, |store| store.object));
-                parts.pop();
-                done.extend(parts);
-            }
-            self.chunks.append(&mut done);
-        }
-    }
-
-    /// The running snapshot is left for want of memory, and tried again later: no failure of the store, after which writes, and so
-    /// deletions, would be refused.
-    fn lacks_memory(&mut self, space: &mut Keyspace) {
-        if matches!(self.plan, Some((_, _, Phase::Taking))) {
-            self.abandon(space, false);
-            self.forget_early_log();
-        }
+        (self.is_waited_for, self.pace.at_once) = (true, at_once);
+        self.take_some(space, HURRIED);
     }
 
     /// Makes room in the log for so many bytes of effects; false where memory has none.
@@ -166,9 +137,8 @@ impl Persistence {
         self.deletions = if self.deletes_alone() { self.deletes.len().min(most) } else { 0 };
         match self.plan {
             Some(_) => {
-                let queued: usize = self.chunks.iter().map(|chunk| chunk.1.len()).sum();
                 self.yielded = if is_shared { (self.yielded + 1) % SHARED } else { 0 };
-                if queued < QUEUED && self.yielded == 0 {
+                if self.yielded == 0 {
                     self.take_some(space, if self.is_waited_for { HURRIED } else { SLICE });
                 }
                 self.allowance = self.allowance.max(2 * SLICE);
@@ -209,10 +179,7 @@ impl Persistence {
 
     fn is_rewrite_due(&self) -> bool {
         let Some(store) = self.store.filter(|_| self.log.is_some()) else { return false };
-        let size = self.base_bytes + self.log_bytes;
-        let grown = self.log_bytes * 100 / self.base_bytes.max(1);
-        let large = self.rewrite_percentage > 0 && size > self.rewrite_min_size && grown >= self.rewrite_percentage;
-        large || (!store.appends && self.segments.len() >= PIECES)
+        self.log_exceeds(1) || (!store.appends && self.segments.len() >= PIECES)
     }
 
     /// When a save point is reached, if nothing more happens.
@@ -252,8 +219,8 @@ impl Persistence {
         }
         self.segments.retain(|held| held.0 >= from);
         self.log_bytes = self.log_bytes.saturating_sub(plan.log_bytes);
-        self.base_bytes = self.manifest.bytes();
-        self.snapshot_failure = None;
+        (self.base_bytes, self.base_memory) = (self.manifest.bytes(), self.manifest.data_memory());
+        (self.snapshot_failure, self.defers_deletes) = (None, false);
         if self.manifest.log && self.log.is_some() && self.manifest.epoch == self.epoch {
             self.established = true;
             self.log_failure = None;
@@ -267,6 +234,7 @@ impl Persistence {
         self.changes = self.changes.saturating_sub(plan.changes);
         self.last_save = now.div_euclid(1000);
         (self.allowance, self.is_waited_for) = (0, false);
+        self.pace.end_snapshot();
         self.note(reason, plan.copied, now - plan.begun_us, false);
     }
 
@@ -284,7 +252,8 @@ impl Persistence {
         plan.give_up(space);
         self.is_waited_for = false;
         self.chunks.clear();
-        plan.own().for_each(|chunk| chunk.names(&mut self.deletes));
+        self.pace.end_snapshot();
+        plan.names(&mut self.deletes);
         Some((plan, reason))
     }
 
@@ -294,7 +263,7 @@ impl Persistence {
 
     /// Whether there is something to delete that needs no snapshot to go with.
     pub(super) fn deletes_alone(&self) -> bool {
-        !self.deletes.is_empty() && !self.store.is_some_and(|store| store.eventual)
+        !self.deletes.is_empty() && !self.defers_deletes && !self.store.is_some_and(|store| store.eventual)
     }
 
     /// The running snapshot failed.

@@ -1,10 +1,10 @@
 //! The next write, and what became of the last: the log first, then the snapshot that runs, then what is not needed any
 //! more.
 
-use super::{Fsync, Operation, Persistence, Phase, Reason, Step, Store, Write, FLUSHING, QUEUED, RETRY};
+use super::{Fsync, Operation, Persistence, Phase, Reason, Step, Store, Write, FLUSHING, LOG_PART, QUEUED, RETRY};
 use crate::keyspace::Keyspace;
 use crate::memory::is_room_for;
-use crate::persist::manifest::names;
+use crate::persist::manifest::part_name;
 use crate::persist::LOGS;
 
 impl Persistence {
@@ -15,6 +15,7 @@ impl Persistence {
         let store = self.store?;
         let mut rest = match self.rest.take() {
             Some(rest) => rest,
+            None if self.has_rest() => self.next_of_frame(store),
             None if self.step.is_some() => return None,
             None => self.next_whole(store, now, flushing)?,
         };
@@ -32,6 +33,12 @@ impl Persistence {
         Some(Write { durable: false, ..rest })
     }
 
+    /// Whether the write under way has operations that were not handed to the store yet.
+    #[inline]
+    pub(super) fn has_rest(&self) -> bool {
+        self.rest.is_some() || matches!(&self.step, Some(Step::Log { frame, sent, .. }) if *sent < frame.bytes.len())
+    }
+
     fn next_whole(&mut self, store: Store, now: i64, flushing: u32) -> Option<Write> {
         let flushing = if self.is_hurried() { 0 } else { flushing };
         if self.bare && !store.eventual && self.snapshot_is_due(now) {
@@ -39,7 +46,12 @@ impl Persistence {
             let (name, bytes) = self.manifest.write(usize::MAX).remove(0);
             return Some(Write { operations: vec![(Operation::Put, name, bytes)], durable: true });
         }
-        if self.log_is_due(now) {
+        // On an asynchronous store, constant writes would always have log data waiting, so the log takes turns.
+        let others_wait =
+            || self.frames.is_empty() && flushing == 0 && (self.snapshot_is_due(now) || self.deletions > 0);
+        let yields = self.log_had_turn && !store.synchronous && others_wait();
+        self.log_had_turn = !yields && self.log_is_due(now);
+        if self.log_had_turn {
             let only_sync = self.frames.is_empty() && self.pending_log() == 0;
             return (!only_sync || flushing == 0).then(|| self.next_log(store, now));
         }
@@ -79,34 +91,35 @@ impl Persistence {
         if self.frames.is_empty() || self.is_behind(store) {
             return self.sync_log();
         }
-        let mut frame = self.frames.remove(0);
+        let frame = self.frames.remove(0);
         let gathers = !store.appends && self.fsync == Fsync::Everysec;
         let durable = self.fsync == Fsync::Always || self.asked > self.durable || gathers;
-        let name = format!("{LOGS}{:012}", self.segment);
-        let (parts, segment) = (frame.bytes.len().div_ceil(store.object) as u32, self.segment);
-        let (mut objects, operation) = (Vec::new(), if store.appends { Operation::Append } else { Operation::Put });
-        if !store.appends {
-            names(name.clone(), parts, &mut objects);
-        }
-        let mut operations = Vec::new();
-        if parts == 1 && !is_room_for(2 * frame.bytes.len()) {
-            // No copy is kept where there is no room for one.
-            self.log_bytes += frame.bytes.len() as u64;
-            let bytes = std::mem::take(&mut frame.bytes);
-            operations.push((operation, objects.pop().unwrap_or(name.clone()), bytes));
-        }
-        for (at, piece) in frame.bytes.chunks(store.object).enumerate() {
-            operations.push((operation, objects.get(at).unwrap_or(&name).clone(), piece.to_vec()));
-        }
-        let parts = if store.appends { 1 } else { parts };
+        let parts = if store.appends { 1 } else { frame.bytes.len().div_ceil(store.object.min(LOG_PART)) as u32 };
+        let segment = self.segment;
         if !store.appends {
             self.segment += 1;
         }
         if !durable && self.sync_at == i64::MAX {
             self.sync_at = now + 1000;
         }
-        self.step = Some(Step::Log { frame, parts, segment, durable });
-        Write { operations, durable }
+        self.step = Some(Step::Log { frame, sent: 0, parts, segment, durable });
+        self.next_of_frame(store)
+    }
+
+    /// Copies the next bytes of the frame that is being written. The frame itself stays, in case the write fails.
+    fn next_of_frame(&mut self, store: Store) -> Write {
+        let Some(Step::Log { frame, sent, parts, segment, durable }) = &mut self.step else { return Write::default() };
+        let rest = &frame.bytes[*sent..];
+        let most = if is_room_for(2 * rest.len().min(QUEUED)) { QUEUED } else { LOG_PART };
+        let size = store.object.min(if store.appends { most } else { LOG_PART });
+        let (name, mut operations) = (format!("{LOGS}{segment:012}"), Vec::new());
+        for piece in rest.chunks(size).take(most / size) {
+            let operation = if store.appends { Operation::Append } else { Operation::Put };
+            let name = if *parts == 1 { name.clone() } else { part_name(&name, (*sent / size) as u32) };
+            operations.push((operation, name, piece.to_vec()));
+            *sent += piece.len();
+        }
+        Write { operations, durable: *durable && *sent == frame.bytes.len() }
     }
 
     fn next_of_snapshot(&mut self, store: Store) -> Write {
@@ -144,8 +157,10 @@ impl Persistence {
     pub fn wrote(&mut self, space: &mut Keyspace, result: Result<(), String>) -> bool {
         if result.is_err() {
             self.rest = None;
+        } else if self.has_rest() {
+            return false;
         }
-        let Some(step) = self.step.take_if(|_| self.rest.is_none()) else { return false };
+        let Some(step) = self.step.take() else { return false };
         match result {
             Ok(()) => self.succeeded(space, step),
             Err(text) => self.failed(space, step, text),
@@ -154,9 +169,10 @@ impl Persistence {
 
     fn succeeded(&mut self, space: &mut Keyspace, step: Step) -> bool {
         match step {
-            Step::Log { frame, parts, segment, durable } => {
+            Step::Log { frame, parts, segment, durable, .. } => {
                 self.fresh = self.segment != segment;
                 self.log_bytes += frame.bytes.len() as u64;
+                self.keep_up_with(frame.bytes.len());
                 self.written = frame.last;
                 self.log_failure = None;
                 if self.segments.last().map(|held| held.0) != Some(segment) {
@@ -198,7 +214,7 @@ impl Persistence {
     fn failed(&mut self, space: &mut Keyspace, step: Step, text: String) -> bool {
         let now = space.now();
         match step {
-            Step::Log { frame, segment, parts, durable } => {
+            Step::Log { frame, segment, parts, durable, .. } => {
                 if durable && self.written > self.durable {
                     self.established = false;
                     self.again = Some(Reason::Rewrite);
@@ -211,11 +227,7 @@ impl Persistence {
                     return self.leave_log();
                 }
                 // A log that has begun anew since has a snapshot with what is in it.
-                if frame.epoch >= self.epoch && frame.bytes.is_empty() {
-                    // It was not kept here: another log takes its place, which begins with a snapshot.
-                    self.established = false;
-                    self.again = Some(Reason::Rewrite);
-                } else if frame.epoch >= self.epoch {
+                if frame.epoch >= self.epoch {
                     self.frames.insert(0, frame);
                 }
                 self.log_fails(now, text)

@@ -13,8 +13,8 @@
 //!        F7 module data                   data of a module that is no key's
 //! ```
 //!
-//! [`FileReader`] takes a file in pieces of any size, [`FileWriter`] gives one out in pieces: neither holds more of it than
-//! the value that is being read or written.
+//! [`FileReader`] takes a file in pieces of any size, [`FileWriter`] gives one out in pieces: the reader holds at most one
+//! element, and the writer one piece of a cut or one segment of the live keyspace.
 
 mod read;
 #[cfg(test)]

@@ -1,10 +1,10 @@
 //! Reading files into a keyspace.
 
-use super::super::{crc64, read::module_name, seal, types, Damage, Kind, Reader, NEWEST};
+use super::super::{crc64, read::module_name, seal, Damage, Decoder, Input, Kind, Reader, FOOTER, NEWEST, UNIT};
 use super::{ops, MAGIC};
 use crate::bytes::number::I64_TEXT;
-use crate::keyspace::{Expiry, Keyspace};
-use crate::memory::is_room_for;
+use crate::keyspace::{Expiry, Keyspace, Value};
+use crate::memory::{has_piece, sparing};
 
 /// Bytes of the header.
 const HEADER: u64 = 9;
@@ -42,11 +42,15 @@ pub struct FileReader {
     /// The texts of libraries that nobody has loaded yet.
     pub libraries: Vec<Box<[u8]>>,
     replaces: bool,
-    /// What was handed in and is not whole yet. It stands at `offset` of the file, and is looked at again once it is `wanted`
-    /// bytes.
-    pending: Vec<u8>,
-    wanted: usize,
+    /// Unparsed input, and its offset in the file.
+    input: Input,
     offset: u64,
+    /// The size of the allocation behind [`Kind::NoMemory`].
+    needed: usize,
+    /// The value that is being read.
+    decoder: Option<Decoder>,
+    /// Its type and its bytes so far, if effects are recorded.
+    payload: Vec<u8>,
     /// The file is the first part of an append log, or of a master's stream.
     preamble: bool,
     /// Checksum of what was read.
@@ -59,6 +63,7 @@ pub struct FileReader {
     /// The string that was read last, and whether it is the key of the value that is being read.
     word: Vec<u8>,
     in_value: bool,
+    key_offset: u64,
     /// Bytes passed to the parser, counting each retry of an incomplete value.
     #[cfg(test)]
     pub(super) parsed: usize,
@@ -76,64 +81,67 @@ impl FileReader {
         FileReader { preamble: true, ..FileReader::default() }
     }
 
-    /// Bytes of a value that has not come whole.
-    pub fn unfinished(&self) -> usize {
-        self.pending.len()
+    /// The size of the allocation that failed with [`Kind::NoMemory`].
+    pub fn needed(&self) -> usize {
+        self.needed
     }
 
-    /// Reads on: `bytes` follow those of the last call. What is whole goes into `space`. Once the file has ended, the bytes that
-    /// stand behind it. With the `last` bytes a file that has not ended is an error. After an error the reader is of no more use.
-    ///
-    /// # Cost
-    /// O(bytes), about three times as much for values that come in many pieces: those are begun anew.
+    /// Appends input and parses it: see [`FileReader::push`] and [`FileReader::parse`].
     pub fn feed(&mut self, bytes: &[u8], last: bool, space: &mut Keyspace) -> Result<Option<Vec<u8>>, Damage> {
-        let mut pending = std::mem::take(&mut self.pending);
-        if pending.try_reserve(bytes.len()).is_err() {
-            return Err(Damage::new(self.offset, Kind::TooLarge));
-        }
-        pending.extend_from_slice(bytes);
-        if pending.len() >= self.wanted || last {
-            // A value is made beside its bytes, and may take another form.
-            if !is_room_for(2 * pending.len()) {
-                return Err(Damage::new(self.offset, Kind::NoMemory));
-            }
-            #[cfg(test)]
-            {
-                self.parsed += pending.len();
-            }
-            let (done, ended) = self.items(&pending, last, space)?;
-            pending.drain(..done);
-            if ended {
-                return Ok(Some(pending));
-            }
-        }
-        self.pending = pending;
-        Ok(None)
+        self.push(bytes)?;
+        self.parse(last, space)
     }
 
-    /// Reads what is whole at the start of `bytes`; how many bytes that is, and whether the end was among them.
-    fn items(&mut self, bytes: &[u8], last: bool, space: &mut Keyspace) -> Result<(usize, bool), Damage> {
+    /// Appends the next bytes of the file. After [`Kind::NoMemory`], the call can be repeated.
+    pub fn push(&mut self, bytes: &[u8]) -> Result<(), Damage> {
+        self.input.push(bytes).map_err(|needed| {
+            self.needed = needed;
+            Damage::new(self.offset, Kind::NoMemory)
+        })
+    }
+
+    /// Adds the keys that have arrived to `space`. At the end of the file, returns the bytes that follow it. If `last`
+    /// is set, an incomplete file is an error. After [`Kind::NoMemory`], the call can be repeated, unless effects are
+    /// recorded. Other errors are final. O(bytes).
+    pub fn parse(&mut self, last: bool, space: &mut Keyspace) -> Result<Option<Vec<u8>>, Damage> {
+        if !self.input.is_ready() && !last {
+            return Ok(None);
+        }
+        let mut input = std::mem::take(&mut self.input);
+        let bytes = input.bytes();
+        #[cfg(test)]
+        {
+            self.parsed += bytes.len();
+        }
         let mut reader = Reader::within(bytes, self.offset);
-        loop {
+        let (damage, start) = loop {
             let start = reader.position();
             match self.item(&mut reader, bytes, space) {
                 Ok(false) => {}
-                Ok(true) => return Ok((reader.position(), true)),
-                Err(damage) if damage.kind == Kind::Truncated => {
-                    if last {
-                        return Err(Damage::new(self.offset + bytes.len() as u64, Kind::Truncated));
-                    }
-                    let wanted = reader.wanted().saturating_sub(start as u64);
-                    if wanted > LONGEST {
-                        return Err(Damage::new(damage.offset, Kind::TooLarge));
-                    }
-                    self.wanted = (wanted as usize).max((bytes.len() - start) / 2 * 3);
-                    self.sum = crc64(self.sum, &bytes[..start]);
-                    self.offset += start as u64;
-                    return Ok((start, false));
-                }
-                Err(damage) => return Err(damage),
+                Ok(true) => return Ok(Some(bytes[reader.position()..].to_vec())),
+                Err(damage) if !damage.kind.is_resumable() => return Err(damage),
+                Err(damage) => break (damage, if self.decoder.is_some() { reader.position() } else { start }),
             }
+        };
+        let is_truncated = damage.kind == Kind::Truncated;
+        let wanted = if is_truncated { reader.wanted().saturating_sub(start as u64) } else { 0 };
+        if is_truncated && last {
+            return Err(Damage::new(self.offset + bytes.len() as u64, Kind::Truncated));
+        }
+        if wanted > LONGEST {
+            return Err(Damage::new(damage.offset, Kind::TooLarge));
+        }
+        // Module data is parsed from its start each time, so the waits must grow.
+        let is_module = self.decoder.is_none() && !self.preamble && bytes.get(start) == Some(&ops::MODULE_AUX);
+        let wanted = (wanted as usize).max(if is_module { (bytes.len() - start) / 2 * 3 } else { 0 });
+        self.sum = crc64(self.sum, &bytes[..start]);
+        (self.offset, self.needed) = (self.offset + start as u64, reader.needed());
+        input.consume(start, wanted);
+        self.input = input;
+        if is_truncated {
+            Ok(None)
+        } else {
+            Err(damage)
         }
     }
 
@@ -150,13 +158,13 @@ impl FileReader {
     /// Bytes of the file that it holds.
     #[cfg(test)]
     pub(super) fn held(&self) -> usize {
-        self.pending.capacity()
+        self.input.capacity()
     }
 
     /// Reads a string.
     #[inline(never)]
     fn word(&mut self, reader: &mut Reader) -> Result<(), Damage> {
-        let text = reader.string()?;
+        let text = reader.element()?;
         self.word.clear();
         self.word.extend_from_slice(text.bytes(&mut [0; I64_TEXT]));
         Ok(())
@@ -164,6 +172,9 @@ impl FileReader {
 
     /// One item; true when it was the end.
     fn item(&mut self, reader: &mut Reader, bytes: &[u8], space: &mut Keyspace) -> Result<bool, Damage> {
+        if self.decoder.is_some() {
+            return self.value(reader, bytes, space).map(|()| false);
+        }
         self.in_value = false;
         let at = reader.position();
         if self.report.version == 0 {
@@ -221,47 +232,62 @@ impl FileReader {
                 return Ok(true);
             }
             _ if op >= ops::SLOT_INFO => return reader.damage_at(at, Kind::Operation(op)),
-            kind => self.value(kind, reader, bytes, space)?,
+            kind => {
+                self.key_offset = reader.offset();
+                self.word(reader)?;
+                // The key is copied again when it is stored.
+                reader.reserve(self.word.len())?;
+                (self.in_value, self.decoder) = (true, Some(Decoder::new(kind, reader)));
+                self.payload.clear();
+                self.payload.push(kind);
+            }
         }
         Ok(false)
     }
 
-    /// A key whose value is of type `kind`.
-    fn value(&mut self, kind: u8, reader: &mut Reader, bytes: &[u8], space: &mut Keyspace) -> Result<(), Damage> {
-        let at = reader.position();
-        self.word(reader)?;
-        self.in_value = true;
+    /// Continues to read a value, and stores it once it is complete.
+    fn value(&mut self, reader: &mut Reader, bytes: &[u8], space: &mut Keyspace) -> Result<(), Damage> {
+        let Some(decoder) = &mut self.decoder else { return Ok(()) };
         let from = reader.position();
-        let (mut string, mut value) = (None, None);
-        if kind == types::STRING {
-            // From where it is into its place: strings are most of what there is.
-            string = Some(reader.string()?);
-        } else {
-            value = match reader.value(kind, &space.limits) {
-                Err(damage) if damage.kind == Kind::Empty => None,
-                read => Some(read?),
-            };
+        let value = decoder.resume(reader, &space.limits);
+        if space.changes.record_effects {
+            let read = &bytes[from..reader.position()];
+            // The finished payload is copied into an effect, and from there into the log.
+            let copies = if value.is_ok() { 4 * (self.payload.len() + read.len()) } else { 0 };
+            if sparing(|| self.payload.try_reserve(read.len() + FOOTER)).is_err() || copies > UNIT && !has_piece(copies)
+            {
+                return reader.damage(Kind::NoMemory);
+            }
+            self.payload.extend_from_slice(read);
         }
+        let value = match value {
+            Err(damage) if damage.kind == Kind::Empty => None,
+            value => Some(value?),
+        };
+        self.decoder = None;
+        if self.store(value, space) {
+            Ok(())
+        } else {
+            Err(Damage::new(self.key_offset, Kind::DoubledKey))
+        }
+    }
+
+    /// Stores the current key, unless it is empty or has expired. Returns false if it is an unwanted duplicate.
+    fn store(&mut self, value: Option<Value>, space: &mut Keyspace) -> bool {
         let (expire_at, idle, frequency) = (self.expire_at.take(), self.idle.take(), self.frequency.take());
-        // What follows a preamble may be about a key whose time has come: its deletion comes last.
-        let due = !self.preamble && expire_at.is_some_and(|at| at < space.now());
+        // Commands after a preamble may refer to an expired key, and its deletion follows them.
+        if !self.preamble && expire_at.is_some_and(|at| at < space.now()) {
+            self.report.expired += 1;
+            return true;
+        }
+        let Some(value) = value else {
+            self.report.empty += 1;
+            return true;
+        };
         let (db, key) = (self.db, &self.word[..]);
         let mut keys = space.keys(db);
-        let expiry = expire_at.map_or(Expiry::Never, Expiry::At);
-        let new = match (&string, value) {
-            _ if due => {
-                self.report.expired += 1;
-                return Ok(());
-            }
-            (Some(string), _) => keys.put_string(key, string.bytes(&mut [0; I64_TEXT]), expiry),
-            (_, Some(value)) => keys.put_until(key, value, expiry),
-            _ => {
-                self.report.empty += 1;
-                return Ok(());
-            }
-        };
-        if !new && !self.replaces {
-            return reader.damage_at(at, Kind::DoubledKey);
+        if !keys.put_until(key, value, expire_at.map_or(Expiry::Never, Expiry::At)) && !self.replaces {
+            return false;
         }
         self.report.keys += 1;
         if idle.is_some() || frequency.is_some() {
@@ -271,12 +297,12 @@ impl FileReader {
         changes.dirty += 1;
         changes.touch(db, key);
         if changes.record_effects {
-            let mut payload = [&[kind], &bytes[from..reader.position()]].concat();
+            let mut payload = std::mem::take(&mut self.payload);
             seal(&mut payload);
             let ttl = expire_at.unwrap_or(0).to_string();
             changes.effect(db, &[b"RESTORE", key, ttl.as_bytes(), &payload, b"REPLACE", b"ABSTTL"]);
         }
-        Ok(())
+        true
     }
 
     /// Reads over the data of a module: values behind the number of their kind, up to a zero.

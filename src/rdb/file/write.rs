@@ -1,7 +1,7 @@
 //! Writing a keyspace out.
 
 use super::super::libraries::write_libraries;
-use super::super::{crc64, Writer};
+use super::super::{crc64, Piece, SegmentCursor, Writer};
 use super::{ops, MAGIC};
 use crate::keyspace::{Cut, Entry, Keyspace, Order, SEGMENTS};
 use crate::memory::can_reserve;
@@ -22,8 +22,9 @@ pub struct FileWriter {
     sum: u64,
     /// Database and segment that come next; `None` before the header.
     at: Option<(usize, usize)>,
-    /// The database that was chosen last.
-    chosen: Option<usize>,
+    /// The position within that segment, when writing a cut.
+    cursor: SegmentCursor,
+    keys: KeyHeaders,
     /// It goes to replicas, which have selected this database in the stream that follows; -1 when that says.
     stream_database: Option<i64>,
     /// What it reads, where that is not the keyspace as it stands.
@@ -34,6 +35,45 @@ pub struct FileWriter {
     head: Option<Vec<u8>>,
     /// What it is filled up to.
     length: Option<u64>,
+}
+
+/// Writes the items that precede a value.
+#[derive(Default)]
+struct KeyHeaders {
+    /// The database that was selected last.
+    selected: Option<usize>,
+    /// Omit LRU and LFU data.
+    omits_access: bool,
+}
+
+impl KeyHeaders {
+    fn write(&mut self, writer: &mut Writer, space: &Keyspace, db: usize, entry: &Entry) {
+        if self.selected.replace(db) != Some(db) {
+            writer.byte(ops::SELECT);
+            writer.length(db as u64);
+            writer.byte(ops::RESIZE);
+            writer.length(space.database(db).len() as u64);
+            writer.length(space.database(db).volatile() as u64);
+        }
+        if let Some(at) = entry.expire_at() {
+            writer.byte(ops::EXPIRE_MS);
+            writer.raw(&at.to_le_bytes());
+        }
+        let used = space.used(entry);
+        match (space.policy().order.filter(|_| !self.omits_access), used.idle, used.frequency) {
+            (Some(Order::LeastRecent), Some(idle), _) => {
+                writer.byte(ops::IDLE);
+                writer.length(idle as u64);
+            }
+            (Some(Order::LeastFrequent), _, Some(frequency)) => {
+                writer.byte(ops::FREQUENCY);
+                writer.byte(frequency as u8);
+            }
+            _ => {}
+        }
+        writer.kind(entry.value());
+        writer.string(entry.key());
+    }
 }
 
 impl FileWriter {
@@ -66,16 +106,16 @@ impl FileWriter {
     pub fn next_of_cut(&mut self, space: &mut Keyspace, least: usize) -> Option<Vec<u8>> {
         let position = |at: Option<(usize, usize)>| at.map_or(0, |(db, segment)| db * SEGMENTS + segment);
         let from = position(self.at);
-        let bytes = self.next(space, least)?;
+        let bytes = self.next(space, least);
         if let Some(cut) = self.cut {
             let to = position(self.at).min(space.databases() * SEGMENTS);
             (from..to).for_each(|position| space.has_read(cut, position));
         }
-        Some(bytes)
+        bytes
     }
 
-    /// The next piece: whole segments, until they are `least` bytes or memory has no room for more; nothing when everything is written.
-    /// `None` where there is no room for a single one.
+    /// The next piece, of about `least` bytes, or an empty one at the end. Only a cut is split within a segment.
+    /// Returns `None` if there is no memory for a piece, or if a flush removed the value that was being written.
     ///
     /// # Cost
     /// O(bytes).
@@ -88,18 +128,12 @@ impl FileWriter {
             return Some(Vec::new());
         }
         while db < space.databases() && self.writer.bytes().len() < least {
-            let is_written = match self.cut {
-                Some(cut) => {
-                    let entries = space.cut_entries(cut, db * SEGMENTS + segment);
-                    entries.is_some_and(|entries| self.entries(space, db, || entries.iter().copied()))
-                }
-                None => self.entries(space, db, || space.database(db).segment(segment)),
-            };
-            if !is_written {
-                match self.writer.bytes() {
-                    [] => return None,
-                    _ => break,
-                }
+            self.at = Some((db, segment));
+            match self.segment(space, db, segment, least)? {
+                Piece::Last => {}
+                Piece::Partial => continue,
+                Piece::NoMemory if self.writer.bytes().is_empty() => return None,
+                Piece::NoMemory => break,
             }
             segment += 1;
             if segment == SEGMENTS || (self.cut.is_none() && space.database(db).is_empty()) {
@@ -140,15 +174,30 @@ impl FileWriter {
         }
     }
 
-    /// Writes some entries, if memory has room for that; whether it has.
-    fn entries<'s, I: Iterator<Item = &'s Entry>>(&mut self, space: &Keyspace, db: usize, all: impl Fn() -> I) -> bool {
-        let bytes: usize = all().map(|entry| entry.footprint(0)).sum();
-        // What is written doubles as it grows.
-        let is_room = can_reserve(4 * bytes + 2 * self.writer.bytes().len());
-        if is_room {
-            all().for_each(|entry| self.entry(space, db, entry));
+    /// Writes a segment, or its next part.
+    fn segment(&mut self, space: &Keyspace, db: usize, segment: usize, least: usize) -> Option<Piece> {
+        let FileWriter { writer, keys, cursor, .. } = self;
+        keys.omits_access = self.head.is_some();
+        if let Some(cut) = self.cut {
+            let position = db * SEGMENTS + segment;
+            if cursor.is_inside_value() && !space.cut_has(cut, position) {
+                return None;
+            }
+            let mut header = |writer: &mut Writer, entry: &Entry| keys.write(writer, space, db, entry);
+            return Some(cursor.write((space, cut, position), writer, least, &mut header));
         }
-        is_room
+        let entries = || space.database(db).segment(segment);
+        // The buffer doubles as it grows.
+        if !can_reserve(4 * entries().map(|entry| entry.footprint(0)).sum::<usize>() + 2 * writer.bytes().len()) {
+            return Some(Piece::NoMemory);
+        }
+        for entry in entries() {
+            if self.stream_database.is_some() || entry.expire_at().is_none_or(|at| at > space.now()) {
+                keys.write(writer, space, db, entry);
+                writer.value(entry.value());
+            }
+        }
+        Some(Piece::Last)
     }
 
     /// The header, and when the file was written.
@@ -172,40 +221,5 @@ impl FileWriter {
         if let Some(head) = &mut self.head {
             *head = self.writer.bytes().to_vec();
         }
-    }
-
-    fn entry(&mut self, space: &Keyspace, db: usize, entry: &Entry) {
-        let expire_at = entry.expire_at();
-        if self.stream_database.is_none() && expire_at.is_some_and(|at| at <= space.now()) {
-            return;
-        }
-        let writer = &mut self.writer;
-        if self.chosen.replace(db) != Some(db) {
-            writer.byte(ops::SELECT);
-            writer.length(db as u64);
-            writer.byte(ops::RESIZE);
-            writer.length(space.database(db).len() as u64);
-            writer.length(space.database(db).volatile() as u64);
-        }
-        if let Some(at) = expire_at {
-            writer.byte(ops::EXPIRE_MS);
-            writer.raw(&at.to_le_bytes());
-        }
-        // What eviction goes by, as a server does.
-        let used = space.used(entry);
-        match (space.policy().order.filter(|_| self.head.is_none()), used.idle, used.frequency) {
-            (Some(Order::LeastRecent), Some(idle), _) => {
-                writer.byte(ops::IDLE);
-                writer.length(idle as u64);
-            }
-            (Some(Order::LeastFrequent), _, Some(frequency)) => {
-                writer.byte(ops::FREQUENCY);
-                writer.byte(frequency as u8);
-            }
-            _ => {}
-        }
-        writer.kind(entry.value());
-        writer.string(entry.key());
-        writer.value(entry.value());
     }
 }

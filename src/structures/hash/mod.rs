@@ -400,6 +400,23 @@ impl Hash {
         })
     }
 
+    /// The fields of a hash in table encoding, including hidden ones.
+    pub fn table(&self) -> Option<&dict::Dict<Pair>> {
+        match &self.form {
+            Form::Table(table) => Some(&table.dict),
+            _ => None,
+        }
+    }
+
+    /// Walks a table's fields with TTLs in order of expiration. Returns the first position at or after `from`, whose
+    /// `ms` is the expiration time, and the fields at that position.
+    pub fn expiring_from(&self, from: StreamId) -> Option<(StreamId, Vec<&[u8]>)> {
+        match &self.form {
+            Form::Table(table) => table.expiring_from(from),
+            _ => None,
+        }
+    }
+
     /// One step of a full iteration, with the guarantees of [`Dict::scan`](dict::Dict::scan); a listpack gives
     /// everything in one step. Returns the cursor to go on with, 0 at the end.
     pub fn scan<'a>(&'a self, cursor: u64, count: usize, visit: &mut dyn FnMut(Item<'a>, Item<'a>)) -> u64 {

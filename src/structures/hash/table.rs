@@ -174,6 +174,13 @@ impl Table {
         count
     }
 
+    /// See [`super::Hash::expiring_from`].
+    pub(super) fn expiring_from(&self, from: StreamId) -> Option<(StreamId, Vec<&[u8]>)> {
+        let (mark, ()) = self.timer.as_ref()?.order.iter_from(from).next()?;
+        let fields = self.dict.all_hashed(mark.seq).filter(|field| field.expiry() == Some(mark.ms as i64));
+        Some((mark, fields.map(Pair::key).collect()))
+    }
+
     /// Hides the fields that expire by `until`, or none.
     pub(super) fn hide(&mut self, until: Option<i64>) {
         if let Some(timer) = &mut self.timer {

@@ -144,11 +144,16 @@ impl List {
 
     /// The allocations that hold the elements, from the front.
     pub fn nodes(&self) -> impl ExactSizeIterator<Item = NodeRef<'_>> + DoubleEndedIterator {
+        self.nodes_from(0)
+    }
+
+    /// [`List::nodes`], starting at an index. O(1).
+    pub fn nodes_from(&self, first: usize) -> impl ExactSizeIterator<Item = NodeRef<'_>> + DoubleEndedIterator {
         let count = match &self.form {
             Form::Pack(_) => 1,
             Form::Quick(quick) => quick.node_count(),
         };
-        (0..count).map(|at| match &self.form {
+        (first..count).map(|at| match &self.form {
             Form::Pack(pack) => NodeRef::Pack(pack),
             Form::Quick(quick) => quick.node(at),
         })

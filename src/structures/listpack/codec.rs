@@ -263,6 +263,18 @@ pub(super) fn relace(bytes: &[u8], laced: bool, into: bool, out: &mut Vec<u8>) {
     }
 }
 
+/// Visits entries that have no backlens, each followed by its backlen.
+pub(super) fn visit_laced(bytes: &[u8], visit: &mut dyn FnMut(&[u8])) {
+    let mut at = 0;
+    while at < bytes.len() {
+        let size = hop(bytes, at, false);
+        let (foot, count) = backlen(size);
+        visit(&bytes[at..at + size]);
+        visit(&foot[..count]);
+        at += size;
+    }
+}
+
 #[inline]
 fn text_head(length: usize, head: &mut [u8; 9]) -> usize {
     match length {

@@ -103,10 +103,8 @@ impl Listpack {
 
     /// The entries in Redis' form, header to end mark. O(bytes).
     pub fn to_bytes(&self) -> Vec<u8> {
-        let total = self.byte_len();
-        let mut bytes = Vec::with_capacity(total);
-        bytes.extend_from_slice(&(total as u32).to_le_bytes());
-        bytes.extend_from_slice(&(self.len().min(COUNT_UNKNOWN) as u16).to_le_bytes());
+        let mut bytes = Vec::with_capacity(self.byte_len());
+        bytes.extend_from_slice(&self.header());
         if self.is_laced() {
             bytes.extend_from_slice(self.buffer.entries());
         } else {
@@ -114,6 +112,23 @@ impl Listpack {
         }
         bytes.push(END);
         bytes
+    }
+
+    /// Visits [`Listpack::to_bytes`] in slices, without copying the entries. O(entries).
+    pub fn visit_bytes(&self, visit: &mut dyn FnMut(&[u8])) {
+        visit(&self.header());
+        if self.is_laced() {
+            visit(self.buffer.entries());
+        } else {
+            codec::visit_laced(self.buffer.entries(), visit);
+        }
+        visit(&[END]);
+    }
+
+    fn header(&self) -> [u8; HEADER] {
+        let [a, b, c, d] = (self.byte_len() as u32).to_le_bytes();
+        let [e, f] = (self.len().min(COUNT_UNKNOWN) as u16).to_le_bytes();
+        [a, b, c, d, e, f]
     }
 
     /// A listpack of the entries in `bytes`, which are in one form, in the other or in the same.

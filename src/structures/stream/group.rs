@@ -56,6 +56,9 @@ impl Consumer {
     }
 }
 
+/// Marks a delivery that is being loaded and has no consumer yet.
+const UNASSIGNED: u32 = u32::MAX;
+
 /// A consumer group.
 #[derive(Clone, Debug)]
 pub struct Group {
@@ -141,6 +144,11 @@ impl Group {
         self.order.iter().map(|number| self.consumers[*number as usize].as_ref().expect("listed by name"))
     }
 
+    /// The consumer at an index in the order of names.
+    pub fn consumer_at(&self, index: usize) -> Option<&Consumer> {
+        self.order.get(index).map(|&number| self.consumer(ConsumerId(number)))
+    }
+
     /// A consumer. Panics when it was deleted.
     pub fn consumer(&self, id: ConsumerId) -> &Consumer {
         self.consumers[id.0 as usize].as_ref().expect("a consumer that was not deleted")
@@ -186,6 +194,22 @@ impl Group {
             }
             self.consumer_mut(consumer).pending.insert(id, ());
         }
+    }
+
+    /// Adds a delivery whose consumer is not known yet, as RDB lists them. Returns false for a duplicate. The group must
+    /// not be used until [`Group::assign`] has been called for each such delivery.
+    pub fn add_unassigned(&mut self, id: StreamId, time: i64, count: i64) -> bool {
+        self.pending.insert(id, Delivery { time, count, consumer: UNASSIGNED }).is_none()
+    }
+
+    /// Gives an unassigned delivery to a consumer. Returns false if there is no such delivery.
+    pub fn assign(&mut self, id: StreamId, consumer: ConsumerId) -> bool {
+        let Some(delivery) = self.pending.get_mut(id).filter(|delivery| delivery.consumer == UNASSIGNED) else {
+            return false;
+        };
+        delivery.consumer = consumer.0;
+        self.consumer_mut(consumer).pending.insert(id, ());
+        true
     }
 
     /// Ends a delivery; false when it was not pending. O(log pending).

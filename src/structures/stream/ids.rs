@@ -183,7 +183,7 @@ impl<V> IdMap<V> {
     }
 
     /// The entries from `id` on.
-    pub(super) fn iter_from(&self, id: StreamId) -> impl Iterator<Item = (StreamId, &V)> + Clone {
+    pub(in crate::structures) fn iter_from(&self, id: StreamId) -> impl Iterator<Item = (StreamId, &V)> + Clone {
         let (Ok(place) | Err(place)) = self.find(id);
         let begin = move |chunk: usize| if chunk == place.chunk { place.at } else { 0 };
         (place.chunk..self.chunks.len())

@@ -69,6 +69,11 @@ impl Log {
         self.nodes.iter()
     }
 
+    /// The nodes whose base ID is `start` or later. O(log nodes) to the first one.
+    pub fn nodes_from(&self, start: StreamId) -> impl Iterator<Item = (StreamId, &Listpack)> {
+        self.nodes.iter_from(start)
+    }
+
     /// How many nodes. O(1).
     pub fn node_count(&self) -> usize {
         self.nodes.len()

@@ -1,0 +1,42 @@
+// Passes a store's objects to the engine during recovery, holding only a bounded part of them in memory.
+import type { Door } from "../engine/door.js";
+import type { Awaitable, Store } from "../storage/adapter.js";
+
+/** Bytes per ranged read. */
+const READ_SIZE = 1 << 19;
+
+type Bytes = Uint8Array | undefined;
+
+/**
+ * Reads until the recovery is complete. Each value that it yields is to be awaited and passed back.
+ * @param between runs before each piece is passed to the engine, and returns something to wait for
+ */
+export function* readStore(
+  door: Door,
+  store: Store,
+  between: () => Awaitable<void>,
+): Generator<Awaitable<unknown>, void, unknown> {
+  const buffer = store.read && new Uint8Array(READ_SIZE);
+  const prefetches = !buffer && !store.synchronous;
+  let pending = new Map<string, Awaitable<Bytes>>();
+  for (let names, isFirst = true; (names = door.wanted(prefetches)).length > 0; isFirst = false) {
+    const name = names[0]!;
+    let start = 0;
+    let bytes: Bytes;
+    if (buffer) {
+      const length = (yield store.read!(name, (start = door.wantedOffset()), buffer)) as number | undefined;
+      bytes = length === undefined ? length : buffer.subarray(0, length);
+    } else {
+      pending = new Map(names.map((each) => [each, pending.get(each) ?? store.get(each)]));
+      // A failure is reported when its object's turn comes.
+      if (prefetches) for (const each of pending.values()) Promise.resolve(each).catch(() => {});
+      bytes = (yield pending.get(name)) as Bytes;
+      pending.delete(name);
+    }
+    let isEnd = !buffer || bytes?.length !== READ_SIZE;
+    // The manifest comes first and may be absent. The objects it names may be slow to appear.
+    if (!bytes && !isFirst && store.late) [bytes, start, isEnd] = [(yield store.late(name)) as Bytes, 0, true];
+    yield between();
+    door.recover(bytes, start, isEnd);
+  }
+}

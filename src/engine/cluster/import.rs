@@ -1,0 +1,116 @@
+//! Applies the batches of a slot migration. `export.rs` describes the protocol.
+
+use super::export::{GONE, NO_CLUSTER};
+use super::gate::CROSS_SLOT;
+use crate::bytes::{key_slot, SlotSet};
+use crate::commands::spec::flags;
+use crate::engine::dispatch::OnWait;
+use crate::engine::table::Run;
+use crate::engine::{Command, Engine, SessionId};
+use crate::resp::{Args, Fault, Parsed, Parser};
+
+const INVALID: Fault = Fault::Text("ERR Invalid slot migration batch");
+
+/// A batch that is being applied.
+struct Batch<'b> {
+    session: SessionId,
+    slots: &'b SlotSet,
+    size: usize,
+    /// The previous command was DEL, so this one may create a large key.
+    follows_delete: bool,
+    /// Whether the imported slots hold all keys of this node, once that has been checked.
+    has_only_imports: Option<bool>,
+}
+
+impl Engine {
+    /// Begins to take keys of slots that are still another's.
+    pub fn begin_import_of_slots(&mut self, slots: SlotSet) -> Result<u32, Fault> {
+        if !super::IS_HERE {
+            return Err(NO_CLUSTER);
+        }
+        let imports = &mut self.handover.imports;
+        let id = imports.last().map_or(1, |last| last.0 + 1);
+        imports.push((id, slots, self.keyspace.tracker.wholes));
+        Ok(id)
+    }
+
+    /// Applies a batch. After an error, part of it may have been applied, so the migration must start again.
+    pub fn import_keys(&mut self, id: u32, batch: &[u8]) -> Result<(), Fault> {
+        let import = self.handover.imports.iter().find(|import| super::IS_HERE && import.0 == id);
+        // Who deleted all keys here deleted some that are not sent again.
+        let is_whole = |import: &&(u32, SlotSet, u32)| import.2 == self.keyspace.tracker.wholes;
+        let slots = import.filter(is_whole).ok_or(GONE)?.1.clone();
+        let session = self.open(true);
+        let heard = std::mem::take(&mut self.keyspace.changes.record_events);
+        let state = Batch { session, slots: &slots, size: batch.len(), follows_delete: false, has_only_imports: None };
+        let applied = self.apply_batch(state, batch);
+        self.keyspace.changes.record_events = heard;
+        self.close(session);
+        applied
+    }
+
+    fn apply_batch(&mut self, mut batch: Batch, mut bytes: &[u8]) -> Result<(), Fault> {
+        let mut parser = Parser::default();
+        while !bytes.is_empty() {
+            let Ok(Parsed::Request(taken)) = parser.next(bytes, usize::MAX, true) else { return Err(INVALID) };
+            let args = parser.args(bytes);
+            if args.is(0, "flushdb") {
+                self.handover.begin_dropping(batch.slots);
+            } else {
+                self.apply_command(&mut batch, args)?;
+            }
+            batch.follows_delete = args.is(0, "del");
+            bytes = &bytes[taken..];
+        }
+        Ok(())
+    }
+
+    fn apply_command(&mut self, batch: &mut Batch, args: Args) -> Result<(), Fault> {
+        let command = self.find(args)?;
+        let mut keys = Vec::new();
+        command.spec.visit_keys(args, &mut |index, _| keys.extend(args.get(index)));
+        let (Run::Data(_), true, &[key]) = (command.run, command.spec.has(flags::WRITE), &keys[..]) else {
+            return Err(INVALID);
+        };
+        let slot = key_slot(key);
+        if !batch.slots.has(slot) {
+            return Err(CROSS_SLOT);
+        }
+        self.take_slot_back(slot);
+        self.check_import_memory(batch, command, args)?;
+        // If a partly imported key was evicted, its remaining pieces must not recreate a fragment of it.
+        if !batch.follows_delete && !args.is(0, "restore") && self.keyspace.find(0, key).is_none() {
+            return Ok(());
+        }
+        let mut out = Vec::new();
+        self.run_inside(batch.session, command, args, &mut out, OnWait::Refuse);
+        out.strip_prefix(b"-").map_or(Ok(()), |text| Err(Fault::made(text.trim_ascii_end())))
+    }
+
+    /// Like the check for clients, but data that fit on the source also fits on a target with the same limits.
+    fn check_import_memory(&mut self, batch: &mut Batch, command: Command, args: Args) -> Result<(), Fault> {
+        let Err(fault) = self.check_memory(batch.session, command, args) else { return Ok(()) };
+        // The source's last write may have exceeded `maxmemory`, and used the memory that writes normally leave free.
+        let has_only_imports = *batch.has_only_imports.get_or_insert_with(|| {
+            self.keyspace.database(0).iter().all(|entry| batch.slots.has(key_slot(entry.key())))
+        });
+        if has_only_imports {
+            let effects = args.size() + 16 * args.len();
+            let is_logged = self.persist.is_room_in_log(effects) && self.replication.is_room_in_stream(effects);
+            return (is_logged && self.check_replay_memory(batch.session, command, args).is_ok())
+                .then_some(())
+                .ok_or(fault);
+        }
+        // The batch and its copy in the log are temporary.
+        let used = self.memory_usage().map_or(0, |usage| usage.used);
+        if self.memory.limit == 0 || used.saturating_sub(4 * batch.size) > self.memory.limit {
+            return Err(fault);
+        }
+        self.check_room(batch.session, command, args)
+    }
+
+    /// Ends an import: its keys stay.
+    pub fn end_import_of_slots(&mut self, id: u32) {
+        self.handover.imports.retain(|import| import.0 != id);
+    }
+}

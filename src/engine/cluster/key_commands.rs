@@ -1,0 +1,333 @@
+//! Turns a key into the commands that recreate it on another node.
+//!
+//! A small key is one RESTORE. A large one is a DEL followed by ordinary commands of bounded size, such as RPUSH. The
+//! target can therefore log and replicate each piece, and a partly imported key survives its restart.
+
+use crate::bytes::number::push_f64;
+use crate::keyspace::{Entry, StrRef, ValueRef};
+use crate::memory::allocated;
+use crate::structures::dict::{Dict, Keyed, SEGMENT_ITEMS};
+use crate::structures::hash::Hash;
+use crate::structures::list::End;
+use crate::structures::listpack::Item;
+use crate::structures::pair::Pair;
+use crate::structures::set::Set;
+use crate::structures::stream::{Group, Stream, StreamId};
+use std::borrow::Cow;
+
+/// Values that take more memory than this are split.
+const LARGE_KEY: usize = 64 << 10;
+
+/// A command ends once its elements have this many bytes.
+const PIECE: usize = 32 << 10;
+
+/// The bytes that an argument is counted as, in addition to its length.
+const ARGUMENT: usize = 64;
+
+pub(super) type Words<'e> = Vec<Cow<'e, [u8]>>;
+
+/// The one or two arguments for an element of a collection.
+type Element<'e> = (Cow<'e, [u8]>, Option<Cow<'e, [u8]>>);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    Elements,
+    FieldTtls,
+    // The stages of a stream, after its entries.
+    Groups,
+    Consumers,
+    Deliveries,
+    Trim,
+    Placeholders,
+    Counters,
+    GroupIds,
+    Ttl,
+    Done,
+}
+
+/// How much of a key has been sent. The key must not change in between.
+#[derive(Clone, Copy)]
+pub(super) struct KeyCursor {
+    stage: Stage,
+    /// The next element, as an index, a byte offset or a scan cursor.
+    position: u64,
+    /// The current consumer group, and the next stream ID. The ID is `None` after the greatest possible one.
+    group: usize,
+    id: Option<StreamId>,
+    /// Estimates of the elements and bytes that remain.
+    elements_left: usize,
+    bytes_left: usize,
+}
+
+fn word(item: Item<'_>) -> Cow<'_, [u8]> {
+    match item {
+        Item::Bytes(bytes) => bytes.into(),
+        Item::Int(value) => number(value),
+    }
+}
+
+fn number(value: impl ToString) -> Cow<'static, [u8]> {
+    value.to_string().into_bytes().into()
+}
+
+fn id_word(id: StreamId) -> Cow<'static, [u8]> {
+    format!("{}-{}", id.ms, id.seq).into_bytes().into()
+}
+
+fn text(word: &str) -> Cow<'_, [u8]> {
+    word.as_bytes().into()
+}
+
+impl KeyCursor {
+    /// The remaining work, as a number of small keys.
+    pub(super) fn weight(&self) -> usize {
+        self.elements_left.max(self.bytes_left >> 10)
+    }
+
+    /// Starts a large key, whose first command must directly follow a DEL. Returns `None` for a small key.
+    pub(super) fn begin(entry: &Entry) -> Option<Self> {
+        let bytes_left = entry.footprint(0) - allocated(entry.block_bytes());
+        let is_blank = matches!(entry.value(), ValueRef::Stream(one) if one.log.is_empty() && one.groups.is_empty());
+        if bytes_left <= LARGE_KEY || is_blank {
+            return None;
+        }
+        let elements_left = match entry.value() {
+            ValueRef::Stream(stream) => {
+                stream.log.len() as usize + 2 * stream.groups.iter().map(Group::pending).sum::<usize>()
+            }
+            value => value.len() * (1 + value.is_timed() as usize),
+        };
+        Some(KeyCursor {
+            stage: Stage::Elements,
+            position: 0,
+            group: 0,
+            id: Some(StreamId::MIN),
+            elements_left,
+            bytes_left,
+        })
+    }
+
+    fn enter(&mut self, stage: Stage) {
+        (self.stage, self.position, self.group, self.id) = (stage, 0, 0, Some(StreamId::MIN));
+    }
+
+    /// The next command, or `None` when the key is complete.
+    pub(super) fn next<'e>(&mut self, entry: &'e Entry) -> Option<Words<'e>> {
+        let key = Cow::from(entry.key());
+        loop {
+            let words = match (self.stage, entry.value()) {
+                (Stage::Done, _) => return None,
+                (Stage::Ttl, _) => {
+                    self.enter(Stage::Done);
+                    entry.expire_at().map(|at| vec![text("PEXPIREAT"), key.clone(), number(at)])
+                }
+                (_, ValueRef::Stream(stream)) if cfg!(feature = "streams") => self.stream(key.clone(), stream),
+                (_, value) => self.elements(key.clone(), value),
+            };
+            if let Some(words) = words {
+                self.bytes_left = self.bytes_left.saturating_sub(words.iter().map(|word| word.len()).sum());
+                return Some(words);
+            }
+        }
+    }
+
+    fn elements<'e>(&mut self, key: Cow<'e, [u8]>, value: ValueRef<'e>) -> Option<Words<'e>> {
+        let index = self.position as usize;
+        match value {
+            ValueRef::Str(StrRef::Bytes(bytes)) if index < bytes.len() => {
+                // From the end, so that the target allocates the whole string once.
+                let (start, end) = ((bytes.len() - index).saturating_sub(PIECE), bytes.len() - index);
+                self.position += (end - start) as u64;
+                Some(vec![text("SETRANGE"), key, number(start), bytes[start..end].into()])
+            }
+            ValueRef::List(list) if index < list.len() => self
+                .fill(vec![text("RPUSH"), key], &mut list.iter_from(index, End::Front).map(|item| (word(item), None))),
+            ValueRef::SortedSet(set) if index < set.len() => {
+                let mut members = set.range(index, set.len(), false).map(|(member, score)| {
+                    let mut digits = Vec::new();
+                    push_f64(&mut digits, score);
+                    (digits.into(), Some(word(member)))
+                });
+                self.fill(vec![text("ZADD"), key], &mut members)
+            }
+            ValueRef::Set(Set::Table(members)) => {
+                let mut words = vec![text("SADD"), key];
+                words.extend(self.scan(members, Stage::Ttl).into_iter().map(|member| member.key().into()));
+                Some(words).filter(|words| words.len() > 2)
+            }
+            ValueRef::Set(set) if index < set.len() => {
+                self.fill(vec![text("SADD"), key], &mut set.iter().skip(index).map(|member| (word(member), None)))
+            }
+            // TTLs follow all the fields, because a hash whose fields so far have expired would be deleted.
+            ValueRef::Hash(hash) if self.stage == Stage::FieldTtls => self.field_ttl(key, hash),
+            ValueRef::Hash(hash) => {
+                let next = if hash.soonest().is_some() { Stage::FieldTtls } else { Stage::Ttl };
+                let mut words = vec![text("HSET"), key];
+                if let Some(fields) = hash.table() {
+                    let fields = self.scan(fields, next).into_iter();
+                    words.extend(fields.flat_map(|field| [field.key().into(), field.value().into()]));
+                    return Some(words).filter(|words| words.len() > 2);
+                }
+                if index == hash.len() {
+                    self.enter(next);
+                    return None;
+                }
+                self.fill(
+                    words,
+                    &mut hash.all_entries().skip(index).map(|(name, value, _)| (word(name), Some(word(value)))),
+                )
+            }
+            _ => {
+                self.enter(Stage::Ttl);
+                None
+            }
+        }
+    }
+
+    /// Adds elements of one or two arguments until the command is full.
+    fn fill<'e>(&mut self, mut words: Words<'e>, elements: &mut dyn Iterator<Item = Element<'e>>) -> Option<Words<'e>> {
+        let mut size = 0;
+        while let Some((first, second)) = (size < PIECE).then(|| elements.next()).flatten() {
+            size += first.len() + second.as_ref().map_or(0, |second| second.len()) + ARGUMENT;
+            words.push(first);
+            words.extend(second);
+            self.position += 1;
+            self.elements_left = self.elements_left.saturating_sub(1);
+        }
+        Some(words)
+    }
+
+    /// The next items of a hash table, up to the size of a command. Moves on to `next` after the last ones.
+    fn scan<'e>(&mut self, dict: &'e Dict<Pair>, next: Stage) -> Vec<&'e Pair> {
+        let mut count = SEGMENT_ITEMS;
+        loop {
+            let mut items = Vec::new();
+            let cursor = dict.scan(self.position, count, &mut |item| items.push(item));
+            let size: usize = items.iter().map(|item| item.key().len() + item.value().len()).sum();
+            if size > 2 * PIECE && count > 1 {
+                count = (items.len() / size.div_ceil(PIECE)).clamp(1, count / 2);
+                continue;
+            }
+            self.position = cursor;
+            self.elements_left = self.elements_left.saturating_sub(items.len());
+            if cursor == 0 {
+                self.enter(next);
+            }
+            return items;
+        }
+    }
+
+    fn field_ttl<'e>(&mut self, key: Cow<'e, [u8]>, hash: &'e Hash) -> Option<Words<'e>> {
+        let (at, fields): (i64, Words) = if let Some((position, fields)) = self.id.and_then(|id| hash.expiring_from(id))
+        {
+            self.pass(position);
+            (position.ms as i64, fields.into_iter().map(Cow::from).collect())
+        } else if let Some((name, _, at)) =
+            hash.timed_listpack().and_then(|_| hash.all_entries().nth(self.position as usize))
+        {
+            self.position += 1;
+            (at?, vec![word(name)])
+        } else {
+            self.enter(Stage::Ttl);
+            return None;
+        };
+        let mut words = vec![text("HPEXPIREAT"), key, number(at), text("FIELDS"), number(fields.len())];
+        words.extend(fields);
+        Some(words)
+    }
+
+    /// XCLAIM needs an entry to exist, so pending entries that were deleted get placeholders until they are claimed.
+    fn stream<'e>(&mut self, key: Cow<'e, [u8]>, stream: &'e Stream) -> Option<Words<'e>> {
+        let log = &stream.log;
+        match self.stage {
+            Stage::Elements => {
+                let entry = self.id.and_then(|from| log.range(from, StreamId::MAX).next());
+                let pending = stream.groups.iter().filter_map(|group| Some(group.pending_from(self.id?).next()?.0));
+                let Some(id) = pending.chain(entry.as_ref().map(|entry| entry.id)).min() else {
+                    self.enter(Stage::Groups);
+                    return None;
+                };
+                self.pass(id);
+                let mut words = vec![text("XADD"), key, id_word(id)];
+                match entry.filter(|entry| entry.id == id) {
+                    Some(entry) => words.extend(entry.fields.flat_map(|(name, value)| [word(name), word(value)])),
+                    None => words.extend([text(""), text("")]),
+                }
+                Some(words)
+            }
+            Stage::Trim => {
+                self.enter(Stage::Placeholders);
+                let [option, limit] =
+                    if log.is_empty() { [text("MAXLEN"), text("0")] } else { [text("MINID"), id_word(log.first())] };
+                Some(vec![text("XTRIM"), key, option, limit])
+            }
+            Stage::Counters => {
+                self.enter(Stage::GroupIds);
+                let (added, deleted) = (number(log.added), id_word(log.max_deleted));
+                Some(vec![
+                    text("XSETID"),
+                    key,
+                    id_word(log.last),
+                    text("ENTRIESADDED"),
+                    added,
+                    text("MAXDELETEDID"),
+                    deleted,
+                ])
+            }
+            stage => {
+                let Some(group) = stream.groups.iter().nth(self.group) else {
+                    self.enter(match stage {
+                        Stage::Groups => Stage::Consumers,
+                        Stage::Consumers => Stage::Deliveries,
+                        Stage::Deliveries => Stage::Trim,
+                        Stage::Placeholders => Stage::Counters,
+                        _ => Stage::Ttl,
+                    });
+                    return None;
+                };
+                let words = self.group(key, stream, group);
+                if words.is_none() || matches!(stage, Stage::Groups | Stage::GroupIds) {
+                    (self.group, self.position, self.id) = (self.group + 1, 0, Some(StreamId::MIN));
+                }
+                words
+            }
+        }
+    }
+
+    /// The next command for a consumer group, or `None` if it has no more in this stage.
+    fn group<'e>(&mut self, key: Cow<'e, [u8]>, stream: &Stream, group: &'e Group) -> Option<Words<'e>> {
+        let name = Cow::from(group.name());
+        Some(match self.stage {
+            Stage::Groups => vec![text("XGROUP"), text("CREATE"), key, name, text("0"), text("MKSTREAM")],
+            Stage::Consumers => {
+                let consumer = group.consumer_at(self.position as usize)?;
+                self.position += 1;
+                vec![text("XGROUP"), text("CREATECONSUMER"), key, name, consumer.name().into()]
+            }
+            Stage::Deliveries => {
+                let (id, delivery) = group.pending_from(self.id?).next()?;
+                self.pass(id);
+                let consumer = group.consumer(delivery.consumer()).name().into();
+                let mut words = vec![text("XCLAIM"), key, name, consumer, text("0"), id_word(id)];
+                words.extend([text("TIME"), number(delivery.time), text("RETRYCOUNT"), number(delivery.count)]);
+                words.extend([text("FORCE"), text("JUSTID")]);
+                words
+            }
+            Stage::Placeholders => {
+                let log = &stream.log;
+                let mut pending = group.pending_from(self.id.filter(|_| !log.is_empty())?.max(log.first()));
+                let (id, _) = pending.find(|&(id, _)| log.get(id).is_none())?;
+                self.pass(id);
+                vec![text("XDEL"), key, id_word(id)]
+            }
+            _ => {
+                let read = number(group.entries_read.unwrap_or(-1));
+                vec![text("XGROUP"), text("SETID"), key, name, id_word(group.last), text("ENTRIESREAD"), read]
+            }
+        })
+    }
+
+    fn pass(&mut self, id: StreamId) {
+        (self.id, self.elements_left) = (id.next(), self.elements_left.saturating_sub(1));
+    }
+}

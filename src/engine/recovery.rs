@@ -1,0 +1,165 @@
+//! Loads a store into the engine: runs the effects that `persist::Recovery` reads from the log.
+
+use super::dispatch::OnWait;
+use super::effects::{LOG, REPLICAS};
+use super::{Engine, SessionId};
+use crate::commands::left_out;
+use crate::keyspace::Keyspace;
+use crate::memory::Usage;
+use crate::persist::{Damaged, Failure, Mode, Recovery, Report, Store, Target};
+use crate::resp::{Args, Fault};
+
+const UNREAD: Fault = Fault::Text("ERR Error trying to load the AOF files, check server logs.");
+
+impl Engine {
+    /// Begins to read a keyspace back. The host fetches what the recovery wants and hands it to [`Recovery::feed`].
+    pub fn begin_recovery(&mut self, store: Store, listed: Vec<String>, mode: Mode) -> Recovery {
+        crate::persist::track(&mut self.keyspace);
+        self.loader = Some(self.replayer());
+        self.is_held = true;
+        Recovery::new(store, listed, mode)
+    }
+
+    /// Completes a recovery from a store whose objects can be read whole and at once.
+    pub fn recover_from(
+        &mut self,
+        recovery: &mut Recovery,
+        get: &mut dyn FnMut(&mut Engine, &str) -> Option<Vec<u8>>,
+    ) -> Result<(), Damaged> {
+        while let Some((name, _)) = recovery.wanted() {
+            let object = get(self, name);
+            let (range, bytes) = (object.as_ref().map(|bytes| 0..bytes.len() as u64), object.unwrap_or_default());
+            recovery.feed(
+                range,
+                true,
+                &mut |from, window| window.copy_from_slice(&bytes[from..][..window.len()]),
+                self,
+            )?;
+        }
+        Ok(())
+    }
+
+    /// Ends a recovery: from here on what happens is kept in the store.
+    pub fn end_recovery(&mut self, recovery: Recovery, now_us: i64) -> Report {
+        self.loader = None;
+        self.is_held = false;
+        self.set_clock(now_us);
+        let report = recovery.finish(&mut self.persist, &mut self.keyspace);
+        self.continue_numbers();
+        self.ready_functions();
+        self.reset_stats();
+        self.refresh_listeners();
+        self.settle_position();
+        report
+    }
+
+    /// Reads back all that the store has, in the place of what is in memory; that stays where something is damaged.
+    pub(super) fn read_back(&mut self) -> Result<(), Fault> {
+        let listed = self.ask_file("store list", b"").and_then(Result::ok);
+        let Some((store, listed)) = self.persist.store().zip(listed).filter(|_| self.persist.log.is_some()) else {
+            return Err(UNREAD);
+        };
+        if !self.persist.is_durable() {
+            return Err(UNREAD);
+        }
+        if !crate::memory::is_room_for(self.memory_usage().map_or(0, |usage| usage.used)) {
+            return Err(Fault::NO_MEMORY);
+        }
+        let listed = String::from_utf8_lossy(&listed).lines().map(str::to_owned).collect();
+        let mut recovery = Recovery::new(store, listed, Mode::Refuse);
+        // Nobody is told of what happens again, nor is it counted.
+        let beside = self.keyspace.beside();
+        let own = std::mem::replace(&mut self.keyspace, beside);
+        let counted = (self.stats, self.command_stats.clone(), self.error_stats.clone(), self.persist.changes);
+        let deaf = std::mem::replace(&mut self.effects.deaf, LOG | REPLICAS);
+        let (scripts, loader, held) = (self.scripts.take(), self.loader, self.is_held);
+        (self.loader, self.is_held) = (Some(self.replayer()), true);
+        let mut get = |engine: &mut Engine, name: &str| engine.ask_file("store get", name.as_bytes())?.ok();
+        let read = self.recover_from(&mut recovery, &mut get);
+        let beside = std::mem::replace(&mut self.keyspace, own);
+        (self.stats, self.command_stats, self.error_stats, self.persist.changes) = counted;
+        self.effects.deaf = deaf;
+        (self.scripts, self.loader, self.is_held) = (scripts, loader, held);
+        if let Err(damaged) = read {
+            self.log(3, damaged.to_string().as_bytes());
+            return Err(UNREAD);
+        }
+        self.keyspace.libraries.clone_from(&beside.libraries);
+        self.keyspace.adopt(beside);
+        self.reload_functions();
+        self.log(2, b"Append Only File loaded by DEBUG LOADAOF");
+        Ok(())
+    }
+
+    fn replayer(&mut self) -> SessionId {
+        let id = self.replayer.unwrap_or_else(|| self.open(true));
+        self.replayer = Some(id);
+        id
+    }
+
+    /// Repeats one effect.
+    fn repeat(&mut self, db: usize, args: Args) -> Result<(), Failure> {
+        let name = || String::from_utf8_lossy(args.at(0)).into_owned();
+        if db >= self.keyspace.databases() {
+            let there = self.keyspace.databases();
+            return Err(Failure::Corrupt(format!("the log uses database {db}, but 'databases' is {there}")));
+        }
+        let id = self.replayer();
+        if let Some(session) = self.session_mut(id) {
+            session.db = db;
+        }
+        let command = self.find(args).map_err(|_| match left_out(args.at(0)) {
+            Some(family) => Failure::Lacks(family),
+            None => Failure::Corrupt(format!("unknown command '{}' in the log", name())),
+        })?;
+        self.check_replay_memory(id, command, args).map_err(Failure::NoMemory)?;
+        let mut out = Vec::new();
+        if !self.run_inside(id, command, args, &mut out, OnWait::Leave) {
+            return Err(Failure::Corrupt(format!("blocking command '{}' in the log", name())));
+        }
+        // Other errors are expected: a command that failed halfway, as PFADD does on a corrupt value, fails again.
+        if out.strip_prefix(b"-").is_some_and(|error| error.starts_with(&Fault::NO_MEMORY.bytes())) {
+            return Err(Failure::NoMemory(args.size().max(self.memory.last_missed)));
+        }
+        Ok(())
+    }
+}
+
+impl Target for Engine {
+    fn space(&mut self) -> &mut Keyspace {
+        &mut self.keyspace
+    }
+
+    fn replay(&mut self, time: i64, db: usize, args: Args) -> Result<(), Failure> {
+        // The effect runs at its original time, so nothing expires that had not expired then.
+        self.set_clock(time.saturating_mul(1000));
+        // On a replica, keys expire only when the master says so.
+        (self.keyspace.replays, self.keyspace.holds_expiry) = (true, self.replication.is_replica());
+        let repeated = self.repeat(db, args);
+        (self.keyspace.replays, self.keyspace.holds_expiry) = (false, false);
+        repeated
+    }
+
+    fn visit_keys(&mut self, args: Args, visit: &mut dyn FnMut(usize, bool)) -> bool {
+        let Ok(command) = self.find(args) else { return true };
+        command.spec.visit_keys(args, &mut |index, kind| {
+            if index < args.len() {
+                visit(index, !kind.starts_with("RO"));
+            }
+        });
+        // A cluster client may split these commands by key.
+        command.spec.tips.contains("request_policy:multi_shard")
+    }
+
+    fn usage(&self) -> Usage {
+        self.memory_usage().unwrap_or_default()
+    }
+
+    fn maxmemory(&self) -> Option<usize> {
+        Some(self.memory.limit).filter(|&limit| limit > 0)
+    }
+
+    fn compact(&mut self, bytes: usize) -> bool {
+        self.make_piece(bytes)
+    }
+}

@@ -1,0 +1,164 @@
+//! Finds memory during recovery, by compaction and, if the user allows it, by evicting keys.
+//!
+//! An evicted key must stay evicted for the rest of the log. Otherwise a later RPUSH or INCR would recreate it with a
+//! value that never existed. A bitmap indexed by key hash records the lost keys, and an effect that involves a lost key
+//! also loses the keys that it writes. A hash collision only loses an additional key.
+
+use super::{Failure, Target};
+use crate::bytes::{hash_bytes, key_slot};
+use crate::keyspace::{Entry, Keyspace, SEGMENTS};
+use crate::resp::Args;
+
+/// Bits in the bitmap for keys. One more bit for each segment follows them.
+const BITS: usize = 1 << 20;
+
+/// Each round of eviction loses this many bits, and so a random share of the keys.
+const ROUND: usize = BITS / 32;
+
+/// Keys that are examined between deletions.
+const BATCH: usize = 128;
+
+#[derive(Default)]
+pub(super) struct Evictor {
+    /// Empty if eviction is not allowed.
+    lost: Vec<u8>,
+    /// All bits below this one are set.
+    swept: usize,
+    /// The number of keys evicted, and of log records skipped.
+    pub keys: u64,
+    pub records: u64,
+    /// The size of the last request that compaction satisfied, and the memory in use at that time.
+    compacted: Option<(usize, usize)>,
+}
+
+fn key_bit(key: &[u8]) -> usize {
+    hash_bytes(0, key) as usize % BITS
+}
+
+impl Evictor {
+    pub(super) fn new(may_evict: bool) -> Self {
+        Evictor { lost: vec![0; if may_evict { (BITS + SEGMENTS) / 8 } else { 0 }], ..Evictor::default() }
+    }
+
+    pub(super) fn has_evicted(&self) -> bool {
+        self.keys + self.records > 0
+    }
+
+    pub(super) fn is_lost(&self, key: &[u8]) -> bool {
+        let is_set = |bit: usize| self.lost[bit / 8] & 1 << (bit % 8) != 0;
+        self.has_evicted() && (is_set(key_bit(key)) || is_set(BITS + key_slot(key) as usize % SEGMENTS))
+    }
+
+    fn set(&mut self, bit: usize) {
+        self.lost[bit / 8] |= 1 << (bit % 8);
+    }
+
+    /// Records a key that was not loaded.
+    pub(super) fn lose_key(&mut self, key: &[u8]) {
+        self.set(key_bit(key));
+        self.keys += 1;
+    }
+
+    /// Records that `count` unknown keys of a segment were not loaded.
+    pub(super) fn lose_segment(&mut self, segment: usize, count: u32, space: &mut Keyspace) {
+        self.set(BITS + segment);
+        self.keys += u64::from(count.max(1));
+        self.delete_where(space, &|entry| key_slot(entry.key()) as usize % SEGMENTS == segment);
+    }
+
+    /// Frees memory after an allocation of `needed` bytes failed for a value that already takes `held` bytes. Returns
+    /// true if the caller should try again, and false if it should drop that value instead.
+    pub(super) fn make_room(&mut self, target: &mut dyn Target, needed: usize, held: usize) -> Result<bool, Failure> {
+        let usage = target.usage();
+        // If the same allocation fails again, compaction did not help.
+        if self.compacted != Some((needed, usage.used)) && target.compact(needed) {
+            self.compacted = Some((needed, target.usage().used));
+            return Ok(true);
+        }
+        if self.lost.is_empty() {
+            return Err(Failure::NoMemory(needed));
+        }
+        Ok(needed.saturating_add(held) <= usage.limit / 2 && self.evict(target.space(), usage.used))
+    }
+
+    /// Evicts the largest key if it dominates, and otherwise a random share of the keys. Returns false if none are left.
+    fn evict(&mut self, space: &mut Keyspace, used: usize) -> bool {
+        let entries = (0..space.databases()).flat_map(|db| space.database(db).iter());
+        let Some((size, bit)) = entries.map(|entry| (entry.footprint(32), key_bit(entry.key()))).max() else {
+            return false;
+        };
+        let before = self.keys;
+        if size > used / 4 {
+            self.set(bit);
+            self.delete_where(space, &|entry| key_bit(entry.key()) == bit);
+        }
+        while self.keys == before && self.swept < BITS {
+            let swept = self.swept + ROUND;
+            self.lost[..swept / 8].fill(0xFF);
+            self.swept = swept;
+            self.delete_where(space, &|entry| key_bit(entry.key()) < swept);
+        }
+        self.keys > before
+    }
+
+    fn delete_where(&mut self, space: &mut Keyspace, is_lost: &dyn Fn(&Entry) -> bool) {
+        for db in 0..space.databases() {
+            let (mut cursor, mut keys) = (0, Vec::<Box<[u8]>>::new());
+            loop {
+                cursor = space.database(db).scan(cursor, BATCH, &mut |entry| {
+                    keys.extend(is_lost(entry).then(|| entry.key().into()));
+                });
+                self.keys += keys.len() as u64;
+                keys.drain(..).for_each(|key| drop(space.keys(db).take(&key)));
+                if cursor == 0 {
+                    break;
+                }
+            }
+        }
+    }
+
+    /// After any eviction, frees enough for the database to accept writes and save a snapshot.
+    pub(super) fn finish(&mut self, target: &mut dyn Target) {
+        let usage = target.usage();
+        let goal = (usage.limit / 4 * 3).min(target.maxmemory().unwrap_or(usize::MAX));
+        while self.has_evicted() && target.usage().used > goal && self.evict(target.space(), usage.used) {}
+    }
+
+    /// Replays an effect at its time and in its database, unless it involves a lost key or lacks an argument.
+    pub(super) fn replay(
+        &mut self,
+        target: &mut dyn Target,
+        (time, db, args): (i64, usize, Args),
+        is_incomplete: bool,
+    ) -> Result<(), Failure> {
+        let mut must_skip = is_incomplete;
+        loop {
+            let (mut involves_lost, mut written) = (false, Vec::new());
+            let is_independent = (must_skip || self.has_evicted())
+                && target.visit_keys(args, &mut |key, is_written| {
+                    involves_lost |= self.is_lost(args.at(key));
+                    written.extend(is_written.then_some(key));
+                });
+            if must_skip || involves_lost && !is_independent {
+                self.records += 1;
+                written.iter().for_each(|&key| self.set(key_bit(args.at(key))));
+            } else {
+                match target.replay(time, db, args) {
+                    Err(Failure::NoMemory(needed)) => {
+                        must_skip = !self.make_room(target, needed, 0)?;
+                        continue;
+                    }
+                    result => result?,
+                }
+            }
+            // COPY and MOVE may write to another database.
+            let space = target.space();
+            for key in written.into_iter().map(|key| args.at(key)) {
+                for db in 0..if self.is_lost(key) { space.databases() } else { 0 } {
+                    self.keys += (space.find(db, key).is_some() && space.keys(db).take(key).is_some()) as u64;
+                }
+            }
+            return Ok(());
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! Ends a recovery: works out which stored objects are still needed, and hands the store over to [`Persistence`].
+
+use super::{log_number, Recovery, Report};
+use crate::keyspace::Keyspace;
+use crate::persist::manifest::{Chunk, Manifest};
+use crate::persist::{Persistence, CHUNKS};
+
+/// What [`Persistence`] goes on from.
+pub(in crate::persist) struct Recovered {
+    pub manifest: Manifest,
+    /// Number of the last snapshot there ever was, and of the next log segment.
+    pub number: u64,
+    pub segment: u64,
+    pub segments: Vec<(u64, u32)>,
+    pub log_bytes: u64,
+    pub sequence: u64,
+    /// Objects that nothing names.
+    pub leftover: Vec<String>,
+    /// What is in the store is not what is in memory: all is to be written again.
+    pub anew: bool,
+    /// There is no manifest.
+    pub bare: bool,
+    /// An object that the manifest names and the store did not show, though others may see it.
+    pub unread: Option<String>,
+    /// Effects since the snapshot.
+    pub changes: u64,
+}
+
+impl Recovery {
+    /// Ends the recovery: `persistence` goes on from here.
+    pub fn finish(mut self, persistence: &mut Persistence, space: &mut Keyspace) -> Report {
+        (self.report.cut, self.report.keys) = (self.torn.take(), self.keys.count);
+        let anew = !self.report.lost.is_empty();
+        let mut manifest = self.manifest;
+        // Numbers of objects are never used twice: what a listing still shows of an old one stays harmless.
+        let mut number = manifest.snapshot;
+        let mut segment = manifest.log_from;
+        let (mut leftover, mut segments) = (Vec::new(), Vec::<(u64, u32)>::new());
+        let named = |id: (u64, u32)| {
+            let has = |chunks: &[Chunk]| chunks.iter().any(|chunk| chunk.id == id);
+            has(&manifest.chunks) || has(&manifest.leaving)
+        };
+        for name in self.listed {
+            if let Some((log, _)) = log_number(&name) {
+                segment = segment.max(log);
+                match segments.last_mut() {
+                    Some(last) if last.0 == log => last.1 += 1,
+                    _ if manifest.log && log >= manifest.log_from && !anew => segments.push((log, 1)),
+                    _ => leftover.push(name),
+                }
+            } else if let Some(rest) = name.strip_prefix(CHUNKS) {
+                let mut words = rest.split('.');
+                let of = words.next().and_then(|text| text.parse().ok()).unwrap_or(0);
+                number = number.max(of);
+                // A manifest's own parts have a word where chunks have a number.
+                let stays = match words.next().and_then(|text| text.parse().ok()) {
+                    Some(own) => named((of, own)),
+                    None => of == manifest.snapshot,
+                };
+                if !stays || anew {
+                    leftover.push(name);
+                }
+            }
+        }
+        if anew {
+            // Nothing of the old may be named again; it goes once the new stands.
+            manifest.chunks.clear();
+            let tracker = &mut space.tracker;
+            (0..tracker.len()).for_each(|at| tracker.set_written(at, true));
+        }
+        let recovered = Recovered {
+            manifest,
+            number,
+            segment: segment + 1,
+            segments,
+            log_bytes: self.log_bytes,
+            sequence: self.sequence,
+            leftover,
+            anew,
+            bare: self.bare,
+            unread: self.unread,
+            changes: self.report.effects,
+        };
+        persistence.loaded = self.report.keys;
+        persistence.attach(space, self.store, recovered);
+        self.report
+    }
+}

@@ -1,0 +1,169 @@
+//! Loads the keys in a chunk's frames. `snapshot.rs` writes them.
+
+use super::evict::Evictor;
+use super::frames::Body;
+use super::{Failure, Target};
+use crate::keyspace::{Keyspace, SEGMENTS};
+use crate::persist::{frame, VERSION};
+use crate::rdb::{Damage, Decoder, Input, Kind, Reader};
+
+/// A key whose value has not been read completely.
+struct PartialKey {
+    expire_at: Option<i64>,
+    access: u32,
+    decoder: Decoder,
+    /// An estimate of the memory that the value has taken so far.
+    cost: usize,
+}
+
+#[derive(Default)]
+pub(super) struct KeyLoader {
+    /// The number of keys loaded, and of bytes read.
+    pub count: u64,
+    pub bytes: u64,
+    input: Input,
+    db: usize,
+    segment: usize,
+    /// Before format 4, the number of keys left in the frame.
+    left: Option<u32>,
+    key: Vec<u8>,
+    partial: Option<PartialKey>,
+    /// Everything is ignored until a frame starts with a new key.
+    skips: bool,
+}
+
+fn invalid() -> Failure {
+    Failure::Corrupt("invalid entry".into())
+}
+
+impl KeyLoader {
+    /// Drops the key that is being read, with the rest of its frame and the frames that continue it.
+    pub(super) fn skip(&mut self) {
+        (self.input, self.partial, self.skips) = (Input::default(), None, true);
+    }
+
+    /// Returns whether the last key of a chunk or frame is complete, and prepares for the next one.
+    pub(super) fn reset(&mut self) -> bool {
+        self.skips = false;
+        self.input.truncate(0);
+        self.partial.take().is_none()
+    }
+
+    pub(super) fn load(&mut self, body: &Body, target: &mut dyn Target, evictor: &mut Evictor) -> Result<(), Failure> {
+        let mut bytes = body.bytes;
+        self.bytes += bytes.len() as u64;
+        if body.is_first {
+            self.begin_frame(&mut bytes, body.frame.version, target.space())?;
+        }
+        while !self.skips {
+            let Err(needed) = self.input.push(bytes) else { break };
+            self.make_room(needed, target, evictor)?;
+        }
+        while !self.skips && (self.input.is_ready() || body.is_last) {
+            match self.parse(target.space(), evictor) {
+                Err(Failure::NoMemory(needed)) => self.make_room(needed, target, evictor)?,
+                Err(failure) => return Err(failure),
+                Ok(()) => break,
+            }
+        }
+        let may_continue = self.left.is_none() && self.partial.is_some();
+        let is_complete = self.input.bytes().is_empty() && self.partial.is_none() && self.left.unwrap_or(0) == 0;
+        if body.is_last && !(self.skips || may_continue || is_complete) {
+            return Err(invalid());
+        }
+        Ok(())
+    }
+
+    fn begin_frame(&mut self, bytes: &mut &[u8], version: u8, space: &Keyspace) -> Result<(), Failure> {
+        let (db, segment, number): (u32, u32, u32) = frame::take(bytes).ok_or_else(invalid)?;
+        let continues = version == VERSION && number != 0;
+        let is_expected = if continues { self.partial.is_some() || self.skips } else { self.reset() };
+        (self.db, self.segment, self.left) = (db as usize, segment as usize, (version < VERSION).then_some(number));
+        if is_expected && self.db < space.databases() && self.segment < SEGMENTS {
+            Ok(())
+        } else {
+            Err(invalid())
+        }
+    }
+
+    /// Frees memory, or gives up the current key if eviction is allowed and that key is the problem.
+    fn make_room(&mut self, needed: usize, target: &mut dyn Target, evictor: &mut Evictor) -> Result<(), Failure> {
+        let cost = self.partial.as_ref().map_or(0, |partial| partial.cost);
+        if evictor.make_room(target, needed, cost)? {
+            return Ok(());
+        }
+        // Older formats do not mark where the next key starts, so the rest of the segment is lost too.
+        match self.left.is_none() && self.partial.is_some() {
+            true => evictor.lose_key(&self.key),
+            false => evictor.lose_segment(self.segment, self.left.unwrap_or(1), target.space()),
+        }
+        self.skip();
+        Ok(())
+    }
+
+    /// Loads all complete elements of the input.
+    fn parse(&mut self, space: &mut Keyspace, evictor: &mut Evictor) -> Result<(), Failure> {
+        let mut input = std::mem::take(&mut self.input);
+        let mut reader = Reader::within(input.bytes(), 0);
+        let damage = loop {
+            let start = reader.position();
+            match self.step(&mut reader, space, evictor) {
+                Ok(()) => {}
+                Err(damage) if self.partial.is_some() => break damage,
+                Err(damage) => {
+                    reader.rewind(start);
+                    break damage;
+                }
+            }
+        };
+        let (used, wanted, needed) = (reader.position(), reader.wanted(), reader.needed());
+        let wanted = if damage.kind == Kind::Truncated { wanted.saturating_sub(used as u64) } else { 0 };
+        input.consume(used, usize::try_from(wanted).unwrap_or(usize::MAX));
+        self.input = input;
+        match &damage.kind {
+            Kind::Truncated => Ok(()),
+            Kind::NoMemory => Err(Failure::NoMemory(needed)),
+            Kind::Lacks(family) => Err(Failure::Lacks(family)),
+            kind => Err(Failure::Corrupt(kind.to_string())),
+        }
+    }
+
+    /// Reads a key's header, or the rest of its value.
+    fn step(&mut self, reader: &mut Reader, space: &mut Keyspace, evictor: &mut Evictor) -> Result<(), Damage> {
+        let Some(partial) = &mut self.partial else {
+            let length: u32 = read(reader)?;
+            let key = reader.raw(length.into())?;
+            let (expire_at, access) = read(reader)?;
+            let kind = reader.byte()?;
+            // One copy is made here, and one in the keyspace.
+            reader.reserve(2 * key.len())?;
+            self.key.clear();
+            self.key.extend_from_slice(key);
+            self.partial = Some(PartialKey { expire_at, access, decoder: Decoder::new(kind, reader), cost: 0 });
+            return Ok(());
+        };
+        let cost = reader.cost();
+        let value = partial.decoder.resume(reader, &space.limits);
+        partial.cost = partial.cost.saturating_add(reader.cost() - cost);
+        let (value, expire_at, access) = (value?, partial.expire_at, partial.access);
+        self.partial = None;
+        self.left = self.left.map(|left| left.wrapping_sub(1));
+        if evictor.is_lost(&self.key) {
+            evictor.lose_key(&self.key);
+        } else if space.keys(self.db).load(&self.key, value, expire_at, access) {
+            self.count += 1;
+        } else {
+            return reader.damage(Kind::DoubledKey);
+        }
+        Ok(())
+    }
+}
+
+/// Reads a short postcard value. Invalid bytes count as incomplete, and are detected at the end of the frame.
+fn read<T: for<'de> serde::Deserialize<'de>>(reader: &mut Reader) -> Result<T, Damage> {
+    let all = reader.peek(usize::MAX);
+    let mut rest = all;
+    let value = frame::take(&mut rest);
+    reader.raw(if value.is_some() { all.len() - rest.len() } else { all.len() + 1 } as u64)?;
+    value.map_or_else(|| reader.damage(Kind::Truncated), Ok)
+}

@@ -1,0 +1,579 @@
+//! Reading a keyspace back: the manifest, the chunks it names, the log behind them. What is damaged is refused, with the
+//! object, the offset and the way out; only the end of the log may be missing, as a crash leaves it.
+
+mod evict;
+mod finish;
+mod frames;
+mod keys;
+mod replay;
+mod shortage;
+
+use super::frame::{Kind, Unframed};
+use super::log::Header;
+use super::manifest::{part_names, Chunk, Found, Manifest};
+use super::{Store, CHUNKS, LOGS, MANIFEST};
+use crate::keyspace::Keyspace;
+use crate::memory::Usage;
+use crate::resp::Args;
+use crate::structures::order::sort_by;
+use evict::Evictor;
+use frames::{Body, Event, Frames};
+use keys::KeyLoader;
+use replay::Replayer;
+use shortage::{FrameSize, Shortage};
+use std::fmt;
+use std::ops::Range;
+
+pub(super) use finish::Recovered;
+
+/// Stored bytes are copied into the engine in pieces of this size.
+const WINDOW: usize = 64 << 10;
+
+/// The assumed size of a log object, for prefetching.
+const LOG_PIECE: u64 = super::state::LOG_PART as u64;
+
+/// What to do with a store that cannot be loaded completely.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mode {
+    /// Fail, and leave the store unchanged.
+    Refuse,
+    /// Load the intact data of a corrupt store.
+    Salvage,
+    /// Evict keys if the data does not fit in memory.
+    Evict,
+}
+
+/// Why data could not be loaded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Cause {
+    /// An object is corrupt or missing.
+    Corrupt,
+    /// An object is intact, but this build cannot read it.
+    Unsupported,
+    /// The data does not fit in memory.
+    Memory,
+}
+
+/// What is wrong with an object.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Damaged {
+    /// Its name.
+    pub object: String,
+    /// Where in it, in bytes.
+    pub offset: u64,
+    /// What.
+    pub what: String,
+    /// The kind of problem.
+    pub cause: Cause,
+}
+
+impl fmt::Display for Damaged {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Damaged { object, offset, what, cause } = self;
+        match cause {
+            Cause::Corrupt => write!(out, "{object} is corrupt at byte {offset}: {what}"),
+            Cause::Unsupported => write!(out, "{object} cannot be read: {what}"),
+            Cause::Memory => out.write_str(what),
+        }
+    }
+}
+
+/// What was loaded.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Report {
+    /// There was something to load.
+    pub found: bool,
+    /// Keys in the snapshot.
+    pub keys: u64,
+    /// When the snapshot was made, in milliseconds since 1970.
+    pub snapshot_at: i64,
+    /// Effects of the log that were applied.
+    pub effects: u64,
+    /// Bytes read.
+    pub bytes: u64,
+    /// The end of the log that a crash left torn: object, offset, bytes that were cut off.
+    pub cut: Option<(String, u64, u64)>,
+    /// What was given up, where damage was to be salvaged.
+    pub lost: Vec<Damaged>,
+}
+
+/// What a recovery fills.
+pub trait Target {
+    /// The keyspace.
+    fn space(&mut self) -> &mut Keyspace;
+    /// Runs an effect in a database, at a time in milliseconds since 1970. [`Failure::NoMemory`] changes nothing.
+    fn replay(&mut self, time: i64, db: usize, args: Args) -> Result<(), Failure>;
+    /// Visits the index of each key in an effect, and whether it is written. Returns true if the effect treats its keys
+    /// independently, as MSET does.
+    fn visit_keys(&mut self, args: Args, visit: &mut dyn FnMut(usize, bool)) -> bool;
+    /// The allocator's statistics.
+    fn usage(&self) -> Usage;
+    /// The `maxmemory` setting.
+    fn maxmemory(&self) -> Option<usize>;
+    /// Tries to free a contiguous block of memory without evicting keys.
+    fn compact(&mut self, bytes: usize) -> bool;
+}
+
+/// Why a key or an effect was not loaded.
+pub enum Failure {
+    /// It is invalid.
+    Corrupt(String),
+    /// It needs a command group that this build omits.
+    Lacks(&'static str),
+    /// An allocation of about this size failed.
+    NoMemory(usize),
+}
+
+enum Stage {
+    Manifest,
+    Chunk(Chunk),
+    Log(u64),
+    Done,
+}
+
+/// A recovery in progress. It asks for the bytes of one object after another, a window at a time.
+pub struct Recovery {
+    store: Store,
+    salvage: bool,
+    /// Names of chunks and of log segments in the store.
+    listed: Vec<String>,
+    manifest: Manifest,
+    stage: Stage,
+    frames: Frames,
+    keys: KeyLoader,
+    replayer: Replayer,
+    evictor: Evictor,
+    /// Memory has run out. The rest of the log is read only to work out the limit that is needed.
+    shortage: Option<Shortage>,
+    /// What is still to be read, the next one last.
+    chunks: Vec<Chunk>,
+    logs: Vec<(u64, u32)>,
+    /// Number of the last effect that was applied.
+    sequence: u64,
+    log_bytes: u64,
+    /// The current log frame continues the sequence, so its effects are applied.
+    replays_frame: bool,
+    log_frame: FrameSize,
+    /// The log went on behind a place where it is torn.
+    torn: Option<(String, u64, u64)>,
+    /// The rest of the log is given up.
+    ended: bool,
+    may_tear: bool,
+    bare: bool,
+    unread: Option<String>,
+    report: Report,
+}
+
+impl Recovery {
+    /// Begins; `listed` are the names of all objects in the store, sorted.
+    pub fn new(store: Store, listed: Vec<String>, mode: Mode) -> Self {
+        let mut frames = Frames::default();
+        frames.open(vec![MANIFEST.to_owned()]);
+        Recovery {
+            store,
+            salvage: mode == Mode::Salvage,
+            listed,
+            manifest: Manifest::default(),
+            stage: Stage::Manifest,
+            frames,
+            keys: KeyLoader::default(),
+            replayer: Replayer::default(),
+            evictor: Evictor::new(mode == Mode::Evict),
+            shortage: None,
+            chunks: Vec::new(),
+            logs: Vec::new(),
+            sequence: 0,
+            log_bytes: 0,
+            replays_frame: false,
+            log_frame: FrameSize::default(),
+            torn: None,
+            ended: false,
+            may_tear: false,
+            bare: true,
+            unread: None,
+            report: Report::default(),
+        }
+    }
+
+    /// The object and the offset to read next, or `None` when recovery is complete.
+    pub fn wanted(&self) -> Option<(&str, u64)> {
+        let (names, offset) = self.frames.source.wanted();
+        names.first().filter(|_| !matches!(self.stage, Stage::Done)).map(|name| (name.as_str(), offset))
+    }
+
+    /// The objects that will probably be wanted after that one, up to about `bytes` in total, for prefetching.
+    pub fn upcoming(&self, bytes: u64) -> Vec<String> {
+        let (mut list, mut total) = (Vec::new(), 0);
+        let mut add = |names: &[String], size: u64| {
+            for name in names {
+                if total >= bytes {
+                    break;
+                }
+                total += size.max(LOG_PIECE);
+                list.push(name.clone());
+            }
+            total < bytes
+        };
+        let part_size = |chunk: &Chunk| chunk.bytes / u64::from(chunk.parts.max(1));
+        let size = if let Stage::Chunk(chunk) = &self.stage { part_size(chunk) } else { LOG_PIECE };
+        let mut has_room = add(self.frames.source.wanted().0.get(1..).unwrap_or_default(), size);
+        let mut chunks = self.chunks.iter().rev();
+        while let Some(chunk) = chunks.next().filter(|_| has_room) {
+            let mut names = Vec::new();
+            chunk.names(&mut names);
+            has_room = add(&names, part_size(chunk));
+        }
+        let mut logs = self.logs.iter().rev();
+        while let Some(&log) = logs.next().filter(|_| has_room && !self.store.appends) {
+            let mut names = Vec::new();
+            self.log_names(log, &mut names);
+            has_room = add(&names, LOG_PIECE);
+        }
+        list
+    }
+
+    /// Adds the names of a log segment in so many parts; whether it is a single object.
+    fn log_names(&self, (number, parts): (u64, u32), names: &mut Vec<String>) -> bool {
+        let name = log_name(number);
+        // One in parts has names with numbers even if only the first is there.
+        let single = self.listed.binary_search(&name).is_ok();
+        match single {
+            true => names.push(name),
+            false => part_names(&name, parts, names),
+        }
+        single
+    }
+
+    /// Reads what it needs from a range of the wanted object, which is `None` if the object does not exist. `is_end`
+    /// says that the object ends with the range. `copy` fills a buffer from an offset within the range.
+    pub fn feed(
+        &mut self,
+        range: Option<Range<u64>>,
+        is_end: bool,
+        copy: &mut dyn FnMut(usize, &mut [u8]),
+        target: &mut dyn Target,
+    ) -> Result<(), Damaged> {
+        let Some((name, mut offset)) = self.wanted().map(|(name, offset)| (name.to_owned(), offset)) else {
+            return Ok(());
+        };
+        let Some(range) = range else { return self.feed_window(None, true, &mut |_| {}, target) };
+        loop {
+            let length = range.end.saturating_sub(offset).min(WINDOW as u64);
+            let (from, ends_object) =
+                ((offset.min(range.end) - range.start) as usize, is_end && offset + length >= range.end);
+            self.feed_window(Some(length as usize), ends_object, &mut |window| copy(from, window), target)?;
+            match self.wanted() {
+                Some((next, at)) if next == name && range.contains(&at) => offset = at,
+                _ => return Ok(()),
+            }
+        }
+    }
+
+    fn feed_window(
+        &mut self,
+        length: Option<usize>,
+        is_end: bool,
+        copy: &mut dyn FnMut(&mut [u8]),
+        target: &mut dyn Target,
+    ) -> Result<(), Damaged> {
+        let knew_length = self.frames.source.length.is_some();
+        while !self.frames.source.push(length, is_end, copy) {
+            if !matches!(self.evictor.make_room(target, 3 * WINDOW, 0), Ok(true)) {
+                if let Some(shortage) = &self.shortage {
+                    return Err(shortage.error());
+                }
+                self.run_out_of_memory(3 * WINDOW, target);
+            }
+        }
+        let length = self.frames.source.length.filter(|_| !knew_length);
+        self.report.bytes += length.unwrap_or(0);
+        let is_read = match self.stage {
+            Stage::Manifest => self.read_manifest(target)?,
+            Stage::Chunk(_) => {
+                length.map_or(Ok(false), |length| self.check_chunk(length, target))? || self.read_frames(target)?
+            }
+            Stage::Log(number) if length == Some(0) && self.frames.source.is_missing => {
+                self.end_log(log_name(number), 0, "it is missing or lacks its first part")?;
+                true
+            }
+            _ => self.read_frames(target)?,
+        };
+        if is_read {
+            self.go_on(target)?;
+        }
+        Ok(())
+    }
+
+    /// Processes the buffered frames of a chunk or a log segment. Returns true when the object needs no more input.
+    fn read_frames(&mut self, target: &mut dyn Target) -> Result<bool, Damaged> {
+        let (name, kind) = match &self.stage {
+            Stage::Chunk(chunk) => (chunk.name(), Kind::Segment),
+            Stage::Log(number) => (log_name(*number), Kind::Log),
+            _ => return Ok(true),
+        };
+        let mut frames = std::mem::take(&mut self.frames);
+        let is_read = loop {
+            if if kind == Kind::Log { self.ended } else { self.shortage.is_some() } {
+                break true;
+            }
+            match frames.next(kind) {
+                Event::NeedsInput => break false,
+                Event::Newer(frame) => return Err(newer(name, frame.start, frame.version)),
+                Event::Body(body) => self.read_body(&name, kind, &body, target)?,
+                Event::End => {
+                    if !self.keys.reset() {
+                        self.damage(name, frames.source.position(), "its last value is incomplete")?;
+                    }
+                    break true;
+                }
+                Event::Corrupt { offset, .. } if kind == Kind::Segment => {
+                    self.keys.skip();
+                    self.damage(name.clone(), offset, "segment checksum mismatch")?;
+                }
+                // A crash cuts off the end of a log, so intact frames after the damage point to another cause. Objects
+                // that are written whole are never cut.
+                Event::Corrupt { offset, has_more } if has_more || !self.may_tear => {
+                    self.end_log(name.clone(), offset, "frame checksum mismatch")?;
+                }
+                Event::Corrupt { offset, .. } => {
+                    self.torn = Some((name.clone(), offset, frames.source.position() - offset));
+                }
+            }
+        };
+        self.frames = frames;
+        Ok(is_read)
+    }
+
+    fn read_body(&mut self, name: &str, kind: Kind, body: &Body, target: &mut dyn Target) -> Result<(), Damaged> {
+        let result = match kind {
+            Kind::Log => self.read_log(name, body, target)?,
+            _ => self.keys.load(body, target, &mut self.evictor),
+        };
+        match result {
+            Ok(()) => Ok(()),
+            Err(Failure::Lacks(family)) => Err(lacking(name.into(), body.frame.start, family)),
+            Err(Failure::Corrupt(what)) if kind == Kind::Log => self.end_log(name.into(), body.frame.start, what),
+            Err(Failure::Corrupt(what)) => {
+                self.keys.skip();
+                self.damage(name.into(), body.frame.start, what)
+            }
+            Err(Failure::NoMemory(needed)) => {
+                self.run_out_of_memory(needed, target);
+                Ok(())
+            }
+        }
+    }
+
+    /// Drops the loaded data, and starts to work out the limit that the store needs.
+    fn run_out_of_memory(&mut self, needed: usize, target: &mut dyn Target) {
+        let mut shortage = Shortage::new(target.usage(), needed);
+        match self.stage {
+            Stage::Chunk(_) => shortage.add_snapshot(&self.manifest, self.keys.bytes),
+            _ => shortage.add_frame(self.log_frame),
+        }
+        (self.shortage, self.replays_frame) = (Some(shortage), false);
+        (self.keys, self.replayer) = Default::default();
+        self.drop_data(target);
+    }
+
+    fn drop_data(&mut self, target: &mut dyn Target) {
+        let space = target.space();
+        for db in 0..space.databases() {
+            space.flush(db, false);
+        }
+        space.changes.dirty = 0;
+        self.chunks.clear();
+        self.keys.count = 0;
+    }
+
+    /// Gives up the rest of the log because of damage.
+    fn end_log(&mut self, object: String, offset: u64, what: impl Into<String>) -> Result<(), Damaged> {
+        self.ended = true;
+        self.damage(object, offset, what)
+    }
+
+    /// Damage: an error, or written down where it is to be salvaged.
+    fn damage(&mut self, object: String, offset: u64, what: impl Into<String>) -> Result<(), Damaged> {
+        let damaged = Damaged { object, offset, what: what.into(), cause: Cause::Corrupt };
+        if !self.salvage {
+            return Err(damaged);
+        }
+        self.report.lost.push(damaged);
+        Ok(())
+    }
+
+    /// Returns true when the manifest has been read, from all of its parts.
+    fn read_manifest(&mut self, target: &mut dyn Target) -> Result<bool, Damaged> {
+        let source = &self.frames.source;
+        if !source.is_complete() {
+            return Ok(false);
+        }
+        if source.is_missing {
+            let other = |name: &&String| name.starts_with(CHUNKS) || name.starts_with(LOGS);
+            if let Some(name) = self.listed.iter().find(other).cloned() {
+                self.damage(MANIFEST.into(), 0, format!("it is missing, but {name} exists"))?;
+            }
+            return Ok(true);
+        }
+        let manifest = match Manifest::read(source.bytes()) {
+            Ok(Found::Manifest(manifest)) => manifest,
+            Ok(Found::Parts(names)) if !names.is_empty() => {
+                self.frames.open(names);
+                return Ok(false);
+            }
+            Err(Unframed::Newer(version)) => return Err(newer(MANIFEST.into(), 0, version)),
+            _ => return self.damage(MANIFEST.into(), 0, "checksum mismatch").map(|()| true),
+        };
+        if cfg!(not(feature = "scripts")) && !manifest.libraries.is_empty() {
+            return Err(lacking(MANIFEST.into(), 0, "functions"));
+        }
+        target.space().libraries.clone_from(&manifest.libraries);
+        (self.report.found, self.report.snapshot_at) = (manifest.snapshot > 0, manifest.at);
+        (self.bare, self.sequence) = (false, manifest.sequence);
+        self.chunks =
+            manifest.chunks.iter().rev().filter(|chunk| chunk.bytes > 0 && chunk.parts > 0).cloned().collect();
+        // A large element briefly exists twice, so the largest ones are loaded first, while there is memory to spare.
+        let largest = |chunk: &Chunk| chunk.summary.map_or(0, |summary| summary.largest);
+        sort_by(&mut self.chunks, |a, b| largest(a).cmp(&largest(b)));
+        if manifest.log {
+            self.find_logs(manifest.log_from);
+        }
+        self.manifest = manifest;
+        Ok(true)
+    }
+
+    /// Numbers of the log's segments that are listed, with their parts.
+    fn find_logs(&mut self, from: u64) {
+        for (number, _) in self.listed.iter().filter_map(|name| log_number(name)) {
+            match self.logs.last_mut() {
+                Some(last) if last.0 == number => last.1 += 1,
+                _ if number >= from => self.logs.push((number, 1)),
+                _ => {}
+            }
+        }
+        self.logs.reverse();
+    }
+
+    /// Moves on to the next object.
+    fn go_on(&mut self, target: &mut dyn Target) -> Result<(), Damaged> {
+        let mut names = Vec::new();
+        if let Some(chunk) = self.chunks.pop() {
+            chunk.names(&mut names);
+            self.frames.open(names);
+            self.stage = Stage::Chunk(chunk);
+            return Ok(());
+        }
+        if !matches!(self.stage, Stage::Log(_)) {
+            // Only what the log changes from here on differs from the snapshot.
+            let tracker = &mut target.space().tracker;
+            (0..tracker.len()).for_each(|at| tracker.set_written(at, false));
+        }
+        if let Some(log) = self.logs.pop().filter(|_| !self.ended) {
+            let single = self.log_names(log, &mut names);
+            self.frames.open(names);
+            // What is written as one object stands whole or not at all.
+            self.may_tear = self.store.appends || !single;
+            self.stage = Stage::Log(log.0);
+            return Ok(());
+        }
+        self.stage = Stage::Done;
+        if let Some(shortage) = &self.shortage {
+            return Err(shortage.error());
+        }
+        self.evictor.finish(target);
+        if self.evictor.has_evicted() {
+            let Evictor { keys, records, .. } = self.evictor;
+            let what = format!("evicted {keys} keys and skipped {records} log records to fit in memoryLimit");
+            self.report.lost.push(Damaged { object: String::new(), offset: 0, what, cause: Cause::Memory });
+        }
+        Ok(())
+    }
+
+    /// Compares a chunk's length with the manifest. Returns true if the rest of the chunk cannot be used.
+    fn check_chunk(&mut self, length: u64, target: &mut dyn Target) -> Result<bool, Damaged> {
+        let Stage::Chunk(chunk) = &self.stage else { return Ok(true) };
+        let (name, is_missing) = (chunk.name(), self.frames.source.is_missing);
+        if is_missing && self.store.eventual {
+            self.start_empty(&chunk.clone(), target);
+        } else if is_missing {
+            self.damage(name, length, "it is missing or incomplete")?;
+        } else if length != chunk.bytes {
+            self.damage(name, length, format!("found {length} bytes, but the manifest expects {}", chunk.bytes))?;
+        }
+        if is_missing {
+            self.keys.reset();
+        }
+        Ok(is_missing)
+    }
+
+    /// What the manifest names cannot be seen here, yet or any more: half of a keyspace would be a wrong one.
+    fn start_empty(&mut self, chunk: &Chunk, target: &mut dyn Target) {
+        let mut names = Vec::new();
+        chunk.names(&mut names);
+        self.unread = names.pop();
+        if !self.salvage {
+            self.drop_data(target);
+        }
+        let what = if self.salvage { "it is missing" } else { "it is missing, so the database starts empty" };
+        self.report.lost.push(Damaged { object: chunk.name(), offset: 0, what: what.into(), cause: Cause::Corrupt });
+    }
+
+    /// Takes a piece of a log frame. The outer error is for a gap in the log.
+    fn read_log(&mut self, name: &str, body: &Body, target: &mut dyn Target) -> Result<Result<(), Failure>, Damaged> {
+        let (mut bytes, frame) = (body.bytes, body.frame);
+        if body.is_first {
+            let Some(header) = Header::take(&mut bytes, frame.version) else {
+                return Ok(Err(Failure::Corrupt("invalid frame".into())));
+            };
+            self.log_frame = FrameSize { bytes: frame.end - frame.start, memory: header.memory };
+            let is_current = header.epoch == self.manifest.epoch;
+            if let Some(shortage) = &mut self.shortage {
+                shortage.add_frame(self.log_frame);
+                return Ok(Ok(()));
+            }
+            if is_current && header.first > self.sequence + 1 {
+                let (object, offset, _) = self.torn.take().unwrap_or((name.into(), frame.start, 0));
+                let what = format!("log records {} to {} are missing", self.sequence + 1, header.first - 1);
+                return self.end_log(object, offset, what).map(Ok);
+            }
+            // A frame is written twice if the first write was not known to have succeeded.
+            self.replays_frame = is_current && header.first == self.sequence + 1;
+            self.log_bytes += self.log_frame.bytes;
+            self.replayer.begin_frame();
+        }
+        if !self.replays_frame {
+            return Ok(Ok(()));
+        }
+        let result = self.replayer.replay(bytes, body.is_last, target, &mut self.evictor);
+        if result.is_ok() && body.is_last {
+            self.torn = None;
+            self.sequence += self.replayer.count;
+            self.report.effects += self.replayer.count;
+        }
+        Ok(result)
+    }
+}
+
+fn newer(object: String, offset: u64, version: u8) -> Damaged {
+    beyond(object, offset, format!("format version {version} was written by a later release. Upgrade Cachelet"))
+}
+
+/// What a build that leaves out a family cannot read.
+fn lacking(object: String, offset: u64, family: &str) -> Damaged {
+    beyond(object, offset, format!("it contains {family}, which require the full build of Cachelet"))
+}
+
+fn beyond(object: String, offset: u64, what: String) -> Damaged {
+    Damaged { object, offset, what, cause: Cause::Unsupported }
+}
+
+fn log_name(number: u64) -> String {
+    format!("{LOGS}{number:012}")
+}
+
+/// The number of the log segment that an object's name tells, and the part's.
+fn log_number(name: &str) -> Option<(u64, u32)> {
+    let rest = name.strip_prefix(LOGS)?;
+    let (number, part) = rest.split_once('.').unwrap_or((rest, "0"));
+    Some((number.parse().ok()?, part.parse().ok()?))
+}

@@ -1,0 +1,57 @@
+//! Works out the memory limit that a store needs, after recovery has run out of memory.
+
+use super::{Cause, Damaged};
+use crate::memory::Usage;
+use crate::persist::manifest::Manifest;
+
+const MB: u64 = 1 << 20;
+
+/// The engine's static memory, the recovery buffers, and the free memory that writes require.
+const OVERHEAD: u64 = 4 * MB;
+
+/// A log frame's length, and the memory that the engine used when writing it.
+#[derive(Clone, Copy, Default)]
+pub(super) struct FrameSize {
+    pub bytes: u64,
+    pub memory: Option<u64>,
+}
+
+pub(super) struct Shortage {
+    limit: u64,
+    /// The most memory that the data takes at any point of the recovery.
+    peak: u64,
+    /// Part of the store predates format 4, so `peak` is extrapolated from stored sizes.
+    is_estimate: bool,
+}
+
+impl Shortage {
+    /// Starts from the moment when an allocation of `needed` bytes failed.
+    pub(super) fn new(usage: Usage, needed: usize) -> Self {
+        Shortage { limit: usage.limit as u64, peak: usage.used as u64 + needed as u64, is_estimate: false }
+    }
+
+    /// Accounts for a snapshot of which `loaded` bytes have been read.
+    pub(super) fn add_snapshot(&mut self, manifest: &Manifest, loaded: u64) {
+        let largest = manifest.chunks.iter().filter_map(|chunk| chunk.summary).map(|summary| summary.largest).max();
+        let peak = match manifest.memory {
+            Some(memory) => memory.max(manifest.data_memory()).max(largest.unwrap_or(0).saturating_mul(3)),
+            None => (self.peak as f64 * manifest.bytes() as f64 / loaded.max(1) as f64) as u64,
+        };
+        self.peak = self.peak.max(peak);
+        self.is_estimate |= manifest.memory.is_none();
+    }
+
+    pub(super) fn add_frame(&mut self, frame: FrameSize) {
+        self.peak = frame.memory.map_or(self.peak.saturating_add(frame.bytes), |memory| memory.max(self.peak));
+        self.is_estimate |= frame.memory.is_none();
+    }
+
+    pub(super) fn error(&self) -> Damaged {
+        // An eighth is added for fragmentation.
+        let peak = self.peak.max(self.limit);
+        let needed = peak.saturating_add(peak / 8 + OVERHEAD).div_ceil(MB);
+        let (current, about) = (self.limit / MB, if self.is_estimate { "about " } else { "" });
+        let what = format!("the data does not fit in {current} MB of memory. Set memoryLimit to {about}{needed} MB");
+        Damaged { object: String::new(), offset: 0, what, cause: Cause::Memory }
+    }
+}

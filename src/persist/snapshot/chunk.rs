@@ -1,0 +1,145 @@
+//! Encodes a snapshot's chunks frame by frame, and hands out each part as soon as it is full.
+
+use super::Object;
+use crate::keyspace::{Cut, Entry, Keyspace, SEGMENTS};
+use crate::memory::{leaving, sparing};
+use crate::persist::frame::{self, Kind};
+use crate::persist::manifest::{chunk_name, part_name, part_names, Chunk, Summary};
+use crate::rdb::{Piece, SegmentCursor, Writer};
+use std::ops::Range;
+
+/// A frame ends once it has this many bytes.
+const FRAME: usize = 32 << 10;
+
+#[derive(Default)]
+pub(super) struct ChunkWriter {
+    /// The current chunk's ID, size and summary, and the number of its parts that have been handed out.
+    id: (u64, u32),
+    bytes: u64,
+    summary: Summary,
+    parts: u32,
+    /// The current part, and the most bytes it may have.
+    part: Vec<u8>,
+    part_limit: usize,
+    /// Holds the current frame.
+    writer: Writer,
+    cursor: SegmentCursor,
+    /// A part was ended early for lack of memory.
+    is_short: bool,
+}
+
+impl ChunkWriter {
+    pub(super) fn new(first_id: (u64, u32), part_limit: usize) -> Self {
+        ChunkWriter { id: first_id, part_limit: part_limit.max(1), ..ChunkWriter::default() }
+    }
+
+    /// The size of the current chunk.
+    pub(super) fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    /// Whether memory was short since the last call.
+    pub(super) fn take_shortage(&mut self) -> bool {
+        std::mem::take(&mut self.is_short)
+    }
+
+    /// Adds the next frame of a segment. Returns `None` if a frame was lost for lack of memory.
+    pub(super) fn write_frame(&mut self, space: &Keyspace, position: usize, done: &mut Vec<Object>) -> Option<Piece> {
+        let ChunkWriter { writer, cursor, summary, .. } = self;
+        writer.buffer().clear();
+        frame::begin(writer.buffer(), Kind::Segment);
+        let continues = cursor.is_inside_value() as u32;
+        frame::put(writer.buffer(), &((position / SEGMENTS) as u32, (position % SEGMENTS) as u32, continues));
+        let empty = writer.bytes().len();
+        let piece = cursor.write((space, Cut::SNAPSHOT, position), writer, FRAME, &mut |writer, entry| {
+            frame::put_bytes(writer.buffer(), entry.key());
+            frame::put(writer.buffer(), &(entry.expire_at(), entry.access()));
+            writer.kind(entry.value());
+            count(summary, entry);
+        });
+        if writer.bytes().len() > empty {
+            let mut bytes = writer.take();
+            frame::seal(&mut bytes, 0);
+            self.append(&bytes, done)?;
+            *self.writer.buffer() = bytes;
+        } else if piece == Piece::NoMemory && self.part.len() > 1 {
+            // One byte stays, because a chunk with only one part has a different name.
+            let last = self.part.split_off(self.part.len() - 1);
+            self.end_part(done);
+            self.part = last;
+        }
+        Some(piece)
+    }
+
+    fn append(&mut self, mut bytes: &[u8], done: &mut Vec<Object>) -> Option<()> {
+        self.bytes += bytes.len() as u64;
+        while !bytes.is_empty() {
+            if self.part.len() == self.part_limit {
+                self.end_part(done);
+            }
+            let (count, part) = (bytes.len().min(self.part_limit - self.part.len()), &mut self.part);
+            if part.capacity() - part.len() < count {
+                let more = count.max(part.len()).min(self.part_limit - part.len());
+                if leaving(more, || part.try_reserve_exact(more).ok()).is_none() {
+                    self.is_short = true;
+                    if !self.part.is_empty() {
+                        self.end_part(done);
+                    }
+                    sparing(|| self.part.try_reserve_exact(count)).ok()?;
+                }
+            }
+            self.part.extend_from_slice(&bytes[..count]);
+            bytes = &bytes[count..];
+        }
+        Some(())
+    }
+
+    fn end_part(&mut self, done: &mut Vec<Object>) {
+        done.push((part_name(&chunk_name(self.id), self.parts), self.take_part()));
+    }
+
+    fn take_part(&mut self) -> Vec<u8> {
+        self.parts += 1;
+        self.part.shrink_to_fit();
+        std::mem::take(&mut self.part)
+    }
+
+    /// Ends the current chunk, which covers a range of segment positions.
+    pub(super) fn finish(&mut self, range: Range<usize>, done: &mut Vec<Object>) -> Chunk {
+        if self.parts > 0 {
+            self.end_part(done);
+        } else if self.bytes > 0 {
+            done.push((chunk_name(self.id), self.take_part()));
+        }
+        self.summary.largest = std::mem::take(&mut self.cursor.largest) as u64;
+        let id = self.id;
+        self.id.1 = id.1.wrapping_add(1);
+        Chunk {
+            id,
+            from: range.start as u32,
+            to: range.end as u32,
+            bytes: std::mem::take(&mut self.bytes),
+            parts: std::mem::take(&mut self.parts),
+            summary: Some(std::mem::take(&mut self.summary)),
+        }
+    }
+
+    /// Adds the names of the current chunk's parts that have been handed out.
+    pub(super) fn part_names(&self, to: &mut Vec<String>) {
+        part_names(&chunk_name(self.id), self.parts, to);
+    }
+
+    pub(super) fn free_buffers(&mut self) {
+        self.writer = Writer::new();
+    }
+}
+
+fn count(summary: &mut Summary, entry: &Entry) {
+    /// Members of a large set that are sampled to estimate its size.
+    const SAMPLES: usize = 64;
+    summary.keys += 1;
+    summary.volatile += entry.expire_at().is_some() as u64;
+    summary.memory += entry.footprint(SAMPLES) as u64;
+    let field_expiry = Some(entry.value().soonest()).filter(|&at| at != i64::MAX);
+    summary.next_expiry = [summary.next_expiry, entry.expire_at(), field_expiry].into_iter().flatten().min();
+}

@@ -1,0 +1,185 @@
+//! Keeps snapshots moving when ticks alone would not: it encodes slices on demand, restarts a snapshot that lost its
+//! point in time, and decides when the log is compacted.
+//!
+//! A write to a key that the snapshot has not reached copies that key. Two measures limit what this can cost:
+//!
+//! 1. On a synchronous store, a large key is not copied. The snapshot restarts instead, and from then on saves the key's
+//!    segment first, before any other command runs.
+//! 2. If copies repeatedly do not fit in memory, the next attempt is exclusive. A synchronous store receives the whole
+//!    snapshot at once. For any other store, writes are paused until the snapshot has been encoded.
+
+use super::{Persistence, Phase, Reason, HURRIED, QUEUED};
+use crate::keyspace::{Cut, Keyspace, Lost, SEGMENTS};
+use crate::persist::snapshot::Slice;
+
+/// On a synchronous store, keys above this size are saved first rather than copied.
+const LARGE_KEY: usize = 2 << 20;
+
+/// The most segments that are saved first. Each costs one restart, and blocks the thread while it is written.
+const MAX_URGENT: usize = 4;
+
+/// After this many attempts that ran out of memory, a snapshot is exclusive. If that fails too, the snapshot fails.
+const SHARED_ATTEMPTS: u8 = 2;
+
+/// While compaction is overdue, each byte added to the log is matched by this many bytes of snapshot.
+const CATCH_UP: usize = 4;
+
+/// One obsolete object may be deleted for every so many bytes added to the log.
+const BYTES_PER_DELETION: usize = 16 << 10;
+
+pub(super) const NO_MEMORY: &str = "OOM not enough memory to write a snapshot";
+
+#[derive(Default)]
+pub(super) struct Pace {
+    /// Segments with a large key that was written during a snapshot.
+    pub urgent: Vec<usize>,
+    /// Consecutive attempts that ran out of memory.
+    attempts: u8,
+    /// The caller expects the snapshot to be written without any ticks.
+    pub at_once: bool,
+    /// Bytes of snapshot to encode in order to keep up with the log.
+    debt: usize,
+    /// No more can be encoded until the queued objects have been stored.
+    is_stalled: bool,
+}
+
+impl Pace {
+    /// Resets what applies to a single snapshot.
+    pub(super) fn end_snapshot(&mut self) {
+        *self = Pace { urgent: std::mem::take(&mut self.urgent), ..Pace::default() };
+    }
+
+    /// Forgets segments that no longer have a large key.
+    pub(super) fn review_urgent(&mut self, space: &Keyspace) {
+        self.urgent.retain(|position| {
+            let mut entries = space.database(position / SEGMENTS).segment(position % SEGMENTS);
+            entries.any(|entry| entry.footprint(0) > LARGE_KEY)
+        });
+    }
+
+    /// The size of the largest key that a snapshot for a synchronous store copies.
+    pub(super) fn copy_limit(&self) -> usize {
+        if self.urgent.len() < MAX_URGENT {
+            LARGE_KEY
+        } else {
+            usize::MAX
+        }
+    }
+}
+
+impl Persistence {
+    /// Whether a snapshot is being encoded.
+    pub(crate) fn is_encoding(&self) -> bool {
+        matches!(self.plan, Some((_, _, Phase::Taking)))
+    }
+
+    fn is_exclusive(&self) -> bool {
+        self.is_encoding() && self.pace.attempts >= SHARED_ATTEMPTS
+    }
+
+    /// Whether writes must be paused for the snapshot to finish.
+    pub(crate) fn needs_pause(&self) -> bool {
+        self.is_exclusive() && !self.store.is_some_and(|store| store.synchronous)
+    }
+
+    /// Whether the snapshot advances with each write to the store, instead of waiting for ticks.
+    #[inline]
+    pub(super) fn is_driven(&self) -> bool {
+        let Some((plan, _, _)) = &self.plan else { return false };
+        self.pace.at_once || self.pace.debt > 0 || self.pace.attempts >= SHARED_ATTEMPTS || plan.is_urgent()
+    }
+
+    /// Whether [`Persistence::drive`] has anything to do.
+    #[inline]
+    pub(crate) fn needs_driving(&self) -> bool {
+        match self.plan {
+            Some(_) => self.is_encoding() && self.is_driven() && self.chunks.is_empty() && self.step.is_none(),
+            None => self.pace.debt > 0,
+        }
+    }
+
+    /// Starts an overdue compaction, and encodes until there is an object to write. Must be called between commands.
+    pub(crate) fn drive(&mut self, space: &mut Keyspace) {
+        if self.plan.is_none() && !self.begin(space, Reason::Rewrite) {
+            self.pace.debt = 0;
+        }
+        while self.plan.is_some() && self.needs_driving() {
+            self.take_some(space, HURRIED);
+        }
+    }
+
+    /// Accounts for bytes that were added to the log, so that compaction keeps up even if timers never run.
+    pub(super) fn keep_up_with(&mut self, bytes: usize) {
+        let is_overdue = self.log_exceeds(2) && !self.rewrites.failed;
+        self.pace.debt = if is_overdue { self.pace.debt.saturating_add(CATCH_UP * bytes) } else { 0 };
+        if self.deletes_alone() {
+            self.deletions = (self.deletions + bytes / BYTES_PER_DELETION).min(self.deletes.len());
+        }
+    }
+
+    /// Whether the store has outgrown the live data by `factor` times the configured growth and minimum size.
+    pub(super) fn log_exceeds(&self, factor: u64) -> bool {
+        let size = self.base_bytes + self.log_bytes;
+        if self.log.is_none() || self.log_bytes == 0 || self.rewrite_percentage == 0 {
+            return false;
+        }
+        size > self.rewrite_min_size.saturating_mul(factor) && {
+            // After deletions, a new snapshot would be smaller than the last one.
+            let share = self.memory_used().map_or(1.0, |used| (used as f64 / self.base_memory as f64).min(1.0));
+            size as f64 >= self.base_bytes as f64 * share * (1.0 + (factor * self.rewrite_percentage) as f64 / 100.0)
+        }
+    }
+
+    /// Encodes about `budget` bytes of the running snapshot, unless enough is already waiting for the store.
+    pub(super) fn take_some(&mut self, space: &mut Keyspace, budget: usize) {
+        if let Some(lost) = space.tracker.lost(Cut::SNAPSHOT).filter(|_| self.is_encoding()) {
+            self.restart(space, lost);
+        }
+        let queued: usize = self.chunks.iter().map(|chunk| chunk.1.len()).sum();
+        let is_drained = queued == 0 && self.rest.is_none();
+        let Some((plan, _, phase @ Phase::Taking)) = &mut self.plan else { return };
+        if queued >= QUEUED || self.pace.is_stalled && !is_drained {
+            return;
+        }
+        let was_stalled = self.pace.is_stalled;
+        let slice = plan.go_on(space, budget, &mut self.chunks);
+        self.pace.is_stalled = slice == Slice::Stalled;
+        self.pace.debt = self.pace.debt.saturating_sub(if slice == Slice::Last { 0 } else { budget });
+        match slice {
+            Slice::Last => {
+                *phase = Phase::Settling;
+                // A manifest too long for one object stands in parts, which its own object names.
+                let mut parts = plan.manifest.write(self.store.map_or(usize::MAX, |store| store.object));
+                parts.pop();
+                self.chunks.append(&mut parts);
+            }
+            Slice::Failed => self.restart(space, Lost::Memory),
+            Slice::Stalled if was_stalled && self.chunks.is_empty() => self.restart(space, Lost::Memory),
+            Slice::Partial | Slice::Stalled => {}
+        }
+    }
+
+    /// Replaces a snapshot that cannot continue with one of the present moment.
+    fn restart(&mut self, space: &mut Keyspace, lost: Lost) {
+        match lost {
+            Lost::Memory if self.pace.attempts >= SHARED_ATTEMPTS => {
+                self.snapshot_failure = Some(NO_MEMORY.into());
+                self.abandon(space, false);
+                self.forget_early_log();
+                return;
+            }
+            Lost::Memory => self.pace.attempts += 1,
+            Lost::Large(position) if !self.pace.urgent.contains(&position) => self.pace.urgent.push(position),
+            Lost::Large(_) | Lost::Whole => {}
+        }
+        let (pace, is_waited_for) = (std::mem::take(&mut self.pace), self.is_waited_for);
+        let Some((old, reason)) = self.give_up(space) else { return };
+        let origin = old.origin;
+        drop(old);
+        (self.pace, self.is_waited_for) = (Pace { is_stalled: false, ..pace }, is_waited_for);
+        self.begin(space, reason);
+        if let Some((plan, _, _)) = &mut self.plan {
+            plan.origin = origin;
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! Encodes one segment of a point-in-time view of the keyspace in pieces, for snapshots and for full synchronization.
+
+use super::{Progress, Writer, UNIT};
+use crate::keyspace::{Cut, Entry, Keyspace};
+use crate::memory::leaving;
+use crate::structures::dict::CURSOR_BITS;
+use crate::structures::order::sort_by;
+
+/// Values with more elements than this are assumed to be large, because measuring them takes too long.
+const MEASURED: usize = 4096;
+
+/// How much of a segment has been written. Keys are visited in batches, each covering a range of hash positions.
+#[derive(Default)]
+pub struct SegmentCursor {
+    /// The range of the current batch. Its end is fixed when the batch starts.
+    from: u64,
+    to: Option<u64>,
+    /// The next key of the batch, in key order.
+    index: usize,
+    value: Option<Progress>,
+    /// The size of the longest string or element that had to be split.
+    pub largest: usize,
+}
+
+/// The result of writing a piece.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Piece {
+    /// More follows.
+    Partial,
+    /// The segment is complete, and the cursor is ready for another one.
+    Last,
+    /// There is no memory for the next piece. The call can be repeated.
+    NoMemory,
+}
+
+impl SegmentCursor {
+    /// Whether the previous piece ended inside a value.
+    pub fn is_inside_value(&self) -> bool {
+        self.value.is_some()
+    }
+
+    /// Writes keys until the writer holds `limit` bytes, calling `header` before each value. A piece that starts inside
+    /// a value ends with that value at the latest.
+    pub fn write(
+        &mut self,
+        (space, cut, position): (&Keyspace, Cut, usize),
+        writer: &mut Writer,
+        limit: usize,
+        header: &mut dyn FnMut(&mut Writer, &Entry),
+    ) -> Piece {
+        while self.from < 1 << CURSOR_BITS {
+            if writer.bytes().len() >= limit {
+                return Piece::Partial;
+            }
+            let (mut entries, to) = space.cut_batch(cut, position, self.from, self.to);
+            if !entries.is_empty() && !reserve(writer, limit) {
+                return Piece::NoMemory;
+            }
+            if self.to.is_none() && is_small(&entries) {
+                for entry in entries {
+                    header(writer, entry);
+                    writer.value(entry.value());
+                }
+            } else {
+                self.to = Some(to);
+                // Writes and compaction reorder a table during a pause, so resuming needs an order of its own.
+                sort_by(&mut entries, |a, b| a.key().cmp(b.key()));
+                for entry in entries.into_iter().skip(self.index) {
+                    if let Some(piece) = self.write_entry(entry, writer, limit, header) {
+                        return piece;
+                    }
+                }
+            }
+            (self.from, self.to, self.index) = (to, None, 0);
+        }
+        self.from = 0;
+        Piece::Last
+    }
+
+    /// Returns `None` if the piece can take another key.
+    fn write_entry(
+        &mut self,
+        entry: &Entry,
+        writer: &mut Writer,
+        limit: usize,
+        header: &mut dyn FnMut(&mut Writer, &Entry),
+    ) -> Option<Piece> {
+        let is_resumed = self.value.is_some();
+        if !is_resumed {
+            if writer.bytes().len() >= limit {
+                return Some(Piece::Partial);
+            }
+            if !reserve(writer, limit + entry.key().len()) {
+                return Some(Piece::NoMemory);
+            }
+            header(writer, entry);
+        }
+        // Every piece includes the start of the value, even after a long key.
+        let limit = limit.max(writer.bytes().len() + 1);
+        let progress = self.value.get_or_insert_default();
+        if !writer.value_piece(entry.value(), progress, limit) {
+            return Some(Piece::Partial);
+        }
+        self.largest = self.largest.max(progress.largest);
+        (self.value, self.index) = (None, self.index + 1);
+        is_resumed.then_some(Piece::Partial)
+    }
+}
+
+/// Allocates the whole piece up front, because encoding cannot handle a failed allocation.
+fn reserve(writer: &mut Writer, limit: usize) -> bool {
+    let (out, capacity) = (writer.buffer(), limit + UNIT + UNIT / 8);
+    out.capacity() + UNIT / 16 >= capacity
+        || leaving(capacity, || out.try_reserve_exact(capacity.saturating_sub(out.len())).ok()).is_some()
+}
+
+fn is_small(entries: &[&Entry]) -> bool {
+    let add = |sum: usize, entry: &&Entry| {
+        (entry.value().len() <= MEASURED).then(|| sum + entry.footprint(0)).filter(|&sum| sum <= UNIT)
+    };
+    entries.iter().try_fold(0, add).is_some()
+}
