@@ -15,6 +15,8 @@ import { Inbox, type Listener, type Sessions, sessionsOf, type SubscribeOptions,
 export interface Executor extends Sessions {
   /** The database its session has selected: what waits are sent to. */
   readonly database: number;
+  /** Whether `script()` always sends EVAL, and so never has to interpret a NOSCRIPT error. */
+  readonly sendsSource?: boolean;
   /** Runs one command; rejects with a {@link ReplyError} for an error. */
   run(args: readonly Arg[], binary: boolean): Promise<Reply>;
   /** Runs several, with nothing in between; errors are among the replies. As a transaction null says that a watched key changed. */
@@ -273,7 +275,7 @@ export class AsyncClient<B = string> {
 
   /** Makes a function of a script in Lua. Its text is sent until its SHA-1 is known, and where the server has forgotten it. */
   script<const K extends number = 0>(source: string, { keys }: ScriptOptions<K> = {}): PromisedScript<K> {
-    let sha: Reply | undefined;
+    let sha: Reply | undefined = this.#executor.sendsSource ? null : undefined;
     const run = (...args: Arg[]): Promise<Reply> => {
       const send = () => this.call("EVAL", source, keys ?? 0, ...args);
       if (sha) return this.call("EVALSHA", sha as Arg, keys ?? 0, ...args).catch((error) => (isUnknown(error) ? send() : Promise.reject(error)));

@@ -23,8 +23,8 @@ export interface Nodes<N> {
   all(): readonly N[];
   /** Runs commands at a node, in one sending: their replies in order, errors among them. As a transaction as `Executor.batch` does. */
   send(node: N, commands: readonly Args[], atomic: boolean, binary: boolean): Promise<Reply[] | null>;
-  /** Is told of a MOVED, which nothing came of; true when {@link owner} knows better now, so that the command is sent again. */
-  moved?(error: ReplyError, node: N): boolean | Promise<boolean>;
+  /** Decides whether a MOVED error for a command on `slot` is a redirect. If so, {@link owner} is up to date and the command is resent. */
+  moved?(error: ReplyError, node: N, slot: number): boolean | Promise<boolean>;
 }
 
 /** A command for one node. */
@@ -212,17 +212,19 @@ export class Scatter<N> {
       } catch (error) {
         const refused = error instanceof ReplyError && error.cause instanceof ReplyError ? error.cause : error;
         // What was watched there is not watched elsewhere.
-        if (watched !== undefined || tries === TRIES || !(await this.#isMoved(refused as Reply, node))) throw error;
+        if (watched !== undefined || tries === TRIES || !(await this.#isMoved(refused as Reply, node, slot)))
+          throw error;
       }
     }
   }
 
-  async #isMoved(reply: Reply | undefined, node: N): Promise<boolean> {
+  async #isMoved(reply: Reply | undefined, node: N, slot: number | undefined): Promise<boolean> {
     return (
+      slot !== undefined &&
       reply instanceof ReplyError &&
       reply.code === "MOVED" &&
       this.#nodes.moved !== undefined &&
-      this.#nodes.moved(reply, node)
+      this.#nodes.moved(reply, node, slot)
     );
   }
 
@@ -247,7 +249,7 @@ export class Scatter<N> {
           ))!;
           for (const [at, part] of batch.entries()) {
             part.reply = replies[at]!;
-            if (part.slot !== undefined && tries < TRIES && (await this.#isMoved(part.reply, node))) again.push(part);
+            if (tries < TRIES && (await this.#isMoved(part.reply, node, part.slot))) again.push(part);
           }
         }),
       );

@@ -31,13 +31,14 @@ export class Attached extends RpcTarget {
 
 /**
  * Opens a session with `connect`. `write` receives its output, and `ended` is called if the object ends it.
- * `onClose` is called once, whichever side ends the session.
+ * `onClose` is called once, whichever side ends the session. The result of `metadata` accompanies each block of output.
  */
 export function attach(
-  write: Remote<(bytes: Uint8Array) => unknown>,
+  write: Remote<(bytes: Uint8Array, metadata?: unknown) => unknown>,
   ended: Remote<() => unknown>,
   connect: (transport: Transport) => Connection,
   onClose?: () => void,
+  metadata?: () => unknown,
 ): Attached {
   const [send, end] = [write.dup?.() ?? write, ended.dup?.() ?? ended];
   let isOpen = true;
@@ -51,7 +52,7 @@ export function attach(
   };
   const connection = connect({
     write(bytes) {
-      if (isOpen) Promise.resolve(send(bytes)).catch(close);
+      if (isOpen) Promise.resolve(metadata ? send(bytes, metadata()) : send(bytes)).catch(close);
       return true;
     },
     close() {

@@ -31,10 +31,14 @@ export function cacheletClient(stub: unknown): AsyncClient {
 
 const NO_REPLY = new ClosedError("this session");
 
+/** Called synchronously for each decoded error reply. `commands` is the array passed to `execute`; it is absent in a session. */
+export type ErrorObserver = (error: ReplyError, commands?: readonly (readonly Arg[])[]) => void;
+
 /** A session at an object. */
 export class RemoteExecutor implements Executor {
   readonly #stub: CacheletStub;
   readonly #resp2: boolean;
+  readonly #onError: ErrorObserver | undefined;
   #isSession: boolean;
   #connection: Connection | undefined;
   #isClosed = false;
@@ -44,10 +48,11 @@ export class RemoteExecutor implements Executor {
   #received: Promise<void> = Promise.resolve();
   database = 0;
 
-  constructor(stub: CacheletStub, isSession: boolean, resp2 = false) {
+  constructor(stub: CacheletStub, isSession: boolean, resp2 = false, onError?: ErrorObserver) {
     this.#stub = stub;
     this.#isSession = isSession;
     this.#resp2 = resp2;
+    this.#onError = onError;
   }
 
   connect(transport: Transport): Connection {
@@ -112,7 +117,7 @@ export class RemoteExecutor implements Executor {
       if (name === "SELECT" && args.length === 2) this.database = Number(args[1]);
       else if (!isWhole && isMarked(args, "state")) this.#isSession = true;
     }
-    const sent = this.#isSession ? this.#inSession(commands, binary, before) : this.#stub.execute(commands, before, true).then(async (bytes) => decoded(bytes instanceof Uint8Array ? bytes : new Uint8Array(await new Response(bytes).arrayBuffer()), binary));
+    const sent = this.#isSession ? this.#inSession(commands, binary, before) : this.#execute(commands, binary, before);
     if (this.database === before) return sent;
     return sent.then((replies) => {
       commands.forEach((args, index) => {
@@ -122,11 +127,19 @@ export class RemoteExecutor implements Executor {
     });
   }
 
+  async #execute(commands: readonly (readonly Arg[])[], binary: boolean, database: number): Promise<Reply[]> {
+    const bytes = await this.#stub.execute(commands, database, true);
+    const replies = decoded(bytes instanceof Uint8Array ? bytes : new Uint8Array(await new Response(bytes).arrayBuffer()), binary);
+    for (const reply of replies) if (reply instanceof ReplyError) this.#onError?.(reply, commands);
+    return replies;
+  }
+
   #inSession(commands: readonly (readonly Arg[])[], binary: boolean, database: number): Promise<Reply[]> {
     if (!this.#connection) {
       const inbox = new Inbox(
         true,
         (reply, isPush) => {
+          if (reply instanceof ReplyError) this.#onError?.(reply);
           if (!isPush) this.#waiting.shift()?.resolve(reply);
         },
         () => {
@@ -154,7 +167,7 @@ export class RemoteExecutor implements Executor {
   }
 
   client(): Executor {
-    return new RemoteExecutor(this.#stub, true, this.#resp2);
+    return new RemoteExecutor(this.#stub, true, this.#resp2, this.#onError);
   }
 
   async close(): Promise<void> {

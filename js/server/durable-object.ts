@@ -213,7 +213,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
           instance.onSchedule = () => {};
           return instance;
         },
-        run: (commands, resp2) => this.#run(commands, 0, resp2),
+        run: (commands, resp2, stopsAt) => this.#run(commands, 0, resp2, stopsAt),
         answer,
         ringBy: (at) => this.#ringBy(at),
       },
@@ -230,11 +230,12 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
   /** RPC of `cluster`: {@link attach} at a shard; it ends when one of `slots` goes elsewhere. */
   async cacheletAttach(cluster: ClusterName, index: number, epoch: number, slots: readonly number[] | undefined, write: Remote<(bytes: Uint8Array) => unknown>, ended: Remote<() => unknown>): Promise<Attached> {
     let endSession = () => {};
-    const leave = await (this.#member ?? this.#join({ cluster })).attach(index, epoch, slots, () => endSession());
+    const member = this.#member ?? this.#join({ cluster });
+    const leave = await member.attach(index, epoch, slots, () => endSession());
     return attach(write, ended, (transport) => {
       endSession = transport.close;
       return this.#openSession(transport);
-    }, leave);
+    }, leave, member.tableUpdates());
   }
 
   /** Does something; an engine that was lost takes the object with it, and the next request finds what is kept. */
@@ -270,13 +271,14 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
     return whole;
   }
 
-  /** Runs commands one after the other in a session; the reply of each, or of all. */
-  async #run(commands: readonly (readonly Arg[])[], database: number, resp2 = false): Promise<Uint8Array[]> {
+  /** Runs commands one after the other in a session; the reply of each, or of all. A reply that `stopsAt` accepts is the last one. */
+  async #run(commands: readonly (readonly Arg[])[], database: number, resp2 = false, stopsAt?: (reply: Uint8Array) => boolean): Promise<Uint8Array[]> {
     const { instance } = this.db;
     const following = this.#following;
     if (following?.passes(commands)) return [await following.run(commands, database)];
     let owes = false;
     let isRefused = false;
+    let isStopped = false;
     const replies = this.#work(() => {
       const session = instance.door.open(true);
       const replies: Uint8Array[] = [];
@@ -299,13 +301,14 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
             owes ||= instance.door.owes(session);
             isRefused ||= following?.isRefused(reply) ?? false;
             replies.push(reply.length > 0 ? reply : encoder.encode("-ERR blocking commands require a session. Use cacheletClient()\r\n"));
-            if (reply.length === 0) break;
+            isStopped = stopsAt?.(reply) ?? false;
+            if (reply.length === 0 || isStopped) break;
           }
         });
       } finally {
         instance.door.end(session);
       }
-      while (replies.length < commands.length) replies.push(encoder.encode("-ERR not run: an earlier command would block\r\n"));
+      while (!isStopped && replies.length < commands.length) replies.push(encoder.encode("-ERR not run: an earlier command would block\r\n"));
       return replies;
     });
     if (isRefused) return [await following!.run(commands, database)];

@@ -8,7 +8,7 @@ import type { Reply } from "../../engine/resp.js";
 import type { Arg } from "../../engine/types.js";
 import { ClosedError, ReplyError } from "../../errors/index.js";
 import { READS } from "../../generated/reads.js";
-import { RemoteExecutor } from "../durable-object-client.js";
+import type { RemoteExecutor } from "../durable-object-client.js";
 import { bodyOf } from "../request.js";
 import { Listening } from "./listening.js";
 import { type ObjectNamespace, stubOf } from "./member.js";
@@ -72,6 +72,8 @@ export class ClusterExecutor implements Executor {
   #listening: Listening | undefined;
   #isClosed = false;
   readonly database = 0;
+  /** A script could forge NOSCRIPT to run twice. Shards also lose their script cache whenever they hibernate. */
+  readonly sendsSource = true;
 
   constructor(view: View, resp2 = false) {
     this.#view = view;
@@ -80,7 +82,7 @@ export class ClusterExecutor implements Executor {
       owner: (slot) => view.known.owners[slot]!,
       all: () => view.known.shards,
       send: (...sending) => this.#send(...sending),
-      moved: (error, shard) => this.#isMoved(error, shard),
+      moved: (error, shard, slot) => view.isRedirect(error, shard, slot),
     });
   }
 
@@ -95,19 +97,10 @@ export class ClusterExecutor implements Executor {
     const isRead = commands.every((args) => reads.has(word(args[0])));
     const replicas = isRead && !atomic && !this.#hasState && !view.isAhead(shard) ? view.replicas : undefined;
     const executors = replicas ? this.#replicas : this.#shards;
-    const there =
-      executors.get(shard) ?? new RemoteExecutor(new ShardStub(view, shard, this.#resp2, replicas), false, this.#resp2);
+    const there = executors.get(shard) ?? new ShardStub(view, shard, this.#resp2, replicas).executor(false);
     executors.set(shard, there);
     const request = there.batch(commands, atomic, binary);
     return isRead ? request : view.writing(shard, request);
-  }
-
-  /** Whether it is known by now who has a slot that a shard has not. As a rule the answer has said so. */
-  async #isMoved({ message }: ReplyError, shard: number): Promise<boolean> {
-    const slot = Number(message.split(" ")[1]);
-    const { known } = this.#view;
-    if (known.owners[slot] === shard) await this.#view.refresh();
-    return known.owners[slot] !== shard;
   }
 
   async run(args: readonly Arg[], binary: boolean): Promise<Reply> {
@@ -163,7 +156,7 @@ export class ClusterExecutor implements Executor {
     if (slot === undefined) return this.run(args, binary);
     for (let tries = 1; ; tries++) {
       const shard = this.#view.known.owners[slot]!;
-      const session = new RemoteExecutor(new ShardStub(this.#view, shard, false), true);
+      const session = new ShardStub(this.#view, shard, false).executor(true);
       let abort = () => {};
       const aborted = new Promise<never>((_, reject) => {
         abort = () => reject(signal!.reason);
@@ -175,7 +168,7 @@ export class ClusterExecutor implements Executor {
         if (
           !(error instanceof ReplyError && error.code === "MOVED") ||
           tries === TRIES ||
-          !(await this.#isMoved(error, shard))
+          !(await this.#view.isRedirect(error, shard, slot))
         )
           throw error;
       } finally {

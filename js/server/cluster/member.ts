@@ -45,7 +45,7 @@ export interface Run {
   readonly resp2: boolean;
 }
 
-/** Their replies, with a table where the caller's is old. */
+/** The replies, and the table under which the commands ran if it is newer than the caller's. */
 export interface Ran {
   readonly replies: Uint8Array | ReadableStream<Uint8Array>;
   readonly table?: SlotTable;
@@ -94,7 +94,7 @@ export interface MemberStub {
     index: number,
     epoch: number,
     slots: readonly number[] | undefined,
-    write: (bytes: Uint8Array) => void,
+    write: (bytes: Uint8Array, table?: SlotTable) => void,
     ended: () => void,
   ): unknown;
   durable(): Promise<void>;
@@ -141,8 +141,12 @@ export interface MemberHost {
   readonly instance: Instance;
   /** Opens another engine, which stores and evicts nothing. */
   openInMemory(): Instance;
-  /** Runs commands in a session of their own: the reply of each. */
-  run(commands: readonly (readonly Arg[])[], resp2: boolean): Promise<Uint8Array[]>;
+  /** Runs commands synchronously in a new session. If `stopsAt` accepts a reply, the remaining commands are not run. */
+  run(
+    commands: readonly (readonly Arg[])[],
+    resp2: boolean,
+    stopsAt?: (reply: Uint8Array) => boolean,
+  ): Promise<Uint8Array[]>;
   /** What an answer may carry. */
   answer(replies: readonly Uint8Array[]): Uint8Array | ReadableStream<Uint8Array>;
   /** Has the alarm ring at that time, or before. */
@@ -176,10 +180,9 @@ const CALLED_AGAIN = 2_000;
 /** Between two rounds that did not get everything done. */
 const PAUSE = 20;
 
-const HELD = "-TRYAGAIN ";
+const TRY_AGAIN = encode("-TRYAGAIN ");
 
-const startsWith = (reply: Uint8Array, text: string) =>
-  reply.length >= text.length && [...text].every((letter, at) => reply[at] === letter.charCodeAt(0));
+const isTryAgain = (reply: Uint8Array) => TRY_AGAIN.every((byte, at) => reply[at] === byte);
 
 function decoded(reply: Uint8Array): Reply {
   const decoder = new Decoder().reset(reply);
@@ -311,26 +314,33 @@ export class Member implements MemberCalls {
     const shard = await this.#asShard(index);
     await shard.meet(epoch);
     this.#feeds?.prune();
-    const replies = await this.#host.run(commands, resp2);
-    const isWhole = /^multi$/i.test(String(commands[0]?.[0]));
-    // What is held is on its way to another shard, or it stays: that is known in a moment.
-    for (let tries = 0; tries < 100; tries++) {
-      const all = [...replies.keys()];
-      const held = isWhole
-        ? startsWith(replies.at(-1)!, HELD)
-          ? all
-          : []
-        : all.filter((at) => startsWith(replies[at]!, HELD));
-      if (held.length === 0) break;
-      await shard.settled;
-      const again = await this.#host.run(
-        held.map((at) => commands[at]!),
-        resp2,
-      );
-      held.forEach((at, place) => (replies[at] = again[place]!));
-    }
+    const { replies, table } = await this.#runAfterHolds(shard, commands, resp2);
     if (shard.hasOthers) commands.forEach((args, at) => (replies[at] = this.#own(args, replies[at]!, shard)));
-    return this.#ran(replies, shard.table, epoch);
+    return this.#ran(replies, table, epoch);
+  }
+
+  /**
+   * Runs commands in order, waiting whenever the engine refuses one because slots are held.
+   *
+   * A script can return any error, so TRYAGAIN counts only if slots were held when the command ran. During a hold, the
+   * engine starts no script that may write, so a command that is repeated here has had no effect.
+   */
+  async #runAfterHolds(
+    shard: Shard,
+    commands: Run["commands"],
+    resp2: boolean,
+  ): Promise<{ replies: Uint8Array[]; table: SlotTable }> {
+    const isTransaction = word(commands[0]?.[0]) === "multi";
+    let done: Uint8Array[] = [];
+    for (;;) {
+      // Read in the same synchronous step that runs the commands.
+      const { table, settled } = shard;
+      const replies = await this.#host.run(commands.slice(done.length), resp2, settled && isTryAgain);
+      if (!settled || replies.length === 0 || !isTryAgain(replies.at(-1)!))
+        return { replies: done.concat(replies), table };
+      if (!isTransaction) done = done.concat(replies.slice(0, -1));
+      await settled;
+    }
   }
 
   #ran(replies: readonly Uint8Array[], table: SlotTable, epoch: number): Ran {
@@ -379,6 +389,12 @@ export class Member implements MemberCalls {
     const listening = { ranges: slots?.map((slot): Range => [slot, slot]) ?? rangesOf(shard.table, index), end };
     if (listening.ranges.length > 0) this.#listening.add(listening);
     return () => void this.#listening.delete(listening);
+  }
+
+  /** Returns a function for one session's output. It yields the current table on the first call and after each change. */
+  tableUpdates(): () => SlotTable | undefined {
+    let sent: SlotTable | undefined;
+    return () => (sent === this.#slots!.table ? undefined : (sent = this.#slots!.table));
   }
 
   /** Ends the sessions whose slots are no longer here. */

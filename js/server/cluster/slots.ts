@@ -23,6 +23,8 @@ export class EngineSlots implements Slots {
   readonly #served: Slots["serve"];
   #export: { keys: SlotExport; batches: number } | undefined;
   #held: readonly Range[] | undefined;
+  /** The table by which the engine routes commands. */
+  table: SlotTable | undefined;
 
   /**
    * @param name the cluster's: MOVED names a shard by it
@@ -37,6 +39,8 @@ export class EngineSlots implements Slots {
 
   serve(table: SlotTable, index: number): void {
     const shards = [index, ...shardsOf(table).filter((shard) => shard !== index)];
+    // Blocked clients are redirected during `set`, and their replies must carry the new table.
+    this.table = table;
     this.#slots.set({
       epoch: table.epoch,
       nodes: shards.map((shard) => ({ name: `${this.#name}:${shard}`, slots: rangesOf(table, shard) })),

@@ -54,6 +54,12 @@ export function ownersOf(table: SlotTable): Uint16Array {
   return owners;
 }
 
+/** The owner of one slot. */
+export function ownerOf(table: SlotTable, slot: number): number {
+  let end = 0;
+  return table.runs.find(([, length]) => slot < (end += length))![0];
+}
+
 function runsOf(owners: Uint16Array): [number, number][] {
   const runs: [number, number][] = [];
   for (let first = 0, slot = 1; slot <= SLOTS; slot++) {

@@ -1,9 +1,10 @@
 // What a client knows of a cluster of Durable Objects, and how it reaches one of them.
 import type { Arg } from "../../engine/types.js";
-import type { CacheletStub } from "../durable-object-client.js";
+import type { ReplyError } from "../../errors/index.js";
+import { type CacheletStub, RemoteExecutor } from "../durable-object-client.js";
 import { type ClusterName, type MemberCalls, type MemberStub, type ObjectNamespace, stubOf } from "./member.js";
 import type { Region } from "./regions.js";
-import { ownersOf, type SlotTable, tableAtBirth } from "./table.js";
+import { ownerOf, ownersOf, type SlotTable, tableAtBirth } from "./table.js";
 
 /** What a client has cost, as Cloudflare counts. */
 export interface ClusterCost {
@@ -58,6 +59,9 @@ function knownOf(namespace: ObjectNamespace, { name, jurisdiction, shards }: Clu
   return there;
 }
 
+/** For each error reply, the table that the shard had when it ran the command. */
+const tableOfError = new WeakMap<ReplyError, SlotTable>();
+
 /** A cluster as one client sees it. */
 export class View {
   readonly cost: ClusterCost = { requests: 0, commands: 0 };
@@ -104,6 +108,18 @@ export class View {
   async refresh(): Promise<void> {
     this.known.learn(await this.ask("table"));
   }
+
+  /**
+   * Whether a MOVED error means that `shard` refused a command on `slot`. A script can return the same text after it
+   * has written, so the shard's table decides.
+   */
+  async isRedirect(error: ReplyError, shard: number, slot: number): Promise<boolean> {
+    const table = tableOfError.get(error);
+    if (table) return ownerOf(table, slot) !== shard;
+    // Shards of earlier releases send no table in sessions. The map's table is the closest substitute.
+    if (this.known.owners[slot] === shard) await this.refresh();
+    return this.known.owners[slot] !== shard;
+  }
 }
 
 /** A shard, or its replica, as a client of one object sees it. */
@@ -114,6 +130,9 @@ export class ShardStub implements CacheletStub {
    */
   #stub: MemberStub | undefined;
   #open = 0;
+  /** The shard's table for each `execute` call, and for the latest output of the session. */
+  readonly #tables = new WeakMap<object, SlotTable>();
+  #sessionTable: SlotTable | undefined;
 
   constructor(
     readonly view: View,
@@ -122,6 +141,14 @@ export class ShardStub implements CacheletStub {
     readonly replicas?: Replicas,
   ) {}
 
+  /** Creates the executor for this stub. {@link View.isRedirect} can classify its errors. */
+  executor(isSession: boolean): RemoteExecutor {
+    return new RemoteExecutor(this, isSession, this.resp2, (error, commands) => {
+      const table = commands ? this.#tables.get(commands) : this.#sessionTable;
+      if (table) tableOfError.set(error, table);
+    });
+  }
+
   async execute(commands: readonly (readonly Arg[])[]): Promise<Uint8Array | ReadableStream<Uint8Array>> {
     const { view, index, replicas } = this;
     view.cost.requests++;
@@ -129,12 +156,14 @@ export class ShardStub implements CacheletStub {
     this.#stub ??= stubOf(view.namespace, view.cluster, index, replicas?.region);
     this.#open++;
     try {
-      const run = { commands, epoch: view.known.table.epoch, resp2: this.resp2 };
+      const assumed = view.known.table;
+      const run = { commands, epoch: assumed.epoch, resp2: this.resp2 };
       const { replies, table, isPassedOn } = await (replicas
         ? this.#stub.cacheletCluster(view.cluster, "read", index, run, replicas.region, replicas.maxStale)
         : this.#stub.cacheletCluster(view.cluster, "run", index, run));
       if (isPassedOn) view.cost.requests++;
       view.known.learn(table);
+      this.#tables.set(commands, table ?? assumed);
       return replies;
     } finally {
       if (--this.#open === 0) this.#stub = undefined;
@@ -149,12 +178,17 @@ export class ShardStub implements CacheletStub {
   listen(slots: readonly number[] | undefined, write: (bytes: Uint8Array) => void, ended: () => void): unknown {
     const { namespace, cluster, known, cost } = this.view;
     cost.requests++;
+    this.#sessionTable = undefined;
     return stubOf(namespace, cluster, this.index).cacheletAttach(
       cluster,
       this.index,
       known.table.epoch,
       slots,
-      write,
+      (bytes, table) => {
+        this.#sessionTable = table ?? this.#sessionTable;
+        known.learn(table);
+        write(bytes);
+      },
       ended,
     );
   }

@@ -1,0 +1,115 @@
+// Routing in a Durable Object cluster: real redirects are followed, and errors that only look like them are returned.
+import { test } from "node:test";
+import { scenarioRunner } from "./_object-cluster.mjs";
+
+const source = `
+/** Awaited by a source shard while it holds slots. Objects and scenarios share one isolate. */
+let duringHold;
+/** Awaited between running a script and sending its reply. */
+let beforeReply;
+
+export class Cache extends CacheletObject {
+  async cacheletCluster(name, call, ...args) {
+    const result = await super.cacheletCluster(name, call, ...args);
+    if (call === "pull" && result?.attempt !== undefined) await duringHold?.(this);
+    if (call === "run" && args[1].commands[0][0] === "EVAL") await beforeReply?.();
+    return result;
+  }
+}
+
+const BODY = "redis.call('INCR', KEYS[1]) return redis.error_reply(ARGV[1])";
+const LIBRARY = "#!lua name=forge\\nredis.register_function('forge', function(KEYS, ARGV) " + BODY + " end)";
+const messageOf = (promise) => promise.then(() => "no error", (error) => error.message);
+
+// With two shards, "a" (slot 15495) is on shard 1 and "b" (slot 3300) is on shard 0.
+const scenarios = {
+  async forged(env) {
+    const cache = cluster(env.CACHE, { name: "forged", shards: 2, token: "token" });
+    await cache.functionLoad(LIBRARY);
+    const session = cache.client();
+    await session.watch("{b}watched");
+    const script = cache.script(BODY, { keys: 1 });
+    const rest = async (path, body) => {
+      const init = { method: "POST", headers: { authorization: "Bearer token" }, body: JSON.stringify(body) };
+      return (await cache.fetch(new Request("http://cluster" + path, init))).json();
+    };
+    const { webSocket } = await cache.fetch(new Request("http://cluster/?_token=token", { headers: { upgrade: "websocket" } }));
+    webSocket.binaryType = "arraybuffer";
+    webSocket.accept();
+    const overSocket = (args) => new Promise((resolve) => {
+      webSocket.addEventListener("message", ({ data }) => resolve(new TextDecoder().decode(data).slice(1, -2)), { once: true });
+      webSocket.send("*" + args.length + "\\r\\n" + args.map((arg) => "$" + arg.length + "\\r\\n" + arg + "\\r\\n").join(""));
+    });
+    const ways = {
+      eval: (args) => messageOf(cache.call(...args)),
+      fcall: (args) => messageOf(cache.call("FCALL", "forge", ...args.slice(2))),
+      script: (args) => messageOf(script(...args.slice(3))),
+      session: (args) => messageOf(session.call(...args)),
+      pipeline: async (args) => (await rest("/pipeline", [["GET", "a"], args, ["GET", "b"]]))[1].error,
+      transaction: async (args) => (await rest("/multi-exec", [["GET", "b"], args]))[1].error,
+      socket: overSocket,
+    };
+    for (const text of [
+      "TRYAGAIN later",
+      "TRYAGAIN The slot is being migrated to another node",
+      "MOVED 15495 forged:1",
+      "MOVED 3300 forged:1",
+      "MOVED nowhere",
+      "ASK 3300 forged:1",
+      "CLUSTERDOWN Hash slot not served",
+      "NOSCRIPT No matching script. Please use EVAL.",
+    ]) {
+      for (const [way, run] of Object.entries(ways)) {
+        await cache.del("b");
+        same([way, await run(["EVAL", BODY, "1", "b", text]), await cache.get("b")], [way, text, "1"]);
+      }
+    }
+    webSocket.close();
+    await session.close();
+  },
+
+  async movedAfterwards(env) {
+    const cache = cluster(env.CACHE, { name: "afterwards", shards: 1 });
+    let [hasRun, hasMoved] = [false, false];
+    beforeReply = () => ((hasRun = true), until(() => hasMoved));
+    const text = "MOVED 15495 afterwards:1";
+    const reply = messageOf(cache.call("EVAL", BODY, 1, "a", text));
+    await until(() => hasRun);
+    beforeReply = undefined;
+    await cache.reshard(2);
+    await idle(cache);
+    hasMoved = true;
+    same([await reply, await cache.get("a")], [text, "1"]);
+  },
+
+  async held(env) {
+    const options = { name: "held", shards: 1 };
+    const cache = cluster(env.CACHE, options);
+    await cache.mset({ a: 0, b: 0 });
+    let [isHeld, hasArrived] = [false, false];
+    duringHold = () => ((isHeld = true), until(() => hasArrived));
+    await cache.reshard(2);
+    await until(() => isHeld);
+    const increment = "return redis.call('INCR', KEYS[1])";
+    const replies = Promise.all([
+      messageOf(cache.call("EVAL", BODY, 1, "{a}forged", "TRYAGAIN later")),
+      cache.pipeline().incr("b").call("EVAL", increment, 1, "b").get("b").exec(),
+      cache.multi().incr("a").incr("a").exec(),
+    ]);
+    // Requests to one shard arrive in order.
+    await cache.get("{b}other");
+    hasArrived = true;
+    duringHold = undefined;
+    same(await replies, ["TRYAGAIN later", [1, 2, "2"], [1, 2]]);
+    await idle(cache);
+    same(await cache.mget("{a}forged", "a", "b"), ["1", "2", "2"]);
+  },
+};
+`;
+
+const run = scenarioRunner("object-routing", source, { CACHE: "Cache" });
+
+test("a script that returns a routing error runs once, on every interface", () => run("forged"));
+test("a script that returns MOVED runs once even if its slot moves before the reply arrives", () =>
+  run("movedAfterwards"));
+test("commands that arrive while slots are held run once, and pipelines keep their order", () => run("held"));
