@@ -104,6 +104,27 @@ const scenarios = {
     await idle(cache);
     same(await cache.mget("{a}forged", "a", "b"), ["1", "2", "2"]);
   },
+
+  async heldSession(env) {
+    const cache = cluster(env.CACHE, { name: "session", shards: 1 });
+    await cache.set("a", 0);
+    const session = cache.client();
+    await session.watch("b");
+    let [isHeld, isWaiting] = [false, false];
+    duringHold = async (object) => {
+      isHeld = true;
+      // The hold can time out on a slow machine. The command then runs without waiting.
+      await until(() => isWaiting || /flags=\\S*b/.test(object.db.call("CLIENT", "LIST")));
+    };
+    await cache.reshard(2);
+    await until(() => isHeld);
+    same(await session.incr("a"), 1);
+    isWaiting = true;
+    await idle(cache);
+    duringHold = undefined;
+    same(await cache.get("a"), "1");
+    await session.close();
+  },
 };
 `;
 
@@ -113,3 +134,4 @@ test("a script that returns a routing error runs once, on every interface", () =
 test("a script that returns MOVED runs once even if its slot moves before the reply arrives", () =>
   run("movedAfterwards"));
 test("commands that arrive while slots are held run once, and pipelines keep their order", () => run("held"));
+test("a session's write that waits for a held slot runs on the new owner", () => run("heldSession"));

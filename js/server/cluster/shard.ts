@@ -174,10 +174,10 @@ export class Shard {
     const { taking, held } = this.#state;
     const isOpen = (move: number) => table.moves.some(({ id }) => id === move);
     const kept = this.#kept;
-    // First the engine: who waited for what was held comes when it knows.
+    // Releasing runs the waiting commands at once, so the engine must already know the new owner.
+    this.#host.slots.serve(table, this.index);
     if (held && !isOpen(held.move)) this.#host.slots.release();
     if (this.#giving && !isOpen(this.#giving.move)) this.#end();
-    this.#host.slots.serve(table, this.index);
     this.#save({
       table,
       ...(taking && !isOpen(taking.move) ? { taking: undefined } : {}),
