@@ -13,7 +13,7 @@
 //     …                                                              // whoever owns the map says whose they are now
 //     other.set(next); there.end();
 //     slots.set(next); here.end(); slots.drop([[0, 100]]); slots.release([[0, 100]]);
-import { EngineLostError, ReplyError } from "../errors/index.js";
+import { ClosedError, EngineLostError, ReplyError } from "../errors/index.js";
 import type { Door as Engine } from "../wasm/glue.js";
 import type { Instance } from "./instance.js";
 
@@ -30,11 +30,11 @@ export interface SlotMap {
 
 /** Keys that are sent. */
 export interface SlotExport {
-  /** About how many keys are to be sent; 0 when all are there once the last batch has arrived. */
+  /** An estimate of what remains to be sent. It is 0 only if the batches so far contain every key, in full. */
   readonly left: number;
   /**
-   * The next batch, about `bytes` long (1 MiB by default), with one key at least, whole. `arrived` is how many batches the other side has;
-   * where the last one was lost it is made again.
+   * The next batch, about `bytes` long (1 MiB by default). It can end in the middle of a key, and must be applied exactly once.
+   * `arrived` is the number of batches that the other side has.
    */
   next(arrived: number, bytes?: number): Uint8Array;
   /** Ends it, done or not. */
@@ -63,7 +63,9 @@ export class Slots {
   }
 
   #ask<T>(ask: (engine: Engine, now: number) => T): T {
-    const { door } = this.#instance;
+    const { door, closed } = this.#instance;
+    // `work` would skip the call, and an import would appear to succeed.
+    if (closed) throw new ClosedError();
     let answer!: T;
     this.#instance.work(() => {
       try {

@@ -223,6 +223,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
 
   /** RPC of `cluster`: asks what this object is there. */
   async cacheletCluster<M extends keyof MemberCalls>(cluster: ClusterName, call: M, ...args: Parameters<MemberCalls[M]>): Promise<Awaited<ReturnType<MemberCalls[M]>>> {
+    if (this.db.instance.closed) this.ctx.abort("the engine stopped");
     const member = this.#member ?? this.#join({ cluster });
     return (member[call] as (...args: unknown[]) => Promise<Awaited<ReturnType<MemberCalls[M]>>>)(...args);
   }

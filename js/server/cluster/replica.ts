@@ -3,9 +3,12 @@
 //
 // A replica answers only behind a batch that left nothing to send. Its keys are then the shard's of one instant, so no transaction shows
 // by half. That instant is no older than the pull, by the replica's own clock: no two clocks are compared.
+//
+// The same rule hides a large key that has only partly arrived: until it is complete, reads go to the shard.
 import type { Instance } from "../../database/instance.js";
 import { type SlotExport, Slots } from "../../database/slots.js";
 import type { Arg } from "../../engine/types.js";
+import { ExportProgress } from "./export-progress.js";
 import type { Region } from "./regions.js";
 import { EngineSlots } from "./slots.js";
 import { rangesOf, type SlotTable } from "./table.js";
@@ -16,11 +19,15 @@ export interface Position {
   readonly batches: number;
 }
 
+const START: Position = { source: "", batches: 0 };
+
 /** A batch, and the position behind it. */
 export interface Update extends Position {
   readonly bytes: Uint8Array;
   /** Nothing is left to send. */
   readonly isWhole: boolean;
+  /** An estimate of what remains to be sent. Earlier releases omit it. */
+  readonly left?: number;
   readonly table: SlotTable;
 }
 
@@ -62,8 +69,15 @@ export class Feeds {
       this.#feeds.set(region, feed);
     }
     feed.pulledAt = Date.now();
-    const bytes = feed.keys.next(feed.batches++);
-    return { source: feed.source, batches: feed.batches, bytes, isWhole: feed.keys.left === 0, table };
+    try {
+      const bytes = feed.keys.next(feed.batches++);
+      const { left } = feed.keys;
+      return { source: feed.source, batches: feed.batches, bytes, isWhole: left === 0, left, table };
+    } catch (error) {
+      this.#feeds.delete(region);
+      feed.keys.end();
+      throw error;
+    }
   }
 
   /** Ends the exports that nobody pulls. */
@@ -82,7 +96,7 @@ export class ReadReplica {
   readonly #slots: EngineSlots;
   readonly #index: number;
   readonly #pull: (position: Position) => Promise<Update>;
-  #position: Position = { source: "", batches: 0 };
+  #position = START;
   /** The keys are as the shard had them by this table, at this time or later. */
   #whole: { table: SlotTable; at: number } | undefined;
   #isPulling = false;
@@ -133,11 +147,15 @@ export class ReadReplica {
   }
 
   async #pullAll(): Promise<boolean> {
-    for (let round = 0; round < BATCHES; round++) {
+    // A replica cannot hold slots, so it backs off if the shard's writes outpace it.
+    const progress = new ExportProgress();
+    for (let round = 0; round < BATCHES && !progress.isStalled; round++) {
       const at = Date.now();
-      const { bytes, isWhole, table, source, batches } = await this.#pull(this.#position);
+      const { bytes, isWhole, left, table, source, batches } = await this.#pull(this.#position);
       const isOtherTable = this.#whole?.table.epoch !== table.epoch;
       this.#whole = undefined;
+      // If this batch fails partway, the copy starts again.
+      this.#position = START;
       // Keys of slots that the shard has given away go, too.
       if (batches === 1) this.#run([["FLUSHALL", "SYNC"]]);
       if (isOtherTable) this.#slots.serve(table, this.#index);
@@ -145,6 +163,7 @@ export class ReadReplica {
       // No timer frees what was replaced.
       this.#instance.tick();
       this.#position = { source, batches };
+      if (left !== undefined) progress.record(left);
       if (!isWhole) continue;
       this.#whole = { table, at };
       return true;

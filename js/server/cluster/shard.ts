@@ -1,15 +1,21 @@
 // A shard's part: it judges by its own table what is here, gives slots away and takes some over. map.ts has the steps of a move.
-import { ReplyError } from "../../errors/index.js";
+import { ExportProgress } from "./export-progress.js";
+import { moveFailure, moveFailureReason } from "./move-failure.js";
 import { isWithin, type Move, type Range, rangesOf, type SlotTable } from "./table.js";
+
+interface Hold {
+  readonly move: number;
+  readonly attempt: number;
+}
 
 /** What a shard keeps. */
 export interface ShardState {
   readonly index: number;
   readonly table: SlotTable;
-  /** The move whose slots come here: from which export, and how many of its batches are stored. */
+  /** The import: its move, its export and the number of stored batches. With an empty `source`, it cannot be resumed. */
   readonly taking?: { readonly move: number; readonly source: string; readonly batches: number };
   /** The move whose slots are served no more until it is known whose they are, and the attempt that the map may commit. */
-  readonly held?: { readonly move: number; readonly attempt: number };
+  readonly held?: Hold;
   /** The number of the next attempt: none is used twice. */
   readonly attempt: number;
   /** Nothing is here of what is neither the shard's nor on its way here. */
@@ -22,8 +28,10 @@ export interface Batch {
   readonly source: string;
   readonly number: number;
   readonly bytes: Uint8Array;
-  /** There is little more: with the next batch the shard may hold the slots. */
+  /** The export has caught up or stalled, so the next pull should request a hold. */
   readonly isNearEnd: boolean;
+  /** Whether the source holds the slots. Earlier releases omit it, and do not detect a stalled export. */
+  readonly isHeld?: boolean;
   /** Nothing is left behind this batch, and nothing is added: the attempt that may be committed. */
   readonly attempt?: number;
   /** With the attempt: the libraries of functions, as FUNCTION DUMP has them. */
@@ -35,7 +43,7 @@ export interface Pull {
   readonly move: number;
   readonly source: string;
   readonly batches: number;
-  /** The slots are to be held, so that an end comes. */
+  /** Requests a hold. The source grants it only after a batch with `isNearEnd`. */
   readonly isLast: boolean;
 }
 
@@ -45,16 +53,18 @@ export interface Slots {
   serve(table: SlotTable, index: number): void;
   /** Begins to export ranges: all that is in them, then what changes. */
   export(ranges: readonly Range[]): void;
-  /** The next commands of the export, and whether nothing is left behind them. */
-  pull(): { bytes: Uint8Array; isEmpty: boolean };
+  /** The next commands of the export, and an estimate of what remains. The export is complete when `left` is 0. */
+  pull(): { bytes: Uint8Array; left: number };
   /** Serves these ranges no more: nothing changes in them. */
   hold(ranges: readonly Range[]): void;
   /** Has what is held served again; the export goes on. */
   release(): void;
   /** Ends the export. */
   end(): void;
-  /** Runs the commands of an export of these ranges. */
+  /** Runs a batch of an export of these ranges. It is not idempotent, and may throw after running some commands. */
   take(ranges: readonly Range[], bytes: Uint8Array): void;
+  /** Resolves when all imported batches are stored, and rejects if the storage refuses them. */
+  durable(): Promise<void>;
   /** Begins to delete what is in slots outside of these ranges, without telling anybody. */
   drop(kept: readonly Range[]): void;
   /** Deletes some of it. Answers whether something is left. */
@@ -80,28 +90,39 @@ export interface ShardHost {
   random(): string;
 }
 
-/** How long slots are held before the map is asked whose they are, in milliseconds. */
-const HOLD = 1_000;
+/** A hold is withdrawn when the target has pulled no batch during this many consecutive checks. */
+const HOLD_IDLE_CHECKS = 5;
+const HOLD_CHECK_MS = 200;
 
-/** Between two questions to a map that does not answer. */
-const AGAIN = 200;
+/** The first and the longest delay between requests to a map that does not answer. Commands wait meanwhile. */
+const MIN_FENCE_RETRY_MS = 200;
+const MAX_FENCE_RETRY_MS = 3_200;
 
-/** Batches that are pulled for one call of the map's. */
-const BATCHES = 64;
+/** Batches that one `take` call pulls, unless the source holds the slots. */
+const MAX_BATCHES = 64;
 
-/** After so many batches slots are held though much is written in them. */
-const PATIENCE = 32;
+/** A source of an earlier release is asked to hold the slots after this many batches. */
+const LEGACY_HOLD_AFTER_BATCHES = 32;
+
+/** An export in progress. */
+interface Giving {
+  readonly move: number;
+  readonly source: string;
+  readonly progress: ExportProgress;
+  /** The latest batch, in case its reply is lost. */
+  last?: Batch;
+}
 
 export class Shard {
   readonly #host: ShardHost;
   #state: ShardState;
-  /** The export that is under way, with the batch that was given last. */
-  #giving: { move: number; source: string; last: Batch | undefined } | undefined;
+  #giving: Giving | undefined;
+  /** Counts exported batches. A hold lasts as long as this number rises. */
+  #batchesGiven = 0;
   /** The import that is under way. */
   #taking: { move: number; attempt: Promise<number | undefined> } | undefined;
   /** Who waits for what is held. */
   #waiting: (() => void)[] = [];
-  #isSettling = false;
   #cleaning: Promise<void> | undefined;
   /** How often there was something new to delete. */
   #remains = 0;
@@ -118,7 +139,7 @@ export class Shard {
     if (!held) return;
     // It may be another's by now: nothing is served before that is known.
     host.slots.hold(this.#move(held.move)!.ranges);
-    void this.#settle();
+    void this.#settle(held);
   }
 
   get index(): number {
@@ -223,49 +244,73 @@ export class Shard {
     const last = this.#giving?.move === id && this.#giving.source === source ? this.#giving.last : undefined;
     // Its answer was lost.
     if (last && batches === last.number - 1) return last;
-    if (last?.number !== batches) {
-      // What it has is from an export that is gone.
-      if (this.#state.held) return undefined;
+    const continues = last !== undefined && last.number === batches;
+    // A new export has to wait until the attempt of the previous one is settled.
+    if (!continues && this.#state.held) return undefined;
+    if (continues && isLast && last.isNearEnd && !this.#state.held) this.#hold(move);
+    try {
+      return this.#nextBatch(continues ? this.#giving! : this.#beginExport(move));
+    } catch (error) {
+      // An export that has thrown is never continued, so a key that it skipped cannot be missing from a commit.
       if (this.#giving) this.#end();
-      this.#giving = { move: id, source: this.#host.random(), last: undefined };
-      this.#host.slots.export(move.ranges);
-    } else if (isLast && !this.#state.held) {
-      this.#save({ held: { move: id, attempt: this.#state.attempt }, attempt: this.#state.attempt + 1 });
-      this.#host.slots.hold(move.ranges);
-      void this.#settle(HOLD);
+      throw moveFailure(this.index, "export", error);
     }
-    const { bytes, isEmpty } = this.#host.slots.pull();
-    const { held } = this.#state;
-    const giving = this.#giving!;
-    giving.last = {
-      source: giving.source,
-      number: (last?.number ?? 0) + 1,
-      bytes,
-      isNearEnd: isEmpty,
-      ...(held && isEmpty ? { attempt: held.attempt } : {}),
-    };
-    return giving.last;
   }
 
-  /** Finds out whose the slots are that are held: after a while, in which that is decided as a rule. */
-  async #settle(wait = 0): Promise<void> {
-    if (this.#isSettling) return;
-    this.#isSettling = true;
-    for (let pause = wait; ; pause = AGAIN) {
-      if (pause > 0) await this.#host.pause(pause);
-      const { held } = this.#state;
-      if (!held) break;
+  #beginExport(move: Move): Giving {
+    if (this.#giving) this.#end();
+    this.#host.slots.export(move.ranges);
+    return (this.#giving = { move: move.id, source: this.#host.random(), progress: new ExportProgress() });
+  }
+
+  #nextBatch(giving: Giving): Batch {
+    const { bytes, left } = this.#host.slots.pull();
+    const { held } = this.#state;
+    this.#batchesGiven++;
+    giving.progress.record(left);
+    return (giving.last = {
+      source: giving.source,
+      number: (giving.last?.number ?? 0) + 1,
+      bytes,
+      isNearEnd: left === 0 || giving.progress.isStalled,
+      isHeld: held !== undefined,
+      ...(held && left === 0 ? { attempt: held.attempt } : {}),
+    });
+  }
+
+  #hold(move: Move): void {
+    const held = { move: move.id, attempt: this.#state.attempt };
+    this.#save({ held, attempt: held.attempt + 1 });
+    this.#host.slots.hold(move.ranges);
+    void this.#targetIdle(held).then(() => this.#settle(held));
+  }
+
+  #isCurrent({ attempt }: Hold): boolean {
+    return this.#state.held?.attempt === attempt;
+  }
+
+  /** Resolves when the target stops pulling batches or the hold ends. */
+  async #targetIdle(held: Hold): Promise<void> {
+    for (let idle = 0; idle < HOLD_IDLE_CHECKS && this.#isCurrent(held);) {
+      const before = this.#batchesGiven;
+      await this.#host.pause(HOLD_CHECK_MS);
+      idle = this.#batchesGiven === before ? idle + 1 : 0;
+    }
+  }
+
+  /** Asks the map to withdraw a hold's attempt. Its table shows whether the move was committed first. */
+  async #settle(held: Hold): Promise<void> {
+    for (let delay = MIN_FENCE_RETRY_MS; this.#isCurrent(held); delay = Math.min(2 * delay, MAX_FENCE_RETRY_MS)) {
       try {
         this.adopt(await this.#host.map.fence(held.move, held.attempt));
+        if (!this.#isCurrent(held)) return;
+        // The slots still belong to this shard, and the attempt can no longer be committed.
+        this.#host.slots.release();
+        this.#save({ held: undefined });
       } catch {
-        continue;
+        await this.#host.pause(delay);
       }
-      if (this.#state.held?.attempt !== held.attempt) continue;
-      // It is still the shard's, and that attempt can give it away no more.
-      this.#host.slots.release();
-      this.#save({ held: undefined });
     }
-    this.#isSettling = false;
   }
 
   /** Takes a move's slots over. Answers the attempt under which all of it is here; undefined where it has to be asked again. */
@@ -284,8 +329,35 @@ export class Shard {
   }
 
   async #take(move: Move): Promise<number | undefined> {
+    try {
+      return await this.#pullBatches(move);
+    } catch (error) {
+      // A source of an earlier release would continue its export without the key that it failed to send.
+      if (moveFailureReason(error) !== undefined && this.#state.taking?.move === move.id) this.#invalidateImport(move);
+      throw error;
+    }
+  }
+
+  /**
+   * Makes the next pull start a new export. The imported keys stay until that export begins or the move is cancelled,
+   * because the map may be about to commit an attempt that an earlier `take` reported.
+   */
+  #invalidateImport(move: Move): void {
+    this.#save({ taking: { move: move.id, source: "", batches: 0 } });
+  }
+
+  async #discardImport(): Promise<void> {
+    if (this.#state.taking) {
+      this.#save({ taking: undefined, isClean: undefined });
+      this.#remain();
+    }
+    await this.learn(this.#state.table);
+  }
+
+  async #pullBatches(move: Move): Promise<number | undefined> {
     let isLast = false;
-    for (let round = 0; round < BATCHES; round++) {
+    // Returning to the map during a hold could let the hold expire, because the map also waits for other moves.
+    for (let count = 0, isHeld = false; count < MAX_BATCHES || isHeld; count++) {
       await this.#cleaning;
       const { taking } = this.#state;
       const { source, batches } = taking?.move === move.id ? taking : { source: "", batches: 0 };
@@ -294,21 +366,34 @@ export class Shard {
       if (!this.#move(move.id) || this.#state.taking !== taking) return undefined;
       if (!batch) return undefined;
       if (batch.source !== source) {
-        // What is here of it may be of an export that is gone, and no longer there.
-        if (batch.number !== 1) throw new ReplyError("ERR slot migration is missing its first batch");
-        if (taking) {
-          this.#save({ taking: undefined });
-          this.#remain();
-        }
-        await this.learn(this.#state.table);
+        // Keys from the previous export may have been deleted at the source since.
+        await this.#discardImport();
+        // Earlier releases can misnumber the first batch of a restarted export.
+        if (batch.number !== 1) return undefined;
         // The map may have asked for another move meanwhile: what comes here of two at once would be nobody's to delete.
         if (!this.#move(move.id) || this.#state.taking || !this.#state.isClean) return undefined;
       }
-      this.#host.slots.take(move.ranges, batch.bytes);
-      this.#save({ taking: { move: move.id, source: batch.source, batches: batch.number } });
+      if (!(await this.#apply(move, batch))) return undefined;
       if (batch.attempt !== undefined) return batch.attempt;
-      isLast = batch.isNearEnd || round >= PATIENCE;
+      isHeld = batch.isHeld ?? false;
+      isLast = batch.isNearEnd || (batch.isHeld === undefined && count >= LEGACY_HOLD_AFTER_BATCHES);
     }
     return undefined;
+  }
+
+  /** Applies and stores a batch. Returns false if the import was cancelled meanwhile. */
+  async #apply(move: Move, { source, number, bytes }: Batch): Promise<boolean> {
+    // Until the whole batch is stored, any error or restart must lead to a new export instead of the same batch.
+    this.#invalidateImport(move);
+    const { taking } = this.#state;
+    try {
+      this.#host.slots.take(move.ranges, bytes);
+      await this.#host.slots.durable();
+    } catch (error) {
+      throw moveFailure(this.index, "import", error);
+    }
+    if (this.#state.taking !== taking) return false;
+    this.#save({ taking: { move: move.id, source, batches: number } });
+    return true;
   }
 }

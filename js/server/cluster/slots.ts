@@ -52,11 +52,11 @@ export class EngineSlots implements Slots {
     this.#export = { keys: this.#slots.export(ranges), batches: 0 };
   }
 
-  pull(): { bytes: Uint8Array; isEmpty: boolean } {
+  pull(): { bytes: Uint8Array; left: number } {
     const { keys, batches } = this.#export!;
     const bytes = keys.next(batches);
     this.#export!.batches++;
-    return { bytes, isEmpty: keys.left === 0 };
+    return { bytes, left: keys.left };
   }
 
   hold(ranges: readonly Range[]): void {
@@ -85,6 +85,10 @@ export class EngineSlots implements Slots {
     }
     // What a batch has deleted at once is to be gone with it: nobody would know of it after a restart.
     while (this.dropSome());
+  }
+
+  async durable(): Promise<void> {
+    await this.#instance.persistence?.acknowledged(true);
   }
 
   /** How many keys there are in some slots. */

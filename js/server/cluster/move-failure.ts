@@ -1,0 +1,21 @@
+// Distinguishes a move that an engine has refused from a shard that is merely unreachable.
+//
+// RPC preserves only an error's message, so the message carries a code. A result value is not an option: the map of an
+// earlier release would take it for an attempt number and commit the move.
+
+const CODE = "MOVEFAILED ";
+
+export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
+
+/** The error for an engine that cannot export or import a batch. */
+export function moveFailure(shard: number, step: "export" | "import", cause: unknown): Error {
+  return new Error(`${CODE}shard ${shard} cannot ${step} keys: ${messageOf(cause)}`, { cause });
+}
+
+/** The reason if an error is a {@link moveFailure}, or the OOM that earlier releases throw in its place. */
+export function moveFailureReason(error: unknown): string | undefined {
+  // RPC may put the name of the error's class first.
+  const message = messageOf(error).replace(/^(\w*Error: )+/, "");
+  if (message.startsWith(CODE)) return message.slice(CODE.length);
+  return message.startsWith("OOM ") ? message : undefined;
+}
