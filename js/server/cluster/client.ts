@@ -47,6 +47,8 @@ export interface ClusterStatus {
   shards: { shard: number; slots: number; keys: number; memory: number }[];
   /** Slots on their way from one shard to another, and what stands in the way. */
   moves: { from: number; to: number; slots: number; problem?: string }[];
+  /** Present if the latest `reshard(shards)` could not succeed and is being, or has been, rolled back. */
+  failure?: { shards: number; reason: string };
 }
 
 /** Most times that a command is sent after its slot. */
@@ -244,8 +246,8 @@ export class Cluster extends AsyncClient {
   }
 
   /**
-   * Has the cluster come to so many shards, while it is used. Resolves when that is planned and will happen, whatever ends meanwhile;
-   * {@link status} tells how far it is. Another call changes the goal.
+   * Resizes the cluster while it serves traffic, and resolves once the migration is scheduled. {@link status} reports
+   * its progress, or why it was rolled back. Another call changes the goal.
    */
   async reshard(shards: number): Promise<void> {
     this.#view.known.learn(await this.#view.ask("reshard", checkShards(shards)));
@@ -254,7 +256,10 @@ export class Cluster extends AsyncClient {
   /** Asks all objects how they are. */
   async status(): Promise<ClusterStatus> {
     const { cluster, namespace, cost } = this.#view;
-    const [table, { isBusy, problems }] = await Promise.all([this.#view.ask("table"), this.#view.ask("progress")]);
+    const [table, { isBusy, problems, failure }] = await Promise.all([
+      this.#view.ask("table"),
+      this.#view.ask("progress"),
+    ]);
     this.#view.known.learn(table);
     const count = (ranges: readonly (readonly [number, number])[]) =>
       ranges.reduce((sum, [first, last]) => sum + last - first + 1, 0);
@@ -272,7 +277,7 @@ export class Cluster extends AsyncClient {
       const problem = problems.find(([shard]) => shard === to || shard === from)?.[1];
       return { from, to, slots: count(ranges), ...(problem === undefined ? {} : { problem }) };
     });
-    return { epoch: table.epoch, isBusy, shards, moves };
+    return { epoch: table.epoch, isBusy, shards, moves, ...(failure ? { failure } : {}) };
   }
 
   /** What this client has cost so far. */

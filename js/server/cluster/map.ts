@@ -13,8 +13,43 @@
 //
 // A that holds R for long, or finds after a restart that it did, asks the map to take the attempt back. The answer is a table: either R
 // is B's by now, or no message that is still on its way can give away what A accepts from then on.
+//
+// If an engine refuses a move several times, the map plans moves back to the layout from before the resharding. If one of those fails
+// too, the slots stay where they are. Any other error is transient, and is retried with exponential backoff.
 import { ReplyError } from "../../errors/index.js";
-import { checkShards, committed, type Move, planned, shardsOf, type SlotTable, tableAtBirth } from "./table.js";
+import { messageOf, moveFailureReason } from "./move-failure.js";
+import {
+  checkShards,
+  committed,
+  type Layout,
+  type Move,
+  planned,
+  restored,
+  shardsOf,
+  type SlotTable,
+  tableAtBirth,
+} from "./table.js";
+
+/** A move is abandoned when engines have refused it this many times. Memory can be short only briefly. */
+const MAX_MOVE_FAILURES = 3;
+
+/** The first and the longest delay after a round in which every call failed. */
+const MIN_BACKOFF_MS = 100;
+const MAX_BACKOFF_MS = 60_000;
+
+/** Why a resharding was abandoned. */
+export interface ReshardFailure {
+  /** The number of shards that was requested. */
+  readonly shards: number;
+  readonly reason: string;
+}
+
+/** Consecutive rounds in which every call failed. It is stored because the map hibernates during long delays. */
+interface Backoff {
+  readonly rounds: number;
+  readonly until: number;
+  readonly problems: readonly (readonly [shard: number, message: string])[];
+}
 
 /** What the map keeps. */
 export interface MapState {
@@ -24,6 +59,12 @@ export interface MapState {
   readonly floors: Readonly<Record<number, number>>;
   /** Shards that have to learn the table of this epoch, and to delete what is not theirs. */
   readonly behind: Readonly<Record<number, number>>;
+  /** The layout to restore if the resharding fails. Absent during a rollback, and in plans of earlier releases. */
+  readonly previous?: Layout | undefined;
+  /** How often engines have refused each move. */
+  readonly refusals?: Readonly<Record<number, number>> | undefined;
+  readonly failure?: ReshardFailure | undefined;
+  readonly backoff?: Backoff | undefined;
 }
 
 /** What the map asks of a shard. */
@@ -42,17 +83,21 @@ export interface MapHost {
   shard(index: number): ShardCalls;
   /** Has {@link ClusterMap.round} called. */
   wake(): void;
+  now(): number;
 }
 
 export class ClusterMap {
   readonly #host: MapHost;
   #state: MapState | undefined;
   /** Why a move does not get on, by the shard that says so. */
-  readonly problems = new Map<number, string>();
+  readonly problems: Map<number, string>;
+  /** The calls of the current round that have succeeded and failed. */
+  #calls = { succeeded: 0, failed: 0 };
 
   constructor(host: MapHost) {
     this.#host = host;
     this.#state = host.load();
+    this.problems = new Map(this.#state?.backoff?.problems);
   }
 
   #save(state: MapState): void {
@@ -73,21 +118,53 @@ export class ClusterMap {
     );
   }
 
+  /** Why the latest resharding was abandoned, if it was. */
+  get failure(): ReshardFailure | undefined {
+    return this.#state?.failure;
+  }
+
+  /** The earliest time for the next round. */
+  get nextRoundAt(): number {
+    return this.#state?.backoff?.until ?? 0;
+  }
+
   /** Plans the way to so many shards, from wherever the last plan has got to. */
   reshard(shards: number): SlotTable {
     checkShards(shards);
     const state = this.#state;
     if (!state) throw new ReplyError("ERR this cluster does not exist yet. Send a command to create it");
     const { table } = state;
-    if (table.shards !== shards) {
-      const next = planned(table, shards, state.nextMove);
-      // What was on its way has to be deleted where it arrived, before anything else comes there.
-      const behind = { ...state.behind };
-      for (const { from, to } of table.moves) behind[from] = behind[to] = next.epoch;
-      this.#save({ table: next, nextMove: state.nextMove + next.moves.length, floors: {}, behind });
+    // After a failure, the slots can be uneven even if the number of shards is right.
+    if (table.shards !== shards || state.failure) {
+      const previous = table.moves.length > 0 ? state.previous : { shards: table.shards, runs: table.runs };
+      this.#replan(planned(table, shards, state.nextMove), { previous });
     }
     this.#host.wake();
     return this.#state!.table;
+  }
+
+  /** Replaces the pending moves with those of a new table. */
+  #replan(table: SlotTable, rest: Pick<MapState, "previous" | "failure">): void {
+    const state = this.#state!;
+    // Partial imports must be deleted, and holds released, before these shards take part in another move.
+    const behind = { ...state.behind };
+    for (const { from, to } of state.table.moves) behind[from] = behind[to] = table.epoch;
+    this.#save({ table, nextMove: state.nextMove + table.moves.length, floors: {}, behind, ...rest });
+  }
+
+  /** Counts an engine's refusal of a move, and abandons the plan after too many. */
+  #refused(id: number, reason: string): void {
+    const state = this.#state!;
+    const { table, previous, failure } = state;
+    if (!table.moves.some((move) => move.id === id)) return;
+    const count = (state.refusals?.[id] ?? 0) + 1;
+    if (count < MAX_MOVE_FAILURES) return this.#save({ ...state, refusals: { ...state.refusals, [id]: count } });
+    const layout = previous ?? { shards: Math.max(...table.runs.map(([shard]) => shard)) + 1, runs: table.runs };
+    this.#replan(restored(table, layout, state.nextMove), {
+      failure: failure
+        ? { ...failure, reason: `${failure.reason} (the rollback also failed: ${reason})` }
+        : { shards: table.shards, reason },
+    });
   }
 
   /** Takes an attempt back: it can be committed no more. Answers the table, which tells whether it was before. */
@@ -119,6 +196,7 @@ export class ClusterMap {
   /** Does what can be done now. Answers whether something is left. */
   async round(): Promise<boolean> {
     if (!this.#state) return false;
+    this.#calls = { succeeded: 0, failed: 0 };
     await Promise.all(Object.keys(this.#state.behind).map((shard) => this.#tell(Number(shard))));
     // A shard does one thing at a time; others go on meanwhile.
     const busy = new Set(Object.keys(this.#state.behind).map(Number));
@@ -128,11 +206,27 @@ export class ClusterMap {
       return true;
     });
     await Promise.all(moves.map((move) => this.#advance(move)));
+    this.#updateBackoff();
     return this.isBusy;
   }
 
+  #updateBackoff(): void {
+    const state = this.#state!;
+    if (this.#calls.failed > 0 && this.#calls.succeeded === 0) {
+      const rounds = state.backoff?.rounds ?? 0;
+      const until = this.#host.now() + Math.min(MIN_BACKOFF_MS * 2 ** rounds, MAX_BACKOFF_MS);
+      this.#save({ ...state, backoff: { rounds: rounds + 1, until, problems: [...this.problems] } });
+    } else if (state.backoff) {
+      this.#save({ ...state, backoff: undefined });
+    }
+  }
+
   async #advance({ id, from, to }: Move): Promise<void> {
-    const attempt = await this.#ask(to, (shard) => shard.take(this.#state!.table, id));
+    const attempt = await this.#ask(
+      to,
+      (shard) => shard.take(this.#state!.table, id),
+      (reason) => this.#refused(id, reason),
+    );
     if (attempt !== undefined && this.#commit(id, attempt)) await Promise.all([this.#tell(from), this.#tell(to)]);
   }
 
@@ -147,13 +241,21 @@ export class ClusterMap {
   }
 
   /** Asks a shard; undefined where it cannot answer, which the next round tries again. */
-  async #ask<T>(index: number, call: (shard: ShardCalls) => Promise<T>): Promise<T | undefined> {
+  async #ask<T>(
+    index: number,
+    call: (shard: ShardCalls) => Promise<T>,
+    onRefusal?: (reason: string) => void,
+  ): Promise<T | undefined> {
     try {
       const answer = await call(this.#host.shard(index));
       this.problems.delete(index);
+      this.#calls.succeeded++;
       return answer;
     } catch (error) {
-      this.problems.set(index, error instanceof Error ? error.message : String(error));
+      const reason = moveFailureReason(error);
+      this.problems.set(index, reason ?? messageOf(error));
+      this.#calls.failed++;
+      if (reason !== undefined) onRefusal?.(reason);
       return undefined;
     }
   }

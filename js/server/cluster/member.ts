@@ -13,7 +13,7 @@ import type { Arg } from "../../engine/types.js";
 import { ReplyError } from "../../errors/index.js";
 import type { ObjectStorage } from "../../storage/durable-object.js";
 import { encodeReply } from "../encode-reply.js";
-import { ClusterMap, type MapState } from "./map.js";
+import { ClusterMap, type MapState, type ReshardFailure } from "./map.js";
 import type { Region } from "./regions.js";
 import { Feeds, type Position, ReadReplica, type Update } from "./replica.js";
 import { type Batch, type Pull, Shard, type ShardState } from "./shard.js";
@@ -65,6 +65,7 @@ export interface Progress {
   readonly isBusy: boolean;
   /** What shards said that could not do their part. */
   readonly problems: [shard: number, why: string][];
+  readonly failure?: ReshardFailure;
 }
 
 /** What is asked of an object of a cluster. */
@@ -216,7 +217,7 @@ export class Member implements MemberCalls {
     if (kept.shard) this.#shard = this.#makeShard();
     else if (kept.map) {
       this.#map = this.#makeMap();
-      if (this.#map.isBusy) host.ringBy(Date.now());
+      if (this.#map.isBusy) host.ringBy(Math.max(Date.now(), this.#map.nextRoundAt));
     }
   }
 
@@ -246,6 +247,7 @@ export class Member implements MemberCalls {
       load: () => this.#kept.map,
       save: (map) => this.#save({ map }),
       wake: () => this.#host.ringBy(Date.now()),
+      now: () => Date.now(),
       shard: (index) => {
         const stub = this.#other(index);
         return {
@@ -445,20 +447,22 @@ export class Member implements MemberCalls {
   }
 
   async progress(): Promise<Progress> {
-    const { isBusy, problems } = this.#asMap();
-    return { isBusy, problems: [...problems] };
+    const { isBusy, problems, failure } = this.#asMap();
+    return { isBusy, problems: [...problems], ...(failure ? { failure } : {}) };
   }
 
   /** The alarm rings: the map gets on with its moves. */
   async ring(): Promise<void> {
     const map = this.#map;
     if (!map?.isBusy) return;
+    if (Date.now() < map.nextRoundAt) return this.#host.ringBy(map.nextRoundAt);
     const end = Date.now() + STRETCH;
     // Should the object end now.
     this.#host.ringBy(Date.now() + STRETCH + CALLED_AGAIN);
     while (await map.round()) {
-      if (Date.now() > end) return this.#host.ringBy(Date.now());
-      await new Promise((wake) => setTimeout(wake, PAUSE));
+      const next = Math.max(Date.now() + PAUSE, map.nextRoundAt);
+      if (next > end) return this.#host.ringBy(next);
+      await new Promise((wake) => setTimeout(wake, next - Date.now()));
     }
   }
 }

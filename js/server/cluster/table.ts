@@ -28,6 +28,9 @@ export interface SlotTable {
   readonly moves: readonly Move[];
 }
 
+/** An assignment of slots to shards. */
+export type Layout = Pick<SlotTable, "shards" | "runs">;
+
 /** The number of shards that a caller gave; throws for one that cannot be. */
 export function checkShards(shards: unknown): number {
   if (typeof shards !== "number" || !Number.isInteger(shards) || shards < 1 || shards > MOST_SHARDS) {
@@ -47,7 +50,7 @@ export function tableAtBirth(shards: number): SlotTable {
 }
 
 /** The owner of each slot. */
-export function ownersOf(table: SlotTable): Uint16Array {
+export function ownersOf(table: Layout): Uint16Array {
   const owners = new Uint16Array(SLOTS);
   let at = 0;
   for (const [shard, length] of table.runs) owners.fill(shard, at, (at += length));
@@ -146,6 +149,27 @@ export function planned(table: SlotTable, shards: number, firstMove: number): Sl
     ranges: inRanges(move.slots.reverse()),
   }));
   return { ...table, epoch: table.epoch + 1, shards, moves };
+}
+
+/** The table with the moves that lead back to an earlier layout. Moves in progress are cancelled. */
+export function restored(table: SlotTable, layout: Layout, firstMove: number): SlotTable {
+  const wanted = ownersOf(layout);
+  const groups = new Map<string, { from: number; to: number; slots: number[] }>();
+  ownersOf(table).forEach((from, slot) => {
+    const to = wanted[slot]!;
+    if (from === to) return;
+    const key = `${from} ${to}`;
+    const group = groups.get(key) ?? { from, to, slots: [] };
+    groups.set(key, group);
+    group.slots.push(slot);
+  });
+  const moves = [...groups.values()].map(({ from, to, slots }, index) => ({
+    id: firstMove + index,
+    from,
+    to,
+    ranges: inRanges(slots),
+  }));
+  return { ...table, epoch: table.epoch + 1, shards: layout.shards, moves };
 }
 
 /** Ascending slots as ranges. */
