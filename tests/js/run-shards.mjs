@@ -1,285 +1,31 @@
-// Moves of slots between shards, simulated: the map's and the shards' own code over messages that get lost, come late and twice, and
-// objects that end at any moment, with all that they had not yet written. Clients write all the while, and read back. A seed replays exactly:
+// Simulates slot migration with the real map and shard code. Messages are lost, late or duplicated, objects restart and
+// lose unwritten changes, keys span several batches, exports and imports fail, and shards run out of memory. Clients
+// write and read back throughout. A seed replays exactly:
 // `CACHELET_SEEDS=20000 CACHELET_SEED=1 node tests/js/run-shards.mjs`.
 import assert from "node:assert/strict";
-import { ClusterMap } from "../../dist/server/cluster/map.js";
-import { Shard } from "../../dist/server/cluster/shard.js";
 import { committed, ownersOf, planned, rangesOf, SLOTS, tableAtBirth } from "../../dist/server/cluster/table.js";
+import { simulatedCluster } from "./shards/cluster.mjs";
+import { left } from "./shards/engine.mjs";
+import { replicaScenarios } from "./shards/replica.mjs";
+import { migrationScenarios } from "./shards/scenarios.mjs";
+import { call, randomOf, World } from "./shards/world.mjs";
 
 const SEEDS = Number(process.env.CACHELET_SEEDS ?? 300);
 const FIRST = Number(process.env.CACHELET_SEED ?? 1);
-const encoder = new TextEncoder();
-const decoder = new TextDecoder();
-
-/** Mulberry32. */
-function randomOf(seed) {
-  let state = seed * 0x9e3779b9;
-  return () => {
-    state = (state + 0x6d2b79f5) | 0;
-    let t = Math.imul(state ^ (state >>> 15), 1 | state);
-    t = (t + Math.imul(t ^ (t >>> 7), 61 | t)) ^ t;
-    return ((t ^ (t >>> 14)) >>> 0) / 2 ** 32;
-  };
-}
-
-/** Time that passes when nothing is left to do at a moment. */
-class World {
-  now = 0;
-  /** By moment, in the order in which they were added. */
-  #events = new Map();
-  #moments = [];
-  constructor(seed) {
-    this.random = randomOf(seed);
-  }
-  chance = (share) => this.random() < share;
-  upTo = (most) => Math.floor(this.random() * most);
-  after(ms, run) {
-    const at = this.now + ms;
-    const events = this.#events.get(at);
-    if (events) return void events.push(run);
-    this.#events.set(at, [run]);
-    let place = this.#moments.length;
-    while (place > 0 && this.#moments[place - 1] < at) place--;
-    this.#moments.splice(place, 0, at);
-  }
-  sleep = (ms) => new Promise((wake) => this.after(ms, wake));
-  /** Runs until `isOver`, or until so much time has passed. */
-  async run(isOver, most) {
-    const end = this.now + most;
-    while (!isOver()) {
-      const at = this.#moments.at(-1);
-      if (at === undefined || at > end) {
-        this.now = end;
-        return false;
-      }
-      this.now = at;
-      const events = this.#events.get(at);
-      events.shift()();
-      if (events.length === 0) {
-        this.#events.delete(at);
-        this.#moments.pop();
-      }
-      await new Promise(setImmediate);
-    }
-    return true;
-  }
-}
-
-/** An object's place: what it has written stays, the object comes and goes. */
-class Place {
-  /** What is durable. */
-  disk = { state: undefined, keys: new Map() };
-  object;
-  constructor(world, make) {
-    this.world = world;
-    this.make = make;
-  }
-  /** The object; another one where it has ended. */
-  get() {
-    if (!this.object) {
-      this.object = new Running(this);
-      this.object.works = this.make(this.object);
-    }
-    return this.object;
-  }
-  end() {
-    const ended = this.object;
-    this.object = undefined;
-    ended?.end();
-  }
-}
-
-/** An object from its start to its end: what it sends leaves when all that it wrote before is durable. */
-class Running {
-  isAlive = true;
-  #unwritten = [];
-  constructor(place) {
-    this.place = place;
-    this.state = place.disk.state;
-    this.keys = new Map(place.disk.keys);
-  }
-  write(change) {
-    const entry = { change, after: [] };
-    this.#unwritten.push(entry);
-    const { world } = this.place;
-    // In order: the next is written when this one is.
-    if (this.#unwritten.length === 1) world.after(world.upTo(5), () => this.#flush());
-  }
-  #flush() {
-    if (!this.isAlive) return;
-    const all = this.#unwritten.splice(0);
-    for (const { change } of all) change(this.place.disk);
-    for (const { after } of all) for (const go of after) go();
-  }
-  /** Resolves when what was written so far is durable; never, where the object ends before. */
-  written() {
-    const last = this.#unwritten.at(-1);
-    return last ? new Promise((go) => last.after.push(go)) : Promise.resolve();
-  }
-  end() {
-    this.isAlive = false;
-  }
-}
-
-const never = new Promise(() => {});
-
-/** A message to a place and its answer, either of which may be lost or late; one between objects also comes twice. */
-async function call(world, from, place, work) {
-  await from?.written();
-  const reach = async () => {
-    await world.sleep(world.chance(0.03) ? world.upTo(3000) : 1 + world.upTo(10));
-    if (world.chance(0.03)) return never;
-    const object = place.get();
-    const answer = await work(object.works);
-    await object.written();
-    if (!object.isAlive) throw new Error("the object ended");
-    await world.sleep(1 + world.upTo(10));
-    if (world.chance(0.03)) return never;
-    return answer;
-  };
-  if (from && world.chance(0.05)) reach().catch(() => {});
-  // What is lost is an error after a while, as a broken connection is.
-  const answer = await Promise.race([reach(), world.sleep(5_000).then(() => Promise.reject(new Error("no answer")))]);
-  return from && !from.isAlive ? never : answer;
-}
-
-/** What a key holds after its write of this number: every fifth deletes it. */
-const left = (write) => (write % 5 === 0 ? 0 : write);
-
-/** The engine: a key holds the number of its last write, or is not there. */
-class Keys {
-  #exported;
-  #changed = new Set();
-  #held;
-  #served = [];
-  #dropped = [];
-  constructor(object, slotOf, latest) {
-    Object.assign(this, { object, slotOf, latest });
-  }
-  #isIn = (ranges, key) =>
-    ranges?.some(([first, last]) => first <= this.slotOf(key) && this.slotOf(key) <= last) ?? false;
-  #set(key, value) {
-    if (value === undefined) this.object.keys.delete(key);
-    else this.object.keys.set(key, value);
-    this.object.write(({ keys }) => (value === undefined ? keys.delete(key) : keys.set(key, value)));
-    if (this.#isIn(this.#exported, key)) this.#changed.add(key);
-  }
-  serve(table, index) {
-    this.#served = rangesOf(table, index);
-  }
-  export(ranges) {
-    this.#exported = ranges;
-    this.#changed = new Set([...this.object.keys.keys()].filter((key) => this.#isIn(ranges, key)));
-  }
-  pull() {
-    const some = [...this.#changed].slice(0, 1 + this.object.place.world.upTo(4));
-    for (const key of some) this.#changed.delete(key);
-    return {
-      bytes: encoder.encode(JSON.stringify(some.map((key) => [key, this.object.keys.get(key) ?? null]))),
-      isEmpty: this.#changed.size === 0,
-    };
-  }
-  hold(ranges) {
-    this.#held = ranges;
-  }
-  release() {
-    this.#held = undefined;
-  }
-  end() {
-    this.#exported = undefined;
-    this.#changed.clear();
-  }
-  take(_, bytes) {
-    for (const [key, value] of JSON.parse(decoder.decode(bytes))) this.#set(key, value ?? undefined);
-  }
-  drop(kept) {
-    this.#dropped = [...this.object.keys.keys()].filter((key) => !this.#isIn(kept, key));
-  }
-  dropSome() {
-    for (const key of this.#dropped.splice(0, 2)) this.#set(key, undefined);
-    return this.#dropped.length > 0;
-  }
-  /** A client's command: the value, or why there is none. */
-  run(key, value) {
-    if (!this.#isIn(this.#served, key)) return "MOVED";
-    if (this.#isIn(this.#held, key)) return "HELD";
-    // A write that comes after a later one is a client's who has given up.
-    if (value > (this.latest.get(key) ?? 0)) {
-      this.latest.set(key, value);
-      this.#set(key, left(value) || undefined);
-    }
-    return this.object.keys.get(key) ?? 0;
-  }
-}
 
 /** A cluster whose size changes while clients write and objects end. */
 async function play(seed) {
   const world = new World(seed);
   const born = 1 + world.upTo(4);
   const keys = Array.from({ length: 12 }, (_, index) => `k${index}`);
-  const slots = new Map(keys.map((key) => [key, world.upTo(SLOTS)]));
-  const slotOf = (key) => slots.get(key);
-  const shards = [];
-  const latest = new Map();
-
-  const hostOf = (object) => ({
-    load: () => object.state,
-    save(state) {
-      object.state = state;
-      object.write((disk) => (disk.state = state));
-    },
-    pause: (ms) => world.sleep(ms).then(() => (object.isAlive ? undefined : never)),
-    random: () => String(world.random()),
-  });
-  const map = new Place(world, (object) => {
-    let isAwake = false;
-    const works = new ClusterMap({
-      ...hostOf(object),
-      shard: (index) => ({
-        take: (table, move) =>
-          call(world, object, shard(index), (works) => works.shard(table, index).take(table, move)),
-        learn: (table) => call(world, object, shard(index), (works) => works.shard(table, index).learn(table)),
-      }),
-      async wake() {
-        if (isAwake) return;
-        isAwake = true;
-        while (await works.round()) await hostOf(object).pause(50);
-        isAwake = false;
-      },
-    });
-    return works;
-  });
-  const shard = (index) =>
-    (shards[index] ??= new Place(world, (object) => {
-      const slots = new Keys(object, slotOf, latest);
-      const host = {
-        ...hostOf(object),
-        slots,
-        map: {
-          table: () => call(world, object, map, (works) => works.table(born)),
-          fence: (move, attempt) => call(world, object, map, (works) => works.fence(move, attempt)),
-        },
-        pull: (other, table, pull) =>
-          call(world, object, shard(other), (works) => works.shard(table, other).give(table, pull)),
-      };
-      let works = object.state && new Shard(host);
-      return {
-        shard: (table, index) => (works ??= new Shard(host, { index, table })),
-        async request(epoch, key, value) {
-          if (!works) {
-            const table = await host.map.table();
-            works ??= new Shard(host, { index, table });
-          }
-          await works.meet(epoch);
-          let reply = slots.run(key, value);
-          while (reply === "HELD") {
-            await works.settled;
-            reply = slots.run(key, value);
-          }
-          return { reply, table: works.table };
-        },
-      };
-    }));
+  const shapes = new Map(
+    keys.map((key) => [key, { slot: world.upTo(SLOTS), parts: world.chance(0.2) ? 2 + world.upTo(10) : 1 }]),
+  );
+  const slotOf = (key) => shapes.get(key).slot;
+  const { map, shard, shards, model } = simulatedCluster(world, born, shapes);
+  const { problems } = model;
+  model.failureRate = world.chance(0.6) ? 0.15 * world.random() : 0;
+  model.capacity = world.chance(0.3) ? 4 + world.upTo(16) : Infinity;
 
   const known = { table: tableAtBirth(born) };
   let isOver = false;
@@ -300,7 +46,6 @@ async function play(seed) {
     }
     throw new Error(`${key} is sent on and on`);
   }
-  const problems = [];
   const isOneOf = (value, done, tried) =>
     Array.from({ length: tried - done + 1 }, (_, at) => left(done + at)).includes(value);
   const writers = keys.map(async (key) => {
@@ -323,16 +68,14 @@ async function play(seed) {
     return { key, done, tried };
   });
   const mapped = (work) => call(world, undefined, map, work);
-  // The map's alarm rings until all is done, whatever ends meanwhile.
-  const ring = () => {
-    if (map.disk.state && map.get().works.isBusy) map.get().works.reshard(map.get().state.table.shards);
-    world.after(500, ring);
-  };
-  ring();
   const isSettled = () => map.disk.state !== undefined && !map.get().works.isBusy;
 
-  for (let change = 0; change < 3; change++) {
+  let rollbacks = 0;
+  for (let change = 0; change < 4; change++) {
     const size = 1 + world.upTo(7);
+    // Whatever has failed before, a resharding succeeds once the engines accept it.
+    const isLast = change === 3;
+    if (isLast) Object.assign(model, { failureRate: 0, capacity: Infinity });
     const asked = (async () => {
       for (;;) {
         try {
@@ -353,12 +96,14 @@ async function play(seed) {
         places[world.upTo(places.length)].end();
       }
     }
-    const isPatient = world.chance(0.7);
+    const isPatient = isLast || world.chance(0.7);
     assert.ok(
-      await world.run(() => isAsked && (!isPatient || isSettled()), 600_000),
+      await world.run(() => isAsked && (!isPatient || isSettled()), 3_600_000),
       `moves do not end: ${JSON.stringify(map.disk.state)}`,
     );
+    if (isPatient && map.get().works.failure) rollbacks++;
   }
+  assert.equal(map.get().works.failure, undefined);
   isOver = true;
   const ends = [];
   void Promise.all(writers).then((all) => ends.push(...all));
@@ -378,10 +123,11 @@ async function play(seed) {
       [],
       `${key} is in one place`,
     );
-    const value = shards[owners[slotOf(key)]]?.disk.keys.get(key) ?? 0;
+    const value = model.read(shards[owners[slotOf(key)]]?.disk.keys, key);
     assert.ok(isOneOf(value, done, tried), `${key}: ${value} is none of ${done} to ${tried}`);
   }
-  return { acknowledged, moves: map.disk.state.nextMove - 1 };
+  assert.deepEqual(problems, []);
+  return { acknowledged, rollbacks, moves: map.disk.state.nextMove - 1 };
 }
 
 /** Plans move as little as can be, to equal parts. */
@@ -420,19 +166,29 @@ function plans() {
   }
 }
 
+const scenarios = { ...migrationScenarios, ...replicaScenarios };
+
 plans();
-let [acknowledged, moves] = [0, 0];
+for (const [name, scenario] of Object.entries(scenarios)) {
+  await scenario().catch((error) => {
+    console.log(`failed: ${name}`);
+    throw error;
+  });
+}
+let [acknowledged, moves, rollbacks] = [0, 0, 0];
 for (let seed = FIRST; seed < FIRST + SEEDS; seed++) {
   try {
     const played = await play(seed);
     acknowledged += played.acknowledged;
     moves += played.moves;
+    rollbacks += played.rollbacks;
   } catch (error) {
     console.log(`seed ${seed} (CACHELET_SEED=${seed} CACHELET_SEEDS=1 plays it again)`);
     throw error;
   }
 }
 assert.ok(moves > SEEDS && acknowledged > 100 * SEEDS, `${moves} moves, ${acknowledged} writes`);
+assert.ok(SEEDS < 100 || rollbacks > 0, "no resharding was rolled back");
 console.log(
-  `${SEEDS} seeds: ${moves} moves, ${acknowledged} acknowledged writes, each found once. 2 passed, 0 failed, 0 skipped`,
+  `${SEEDS} seeds: ${moves} moves, ${rollbacks} rollbacks, ${acknowledged} acknowledged writes, each found once. ${2 + Object.keys(scenarios).length} passed, 0 failed, 0 skipped`,
 );

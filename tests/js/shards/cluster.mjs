@@ -1,0 +1,96 @@
+// Connects the real map and shard code to simulated objects and engines.
+import { ClusterMap } from "../../../dist/server/cluster/map.js";
+import { Shard } from "../../../dist/server/cluster/shard.js";
+import { Engine, Model } from "./engine.mjs";
+import { call, never, Place } from "./world.mjs";
+
+/** Creates a cluster of `born` shards. `shapes` has the slot and the number of parts of each key. */
+export function simulatedCluster(world, born, shapes) {
+  const model = new Model(shapes);
+  const shards = [];
+  const counts = { mapCalls: 0 };
+  /** `beforeCommit` is awaited when a target has reported a complete import, before the map hears of it. */
+  const hooks = { beforeCommit: undefined };
+
+  const hostOf = (object) => ({
+    load: () => object.state,
+    save(state) {
+      object.state = state;
+      object.write((disk) => (disk.state = JSON.parse(JSON.stringify(state))));
+    },
+    pause: (ms) => world.sleep(ms).then(() => (object.isAlive ? undefined : never)),
+    random: () => String(world.random()),
+    now: () => world.now,
+  });
+
+  const map = new Place(world, (object) => {
+    const host = hostOf(object);
+    let isAwake = false;
+    const ask = (index, table, work) => {
+      counts.mapCalls++;
+      return call(world, object, shard(index), (works) => work(works.shard(table, index)));
+    };
+    async function wake() {
+      if (isAwake) return;
+      isAwake = true;
+      do await host.pause(Math.max(50, works.nextRoundAt - world.now));
+      while (await works.round());
+      isAwake = false;
+    }
+    const works = new ClusterMap({
+      ...host,
+      wake,
+      shard: (index) => ({
+        take: (table, move) =>
+          ask(index, table, async (shard) => {
+            const attempt = await shard.take(table, move);
+            if (attempt !== undefined) await hooks.beforeCommit?.(() => shard.take(table, move));
+            return attempt;
+          }),
+        learn: (table) => ask(index, table, (shard) => shard.learn(table)),
+      }),
+    });
+    if (works.isBusy) void wake();
+    return works;
+  });
+  // The alarm restarts the map.
+  const ring = () => {
+    if (map.disk.state) map.get();
+    world.after(500, ring);
+  };
+  ring();
+
+  const shard = (index) =>
+    (shards[index] ??= new Place(world, (object) => {
+      const slots = new Engine(object, model);
+      const host = {
+        ...hostOf(object),
+        slots,
+        map: {
+          table: () => call(world, object, map, (works) => works.table(born)),
+          fence: (move, attempt) => call(world, object, map, (works) => works.fence(move, attempt)),
+        },
+        pull: (other, table, pull) =>
+          call(world, object, shard(other), (works) => works.shard(table, other).give(table, pull)),
+      };
+      let works = object.state && new Shard(host);
+      return {
+        shard: (table, index) => (works ??= new Shard(host, { index, table })),
+        async request(epoch, key, value) {
+          if (!works) {
+            const table = await host.map.table();
+            works ??= new Shard(host, { index, table });
+          }
+          await works.meet(epoch);
+          let reply = world.chance(0.3) ? await slots.runInSession(key, value) : slots.run(key, value);
+          while (reply === "HELD") {
+            await works.settled;
+            reply = slots.run(key, value);
+          }
+          return { reply, table: works.table };
+        },
+      };
+    }));
+
+  return { map, shard, shards, model, counts, hooks };
+}
