@@ -88,8 +88,8 @@ const scenarios = {
     const cache = cluster(env.CACHE, { name: "large", shards: 1 });
     for (let batch = 0; batch < 28; batch++) await cache.rpush("a", Array.from({ length: 1_000 }, () => noise(1_000)));
     await cache.reshard(2);
-    await idle(cache);
-    same(await cache.llen("a"), 28_000);
+    const { failure, shards } = await idle(cache);
+    same([failure, shards.map(({ keys }) => keys), await cache.llen("a")], [undefined, [0, 1], 28_000]);
   },
 };
 `;
@@ -99,4 +99,4 @@ const run = scenarioRunner("object-resharding", source, { CACHE: "Cache", EVICTI
 test("a shrink that does not fit is rolled back, reports why and can be repeated", () => run("tooSmall"));
 test("a shard with an eviction policy evicts instead of refusing a move", () => run("evicts"));
 test("a move to an unreachable shard is retried until the shard is back", () => run("unreachable"));
-test("a 28 MB list survives resharding", () => run("largeList"));
+test("a 28 MB list moves to its new shard", () => run("largeList"));
