@@ -1,0 +1,69 @@
+// Databases on a manual clock. Background work advances only in `step`, so a test controls how it interleaves with
+// writes, and a failure repeats exactly.
+import assert from "node:assert/strict";
+import { setImmediate, setTimeout } from "node:timers/promises";
+import { open } from "../../../dist/platform/node.js";
+
+const STEP_MS = 10;
+
+/** Turns an operation that never finishes into a failure. */
+const MAX_STEPS = 20_000;
+
+export class Simulation {
+  now = Date.UTC(2030, 0, 1);
+  #seed;
+  #opened = 0;
+  #instances = [];
+
+  constructor(t, seed = 1) {
+    this.#seed = seed;
+    t.after(() => {
+      for (const instance of this.#instances) instance.close();
+    });
+  }
+
+  open(options) {
+    return open({
+      ...options,
+      config: { "enable-debug-command": "yes", ...options.config },
+      seed: [this.#seed, ++this.#opened],
+      now: () => this.now,
+      prepared: (instance) => {
+        instance.onSchedule = () => {};
+        this.#instances.push(instance);
+      },
+    });
+  }
+
+  async step() {
+    this.now += STEP_MS;
+    this.#instances = this.#instances.filter((instance) => !instance.closed);
+    for (const instance of this.#instances) instance.tick();
+    await setImmediate();
+    // The speed of the disk must not affect the number of steps.
+    const isFlushing = ({ closed, persistence }) => !closed && persistence?.store.flushing > 0;
+    while (this.#instances.some(isFlushing)) await setTimeout(1);
+  }
+
+  /** Calls `work` and steps until `holds` returns true. */
+  async until(what, holds, work = () => {}) {
+    for (let steps = 0; !holds(); steps++) {
+      assert.ok(steps < MAX_STEPS, `Gave up after ${MAX_STEPS} steps waiting until ${what}`);
+      work();
+      await this.step();
+    }
+  }
+
+  /** Steps until `promise` settles, and returns its result. */
+  async finish(what, promise) {
+    let isSettled = false;
+    const settle = () => (isSettled = true);
+    promise.then(settle, settle);
+    await this.until(`${what} finishes`, () => isSettled);
+    return promise;
+  }
+
+  close(db) {
+    return this.finish("close()", db.close());
+  }
+}
