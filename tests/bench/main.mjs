@@ -25,6 +25,7 @@ const sections = {
   churn: () => import("./churn.mjs"),
   memory: () => import("./memory.mjs"),
   persistence: () => import("./persistence.mjs"),
+  streaming: () => import("./streaming.mjs"),
   files: () => import("./files.mjs"),
   replication: () => import("./replication.mjs"),
   sentinel: () => import("./sentinel.mjs"),
