@@ -229,8 +229,7 @@ function kept(db: Cachelet, settings: HostSettings): string[] {
 export function explain(error: unknown): string {
   if (error instanceof UsageError || error instanceof UnsafeAddressError) return error.message;
   const { code, message, address, port } = error as Error & { code?: string; address?: string; port?: number };
-  if (error instanceof StorageError)
-    return message.replace(/open with recover: "(\w+)"/, "start with --recover $1");
+  if (error instanceof StorageError) return message.replace(/open with recover: "(\w+)"/, "start with --recover $1");
   if (code === "EADDRINUSE")
     return port === undefined || port < 0
       ? `${address} is already in use`

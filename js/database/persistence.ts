@@ -4,7 +4,7 @@ import { chance } from "../engine/chance.js";
 import type { Door } from "../engine/door.js";
 import type { Recovered } from "../engine/recovered.js";
 import { WANT_ASKED, WANT_BEGIN, WANT_FAILS, WANT_HOLD, WANT_TICK, WANT_WRITE } from "../generated/numbers.js";
-import { ClosedError, StorageError, StorageTakenError } from "../errors/index.js";
+import { ClosedError, EngineLostError, StorageError, StorageTakenError } from "../errors/index.js";
 import { later, soon } from "../engine/timers.js";
 import type { Awaitable, Storage, Store } from "../storage/adapter.js";
 import { readStore } from "./store-reader.js";
@@ -110,7 +110,9 @@ function* openSteps(instance: Kept, storage: Storage, options: RecoverOptions): 
   } catch (error) {
     const closed = store.close();
     yield isPromise(closed) ? closed.catch(() => {}) : undefined;
-    throw error instanceof StorageError ? error : new StorageError(`${store.description}: ${error instanceof Error ? error.message : error}`, error);
+    // Replay only estimates the memory that a command needs, so it can still run out.
+    const advice = error instanceof EngineLostError ? ". Try a higher memoryLimit" : "";
+    throw error instanceof StorageError ? error : new StorageError(`${store.description}: ${error instanceof Error ? error.message : error}${advice}`, error);
   }
 }
 

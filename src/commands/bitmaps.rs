@@ -9,7 +9,7 @@ mod scan;
 #[cfg(test)]
 mod tests;
 
-use super::strings::grow;
+use super::strings::{grow, growth_limit};
 use super::{Context, DataHandler, Handled, Outcome};
 use crate::bytes::number::{parse_i64, I64_TEXT};
 use crate::keyspace::{Class, Keys, Str, StrRef, Value, ValueRef};
@@ -89,11 +89,12 @@ fn checked_offset(offset: i64, limit: usize) -> Result<u64, Fault> {
 /// of it where there is no key, is added as zeros. `work` is told whether something was.
 fn with_room<T>(keys: &mut Keys, key: &[u8], last: u64, work: impl FnOnce(&mut [u8], bool) -> T) -> Result<T, Fault> {
     let length = usize::try_from((last >> 3) + 1).map_err(|_| Fault::NO_MEMORY)?;
+    let growth = growth_limit(keys);
     if let Some(held) = keys.string_mut(key)? {
         let bytes = held.into_bytes();
         let short = bytes.len() < length;
         if short {
-            grow(bytes, length)?;
+            grow(bytes, length, growth)?;
             bytes.resize(length, 0);
         }
         return Ok(work(bytes, short));

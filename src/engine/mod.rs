@@ -798,4 +798,8 @@ impl Engine {
 #[cfg(test)]
 mod failover_workload;
 #[cfg(test)]
-mod tests;
+pub(crate) mod large_values;
+#[cfg(test)]
+mod recovery_tests;
+#[cfg(test)]
+pub(crate) mod tests;

@@ -1,6 +1,6 @@
 use super::*;
 
-pub(super) fn engine() -> Engine {
+pub(crate) fn engine() -> Engine {
     Engine::new(Table::new(crate::commands::FAMILIES, FAMILIES), Setup { seed: 1, now_us: 1_000_000, databases: 16 })
 }
 

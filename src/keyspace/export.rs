@@ -10,7 +10,7 @@
 
 use super::{Keyspace, SEGMENTS};
 use crate::bytes::{key_slot, SlotSet};
-use crate::memory::{allocated, is_room_for, promised};
+use crate::memory::{allocated, is_room_for, promised, RESERVE};
 use crate::structures::dict::Dict;
 
 /// Keys that one step of the walk finds.
@@ -54,7 +54,10 @@ impl Export {
         if segment > self.walk.0 || self.is_lost || !self.slots.has(key_slot(key)) || self.written.contains(key) {
             return;
         }
-        if !is_room_for(allocated(key.len()) + 4 * size_of::<Box<[u8]>>() + promised()) {
+        // The allocator's reserve covers a few notes, so a node that is full can still export.
+        let size = allocated(key.len()) + 4 * size_of::<Box<[u8]>>();
+        let is_few = size.saturating_mul(self.written.len() + 1) <= RESERVE / 8;
+        if !is_few && !is_room_for(size + promised() + RESERVE / 2) {
             self.restart();
             self.is_lost = true;
             return;

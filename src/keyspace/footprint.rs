@@ -4,6 +4,8 @@
 use super::entry::Entry;
 use super::ValueRef;
 use crate::memory::allocated;
+use crate::structures::list::NodeRef;
+use crate::structures::set::Set;
 use std::mem::size_of;
 
 /// Bytes on the heap that belong to an entry's value and are not in the entry's block.
@@ -32,5 +34,22 @@ impl Entry {
     /// `samples` of them, 0 for all. O(1), for lists and streams O(nodes).
     pub fn footprint(&self, samples: usize) -> usize {
         allocated(self.block_bytes()) + value_bytes(self, samples)
+    }
+
+    /// The size of its largest element, or 0 for a string or a compact encoding. O(elements).
+    pub fn largest_element(&self) -> usize {
+        let largest = match self.value() {
+            ValueRef::List(list) => {
+                list.nodes().map(|node| if let NodeRef::Plain(element) = node { element.len() } else { 0 }).max()
+            }
+            ValueRef::Hash(hash) if hash.table().is_some() => {
+                hash.all_entries().map(|(name, value, _)| name.len() + value.len()).max()
+            }
+            ValueRef::Set(set @ Set::Table(_)) => set.iter().map(|member| member.len()).max(),
+            ValueRef::SortedSet(set) if set.listpack().is_none() => set.iter().map(|(member, _)| member.len()).max(),
+            ValueRef::Stream(stream) => stream.log.nodes().map(|(_, pack)| pack.heap_bytes()).max(),
+            _ => None,
+        };
+        largest.unwrap_or(0)
     }
 }

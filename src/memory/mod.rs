@@ -6,8 +6,10 @@
 //! one thread they cost a load and a store.
 
 mod compaction;
+mod largest;
 
 pub use compaction::{take_all, Block, Ground, Map, Mover, Relocate, Stretch};
+pub use largest::{largest_element, note_element, reset_largest_element};
 
 use std::alloc::{GlobalAlloc, Layout};
 use std::cell::Cell;
@@ -33,6 +35,12 @@ pub struct Usage {
 }
 
 impl Usage {
+    /// The total free memory, however fragmented, without the reserve.
+    pub fn free(&self) -> usize {
+        let reserve = if self.exhausted { 0 } else { RESERVE };
+        self.limit.saturating_sub(self.total) + self.heap.saturating_sub(self.used + reserve)
+    }
+
     /// Whether memory could end in one command: what is left is less than twice what is in use, with the reserve.
     #[inline]
     pub fn is_tight(&self) -> bool {
@@ -165,10 +173,6 @@ const SMALL: usize = 4 << 10;
 /// [`sparing`], and half a reserve is left afterwards, unless `whole` bytes, what the block then holds, are next to nothing: once the reserve is gone
 /// what can do without memory leaves the rest to what cannot.
 pub fn leaving<R>(whole: usize, work: impl FnOnce() -> Option<R>) -> Option<R> {
-    #[cfg(test)]
-    if whole > tests::LARGEST.get() {
-        return None;
-    }
     sparing(|| {
         let mut rest = Vec::<u8>::new();
         if whole > SMALL && rest.try_reserve_exact(RESERVE / 2).is_err() {
@@ -178,6 +182,16 @@ pub fn leaving<R>(whole: usize, work: impl FnOnce() -> Option<R>) -> Option<R> {
         drop_probe(rest);
         result
     })
+}
+
+/// Grows a buffer by `more` bytes, using the reserve if necessary. This is for work that must progress even when memory
+/// is full, and that frees the buffer soon. Returns false if there is no memory.
+pub fn reserve_urgently(buffer: &mut Vec<u8>, more: usize) -> bool {
+    #[cfg(test)]
+    if more > tests::LARGEST.get() {
+        return false;
+    }
+    buffer.try_reserve_exact(more).is_ok()
 }
 
 /// Bytes that an allocation of `bytes` takes: a word of the allocator's own, rounded up to two words, four at least.

@@ -5,7 +5,7 @@ use std::cell::Cell;
 thread_local! {
     /// Most items that [`push_sparing`] finds room for in a test that wants memory to end.
     pub(crate) static MOST: Cell<usize> = const { Cell::new(usize::MAX) };
-    /// The largest buffer that [`leaving`] finds room for.
+    /// The largest buffer that [`reserve_urgently`] finds room for.
     pub(crate) static LARGEST: Cell<usize> = const { Cell::new(usize::MAX) };
 }
 

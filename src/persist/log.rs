@@ -79,9 +79,11 @@ impl LogBuffer {
             // A second copy of that much may be more than memory has: the head moves in before it.
             let (head, length) = (out, self.units.len());
             out = std::mem::take(&mut self.units);
+            out.reserve_exact(head.len());
             out.resize(length + head.len(), 0);
             out.copy_within(..length, head.len());
             out[..head.len()].copy_from_slice(&head);
+            out.shrink_to_fit();
         }
         frame::seal(&mut out, start);
         self.count = 0;

@@ -152,7 +152,7 @@ impl Plan {
                         self.finish(done);
                     }
                 }
-                if piece == Piece::NoMemory || self.chunk.take_shortage() {
+                if piece == Piece::NoMemory || self.chunk.take_shortage() && !done.is_empty() {
                     return Slice::Stalled;
                 }
             }

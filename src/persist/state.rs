@@ -476,6 +476,7 @@ impl Persistence {
         match goal {
             _ if reached => Ok(true),
             Goal::Effect(_) if self.log_failure.is_some() => text(&self.log_failure),
+            Goal::Effect(_) if self.established => Ok(false),
             _ if self.plan.is_none() && self.again.is_none() && self.snapshot_failure.is_some() => {
                 text(&self.snapshot_failure)
             }
@@ -497,7 +498,7 @@ impl Persistence {
             write,
             hold: self.holds(),
             tick: self.plan.is_some() || self.again.is_some() || self.deletes_alone(),
-            asked: self.is_hurried() || self.pending_log() >= LONG,
+            asked: self.is_hurried() || self.pending_log() >= LONG || !self.frames.is_empty(),
             begin: self.begins(),
             fails: self.log_failure.is_some(),
         }
@@ -566,6 +567,10 @@ impl Persistence {
     pub(crate) fn noted(&mut self, now: i64) {
         if self.sync_at == i64::MAX {
             self.sync_at = now + 1000;
+        }
+        // A single buffer would keep doubling while an asynchronous store is busy.
+        if self.pending_log() >= GATHERED {
+            self.push_frame();
         }
     }
 

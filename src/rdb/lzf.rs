@@ -10,7 +10,7 @@
 //! bytes. (Redis' own table is not cleaned between calls; once in a great while it finds a match more.)
 
 use super::Kind;
-use crate::memory::room_for;
+use crate::memory::{has_piece, room_for, RESERVE};
 
 const HASH_BITS: u32 = 16;
 /// Copies reach this far back.
@@ -92,7 +92,8 @@ impl Compressor {
     fn begin(&mut self, length: usize) -> Option<usize> {
         if self.places.is_empty() || self.base.checked_add(length as u32).is_none() {
             if self.places.is_empty() {
-                self.places = room_for(1 << HASH_BITS)?;
+                // Compression is optional, so it must leave memory for the output.
+                self.places = room_for(1 << HASH_BITS).filter(|_: &Vec<u32>| has_piece(2 * RESERVE))?;
             }
             self.places.clear();
             self.places.resize(1 << HASH_BITS, 0);

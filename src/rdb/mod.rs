@@ -27,6 +27,8 @@ mod stream;
 mod text;
 mod write;
 #[cfg(test)]
+mod piece_tests;
+#[cfg(test)]
 mod tests;
 
 pub use crc64::crc64;

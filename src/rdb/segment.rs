@@ -2,7 +2,7 @@
 
 use super::{Progress, Writer, UNIT};
 use crate::keyspace::{Cut, Entry, Keyspace};
-use crate::memory::leaving;
+use crate::memory::reserve_urgently;
 use crate::structures::dict::CURSOR_BITS;
 use crate::structures::order::sort_by;
 
@@ -110,8 +110,7 @@ impl SegmentCursor {
 /// Allocates the whole piece up front, because encoding cannot handle a failed allocation.
 fn reserve(writer: &mut Writer, limit: usize) -> bool {
     let (out, capacity) = (writer.buffer(), limit + UNIT + UNIT / 8);
-    out.capacity() + UNIT / 16 >= capacity
-        || leaving(capacity, || out.try_reserve_exact(capacity.saturating_sub(out.len())).ok()).is_some()
+    out.capacity() + UNIT / 16 >= capacity || reserve_urgently(out, capacity.saturating_sub(out.len()))
 }
 
 fn is_small(entries: &[&Entry]) -> bool {

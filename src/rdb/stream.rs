@@ -17,8 +17,8 @@ use super::read::{Read, Reader};
 use super::types;
 use crate::bytes::number::I64_TEXT;
 use crate::keyspace::Value;
-use crate::structures::listpack::Item;
-use crate::structures::stream::{ConsumerId, Group, Stream, StreamId};
+use crate::structures::listpack::{Item, Listpack};
+use crate::structures::stream::{ConsumerId, Group, Stream, StreamId, HUGE_NODE};
 
 /// The stages of encoding. Those from `GROUP` on repeat for each consumer group.
 const NODE_COUNT: u8 = 0;
@@ -148,7 +148,12 @@ impl StreamDecoder {
     fn node(&mut self, reader: &mut Reader) -> Read<bool> {
         reader.index_bytes = self.stream.log.node_count();
         let Ok(key) = <[u8; 16]>::try_from(reader.string()?.bytes(&mut [0; I64_TEXT])) else { return Ok(false) };
-        Ok(self.stream.log.push_node(StreamId::from_key(key), reader.listpack()?))
+        let (at, text, mut buffer) = (reader.position(), reader.element()?, [0; I64_TEXT]);
+        let bytes = text.bytes(&mut buffer);
+        let pack =
+            if bytes.len() > HUGE_NODE { Listpack::laced_from_bytes(bytes) } else { Listpack::from_bytes(bytes) };
+        let Some(pack) = pack else { return reader.damage_at(at, Kind::Nested("listpack")) };
+        Ok(self.stream.log.push_node(StreamId::from_key(key), pack))
     }
 
     fn counters(&mut self, reader: &mut Reader) -> Read<bool> {

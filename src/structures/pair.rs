@@ -10,7 +10,7 @@
 
 use super::block::{allocate, release, relocate, roomy};
 use super::dict::Keyed;
-use crate::memory::{Mover, Relocate};
+use crate::memory::{note_element, Mover, Relocate};
 use std::ptr::NonNull;
 
 /// The latest instant a field can expire at, in milliseconds since 1970: Redis takes no later one either.
@@ -71,6 +71,7 @@ impl Pair {
         if value.len() >= LONG {
             long_size(value.len(), &mut sizes, &mut used);
         }
+        note_element(name.len() + value.len());
         let start = if expiry.is_some() { TIME } else { 0 };
         let block = allocate(roomy(start + used + name.len() + value.len(), EXACT));
         // SAFETY: the block has room for the expiry and the three parts, and is new: none of them is in it.

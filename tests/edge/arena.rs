@@ -1,7 +1,7 @@
 //! A memory that ends: the allocator of WebAssembly over a fixed piece of address space, for one thread, counted as there. Other
 //! threads, and this one outside of [`within`], have the system's.
 
-use cachelet::memory::{Chunked, Counted, Ground, Heap, Usage};
+use cachelet::memory::{Chunked, Counted, Ground, Heap, Usage, RESERVE};
 use dlmalloc::Dlmalloc;
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::{Cell, UnsafeCell};
@@ -74,9 +74,28 @@ impl Dl {
     }
 }
 
-// SAFETY: handed on unchanged.
+thread_local! {
+    static UNTIL_FAILURE: Cell<Option<usize>> = const { Cell::new(None) };
+}
+
+/// Makes one allocation of at least a kilobyte fail, after `after` others. Returns the previous countdown, which is
+/// `None` once its allocation has failed.
+pub fn fail_allocation(after: Option<usize>) -> Option<usize> {
+    UNTIL_FAILURE.replace(after)
+}
+
+fn is_to_fail(size: usize) -> bool {
+    // Larger allocations are tested for beforehand, and then cannot fail.
+    (1024..=RESERVE).contains(&size)
+        && UNTIL_FAILURE.replace(UNTIL_FAILURE.get().and_then(|left| left.checked_sub(1))) == Some(0)
+}
+
+// SAFETY: handed on unchanged, or refused.
 unsafe impl GlobalAlloc for Dl {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        if is_to_fail(layout.size()) {
+            return null_mut();
+        }
         unsafe { self.get().malloc(layout.size(), layout.align()) }
     }
 
@@ -85,6 +104,9 @@ unsafe impl GlobalAlloc for Dl {
     }
 
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
+        if is_to_fail(size) {
+            return null_mut();
+        }
         unsafe { self.get().realloc(block, layout.size(), layout.align(), size) }
     }
 }

@@ -7,6 +7,7 @@
 mod arena;
 mod cache;
 mod load;
+mod migration;
 mod walk;
 
 use cachelet::bytes::Rng;

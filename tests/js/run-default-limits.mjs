@@ -11,7 +11,7 @@ import { files } from "../../dist/storage/files.js";
 import { keys, list, load, overwrites, value } from "./memory-rule/datasets.mjs";
 import { measure, OPERATIONS, TARGET_BYTES } from "./memory-rule/extra-memory.mjs";
 import { startObjects } from "./memory-rule/objects.mjs";
-import { backgroundSave, fullSync, migrate, reopen, save } from "./memory-rule/operations.mjs";
+import { attempt, backgroundSave, fullSync, migrate, reopen, save } from "./memory-rule/operations.mjs";
 import { Simulation } from "./memory-rule/simulation.mjs";
 import { assertState, assertSurvivors, stateOf } from "./memory-rule/state.mjs";
 import { directoryBytes, temporaryDirectory } from "./memory-rule/stores.mjs";
@@ -207,7 +207,7 @@ for (const [name, copy] of Object.entries({ "a full sync": fullSync, "a slot mig
   test(`files: ${name} finishes while a 56 MB list is written continuously`, async (t) => {
     const { simulation, db, write } = await openHotList(t);
     const { db: target } = await openFiles(t, { simulation, config: { maxmemory: 0 } });
-    await copy(simulation, db, target, write);
+    await copy(simulation, db, target, copy === fullSync ? () => attempt(write) : write);
     await simulation.close(db);
     await simulation.close(target);
   });

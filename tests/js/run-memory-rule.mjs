@@ -6,9 +6,9 @@
 //   CACHELET_SEED=7 CACHELET_SCENARIO=sync node tests/js/run-memory-rule.mjs   one scenario, on a new database
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { backgroundSave, fullSync, migrate, reopen, save } from "./memory-rule/operations.mjs";
+import { attempt, backgroundSave, fullSync, isOutOfMemory, migrate, reopen, save } from "./memory-rule/operations.mjs";
 import { Simulation } from "./memory-rule/simulation.mjs";
-import { info } from "./memory-rule/state.mjs";
+import { assertState, info, stateOf } from "./memory-rule/state.mjs";
 import { STORES } from "./memory-rule/stores.mjs";
 import { MB, range, SCALE } from "./memory-rule/values.mjs";
 import { WORKLOADS, Writer } from "./memory-rule/workloads.mjs";
@@ -22,19 +22,6 @@ const SEEDS = Number(CACHELET_SEEDS ?? (CACHELET_SEED ? 1 : WORKLOAD_NAMES.lengt
 
 /** A database counts as full after this many refused writes. One is not enough, because a smaller write may fit. */
 const REFUSALS_WHEN_FULL = 24;
-
-const isOutOfMemory = (error) => /\bOOM\b|^out of memory for a request|needs more memory/.test(error.message);
-
-/** Returns whether the write was accepted. Lack of memory is the only valid reason to refuse it. */
-function attempt(write) {
-  try {
-    write();
-    return true;
-  } catch (error) {
-    if (isOutOfMemory(error)) return false;
-    throw error;
-  }
-}
 
 /** With an odd number of workloads, 8 seeds per workload cover each store both with and without `maxmemory`. */
 function planOf(seed) {
@@ -70,6 +57,12 @@ class Subject {
 
   get db() {
     return this.#writer.db;
+  }
+
+  /** An element of a collection migrates whole, so both sides need contiguous free memory for copies of it. */
+  get mayLackRoomToMigrate() {
+    const { workload, maxmemory, memoryLimit } = this.#plan;
+    return workload === "large elements" && (maxmemory === 0 || this.#writer.largest > memoryLimit / 8);
   }
 
   #newOptions(hasStorage) {
@@ -136,8 +129,19 @@ const SCENARIOS = {
   sync: (subject) => subject.copy(fullSync),
   async migrate(subject) {
     // A cluster has only database 0.
-    for (const command of [["SELECT", 3], ["FLUSHDB"], ["SELECT", 0]]) subject.db.call(...command);
-    await subject.copy(migrate);
+    subject.db.call("SELECT", 3);
+    await subject.simulation.until("FLUSHDB is accepted", () => attempt(() => subject.db.call("FLUSHDB")));
+    subject.db.call("SELECT", 0);
+    const before = subject.mayLackRoomToMigrate && stateOf(subject.db);
+    try {
+      await subject.copy(before ? (simulation, source, target) => migrate(simulation, source, target) : migrate);
+    } catch (error) {
+      if (!before || !isOutOfMemory(error)) throw error;
+      // Reopening releases the held slots.
+      await subject.simulation.close(subject.db);
+      await subject.open();
+      assertState(subject.db, before);
+    }
     // Reopening leaves cluster mode.
     await subject.reopen();
   },

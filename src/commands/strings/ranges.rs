@@ -3,15 +3,33 @@
 use super::{Context, Handled, Outcome};
 use crate::bytes::number::I64_TEXT;
 use crate::commands::int;
-use crate::keyspace::{Class, Expiry, Str, StrRef, Value};
-use crate::memory::{room_for, sparing};
+use crate::keyspace::{Class, Expiry, Keys, Str, StrRef, Value};
+use crate::memory::{room_for, sparing, RESERVE};
 use crate::resp::{Args, Fault};
 
 /// Room that a growing string gets beyond its need: as much again, up to this many bytes.
 const SPARE: usize = 1 << 20;
 
-/// Makes room for `length` bytes in all, or answers an error where memory is short.
-pub(in crate::commands) fn grow(bytes: &mut Vec<u8>, length: usize) -> Result<(), Fault> {
+/// Strings up to this size can always be copied within the memory that writes leave free.
+const ALWAYS_GROWS: usize = RESERVE / 2;
+
+/// The length up to which a string may grow now.
+///
+/// A log or a replica repeats the write with a different memory layout, where the string may be unable to grow in
+/// place. Wherever it lies there, one side has room for a copy if twice its size is free.
+pub(in crate::commands) fn growth_limit(keys: &mut Keys) -> usize {
+    let space = keys.space();
+    if !space.changes.record_effects || space.is_repeated() {
+        return usize::MAX;
+    }
+    space.garbage_limit.source.map_or(usize::MAX, |usage| (usage().free() / 2).max(ALWAYS_GROWS))
+}
+
+/// Makes room for `length` bytes in all, or returns an error if memory is short or growth would exceed `limit`.
+pub(in crate::commands) fn grow(bytes: &mut Vec<u8>, length: usize, limit: usize) -> Result<(), Fault> {
+    if length > bytes.len().max(limit) {
+        return Err(Fault::NO_MEMORY);
+    }
     if length <= bytes.capacity() {
         return Ok(());
     }
@@ -31,11 +49,12 @@ fn end(start: u64, more: usize, limit: usize) -> Result<usize, Fault> {
 pub(super) fn append(ctx: &mut Context, args: Args) -> Handled {
     let (key, more) = (args.at(1), args.at(2));
     let limit = ctx.keys.space().limits.bulk;
+    let growth = growth_limit(&mut ctx.keys);
     let length = match ctx.keys.string_mut(key)? {
         Some(held) => {
             let length = end(held.get().len() as u64, more.len(), limit)?;
             let bytes = held.into_bytes();
-            grow(bytes, length)?;
+            grow(bytes, length, growth)?;
             bytes.extend_from_slice(more);
             length
         }
@@ -53,6 +72,7 @@ pub(super) fn setrange(ctx: &mut Context, args: Args) -> Handled {
     let (key, part) = (args.at(1), args.at(3));
     let offset = u64::try_from(int(args.at(2))?).map_err(|_| Fault::Text("ERR offset is out of range"))?;
     let limit = ctx.keys.space().limits.bulk;
+    let growth = growth_limit(&mut ctx.keys);
     let held = ctx.keys.string_mut(key)?;
     // To write nothing neither makes a key nor asks how far away it would be written.
     if part.is_empty() {
@@ -65,7 +85,7 @@ pub(super) fn setrange(ctx: &mut Context, args: Args) -> Handled {
     let bytes = match held {
         Some(held) => {
             let bytes = held.into_bytes();
-            grow(bytes, end)?;
+            grow(bytes, end, growth)?;
             bytes
         }
         None => {

@@ -31,15 +31,15 @@ use crate::bytes::{key_slot, SlotSet};
 use crate::cluster::{flag, SlotMap, ME};
 use crate::engine::{Command, Engine, SessionId};
 use crate::keyspace::{ExportId, Next, SEGMENTS};
-use crate::memory::{is_room_for, leaving};
+use crate::memory::{is_room_for, leaving, reserve_urgently};
 use crate::resp::{Args, Fault};
 
 /// Keys that one batch looks at, at most, and that one slice deletes.
 const LOOKS: usize = 10_000;
 const DELETED: usize = 500;
 
-/// An upper bound on the memory for the arguments of one command, while it is being built.
-const WORDS: usize = 96 << 10;
+/// A batch of up to this size may use the allocator's reserve, so that a full node can still export.
+const SMALL_BATCH: usize = 1 << 10;
 
 const NO_MEMORY: Fault = Fault::Text("OOM not enough memory to export a key");
 pub(in crate::engine) const HELD: Fault = Fault::Text("TRYAGAIN The slot is being migrated to another node");
@@ -74,9 +74,11 @@ fn append(out: &mut Vec<u8>, commands: &[Words]) -> Result<(), usize> {
     let size = commands.iter().map(|words| 16 + words.iter().map(|word| word.len() + 16).sum::<usize>()).sum();
     if out.capacity() - out.len() < size {
         let more = size.max(out.len() / 2);
-        // A connection copies the batch, and a target that ends up as full as this node must be able to hold it.
-        let has_room = out.is_empty() || is_room_for(3 * out.len() + size);
-        leaving(more, || has_room.then(|| out.try_reserve_exact(more).ok()).flatten()).ok_or(size)?;
+        let has_room = match out.len() {
+            ..=SMALL_BATCH => reserve_urgently(out, more),
+            _ => leaving(more, || out.try_reserve_exact(more).ok()).is_some(),
+        };
+        has_room.then_some(()).ok_or(size)?;
     }
     for words in commands {
         super::migrate::write_command(out, &words.iter().map(|word| &**word).collect::<Vec<_>>());
@@ -140,6 +142,8 @@ impl Engine {
         }
         self.keyspace.end_batch(id, arrived == made);
         self.handover.exports[index].batches = arrived;
+        // The target may end up as full as this node, and must then hold a batch and its copy in the log.
+        let most = self.memory_usage().map_or(most, |usage| most.min(usage.free() / 16).max(1));
         let (start, mut budget, mut has_compacted) = (out.len(), LOOKS, false);
         // What a script writes is whole when it ends.
         while out.len() - start < most && !self.is_running_script() {
@@ -182,7 +186,6 @@ impl Engine {
             let words: [&[u8]; 6] = [b"RESTORE", key, ttl.as_bytes(), &payload, b"REPLACE", b"ABSTTL"];
             return append(out, &[words.map(Into::into).into()]).map(|()| true);
         };
-        is_room_for(WORDS).then_some(()).ok_or(WORDS)?;
         let Some(command) = cursor.next(entry) else { return Ok(true) };
         append(out, &[delete(), command][saved.is_some() as usize..])?;
         *saved = Some(cursor);

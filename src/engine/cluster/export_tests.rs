@@ -2,7 +2,7 @@ use crate::bytes::{key_slot, Rng, SlotSet};
 use crate::cluster::SlotMap;
 use crate::engine::digest::of_value;
 use crate::engine::tests::{ask, engine, text};
-use crate::engine::Engine;
+use crate::engine::{large_values, Engine};
 
 const MOVED: &str = "0-4000 9000-9100";
 const KEPT: &str = "4001-8999 9101-16383";
@@ -195,4 +195,54 @@ fn a_move_that_lost_keys_begins_again() {
     assert!(there.import_keys(import, b"*1\r\n$8\r\nFL").is_err());
     ask(&mut there, client, "FLUSHALL");
     assert!(there.import_keys(import, &batch).unwrap_err().text().starts_with("ERR This slot migration has ended"));
+}
+
+fn begin(here: &mut Engine, there: &mut Engine) -> (u32, u32) {
+    (here.begin_export(slots("0-16383")).unwrap(), there.begin_import_of_slots(slots("0-16383")).unwrap())
+}
+
+#[test]
+fn large_keys_move_in_bounded_batches_despite_writes_and_lost_batches() {
+    for seed in 0..4 {
+        let ([mut here, mut there], mut rng) = (pair(), Rng::new(seed));
+        large_values::fill(&mut here, &mut rng);
+        let (export, import) = begin(&mut here, &mut there);
+        let mut arrived = 0;
+        while here.left_to_export(export) > 0 {
+            let mut batch = Vec::new();
+            here.export_keys(export, arrived, 30_000, &mut batch).unwrap();
+            assert!(batch.len() < 200_000, "a batch of {} bytes", batch.len());
+            if arrived < 100 && rng.below(20) == 0 {
+                continue;
+            }
+            there.import_keys(import, &batch).unwrap();
+            arrived += 1;
+            if arrived < 100 {
+                let writes =
+                    ["LPOP list", "SPOP set", "ZPOPMIN zset", "APPEND text x", "XADD stream * a b", "DEL hash"];
+                large_values::run(&mut here, writes[rng.below(writes.len())], &[]);
+            }
+        }
+        assert!(large_values::contents(&mut here) == large_values::contents(&mut there), "seed {seed}");
+    }
+}
+
+#[test]
+fn a_partly_imported_key_that_is_evicted_does_not_return_as_a_fragment() {
+    let [mut here, mut there] = pair();
+    (0..100).for_each(|_| drop(large_values::run(&mut here, "RPUSH list", &[&[b'x'; 1000]])));
+    let (export, import) = begin(&mut here, &mut there);
+    for arrived in 0.. {
+        let mut batch = Vec::new();
+        here.export_keys(export, arrived, 20_000, &mut batch).unwrap();
+        there.import_keys(import, &batch).unwrap();
+        if arrived == 0 {
+            assert!(there.keyspace.keys(0).take(b"list").is_some());
+        }
+        if here.left_to_export(export) == 0 {
+            assert!(arrived > 1);
+            break;
+        }
+    }
+    assert!(there.keyspace.find(0, b"list").is_none());
 }

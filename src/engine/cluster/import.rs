@@ -87,8 +87,18 @@ impl Engine {
         out.strip_prefix(b"-").map_or(Ok(()), |text| Err(Fault::made(text.trim_ascii_end())))
     }
 
-    /// Like the check for clients, but data that fit on the source also fits on a target with the same limits.
     fn check_import_memory(&mut self, batch: &mut Batch, command: Command, args: Args) -> Result<(), Fault> {
+        // A snapshot can start again more cheaply than a migration, so its copies and buffers go first.
+        if self.check_import_limits(batch, command, args).is_ok() {
+            return Ok(());
+        }
+        self.keyspace.give_up_cuts();
+        self.keep_snapshot(|persist, space| persist.restart_if_lost(space));
+        self.check_import_limits(batch, command, args)
+    }
+
+    /// Like the check for clients, but data that fit on the source also fits on a target with the same limits.
+    fn check_import_limits(&mut self, batch: &mut Batch, command: Command, args: Args) -> Result<(), Fault> {
         let Err(fault) = self.check_memory(batch.session, command, args) else { return Ok(()) };
         // The source's last write may have exceeded `maxmemory`, and used the memory that writes normally leave free.
         let has_only_imports = *batch.has_only_imports.get_or_insert_with(|| {

@@ -16,10 +16,10 @@ use crate::structures::stream::{Group, Stream, StreamId};
 use std::borrow::Cow;
 
 /// Values that take more memory than this are split.
-const LARGE_KEY: usize = 64 << 10;
+const LARGE_KEY: usize = 20 << 10;
 
 /// A command ends once its elements have this many bytes.
-const PIECE: usize = 32 << 10;
+const PIECE: usize = 16 << 10;
 
 /// The bytes that an argument is counted as, in addition to its length.
 const ARGUMENT: usize = 64;

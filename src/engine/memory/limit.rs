@@ -60,6 +60,9 @@ pub(crate) struct Memory {
     pub(super) moves: Moves,
     /// Bytes that were free, and wanted in one piece, when that was last not to be had.
     pub(super) in_vain: Option<(usize, usize)>,
+    /// The most memory in use since the largest element was measured, and whether that element may be gone.
+    pub(super) most_used: usize,
+    pub(super) may_have_shrunk: bool,
     /// The size that [`Engine::make_piece`] was last asked for.
     pub(in crate::engine) last_missed: usize,
 }
@@ -90,6 +93,8 @@ impl Default for Memory {
             ground: None,
             moves: Moves::default(),
             in_vain: None,
+            most_used: 0,
+            may_have_shrunk: true,
             last_missed: 0,
         }
     }

@@ -6,7 +6,10 @@
 
 use super::limit::MANY;
 use crate::engine::Engine;
-use crate::memory::{has_piece, room_for, take_all, Ground, Map, Mover, Relocate, RESERVE};
+use crate::keyspace::Entry;
+use crate::memory::{
+    has_piece, largest_element, reset_largest_element, room_for, take_all, Ground, Map, Mover, Relocate, RESERVE,
+};
 
 /// The part of the heap that is cleared at once, if that is possible.
 const SHARE: usize = 16;
@@ -44,9 +47,7 @@ impl Engine {
 
     /// Bytes that are free in all, wherever they lie; the reserve is not among them.
     pub(super) fn free_bytes(&self) -> usize {
-        let Some(usage) = self.memory_usage() else { return 0 };
-        let reserve = if usage.exhausted { 0 } else { RESERVE };
-        usage.limit.saturating_sub(usage.total) + usage.heap.saturating_sub(usage.used + reserve)
+        self.memory_usage().map_or(0, |usage| usage.free())
     }
 
     /// Has `bytes` free in one piece, if that is possible; whether it is. For who would else refuse.
@@ -97,11 +98,21 @@ impl Engine {
         self.may_evict() && !self.is_paused() && !self.is_recovering()
     }
 
-    /// Whether beside `bytes` there is what writes leave to others; evicts for it.
+    /// Whether beside `bytes` there is what writes leave to others, and room to copy the largest element; evicts for it.
     pub(super) fn leaves_enough(&mut self, bytes: usize) -> bool {
-        let limit = self.memory_usage().map_or(0, |usage| usage.limit);
-        let free = bytes + (limit / 32).clamp(LEAST, MOST).min(limit / 16);
-        self.free_bytes() >= free || self.evict_until(free, self.evicts())
+        let Some(usage) = self.memory_usage() else { return true };
+        let margin = (usage.limit / 32).clamp(LEAST, MOST).min(usage.limit / 16);
+        let free = |largest: usize| bytes + margin + if largest > margin / 4 { largest + largest / 8 } else { 0 };
+        // The largest element is measured again only if it is in the way, and enough was freed for it to be gone.
+        self.memory.most_used = self.memory.most_used.max(usage.used);
+        self.memory.may_have_shrunk |= usage.used + largest_element() / 2 < self.memory.most_used;
+        if usage.free() < free(largest_element()) && free(largest_element()) > free(0) && self.memory.may_have_shrunk {
+            let entries = (0..self.keyspace.databases()).flat_map(|db| self.keyspace.database(db).iter());
+            reset_largest_element(entries.map(Entry::largest_element).max().unwrap_or(0));
+            (self.memory.most_used, self.memory.may_have_shrunk) = (usage.used, false);
+        }
+        let free = free(largest_element());
+        usage.free() >= free || self.evict_until(free, self.evicts())
     }
 
     /// Evicts until so many bytes are free, wherever they lie, or nothing may go; whether they are.

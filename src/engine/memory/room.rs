@@ -12,7 +12,7 @@ use crate::commands::spec::{flags, marks, Spec};
 use crate::engine::table::Command;
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::{EncodingLimits, Entry, ValueRef};
-use crate::memory::{is_room_for, promise, Usage, RESERVE};
+use crate::memory::{can_reserve, is_room_for, promise, Usage, RESERVE};
 use crate::resp::{Args, Fault};
 use crate::structures::list::NodeRef;
 
@@ -117,8 +117,10 @@ impl Engine {
         if tight {
             need += self.need_of_keys(id, command, args);
         }
-        let effects = 2 * size + 16 * args.len() + need / 4;
-        if tight && writes && !(self.persist.is_room_in_log(effects) && self.replication.is_room_in_stream(effects)) {
+        // A large write must not make the buffers for its effects double, even if memory is plentiful.
+        let effects = 16 * args.len() + if tight { 2 * size + need / 4 } else { size + size / 16 };
+        let reserves = writes && (tight || size > LARGE);
+        if reserves && !(self.persist.is_room_in_log(effects) && self.replication.is_room_in_stream(effects)) {
             return false;
         }
         need = if self.wants_effects() && need > 0 { need + 2 * size } else { need };
@@ -159,9 +161,9 @@ impl Engine {
             return Ok(());
         }
         let (mut need, mut pieces) = self.need_of_arguments(command, args, None);
-        need += self.need_of_keys(id, command, args) / 3 + RESERVE / 2;
+        need += self.need_of_keys(id, command, args) / 3 + RESERVE / 8;
         let all = need + pieces.iter().sum::<usize>();
-        if pieces.is_empty() && is_room_for(need) || self.has_pieces(&mut pieces, need) {
+        if pieces.is_empty() && can_reserve(need) || self.has_pieces(&mut pieces, need) {
             Ok(())
         } else {
             Err(all)

@@ -6,7 +6,7 @@ use super::{Backlog, IS_HERE};
 use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome};
 use crate::engine::{Call, Engine, SessionId};
-use crate::memory::is_room_for;
+use crate::memory::leaving;
 use crate::resp::{Fault, Reply};
 
 /// What a follower gets next.
@@ -253,16 +253,18 @@ impl Engine {
             let id = self.replication.followers[at];
             let Some(session) = self.session_mut(id) else { continue };
             let Some(follower) = session.follower.as_mut().filter(|_| !session.killed) else { continue };
-            if !is_room_for(2 * (bytes.len() + session.out.len().max(follower.waiting.len()))) {
+            let is_online = follower.stage == Stage::Online;
+            let buffer = if is_online { &mut session.out } else { &mut follower.waiting };
+            let fits = buffer.capacity() - buffer.len() >= bytes.len();
+            if !fits && leaving(buffer.len() + bytes.len(), || buffer.try_reserve(bytes.len()).ok()).is_none() {
                 self.note("Disconnecting a replica: out of memory for its output buffer");
+                self.replication.lost_snapshots = self.replication.lost_snapshots.saturating_add(!is_online as u8);
                 self.kill(id);
                 continue;
             }
-            if follower.stage == Stage::Online {
-                session.out.extend_from_slice(bytes);
+            buffer.extend_from_slice(bytes);
+            if is_online {
                 self.list(id);
-            } else {
-                follower.waiting.extend_from_slice(bytes);
             }
             self.check_output_limit(id);
         }

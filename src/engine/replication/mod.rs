@@ -167,7 +167,7 @@ pub(crate) struct Replication {
     noted: u64,
     /// Full synchronisations, partial ones, and those that were asked for in vain.
     syncs: [u64; 3],
-    /// Consecutive snapshots for replicas that were lost because copy-on-write ran out of memory.
+    /// Consecutive snapshots for replicas that were lost because memory ran out for concurrent writes.
     lost_snapshots: u8,
     next_ping: i64,
     failover: Option<failover::Failover>,

@@ -49,6 +49,9 @@ impl Replayer {
             if let Some(left) = &mut self.skipped {
                 let skipped = bytes.len().min(*left);
                 (bytes, *left) = (&bytes[skipped..], *left - skipped);
+                if *left > 0 {
+                    return if is_last { Err(invalid()) } else { Ok(()) };
+                }
             }
             let Err(needed) = self.input.push(bytes) else { break };
             if !evictor.make_room(target, needed, 0)? {

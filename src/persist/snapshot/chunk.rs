@@ -2,7 +2,7 @@
 
 use super::Object;
 use crate::keyspace::{Cut, Entry, Keyspace, SEGMENTS};
-use crate::memory::{leaving, sparing};
+use crate::memory::{leaving, reserve_urgently};
 use crate::persist::frame::{self, Kind};
 use crate::persist::manifest::{chunk_name, part_name, part_names, Chunk, Summary};
 use crate::rdb::{Piece, SegmentCursor, Writer};
@@ -85,7 +85,7 @@ impl ChunkWriter {
                     if !self.part.is_empty() {
                         self.end_part(done);
                     }
-                    sparing(|| self.part.try_reserve_exact(count)).ok()?;
+                    reserve_urgently(&mut self.part, count).then_some(())?;
                 }
             }
             self.part.extend_from_slice(&bytes[..count]);

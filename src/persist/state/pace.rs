@@ -132,9 +132,7 @@ impl Persistence {
 
     /// Encodes about `budget` bytes of the running snapshot, unless enough is already waiting for the store.
     pub(super) fn take_some(&mut self, space: &mut Keyspace, budget: usize) {
-        if let Some(lost) = space.tracker.lost(Cut::SNAPSHOT).filter(|_| self.is_encoding()) {
-            self.restart(space, lost);
-        }
+        self.restart_if_lost(space);
         let queued: usize = self.chunks.iter().map(|chunk| chunk.1.len()).sum();
         let is_drained = queued == 0 && self.rest.is_none();
         let Some((plan, _, phase @ Phase::Taking)) = &mut self.plan else { return };
@@ -156,6 +154,13 @@ impl Persistence {
             Slice::Failed => self.restart(space, Lost::Memory),
             Slice::Stalled if was_stalled && self.chunks.is_empty() => self.restart(space, Lost::Memory),
             Slice::Partial | Slice::Stalled => {}
+        }
+    }
+
+    /// Restarts a snapshot that has lost its point in time, which also frees its buffers.
+    pub(crate) fn restart_if_lost(&mut self, space: &mut Keyspace) {
+        if let Some(lost) = space.tracker.lost(Cut::SNAPSHOT).filter(|_| self.is_encoding()) {
+            self.restart(space, lost);
         }
     }
 

@@ -65,12 +65,12 @@ impl Persistence {
 
     /// Whether nothing is in the store, and there is nothing to keep.
     pub(super) fn is_resting(&self) -> bool {
-        self.rests && self.pending_log() == 0
+        self.rests && !self.begins()
     }
 
     /// Whether there is something to keep where there was nothing.
     pub(super) fn begins(&self) -> bool {
-        self.rests && self.pending_log() > 0
+        self.rests && (self.pending_log() > 0 || !self.frames.is_empty())
     }
 
     /// Why the last snapshot was not written, unless the store itself failed.

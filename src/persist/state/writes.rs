@@ -47,8 +47,13 @@ impl Persistence {
             return Some(Write { operations: vec![(Operation::Put, name, bytes)], durable: true });
         }
         // On an asynchronous store, constant writes would always have log data waiting, so the log takes turns.
-        let others_wait =
-            || self.frames.is_empty() && flushing == 0 && (self.snapshot_is_due(now) || self.deletions > 0);
+        // Frames from before the snapshot must not be written after its manifest.
+        let covered = self.plan.as_ref().map_or(0, |(plan, _, _)| plan.manifest.sequence);
+        let others_wait = || {
+            self.frames.first().is_none_or(|frame| frame.last > covered)
+                && flushing == 0
+                && (self.snapshot_is_due(now) || self.deletions > 0)
+        };
         let yields = self.log_had_turn && !store.synchronous && others_wait();
         self.log_had_turn = !yields && self.log_is_due(now);
         if self.log_had_turn {

@@ -2,7 +2,7 @@
 //! between get along without backlens.
 
 use super::{discard_pack, peek_pack, remove_from_pack, End, Fill, Iter};
-use crate::memory::{Mover, Relocate};
+use crate::memory::{note_element, Mover, Relocate};
 use crate::structures::listpack::{Item, Listpack, Needle};
 use std::collections::VecDeque;
 
@@ -21,6 +21,7 @@ pub(super) enum Node {
 impl Node {
     fn of(element: &[u8], fill: Fill) -> Node {
         if fill.large(element.len()) {
+            note_element(element.len());
             return Node::Plain(element.into());
         }
         let mut pack = Listpack::laced();
@@ -137,6 +138,7 @@ impl Quick {
     }
 
     pub(super) fn push_plain(&mut self, element: Box<[u8]>) {
+        note_element(element.len());
         self.add_node(self.nodes.len(), Node::Plain(element));
     }
 

@@ -85,6 +85,22 @@ impl Listpack {
     /// Takes in a listpack in Redis' form that came from outside. Every entry is checked; `None` for anything that is
     /// not a sound listpack of at most [`MAX_BYTES`]. O(bytes).
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
+        let (entries, count) = Self::validate(bytes)?;
+        Some(Self::of_entries(entries, true, count, false))
+    }
+
+    /// Like [`Listpack::from_bytes`], but keeps the backlens, which avoids a temporary copy.
+    pub fn laced_from_bytes(bytes: &[u8]) -> Option<Self> {
+        let ((entries, count), mut pack) = (Self::validate(bytes)?, Listpack::laced());
+        if count > 0 {
+            pack.buffer.splice(0, 0, entries);
+            pack.buffer.set_count(count);
+        }
+        Some(pack)
+    }
+
+    /// The entries of a listpack in Redis' form and their number, if it is valid.
+    fn validate(bytes: &[u8]) -> Option<(&[u8], usize)> {
         if bytes.len() > MAX_BYTES || bytes.len() < HEADER + 1 {
             return None;
         }
@@ -98,7 +114,7 @@ impl Listpack {
         if stated != COUNT_UNKNOWN && stated != count {
             return None;
         }
-        Some(Self::of_entries(entries, true, count, false))
+        Some((entries, count))
     }
 
     /// The entries in Redis' form, header to end mark. O(bytes).

@@ -8,7 +8,7 @@
 //! On 32-bit a slot is 24 bytes with members up to 14 bytes inside it; longer ones have an allocation.
 
 use crate::bytes::hash_bytes;
-use crate::memory::{Mover, Relocate};
+use crate::memory::{note_element, Mover, Relocate};
 use hashbrown::HashTable;
 use std::mem::size_of;
 
@@ -245,6 +245,7 @@ impl Members {
             Member::Inline { len: member.len() as u8, bytes }
         } else {
             self.bytes += allocated(member.len());
+            note_element(member.len());
             Member::Heap(member.into())
         };
         let slot = Slot { score, member };

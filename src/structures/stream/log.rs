@@ -3,8 +3,11 @@
 use super::id::StreamId;
 use super::ids::IdMap;
 use super::node::{self, Entry, Mark};
-use crate::memory::{Mover, Relocate};
+use crate::memory::{note_element, Mover, Relocate};
 use crate::structures::listpack::Listpack;
+
+/// A node above this size holds a very large entry, and is never converted between listpack forms.
+pub const HUGE_NODE: usize = 64 << 10;
 
 /// When a node is full, under Redis' CONFIG names.
 #[derive(Clone, Copy, Debug)]
@@ -99,6 +102,7 @@ impl Log {
         if bytes > MAX_ENTRY || !Listpack::new().fits(bytes, items) {
             return false;
         }
+        note_element(bytes);
         let most = match limits.bytes {
             0 => MAX_ENTRY,
             most => most.min(MAX_ENTRY),
@@ -114,7 +118,8 @@ impl Log {
                 node::append(base, pack, id, pairs);
             }
             None => {
-                if let Some((_, full)) = self.nodes.last_mut() {
+                // Copying a huge node would cost more memory than its few backlens do.
+                if let Some((_, full)) = self.nodes.last_mut().filter(|(_, full)| !full.exceeds(HUGE_NODE)) {
                     full.lace(false);
                 }
                 self.nodes.insert(id, node::create(pairs));
@@ -253,6 +258,7 @@ impl Log {
         if !above || ends.is_some_and(|(first, _)| first <= self.last) {
             return false;
         }
+        note_element(pack.heap_bytes());
         self.len += node::counts(&pack).0;
         self.last = ends.map_or(self.last, |(_, last)| last);
         self.nodes.insert(base, pack);

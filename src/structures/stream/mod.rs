@@ -16,7 +16,7 @@ use crate::memory::{Mover, Relocate};
 pub use group::{Consumer, ConsumerId, Delivery, Group};
 pub use id::{IdText, Seq, StreamId};
 pub(in crate::structures) use ids::IdMap;
-pub use log::{Log, NodeLimits, Trim};
+pub use log::{Log, NodeLimits, Trim, HUGE_NODE};
 pub use node::{Entry, Fields};
 
 /// A stream.

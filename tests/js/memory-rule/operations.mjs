@@ -5,6 +5,22 @@ import { connectReplica } from "./link.mjs";
 import { Migration } from "./migration.mjs";
 import { assertState, info, stateOf } from "./state.mjs";
 
+export const isOutOfMemory = (error) => /\bOOM\b|^out of memory for a request|needs more memory/.test(error.message);
+
+/** An exclusive snapshot pauses writes, and the synchronous client cannot wait. */
+const isPaused = (error) => error.code === "TRYAGAIN";
+
+/** Returns whether the write was accepted. Only a lack of memory, for the write or for a snapshot, may refuse it. */
+export function attempt(write) {
+  try {
+    write();
+    return true;
+  } catch (error) {
+    if (isOutOfMemory(error) || isPaused(error)) return false;
+    throw error;
+  }
+}
+
 /** Closes `db` and returns a new instance on the same storage. */
 export async function reopen(simulation, db, options) {
   const expected = stateOf(db);
@@ -58,21 +74,22 @@ export async function fullSync(simulation, master, replica, write = () => {}) {
 export async function migrate(simulation, source, target, write) {
   const dataBytes = Number(info(source, "memory").used_memory);
   const migration = new Migration(source, target);
+  // Like a shard, the target takes a batch only after it has stored the previous one.
+  const transfer = () => {
+    if (Number(info(target, "persistence").aof_buffer_length ?? 0) > 0) target.instance.persistence.flush();
+    else migration.transfer();
+  };
   if (write) {
     // Writes can keep an export from ever catching up, so the host holds the slots after a bounded effort.
     const mayHold = () => migration.isCaughtUp || migration.bytes > 2 * dataBytes || migration.batches > 200;
     await simulation.until("the slots can be held", mayHold, () => {
-      migration.transfer();
+      transfer();
       if (!migration.isCaughtUp) write();
     });
   }
   const expected = stateOf(source);
   migration.hold();
-  await simulation.until(
-    "all keys are sent",
-    () => migration.isCaughtUp,
-    () => migration.transfer(),
-  );
+  await simulation.until("all keys are sent", () => migration.isCaughtUp, transfer);
   migration.commit();
   assertState(target, expected);
   return migration;

@@ -31,6 +31,7 @@ export class Simulation {
       prepared: (instance) => {
         instance.onSchedule = () => {};
         this.#instances.push(instance);
+        if (process.env.CACHELET_LOG) instance.door.rarely((engine) => engine.set_log((_, text) => console.log(text)));
       },
     });
   }

@@ -11,6 +11,8 @@ const HOUR_MS = 3_600_000;
 /** What a workload writes with. `db` changes when the database is reopened. */
 export class Writer {
   db;
+  /** The size of the largest value so far. */
+  largest = 0;
   #lastId = 0;
 
   /** @param capacity about how many bytes the database may hold */
@@ -36,6 +38,7 @@ export class Writer {
   }
 
   bytes(size) {
+    this.largest = Math.max(this.largest, size);
     return (this.random.percent(this.compressiblePercent) ? repetitive : noise)(this.random.next(), size);
   }
 
