@@ -81,7 +81,9 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
   /** Most bytes of the engine's memory; an isolate has 128 MB in all. `maxmemory` is half of it unless {@link config} says otherwise. */
   memoryLimit = 96 << 20;
   /** What to do about damage in the storage. */
-  recover: "refuse" | "salvage" | "evict" = "refuse";
+  recover: "refuse" | "salvage" = "refuse";
+  /** Drops keys while loading if the stored data exceeds {@link memoryLimit}. Ignored with `recover = "salvage"`. */
+  cacheletEvictOnLoad = false;
   /**
    * A master that the object follows: `redis://user:password@host:port`, to which it also passes on what writes; or `feed`, where
    * `cachelet feed` brings what the master has.
@@ -124,7 +126,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
       config: { appendfsync: "always", ...following?.config, ...this.config },
       ...(following ? { prepared: following.prepared } : {}),
       memoryLimit: this.memoryLimit,
-      recover: this.recover,
+      recover: this.cacheletEvictOnLoad && this.recover === "refuse" ? "evict" : this.recover,
     });
     this.#db = db;
     const { instance } = db;

@@ -52,6 +52,18 @@ test("workerd: a 25 MB list can be saved and deleted after a restart", async (t)
   await assertSurvivesRestart(worker, 0);
 });
 
+test("workerd: an object with a lowered limit names the limit it needs, or evicts if allowed", async (t) => {
+  const worker = await startObjects(t);
+  await worker.run("setKeys", 12_000);
+  await worker.restart({ MEMORY_LIMIT: 8 << 20 });
+  await assert.rejects(worker.call("DBSIZE"), /does not fit in 8 MB.*memoryLimit to \d+ MB/);
+  await worker.restart({ MEMORY_LIMIT: 8 << 20, EVICT: true });
+  const keys = await worker.call("DBSIZE");
+  assert.ok(keys > 1000 && keys < 12_000, `${keys} keys`);
+  await worker.restart({ MEMORY_LIMIT: 8 << 20 });
+  assert.equal(await worker.call("DBSIZE"), keys);
+});
+
 /** Growing from one shard to two moves the upper half of the slots. */
 const MOVING_KEY = range(100, (index) => `list:${index}`).find((key) => keySlot(key) >= 8192);
 

@@ -83,6 +83,10 @@ impl Engine {
         };
         self.replication.syncs[0] += 1;
         let is_exclusive = self.replication.lost_snapshots >= SHARED_ATTEMPTS;
+        if is_exclusive {
+            // A replica that keeps failing must not keep writes paused.
+            self.replication.lost_snapshots = 0;
+        }
         self.note("Starting a snapshot for SYNC with a replica");
         let (history, offset) = (self.history(), self.replication.offset);
         let Some(session) = self.session_mut(id) else { return true };

@@ -15,9 +15,10 @@ export async function startObjects(t) {
   const source = readFileSync(new URL("./worker.mjs", import.meta.url), "utf8");
   modules ??= await modulesOf(`memory-rule-${process.pid}`, source);
   const directory = mkdtempSync(join(tmpdir(), "cachelet-memory-rule-"));
-  const start = () =>
+  const start = (bindings) =>
     new Miniflare({
       ...modules,
+      bindings,
       cf: false,
       host: "127.0.0.1",
       compatibilityDate: "2026-04-01",
@@ -45,9 +46,9 @@ export async function startObjects(t) {
     call: (...command) => run("call", ...command),
     /** Puts bytes directly into the storage of that object. */
     storeObject: (name, bytes) => request("PUT", name, bytes),
-    async restart() {
+    async restart(bindings) {
       await miniflare.dispose();
-      miniflare = start();
+      miniflare = start(bindings);
     },
   };
 }

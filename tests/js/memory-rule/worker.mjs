@@ -4,9 +4,11 @@ import { CacheletObject, cacheletClient, cluster } from "cachelet/durable-object
 const VALUES_PER_REQUEST = 200;
 const ROW_BYTES = 1_900_000;
 
-/** Has the default limits and persistence settings. */
+/** Has the default limits and persistence settings, unless the bindings say otherwise. */
 export class Cache extends CacheletObject {
   config = { "enable-debug-command": "yes" };
+  memoryLimit = this.env.MEMORY_LIMIT ?? this.memoryLimit;
+  cacheletEvictOnLoad = this.env.EVICT ?? false;
 
   /** Writes a row as js/storage/durable-object.ts does, bypassing the engine. */
   insertRow(name, part, bytes) {
