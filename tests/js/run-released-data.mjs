@@ -55,6 +55,10 @@ check("de63ba6: replication position", () =>
   inNode.verifyStoredPosition(store("de63ba6", "files"), readJson(fixture("de63ba6/position.json"))),
 );
 
+check("6d9d90a: values that span frames", () =>
+  inNode.verifyDigest(store("6d9d90a", "split"), readJson(fixture("6d9d90a/digest.json"))),
+);
+
 const scenario = (name) => fixture("05911d7/scenarios", `${name}.mjs`);
 const recorded = readJson(fixture("05911d7/recorded.json"));
 

@@ -27,4 +27,10 @@ export const STORE_SETS = [
     exports: [],
     expected: { format: 3, hasLog: false, contents, functions, position: readJson(fixture("05911d7/position.json")) },
   },
+  {
+    name: "6d9d90a, format 4",
+    directory: fixture("6d9d90a/stores"),
+    exports: [],
+    expected: { format: 4, hasLog: true, contents, functions },
+  },
 ];

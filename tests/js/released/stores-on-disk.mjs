@@ -51,3 +51,8 @@ export async function verifyCounterFunctions(path, replies) {
 
 export const verifyStoredPosition = (path, position) =>
   withDatabase({ storage: files(path), config: { appendonly: "no", save: "" } }, (db) => verifyPosition(db, position));
+
+export const verifyDigest = (path, digest) =>
+  withDatabase({ storage: files(path), config: { "enable-debug-command": "yes" } }, (db) =>
+    db.call("DEBUG", "DIGEST") === digest ? [] : ["the digest differs"],
+  );
