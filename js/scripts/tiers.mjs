@@ -15,7 +15,7 @@ const TEST_FILES = {
   packaging: /^[^_].*\.mjs$/,
   projects: /^run\.mjs$/,
   scripts: /^[^_].*\.mjs$/,
-  soak: /^(?:main|chains|endurance)\.mjs$/,
+  soak: /^(?:main|chains|endurance|memory)\.mjs$/,
 };
 
 /**

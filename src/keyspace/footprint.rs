@@ -11,7 +11,7 @@ use std::mem::size_of;
 /// Bytes on the heap that belong to an entry's value and are not in the entry's block.
 fn value_bytes(entry: &Entry, samples: usize) -> usize {
     let value = entry.value();
-    let is_table = value.encoding() == "hashtable";
+    let is_table = !matches!(value, ValueRef::Str(_)) && value.encoding() == "hashtable";
     match value {
         ValueRef::Str(_) => entry.buffer().map_or(0, |bytes| boxed(bytes, bytes.capacity())),
         ValueRef::List(list) => allocated(list.heap_bytes()),

@@ -100,7 +100,11 @@ impl Part<'_> {
 impl Writer {
     /// Writes a whole value, without its type. O(bytes).
     pub fn value(&mut self, value: ValueRef) {
-        self.value_piece(value, &mut Progress::default(), usize::MAX);
+        match value {
+            // Most values are short strings.
+            ValueRef::Str(StrRef::Bytes(bytes)) => self.string(bytes),
+            _ => _ = self.value_piece(value, &mut Progress::default(), usize::MAX),
+        }
     }
 
     /// Continues to write a value until the writer holds `limit` bytes. Returns true when the value is complete.

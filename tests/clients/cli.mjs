@@ -248,7 +248,7 @@ describe("cachelet serve", () => {
     bytes[bytes.length >> 1] ^= 1;
     writeFileSync(join(dir, chunk), bytes);
     refused(["--storage", dir], /chunk\/\d+\.\d+ is corrupt at byte \d+: .*start with --recover salvage/);
-    refused(["--storage", dir, "--recover", "perhaps"], /expected refuse or salvage/);
+    refused(["--storage", dir, "--recover", "perhaps"], /expected refuse, salvage or evict/);
     const salvaged = await startServer({ args: ["--storage", dir, "--recover", "salvage"] });
     assert.match(salvaged.output(), /^ {2}lost: chunk\/\d+\.\d+ is corrupt at byte \d+: [^.]*$/m);
     assert.equal(await salvaged.stop(), 0);

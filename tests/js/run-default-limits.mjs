@@ -1,10 +1,9 @@
 // At the Worker defaults (memoryLimit 96 MB, maxmemory 48 MB), acknowledged data can be saved, reopened and migrated.
-// One case: `node --test-name-pattern="workerd: a 28 MB list" tests/js/run-default-limits.mjs`.
+// One case: `CACHELET_ALL_CASES=1 node --test-name-pattern="workerd: a 28 MB list" tests/js/run-default-limits.mjs`.
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { test } from "node:test";
 import { keySlot } from "../../dist/client/scatter.js";
 import { open, StorageError } from "../../dist/platform/node.js";
 import { files } from "../../dist/storage/files.js";
@@ -12,11 +11,16 @@ import { keys, list, load, overwrites, value } from "./memory-rule/datasets.mjs"
 import { measure, OPERATIONS, TARGET_BYTES } from "./memory-rule/extra-memory.mjs";
 import { startObjects } from "./memory-rule/objects.mjs";
 import { attempt, backgroundSave, fullSync, migrate, reopen, save } from "./memory-rule/operations.mjs";
+import { sampledTest } from "./memory-rule/selection.mjs";
 import { Simulation } from "./memory-rule/simulation.mjs";
 import { assertState, assertSurvivors, stateOf } from "./memory-rule/state.mjs";
 import { directoryBytes, temporaryDirectory } from "./memory-rule/stores.mjs";
 import { MB, range, scaled, workerLimits } from "./memory-rule/values.mjs";
 import { until } from "./until.mjs";
+
+const test = sampledTest(
+  /^workerd: (1,000|a 25 MB|an object)|^files: (40,000|the log|BGSAVE|.* is refused)|^extra memory.*\(list\)/,
+);
 
 /** The number of 1,000-byte values in that many megabytes. */
 const valuesIn = (megabytes) => scaled(megabytes * 1000);

@@ -1,16 +1,18 @@
 // Large stores in format 1 open whole at the Worker defaults, including those that their own release could not reopen.
-// One case: `node --test-name-pattern="one hash tag" tests/js/run-old-stores.mjs`.
+// One case: `CACHELET_ALL_CASES=1 node --test-name-pattern="one hash tag" tests/js/run-old-stores.mjs`.
 import assert from "node:assert/strict";
-import { test } from "node:test";
 import { files } from "../../dist/storage/files.js";
 import * as datasets from "./memory-rule/datasets.mjs";
 import { hashValue, listValue, logStore, segmentStore, split, stringValue } from "./memory-rule/format-1.mjs";
 import { startObjects } from "./memory-rule/objects.mjs";
 import { reopen, save } from "./memory-rule/operations.mjs";
+import { sampledTest } from "./memory-rule/selection.mjs";
 import { Simulation } from "./memory-rule/simulation.mjs";
 import { assertState, stateOf } from "./memory-rule/state.mjs";
 import { minimalStorage, temporaryDirectory } from "./memory-rule/stores.mjs";
 import { MB, range, scaled, workerLimits } from "./memory-rule/values.mjs";
+
+const test = sampledTest(/one frame .* files|one list .* without read|CacheletObject/);
 
 const COUNT = scaled(40_000);
 

@@ -1,16 +1,18 @@
 // Stores that do not fit in the memory limit. By default open() names a limit that fits. With `recover: "evict"` it
 // drops keys instead, and each key that survives has its exact value, whatever the log did with the dropped ones.
 import assert from "node:assert/strict";
-import { test } from "node:test";
 import { StorageError } from "../../dist/platform/node.js";
 import { memory } from "../../dist/storage/memory.js";
 import { hash, keys, list, load, value } from "./memory-rule/datasets.mjs";
 import { reopen, save } from "./memory-rule/operations.mjs";
+import { sampledTest } from "./memory-rule/selection.mjs";
 import { Simulation } from "./memory-rule/simulation.mjs";
 import { assertSurvivors, stateOf } from "./memory-rule/state.mjs";
 import { minimalStorage } from "./memory-rule/stores.mjs";
 import { MB, noise, range, workerLimits } from "./memory-rule/values.mjs";
 import { Chance } from "./oracle/generate.mjs";
+
+const test = sampledTest(/\(memory\(\)\)/);
 
 const LIMITS = workerLimits(12 * MB);
 const GROUPS = 400;

@@ -8,7 +8,7 @@ import { installed } from "../js/package.mjs";
 
 /** What an adapter brings beside itself. */
 const SHARED = ["errors/classes", "errors/index", "storage/internal/contract"];
-const OWN = { files: ["storage/internal/lock"] };
+const OWN = { files: ["storage/internal/lock"], "durable-object": ["storage/internal/row-reader"] };
 /** Which modules of a platform one imports. */
 const PLATFORM = { files: ["node:fs", "node:os", "node:path", "node:process", "node:timers", "node:url"] };
 /** No adapters. */
