@@ -49,7 +49,7 @@ impl Engine {
         self.ready_functions();
         self.reset_stats();
         self.refresh_listeners();
-        self.settle_position();
+        self.settle_position(report.lost.is_empty());
         report
     }
 

@@ -185,3 +185,21 @@ fn invalid_frames_with_valid_checksums_never_panic() {
     }
     assert!(refused > 10, "{refused} were refused");
 }
+
+#[test]
+fn a_store_that_lost_data_does_not_offer_its_replication_position() {
+    let (mut disk, mut engine) = Disk::create(FILES);
+    run(&mut engine, "CONFIG SET appendonly no", &[]);
+    let replica = engine.open(false);
+    super::tests::ask(&mut engine, replica, "PSYNC ? -1");
+    run(&mut engine, "SET key value", &[]);
+    run(&mut engine, "BGSAVE", &[]);
+    disk.settle(&mut engine);
+    let offers_position = |disk: &Disk| {
+        let info = run(&mut disk.open(Mode::Salvage).unwrap().0, "INFO replication", &[]);
+        !String::from_utf8_lossy(&info).contains("second_repl_offset:-1")
+    };
+    assert!(offers_position(&disk));
+    disk.largest(CHUNKS)[20] ^= 1;
+    assert!(!offers_position(&disk));
+}

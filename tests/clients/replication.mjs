@@ -48,6 +48,29 @@ test("a redis-server follows a database: what is there, and what follows", async
   assert.equal(await master.call("WAIT", 1, 0), "1");
 });
 
+test("values that are streamed in pieces reach redis-server, and come back from it", async () => {
+  const chain = [await cachelet(), await redis(), await cachelet()];
+  const script = `
+    local function noise(seed, count)
+      local parts = {}
+      for i = 1, count do parts[i] = redis.sha1hex(seed .. i) end
+      return table.concat(parts)
+    end
+    redis.call('SET', 'text', noise('a', 5000) .. string.rep('abc', 200000) .. noise('b', 5000))
+    for i = 1, 3000 do
+      local element = noise(i, i % 1000 == 0 and 5000 or i % 10) .. i
+      redis.call('RPUSH', 'list', element)
+      redis.call('SADD', 'set', element)
+      redis.call('ZADD', 'zset', i, element)
+      redis.call('HSET', 'hash', i, element)
+      redis.call('XADD', 'stream', i .. '-1', 'field', element)
+    end`;
+  await chain[0].call("EVAL", script, 0);
+  for (let at = 1; at < chain.length; at++) await follow(chain[at], chain[at - 1]);
+  await settled(...chain);
+  assert.equal(await chain[2].call("DBSIZE"), "6");
+});
+
 test("a chain of both kinds: links are cut, and go on where they were", async () => {
   const chain = [await redis(), await cachelet(), await redis(), await cachelet()];
   for (let at = 1; at < chain.length; at++) await follow(chain[at], chain[at - 1]);

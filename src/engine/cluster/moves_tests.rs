@@ -53,6 +53,24 @@ fn a_range_moves_at_once() {
 }
 
 #[test]
+fn a_large_key_that_is_written_continuously_moves_whole_and_reaches_the_new_replica() {
+    let (mut world, ids) = begun();
+    let (writer, element) = (client(&mut world, 0), "v".repeat(10_000));
+    (0..400).for_each(|_| drop(say(&mut world, 0, writer, &format!("RPUSH {{b}}list {element}"))));
+    world.tell(0, &format!("CLUSTER MIGRATESLOTS SLOTSRANGE 3300 3300 NODE {}", ids[1]));
+    let mut length = 400;
+    while say(&mut world, 0, writer, "RPUSH {b}list x").starts_with(':') {
+        length += 1;
+        assert!(length < 1000, "{}", state(&mut world, 0));
+        world.pass(50);
+    }
+    world.until("the move ends", |world| state(world, 0) == "success");
+    assert_eq!(world.tell(1, "LLEN {b}list"), format!(":{length}\r\n"));
+    world.tell(4, "READONLY");
+    world.until("the replica has the list", |world| world.tell(4, "LLEN {b}list") == format!(":{length}\r\n"));
+}
+
+#[test]
 fn a_move_ends_without_a_trace() {
     let (mut world, ids) = begun();
     for (line, reply) in [

@@ -150,12 +150,16 @@ impl Engine {
     }
 
     /// A store was read: the place in a stream is known that its snapshot tells.
-    pub(in crate::engine) fn settle_position(&mut self) {
+    pub(in crate::engine) fn settle_position(&mut self, is_complete: bool) {
         self.replication.noted = self.persist.snapshot_number();
         let saved = self.persist.saved_position().map(|text| String::from_utf8_lossy(text).into_owned());
         if let Some([history, offset, database]) = saved.as_deref().and_then(|text| words(text)) {
             let number = |text: &str| text.parse().unwrap_or_default();
             self.take_position(history.as_bytes(), number(offset), number(database) as usize);
+        }
+        if !is_complete {
+            // Data was dropped while loading, so only a full synchronization can bring the two sides together.
+            (self.replication.id, self.replication.backlog, self.replication.offset) = (None, None, 0);
         }
         if self.is_to_join() {
             // Whom it follows is known when it has joined.

@@ -6,6 +6,7 @@ mod finish;
 mod frames;
 mod keys;
 mod replay;
+mod report;
 mod shortage;
 
 use super::frame::{Kind, Unframed};
@@ -21,81 +22,16 @@ use frames::{Body, Event, Frames};
 use keys::KeyLoader;
 use replay::Replayer;
 use shortage::{FrameSize, Shortage};
-use std::fmt;
 use std::ops::Range;
 
 pub(super) use finish::Recovered;
+pub use report::{Cause, Damaged, Mode, Report};
 
 /// Stored bytes are copied into the engine in pieces of this size.
 const WINDOW: usize = 64 << 10;
 
 /// The assumed size of a log object, for prefetching.
 const LOG_PIECE: u64 = super::state::LOG_PART as u64;
-
-/// What to do with a store that cannot be loaded completely.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Mode {
-    /// Fail, and leave the store unchanged.
-    Refuse,
-    /// Load the intact data of a corrupt store.
-    Salvage,
-    /// Evict keys if the data does not fit in memory.
-    Evict,
-}
-
-/// Why data could not be loaded.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Cause {
-    /// An object is corrupt or missing.
-    Corrupt,
-    /// An object is intact, but this build cannot read it.
-    Unsupported,
-    /// The data does not fit in memory.
-    Memory,
-}
-
-/// What is wrong with an object.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Damaged {
-    /// Its name.
-    pub object: String,
-    /// Where in it, in bytes.
-    pub offset: u64,
-    /// What.
-    pub what: String,
-    /// The kind of problem.
-    pub cause: Cause,
-}
-
-impl fmt::Display for Damaged {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Damaged { object, offset, what, cause } = self;
-        match cause {
-            Cause::Corrupt => write!(out, "{object} is corrupt at byte {offset}: {what}"),
-            Cause::Unsupported => write!(out, "{object} cannot be read: {what}"),
-            Cause::Memory => out.write_str(what),
-        }
-    }
-}
-
-/// What was loaded.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Report {
-    /// There was something to load.
-    pub found: bool,
-    /// Keys in the snapshot.
-    pub keys: u64,
-    /// When the snapshot was made, in milliseconds since 1970.
-    pub snapshot_at: i64,
-    /// Effects of the log that were applied.
-    pub effects: u64,
-    /// Bytes read.
-    pub bytes: u64,
-    /// The end of the log that a crash left torn: object, offset, bytes that were cut off.
-    pub cut: Option<(String, u64, u64)>,
-    /// What was given up, where damage was to be salvaged.
-    pub lost: Vec<Damaged>,
-}
 
 /// What a recovery fills.
 pub trait Target {
@@ -313,7 +249,8 @@ impl Recovery {
         };
         let mut frames = std::mem::take(&mut self.frames);
         let is_read = loop {
-            if if kind == Kind::Log { self.ended } else { self.shortage.is_some() } {
+            let is_abandoned = if kind == Kind::Log { self.ended } else { self.shortage.is_some() };
+            if is_abandoned {
                 break true;
             }
             match frames.next(kind) {
