@@ -77,7 +77,20 @@ impl Engine {
             return Err(CROSS_SLOT);
         }
         self.take_slot_back(slot);
-        self.check_import_memory(batch, command, args)?;
+        match self.run_import_command(batch, command, args, key) {
+            // A snapshot can start again more cheaply than a migration, so its copies and buffers go first.
+            Err(fault) if fault.bytes() == Fault::NO_MEMORY.bytes() => {
+                self.keyspace.give_up_cuts();
+                self.keep_snapshot(|persist, space| persist.restart_if_lost(space));
+                self.run_import_command(batch, command, args, key)
+            }
+            result => result,
+        }
+    }
+
+    /// Runs a command, which has no effect if it fails for lack of memory.
+    fn run_import_command(&mut self, batch: &mut Batch, command: Command, args: Args, key: &[u8]) -> Result<(), Fault> {
+        self.check_import_limits(batch, command, args)?;
         // If a partly imported key was evicted, its remaining pieces must not recreate a fragment of it.
         if !batch.follows_delete && !args.is(0, "restore") && self.keyspace.find(0, key).is_none() {
             return Ok(());
@@ -85,16 +98,6 @@ impl Engine {
         let mut out = Vec::new();
         self.run_inside(batch.session, command, args, &mut out, OnWait::Refuse);
         out.strip_prefix(b"-").map_or(Ok(()), |text| Err(Fault::made(text.trim_ascii_end())))
-    }
-
-    fn check_import_memory(&mut self, batch: &mut Batch, command: Command, args: Args) -> Result<(), Fault> {
-        // A snapshot can start again more cheaply than a migration, so its copies and buffers go first.
-        if self.check_import_limits(batch, command, args).is_ok() {
-            return Ok(());
-        }
-        self.keyspace.give_up_cuts();
-        self.keep_snapshot(|persist, space| persist.restart_if_lost(space));
-        self.check_import_limits(batch, command, args)
     }
 
     /// Like the check for clients, but data that fit on the source also fits on a target with the same limits.
