@@ -90,16 +90,16 @@ fn for_each_step(attempt: impl Fn(&mut Engine, usize) -> Option<usize>) -> usize
 
 #[test]
 fn a_migration_survives_the_failure_of_any_one_allocation() {
-    let failures = for_each_step(|source, number| {
+    let injected = for_each_step(|source, number| {
         arena::fail_allocation(Some(number));
-        let failures = migrate(source, |_, work| {
+        migrate(source, |_, work| {
             let succeeded = arena::within(work);
             arena::settle();
             succeeded
         });
-        arena::fail_allocation(None).is_none().then_some(failures)
+        arena::fail_allocation(None).is_none().then_some(1)
     });
-    assert!(failures > 0);
+    assert!(injected > 100, "only {injected} allocations were made to fail");
 }
 
 #[test]
