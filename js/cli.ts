@@ -26,17 +26,17 @@ export function version(): string {
 async function main([command, ...args]: string[]): Promise<number | undefined> {
   switch (command) {
     case "serve":
-      return (await import("./cli/serve.js")).serveCommand(args, version());
+      return (await import("./cli/serve/serve.js")).serveCommand(args, version());
     case "cli":
-      return (await import("./cli/client.js")).clientCommand(args);
+      return (await import("./cli/client/client.js")).clientCommand(args);
     case "import":
-      return (await import("./cli/transfer.js")).importCommand(args);
+      return (await import("./cli/transfer/transfer.js")).importCommand(args);
     case "export":
-      return (await import("./cli/transfer.js")).exportCommand(args);
+      return (await import("./cli/transfer/transfer.js")).exportCommand(args);
     case "feed":
-      return (await import("./cli/feed.js")).feedCommand(args);
+      return (await import("./cli/transfer/feed.js")).feedCommand(args);
     case "healthcheck":
-      return (await import("./cli/healthcheck.js")).healthcheckCommand(args);
+      return (await import("./cli/client/healthcheck.js")).healthcheckCommand(args);
     case "--version":
     case "-v":
       process.stdout.write(`cachelet ${version()}\n`);

@@ -42,7 +42,7 @@ export {
   AsyncClient as Portable,
 } from "./client/portable.js";
 export { type RequestContext, share } from "./database/requests.js";
-export type { Arg, Reply } from "./engine/resp.js";
+export type { Arg, Reply } from "./resp/codec.js";
 export type { PromisedScript, Script, ScriptOptions } from "./client/script.js";
 export type { Storage, Store } from "./storage/adapter.js";
 export { LaggedError, type Listener, type Message, type SubscribeOptions, Subscription } from "./client/subscription.js";

@@ -1,5 +1,5 @@
 // What `cachelet/slim` exports beside its ways to open a database: the package with the types of clients whose engine lacks families.
-// The engine is another, everything else the same: js/scripts/slim.mjs makes an entry for each platform.
+// The engine is another, everything else the same: scripts/slim.mjs makes an entry for each platform.
 import type { Multi, Pipeline, AsyncMulti, AsyncPipeline } from "./client/chain.js";
 import { Cachelet as Client } from "./client/client.js";
 import { AsyncClient as PromisingClient } from "./client/portable.js";

@@ -5,7 +5,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { text } from "node:stream/consumers";
-import { root } from "../js/scripts/shell.mjs";
+import { root } from "../scripts/shell.mjs";
 import { freePort } from "./js/ports.mjs";
 
 const TIMEOUT_MS = 20 * 60_000;

@@ -1,7 +1,7 @@
 // The server that this page came from, from inside: a console, its keys, its memory, its slow commands and its clients.
 import { html, render } from "lit-html";
-import { answersText } from "../dist/cli/print.js";
-import { splitLine } from "../dist/cli/split.js";
+import { answersText } from "../dist/resp/print.js";
+import { splitLine } from "../dist/resp/split.js";
 import { Console } from "./console/console.js";
 import { textOf } from "./learn/replies.js";
 import { clients, info, keysOf, slow } from "./server/inspect.js";

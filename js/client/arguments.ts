@@ -1,7 +1,7 @@
 // From the arguments of a method to the arguments on the wire: the one encoder that reads the layouts of the generated table.
-import { isBytes } from "../engine/bytes.js";
+import { isBytes } from "../resp/bytes.js";
 import { isMarked } from "./marks.js";
-import type { Arg } from "../engine/resp.js";
+import type { Arg } from "../resp/codec.js";
 
 /** Whether it is sent as it is. */
 function isValue(given: unknown): given is Arg {
@@ -14,7 +14,7 @@ export function isPlain(given: unknown): given is Record<string, unknown> {
   return typeof given === "object" && given !== null && !Array.isArray(given) && !(Symbol.toStringTag in given);
 }
 
-/** What a layout is made of; js/scripts/generate.mjs writes it. */
+/** What a layout is made of; scripts/generate.mjs writes it. */
 const enum Kind {
   /** `.`: a value. */
   Value,

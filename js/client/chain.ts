@@ -2,7 +2,7 @@
 import { checkArgs, Command, commandsOf } from "./arguments.js";
 import { ReplyError } from "../errors/index.js";
 import { COMMANDS, type Commands } from "../generated/commands.js";
-import type { Arg, Reply } from "../engine/resp.js";
+import type { Arg, Reply } from "../resp/codec.js";
 import type { ScriptArgs, ScriptOptions } from "./script.js";
 
 /** The commands as methods that return their reply. */

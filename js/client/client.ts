@@ -10,7 +10,7 @@ import type { Commands, HscanOptions, ScanOptions, SscanOptions, ZscanOptions } 
 import type { Instance } from "../database/instance.js";
 import type { Recovered } from "../engine/recovered.js";
 import { executors, LocalExecutor, AsyncClient } from "./portable.js";
-import type { Reply } from "../engine/resp.js";
+import type { Reply } from "../resp/codec.js";
 import { scan, scanPairs, scoreOf } from "./scan.js";
 import { isUnknown, type Script, type ScriptOptions } from "./script.js";
 import { type Listener, sessionsOf, type SubscribeOptions, Subscription } from "./subscription.js";

@@ -1,5 +1,5 @@
 // Sessions whose engine is in another thread or tab: bytes both ways, and replies that belong to commands by their order.
-import { type Arg, concat, Decoder, encodeCommand, type Reply } from "../engine/resp.js";
+import { type Arg, concat, Decoder, encodeCommand, type Reply } from "../resp/codec.js";
 import { transact } from "./chain.js";
 import { Inbox } from "./subscription.js";
 

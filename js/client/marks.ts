@@ -1,7 +1,7 @@
 // What the declarations of commands say to the rest of the program: src/commands/spec.rs explains each mark.
-import { isBytes } from "../engine/bytes.js";
+import { isBytes } from "../resp/bytes.js";
 import { MARKS, SECRETS } from "../generated/marks.js";
-import type { Arg } from "../engine/resp.js";
+import type { Arg } from "../resp/codec.js";
 
 export type Mark = keyof typeof MARKS;
 

@@ -5,7 +5,7 @@ import { chain, commands, install, type AsyncMulti, type AsyncPipeline, type Pro
 import { ClosedError, ReplyError } from "../errors/index.js";
 import { type Commands, type HscanOptions, type ScanOptions, type SscanOptions, type Waiting, WAITING, type ZscanOptions } from "../generated/commands.js";
 import type { Connection, Instance } from "../database/instance.js";
-import { encodeCommand, type Reply } from "../engine/resp.js";
+import { encodeCommand, type Reply } from "../resp/codec.js";
 import { promisedScan, promisedScanPairs, scoreOf } from "./scan.js";
 import { isUnknown, type PromisedScript, type ScriptOptions } from "./script.js";
 import { soon } from "../engine/timers.js";

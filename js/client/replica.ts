@@ -1,7 +1,7 @@
 // A database that follows a master: commands that read run here; those that write run there, and their promises are kept when what they
 // did has arrived here.
 import type { Instance } from "../database/instance.js";
-import type { Reply } from "../engine/resp.js";
+import type { Reply } from "../resp/codec.js";
 import { timer } from "../engine/timers.js";
 import type { Arg } from "../engine/types.js";
 import { ClosedError, ReplyError } from "../errors/index.js";

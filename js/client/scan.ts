@@ -1,5 +1,5 @@
 // Walking through keys and collections with the SCAN commands, for both clients.
-import type { Arg } from "../engine/resp.js";
+import type { Arg } from "../resp/codec.js";
 import { textOf } from "./subscription.js";
 
 /** What one call of a SCAN command answers: the cursor to go on from, and some items. */

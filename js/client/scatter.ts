@@ -7,9 +7,9 @@
 //
 // A batch costs one sending for each node that it touches. A Scatter is one session: it knows what WATCH was said of.
 import { GATHERED, PLACES } from "../generated/routes.js";
-import { encode } from "../engine/text.js";
-import { isBytes } from "../engine/bytes.js";
-import type { Arg, Reply } from "../engine/resp.js";
+import { encode } from "../resp/text.js";
+import { isBytes } from "../resp/bytes.js";
+import type { Arg, Reply } from "../resp/codec.js";
 import { ReplyError } from "../errors/index.js";
 import { isMarked, word } from "./marks.js";
 

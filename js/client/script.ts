@@ -1,6 +1,6 @@
 // Scripts as functions: what is sent is the SHA-1 of their text, and the text where the server does not know it.
 import type { Arg } from "../engine/types.js";
-import type { Reply } from "../engine/resp.js";
+import type { Reply } from "../resp/codec.js";
 
 /** How a script is called. */
 export interface ScriptOptions<K extends number = number> {

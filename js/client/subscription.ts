@@ -3,12 +3,12 @@
 // The reference gives Symbol.dispose to the declarations of all clients, where a program's own target has none.
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { Many } from "../engine/types.js";
-import { isBytes } from "../engine/bytes.js";
+import { isBytes } from "../resp/bytes.js";
 import { ClosedError, EngineLostError, ReplyError } from "../errors/index.js";
 import type { Connection, Instance, Transport } from "../database/instance.js";
-import { type Arg, Decoder, encodeCommand, type Reply } from "../engine/resp.js";
+import { type Arg, Decoder, encodeCommand, type Reply } from "../resp/codec.js";
 import { soon, timer } from "../engine/timers.js";
-import { readText } from "../engine/text.js";
+import { readText } from "../resp/text.js";
 import { type Waiter, waitersOf } from "../database/waiters.js";
 
 /** A message as it was published. */

@@ -1,7 +1,7 @@
 // Sessions at other servers: a replica's at its master, a remote client's at its server.
 import type { Connection, Transport } from "../database/connection.js";
 import { type Dial, link } from "../database/links.js";
-import { concat, Decoder, encodeCommand, type Reply } from "../engine/resp.js";
+import { concat, Decoder, encodeCommand, type Reply } from "../resp/codec.js";
 import type { Arg } from "../engine/types.js";
 import { ClosedError, ReplyError } from "../errors/index.js";
 import { Inbox } from "./subscription.js";

@@ -6,7 +6,7 @@ import { ClosedError, EngineLostError } from "../errors/index.js";
 import type { Connection, Peer, Transport } from "./connection.js";
 import { type Dial, type Join, link } from "./links.js";
 import type { Persistence } from "./persistence.js";
-import type { Arg, Reply } from "../engine/resp.js";
+import type { Arg, Reply } from "../resp/codec.js";
 import { later, soon, timer } from "../engine/timers.js";
 import { TICK_END } from "../generated/numbers.js";
 

@@ -1,6 +1,6 @@
 // The narrow door from the JavaScript side: arguments written straight into the engine's memory, replies read
 // straight out of it. One Door is one WebAssembly instance with a memory of its own.
-import { isBytes } from "./bytes.js";
+import { isBytes } from "../resp/bytes.js";
 import { chance } from "./chance.js";
 import { Clock } from "./clock.js";
 import { Copies, type Reader } from "./copies.js";
@@ -11,9 +11,9 @@ import {
   WORD_INTEGER, WORD_LENGTH, WORD_TEXT, WORD_VERSION,
 } from "../generated/numbers.js";
 import type { Recovered } from "./recovered.js";
-import { type Arg, Decoder, type Reply } from "./resp.js";
+import { type Arg, Decoder, type Reply } from "../resp/codec.js";
 import type { Operation, Store } from "../storage/adapter.js";
-import { encode, readAscii, readText, roomFor, writeNumber, writeText } from "./text.js";
+import { encode, readAscii, readText, roomFor, writeNumber, writeText } from "../resp/text.js";
 import { createGlue, type Door as Engine, type InitOutput } from "../wasm/glue.js";
 
 /** What an engine is made with. */

@@ -1,7 +1,7 @@
 // What the methods of commands take and answer: the types that the generated map of commands is written with.
-import type { Arg } from "./resp.js";
+import type { Arg } from "../resp/codec.js";
 
-export type { Arg } from "./resp.js";
+export type { Arg } from "../resp/codec.js";
 
 /** A value or several: what repeats may be given one by one or as an array. */
 export type Many = Arg | readonly Arg[];

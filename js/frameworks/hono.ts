@@ -3,7 +3,7 @@
 import type { Context, MiddlewareHandler } from "hono";
 import { Cache } from "../cache/index.js";
 import { type Duration, milliseconds } from "../cache/duration.js";
-import { toBase64 } from "../engine/bytes.js";
+import { toBase64 } from "../resp/bytes.js";
 import type { Cachelet, AsyncClient } from "../index.js";
 import type { Database } from "./hono-session.js";
 

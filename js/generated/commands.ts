@@ -1,6 +1,6 @@
-// Written by js/scripts/generate.mjs from the command table. Never edited.
+// Written by scripts/generate.mjs from the command table. Never edited.
 import type { Arg, Double, ExactlyOne, Int, Integer, Many, OneOf, Trim, WaitOptions, Word } from "../engine/types.js";
-import type { Reply } from "../engine/resp.js";
+import type { Reply } from "../resp/codec.js";
 
 /** The commands as methods: parameters and reply. `B` is what bulk strings come as. Several signatures stand in a tuple. */
 export interface Commands<B = string> {

@@ -1,4 +1,4 @@
-// Written by js/scripts/generate.mjs from the command table. Never edited.
+// Written by scripts/generate.mjs from the command table. Never edited.
 
 /** Commands by the marks of their declaration, which src/commands/spec.rs explains. */
 export const MARKS = {

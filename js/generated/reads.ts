@@ -1,4 +1,4 @@
-// Written by js/scripts/generate.mjs from the command table. Never edited.
+// Written by scripts/generate.mjs from the command table. Never edited.
 
 /** Commands whose reply depends on their first argument's key alone. */
 export const READS = "bitcount bitfield_ro bitpos digest expiretime geodist geohash geopos georadius_ro georadiusbymember_ro geosearch get getbit getrange hexists hexpiretime hget hgetall hkeys hlen hmget hpexpiretime hstrlen hvals lindex llen lpos lrange pexpiretime scard sismember smembers smismember strlen substr type xlen xrange xrevrange zcard zcount zlexcount zmscore zrange zrangebylex zrangebyscore zrank zrevrange zrevrangebylex zrevrangebyscore zrevrank zscore";

@@ -1,4 +1,4 @@
-// Written by js/scripts/generate.mjs from the command table. Never edited.
+// Written by scripts/generate.mjs from the command table. Never edited.
 
 /** Commands by the places of their keys, as src/catalog/json.rs writes them. A channel counts as a key. */
 export const PLACES: Readonly<Record<string, string>> = {

@@ -1,4 +1,4 @@
-// Written by js/scripts/generate.mjs from the command table and wasm-pack.toml. Never edited.
+// Written by scripts/generate.mjs from the command table and wasm-pack.toml. Never edited.
 
 /** Methods whose commands `cachelet/slim` leaves out. */
 export type LeftOut =

@@ -9,7 +9,7 @@ import type { Cachelet, OpenOptions } from "../index.js";
 import { setDial } from "../database/links.js";
 import { streamOf } from "../database/sockets.js";
 import { endingOf, settledAtExit } from "./exit.js";
-import { setReader } from "../engine/text.js";
+import { setReader } from "../resp/text.js";
 
 export * from "../index.js";
 

@@ -1,9 +1,9 @@
 // Files of Redis: databases read from RDB files and append logs, and written as RDB files.
-import { isBytes } from "../engine/bytes.js";
+import { isBytes } from "../resp/bytes.js";
 import type { Cachelet } from "../client/client.js";
 import type { Instance } from "../database/instance.js";
-import { concat, Decoder, type Reply } from "../engine/resp.js";
-import { readText } from "../engine/text.js";
+import { concat, Decoder, type Reply } from "../resp/codec.js";
+import { readText } from "../resp/text.js";
 import { FILE_BEGIN, FILE_END, FILE_EXPORT, FILE_FEED, FILE_FOUND, FILE_LAST, FILE_PIECE, FILE_REPLACE } from "../generated/numbers.js";
 import { ImportError, LogReader } from "./log.js";
 

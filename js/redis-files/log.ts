@@ -2,8 +2,8 @@
 // of their own.
 import type { Door } from "../engine/door.js";
 import { ReplyError } from "../errors/index.js";
-import { Decoder, type Reply } from "../engine/resp.js";
-import { readText } from "../engine/text.js";
+import { Decoder, type Reply } from "../resp/codec.js";
+import { readText } from "../resp/text.js";
 
 /** A file that is none of Redis', is damaged, or holds what there is not here. The message says what, and at which byte. */
 export class ImportError extends Error {

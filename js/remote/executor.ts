@@ -2,7 +2,7 @@
 // (CLIENT TRACKING).
 import type { Connection, Transport } from "../database/connection.js";
 import type { Dial } from "../database/links.js";
-import type { Reply } from "../engine/resp.js";
+import type { Reply } from "../resp/codec.js";
 import type { Arg } from "../engine/types.js";
 import { ClosedError, ReplyError } from "../errors/index.js";
 import type { Executor } from "../client/portable.js";

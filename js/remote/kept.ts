@@ -1,5 +1,5 @@
 // What a client keeps of a server's replies, until the server says that a key has changed.
-import type { Arg, Reply } from "../engine/resp.js";
+import type { Arg, Reply } from "../resp/codec.js";
 import { ReplyError } from "../errors/index.js";
 import { READS, SWEEPS } from "../generated/reads.js";
 

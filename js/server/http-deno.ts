@@ -1,9 +1,9 @@
 // One HTTP port in Deno: the REST protocol, WebSocket upgrades, and the console page.
 import type { Cachelet } from "../client/client.js";
-import { type Answer, bodyOf } from "./request.js";
+import { type Answer, bodyOf } from "../http/request.js";
 import { pageAt } from "./pages.js";
 import type { HttpSite, Listener } from "./site.js";
-import { upgradeTracked } from "./websocket.js";
+import { upgradeTracked } from "../http/websocket.js";
 
 /** The parts of Deno that are used here. */
 declare const Deno: {

@@ -6,7 +6,7 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import type { ReadableStream as NodeStream } from "node:stream/web";
 import type { Instance } from "../database/instance.js";
-import { type Answer, tooLong } from "./request.js";
+import { type Answer, tooLong } from "../http/request.js";
 import { pageAt } from "./pages.js";
 import type { HttpSite, Listener } from "./site.js";
 import { bind, Hub } from "./tcp-node.js";

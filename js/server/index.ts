@@ -1,16 +1,16 @@
 // A database as a server: RESP over TCP on one port; REST, WebSockets and the console page on another. For Node and
 // Deno; Workers take what they need from cachelet/http.
 import type { Cachelet } from "../client/client.js";
-import { isLoopback, isOpen, UnsafeAddressError } from "./guard.js";
-import { Rest } from "./rest.js";
+import { isLoopback, isOpen, UnsafeAddressError } from "../http/guard.js";
+import { Rest } from "../http/rest.js";
 import type { HttpSite } from "./site.js";
 import { type Listener, listen, throwLater, type TlsOptions } from "./tcp.js";
 
-export { UnsafeAddressError } from "./guard.js";
+export { UnsafeAddressError } from "../http/guard.js";
 export type { HttpSite } from "./site.js";
-export { type RestOptions, restHandler, type Source } from "./rest.js";
+export { type RestOptions, restHandler, type Source } from "../http/rest.js";
 export { type Listener, listen, type ListenOptions, type TlsOptions } from "./tcp.js";
-export { upgradeWebSocket, type UpgradeOptions } from "./websocket.js";
+export { upgradeWebSocket, type UpgradeOptions } from "../http/websocket.js";
 
 /** A port, or a word in its place. */
 export type Port = number | "any" | "none" | false;

@@ -1,6 +1,6 @@
 // What listens, and what its HTTP port serves, whatever the platform.
-import type { Rest } from "./rest.js";
-import type { UpgradeOptions } from "./websocket.js";
+import type { Rest } from "../http/rest.js";
+import type { UpgradeOptions } from "../http/websocket.js";
 
 /** By what a port speaks TLS; texts and bytes are PEM. */
 export interface TlsOptions {

@@ -6,7 +6,7 @@
 // pipeline before they read. All sockets together may have so much kept (see Budget); past that they are not read any
 // further, and one that still takes nothing for a while is closed.
 import type { Cachelet } from "../client/client.js";
-import { isLoopback, isOpen, UnsafeAddressError } from "./guard.js";
+import { isLoopback, isOpen, UnsafeAddressError } from "../http/guard.js";
 import type { Listener, TlsOptions } from "./site.js";
 import { listenOn } from "./tcp-node.js";
 

@@ -9,7 +9,7 @@ import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import type { Socket } from "node:net";
 import { type Hub, SocketTransport } from "./tcp-node.js";
-import { refusedUpgrade, SUBPROTOCOL, type UpgradeOptions } from "./websocket.js";
+import { refusedUpgrade, SUBPROTOCOL, type UpgradeOptions } from "../http/websocket.js";
 
 const GUID = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 

@@ -4,7 +4,7 @@ import { ClosedError, ReplyError } from "../errors/index.js";
 import type { Connection, Transport } from "../database/instance.js";
 import type { Session } from "../client/line.js";
 import type { Executor } from "../client/portable.js";
-import type { Reply } from "../engine/resp.js";
+import type { Reply } from "../resp/codec.js";
 import { InterruptedError } from "./interrupted.js";
 import type { Member, User } from "./member.js";
 import type { Place } from "./place.js";

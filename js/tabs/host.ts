@@ -1,6 +1,6 @@
 // The leader's side: the links of the other tabs, and their sessions on the engine of this one.
 import type { Connection, Instance } from "../database/instance.js";
-import { encodeCommand } from "../engine/resp.js";
+import { encodeCommand } from "../resp/codec.js";
 import { type Answer, type Ask, type Names, WINDOW } from "./protocol.js";
 import type { Taken } from "./taken.js";
 import { ifAwake } from "./timers.js";

@@ -3,7 +3,7 @@ import { ReplyError } from "../errors/index.js";
 import type { Instance } from "../database/instance.js";
 import type { Line, Session } from "../client/line.js";
 import { LocalExecutor } from "../client/portable.js";
-import type { Reply } from "../engine/resp.js";
+import type { Reply } from "../resp/codec.js";
 
 /** Who runs commands now. */
 export interface Place {

@@ -2,7 +2,7 @@
 // again, and a command that still waited waits again.
 import { ClosedError, ReplyError } from "../errors/index.js";
 import type { Connection, Transport } from "../database/instance.js";
-import { Decoder, type Reply } from "../engine/resp.js";
+import { Decoder, type Reply } from "../resp/codec.js";
 import { type Line, skipping } from "../client/line.js";
 import { Inbox } from "../client/subscription.js";
 import { InterruptedError } from "./interrupted.js";

@@ -1,6 +1,6 @@
 // What was sent to a place that is gone, and has no reply: may it be sent again?
 import { isMarked } from "../client/marks.js";
-import type { Arg, Reply } from "../engine/resp.js";
+import type { Arg, Reply } from "../resp/codec.js";
 import type { Place } from "./place.js";
 import type { Loss } from "./protocol.js";
 

@@ -2,7 +2,7 @@
 // redis-server. In process and through the engine processor time counts, as in section resp; over TCP the clock.
 import { inTurns, median, processorTime, ratio, table } from "./measure.mjs";
 import { haveRedis, redisBenchmarkCommand, startCachelet, startRedis } from "./peers.mjs";
-import { encodeCommand } from "../../dist/engine/resp.js";
+import { encodeCommand } from "../../dist/resp/codec.js";
 import { builds, sessionOf } from "./workloads.mjs";
 
 const ROUNDS = 5;

@@ -2,7 +2,7 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { Redis } from "ioredis";
-import { redisProgram } from "../../js/scripts/servers.mjs";
+import { redisProgram } from "../../scripts/servers.mjs";
 import { Raw } from "../clients/_server.mjs";
 import { median, ratio, table } from "./measure.mjs";
 import { haveRedis, startCachelet, startRedis } from "./peers.mjs";

@@ -5,7 +5,7 @@
 import { cpSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Miniflare } from "miniflare";
-import { root } from "../../js/scripts/shell.mjs";
+import { root } from "../../scripts/shell.mjs";
 import { modulesOf } from "../clients/_workerd.mjs";
 import { installed } from "../js/package.mjs";
 

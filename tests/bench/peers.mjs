@@ -5,7 +5,7 @@ import { createConnection } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { redisProgram } from "../../js/scripts/servers.mjs";
+import { redisProgram } from "../../scripts/servers.mjs";
 import { freePort } from "../js/ports.mjs";
 
 const redisServer = redisProgram("redis-server");

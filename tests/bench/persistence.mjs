@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { openSync } from "../../dist/platform/node.js";
 import { files } from "../../dist/storage/files.js";
 import { memory } from "../../dist/storage/memory.js";
-import { redisProgram } from "../../js/scripts/servers.mjs";
+import { redisProgram } from "../../scripts/servers.mjs";
 import { table } from "./measure.mjs";
 import { freePort, haveRedis } from "./peers.mjs";
 

@@ -4,10 +4,10 @@ import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
-import { bindgenTool } from "../../js/scripts/bindgen.mjs";
-import { readManifest } from "../../js/scripts/manifest.mjs";
-import { root } from "../../js/scripts/shell.mjs";
-import { wasmEnv, wasmRust } from "../../js/scripts/toolchain.mjs";
+import { bindgenTool } from "../../scripts/bindgen.mjs";
+import { readManifest } from "../../scripts/manifest.mjs";
+import { root } from "../../scripts/shell.mjs";
+import { wasmEnv, wasmRust } from "../../scripts/toolchain.mjs";
 
 const manifest = readManifest();
 const rust = await wasmRust();

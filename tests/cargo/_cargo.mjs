@@ -1,8 +1,8 @@
 // Runs Cargo with the toolchain that the build uses.
 import assert from "node:assert/strict";
-import { bindgenTool } from "../../js/scripts/bindgen.mjs";
-import { onCi, run } from "../../js/scripts/shell.mjs";
-import { nativeRust, wasmEnv, wasmRust } from "../../js/scripts/toolchain.mjs";
+import { bindgenTool } from "../../scripts/bindgen.mjs";
+import { onCi, run } from "../../scripts/shell.mjs";
+import { nativeRust, wasmEnv, wasmRust } from "../../scripts/toolchain.mjs";
 
 export const rust = await wasmRust();
 export const native = await nativeRust(rust);

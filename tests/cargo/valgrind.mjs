@@ -1,7 +1,7 @@
 // Runs the native tests that exercise `unsafe` code under Valgrind's Memcheck, which reports out-of-bounds accesses,
 // uses after free, uninitialized values and leaks.
 // needs: valgrind
-import { locate } from "../../js/scripts/needs.mjs";
+import { locate } from "../../scripts/needs.mjs";
 import { cargo, rust } from "./_cargo.mjs";
 
 /** Name filters for the unit tests of the modules that manage memory by hand. */

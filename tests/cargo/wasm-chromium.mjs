@@ -2,8 +2,8 @@
 // needs: chromium, chromedriver
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { locate } from "../../js/scripts/needs.mjs";
-import { root } from "../../js/scripts/shell.mjs";
+import { locate } from "../../scripts/needs.mjs";
+import { root } from "../../scripts/shell.mjs";
 import { args } from "../js/chromium.mjs";
 import { wasmTests } from "./_cargo.mjs";
 

@@ -1,10 +1,10 @@
 // Static checks of the Rust code.
 import { test } from "node:test";
-import { wasmEnv } from "../../js/scripts/toolchain.mjs";
+import { wasmEnv } from "../../scripts/toolchain.mjs";
 import { cargo, native, rust, WASM } from "../cargo/_cargo.mjs";
 
 const DENY = ["--", "-D", "warnings"];
-const BINDGEN = ["--manifest-path", "js/scripts/bindgen/Cargo.toml"];
+const BINDGEN = ["--manifest-path", "scripts/bindgen/Cargo.toml"];
 const skip = !native.clippy && "Clippy is not installed";
 
 test("Rust is formatted", { skip: !native.rustfmt && "rustfmt is not installed" }, async () => {

@@ -4,7 +4,7 @@ import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { promisify } from "node:util";
 import { Cluster } from "ioredis";
-import { redisProgram } from "../../js/scripts/servers.mjs";
+import { redisProgram } from "../../scripts/servers.mjs";
 import { folder } from "./_redis.mjs";
 import { until } from "./_replicas.mjs";
 import { freePort } from "./_server.mjs";

@@ -2,8 +2,8 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { locate } from "../../js/scripts/needs.mjs";
-import { cacheDir } from "../../js/scripts/shell.mjs";
+import { locate } from "../../scripts/needs.mjs";
+import { cacheDir } from "../../scripts/shell.mjs";
 import { root, startServer } from "./_server.mjs";
 
 /** The folder `name` of the cache with these wheels in it, lines of a requirements file with their hashes. */

@@ -6,10 +6,10 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after } from "node:test";
 import assert from "node:assert/strict";
-import { Decoder, encodeCommand } from "../../dist/engine/resp.js";
+import { Decoder, encodeCommand } from "../../dist/resp/codec.js";
 import { serve } from "../../dist/server/index.js";
 import { connect } from "node:net";
-import { redisProgram } from "../../js/scripts/servers.mjs";
+import { redisProgram } from "../../scripts/servers.mjs";
 import { freePort } from "./_server.mjs";
 
 const program = redisProgram("redis-server");

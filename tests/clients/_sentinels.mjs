@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { redisProgram } from "../../js/scripts/servers.mjs";
+import { redisProgram } from "../../scripts/servers.mjs";
 import { folder, Link } from "./_redis.mjs";
 import { until as untilThen } from "./_replicas.mjs";
 import { cli, freePort } from "./_server.mjs";

@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { fileURLToPath } from "node:url";
-import { Decoder, encodeCommand } from "../../dist/engine/resp.js";
+import { Decoder, encodeCommand } from "../../dist/resp/codec.js";
 import { freePort } from "../js/ports.mjs";
 import { residentBytes } from "../js/ps.mjs";
 

@@ -7,7 +7,7 @@ import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
-import { watched } from "../../dist/cli/progress.js";
+import { watched } from "../../dist/cli/transfer/progress.js";
 import { installed } from "../js/package.mjs";
 import { cli, freePort, Raw, root, startServer } from "./_server.mjs";
 

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, test } from "node:test";
-import { dataFiles } from "../../dist/cli/log-files.js";
+import { dataFiles } from "../../dist/cli/transfer/log-files.js";
 import { openSync } from "../../dist/platform/node.js";
 import { exportRdb, importParts, importRdb, importRdbSync } from "../../dist/rdb.js";
 import { chance, contents, fill, folder, loaded, ours, same, servedRedis, unseen } from "./_redis.mjs";

@@ -6,7 +6,7 @@ import { writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
-import { referenceServer } from "../../js/scripts/servers.mjs";
+import { referenceServer } from "../../scripts/servers.mjs";
 import { folder } from "./_redis.mjs";
 import { connected, follow, served, settled, standing, until, write, writer } from "./_replicas.mjs";
 

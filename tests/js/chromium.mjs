@@ -1,7 +1,7 @@
 // Chromium for tests: without a sandbox when run as root, and without calls home, because it may have no internet.
 import { spawn } from "node:child_process";
 import { chromium } from "playwright-core";
-import { locate } from "../../js/scripts/needs.mjs";
+import { locate } from "../../scripts/needs.mjs";
 import { ending } from "./pages.mjs";
 
 const executablePath = locate("chromium");

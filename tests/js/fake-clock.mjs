@@ -1,7 +1,7 @@
 // A wall clock for redis-server that stands still until the test advances it. It uses libfaketime.
 import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { locate } from "../../js/scripts/needs.mjs";
+import { locate } from "../../scripts/needs.mjs";
 
 export class FakeClock {
   #file;

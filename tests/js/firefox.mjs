@@ -4,7 +4,7 @@ import { spawn } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { find } from "../../js/scripts/shell.mjs";
+import { find } from "../../scripts/shell.mjs";
 import { Skipped } from "./harness.mjs";
 import { ending, Page, pause } from "./pages.mjs";
 

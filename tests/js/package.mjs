@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, realpathSync, renameSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildSync } from "esbuild";
-import { filesBelow, fingerprint, root } from "../../js/scripts/shell.mjs";
+import { filesBelow, fingerprint, root } from "../../scripts/shell.mjs";
 
 const cache = join(root, "node_modules/.cache/cachelet-packed");
 

@@ -13,8 +13,8 @@ const map = {
   imports: {
     cachelet: join("/node_modules/cachelet", entryFor(folder, "browser")),
     "cachelet/cache": "/node_modules/cachelet/dist/cache/index.js",
-    "cachelet/cluster": "/node_modules/cachelet/dist/cluster/browser.js",
-    "cachelet/http": "/node_modules/cachelet/dist/server/rest.js",
+    "cachelet/cluster": "/node_modules/cachelet/dist/threads/browser.js",
+    "cachelet/http": "/node_modules/cachelet/dist/http/rest.js",
     "cachelet/rdb": "/node_modules/cachelet/dist/rdb.js",
   },
 };

@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { root } from "../../js/scripts/shell.mjs";
+import { root } from "../../scripts/shell.mjs";
 import { prepared } from "./package.mjs";
 
 const deno = process.env.CACHELET_DENO ?? join(root, "node_modules/.bin/deno");

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { root } from "../../js/scripts/shell.mjs";
+import { root } from "../../scripts/shell.mjs";
 import { readLesson } from "../../www/learn/lesson.js";
 import { NAMED } from "../../www/learn/machine.js";
 import { startServer } from "../clients/_server.mjs";

@@ -3,9 +3,9 @@
 import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { buildWasm } from "../../js/scripts/build.mjs";
-import { readManifest } from "../../js/scripts/manifest.mjs";
-import { root } from "../../js/scripts/shell.mjs";
+import { buildWasm } from "../../scripts/build.mjs";
+import { readManifest } from "../../scripts/manifest.mjs";
+import { root } from "../../scripts/shell.mjs";
 import { summary } from "./harness.mjs";
 import { installed, prepared } from "./package.mjs";
 

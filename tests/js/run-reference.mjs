@@ -5,13 +5,13 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { examples, run } from "../../js/scripts/reference.mjs";
+import { examples, run } from "../../scripts/reference.mjs";
 import { startServer } from "../clients/_server.mjs";
 import { launch } from "./chromium.mjs";
 import { startRedis } from "./oracle/server.mjs";
-import { Wire } from "../../dist/cli/wire.js";
-import { print } from "../../dist/cli/print.js";
-import { splitLine } from "../../dist/cli/split.js";
+import { Wire } from "../../dist/cli/client/wire.js";
+import { print } from "../../dist/resp/print.js";
+import { splitLine } from "../../dist/resp/split.js";
 
 const file = (path) => fileURLToPath(new URL(`../../${path}`, import.meta.url));
 

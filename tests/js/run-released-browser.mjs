@@ -15,7 +15,7 @@ const HTML =
 
 const script = async (entry) => ["text/javascript", await bundle(entry, { conditions: ["browser"] })];
 // Unlike Vite and webpack, esbuild does not follow `new Worker(new URL(...))`.
-const clusterWorker = await script(join(packageDirectory, "dist/cluster/browser-worker.js"));
+const clusterWorker = await script(join(packageDirectory, "dist/threads/browser-worker.js"));
 
 const browser = await launch();
 after(() => browser.close());

@@ -3,7 +3,7 @@
 // write and read back throughout. A seed replays exactly:
 // `CACHELET_SEEDS=20000 CACHELET_SEED=1 node tests/js/run-shards.mjs`.
 import assert from "node:assert/strict";
-import { committed, ownersOf, planned, rangesOf, SLOTS, tableAtBirth } from "../../dist/server/cluster/table.js";
+import { committed, ownersOf, planned, rangesOf, SLOTS, tableAtBirth } from "../../dist/cloudflare/cluster/table.js";
 import { simulatedCluster } from "./shards/cluster.mjs";
 import { left } from "./shards/engine.mjs";
 import { replicaScenarios } from "./shards/replica.mjs";

@@ -4,7 +4,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { root as project } from "../../js/scripts/shell.mjs";
+import { root as project } from "../../scripts/shell.mjs";
 import { run, summary } from "./harness.mjs";
 import { prepared } from "./package.mjs";
 

@@ -2,7 +2,7 @@
 // Every transcript against a real redis-server: what we are held to is what it says, save for rows with a reason.
 
 import { basename } from "node:path";
-import { referenceServer } from "../../js/scripts/servers.mjs";
+import { referenceServer } from "../../scripts/servers.mjs";
 import { factsOf, keptFacts } from "./oracle/facts.mjs";
 import { check, print, transcripts } from "./oracle/oracle.mjs";
 import { startRedis } from "./oracle/server.mjs";

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
-import { ask, find } from "../../js/scripts/shell.mjs";
+import { ask, find } from "../../scripts/shell.mjs";
 import { ending, Page, pause } from "./pages.mjs";
 
 // Debian's own: its libraries are not for others.

@@ -11,7 +11,7 @@ import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } 
 import { basename, join } from "node:path";
 import { test } from "node:test";
 import { transformSync } from "esbuild";
-import { filesBelow, root } from "../../js/scripts/shell.mjs";
+import { filesBelow, root } from "../../scripts/shell.mjs";
 import { installed } from "../js/package.mjs";
 import { assertResults, instrument, parseExamples } from "./_doc-examples.mjs";
 import { brokenLinks } from "./_doc-links.mjs";

@@ -1,8 +1,8 @@
 // The generated files are what they come from. (That commands.json is what the engine declares, tests/catalog.rs holds.)
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { following } from "../../js/scripts/generate.mjs";
-import { root } from "../../js/scripts/shell.mjs";
+import { following } from "../../scripts/generate.mjs";
+import { root } from "../../scripts/shell.mjs";
 
 const files = Object.entries(following());
 const stale = files.filter(([name, text]) => text !== readFileSync(join(root, name), "utf8"));

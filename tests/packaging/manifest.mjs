@@ -4,7 +4,7 @@ import { spawnSync } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { root } from "../../js/scripts/shell.mjs";
+import { root } from "../../scripts/shell.mjs";
 import { installed } from "../js/package.mjs";
 
 const folder = installed();

@@ -2,7 +2,7 @@
 // which users leave alone.
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { root } from "../../js/scripts/shell.mjs";
+import { root } from "../../scripts/shell.mjs";
 
 const FIRST = [
   "config",
@@ -22,7 +22,7 @@ const FIRST = [
   "webSocketError",
 ];
 
-const types = readFileSync(join(root, "dist/server/durable-object.d.ts"), "utf8");
+const types = readFileSync(join(root, "dist/cloudflare/durable-object.d.ts"), "utf8");
 const body = /export declare class CacheletObject<[^{]*\{\n(.*?)\n\}/s.exec(types)[1];
 const members = new Set(
   [...body.matchAll(/^ {4}(?:(?:readonly|get|set|private|protected|static) )*([\w$]+)[?(:<]/gm)].map(

@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { splitLine } from "../../dist/cli/split.js";
+import { splitLine } from "../../dist/resp/split.js";
 import { commandsOf } from "../../dist/client/arguments.js";
 import { COMMANDS, WAITING } from "../../dist/generated/commands.js";
 import { openSync } from "../../dist/platform/node.js";
-import { examples } from "../../js/scripts/reference.mjs";
+import { examples } from "../../scripts/reference.mjs";
 import { installed } from "../js/package.mjs";
 import { typeErrors } from "./_type-errors.mjs";
 

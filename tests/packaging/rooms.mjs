@@ -2,10 +2,11 @@
 // count as well. (tests/layers.rs holds the same for src/.)
 import { readFileSync } from "node:fs";
 import { dirname, join, posix } from "node:path";
-import { filesBelow, root } from "../../js/scripts/shell.mjs";
+import { filesBelow, root } from "../../scripts/shell.mjs";
 
 const ROOMS = [
   "errors",
+  "resp",
   "storage",
   "generated/numbers.ts",
   "engine",
@@ -18,10 +19,12 @@ const ROOMS = [
   "frameworks",
   "remote",
   "platform",
+  "http",
   "server",
+  "cloudflare",
   "drivers",
   "tabs",
-  "cluster",
+  "threads",
   "cli",
 ];
 

@@ -4,7 +4,7 @@
 import { spawnSync } from "node:child_process";
 import { copyFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { root } from "../../js/scripts/shell.mjs";
+import { root } from "../../scripts/shell.mjs";
 import { installed } from "../js/package.mjs";
 
 const folder = join(installed(), "types");

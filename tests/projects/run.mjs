@@ -18,7 +18,7 @@ import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { dirname, extname, join, normalize } from "node:path";
 import { gzipSync } from "node:zlib";
-import { filesBelow } from "../../js/scripts/shell.mjs";
+import { filesBelow } from "../../scripts/shell.mjs";
 import { launch } from "../js/chromium.mjs";
 import { installed } from "../js/package.mjs";
 import { freePort } from "../js/ports.mjs";

@@ -5,7 +5,7 @@ import { mkdtempSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { root } from "../../js/scripts/shell.mjs";
+import { root } from "../../scripts/shell.mjs";
 
 const directory = realpathSync(mkdtempSync(join(tmpdir(), "cachelet-reporter-")));
 after(() => rmSync(directory, { recursive: true }));
@@ -14,7 +14,7 @@ after(() => rmSync(directory, { recursive: true }));
 function report(source, CI = "true") {
   const file = join(directory, "case.mjs");
   writeFileSync(file, source);
-  const args = ["--test", "--test-reporter=./js/scripts/reporter.mjs", file];
+  const args = ["--test", "--test-reporter=./scripts/reporter.mjs", file];
   const env = { ...process.env, CI, NODE_TEST_CONTEXT: undefined };
   const { status, stdout } = spawnSync(process.execPath, args, { cwd: root, env, encoding: "utf8" });
   return [status, stdout.trim().split("\n").at(-1)];

@@ -6,8 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { buildSync } from "esbuild";
-import { root } from "../../js/scripts/shell.mjs";
-import { testFiles } from "../../js/scripts/tiers.mjs";
+import { root } from "../../scripts/shell.mjs";
+import { testFiles } from "../../scripts/tiers.mjs";
 
 test("no npm script imports a package before it can install it", () => {
   const { scripts } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
@@ -49,7 +49,7 @@ for (const [name, env, installs] of [
     t.after(() => rmSync(bin, { recursive: true }));
     for (const mock of ["apt-get", "sudo"])
       writeFileSync(join(bin, mock), `#!/bin/sh\n: > "${bin}/called"\n`, { mode: 0o755 });
-    const source = 'import("./js/scripts/needs.mjs").then(({ provide }) => provide(["lua", "chromedriver"]))';
+    const source = 'import("./scripts/needs.mjs").then(({ provide }) => provide(["lua", "chromedriver"]))';
     const { stderr } = spawnSync(process.execPath, ["--eval", source], {
       cwd: root,
       env: { ...env, PATH: bin },

@@ -2,7 +2,7 @@
 // random commands while links are cut and the last server stands still past a small backlog. Then all digests are equal.
 // needs: redis-server, redis70-server, valkey-server
 import { test } from "node:test";
-import { referenceServer } from "../../js/scripts/servers.mjs";
+import { referenceServer } from "../../scripts/servers.mjs";
 import { follow, served, settled, write, writer } from "../clients/_replicas.mjs";
 
 const { redis, cachelet } = served();

@@ -10,7 +10,7 @@ import { workerdChildren } from "../js/ps.mjs";
 
 const path = (name) => JSON.stringify(fileURLToPath(new URL(name, import.meta.url)));
 const source = `import { open } from ${path("../../dist/platform/workerd.js")};
-import { CacheletObject } from ${path("../../dist/server/durable-object.js")};
+import { CacheletObject } from ${path("../../dist/cloudflare/durable-object.js")};
 import { workersKV } from ${path("../../dist/storage/workers-kv.js")};
 import { services } from ${path("operations.mjs")};
 

@@ -1,5 +1,5 @@
 // The console: what redis-cli shows, for two sessions on the machine in this page.
-import { print, printRaw } from "../../dist/cli/print.js";
+import { print, printRaw } from "../../dist/resp/print.js";
 import { Completions } from "./completions.js";
 import { History } from "./history.js";
 

@@ -1,5 +1,5 @@
 // Passwords do not belong into storage or links.
-import { splitLine } from "../../dist/cli/split.js";
+import { splitLine } from "../../dist/resp/split.js";
 import { hasSecret } from "../../dist/client/marks.js";
 
 /** Whether a line that was typed carries a secret. */

@@ -3,7 +3,7 @@
 //
 //   needs sentinels M:R1:R2 S1 S2 S3    a master with two replicas, and three sentinels
 //   needs cluster A:A2 B:B2 C:C2 +D     three masters that share the slots, a replica of each, and a node that knows nobody
-import { splitLine } from "../../dist/cli/split.js";
+import { splitLine } from "../../dist/resp/split.js";
 import { Network } from "../../dist/database/network.js";
 import { Chronicle } from "./chronicle.js";
 import { Machine, NAMED } from "./machine.js";

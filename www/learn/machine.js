@@ -1,5 +1,5 @@
 // What lines do to a machine, whatever is behind them: an engine in this page (world.js), or a redis-server that tests compare it with.
-import { splitLine } from "../../dist/cli/split.js";
+import { splitLine } from "../../dist/resp/split.js";
 import { textOf } from "./replies.js";
 
 const SIZES = { b: 1, kb: 1024, mb: 1024 ** 2 };

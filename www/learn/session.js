@@ -1,6 +1,6 @@
 // A session of redis-cli's kind on an engine in this page: replies as nodes, and what the prompt tells.
-import { answersText, NodeReader } from "../../dist/cli/print.js";
-import { encodeCommand } from "../../dist/engine/resp.js";
+import { answersText, NodeReader } from "../../dist/resp/print.js";
+import { encodeCommand } from "../../dist/resp/codec.js";
 import { textOf } from "./replies.js";
 
 const decoder = new TextDecoder();
@@ -15,7 +15,7 @@ export class Session {
 
   /**
    * @param {import("../../dist/index.js").Instance} instance
-   * @param {(node: import("../../dist/cli/print.js").Node, isText: boolean) => void} take
+   * @param {(node: import("../../dist/resp/print.js").Node, isText: boolean) => void} take
    */
   constructor(instance, take) {
     const reader = new NodeReader();

@@ -1,7 +1,7 @@
 // A machine in the page: an engine with a clock, a disk and consoles of its own. It has no time and no chance but what it is given: where
 // the same happens to it in the same order, it comes to the same state.
 import { Cachelet } from "../../dist/client/client.js";
-import { splitLine } from "../../dist/cli/split.js";
+import { splitLine } from "../../dist/resp/split.js";
 import { Disk } from "./disk.js";
 import { Machine } from "./machine.js";
 import { Session } from "./session.js";

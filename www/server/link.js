@@ -1,6 +1,6 @@
 // A connection to the server that this page came from: RESP over WebSocket, a promise for each reply.
-import { NodeReader } from "../../dist/cli/print.js";
-import { encodeCommand } from "../../dist/engine/resp.js";
+import { NodeReader } from "../../dist/resp/print.js";
+import { encodeCommand } from "../../dist/resp/codec.js";
 
 const encoder = new TextEncoder();
 

@@ -1,7 +1,7 @@
 // Every lesson of the playground, played on a machine: solutions, and the mistakes that their hints are for.
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { root } from "../../../js/scripts/shell.mjs";
+import { root } from "../../../scripts/shell.mjs";
 import { holds } from "../../../www/learn/check.js";
 import { readLesson } from "../../../www/learn/lesson.js";
 

@@ -1,9 +1,9 @@
 // A redis-server as the machine of a lesson. Checks ask and want an answer at once, so a thread has the sockets (servers.mjs), and this
 // one sleeps until it has answered.
 import { MessageChannel, receiveMessageOnPort, Worker } from "node:worker_threads";
-import { splitLine } from "../../../dist/cli/split.js";
-import { NodeReader } from "../../../dist/cli/print.js";
-import { encodeCommand } from "../../../dist/engine/resp.js";
+import { splitLine } from "../../../dist/resp/split.js";
+import { NodeReader } from "../../../dist/resp/print.js";
+import { encodeCommand } from "../../../dist/resp/codec.js";
 import { Machine } from "../../../www/learn/machine.js";
 import { textOf } from "../../../www/learn/replies.js";
 

@@ -7,8 +7,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate as turn, setTimeout as sleep } from "node:timers/promises";
 import { workerData } from "node:worker_threads";
-import { Decoder, encodeCommand } from "../../../dist/engine/resp.js";
-import { redisProgram } from "../../../js/scripts/servers.mjs";
+import { Decoder, encodeCommand } from "../../../dist/resp/codec.js";
+import { redisProgram } from "../../../scripts/servers.mjs";
 import { FakeClock } from "../fake-clock.mjs";
 
 const program = redisProgram("redis-server");

@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { redisProgram } from "../../../js/scripts/servers.mjs";
+import { redisProgram } from "../../../scripts/servers.mjs";
 import { FakeClock } from "../fake-clock.mjs";
 import { freePort } from "../ports.mjs";
 import { Connection } from "./player.mjs";

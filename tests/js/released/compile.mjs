@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { root } from "../../../js/scripts/shell.mjs";
+import { root } from "../../../scripts/shell.mjs";
 import { fixture } from "./workspace.mjs";
 
 const STRICT = {

@@ -6,7 +6,7 @@ import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { build } from "esbuild";
 import { Miniflare } from "miniflare";
-import { root } from "../../../js/scripts/shell.mjs";
+import { root } from "../../../scripts/shell.mjs";
 import { emptyDirectory, packageDirectory, project, readJson } from "./workspace.mjs";
 
 const HANG_TIMEOUT_MS = 180_000;

@@ -4,7 +4,7 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, utim
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { root } from "../../../js/scripts/shell.mjs";
+import { root } from "../../../scripts/shell.mjs";
 import { installed } from "../package.mjs";
 
 function temporary(parent) {

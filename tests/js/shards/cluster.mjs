@@ -1,6 +1,6 @@
 // Connects the real map and shard code to simulated objects and engines.
-import { ClusterMap } from "../../../dist/server/cluster/map.js";
-import { Shard } from "../../../dist/server/cluster/shard.js";
+import { ClusterMap } from "../../../dist/cloudflare/cluster/map.js";
+import { Shard } from "../../../dist/cloudflare/cluster/shard.js";
 import { Engine, Model } from "./engine.mjs";
 import { call, never, Place } from "./world.mjs";
 

@@ -1,6 +1,6 @@
 // A model of the engine for run-shards.mjs. A key is a list whose parts all hold the number of its latest write. Parts
 // are exported as appends, so a batch that is lost or applied twice leaves a list of the wrong length.
-import { rangesOf } from "../../../dist/server/cluster/table.js";
+import { rangesOf } from "../../../dist/cloudflare/cluster/table.js";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();

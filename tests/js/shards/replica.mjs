@@ -1,9 +1,9 @@
 // Read replicas on real engines, with batches that end in the middle of a key or fail.
 import assert from "node:assert/strict";
 import { openSync } from "cachelet";
-import { ReadReplica } from "../../../dist/server/cluster/replica.js";
-import { tableAtBirth } from "../../../dist/server/cluster/table.js";
-import { encodeCommand } from "../../../dist/engine/resp.js";
+import { ReadReplica } from "../../../dist/cloudflare/cluster/replica.js";
+import { tableAtBirth } from "../../../dist/cloudflare/cluster/table.js";
+import { encodeCommand } from "../../../dist/resp/codec.js";
 
 const table = tableAtBirth(1);
 const turn = () => new Promise(setImmediate);

@@ -1,6 +1,6 @@
 // Fixed migration scenarios on a reliable network, in simulated time.
 import assert from "node:assert/strict";
-import { ownersOf, SLOTS, tableAtBirth } from "../../../dist/server/cluster/table.js";
+import { ownersOf, SLOTS, tableAtBirth } from "../../../dist/cloudflare/cluster/table.js";
 import { simulatedCluster } from "./cluster.mjs";
 import { World } from "./world.mjs";
 

@@ -1,0 +1,177 @@
+// A connection to a server: what a command line says of it, and commands run on it with their replies printed.
+import { readFileSync } from "node:fs";
+import { UsageError } from "../options.js";
+import { answersText, print, printRaw } from "../../resp/print.js";
+import { type Place, Wire } from "./wire.js";
+
+/** What the client was asked for. */
+export interface ClientOptions extends Place {
+  user: string;
+  password: string;
+  db: number;
+  protocol: 0 | 2 | 3;
+  raw: boolean;
+  fromInput: boolean;
+  times: number;
+  pause: number;
+  strict: boolean;
+  pipe: boolean;
+  command: string[];
+}
+
+/** What holds where nothing is said. */
+export function standard(): ClientOptions {
+  return {
+    host: "127.0.0.1",
+    port: 6380,
+    user: "",
+    password: process.env["REDISCLI_AUTH"] ?? "",
+    db: 0,
+    protocol: 0,
+    raw: !process.stdout.isTTY,
+    fromInput: false,
+    times: 1,
+    pause: 0,
+    strict: false,
+    pipe: false,
+    command: [],
+  };
+}
+
+/** A number on a command line. */
+export function numeric(option: string, text: string, most: number): number {
+  return /^\d+(\.\d+)?$/.test(text) && Number(text) <= most
+    ? Number(text)
+    : usage(`${option} must be a number from 0 to ${most}`);
+}
+
+/** Takes an option that says where a server is and who asks; false if it is another. */
+export function connecting(option: string, value: () => string, options: ClientOptions): boolean {
+  switch (option) {
+    case "-h":
+    case "--host":
+      options.host = value();
+      return true;
+    case "-p":
+    case "--port":
+      options.port = numeric(option, value(), 65535);
+      return true;
+    case "-a":
+    case "--pass":
+      options.password = value();
+      return true;
+    case "--user":
+      options.user = value();
+      return true;
+    case "-u":
+      address(value(), options);
+      return true;
+    case "-s":
+      options.socket = value();
+      return true;
+    case "--tls":
+      options.tls ??= {};
+      return true;
+    case "--cacert":
+      options.tls = { ...options.tls, ca: pem(option, value()) };
+      return true;
+    case "--cert":
+      options.tls = { ...options.tls, cert: pem(option, value()) };
+      return true;
+    case "--key":
+      options.tls = { ...options.tls, key: pem(option, value()) };
+      return true;
+    case "--sni":
+      options.tls = { ...options.tls, servername: value() };
+      return true;
+    case "--insecure":
+      options.tls = { ...options.tls, rejectUnauthorized: false };
+      return true;
+    default:
+      return false;
+  }
+}
+
+/** Says what is wrong with a command line. */
+export function usage(text: string): never {
+  throw new UsageError(text);
+}
+
+function pem(option: string, path: string): Buffer {
+  try {
+    return readFileSync(path);
+  } catch (error) {
+    return usage(`${option}: ${(error as Error).message}`);
+  }
+}
+
+function address(text: string, options: ClientOptions): void {
+  let url: URL;
+  try {
+    url = new URL(text);
+  } catch {
+    usage(`invalid URL '${text.replace(/\/\/.*@/s, "//…@")}'. Expected redis://user:password@host:port/database`);
+  }
+  if (url.protocol === "rediss:") options.tls ??= {};
+  else if (url.protocol !== "redis:") usage("only redis:// and rediss:// URLs are supported");
+  options.host = url.hostname.replace(/^\[(.*)\]$/, "$1") || options.host;
+  if (url.port) options.port = Number(url.port);
+  options.user = decodeURIComponent(url.username);
+  if (url.password) options.password = decodeURIComponent(url.password);
+  if (/^\/\d+$/.test(url.pathname)) options.db = Number(url.pathname.slice(1));
+}
+
+/** Connects, authenticates and selects as the options say. */
+export async function open(options: ClientOptions): Promise<Wire> {
+  const wire = await Wire.connect(options);
+  const login: string[][] = [];
+  if (options.password)
+    login.push(options.user ? ["AUTH", options.user, options.password] : ["AUTH", options.password]);
+  if (options.protocol) login.push(["HELLO", String(options.protocol)]);
+  if (options.db) login.push(["SELECT", String(options.db)]);
+  for (const command of login) {
+    const reply = await wire.call(command);
+    if (reply.type === "error") process.stderr.write(`${command[0]} failed: ${print(reply)}\n`);
+  }
+  return wire;
+}
+
+/** Commands after which a connection only listens. */
+export const LISTENING = /^[ps]?subscribe$|^monitor$/i;
+
+/** Prints a line. */
+export type Show = (line: string | Uint8Array) => void;
+
+/** Runs one command and prints its reply; false when that is an error. After SUBSCRIBE it prints what comes, until `ended`. */
+export async function perform(
+  wire: Wire,
+  args: readonly (string | Uint8Array)[],
+  show: Show,
+  raw: boolean,
+  ended: Promise<unknown>,
+): Promise<boolean> {
+  const out = raw || answersText(args) ? printRaw : print;
+  wire.onPush = (push) => show(out(push));
+  if (LISTENING.test(String(args[0])) && typeof args[0] === "string") {
+    wire.send(args);
+    if (!raw) show("Reading messages... (press Ctrl-C to quit)");
+    await Promise.race([ended, wire.listen((message) => show(out(message)))]);
+    return true;
+  }
+  const reply = await wire.call(args);
+  show(out(reply));
+  return reply.type !== "error";
+}
+
+/** Prints a line to standard output. */
+export const show: Show = (line) => {
+  process.stdout.write(line);
+  process.stdout.write("\n");
+};
+
+const decoder = new TextDecoder();
+
+/** The arguments of a line, with the command's name as text. */
+export function named(args: readonly Uint8Array[]): (string | Uint8Array)[] {
+  return [decoder.decode(args[0]), ...args.slice(1)];
+}

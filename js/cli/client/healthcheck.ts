@@ -1,0 +1,37 @@
+// `cachelet healthcheck`: whether a server serves, for containers and supervisors, which look at the exit code.
+import { connecting, standard, usage } from "./connection.js";
+import { print } from "../../resp/print.js";
+import { Wire } from "./wire.js";
+
+const HELP = `cachelet healthcheck [-h host] [-p port] [-s socket] [-u redis://...] [--tls ...]
+
+Exits with status 0 if the server responds, and 1 if it is unreachable, loading data or refusing writes.
+No password is required. In a Dockerfile: HEALTHCHECK CMD cachelet healthcheck
+`;
+
+/** Asks once; resolves with the exit code. */
+export async function healthcheckCommand(args: readonly string[]): Promise<number> {
+  const options = standard();
+  try {
+    for (let at = 0; at < args.length; at++) {
+      const option = args[at]!;
+      if (option === "--help") {
+        process.stdout.write(HELP);
+        return 0;
+      }
+      if (!connecting(option, () => args[++at] ?? usage(`${option} requires a value`), options))
+        usage(`unknown option ${option}. See cachelet healthcheck --help`);
+    }
+    const wire = await Wire.connect(options);
+    const reply = await wire.call(["PING"]);
+    wire.close();
+    const text = print(reply);
+    // Whoever asks for a password serves.
+    const serves = reply.type !== "error" || text.startsWith("(error) NOAUTH");
+    process.stdout.write(`${serves ? "healthy" : text}\n`);
+    return serves ? 0 : 1;
+  } catch (error) {
+    process.stderr.write(`cachelet: ${(error as Error).message}\n`);
+    return 1;
+  }
+}

@@ -1,0 +1,198 @@
+// What a sentinel asks of its host: its lines in the configuration file, and the scripts that are told what happens.
+import { type ChildProcess, spawn } from "node:child_process";
+import { accessSync, constants as access, readFileSync } from "node:fs";
+import { constants } from "node:os";
+import { encode } from "../../resp/text.js";
+import { textOf } from "../input.js";
+import { UsageError } from "../options.js";
+import { quote } from "../../resp/print.js";
+import { replaceFile } from "./server-files.js";
+
+/** Most scripts that run at once, and that wait; and how often one is tried again. */
+const RUNNING = 16;
+const QUEUED = 256;
+const TRIES = 10;
+
+type Files = (what: string, text: Uint8Array) => Uint8Array | string | undefined;
+
+/** Tells the sentinel's log, and its clients unless the level is 0, what happened. */
+type TellEvent = (level: number, name: string, text: string) => void;
+
+const decoder = new TextDecoder();
+
+/** What does the work of a sentinel's `Files`; the rest is for `others`. */
+export function sentinelFiles(config: string, say: (text: string) => void, tell: TellEvent, others: Files): Files {
+  const scripts = new Scripts(tell);
+  return (what, text) => {
+    switch (what) {
+      case "sentinel save":
+        try {
+          const lines = decoder
+            .decode(text)
+            .split("\n")
+            .map((line) => line.split("\0"));
+          replaceFile(config, encode(merged(decoder.decode(textOf(readFileSync(config))), lines)));
+          return new Uint8Array();
+        } catch (error) {
+          return (error as Error).message;
+        }
+      case "sentinel script":
+        const [patience, retry, ...words] = decoder.decode(text).split("\0");
+        // The engine waits for this answer: what becomes of the script is told it afterwards.
+        queueMicrotask(() =>
+          scripts.add({ words, patience: Number(patience), retry: Number(retry), retries: 0, at: Date.now() }),
+        );
+        return new Uint8Array();
+      case "sentinel scripts":
+        return encode(scripts.list());
+      case "sentinel crash":
+        say("crashing as requested by SENTINEL SIMULATE-FAILURE");
+        process.exit(99);
+    }
+    return others(what, text);
+  };
+}
+
+/** Fails where a sentinel could not keep what it knows. */
+export function checkConfig(path: string): void {
+  if (path === "")
+    throw new UsageError("Sentinel requires a configuration file: cachelet serve sentinel.conf --sentinel");
+  try {
+    accessSync(path, access.R_OK | access.W_OK);
+  } catch (error) {
+    throw new UsageError(
+      `Sentinel requires a writable configuration file to save its state: ${(error as Error).message}`,
+    );
+  }
+  for (const line of decoder.decode(textOf(readFileSync(path))).split("\n")) {
+    const [option = "", , script = ""] = wordsOf(line) ?? [];
+    if (!/^(?:notification|client-reconfig)-script$/i.test(option)) continue;
+    try {
+      accessSync(script.replace(/^"(.*)"$/, "$1"), access.X_OK);
+    } catch {
+      throw new UsageError(`${line}\n  the script does not exist or is not executable`);
+    }
+  }
+}
+
+/** What a line is about: an option, and the master where it names one. */
+function subject([option = "", name, ...values]: readonly string[]): string {
+  const word = option.toLowerCase().replace("known-slave", "known-replica");
+  return values.length > 0 ? `${word} ${name}` : word;
+}
+
+const quoted = (word: string) => (/^[^\s"'\\\p{C}]+$/u.test(word) ? word : quote(encode(word)));
+
+/** The words of a line behind `sentinel`; none of another line. */
+function wordsOf(line: string): string[] | undefined {
+  const words = line.match(/"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|[^\s"']+/g) ?? [];
+  return words[0]?.toLowerCase() === "sentinel" ? words.slice(1) : undefined;
+}
+
+/** A configuration with these lines of the sentinel's in place of those it has: each where one on the same stood, new ones behind. */
+export function merged(text: string, lines: readonly string[][]): string {
+  const own = new Map<string, string[]>();
+  for (const words of lines) {
+    const shown = words.map(quoted);
+    const about = subject(shown);
+    own.set(about, [...(own.get(about) ?? []), `sentinel ${shown.join(" ")}`]);
+  }
+  const kept = text
+    .replace(/\n+$/, "")
+    .split("\n")
+    .flatMap((line) => {
+      const words = wordsOf(line);
+      if (!words) return [line];
+      const about = subject(words);
+      const found = own.get(about) ?? [];
+      own.delete(about);
+      return found;
+    });
+  return `${[...kept, ...[...own.values()].flat()].join("\n")}\n`;
+}
+
+/** A program that is to be told something. */
+interface Script {
+  words: string[];
+  /** Milliseconds that it may take, and until it is tried again at first. */
+  patience: number;
+  retry: number;
+  retries: number;
+  /** When it began, or is to begin. */
+  at: number;
+  child?: ChildProcess;
+}
+
+/** Scripts that run, or are to run: one that fails by exit code 1 or a signal is run again, later each time. */
+class Scripts {
+  #all: Script[] = [];
+
+  constructor(readonly tell: TellEvent) {}
+
+  add(script: Script): void {
+    if (this.#all.length >= QUEUED) {
+      const oldest = this.#all.findIndex(({ child }) => !child);
+      this.#all.splice(Math.max(oldest, 0), 1);
+    }
+    this.#all.push(script);
+    this.#run();
+  }
+
+  /** A line for each: its state, process, milliseconds and tries, and its words, parted by tabs. */
+  list(): string {
+    const plain = (word: string) => word.replace(/[\t\n]/g, " ");
+    const line = ({ words, retries, at, child }: Script) =>
+      [
+        child ? "running" : "scheduled",
+        child?.pid ?? 0,
+        Math.max(child ? Date.now() - at : at - Date.now(), 0),
+        retries,
+        ...words.map(plain),
+      ].join("\t");
+    return this.#all.map(line).join("\n");
+  }
+
+  #run(): void {
+    for (const script of this.#all) {
+      if (this.#all.filter(({ child }) => child).length >= RUNNING) return;
+      if (!script.child && script.at <= Date.now()) this.#start(script);
+    }
+  }
+
+  #start(script: Script): void {
+    const [path = "", ...args] = script.words;
+    const child = spawn(path, args, { stdio: "ignore" });
+    script.child = child;
+    script.at = Date.now();
+    // One that could not be started has no number, and ends as Redis' does.
+    const pid = child.pid ?? 0;
+    this.tell(0, "+script-child", `${pid}`);
+    const late = setTimeout(() => {
+      this.tell(3, "-script-timeout", `${path} ${pid}`);
+      child.kill("SIGKILL");
+    }, script.patience);
+    let isOver = false;
+    const end = (code: number, signal: number) => {
+      if (isOver) return;
+      isOver = true;
+      clearTimeout(late);
+      delete script.child;
+      this.tell(0, "-script-child", `${pid} ${code} ${signal}`);
+      if ((code === 1 || signal > 0) && script.retries < TRIES) {
+        const delay = script.retry * 2 ** script.retries++;
+        script.at = Date.now() + delay;
+        setTimeout(() => {
+          // A timer can ring before the clock shows its time, and no other would follow.
+          script.at = Math.min(script.at, Date.now());
+          this.#run();
+        }, delay).unref();
+      } else {
+        this.#all = this.#all.filter((other) => other !== script);
+        if (code !== 0 || signal > 0) this.tell(3, "-script-error", `${path} ${signal} ${code}`);
+      }
+      this.#run();
+    };
+    child.on("error", () => end(2, 0));
+    child.on("exit", (code, signal) => end(code ?? 0, signal ? constants.signals[signal] : 0));
+  }
+}

@@ -1,0 +1,260 @@
+// What the engine asks of its server: the files beside its data, users (`aclfile`) and configuration, for ACL SAVE, ACL LOAD and CONFIG
+// REWRITE; a node's view of its cluster; and what INFO says of the process.
+import {
+  closeSync,
+  existsSync,
+  fsyncSync,
+  openSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeSync,
+} from "node:fs";
+import { machine, release, type } from "node:os";
+import { dirname } from "node:path";
+import { performance } from "node:perf_hooks";
+import { encode } from "../../resp/text.js";
+import type { Store } from "../../storage/adapter.js";
+import { textOf } from "../input.js";
+import type { HostSettings } from "../options.js";
+import { quote } from "../../resp/print.js";
+import type { Secured } from "./tls.js";
+
+/** One parameter as the engine has it. */
+interface Parameter {
+  name: string;
+  value: Uint8Array;
+  isDefault: boolean;
+}
+
+/** Parameters whose value is several words. */
+const WORDS = new Set([
+  "save",
+  "client-output-buffer-limit",
+  "bind-source-addr",
+  "ignore-warnings",
+  "latency-tracking-info-percentiles",
+  "oom-score-adj-values",
+  "shutdown-on-sigint",
+  "shutdown-on-sigterm",
+]);
+
+const decoder = new TextDecoder();
+
+/** What the engine may ask for. */
+export interface Surroundings {
+  /** Paths of the files; an empty one is none. */
+  config: string;
+  users: string;
+  cluster: string;
+  /** Who supervises the server, and where it listens. */
+  supervisor: string;
+  settings: HostSettings;
+  /** Where the database is kept. */
+  store(): Store | undefined;
+  /** What is done by TLS, if anything is. */
+  tls?: Secured;
+}
+
+/** What answers the engine. */
+export function serverFiles(around: Surroundings): (what: string, text: Uint8Array) => Uint8Array | string | undefined {
+  const { config, users, cluster } = around;
+  const turns = eventLoop();
+  return (what, text) => {
+    if (what === "sleep") {
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, Number(decoder.decode(text)) * 1000 || 0);
+      return new Uint8Array();
+    }
+    if (what === "info")
+      return encode(
+        [...processInfo(decoder.decode(text), around), ...(decoder.decode(text) === "stats" ? turns() : [])].join("\n"),
+      );
+    if (what === "tls") return renewed(around.tls, decoder.decode(text).split("\0"));
+    if (what.startsWith("store")) return fromStore(around.store(), what, decoder.decode(text));
+    const path = what === "config rewrite" ? config : what.startsWith("cluster") ? cluster : users;
+    if (path === "") return undefined;
+    try {
+      if (what === "acl load") return textOf(readFileSync(path));
+      if (what === "cluster load") return existsSync(path) ? readFileSync(path) : new Uint8Array();
+      replaceFile(
+        path,
+        what === "acl save" || what === "cluster save"
+          ? text
+          : encode(rewritten(decoder.decode(textOf(readFileSync(path))), parametersOf(text), users !== "")),
+      );
+      return new Uint8Array();
+    } catch (error) {
+      const { code, message } = error as NodeJS.ErrnoException;
+      const why = code === "ENOENT" ? "No such file or directory" : message;
+      return what === "acl load" ? `Error loading ACLs, opening file '${path}': ${why}` : why;
+    }
+  };
+}
+
+/** What a section of INFO says of this process. */
+function processInfo(section: string, { config, supervisor, settings }: Surroundings): string[] {
+  if (section === "server")
+    return [
+      `os:${type()} ${release()} ${machine()}`,
+      `process_id:${process.pid}`,
+      `executable:${process.argv[1] ?? ""}`,
+      `config_file:${config}`,
+      `process_supervised:${supervisor}`,
+      ...listeners(settings),
+    ];
+  if (section !== "cpu") return [];
+  const { system, user } = process.cpuUsage();
+  return Object.entries({ sys: system, user }).flatMap(([name, micros]) =>
+    ["", "_main_thread"].map((part) => `used_cpu_${name}${part}:${(micros / 1e6).toFixed(6)}`),
+  );
+}
+
+/** A line for each kind of port: its number is the kind's, as in Redis. */
+function listeners({ port, tlsPort, unixSocket, bind }: HostSettings): string[] {
+  const hosts = bind.map((host) => `bind=${host}`).join();
+  const kinds = [
+    Number(port) > 0 && `name=tcp,${hosts},port=${port}`,
+    unixSocket && `name=unix,bind=${unixSocket}`,
+    tlsPort > 0 && `name=tls,${hosts},port=${tlsPort}`,
+  ];
+  return kinds.flatMap((line, at) => (line ? [`listener${at}:${line}`] : []));
+}
+
+/** How often the program's loop turned and how long it worked, in all and since somebody looked a second ago or longer; only where that is known. */
+function eventLoop(): () => string[] {
+  type Look = [at: number, cycles: number, micros: number];
+  const look = (): Look => {
+    const { uvMetricsInfo } = performance.nodeTiming as { uvMetricsInfo?: { loopCount: number } };
+    return [
+      performance.now(),
+      uvMetricsInfo?.loopCount ?? 0,
+      Math.round(performance.eventLoopUtilization().active * 1000),
+    ];
+  };
+  let before: Look = [0, 0, 0];
+  let last = before;
+  return () => {
+    const now = look();
+    if (now[0] - last[0] >= 1000) [before, last] = [last, now];
+    const [passed, cycles, micros] = now.map((value, at) => value - before[at]!) as Look;
+    if (now[1] === 0) return [];
+    return [
+      `eventloop_cycles:${now[1]}`,
+      `eventloop_duration_sum:${now[2]}`,
+      `instantaneous_eventloop_cycles_per_sec:${Math.round((cycles * 1000) / passed)}`,
+      `instantaneous_eventloop_duration_usec:${Math.round(micros / Math.max(cycles, 1))}`,
+    ];
+  };
+}
+
+/** Has what is done by TLS go by other parameters, names and values in turn; says what is wrong with them. */
+function renewed(tls: Secured | undefined, words: readonly string[]): Uint8Array | string | undefined {
+  try {
+    tls?.renew(Object.fromEntries(words.flatMap((name, at) => (at % 2 === 0 && name ? [[name, words[at + 1]!]] : []))));
+    return tls && new Uint8Array();
+  } catch (error) {
+    return (error as Error).message;
+  }
+}
+
+/** Reads what the database's own store has, where that answers at once: names, or an object. */
+function fromStore(store: Store | undefined, what: string, name: string): Uint8Array | string | undefined {
+  if (!store?.synchronous) return undefined;
+  if (what === "store list") return encode((store.list("") as string[]).join("\n"));
+  return store.get(name) as Uint8Array | undefined;
+}
+
+/** Writes a file whole or not at all; a link to it stays one, and who may read it stays as it is. */
+export function replaceFile(link: string, bytes: Uint8Array): void {
+  const path = existsSync(link) ? realpathSync(link) : link;
+  const part = `${path}.${process.pid}.part`;
+  const file = openSync(part, "w", existsSync(path) ? statSync(path).mode & 0o777 : 0o600);
+  try {
+    try {
+      for (let done = 0; done < bytes.length;) done += writeSync(file, bytes, done);
+      fsyncSync(file);
+    } finally {
+      closeSync(file);
+    }
+    renameSync(part, path);
+  } catch (error) {
+    rmSync(part, { force: true });
+    throw error;
+  }
+  try {
+    // The new name is on the disk with its directory.
+    const directory = openSync(dirname(path), "r");
+    fsyncSync(directory);
+    closeSync(directory);
+  } catch {
+    // Not every system lets a directory be flushed.
+  }
+}
+
+function parametersOf(text: Uint8Array): Parameter[] {
+  const parameters: Parameter[] = [];
+  for (let at = 0; at < text.length;) {
+    const name = text.indexOf(0, at);
+    const end = text.indexOf(0, name + 1);
+    parameters.push({
+      name: decoder.decode(text.subarray(at + 1, name)),
+      value: text.subarray(name + 1, end),
+      isDefault: text[at] === 0x3d,
+    });
+    at = end + 1;
+  }
+  return parameters;
+}
+
+/**
+ * A configuration with these values: each in the place of its first line, behind the others where it has none and is not the default.
+ * Comments, and lines that are not the engine's, stay as they are. Where users have a file of their own none stand here.
+ */
+function rewritten(text: string, parameters: readonly Parameter[], usersApart: boolean): string {
+  const lines = new Map<string, string[]>();
+  for (const { name, value, isDefault } of parameters) {
+    const own = lines.get(name) ?? [];
+    lines.set(name, own);
+    if (name === "user" && usersApart) continue;
+    // No password at all is told by no line.
+    if (name === "requirepass" && value.length === 0) continue;
+    own.push(`${isDefault ? "=" : ""}${name} ${WORDS.has(name) || name === "user" ? wordsOf(value) : quoted(value)}`);
+  }
+  const written = new Set<string>();
+  const kept = text.split("\n").flatMap((line) => {
+    const name = /^\s*([^\s#]+)/.exec(line)?.[1]?.toLowerCase() ?? "";
+    const own = lines.get(name);
+    if (!own) return [line];
+    if (written.has(name)) return [];
+    written.add(name);
+    return own.map((line) => line.replace(/^=/, ""));
+  });
+  const missing = [...lines]
+    .filter(([name]) => !written.has(name))
+    .flatMap(([, own]) => own.filter((line) => !line.startsWith("=")));
+  while (kept.at(-1) === "") kept.pop();
+  if (missing.length > 0 && !text.includes(GENERATED)) kept.push("", GENERATED);
+  return `${[...kept, ...missing].join("\n")}\n`;
+}
+
+const GENERATED = "# Generated by CONFIG REWRITE";
+
+/** A word as it stands in a configuration: in quotes where it would be read as something else. */
+const quoted = (word: Uint8Array) =>
+  word.length > 0 && word.every((byte) => byte > 0x20 && byte < 0x7f && byte !== 0x22 && byte !== 0x27 && byte !== 0x5c)
+    ? decoder.decode(word)
+    : quote(word);
+
+function wordsOf(value: Uint8Array): string {
+  if (value.length === 0) return '""';
+  const words: string[] = [];
+  for (let at = 0; at <= value.length;) {
+    const space = value.indexOf(0x20, at);
+    const end = space < 0 ? value.length : space;
+    words.push(quoted(value.subarray(at, end)));
+    at = end + 1;
+  }
+  return words.join(" ");
+}

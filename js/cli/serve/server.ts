@@ -1,0 +1,241 @@
+// A server in front of an engine that has its options: what it reads back, where it listens, how it ends.
+import { rmSync, writeFileSync } from "node:fs";
+import { resolve } from "node:path";
+import type { Cachelet } from "../../client/client.js";
+import { StorageError } from "../../errors/index.js";
+import { openStore } from "../../database/persistence.js";
+import { type Server, serve, type ServeOptions, UnsafeAddressError } from "../../server/index.js";
+import { files as storeIn } from "../../storage/files.js";
+import { arrangeEnd, onSignals } from "./ending.js";
+import { serverFiles } from "./server-files.js";
+import type { supervisor } from "./supervisor.js";
+import { type HostSettings, UsageError } from "../options.js";
+import type { Secured } from "./tls.js";
+
+/** Bytes that WebAssembly's memory can come to. */
+const MOST = 2 ** 32;
+
+/** Writes a line of the log; the engine's have a level, from 0 for debugging to 3 for a warning. */
+export type Say = (text: string, level?: number) => void;
+
+/** A line of the log, which shows how important it is as redis-server's do. */
+export const marked = (text: string, level?: number): string =>
+  level === undefined ? text : `${".-*#"[level]} ${text}`;
+
+/** What a server's start is given beside its settings. */
+export interface Surroundings {
+  say: Say;
+  watcher: ReturnType<typeof supervisor>;
+  /** What a sentinel adds to the files that the engine asks for. */
+  files?: (files: ReturnType<typeof serverFiles>) => ReturnType<typeof serverFiles>;
+  /** Told when an end was called off. */
+  stays?: () => void;
+  /** How it hears of signals, where another thread listens to them. */
+  signals?: typeof onSignals;
+  /** Whoever had the storage is known to be gone. */
+  takeOver?: boolean;
+}
+
+/** Starts the server of an engine that has its options. */
+export async function startServer(db: Cachelet, settings: HostSettings, surroundings: Surroundings): Promise<void> {
+  const { instance } = db;
+  const { say, watcher, files: more } = surroundings;
+  const users = settings.aclFile && resolve(settings.aclFile);
+  const tls = Object.fromEntries(Object.entries(settings.given).filter(([name]) => name.startsWith("tls-")));
+  const replicates = instance.door.rarely((engine) => engine.parameter("tls-replication")) ?? "no";
+  const secured =
+    settings.tlsPort || tls["tls-cert-file"] || replicates === "yes"
+      ? new (await import("./tls.js")).Secured({ ...tls, "tls-replication": replicates })
+      : undefined;
+  const cluster = settings.clusterPort ? resolve(settings.clusterFile) : "";
+  const files = serverFiles({
+    config: settings.configFile,
+    users,
+    cluster,
+    supervisor: watcher,
+    settings,
+    store: () => instance.persistence?.store,
+    ...(secured ? { tls: secured } : {}),
+  });
+  instance.door.setFiles(more?.(files) ?? files);
+  instance.door.rarely((engine) => engine.set_log((level: number, text: string) => say(text, level)));
+  if (users) loadUsers(db);
+  // Who it is must outlive it.
+  if (more) db.call("SENTINEL", "FLUSHCONFIG");
+  const limit = Number(instance.door.rarely((engine) => engine.parameter("maxmemory")));
+  if (limit > MOST)
+    say(`maxmemory ${limit} exceeds the WebAssembly memory limit. Eviction starts at ${MOST} bytes instead`);
+  await run(
+    db,
+    settings,
+    secured,
+    surroundings,
+    more ? () => [`Sentinel ID ${db.call("SENTINEL", "MYID")}, state saved in ${settings.configFile}`] : kept,
+  );
+}
+
+/** Writes what nobody may be there to read. */
+export function attempt(write: () => void): void {
+  try {
+    write();
+  } catch {
+    // The file cannot be written, or the output is closed.
+  }
+}
+
+function loadUsers(db: Cachelet): void {
+  try {
+    db.call("ACL", "LOAD");
+  } catch (error) {
+    throw new UsageError((error as Error).message.replace(/^ERR /, "").replace(/WARNING: ACL errors.*/, ""));
+  }
+}
+
+async function run(
+  db: Cachelet,
+  settings: HostSettings,
+  secured: Secured | undefined,
+  { say, stays, signals = onSignals, takeOver = false }: Surroundings,
+  about: typeof kept,
+): Promise<void> {
+  if (secured) {
+    db.instance.dialSecured = async (host, port) => {
+      try {
+        return await secured.dial(host, port);
+      } catch (error) {
+        say(`TLS connection to ${host}:${port} failed: ${explain(error)}`);
+        throw error;
+      }
+    };
+  }
+  let starting: Promise<Server> | undefined;
+  const end = arrangeEnd({
+    db,
+    say,
+    explain,
+    signals,
+    // Its listeners may still be on their way.
+    close: async () => (await starting?.catch(() => undefined))?.close(),
+    forget: () => settings.pidfile && attempt(() => rmSync(settings.pidfile, { force: true })),
+    ...(stays ? { stays } : {}),
+  });
+  const options: ServeOptions = {
+    port: settings.port,
+    httpPort: settings.httpPort,
+    bind: settings.bind,
+    backlog: Number(db.instance.door.rarely((engine) => engine.parameter("tcp-backlog"))),
+    ...(settings.tlsPort ? { tlsPort: settings.tlsPort, tls: secured!.options } : {}),
+    ...(settings.clusterPort ? { clusterPort: settings.clusterPort } : {}),
+    ...(settings.unixSocket ? { unixSocket: resolve(settings.unixSocket) } : {}),
+    ...(settings.unixSocketPerm ? { unixSocketMode: parseInt(settings.unixSocketPerm, 8) } : {}),
+    ...(settings.httpToken ? { httpToken: settings.httpToken } : {}),
+    ...(settings.httpReadToken ? { httpReadOnlyToken: settings.httpReadToken } : {}),
+    onLost: (error) => {
+      attempt(() => void process.stderr.write(`cachelet: ${explain(error)}\n`));
+      void end("the engine stopped, so all connections were closed", 1);
+    },
+  };
+  let noHttp = "";
+  const listen = () =>
+    (starting = serve(db, options).catch((error: unknown) => {
+      // Whoever wants RESP need not know that there is another port, until it is taken.
+      if (settings.wantsHttp || !(error as { isHttp?: boolean }).isHttp) throw error;
+      noHttp = explain(error);
+      return serve(db, { ...options, httpPort: false });
+    }));
+  if (settings.storage) await load(db, settings, takeOver, listen);
+  const server = await (starting ?? listen());
+  if (secured) secured.listeners = server.resp.filter(({ renew }) => renew);
+  // Where any was asked for, replicas and sentinels tell others the one it got.
+  const got = server.resp.find(({ port }) => port > 0);
+  if (settings.port === "any" && got) {
+    settings.port = got.port;
+    db.instance.door.setHostParameter("port", String(got.port));
+  }
+  // Other nodes can reach it now.
+  db.instance.door.rarely((engine) => engine.join_cluster(Date.now()));
+  // A master that was named is called.
+  db.instance.arrange();
+  if (settings.pidfile) writeFileSync(settings.pidfile, `${process.pid}\n`);
+
+  for (const line of about(db, settings)) say(`  ${line}`);
+  for (const { host, port } of server.resp)
+    say(`  RESP  ${port ? `${host}:${port}` : host}${port && port === settings.tlsPort ? "  (TLS)" : ""}`);
+  if (settings.clusterPort) say(`  cluster bus on port ${settings.clusterPort}`);
+  for (const { host, port } of server.http)
+    say(`  HTTP  http://${host.includes(":") ? `[${host}]` : host}:${port}/  (REST, WebSocket, console)`);
+  if (noHttp) say(`  no HTTP: ${noHttp}`);
+  if (settings.ignored.length > 0) say(`  ignored parameters: ${settings.ignored.join(", ")}`);
+}
+
+/** Reads the database back. Clients are served from the beginning, and answered LOADING; a cluster's node is silent until it has its data. */
+async function load(
+  db: Cachelet,
+  { storage, recover, given, clusterPort }: HostSettings,
+  takeOver: boolean,
+  listen: () => Promise<Server>,
+): Promise<void> {
+  let server: Server | undefined;
+  let refused: unknown;
+  const onLoading = async () => {
+    try {
+      server = await listen();
+    } catch (error) {
+      refused = error;
+      throw error;
+    }
+  };
+  try {
+    await openStore(db.instance, storeIn(resolve(storage)), {
+      recover,
+      takeOver,
+      config: given,
+      ...(clusterPort ? {} : { onLoading }),
+    });
+  } catch (error) {
+    await server?.close();
+    // Whoever closed the database meanwhile ends the process.
+    if (db.instance.closed) return new Promise(() => {});
+    throw refused ?? error;
+  }
+}
+
+/** Where the database is kept, and what was found there. */
+function kept(db: Cachelet, settings: HostSettings): string[] {
+  const { recovered } = db;
+  if (!recovered) return ["data is in memory only. Use --storage DIRECTORY or --appendonly yes to persist it"];
+  const get = (name: string) => (db.call("CONFIG", "GET", name) as Record<string, string>)[name]!;
+  const log = get("appendonly") === "yes" ? `append log, appendfsync ${get("appendfsync")}` : "no append log";
+  const lines = [
+    `persisting to ${resolve(settings.storage)}: ${log}; ${get("save") ? `snapshots, save ${get("save")}` : "no save points"}`,
+  ];
+  const { found, keys, snapshotAt, effects, bytes, ms, cut, lost } = recovered;
+  if (found) {
+    const snapshot =
+      snapshotAt > 0 ? `${keys} keys in the snapshot of ${new Date(snapshotAt).toISOString()}` : "no snapshot";
+    lines.push(
+      `found ${snapshot}, ${effects} changes in the log: loaded ${db.instance.stats().keys} keys from ${bytes} bytes in ${Math.round(ms)} ms`,
+    );
+  }
+  if (cut)
+    lines.push(
+      `discarded an incomplete write at the end of ${cut.object} (${cut.bytes} bytes at offset ${cut.offset}). This is expected after a crash`,
+    );
+  for (const what of lost) lines.push(`lost: ${what}`);
+  return lines;
+}
+
+/** What went wrong, for whoever started the server. */
+export function explain(error: unknown): string {
+  if (error instanceof UsageError || error instanceof UnsafeAddressError) return error.message;
+  const { code, message, address, port } = error as Error & { code?: string; address?: string; port?: number };
+  if (error instanceof StorageError) return message.replace(/open with recover: "(\w+)"/, "start with --recover $1");
+  if (code === "EADDRINUSE")
+    return port === undefined || port < 0
+      ? `${address} is already in use`
+      : `Failed listening on port ${port}: ${address}:${port} is already in use. Choose another port with --port or --http-port`;
+  if (code === "EACCES")
+    return `permission denied to listen on ${address}:${port}. Choose another port with --port or --http-port`;
+  if (code === "EADDRNOTAVAIL") return `${address} is not an address of this machine. Check --bind`;
+  return message ?? String(error);
+}

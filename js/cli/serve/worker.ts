@@ -1,0 +1,49 @@
+// One thread of `cachelet serve --workers`: a server like any other, that gets its options, its log and its end from the thread that started it.
+import process from "node:process";
+import { parentPort, workerData } from "node:worker_threads";
+import { Cachelet } from "../../client/client.js";
+import { Instance } from "../../database/instance.js";
+import type { Signalled } from "./ending.js";
+import { configured } from "../options.js";
+import { explain, marked, startServer } from "./server.js";
+import { WorkerLinks } from "./worker-links.js";
+import type { Notice, Order, Start } from "./workers.js";
+
+const port = parentPort!;
+const tell = (notice: Notice) => port.postMessage(notice);
+const { module, options, takeOver, index, siblings } = workerData as Start;
+/** Before its server listens there is nothing to end. */
+let signalled: Signalled = () => process.exit(0);
+const signals = (listener: Signalled) => void (signalled = listener);
+
+try {
+  // How this platform connects to others.
+  await ("Deno" in globalThis ? import("../../platform/deno.js") : import("../../platform/node.js"));
+  const db = new Cachelet(new Instance(module));
+  const links = new WorkerLinks(db.instance, siblings, index, (call) =>
+    port.postMessage({ call } satisfies Notice, [call.channel]),
+  );
+  port.on("message", (order: Order) => {
+    if ("call" in order) return links.accept(order.call);
+    if ("gone" in order) return links.lose(order.gone);
+    if ("signal" in order) return signalled(order.signal, "stopping: termination requested");
+    const { id, args } = order;
+    try {
+      tell({ id, reply: db.call(...args) });
+    } catch (error) {
+      tell({ id, error: (error as Error).message });
+    }
+  });
+  const settings = configured(options, db.instance.door);
+  await startServer(db, settings, {
+    say: (text, level) => tell({ say: marked(text, level) }),
+    watcher: "no",
+    takeOver,
+    signals,
+    stays: () => tell({ stays: true }),
+  });
+  tell({ ready: true });
+} catch (error) {
+  tell({ failed: explain(error) });
+  process.exit(1);
+}

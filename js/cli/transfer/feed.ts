@@ -1,0 +1,171 @@
+// `cachelet feed`: a replica of a Redis server that is the master of a database which nobody can call, or which is to sleep in between: a
+// Durable Object. Each message wakes that, and is a row in its storage: so what comes within a fraction of a second is one message, and
+// signs of life, which a master sends every ten seconds, wait for data, a minute at most.
+import type { Connection, Transport } from "../../database/instance.js";
+import type { Cachelet } from "../../client/client.js";
+import { concat, encodeCommand } from "../../resp/codec.js";
+import { open } from "../../platform/node.js";
+import { usage } from "../client/connection.js";
+import { connectWebSocket, RefusedError, type WebSocketClient } from "./web-socket.js";
+
+const HELP = `cachelet feed redis://[user:password@]host[:port] wss://[user:password@]host/path
+
+Replicates a Redis server to a remote Cachelet database over WebSocket. The target is a Durable Object with
+cacheletReplicaOf = "feed", or a server started with cachelet serve --replicaof feed 0.
+Runs until stopped and reconnects automatically.
+
+Set CACHELET_TOKEN if the target requires a token.
+`;
+
+const PING = Buffer.from(encodeCommand(["PING"]));
+
+/** Milliseconds between two messages, and between two that hold nothing but signs of life. */
+const GATHER = 200;
+const HOLD = 60_000;
+
+/** Bytes that are sent at once. */
+const LONG = 64 << 10;
+
+/** Milliseconds between two confirmations on behalf of a replica that sleeps. */
+const CONFIRM = 20_000;
+
+/** Milliseconds until a connection that broke is made again: twice as many each time, up to the second number. */
+const RETRY = [500, 30_000] as const;
+
+/** Runs until it is stopped, or refused; resolves with the exit code. */
+export async function feedCommand(args: readonly string[]): Promise<number> {
+  if (args.includes("--help")) {
+    process.stdout.write(HELP);
+    return 0;
+  }
+  const say = (text: string) => void process.stderr.write(`cachelet: ${text}\n`);
+  let db: Cachelet | undefined;
+  try {
+    const [source, target] = args;
+    if (args.length !== 2) usage("feed requires a source URL and a target URL. See cachelet feed --help");
+    const url = URL.canParse(target!) ? new URL(target!) : undefined;
+    if (!url || !/^wss?:$/.test(url.protocol)) usage("the target URL must start with wss:// or ws://");
+    db = await open({ replicaOf: source! });
+    say(`replicating from ${new URL(source!).host}`);
+    for (let wait: number = RETRY[0]; ; wait = Math.min(2 * wait, RETRY[1])) {
+      try {
+        await feed(db, url, () => {
+          wait = RETRY[0];
+          say(`replicating to ${url.host}`);
+        });
+      } catch (error) {
+        if (error instanceof RefusedError) throw error;
+        say((error as Error).message);
+      }
+      await new Promise((wake) => setTimeout(wake, wait));
+    }
+  } catch (error) {
+    say((error as Error).message);
+    return 1;
+  } finally {
+    await db?.close();
+  }
+}
+
+/** Whether there are only signs of life in these bytes. */
+function isSignOfLife(bytes: Uint8Array): boolean {
+  if (bytes.length % PING.length !== 0) return false;
+  for (let at = 0; at < bytes.length; at++) if (bytes[at] !== PING[at % PING.length]) return false;
+  return true;
+}
+
+/** Gathers what goes to the other side. */
+class Messages implements Transport {
+  readonly #socket: WebSocketClient;
+  #parts: Uint8Array[] = [];
+  #length = 0;
+  #hasData = false;
+  #isFull = false;
+  #last = -Infinity;
+  #timer: ReturnType<typeof setTimeout> | undefined;
+
+  constructor(socket: WebSocketClient) {
+    this.#socket = socket;
+  }
+
+  write(bytes: Uint8Array): boolean {
+    // They are the engine's own.
+    this.#parts.push(bytes.slice());
+    this.#length += bytes.length;
+    this.#hasData ||= !isSignOfLife(bytes);
+    clearTimeout(this.#timer);
+    const wait = this.#last + (this.#hasData ? GATHER : HOLD) - performance.now();
+    if (wait <= 0 || this.#length >= LONG) this.#send();
+    else this.#timer = setTimeout(() => this.#send(), wait);
+    return !this.#isFull;
+  }
+
+  #send(): void {
+    this.#isFull = !this.#socket.send(concat(this.#parts));
+    [this.#parts, this.#length, this.#hasData, this.#last] = [[], 0, false, performance.now()];
+  }
+
+  /** The socket takes bytes again. */
+  drained(): void {
+    this.#isFull = false;
+  }
+
+  /** Nothing more is to be sent. */
+  stop(): void {
+    clearTimeout(this.#timer);
+  }
+
+  close(): void {
+    this.stop();
+    this.#socket.close();
+  }
+}
+
+/** Connects, and feeds as long as the connection lasts; rejects when it ends. */
+async function feed(db: Cachelet, url: URL, begun: () => void): Promise<never> {
+  let fail!: (error: Error) => void;
+  const ended = new Promise<never>((_, reject) => (fail = reject));
+  ended.catch(() => {});
+  let connection: Connection | undefined;
+  let messages: Messages | undefined;
+  let toLogin = url.password ? 1 : 0;
+  let greeting = "";
+  /** Takes what is answered before the other side speaks as a replica: OK for a password, then an array. */
+  const greet = (bytes: Uint8Array) => {
+    greeting += Buffer.from(bytes).toString("latin1");
+    const end = greeting.indexOf("\r\n");
+    if (greeting.startsWith("-") && end > 0) {
+      fail(new RefusedError(`${url.host}: ${greeting.slice(1, end)}`));
+      return socket.close();
+    }
+    if (toLogin > 0 && end > 0) {
+      toLogin--;
+      greeting = greeting.slice(end + 2);
+    }
+    if (toLogin > 0 || !greeting.startsWith("*")) return;
+    messages = new Messages(socket);
+    connection = db.instance.connect(messages, { address: url.host });
+    connection.receive(Buffer.from(greeting, "latin1"));
+    begun();
+  };
+  const token = process.env["CACHELET_TOKEN"];
+  const socket = await connectWebSocket(url, token ? { authorization: `Bearer ${token}` } : {}, {
+    message: (bytes) => (connection ? connection.receive(bytes) : greet(bytes)),
+    drained() {
+      messages?.drained();
+      connection?.drained();
+    },
+    closed: (why) => fail(new Error(`${url.host}: ${why}`)),
+  });
+  if (toLogin > 0)
+    socket.send(
+      encodeCommand(["AUTH", decodeURIComponent(url.username) || "default", decodeURIComponent(url.password)]),
+    );
+  socket.send(encodeCommand(["REPLCONF", "FEED", 1]));
+  const confirming = setInterval(() => connection?.receive(encodeCommand(["REPLCONF", "ACK", 0])), CONFIRM);
+  return ended.finally(() => {
+    clearInterval(confirming);
+    messages?.stop();
+    connection?.close();
+  });
+}

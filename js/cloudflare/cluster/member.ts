@@ -1,0 +1,468 @@
+// What a Durable Object is in a cluster: one of its shards, the map, or a read replica. It is told by its first caller.
+//
+//   name:0 … name:N-1    the shards, each with an engine        name:map    the table of slots        name:0@apac    a replica, which stores nothing
+//
+// Its state is a row beside the database's, written in the transaction of the turn: what was taken over and the note of it are stored
+// together, and nobody hears of either before.
+import { word } from "../../client/marks.js";
+import { keySlot } from "../../client/scatter.js";
+import type { Instance } from "../../database/instance.js";
+import { concat, Decoder, type Reply } from "../../resp/codec.js";
+import { encode } from "../../resp/text.js";
+import type { Arg } from "../../engine/types.js";
+import { ReplyError } from "../../errors/index.js";
+import type { ObjectStorage } from "../../storage/durable-object.js";
+import { encodeReply } from "../../resp/encode-reply.js";
+import { ClusterMap, type MapState, type ReshardFailure } from "./map.js";
+import type { Region } from "./regions.js";
+import { Feeds, type Position, ReadReplica, type Update } from "./replica.js";
+import { type Batch, type Pull, Shard, type ShardState } from "./shard.js";
+import { EngineSlots } from "./slots.js";
+import { ownersOf, type Range, rangesOf, type SlotTable } from "./table.js";
+
+/** What every caller knows of a cluster. */
+export interface ClusterName {
+  readonly name: string;
+  /** How many shards it is born with. */
+  readonly shards: number;
+  readonly locationHint?: string | undefined;
+  readonly jurisdiction?: string | undefined;
+}
+
+/** What is used of a binding to Durable Objects. */
+export interface ObjectNamespace {
+  idFromName(name: string): { equals(other: unknown): boolean };
+  idFromString(id: string): unknown;
+  get(id: unknown, options?: { locationHint?: string }): unknown;
+  jurisdiction(name: string): ObjectNamespace;
+}
+
+/** Commands for a shard. */
+export interface Run {
+  readonly commands: readonly (readonly Arg[])[];
+  /** Of the table that the caller went by. */
+  readonly epoch: number;
+  readonly resp2: boolean;
+}
+
+/** The replies, and the table under which the commands ran if it is newer than the caller's. */
+export interface Ran {
+  readonly replies: Uint8Array | ReadableStream<Uint8Array>;
+  readonly table?: SlotTable;
+  /** A replica had to ask its shard. */
+  readonly isPassedOn?: true;
+}
+
+/** How a shard is. */
+export interface ShardFigures {
+  readonly keys: number;
+  /** Bytes of the engine's memory, of which some are free. */
+  readonly memory: number;
+}
+
+/** How the map gets on. */
+export interface Progress {
+  readonly isBusy: boolean;
+  /** What shards said that could not do their part. */
+  readonly problems: [shard: number, why: string][];
+  readonly failure?: ReshardFailure;
+}
+
+/** What is asked of an object of a cluster. */
+export interface MemberCalls {
+  run(index: number, run: Run): Promise<Ran>;
+  read(index: number, run: Run, region: Region, maxStale: number): Promise<Ran>;
+  update(index: number, region: Region, position: Position): Promise<Update>;
+  figures(index: number): Promise<ShardFigures>;
+  learn(index: number, table: SlotTable): Promise<boolean>;
+  take(index: number, table: SlotTable, move: number): Promise<number | undefined>;
+  pull(index: number, table: SlotTable, pull: Pull): Promise<Batch | undefined>;
+  table(): Promise<SlotTable>;
+  fence(move: number, attempt: number): Promise<SlotTable>;
+  reshard(shards: number): Promise<SlotTable>;
+  progress(): Promise<Progress>;
+}
+
+/** A stub of an object of a cluster. */
+export interface MemberStub {
+  cacheletCluster<M extends keyof MemberCalls>(
+    cluster: ClusterName,
+    call: M,
+    ...args: Parameters<MemberCalls[M]>
+  ): ReturnType<MemberCalls[M]>;
+  cacheletAttach(
+    cluster: ClusterName,
+    index: number,
+    epoch: number,
+    slots: readonly number[] | undefined,
+    write: (bytes: Uint8Array, table?: SlotTable) => void,
+    ended: () => void,
+  ): unknown;
+  durable(): Promise<void>;
+}
+
+/** The object of a cluster that is a shard, its replica in a region, or the map. */
+export function stubOf(
+  namespace: ObjectNamespace,
+  cluster: ClusterName,
+  which: number | "map",
+  region?: Region,
+): MemberStub {
+  const { name, jurisdiction } = cluster;
+  const locationHint = region ?? cluster.locationHint;
+  const place = jurisdiction === undefined ? namespace : namespace.jurisdiction(jurisdiction);
+  return place.get(
+    place.idFromName(`${name}:${which}${region ? `@${region}` : ""}`),
+    locationHint === undefined ? {} : { locationHint },
+  ) as MemberStub;
+}
+
+/** The binding by which objects of a class reach each other. */
+function namespaceOf(env: unknown, id: unknown): ObjectNamespace {
+  for (const binding of Object.values((env ?? {}) as Record<string, ObjectNamespace>)) {
+    // Any name is a method of other Workers.
+    if (binding?.constructor?.name !== "DurableObjectNamespace") continue;
+    try {
+      binding.idFromString(String(id));
+      return binding;
+    } catch {
+      // Its objects are of another class.
+    }
+  }
+  throw new ReplyError(
+    "ERR cluster shards cannot reach each other. Add a Durable Object binding for their class to the Worker that exports it",
+  );
+}
+
+/** The object that is a member. */
+export interface MemberHost {
+  readonly storage: ObjectStorage;
+  readonly env: unknown;
+  readonly id: unknown;
+  readonly instance: Instance;
+  /** Opens another engine, which stores and evicts nothing. */
+  openInMemory(): Instance;
+  /** Runs commands synchronously in a new session. If `stopsAt` accepts a reply, the remaining commands are not run. */
+  run(
+    commands: readonly (readonly Arg[])[],
+    resp2: boolean,
+    stopsAt?: (reply: Uint8Array) => boolean,
+  ): Promise<Uint8Array[]>;
+  /** What an answer may carry. */
+  answer(replies: readonly Uint8Array[]): Uint8Array | ReadableStream<Uint8Array>;
+  /** Has the alarm ring at that time, or before. */
+  ringBy(at: number): void;
+}
+
+/** What an object keeps of it. */
+export interface Membership {
+  readonly cluster: ClusterName;
+  readonly map?: MapState;
+  readonly shard?: ShardState;
+}
+
+const CREATE = "CREATE TABLE IF NOT EXISTS cachelet_cluster (part INTEGER PRIMARY KEY, state TEXT)";
+
+/** The cluster that an object is of, if it is. */
+export function membershipOf({ sql }: ObjectStorage): Membership | undefined {
+  try {
+    const [row] = sql.exec("SELECT state FROM cachelet_cluster").toArray();
+    return row && (JSON.parse(row["state"] as string) as Membership);
+  } catch (error) {
+    if (/no such table/.test(String(error))) return undefined;
+    throw error;
+  }
+}
+
+/** So long the map works at one ring of its alarm, and so long after it is called again where it ended meanwhile, in milliseconds. */
+const STRETCH = 5_000;
+const CALLED_AGAIN = 2_000;
+
+/** Between two rounds that did not get everything done. */
+const PAUSE = 20;
+
+const TRY_AGAIN = encode("-TRYAGAIN ");
+
+const isTryAgain = (reply: Uint8Array) => TRY_AGAIN.every((byte, at) => reply[at] === byte);
+
+function decoded(reply: Uint8Array): Reply {
+  const decoder = new Decoder().reset(reply);
+  decoder.binary = true;
+  return decoder.read();
+}
+
+/** A listener that has to look for its channels elsewhere when slots move. */
+interface Listening {
+  /** What they need of the shard's slots. */
+  readonly ranges: readonly Range[];
+  end(): void;
+}
+
+export class Member implements MemberCalls {
+  readonly #host: MemberHost;
+  readonly #cluster: ClusterName;
+  #kept: Membership;
+  #map: ClusterMap | undefined;
+  #shard: Shard | undefined;
+  #slots: EngineSlots | undefined;
+  #feeds: Feeds | undefined;
+  #replica: ReadReplica | undefined;
+  #first: Promise<Shard> | undefined;
+  readonly #listening = new Set<Listening>();
+
+  constructor(host: MemberHost, kept: Membership) {
+    this.#host = host;
+    this.#kept = kept;
+    this.#cluster = kept.cluster;
+    if (kept.shard) this.#shard = this.#makeShard();
+    else if (kept.map) {
+      this.#map = this.#makeMap();
+      if (this.#map.isBusy) host.ringBy(Math.max(Date.now(), this.#map.nextRoundAt));
+    }
+  }
+
+  #save(part: Omit<Membership, "cluster">): void {
+    const kept = { cluster: this.#cluster, ...part };
+    const { sql } = this.#host.storage;
+    const write = () =>
+      sql.exec("INSERT OR REPLACE INTO cachelet_cluster VALUES (0, ?)", JSON.stringify(kept)).toArray();
+    try {
+      write();
+    } catch (error) {
+      if (!/no such table/.test(String(error))) throw error;
+      sql.exec(CREATE).toArray();
+      write();
+    }
+    this.#kept = kept;
+  }
+
+  /** Another object of the cluster. A stub that has failed once is of no use. */
+  #other(which: number | "map"): MemberStub {
+    return stubOf(namespaceOf(this.#host.env, this.#host.id), this.#cluster, which);
+  }
+
+  #makeMap(): ClusterMap {
+    const cluster = this.#cluster;
+    return new ClusterMap({
+      load: () => this.#kept.map,
+      save: (map) => this.#save({ map }),
+      wake: () => this.#host.ringBy(Date.now()),
+      now: () => Date.now(),
+      shard: (index) => {
+        const stub = this.#other(index);
+        return {
+          take: (table, move) => stub.cacheletCluster(cluster, "take", index, table, move),
+          learn: (table) => stub.cacheletCluster(cluster, "learn", index, table),
+        };
+      },
+    });
+  }
+
+  #makeShard(first?: { index: number; table: SlotTable }): Shard {
+    const cluster = this.#cluster;
+    const map = () => this.#other("map");
+    const slots = (this.#slots = new EngineSlots(this.#host.instance, cluster.name, (table, index) =>
+      this.#look(table, index),
+    ));
+    return new Shard(
+      {
+        slots,
+        load: () => this.#kept.shard,
+        save: (shard) => this.#save({ shard }),
+        map: {
+          table: () => map().cacheletCluster(cluster, "table"),
+          fence: (move, attempt) => map().cacheletCluster(cluster, "fence", move, attempt),
+        },
+        pull: (shard, table, pull) => this.#pullFrom(shard, table, pull),
+        pause: (milliseconds) => new Promise((wake) => setTimeout(wake, milliseconds)),
+        random: () => crypto.randomUUID(),
+      },
+      first,
+    );
+  }
+
+  /** A shard without slots hears no FUNCTION LOAD: it gets the libraries with its first ones. */
+  async #pullFrom(other: number, table: SlotTable, pull: Pull): Promise<Batch | undefined> {
+    const batch = await this.#other(other).cacheletCluster(this.#cluster, "pull", other, table, pull);
+    const shard = this.#shard!;
+    if (batch?.functions && rangesOf(shard.table, shard.index).length === 0)
+      await this.#call("FUNCTION", "RESTORE", batch.functions, "FLUSH");
+    return batch;
+  }
+
+  async #call(...args: Arg[]): Promise<Reply> {
+    const reply = decoded((await this.#host.run([args], false))[0]!);
+    if (reply instanceof ReplyError) throw reply;
+    return reply;
+  }
+
+  /** The shard that this object is. A new one asks the map once whether the cluster has it, and what is its own. */
+  #asShard(index: number, table?: SlotTable): Shard | Promise<Shard> {
+    if (this.#map) throw new ReplyError("ERR this object holds a cluster's slot map. Access it through cluster()");
+    if (this.#shard) return this.#shard;
+    if (table) return (this.#shard = this.#makeShard({ index, table }));
+    return (this.#first ??= this.#other("map")
+      .cacheletCluster(this.#cluster, "table")
+      .then((table) => (this.#shard ??= this.#makeShard({ index, table })))
+      .finally(() => (this.#first = undefined)));
+  }
+
+  #asMap(): ClusterMap {
+    if (this.#shard) throw new ReplyError("ERR this object is a shard of a cluster. Access it through cluster()");
+    return (this.#map ??= this.#makeMap());
+  }
+
+  async run(index: number, { commands, epoch, resp2 }: Run): Promise<Ran> {
+    const shard = await this.#asShard(index);
+    await shard.meet(epoch);
+    this.#feeds?.prune();
+    const { replies, table } = await this.#runAfterHolds(shard, commands, resp2);
+    if (shard.hasOthers) commands.forEach((args, at) => (replies[at] = this.#own(args, replies[at]!, shard)));
+    return this.#ran(replies, table, epoch);
+  }
+
+  /**
+   * Runs commands in order, waiting whenever the engine refuses one because slots are held.
+   *
+   * A script can return any error, so TRYAGAIN counts only if slots were held when the command ran. During a hold, the
+   * engine starts no script that may write, so a command that is repeated here has had no effect.
+   */
+  async #runAfterHolds(
+    shard: Shard,
+    commands: Run["commands"],
+    resp2: boolean,
+  ): Promise<{ replies: Uint8Array[]; table: SlotTable }> {
+    const isTransaction = word(commands[0]?.[0]) === "multi";
+    let done: Uint8Array[] = [];
+    for (;;) {
+      // Read in the same synchronous step that runs the commands.
+      const { table, settled } = shard;
+      const replies = await this.#host.run(commands.slice(done.length), resp2, settled && isTryAgain);
+      if (!settled || replies.length === 0 || !isTryAgain(replies.at(-1)!))
+        return { replies: done.concat(replies), table };
+      if (!isTransaction) done = done.concat(replies.slice(0, -1));
+      await settled;
+    }
+  }
+
+  #ran(replies: readonly Uint8Array[], table: SlotTable, epoch: number): Ran {
+    return { replies: this.#host.answer(replies), ...(table.epoch > epoch ? { table } : {}) };
+  }
+
+  async read(index: number, run: Run, region: Region, maxStale: number): Promise<Ran> {
+    const cluster = this.#cluster;
+    this.#replica ??= new ReadReplica(this.#host.openInMemory(), cluster.name, index, (position) =>
+      this.#other(index).cacheletCluster(cluster, "update", index, region, position),
+    );
+    const found = this.#replica.read(run.commands, run.epoch, run.resp2, maxStale);
+    if (found) return this.#ran(found.replies, found.table, run.epoch);
+    const { replies, table } = await this.#other(index).cacheletCluster(cluster, "run", index, run);
+    return { replies, ...(table ? { table } : {}), isPassedOn: true };
+  }
+
+  async update(index: number, region: Region, position: Position): Promise<Update> {
+    const shard = await this.#asShard(index);
+    // Slots that are held may be written elsewhere by now.
+    for (let held = shard.settled; held; held = shard.settled) await held;
+    return (this.#feeds ??= new Feeds(this.#host.instance)).next(region, position, shard.table, index);
+  }
+
+  /** What tells of all keys, for those that are served here: others are on their way, or left behind, and counted elsewhere. */
+  #own(args: readonly Arg[], reply: Uint8Array, { table, index }: Shard): Uint8Array {
+    const name = word(args[0]);
+    if (reply[0] === 0x2d) return reply;
+    if (name === "dbsize") return encode(`:${this.#slots!.count(rangesOf(table, index))}\r\n`);
+    if (name !== "keys" && name !== "scan") return reply;
+    const owners = ownersOf(table);
+    const keep = (keys: Reply) => (keys as Uint8Array[]).filter((key) => owners[keySlot(key)] === index);
+    const found = decoded(reply) as Reply[];
+    return concat(encodeReply(name === "keys" ? keep(found) : [found[0]!, keep(found[1]!)]));
+  }
+
+  /** Makes sure that this object is that shard, for a session that stays. `end` is called when one of its slots goes elsewhere; without any, one of the shard's. */
+  async attach(
+    index: number,
+    epoch: number,
+    slots: readonly number[] | undefined,
+    end: () => void,
+  ): Promise<() => void> {
+    const shard = await this.#asShard(index);
+    await shard.meet(epoch);
+    const listening = { ranges: slots?.map((slot): Range => [slot, slot]) ?? rangesOf(shard.table, index), end };
+    if (listening.ranges.length > 0) this.#listening.add(listening);
+    return () => void this.#listening.delete(listening);
+  }
+
+  /** Returns a function for one session's output. It yields the current table on the first call and after each change. */
+  tableUpdates(): () => SlotTable | undefined {
+    let sent: SlotTable | undefined;
+    return () => (sent === this.#slots!.table ? undefined : (sent = this.#slots!.table));
+  }
+
+  /** Ends the sessions whose slots are no longer here. */
+  #look(table: SlotTable, index: number): void {
+    if (this.#listening.size === 0) return;
+    const own = rangesOf(table, index);
+    for (const listening of this.#listening) {
+      if (listening.ranges.every(([first, last]) => own.some((range) => range[0] <= first && last <= range[1])))
+        continue;
+      this.#listening.delete(listening);
+      listening.end();
+    }
+  }
+
+  async figures(index: number): Promise<ShardFigures> {
+    await this.#asShard(index);
+    const { door } = this.#host.instance;
+    return { keys: door.figures().keys, memory: door.memory };
+  }
+
+  async learn(index: number, table: SlotTable): Promise<boolean> {
+    return (await this.#asShard(index, table)).learn(table);
+  }
+
+  async take(index: number, table: SlotTable, move: number): Promise<number | undefined> {
+    return (await this.#asShard(index, table)).take(table, move);
+  }
+
+  async pull(index: number, table: SlotTable, pull: Pull): Promise<Batch | undefined> {
+    const batch = (await this.#asShard(index, table)).give(table, pull);
+    return batch?.attempt === undefined
+      ? batch
+      : { ...batch, functions: (await this.#call("FUNCTION", "DUMP")) as Uint8Array };
+  }
+
+  async table(): Promise<SlotTable> {
+    return this.#asMap().table(this.#cluster.shards);
+  }
+
+  async fence(move: number, attempt: number): Promise<SlotTable> {
+    return this.#asMap().fence(move, attempt);
+  }
+
+  async reshard(shards: number): Promise<SlotTable> {
+    const map = this.#asMap();
+    map.table(this.#cluster.shards);
+    return map.reshard(shards);
+  }
+
+  async progress(): Promise<Progress> {
+    const { isBusy, problems, failure } = this.#asMap();
+    return { isBusy, problems: [...problems], ...(failure ? { failure } : {}) };
+  }
+
+  /** The alarm rings: the map gets on with its moves. */
+  async ring(): Promise<void> {
+    const map = this.#map;
+    if (!map?.isBusy) return;
+    if (Date.now() < map.nextRoundAt) return this.#host.ringBy(map.nextRoundAt);
+    const end = Date.now() + STRETCH;
+    // Should the object end now.
+    this.#host.ringBy(Date.now() + STRETCH + CALLED_AGAIN);
+    while (await map.round()) {
+      const next = Math.max(Date.now() + PAUSE, map.nextRoundAt);
+      if (next > end) return this.#host.ringBy(next);
+      await new Promise((wake) => setTimeout(wake, next - Date.now()));
+    }
+  }
+}

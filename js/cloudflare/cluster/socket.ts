@@ -1,0 +1,340 @@
+// RESP over WebSocket in front of a whole cluster: a connection is a session of this program, which keeps what the client said to it, and
+// asks the shards. What arrives together costs one request to each shard that it touches.
+import { isMarked, word } from "../../client/marks.js";
+import type { Executor } from "../../client/portable.js";
+import { Inbox, textOf } from "../../client/subscription.js";
+import type { Connection } from "../../database/connection.js";
+import { concat, Decoder, encodeCommand, type Reply } from "../../resp/codec.js";
+import { encode } from "../../resp/text.js";
+import type { Arg } from "../../engine/types.js";
+import { ReplyError } from "../../errors/index.js";
+import { encodePush, encodeReply } from "../../resp/encode-reply.js";
+import { refusedUpgrade, SUBPROTOCOL } from "../../http/websocket.js";
+
+type Args = readonly Arg[];
+
+/** Longest request that is waited for. */
+const LONGEST = 32 << 20;
+
+/** Reads requests out of blocks of any size: arrays of bulk strings, or words on a line. */
+class Requests {
+  #held: Uint8Array = new Uint8Array();
+
+  /** The requests that are whole with these bytes. Throws for what is no RESP. */
+  *take(bytes: Uint8Array): Generator<Args> {
+    this.#held = this.#held.length === 0 ? bytes : concat([this.#held, bytes]);
+    const decoder = new Decoder();
+    decoder.binary = true;
+    let at = 0;
+    try {
+      while (at < this.#held.length) {
+        if (this.#held[at] === 0x2a) {
+          const request = decoder.reset(this.#held, at).next();
+          if (request === undefined) break;
+          at = decoder.at;
+          if (!Array.isArray(request) || request.some((part) => !(part instanceof Uint8Array)))
+            throw new ReplyError("ERR Protocol error: expected '$'");
+          if (request.length > 0) yield request as Args;
+        } else {
+          const end = this.#held.indexOf(0x0a, at);
+          if (end < 0) break;
+          const words = new TextDecoder().decode(this.#held.subarray(at, end)).trim();
+          at = end + 1;
+          if (words !== "") yield words.split(/\s+/).map(encode);
+        }
+      }
+    } finally {
+      this.#held = this.#held.slice(at);
+    }
+    if (this.#held.length > LONGEST) throw new ReplyError("ERR Protocol error: invalid bulk length");
+  }
+}
+
+/** What runs a connection's commands, in either protocol. */
+export type Executors = (resp2: boolean) => Executor;
+
+/** One client of the whole cluster. */
+export class ClusterSession {
+  readonly #write: (bytes: Uint8Array) => void;
+  readonly #close: () => void;
+  readonly #executors: Executors;
+  readonly #requests = new Requests();
+  #executor: Executor;
+  #resp2 = true;
+  #queue: Args[] | undefined;
+  #isSpoilt = false;
+  readonly #listening = new Map<string, Connection>();
+  /** Answers come in the order of the requests. */
+  #done: Promise<void> = Promise.resolve();
+  #isOpen = true;
+
+  constructor(executors: Executors, write: (bytes: Uint8Array) => void, close: () => void) {
+    this.#executors = executors;
+    this.#executor = executors(true);
+    this.#write = write;
+    this.#close = close;
+  }
+
+  receive(bytes: Uint8Array): void {
+    this.#done = this.#done
+      .then(() => this.#serve(bytes))
+      .catch((error: unknown) => {
+        this.#say([error instanceof ReplyError ? error : new ReplyError(`ERR ${(error as Error).message}`)]);
+        this.end();
+        this.#close();
+      });
+  }
+
+  /** The client is gone. */
+  end(): void {
+    this.#isOpen = false;
+    for (const line of this.#listening.values()) line.close();
+    this.#listening.clear();
+    void this.#executor.close();
+  }
+
+  #say(replies: readonly Reply[]): void {
+    if (this.#isOpen) this.#write(concat(replies.flatMap((reply) => encodeReply(reply, this.#resp2))));
+  }
+
+  async #serve(bytes: Uint8Array): Promise<void> {
+    let together: Args[] = [];
+    const send = async () => {
+      const commands = together;
+      together = [];
+      if (commands.length > 0) this.#say((await this.#executor.batch(commands, false, true))!);
+    };
+    for (const args of this.#requests.take(bytes)) {
+      if (!this.#isOpen) return;
+      const own = this.#own(args);
+      if (!own && !this.#waits(args)) {
+        together.push(args);
+        continue;
+      }
+      await send();
+      try {
+        const reply = own ? await own() : this.#shaped(await this.#executor.wait!(args, true));
+        if (reply !== undefined) this.#say([reply]);
+      } catch (error) {
+        if (!(error instanceof ReplyError)) throw error;
+        this.#say([error]);
+      }
+    }
+    await send();
+  }
+
+  /** Who waits does so in RESP3, whose maps of streams are lists of pairs in RESP2. */
+  #shaped(reply: Reply): Reply {
+    if (
+      !this.#resp2 ||
+      typeof reply !== "object" ||
+      reply === null ||
+      reply instanceof Uint8Array ||
+      Array.isArray(reply) ||
+      reply instanceof ReplyError
+    )
+      return reply;
+    return Object.entries(reply).map(([name, value]) => [encode(name), value]);
+  }
+
+  #waits(args: Args): boolean {
+    return /^b(?:l|r|z)|^wait|^xread/.test(word(args[0])) && !isMarked(args, "harmless");
+  }
+
+  /** What the connection itself answers; undefined for all else. */
+  #own(args: Args): (() => Promise<Reply | undefined> | Reply | undefined) | undefined {
+    const name = word(args[0]);
+    if (this.#queue && !["exec", "discard", "multi", "watch", "quit", "reset"].includes(name)) {
+      return () => {
+        if (isMarked(args, "takesOver")) {
+          this.#isSpoilt = true;
+          throw new ReplyError("ERR Command not allowed inside a transaction");
+        }
+        this.#queue!.push(args);
+        return "QUEUED";
+      };
+    }
+    switch (name) {
+      case "hello":
+        return () => this.#hello(args);
+      case "ping":
+        return this.#resp2 && this.#listening.size > 0
+          ? () => [encode("pong"), args[1] === undefined ? encode("") : (args[1] as Uint8Array)]
+          : undefined;
+      case "auth":
+        return () =>
+          new ReplyError(
+            "ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?",
+          );
+      case "quit":
+        return () => {
+          this.#say(["OK"]);
+          this.end();
+          this.#close();
+          return undefined;
+        };
+      case "reset":
+        return () => {
+          this.#renew(true);
+          return "RESET";
+        };
+      case "multi":
+        return () => {
+          if (this.#queue) throw new ReplyError("ERR MULTI calls can not be nested");
+          this.#queue = [];
+          this.#isSpoilt = false;
+          return "OK";
+        };
+      case "discard":
+        return async () => {
+          if (!this.#queue) throw new ReplyError("ERR DISCARD without MULTI");
+          this.#queue = undefined;
+          await this.#executor.run(["UNWATCH"], true);
+          return "OK";
+        };
+      case "exec":
+        return () => {
+          const queue = this.#queue;
+          if (!queue) throw new ReplyError("ERR EXEC without MULTI");
+          this.#queue = undefined;
+          if (this.#isSpoilt) throw new ReplyError("EXECABORT Transaction discarded because of previous errors.");
+          return queue.length === 0 ? [] : this.#executor.batch(queue, true, true);
+        };
+      case "watch":
+        return this.#queue ? () => new ReplyError("ERR WATCH inside MULTI is not allowed") : undefined;
+      case "subscribe":
+      case "psubscribe":
+      case "ssubscribe":
+        return () => this.#listen(name, args.slice(1));
+      case "unsubscribe":
+      case "punsubscribe":
+      case "sunsubscribe":
+        return () => this.#leave(name, args.slice(1));
+      case "monitor":
+      case "sync":
+      case "psync":
+        return () => new ReplyError(`ERR ${name.toUpperCase()} requires a connection to a single shard`);
+      default:
+        return undefined;
+    }
+  }
+
+  #renew(resp2: boolean): void {
+    for (const line of this.#listening.values()) line.close();
+    this.#listening.clear();
+    this.#queue = undefined;
+    this.#resp2 = resp2;
+    void this.#executor.close();
+    this.#executor = this.#executors(resp2);
+  }
+
+  async #hello(args: Args): Promise<Reply> {
+    const version = args[1] === undefined ? (this.#resp2 ? 2 : 3) : Number(word(args[1]));
+    if (version !== 2 && version !== 3)
+      throw new ReplyError(
+        Number.isInteger(version)
+          ? "NOPROTO unsupported protocol version"
+          : "ERR Protocol version is not an integer or out of range",
+      );
+    if ((version === 2) !== this.#resp2) this.#renew(version === 2);
+    const about = [
+      encode("server"),
+      encode("redis"),
+      encode("version"),
+      encode("7.4.1"),
+      encode("proto"),
+      version,
+      encode("id"),
+      0,
+      encode("mode"),
+      encode("standalone"),
+      encode("role"),
+      encode("master"),
+      encode("modules"),
+      [],
+    ];
+    if (this.#resp2) return about;
+    return Object.fromEntries(about.flatMap((item, at) => (at % 2 === 0 ? [[word(item as Arg), about[at + 1]!]] : [])));
+  }
+
+  /** A line to the shard of each channel; what comes there is passed on as it is. */
+  #listen(name: string, channels: Args): Reply | undefined {
+    if (channels.length === 0) throw new ReplyError(`ERR wrong number of arguments for '${name}' command`);
+    const kind = name.replace("subscribe", "");
+    for (const channel of channels) {
+      const key = `${kind} ${textOf(channel)}`;
+      if (!this.#listening.has(key)) {
+        const inbox = new Inbox(
+          true,
+          (reply, isPush) => {
+            // A confirmation says how many there are here; so it is given below.
+            if (isPush && Array.isArray(reply) && word(reply[0] as Arg).endsWith("message")) this.#push(reply);
+          },
+          () => {
+            if (!this.#isOpen || !this.#listening.delete(key)) return;
+            this.end();
+            this.#close();
+          },
+        );
+        const line = this.#executor.connect(inbox);
+        this.#listening.set(key, line);
+        line.receive(encodeCommand([name, channel]));
+      }
+      this.#push([encode(name), channel as Uint8Array, this.#count(kind)]);
+    }
+    return undefined;
+  }
+
+  #leave(name: string, channels: Args): Reply | undefined {
+    const kind = name.replace("unsubscribe", "");
+    const all = [...this.#listening.keys()]
+      .filter((key) => key.startsWith(`${kind} `))
+      .map((key) => encode(key.slice(kind.length + 1)));
+    const left = channels.length > 0 ? channels : all;
+    for (const channel of left) {
+      const key = `${kind} ${textOf(channel)}`;
+      const line = this.#listening.get(key);
+      this.#listening.delete(key);
+      line?.close();
+      this.#push([encode(name), channel as Uint8Array, this.#count(kind)]);
+    }
+    if (left.length === 0) this.#push([encode(name), null, this.#count(kind)]);
+    return undefined;
+  }
+
+  /** Channels and patterns are counted together, shard channels apart. */
+  #count = (kind: string) =>
+    [...this.#listening.keys()].filter((key) => key.startsWith("s ") === (kind === "s")).length;
+
+  #push(items: Reply[]): void {
+    if (this.#isOpen) this.#write(concat(encodePush(items, this.#resp2)));
+  }
+}
+
+declare const WebSocketPair: new () => { 0: WebSocket; 1: WebSocket & { accept(): void } };
+
+/** Answers a WebSocket's upgrade in a Worker. The connection ends with the Worker's instance. */
+export function upgrade(
+  header: (name: string) => string | null,
+  url: URL,
+  token: string | null,
+  executors: Executors,
+): Response {
+  const status = refusedUpgrade(header, url, token === null ? {} : { anyOrigin: true, token });
+  if (status !== 0) return new Response(null, { status });
+  const { 0: client, 1: server } = new WebSocketPair();
+  server.accept();
+  const session = new ClusterSession(
+    executors,
+    (bytes) => server.send(bytes as Uint8Array<ArrayBuffer>),
+    () => server.close(1000),
+  );
+  server.binaryType = "arraybuffer";
+  server.addEventListener("message", ({ data }: MessageEvent<string | ArrayBuffer>) =>
+    session.receive(typeof data === "string" ? encode(data) : new Uint8Array(data)),
+  );
+  for (const end of ["close", "error"]) server.addEventListener(end, () => session.end());
+  const offered = (header("sec-websocket-protocol") ?? "").split(",").map((name) => name.trim());
+  const headers = offered.includes(SUBPROTOCOL) ? { "sec-websocket-protocol": SUBPROTOCOL } : {};
+  return new Response(null, { status: 101, webSocket: client, headers } as ResponseInit);
+}

@@ -1,0 +1,94 @@
+// A Durable Object that follows a master. A connection that stays would keep it in memory, which costs: it catches up by alarm, in turns,
+// or is fed by `cachelet feed`. What writes is passed on to the master, and answered when it is here.
+import { settingsFor, Arrivals, concernsMaster, isRefused, masterAt, ReplicaExecutor } from "../client/replica.js";
+import type { Cachelet } from "../client/client.js";
+import { isMarked } from "../client/marks.js";
+import { executors } from "../client/portable.js";
+import { lineTo, type Master } from "../client/upstream.js";
+import type { Connection, Instance, Transport } from "../database/instance.js";
+import { type Arg, concat, Decoder } from "../resp/codec.js";
+import { encodeReply } from "../resp/encode-reply.js";
+
+/** What stands in the place of an address where the master is not called, but calls. */
+const FEED = "feed";
+
+/** How long an alarm waits for its turn's end, in milliseconds. */
+const TURN = 60_000;
+
+/** What an object is that follows a master. */
+export class Following {
+  /** Settings that it is opened with. */
+  readonly config: Record<string, string>;
+  readonly #master: Master | undefined;
+  readonly #pause: number;
+  #arrivals!: Arrivals;
+  #executor: ReplicaExecutor | undefined;
+  #another!: () => ReplicaExecutor;
+  #instance!: Instance;
+
+  /** Follows the master at `address`, which it calls every so many seconds. */
+  constructor(address: string, seconds: number) {
+    if (!(seconds > 0)) throw new RangeError(`cacheletCatchUp must be a positive number of seconds, got ${seconds}`);
+    this.#master = address === FEED ? undefined : masterAt(address);
+    this.#pause = seconds * 1000;
+    this.config = this.#master ? settingsFor(this.#master) : { replicaof: `${FEED} 0` };
+  }
+
+  /** Sees to an instance before it is opened. */
+  readonly prepared = (instance: Instance): void =>
+    instance.door.rarely((engine) => engine.follow_in_turns(this.#pause));
+
+  /** Resolves when there is data, where it can be asked for. */
+  async begin(db: Cachelet): Promise<void> {
+    const { instance } = db;
+    const master = this.#master;
+    this.#instance = instance;
+    this.#arrivals = new Arrivals(instance, true);
+    if (!master) return;
+    this.#another = () => new ReplicaExecutor(instance, master, this.#arrivals);
+    executors.set(instance, this.#another);
+    this.#executor = this.#another();
+    if (!db.recovered?.found) await this.#arrivals.first(master, db);
+  }
+
+  /** Resolves when the turn that has begun is over. */
+  async turn(): Promise<void> {
+    if (this.#master) await this.#arrivals.rested(TURN).catch(() => {});
+  }
+
+  /** Whether these commands are not for this database alone. */
+  passes(commands: readonly (readonly Arg[])[]): boolean {
+    return this.#executor !== undefined && concernsMaster(commands);
+  }
+
+  /** Whether a command was refused that the master would take. */
+  isRefused(reply: Uint8Array): boolean {
+    return this.#executor !== undefined && reply[0] === 0x2d && isRefused(new Decoder().reset(reply).read());
+  }
+
+  /** Runs commands at the master; their replies in RESP3, given when what they did is here. */
+  async run(commands: readonly (readonly Arg[])[], database: number): Promise<Uint8Array> {
+    // What leaves something behind on a connection has one of its own.
+    const isAlone = commands.some((args) => isMarked(args, "state") || /^select$/i.test(String(args[0])));
+    const executor = isAlone ? this.#another() : this.#executor!;
+    executor.database = database;
+    try {
+      return concat((await executor.pass(commands, true)).flatMap((reply) => encodeReply(reply)));
+    } finally {
+      if (isAlone) void executor.close();
+    }
+  }
+
+  /** A session at the master. What it answers is passed on when all that the master had done by then is here. */
+  attach(transport: Transport): Connection | undefined {
+    const executor = this.#executor;
+    if (!executor) return undefined;
+    let passed = Promise.resolve();
+    const close = () => void passed.then(() => transport.close());
+    const pass = (bytes: Uint8Array) => {
+      passed = passed.then(() => executor.pass([], true)).then(() => void transport.write(bytes), close);
+    };
+    const there = lineTo(this.#instance.dial, this.#master!, pass, close);
+    return { receive: (bytes) => void there.write(bytes.slice()), drained() {}, close: () => there.close() };
+  }
+}

@@ -1,0 +1,98 @@
+// How Upstash's REST protocol says things, whoever runs the commands.
+import { isBytes } from "../resp/bytes.js";
+import { commands } from "../client/chain.js";
+import { isMarked } from "../client/marks.js";
+import type { Arg } from "../engine/types.js";
+import { ClosedError, EngineLostError, ReplyError } from "../errors/index.js";
+import { BadBody } from "./json.js";
+import type { Answer } from "./request.js";
+
+const encoder = new TextEncoder();
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+
+export function textOf(bytes: Arg): string {
+  return isBytes(bytes) ? decoder.decode(bytes) : String(bytes);
+}
+
+export function nameOf(args: readonly Arg[]): string {
+  return args.length === 0 ? "" : textOf(args[0]!).toLowerCase();
+}
+
+/** The refusal of a command that needs a connection which stays; undefined where it needs none. */
+export function refuseSession(args: readonly Arg[], mayWait: boolean): ReplyError | undefined {
+  if (!(mayWait && waits(args)) && !isMarked(args, "session")) return undefined;
+  return new ReplyError(
+    `ERR Command is not available: '${nameOf(args).toUpperCase().slice(0, 128)}'. It requires a persistent connection. Use RESP over TCP or WebSocket`,
+  );
+}
+
+/** Whether a command that may wait is one that always does, or is told to by its option BLOCK. */
+function waits(args: readonly Arg[]): boolean {
+  const name = nameOf(args).toUpperCase();
+  if (!commands.some(({ words }) => words[0] === name)) return true;
+  for (let at = 1; at < args.length; at++) {
+    const word = textOf(args[at]!).toUpperCase();
+    if (word === "BLOCK") return true;
+    if (word === "STREAMS") return false;
+    // A group and its consumer may have any name.
+    if (word === "GROUP") at += 2;
+  }
+  return false;
+}
+
+/** A command whose name and arguments stand in the path. */
+export function inPath(path: string, body: Uint8Array, query: readonly [string, string][]): Arg[] {
+  const args: Arg[] = path.slice(1).split("/").map(percentDecoded);
+  if (body.length > 0) args.push(body);
+  for (const [name, value] of query) {
+    if (name === "_token") continue;
+    args.push(name);
+    if (value !== "") args.push(value);
+  }
+  return args;
+}
+
+/** Percent-decoded text; bytes where it is not UTF-8. */
+function percentDecoded(text: string): Arg {
+  if (!text.includes("%")) return text;
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    const bytes = encoder.encode(text);
+    let to = 0;
+    for (let at = 0; at < bytes.length; at++) {
+      const digits =
+        bytes[at] === 0x25 ? /^[0-9a-f]{2}$/i.exec(String.fromCharCode(bytes[at + 1] ?? 0, bytes[at + 2] ?? 0)) : null;
+      bytes[to++] = digits ? Number.parseInt(digits[0], 16) : bytes[at]!;
+      if (digits) at += 2;
+    }
+    return bytes.slice(0, to);
+  }
+}
+
+export const ABOUT = `Cachelet, a Redis-compatible database. This endpoint implements the Upstash REST API for @upstash/redis and other HTTP clients:
+
+  curl -H "Authorization: Bearer TOKEN" HOST/set/greeting/hello
+  curl -H "Authorization: Bearer TOKEN" HOST -d '["GET", "greeting"]'
+`;
+
+/** There is one copy of the data: whatever state a client asks for by its token, the present one has it. */
+export const SYNCED = { "upstash-sync-token": "1" };
+export const TEXT = { "content-type": "text/plain; charset=utf-8" };
+export const OCTETS = { "content-type": "application/octet-stream" };
+export const EVENTS = { "content-type": "text/event-stream", "cache-control": "no-cache" };
+
+export function json(status: number, body: string): Answer {
+  return { status, headers: { "content-type": "application/json; charset=utf-8" }, body };
+}
+
+/** The answer to a request that failed. */
+export function failure(error: unknown): Answer {
+  if (error instanceof BadBody || error instanceof ReplyError) return refusal(400, error.message);
+  if (error instanceof ClosedError || error instanceof EngineLostError) return refusal(503, `ERR ${error.message}`);
+  return refusal(500, `ERR ${(error as Error).message ?? String(error)}`);
+}
+
+export function refusal(status: number, error: string): Answer {
+  return json(status, `{"error":${JSON.stringify(error)}}`);
+}

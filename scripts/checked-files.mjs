@@ -1,0 +1,19 @@
+// @ts-check
+// The files that the linter and the formatter cover.
+import { readFileSync } from "node:fs";
+import { join, sep } from "node:path";
+import { filesBelow, root } from "./shell.mjs";
+
+/** Dependencies, build output, generated code and the frozen fixtures of releases. */
+const EXCLUDED = /(?:^|\/)(?:node_modules|target|dist|generated)\/|^tests\/released\//;
+
+/**
+ * Paths relative to the project. Files that predate the linter are listed in lint-exempt.txt and left out.
+ * @returns {string[]}
+ */
+export function checkedFiles() {
+  const exempt = new Set(readFileSync(join(root, "scripts/lint-exempt.txt"), "utf8").split(/\r?\n/));
+  return ["js", "scripts", "tests", "www", "examples"]
+    .flatMap((folder) => filesBelow(join(root, folder)).map((file) => `${folder}/${file.replaceAll(sep, "/")}`))
+    .filter((file) => /\.(?:ts|cts|js|mjs)$/.test(file) && !exempt.has(file) && !EXCLUDED.test(file));
+}

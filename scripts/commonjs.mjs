@@ -1,0 +1,57 @@
+// The package for require(): what Node loads of dist/, once more as CommonJS in dist/cjs/, with types beside it. The engine's file stays where
+// it is; modules for other platforms have no use there.
+import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join, relative } from "node:path";
+import { transform } from "esbuild";
+import { filesBelow } from "./shell.mjs";
+
+const elsewhere =
+  /^(?:cjs|cli|site|tabs|reference|\.stamps)[\\/]|^cli\.|^(?:platform|slim)[\\/](?:browser|deno|workerd)\.|^threads[\\/](?:browser|node-worker)|^cloudflare[\\/]/;
+
+/** Whoever requires has files, and bundlers take the modules: the engine need not be packed a second time. */
+const beside = `exports.engineBytes = () => require("node:fs").readFileSync(require("node:path").join(__dirname, "../../wasm/cachelet.wasm"));\n`;
+
+/** Writes dist/cjs; returns its files. */
+export async function commonjs(dist) {
+  const out = join(dist, "cjs");
+  const files = filesBelow(dist, (file) => !elsewhere.test(file) && /\.(?:js|d\.ts)$/.test(file));
+  for (const file of files) {
+    const [from, to] = [join(dist, file), join(out, file)];
+    mkdirSync(dirname(to), { recursive: true });
+    if (file.endsWith(".js"))
+      writeFileSync(to, await required(readFileSync(from, "utf8"), relative(dirname(to), from)));
+    else copyFileSync(from, to);
+  }
+  writeFileSync(join(out, "wasm/packed.js"), beside);
+  writeFileSync(join(out, "package.json"), '{ "type": "commonjs" }\n');
+  return [...files, "package.json"].map((file) => join(out, file));
+}
+
+/** A module as CommonJS; `original` is the way to it from there, and what it finds files by. */
+async function required(source, original) {
+  const path = JSON.stringify(original.replaceAll("\\", "/"));
+  const banner = source.includes("import.meta.url")
+    ? `const cachelet_url = require("node:url").pathToFileURL(require("node:path").join(__dirname, ${path})).href;`
+    : "";
+  const { code } = await transform(source, {
+    format: "cjs",
+    platform: "node",
+    target: "node20",
+    charset: "utf8",
+    define: { "import.meta.url": "cachelet_url" },
+    banner,
+  });
+  return replacing(source, code);
+}
+
+/**
+ * Modules that stand in the place of the libraries that they import. Jest gives whoever requires a replaced library the replacement, them too:
+ * they ask it for the library itself. And ioredis is its class where it is required.
+ */
+function replacing(source, code) {
+  const library = /^export \* from "(\w+)";/m.exec(source)?.[1];
+  if (library === undefined) return code;
+  const actual = code.replaceAll(new RegExp(`(?<!\\.\\.\\.)require\\("${library}"\\)`, "g"), `actual("${library}")`);
+  const before = `const actual = typeof jest === "object" && jest.requireActual ? jest.requireActual : require;\n`;
+  return before + actual + (/^export default /m.test(source) ? "module.exports = module.exports.default;\n" : "");
+}

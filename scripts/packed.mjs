@@ -1,0 +1,26 @@
+// The engine inside JavaScript, for cachelet/inline: packed by gzip, so that it costs next to nothing on the way, and written as text.
+import { gzipSync } from "node:zlib";
+import { build } from "esbuild";
+
+/** The module's text: `engineBytes()` unpacks, without waiting, everywhere. */
+export async function packed(wasm) {
+  const text = gzipSync(wasm, { level: 9 }).toString("base64");
+  const contents = `import { gunzipSync } from "fflate";
+const text = "${text}";
+export const engineBytes = () => gunzipSync(Uint8Array.from(atob(text), (letter) => letter.charCodeAt(0)));`;
+  const { outputFiles } = await build({
+    stdin: { contents, resolveDir: import.meta.dirname ?? "." },
+    bundle: true,
+    write: false,
+    format: "esm",
+    minify: true,
+    target: "es2022",
+    charset: "ascii",
+  });
+  return `// Written by scripts/build.mjs: the engine, packed. It is unpacked by fflate, (c) Arjun Barrett, MIT licence.
+${outputFiles[0].text}`;
+}
+
+export const packedTypes = `/** The engine's bytes, unpacked anew at each call. */
+export declare function engineBytes(): Uint8Array<ArrayBuffer>;
+`;

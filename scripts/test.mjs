@@ -1,0 +1,73 @@
+// @ts-check
+// Sets up, builds, and runs test files with `node --test`: `node scripts/test.mjs TIER[,TIER] [WORD...]`.
+// With words, it runs the files of any tier whose paths contain one of them. CONTRIBUTING.md describes the tiers.
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { availableParallelism } from "node:os";
+import { join } from "node:path";
+import { build } from "./build.mjs";
+import { provide } from "./needs.mjs";
+import { variable } from "./servers.mjs";
+import { Advice, onCi, program, root, say } from "./shell.mjs";
+import { testFiles } from "./tiers.mjs";
+import { nativeRust, wasmRust } from "./toolchain.mjs";
+
+/** A test file that runs longer is considered hung. */
+const TIMEOUT_MINUTES = { default: 15, full: 120 };
+
+await program(async () => {
+  const [tiers = "", ...words] = process.argv.slice(2);
+  const files = testFiles().filter(({ path, tier }) =>
+    words.length > 0 ? words.some((word) => path.includes(word)) : tiers.split(",").includes(tier),
+  );
+  if (files.length === 0) throw new Advice(`no test file matches "${words.join('" or "') || tiers}".`);
+
+  const programs = await provide([...new Set(files.flatMap(({ needs }) => needs))]);
+  const runnable = files.filter(({ needs }) => needs.every((name) => programs[name]));
+  if (runnable.length < files.length && onCi) throw new Advice("a program that the tests need is missing; see above.");
+
+  await build({
+    serverOnly: files.every(({ tier }) => tier === "check"),
+    withSlim: files.some(({ path }) => path.includes("slim")) || undefined,
+  });
+  // Installs Clippy and rustfmt if needed, before test files could race to do so.
+  await nativeRust(await wasmRust());
+  const passed = runnable.length > 0 && (await runFiles(runnable, programs));
+  for (const { path, needs } of files.filter((file) => !runnable.includes(file))) {
+    say(`NOT RUN: ${path} needs ${needs.filter((name) => !programs[name]).join(", ")}`);
+  }
+  return passed && runnable.length === files.length ? 0 : 1;
+});
+
+/**
+ * @param {import("./tiers.mjs").TestFile[]} files
+ * @param {Record<string, string>} programs paths by name, passed to the tests as environment variables
+ * @returns {Promise<boolean>} whether all tests passed
+ */
+async function runFiles(files, programs) {
+  const paths = Object.entries({ ...programs, deno: join(root, "node_modules/.bin/deno") });
+  const env = { ...Object.fromEntries(paths.map(([name, path]) => [variable(name), path])), ...process.env };
+  const minutes = TIMEOUT_MINUTES[files.some(({ tier }) => tier === "full") ? "full" : "default"];
+  const args = [
+    "--test",
+    `--test-concurrency=${process.env.CACHELET_LANES || Math.min(2, availableParallelism())}`,
+    `--test-timeout=${minutes * 60_000}`,
+    "--test-reporter=./scripts/reporter.mjs",
+    ...files.map(({ path }) => path),
+  ];
+  // A separate process group lets us stop the servers that a hung or interrupted test leaves behind.
+  const detached = process.platform !== "win32";
+  const child = spawn(process.execPath, args, { cwd: root, env, stdio: ["ignore", "inherit", "inherit"], detached });
+  /** @param {NodeJS.Signals} signal */
+  const stop = (signal) => {
+    try {
+      if (child.pid) process.kill(detached ? -child.pid : child.pid, signal);
+    } catch {
+      // Every process has already exited.
+    }
+  };
+  process.on("SIGINT", stop).on("SIGTERM", stop).on("SIGHUP", stop);
+  const [code] = await once(child, "exit");
+  stop("SIGKILL");
+  return code === 0;
+}
