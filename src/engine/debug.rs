@@ -1,8 +1,8 @@
 //! DEBUG: what tests of servers and of clients lean on. Closed unless `enable-debug-command` opens it.
 
 use super::config::{parse_memory, DebugAllowed};
-use super::{digest, Call, Engine};
-use crate::bytes::number::parse_i64;
+use super::{digest, Call, Engine, HostError};
+use crate::bytes::number::{parse_f64, parse_i64};
 use crate::commands::{Handled, Outcome};
 use crate::keyspace::{Class, Value, ValueRef};
 use crate::memory::is_room_for;
@@ -172,7 +172,10 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
         (b"sleep", 3) => {
             // The host stops, and everybody with it.
             let none = "ERR DEBUG SLEEP is not available: the host controls this engine's clock";
-            engine.ask_file("sleep", args.at(2)).ok_or(Fault::Text(none))?.map_err(Fault::made)?;
+            engine.host().sleep(parse_f64(args.at(2)).unwrap_or(0.0)).map_err(|error| match error {
+                HostError::Unsupported => Fault::Text(none),
+                HostError::Failed(why) => Fault::made(why),
+            })?;
             call.reply().ok();
         }
         _ => return Err(Fault::bad_subcommand(args)),

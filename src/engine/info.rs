@@ -152,12 +152,11 @@ impl Engine {
     /// Adds the fields of a section that it does not have by itself, as its host has them where that knows.
     fn add_absent(&self, section: &str, start: usize, text: &mut String) {
         let Some((_, fields)) = ABSENT.iter().find(|(name, _)| *name == section) else { return };
-        let told = self.ask_file("info", section.as_bytes()).and_then(Result::ok).unwrap_or_default();
-        let told = String::from_utf8_lossy(&told);
+        let told = self.host().info(section);
         // Clients that connect ask for INFO: each line is looked at once.
         let name = |line: &str| line.split(':').next().unwrap_or_default().to_owned();
         let mut known: Vec<String> = text[start..].lines().map(name).collect();
-        for line in told.lines().chain(fields.split(' ')) {
+        for line in told.iter().map(String::as_str).chain(fields.split(' ')) {
             let name = name(line);
             if !known.contains(&name) {
                 let _ = write!(text, "{line}\r\n");

@@ -55,7 +55,7 @@ impl Engine {
 
     /// Reads back all that the store has, in the place of what is in memory; that stays where something is damaged.
     pub(super) fn read_back(&mut self) -> Result<(), Fault> {
-        let listed = self.ask_file("store list", b"").and_then(Result::ok);
+        let listed = self.host().list_objects();
         let Some((store, listed)) = self.persist.store().zip(listed).filter(|_| self.persist.log.is_some()) else {
             return Err(UNREAD);
         };
@@ -65,7 +65,6 @@ impl Engine {
         if !crate::memory::is_room_for(self.memory_usage().map_or(0, |usage| usage.used)) {
             return Err(Fault::NO_MEMORY);
         }
-        let listed = String::from_utf8_lossy(&listed).lines().map(str::to_owned).collect();
         let mut recovery = Recovery::new(store, listed, Mode::Refuse);
         // Nobody is told of what happens again, nor is it counted.
         let beside = self.keyspace.beside();
@@ -74,7 +73,7 @@ impl Engine {
         let deaf = std::mem::replace(&mut self.effects.deaf, LOG | REPLICAS);
         let (scripts, loader, held) = (self.scripts.take(), self.loader, self.is_held);
         (self.loader, self.is_held) = (Some(self.replayer()), true);
-        let mut get = |engine: &mut Engine, name: &str| engine.ask_file("store get", name.as_bytes())?.ok();
+        let mut get = |engine: &mut Engine, name: &str| engine.host().read_object(name);
         let read = self.recover_from(&mut recovery, &mut get);
         let beside = std::mem::replace(&mut self.keyspace, own);
         (self.stats, self.command_stats, self.error_stats, self.persist.changes) = counted;

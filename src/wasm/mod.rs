@@ -15,6 +15,7 @@
 mod allocator;
 mod files;
 mod effects;
+mod host;
 mod lane;
 mod shapes;
 mod slots;

@@ -5,52 +5,14 @@ use super::{at, micros, Door};
 use crate::catalog::numbers::{operation, store as flag, want as bit};
 use crate::engine::SessionId;
 use crate::persist::{Cause, Goal, Mode, Operation, Recovery, Store};
-use js_sys::{Array, Function, Uint8Array};
-use std::cell::RefCell;
+use js_sys::{Array, Uint8Array};
 use wasm_bindgen::prelude::*;
-
-thread_local! {
-    /// What reads and writes the engine's files: an instance has one engine.
-    static FILES: RefCell<Option<Function>> = const { RefCell::new(None) };
-    /// What takes the engine's log.
-    static LOG: RefCell<Option<Function>> = const { RefCell::new(None) };
-}
-
-/// Asks JavaScript for one of the engine's files.
-fn ask_file(what: &str, text: &[u8]) -> Option<Result<Vec<u8>, String>> {
-    let ask = FILES.with_borrow(Clone::clone)?;
-    let answer = ask.call2(&JsValue::UNDEFINED, &what.into(), &Uint8Array::from(text).into()).ok()?;
-    match answer.as_string() {
-        Some(why) => Some(Err(why)),
-        None => answer.dyn_into::<Uint8Array>().ok().map(|bytes| Ok(bytes.to_vec())),
-    }
-}
-
-/// Gives JavaScript a line of the log.
-fn log(level: u8, text: &[u8]) {
-    if let Some(log) = LOG.with_borrow(Clone::clone) {
-        let _ = log.call2(&JsValue::UNDEFINED, &level.into(), &String::from_utf8_lossy(text).as_ref().into());
-    }
-}
 
 /// About how many bytes are fetched ahead from an asynchronous store.
 const PREFETCH: u64 = 2 << 20;
 
 #[wasm_bindgen]
 impl Door {
-    /// Has `files(what, text)` read and write the engine's files, see [`crate::engine::Files`]: it answers bytes, what went wrong as
-    /// a text, or nothing where there is no such file. It must not call the engine.
-    pub fn set_files(&mut self, files: Function) {
-        FILES.set(Some(files));
-        self.inner.engine.set_files(ask_file);
-    }
-
-    /// Has `log(level, text)` take the lines of the engine's log, see [`crate::engine::Log`].
-    pub fn set_log(&mut self, take: Function) {
-        LOG.set(Some(take));
-        self.inner.engine.set_log(log);
-    }
-
     /// Says that there will be a store, so that CONFIG takes what concerns it.
     pub fn expect_store(&mut self) {
         self.inner.engine.expect_store();

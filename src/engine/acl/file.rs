@@ -1,9 +1,9 @@
-//! The file of users: ACL SAVE and ACL LOAD. The host reads and writes it, see [`crate::engine::Files`].
+//! The file of users: ACL SAVE and ACL LOAD. The host reads and writes it, see [`crate::engine::Host`].
 
 use super::rules::{merge_brackets, RuleFault, User};
 use super::DEFAULT_NAME;
 use crate::commands::{Handled, Outcome};
-use crate::engine::{Call, Engine, SessionId};
+use crate::engine::{Call, Engine, HostError, SessionId};
 use crate::resp::Fault;
 use crate::structures::ordered::OrderedMap;
 
@@ -18,16 +18,21 @@ type Users = OrderedMap<Box<[u8]>, User>;
 pub(super) fn save(engine: &mut Engine, mut call: Call) -> Handled {
     let mut text = Vec::new();
     engine.user_lines().for_each(|line| text.extend([&line[..], b"\n"].concat()));
-    engine.ask_file("acl save", &text).ok_or(NO_FILE)?.map_err(|_| {
-        Fault::Text("ERR There was an error trying to save the ACLs. Please check the server logs for more information")
+    engine.host().save_acl(&text).map_err(|error| match error {
+        HostError::Unsupported => NO_FILE,
+        HostError::Failed(_) => Fault::Text(
+            "ERR There was an error trying to save the ACLs. Please check the server logs for more information",
+        ),
     })?;
     call.reply().ok();
     Ok(Outcome::Done)
 }
 
 pub(super) fn load(engine: &mut Engine, mut call: Call) -> Handled {
-    let text = engine.ask_file("acl load", &[]).ok_or(NO_FILE)?;
-    let text = text.map_err(|why| Fault::made(format!("ERR {why}")))?;
+    let text = engine.host().load_acl().map_err(|error| match error {
+        HostError::Unsupported => NO_FILE,
+        HostError::Failed(why) => Fault::made(format!("ERR {why}")),
+    })?;
     let users = engine.read_users(&text).map_err(|errors| {
         Fault::made(format!(
             "ERR {errors}WARNING: ACL errors detected, no change to the previously active ACL rules was performed"

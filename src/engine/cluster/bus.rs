@@ -7,7 +7,7 @@ use crate::cluster::{flag, Action, Cluster, Ends};
 use crate::engine::blocking::KeptArgs;
 use crate::engine::dispatch::OnWait;
 use crate::engine::links::{Link, Purpose};
-use crate::engine::{Engine, PauseReason, SessionId};
+use crate::engine::{Engine, HostError, PauseReason, SessionId};
 use crate::keyspace::{Entry, SEGMENTS};
 
 /// An address without its port.
@@ -61,7 +61,10 @@ impl Engine {
         let text = match &self.cluster {
             None => return Ok(()),
             Some(cluster) if !super::IS_HERE || cluster.is_hosted() => return Ok(()),
-            Some(_) => self.ask_file("cluster load", b"").transpose()?.unwrap_or_default(),
+            Some(_) => match self.host().load_cluster() {
+                Err(HostError::Failed(why)) => return Err(why),
+                loaded => loaded.unwrap_or_default(),
+            },
         };
         let Some(cluster) = &mut self.cluster else { return Ok(()) };
         cluster.set_ports(port, bus);
@@ -234,7 +237,7 @@ impl Engine {
     /// Writes `nodes.conf`; false where that fails.
     pub(super) fn save_cluster(&mut self) -> bool {
         let Some(text) = self.cluster.as_ref().map(|cluster| cluster.save()) else { return false };
-        let Some(Err(why)) = self.ask_file("cluster save", text.as_bytes()) else { return true };
+        let Err(HostError::Failed(why)) = self.host().save_cluster(&text) else { return true };
         if let Some(cluster) = &mut self.cluster {
             cluster.fail_to_save();
         }

@@ -8,7 +8,7 @@ use crate::bytes::crc16::SLOTS;
 use crate::bytes::Rng;
 use crate::engine::failover_workload::seeds;
 use crate::engine::tests::{ask, engine, text};
-use crate::engine::{Engine, SessionId};
+use crate::engine::{Engine, Host, HostResult, SessionId};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
@@ -39,18 +39,24 @@ thread_local! {
     static DISKS: RefCell<Disks> = RefCell::default();
 }
 
-fn files(what: &str, text: &[u8]) -> Option<Result<Vec<u8>, String>> {
-    DISKS.with_borrow_mut(|disks| match what {
-        "cluster load" => Some(Ok(disks.files.get(&disks.current).cloned().unwrap_or_default())),
-        "cluster save" => {
-            disks.files.insert(disks.current, text.to_vec());
-            Some(Ok(Vec::new()))
-        }
-        _ => None,
-    })
+struct Disk;
+
+impl Host for Disk {
+    fn log(&self, _: u8, text: &[u8]) {
+        log(text);
+    }
+
+    fn load_cluster(&self) -> HostResult<Vec<u8>> {
+        DISKS.with_borrow(|disks| Ok(disks.files.get(&disks.current).cloned().unwrap_or_default()))
+    }
+
+    fn save_cluster(&self, text: &str) -> HostResult {
+        DISKS.with_borrow_mut(|disks| disks.files.insert(disks.current, text.into()));
+        Ok(())
+    }
 }
 
-fn log(_: u8, text: &[u8]) {
+fn log(text: &[u8]) {
     let text = String::from_utf8_lossy(text);
     if let Some(epoch) = text.strip_prefix("Failover auth granted ").and_then(|rest| rest.rsplit(' ').next()) {
         return DISKS.with_borrow_mut(|disks| {
@@ -120,8 +126,7 @@ impl World {
         DISKS.with_borrow_mut(|disks| disks.current = at);
         let mut node = engine();
         node.begin(self.seed * 1000 + self.lives, self.now * 1000);
-        node.set_files(files);
-        node.set_log(log);
+        node.set_host(Box::new(Disk));
         node.configure("cluster-enabled", &[b"yes"]).unwrap();
         node.configure("cluster-node-timeout", &[TIMEOUT.to_string().as_bytes()]).unwrap();
         node.set_host_parameter("port", (PORT + at as u16).to_string().as_bytes());

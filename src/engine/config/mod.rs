@@ -10,6 +10,7 @@ mod table;
 pub(crate) use kinds::parse_memory;
 pub(crate) use table::DebugAllowed;
 
+use super::host::{Host, HostError, NoHost, Setting};
 use super::{Call, Engine, PowerHandler};
 use crate::bytes::glob;
 use crate::commands::{Handled, Outcome};
@@ -71,33 +72,28 @@ crate::commands! {
     }
 }
 
-/// The files that a host keeps for an engine. It is asked to do "acl load", which answers the text of the file of users, "acl
-/// save" with that text, or "config rewrite" with a name and a value for each parameter, every one behind `!` where it is not the
-/// default and `=` where it is, and ended by a zero; "info" answers lines for the section that it names, "sleep" stops
-/// for so many seconds; "tls" has names and values, each ended by a zero, of what TLS goes by from now on; "store list" answers
-/// the names of all objects of the store, a line each, and "store get" one of them. `None` where there is no such file, else what went wrong.
-pub type Files = fn(what: &str, text: &[u8]) -> Option<Result<Vec<u8>, String>>;
-
-/// Takes a line of the engine's log, and how important it is: from 0, for debugging, to 3, a warning. It must not call the engine.
-pub type Log = fn(level: u8, text: &[u8]);
-
 /// The values of all parameters.
 pub(crate) struct Config {
     /// How many there were at first.
     databases: usize,
-    files: Option<Files>,
-    log: Option<Log>,
+    host: Box<dyn Host>,
     /// `loglevel`: what is less important is not told.
     pub(crate) log_level: i64,
     /// Made when somebody asks: most programs never do, and each default is a text to be read.
     values: OnceCell<Vec<Value>>,
-    host: OrderedMap<String, Vec<u8>>,
+    host_parameters: OrderedMap<String, Vec<u8>>,
 }
 
 impl Config {
     /// Every parameter at its default, which is also what a new engine does, with so many databases.
     pub(crate) fn new(databases: usize) -> Self {
-        Config { databases, files: None, log: None, log_level: 2, values: OnceCell::new(), host: OrderedMap::new() }
+        Config {
+            databases,
+            host: Box::new(NoHost),
+            log_level: 2,
+            values: OnceCell::new(),
+            host_parameters: OrderedMap::new(),
+        }
     }
 
     fn values(&self) -> &[Value] {
@@ -115,7 +111,7 @@ impl Config {
         let own = find(name);
         if own.is_none_or(|(index, _)| is_kept(index)) {
             let lower = String::from_utf8_lossy(name).to_ascii_lowercase();
-            if let Some(value) = self.host.get(&lower) {
+            if let Some(value) = self.host_parameters.get(&lower) {
                 return Some(Named::Host(value));
             }
         }
@@ -222,45 +218,42 @@ impl Engine {
         find(name.as_bytes()).is_some_and(|(index, _)| is_kept(index))
     }
 
-    /// Gives the engine what reads and writes its files.
-    pub fn set_files(&mut self, files: Files) {
-        self.config.files = Some(files);
+    /// Sets the provider of the engine's files and log.
+    pub fn set_host(&mut self, host: Box<dyn Host>) {
+        self.config.host = host;
     }
 
-    /// Gives the engine what takes its log.
-    pub fn set_log(&mut self, log: Log) {
-        self.config.log = Some(log);
+    pub(super) fn host(&self) -> &dyn Host {
+        &*self.config.host
     }
 
-    /// Has the host go by the certificates that the configuration names now.
+    /// Makes the host use the certificates that the configuration names now.
     fn renew_tls(&self) -> Result<(), String> {
-        let mut text = Vec::new();
-        for ((_, parameter), value) in
-            all().zip(self.config.values()).filter(|((_, one), _)| one.name.starts_with("tls-"))
-        {
-            text.extend([parameter.name.as_bytes(), b"\0", &parameter.kind.show(value), b"\0"].concat());
+        let mut settings = Vec::new();
+        for ((_, parameter), value) in all().zip(self.config.values()) {
+            if parameter.name.starts_with("tls-") {
+                settings.push(setting(parameter, value));
+            }
         }
-        match self.ask_file("tls", &text) {
-            Some(renewed) => renewed.map(drop),
-            None if self.replication.settings.is_secured => Err("no TLS certificates are configured".into()),
-            None => Ok(()),
+        match self.host().reload_tls(&settings) {
+            Err(HostError::Failed(why)) => Err(why),
+            Err(HostError::Unsupported) if self.replication.settings.is_secured => {
+                Err("no TLS certificates are configured".into())
+            }
+            _ => Ok(()),
         }
     }
 
     pub(super) fn log(&self, level: u8, text: &[u8]) {
-        if let Some(log) = self.config.log.filter(|_| level as i64 >= self.config.log_level) {
-            log(level, text);
+        if level as i64 >= self.config.log_level {
+            self.host().log(level, text);
         }
-    }
-
-    pub(super) fn ask_file(&self, what: &str, text: &[u8]) -> Option<Result<Vec<u8>, String>> {
-        self.config.files?(what, text)
     }
 
     /// Shows a parameter that belongs to the host (a port, a file) in CONFIG GET. It cannot be changed by clients. A
     /// parameter that the engine honours itself wins over one of the same name.
     pub fn set_host_parameter(&mut self, name: &str, value: &[u8]) {
-        self.config.host.insert(name.to_ascii_lowercase(), value.to_vec());
+        self.config.host_parameters.insert(name.to_ascii_lowercase(), value.to_vec());
     }
 
     /// Says that clients changed by a command of its own what is also a parameter.
@@ -309,6 +302,12 @@ fn read(engine: &Engine, parameter: &Parameter, text: &[u8]) -> Result<Value, Co
     Ok(value)
 }
 
+fn setting(parameter: &Parameter, value: &Value) -> Setting {
+    let (kind, shown) = (parameter.kind, parameter.kind.show(value));
+    let is_default = kind.parse(parameter.default.as_bytes()).is_ok_and(|default| kind.show(&default) == shown);
+    Setting { name: parameter.name, value: shown, is_default }
+}
+
 fn get(engine: &mut Engine, mut call: Call) -> Handled {
     let mut found: Vec<(Cow<[u8]>, Vec<u8>)> = Vec::new();
     let mut seen = OrderedSet::new();
@@ -322,7 +321,7 @@ fn get(engine: &mut Engine, mut call: Call) -> Handled {
             continue;
         }
         let own = all().flat_map(|(_, parameter)| std::iter::once(parameter.name).chain(parameter.alias));
-        for name in own.chain(engine.config.host.keys().map(String::as_str)) {
+        for name in own.chain(engine.config.host_parameters.keys().map(String::as_str)) {
             let bytes = name.as_bytes();
             if glob::matches(pattern, bytes, true) && seen.insert(bytes.to_vec()) {
                 let value = engine.config.look(bytes).map(|named| engine.config.shown(named));
@@ -406,22 +405,23 @@ fn rewrite(engine: &mut Engine, mut call: Call) -> Handled {
 
 /// Writes the configuration file anew; with `defaults` also what nobody changed.
 pub(super) fn rewrite_all(engine: &Engine, defaults: bool) -> Result<(), Fault> {
-    let mut text = Vec::new();
+    let mut settings = Vec::new();
     for ((_, parameter), value) in all().zip(engine.config.values()) {
         // The host's are told by their lines as they stand.
         if matches!(engine.config.look(parameter.name.as_bytes()), Some(Named::Host(_))) {
             continue;
         }
-        let (kind, shown) = (parameter.kind, parameter.kind.show(value));
-        let is_default =
-            !defaults && kind.parse(parameter.default.as_bytes()).is_ok_and(|value| kind.show(&value) == shown);
-        text.extend([if is_default { b"=" } else { b"!" }, parameter.name.as_bytes(), b"\0", &shown, b"\0"].concat());
+        let mut setting = setting(parameter, value);
+        setting.is_default &= !defaults;
+        settings.push(setting);
     }
-    engine.user_lines().for_each(|line| text.extend([b"!user\0", &line[5..], b"\0"].concat()));
-    let written = engine.ask_file("config rewrite", &text);
-    let written = written.ok_or(Fault::Text("ERR The server is running without a config file"))?;
-    written.map_err(|why| Fault::made(format!("ERR Rewriting config file: {why}")))?;
-    Ok(())
+    for line in engine.user_lines() {
+        settings.push(Setting { name: "user", value: line["user ".len()..].to_vec(), is_default: false });
+    }
+    engine.host().rewrite_config(&settings).map_err(|error| match error {
+        HostError::Unsupported => Fault::Text("ERR The server is running without a config file"),
+        HostError::Failed(why) => Fault::made(format!("ERR Rewriting config file: {why}")),
+    })
 }
 
 #[cfg(test)]

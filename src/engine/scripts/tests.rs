@@ -164,12 +164,18 @@ thread_local! {
     static LINES: std::cell::RefCell<Vec<String>> = const { std::cell::RefCell::new(Vec::new()) };
 }
 
+struct Recorder;
+
+impl crate::engine::Host for Recorder {
+    fn log(&self, level: u8, text: &[u8]) {
+        LINES.with_borrow_mut(|lines| lines.push(format!("{level} {}", String::from_utf8_lossy(text))));
+    }
+}
+
 #[test]
 fn scripts_and_libraries_write_to_the_log_what_is_important_enough() {
     let mut engine = engine();
-    engine.set_log(|level, text| {
-        LINES.with_borrow_mut(|lines| lines.push(format!("{level} {}", String::from_utf8_lossy(text))));
-    });
+    engine.set_host(Box::new(Recorder));
     let a = engine.open(false);
     ask(&mut engine, a, "EVAL \"redis.log(redis.LOG_VERBOSE, 'a') redis.log(redis.LOG_WARNING, 'b', 5, {}, 'c')\" 0");
     ask(&mut engine, a, "CONFIG SET loglevel debug");

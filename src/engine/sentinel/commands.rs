@@ -463,22 +463,18 @@ fn myid(engine: &mut Engine, mut call: Call) -> Handled {
     })
 }
 
-/// The host runs them, and tells of each in a line.
 fn pending_scripts(engine: &mut Engine, mut call: Call) -> Handled {
-    let told = engine.ask_file("sentinel scripts", b"").and_then(Result::ok).unwrap_or_default();
-    let told = String::from_utf8_lossy(&told);
-    let scripts: Vec<&str> = told.lines().filter(|line| !line.is_empty()).collect();
+    let scripts = engine.host().pending_scripts();
     let mut reply = call.reply();
     reply.array(scripts.len());
     for script in scripts {
-        let mut words = script.split('\t');
-        let [status, pid, millis, retries] = std::array::from_fn(|_| words.next().unwrap_or_default());
         reply.map(5);
         reply.bulk(b"argv");
-        reply.array(words.clone().count());
-        words.for_each(|word| reply.bulk(word.as_bytes()));
-        let time = if status == "running" { "run-time" } else { "run-delay" };
-        for (name, value) in [("flags", status), ("pid", pid), (time, millis), ("retry-num", retries)] {
+        reply.array(script.argv.len());
+        script.argv.iter().for_each(|word| reply.bulk(word.as_bytes()));
+        let (status, time) = if script.is_running { ("running", "run-time") } else { ("scheduled", "run-delay") };
+        let [pid, millis, retries] = [script.pid, script.millis, script.retries].map(|number| number.to_string());
+        for (name, value) in [("flags", status), ("pid", &pid), (time, &millis), ("retry-num", &retries)] {
             reply.bulk(name.as_bytes());
             reply.bulk(value.as_bytes());
         }

@@ -6,7 +6,7 @@ mod shown;
 pub use commands::TABLE;
 
 use super::links::Purpose;
-use super::{Engine, SessionId, Table};
+use super::{Engine, HostError, SessionId, Table};
 use crate::resp::{Ending, Reply};
 use crate::sentinel::{Request, Sentinel};
 
@@ -44,12 +44,6 @@ impl Watch {
         let is_one = IS_HERE && table.find_name(b"sentinel").is_some();
         is_one.then(|| Box::new(Watch { sentinel: Sentinel::new(seed, now_us.div_euclid(1000)), links: Vec::new() }))
     }
-}
-
-/// Words in a line for the host: none of them can end it, whoever chose them.
-fn line(words: &[String]) -> String {
-    let words: Vec<String> = words.iter().map(|word| word.replace(['\0', '\n'], "")).collect();
-    words.join("\0")
 }
 
 /// Whether a sentinel has a command that others have.
@@ -154,12 +148,11 @@ impl Engine {
                 self.publish(name.as_bytes(), text.as_bytes());
             }
             Request::Script(words) => {
-                // How long it may take, and until it is tried again.
-                let times = watch.sentinel.core.script_times().map(|millis| millis.to_string());
-                drop(self.ask_file("sentinel script", line(&[&times[..], &words].concat()).as_bytes()))
+                let [timeout_ms, retry_ms] = watch.sentinel.core.script_times();
+                self.host().run_script(&words, timeout_ms, retry_ms);
             }
             Request::Save => {}
-            Request::Crash => drop(self.ask_file("sentinel crash", &[])),
+            Request::Crash => self.host().crash(),
         }
     }
 
@@ -174,8 +167,10 @@ impl Engine {
     /// Has the host write the configuration file; fine where there is none.
     fn save_sentinel(&mut self) -> Result<(), String> {
         let lines = self.sentinel().map(|sentinel| sentinel.lines()).unwrap_or_default();
-        let text: Vec<String> = lines.iter().map(|words| line(words)).collect();
-        self.ask_file("sentinel save", text.join("\n").as_bytes()).unwrap_or(Ok(Vec::new())).map(drop)
+        match self.host().save_sentinel(&lines) {
+            Err(HostError::Failed(why)) => Err(why),
+            _ => Ok(()),
+        }
     }
 
     /// Takes what came through one of the sentinel's links.
@@ -216,12 +211,9 @@ impl Engine {
 
     /// The section of INFO.
     fn sentinel_info(&mut self) -> String {
-        let told = self.ask_file("sentinel scripts", b"").and_then(Result::ok).unwrap_or_default();
-        let told = String::from_utf8_lossy(&told).into_owned();
-        let scripts = told.lines().filter(|line| !line.is_empty());
-        let running = scripts.clone().filter(|line| line.starts_with("running")).count();
-        let count = scripts.count();
-        self.sentinel().map_or(String::new(), |sentinel| shown::info(sentinel, running, count))
+        let scripts = self.host().pending_scripts();
+        let running = scripts.iter().filter(|script| script.is_running).count();
+        self.sentinel().map_or(String::new(), |sentinel| shown::info(sentinel, running, scripts.len()))
     }
 }
 

@@ -16,7 +16,6 @@ fn run(seed: u64) {
     net.ask(REPLICA, &format!("REPLICAOF 127.0.0.1 {MASTER}"));
     net.pass(1);
     let mut sentinel = Engine::new(crate::catalog::table_of(true), Setup { seed, now_us: 1_000_000, databases: 1 });
-    sentinel.set_files(|what, _| (what == "sentinel save").then(|| Ok(Vec::new())));
     sentinel.configure("sentinel", &[b"monitor", b"m", b"127.0.0.1", MASTER.to_string().as_bytes(), b"1"]).unwrap();
     net.replace(SENTINEL, sentinel);
 

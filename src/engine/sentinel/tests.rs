@@ -1,20 +1,25 @@
 use crate::engine::tests::{ask, text};
-use crate::engine::{Engine, SessionId, Setup};
+use crate::engine::{Engine, Host, HostResult, SessionId, Setup};
 use std::cell::RefCell;
 
 thread_local! {
     static SAVED: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
 }
 
+struct Recorder;
+
+impl Host for Recorder {
+    fn save_sentinel(&self, directives: &[Vec<String>]) -> HostResult {
+        let lines: Vec<String> = directives.iter().map(|words| words.join(" ")).collect();
+        SAVED.with_borrow_mut(|saved| saved.push(lines.join("\n")));
+        Ok(())
+    }
+}
+
 /// A sentinel that watches a master, and its client.
 fn watching() -> (Engine, SessionId) {
     let mut engine = Engine::new(crate::catalog::table_of(true), Setup { now_us: 1_000_000_000, ..Setup::default() });
-    engine.set_files(|what, text| {
-        (what == "sentinel save").then(|| {
-            SAVED.with_borrow_mut(|saved| saved.push(String::from_utf8_lossy(text).replace('\0', " ")));
-            Ok(Vec::new())
-        })
-    });
+    engine.set_host(Box::new(Recorder));
     for line in ["monitor m 10.0.0.1 6379 2", "down-after-milliseconds m 1000", "known-replica m 10.0.0.2 6379"] {
         engine.configure("sentinel", &line.split(' ').map(str::as_bytes).collect::<Vec<_>>()).unwrap();
     }
