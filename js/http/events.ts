@@ -1,4 +1,4 @@
-// Messages of channels as server-sent events, for `/subscribe` and `/psubscribe`. Slow readers are held to what the engine keeps for a session.
+// Pub/sub messages as server-sent events, for `/subscribe` and `/psubscribe`.
 import type { Cachelet } from "../client/client.js";
 import { ReplyError } from "../errors/index.js";
 import type { Connection, Transport } from "../database/instance.js";
@@ -8,90 +8,128 @@ import { soon } from "../engine/timers.js";
 
 const encoder = new TextEncoder();
 
-/** Subscribes by the command `name`: as the default user with that password, or as nobody, who may hear everything. */
-export function events(
-  db: Cachelet,
-  password: string | undefined,
-  name: string,
-  channels: readonly Arg[],
+/** The writing end of an event stream. It ignores calls after the stream has ended. */
+export interface EventSink {
+  /** Whether the stream's queue is below its high-water mark. */
+  hasCapacity(): boolean;
+  /** Sends one or more events made by {@link eventOf}. */
+  send(events: string): void;
+  /** Ends the stream, after an error event if `error` is given. */
+  end(error?: string): void;
+}
+
+/** The subscription that feeds an event stream. */
+export interface EventFeed {
+  /** Called when the stream has capacity again. */
+  resume?(): void;
+  /** Called once, when the stream ends or its reader cancels it. */
+  close(): void;
+}
+
+/** Creates a response body from the events that `subscribe` sends. */
+export function eventStream(
+  subscribe: (sink: EventSink) => EventFeed,
+  strategy: QueuingStrategy<Uint8Array>,
 ): ReadableStream<Uint8Array> {
-  let connection: Connection | undefined;
-  const isHere = border();
-  let isLost = false;
-  let rest = () => {};
-  let cancelled = () => {};
+  let feed: EventFeed | undefined;
+  let isOver = false;
+  const stop = () => {
+    if (isOver) return;
+    isOver = true;
+    feed?.close();
+  };
   return new ReadableStream<Uint8Array>(
     {
       start(controller) {
-        let held: Uint8Array = new Uint8Array();
-        const decoder = new Decoder();
-        decoder.binary = false;
-        let isOver = false;
-        const end = () => {
-          if (isOver) return;
-          isOver = true;
-          connection?.close();
-          controller.close();
-        };
-        const leave = (why: string) => {
-          if (!isOver) controller.enqueue(encoder.encode(errorOf(why)));
-          end();
-        };
-        const transport: Transport = {
-          write(bytes) {
-            if (!isHere()) {
-              // Whoever publishes is not to suffer for it; this request finds out by itself.
-              isLost = true;
-              return false;
-            }
-            decoder.reset(held.length === 0 ? bytes : concat([held, bytes]));
-            let text = "";
-            for (let message = decoder.next(); message !== undefined; message = decoder.next()) {
-              if (Array.isArray(message)) text += eventOf(message);
-              else if (message instanceof ReplyError) {
-                text += errorOf(message.message);
-                soon(end);
-              }
-            }
-            held = decoder.bytes.slice(decoder.at, decoder.end);
-            if (text !== "" && !isOver) controller.enqueue(encoder.encode(text));
-            return (controller.desiredSize ?? 0) > 0;
+        feed = subscribe({
+          hasCapacity: () => (controller.desiredSize ?? 0) > 0,
+          send(events) {
+            if (!isOver) controller.enqueue(encoder.encode(events));
           },
-          close() {
-            connection = undefined;
-            rest();
-            if (isHere()) end();
+          end(error) {
+            if (isOver) return;
+            stop();
+            if (error !== undefined) controller.enqueue(encoder.encode(errorOf(error)));
+            controller.close();
           },
-        };
-        cancelled = () => (isOver = true);
-        // Not a session of this program's own: those are exempt from the limits of output.
-        connection = db.instance.connect(transport, { trusted: password === undefined });
-        if (password !== undefined) connection.receive(encodeCommand(["AUTH", "default", password]));
-        connection.receive(encodeCommand([name, ...channels]));
-        if (!db.instance.persistence?.store.hold)
-          rest = watchFor(
-            () => isLost,
-            () => leave(`ERR ${APART}`),
-          );
+        });
+        if (isOver) feed.close();
       },
-      pull() {
-        connection?.drained();
-      },
-      cancel() {
-        cancelled();
-        rest();
-        connection?.close();
-        connection = undefined;
-      },
+      pull: () => feed?.resume?.(),
+      cancel: stop,
     },
-    { highWaterMark: 64 },
+    strategy,
   );
 }
 
-/** An error as an event. */
-export const errorOf = (why: string) => `event: error\ndata: ${why}\n\n`;
+/**
+ * Subscribes on an engine: as the default user if `password` is given, and otherwise without ACL rules.
+ * The engine's output buffer limit disconnects slow readers.
+ */
+export function engineEvents(
+  db: Cachelet,
+  password: string | undefined,
+  command: string,
+  channels: readonly Arg[],
+): ReadableStream<Uint8Array> {
+  const isSameRequest = border();
+  const subscribe = (sink: EventSink): EventFeed => {
+    let connection: Connection | undefined;
+    let isLost = false;
+    let stopWatching = () => {};
+    let held: Uint8Array = new Uint8Array();
+    const decoder = new Decoder();
+    decoder.binary = false;
+    const transport: Transport = {
+      write(bytes) {
+        if (!isSameRequest()) {
+          // Writing would throw in the publisher's request. The subscriber's request polls this flag instead.
+          isLost = true;
+          return false;
+        }
+        decoder.reset(held.length === 0 ? bytes : concat([held, bytes]));
+        let text = "";
+        for (let message = decoder.next(); message !== undefined; message = decoder.next()) {
+          if (Array.isArray(message)) text += eventOf(message);
+          else if (message instanceof ReplyError) {
+            text += errorOf(message.message);
+            soon(() => sink.end());
+          }
+        }
+        held = decoder.bytes.slice(decoder.at, decoder.end);
+        if (text !== "") sink.send(text);
+        return sink.hasCapacity();
+      },
+      close() {
+        connection = undefined;
+        stopWatching();
+        if (isSameRequest()) sink.end();
+      },
+    };
+    // Not an internal session, which would be exempt from output buffer limits.
+    connection = db.instance.connect(transport, { trusted: password === undefined });
+    if (password !== undefined) connection.receive(encodeCommand(["AUTH", "default", password]));
+    connection.receive(encodeCommand([command, ...channels]));
+    if (!db.instance.persistence?.store.hold)
+      stopWatching = watchFor(
+        () => isLost,
+        () => sink.end(`ERR ${APART}`),
+      );
+    return {
+      resume: () => connection?.drained(),
+      close() {
+        stopWatching();
+        connection?.close();
+        connection = undefined;
+      },
+    };
+  };
+  return eventStream(subscribe, { highWaterMark: 64 });
+}
 
-/** One message as an event. Its lines become lines of data, which the receiving side joins again. */
+const errorOf = (message: string) => `event: error\ndata: ${message}\n\n`;
+
+/** Formats a message as an event. Each of its lines becomes a `data` line, and the receiver joins them again. */
 export function eventOf(parts: readonly Reply[]): string {
   const text = parts.map((part) => (part === null ? "" : String(part))).join(",");
   return `data: ${text.replace(/\r\n|\r|\n/g, "\ndata: ")}\n\n`;

@@ -6,6 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { Miniflare } from "miniflare";
+import { open } from "cachelet";
+import { restHandler } from "cachelet/http";
 import { Ratelimit } from "@upstash/ratelimit";
 import { Redis } from "@upstash/redis";
 import { freePort } from "./_server.mjs";
@@ -391,6 +393,71 @@ describe("doors of the whole cluster", () => {
       while ((await redis.publish(channel, { text: "hello" })) === 0);
       assert.deepEqual((await heard).message, { text: "hello" });
       await subscriber.unsubscribe();
+    }
+  });
+  const post = (path, body, headers) =>
+    fetch(url + path, {
+      method: "POST",
+      body: JSON.stringify(body),
+      headers: { authorization: `Bearer ${TOKEN}`, ...headers },
+    });
+  test("REST requests get the same responses as from a single engine", async (t) => {
+    const db = await open();
+    t.after(() => db.close());
+    const single = restHandler(db, { token: TOKEN });
+    const resp2 = { "upstash-response-format": "resp2" };
+    const mixed = [["SET", "{r}a", "é"], [], [""], ["WATCH", "{r}a"], ["BLPOP", "{r}l", 0], ["GET", "{r}a"]];
+    const summary = async (response) => [
+      response.status,
+      ...["content-type", "access-control-allow-origin", "upstash-sync-token"].map((name) =>
+        response.headers.get(name),
+      ),
+      await response.text(),
+    ];
+    for (const [path, body, headers] of [
+      ["/pipeline", mixed],
+      ["/pipeline", mixed, resp2],
+      ["/pipeline", mixed, { "upstash-encoding": "base64" }],
+      ["/pipeline", [["MONITOR"]]],
+      ["/pipeline", []],
+      ["/multi-exec", mixed],
+      ["/multi-exec", [["GET", "{r}a"]], resp2],
+      ["/multi-exec", [["GET", "{r}a"], ["NOSUCH"]]],
+      ["/get/{r}a", undefined, resp2],
+      ["/incr/{r}a", undefined, resp2],
+      ["/", [], resp2],
+      ["/", ["SUBSCRIBE", "news"]],
+      ["/subscribe"],
+      ["/ping", undefined, { "upstash-response-format": "xml" }],
+      ["/ping", undefined, { ...resp2, "upstash-encoding": "base64" }],
+      ["/ping", undefined, { authorization: "Bearer wrong" }],
+    ]) {
+      const init = {
+        method: "POST",
+        body: JSON.stringify(body),
+        headers: { authorization: `Bearer ${TOKEN}`, ...headers },
+      };
+      assert.deepEqual(
+        await summary(await post(path, body, headers)),
+        await summary(await single(new Request(url + path, init))),
+      );
+    }
+  });
+  test("server-sent events confirm each channel, and then deliver messages", { timeout: 90_000 }, async () => {
+    for (const [path, confirmations, message] of [
+      ["/subscribe/sse1/sse2/sse2", ["subscribe,sse1,1", "subscribe,sse2,2", "subscribe,sse2,2"], "message,sse1"],
+      ["/psubscribe/sse*", ["psubscribe,sse*,1"], "pmessage,sse*,sse1"],
+    ]) {
+      const reader = (await post(path, [])).body.pipeThrough(new TextDecoderStream()).getReader();
+      const expect = async (expected) => {
+        let text = "";
+        while (text.length < expected.length) text += (await reader.read()).value;
+        assert.equal(text, expected);
+      };
+      await expect(confirmations.map((data) => `data: ${data}\n\n`).join(""));
+      await redis.publish("sse1", "é\nb");
+      await expect(`data: ${message},é\ndata: b\n\n`);
+      await reader.cancel();
     }
   });
   test("RESP over WebSocket", async () => {

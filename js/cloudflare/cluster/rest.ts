@@ -1,102 +1,108 @@
-// Upstash's REST protocol in front of a whole cluster: what rest.ts is for one engine.
+// The REST backend for a cluster of Durable Objects.
 import { commandsOf } from "../../client/arguments.js";
-import type { Executor } from "../../client/portable.js";
 import { word } from "../../client/marks.js";
-import { concat, type Reply } from "../../resp/codec.js";
-import type { Arg } from "../../engine/types.js";
+import { AsyncClient, type Executor } from "../../client/portable.js";
+import type { Listener } from "../../client/subscription.js";
 import { ReplyError } from "../../errors/index.js";
 import { WAITING } from "../../generated/commands.js";
-import { isPreflight, preflight, READABLE } from "../../http/cors.js";
+import { type BackendRequest, discarded, type Step } from "../../http/backend.js";
+import { type EventFeed, eventOf, type EventSink, eventStream } from "../../http/events.js";
+import type { Answer, Call } from "../../http/request.js";
+import { refuseSession, textOf } from "../../http/rest-protocol.js";
+import { Router } from "../../http/router.js";
+import { type Arg, concat, type Reply } from "../../resp/codec.js";
 import { encodeReply } from "../../resp/encode-reply.js";
-import { isForeign, isSecret } from "../../http/guard.js";
-import { BodyReader, itemOf } from "../../http/json.js";
-import { type Answer, type Call, queryOf, tokenOf } from "../../http/request.js";
-import {
-  ABOUT,
-  EVENTS,
-  failure,
-  inPath,
-  json,
-  nameOf,
-  OCTETS,
-  refusal,
-  refuseSession,
-  SYNCED,
-  TEXT,
-  textOf,
-} from "../../http/rest-protocol.js";
-import { events } from "./events.js";
 
-const NO_BYTES = new Uint8Array();
+/** Shards send messages without backpressure, so a subscriber that falls this far behind is disconnected. */
+const MAX_QUEUED_BYTES = 8 << 20;
 
-const waiting = new Set(commandsOf(WAITING).map(({ words }) => words[0]!.toLowerCase()));
+const blocking = new Set(commandsOf(WAITING).map(({ words }) => words[0]!.toLowerCase()));
 
-/** Answers a request by sessions that speak RESP2. `token` is null where none is needed. */
-export async function answerRest(call: Call, token: string | null, executor: Executor): Promise<Answer> {
-  if (token !== null && isPreflight(call)) return preflight(call);
-  const answer = await answerCommands(call, token, executor).catch(failure);
-  return { ...answer, headers: { ...answer.headers, ...SYNCED, ...(token === null ? {} : READABLE) } };
+/** Handles one request, and closes `executor` after using it. Its replies must have RESP2's shapes. A null `token` disables authentication. */
+export function answerRest(call: Call, token: string | null, executor: Executor): Promise<Answer> {
+  return new Router({ open: () => new ClusterRequest(executor) }, { token }).answer(call);
 }
 
-async function answerCommands(call: Call, token: string | null, executor: Executor): Promise<Answer> {
-  const { method } = call;
-  if (method !== "GET" && method !== "POST" && method !== "PUT" && method !== "HEAD")
-    return { status: 405, headers: { allow: "GET, POST, PUT, HEAD" }, body: null };
-  const [path, ...rest] = call.target.split("?") as [string, ...string[]];
-  if (path === "/" && method !== "POST" && method !== "PUT") return { status: 200, headers: TEXT, body: ABOUT };
-  const query = queryOf(rest.join("?"));
-  if (token === null) {
-    if (isForeign(call.header, call.host)) return refusal(403, "NOPERM cross-origin requests require a token");
-  } else if (!isSecret(tokenOf(call, query) ?? "", token))
-    return refusal(401, "WRONGPASS invalid or missing auth token");
+const isCommand = (step: Step): step is readonly Arg[] => !(step instanceof ReplyError);
 
-  const base64 = call.header("upstash-encoding")?.toLowerCase() === "base64";
-  const isRaw = call.header("upstash-response-format")?.toLowerCase() === "resp2";
-  const body = method === "POST" || method === "PUT" ? await call.body(10 << 20) : NO_BYTES;
-  const endpoint = path.replace(/\/+$/, "").toLowerCase();
-  const isWhole = endpoint === "/multi-exec";
-  const binary = base64 || isRaw;
-  const raw = (replies: readonly Reply[]) =>
-    concat(replies.flatMap((reply) => encodeReply(reply, true))) as Uint8Array<ArrayBuffer>;
+class ClusterRequest implements BackendRequest {
+  readonly #executor: Executor;
 
-  if (isWhole || endpoint === "/pipeline") {
-    const what = isWhole ? "transaction" : "pipeline";
-    const rows: Arg[][] = new BodyReader(textOf(body), `${what} request`).commands();
-    if (rows.length === 0) return refusal(400, `ERR empty ${what} request`);
-    const refused = rows.map(refuse);
-    if (isWhole) {
-      const error = refused.find((error) => error !== undefined);
-      if (error) return refusal(400, `EXECABORT Transaction discarded because of: ${error.message}`);
-      const replies = await executor.batch(rows, true, binary).catch((error: unknown) => {
-        // The transaction's own words say less than why.
-        throw error instanceof ReplyError && error.cause instanceof ReplyError
-          ? new ReplyError(`EXECABORT Transaction discarded because of: ${error.cause.message}`)
-          : error;
-      });
-      return json(200, `[${replies!.map((reply) => itemOf(reply, base64)).join(",")}]`);
-    }
-    const replies = (await executor.batch(
-      rows.filter((_, at) => !refused[at]),
-      false,
-      binary,
-    ))!;
-    const all = refused.map((error) => error ?? replies.shift()!);
-    return isRaw
-      ? { status: 200, headers: OCTETS, body: raw(all) }
-      : json(200, `[${all.map((reply) => itemOf(reply, base64)).join(",")}]`);
+  constructor(executor: Executor) {
+    this.#executor = executor;
   }
 
-  if (/^\/p?subscribe\//.test(endpoint))
-    return { status: 200, headers: EVENTS, body: events(executor, inPath(path, NO_BYTES, [])) };
+  refuse(args: readonly Arg[]): ReplyError | undefined {
+    return refuseSession(args, blocking.has(word(args[0])));
+  }
 
-  const args: Arg[] =
-    path === "/" || path === "" ? new BodyReader(textOf(body), "command").command() : inPath(path, body, query);
-  const refused = refuse(args);
-  const reply = refused ?? (await executor.batch([args], false, binary))![0]!;
-  const status = reply instanceof ReplyError ? 400 : 200;
-  return isRaw ? { status, headers: OCTETS, body: raw([reply]) } : json(status, itemOf(reply, base64));
+  async run(steps: readonly Step[], binary: boolean): Promise<Reply[]> {
+    const replies = await this.#batch(steps.filter(isCommand), false, binary);
+    let next = 0;
+    return steps.map((step) => (isCommand(step) ? replies[next++]! : step));
+  }
+
+  async runRaw(steps: readonly Step[]): Promise<Uint8Array> {
+    return concat((await this.run(steps, true)).flatMap((reply) => encodeReply(reply, true)));
+  }
+
+  async transact(steps: readonly Step[], binary: boolean): Promise<Reply[]> {
+    const refused = steps.find((step) => step instanceof ReplyError);
+    if (refused) throw discarded(refused);
+    try {
+      return await this.#batch(steps.filter(isCommand), true, binary);
+    } catch (error) {
+      // EXEC's own error does not say which command failed.
+      throw error instanceof ReplyError && error.cause instanceof ReplyError ? discarded(error.cause) : error;
+    }
+  }
+
+  subscribe(command: "subscribe" | "psubscribe", channels: readonly Arg[]): ReadableStream<Uint8Array> {
+    return eventStream((sink) => feed(new AsyncClient<Uint8Array>(this.#executor, true), command, channels, sink), {
+      highWaterMark: MAX_QUEUED_BYTES,
+      size: (bytes) => bytes.length,
+    });
+  }
+
+  async #batch(commands: readonly (readonly Arg[])[], atomic: boolean, binary: boolean): Promise<Reply[]> {
+    try {
+      // A new executor watches no keys, so a transaction never returns null.
+      return commands.length === 0 ? [] : (await this.#executor.batch(commands, atomic, binary))!;
+    } finally {
+      // The commands have run, so a failure to close must not replace their replies.
+      await this.#executor.close().catch(() => {});
+    }
+  }
 }
 
-function refuse(args: readonly Arg[]): ReplyError | undefined {
-  return nameOf(args) === "" ? new ReplyError("ERR empty command") : refuseSession(args, waiting.has(word(args[0])));
+/** Subscribes with `client`, and sends the events that a single engine would. */
+function feed(
+  client: AsyncClient<Uint8Array>,
+  command: "subscribe" | "psubscribe",
+  channels: readonly Arg[],
+  sink: EventSink,
+): EventFeed {
+  const send = (...parts: Reply[]) => {
+    if (sink.hasCapacity()) sink.send(eventOf(parts));
+    else sink.end(`ERR the subscriber is too slow: more than ${MAX_QUEUED_BYTES} bytes are queued`);
+  };
+  const listener: Listener<Uint8Array> = ({ pattern, channel, message }) => {
+    if (pattern === undefined) send("message", channel, textOf(message));
+    else send("pmessage", pattern, channel, textOf(message));
+  };
+  const onSubscribe = () => {
+    const confirmed = new Set<string>();
+    for (const name of channels.map(textOf)) send(command, name, confirmed.add(name).size);
+  };
+  const end = (error?: unknown) =>
+    sink.end(error instanceof ReplyError ? error.message : "ERR the cluster cannot be reached");
+  // The listener never falls behind. The stream's queue has the limit, and it admits one message of any size.
+  const subscribed = client[command]([...new Set(channels)], listener, { onSubscribe, limit: Number.MAX_SAFE_INTEGER });
+  subscribed.then((subscription) => subscription.done).then(end, end);
+  return {
+    close() {
+      subscribed.then((subscription) => subscription.unsubscribe()).catch(() => {});
+      client.close().catch(() => {});
+    },
+  };
 }

@@ -1,0 +1,178 @@
+// The REST backend for one engine in this process. Each request runs in a RESP2 session of its own.
+import type { Cachelet } from "../client/client.js";
+import { isMarked } from "../client/marks.js";
+import { APART, isApart, type RequestContext } from "../database/requests.js";
+import { ReplyError } from "../errors/index.js";
+import { type Arg, concat, type Reply } from "../resp/codec.js";
+import { encode } from "../resp/text.js";
+import { type Access, type Awaitable, type Backend, type BackendRequest, discarded, type Step } from "./backend.js";
+import { engineEvents } from "./events.js";
+import { isOpen } from "./guard.js";
+import { metrics } from "./metrics.js";
+import { nameOf, refuseSession, textOf } from "./rest-protocol.js";
+
+export class EngineBackend implements Backend {
+  readonly #database: (context?: RequestContext) => Awaitable<Cachelet>;
+  readonly #flags = new Map<string, ReadonlySet<string>>();
+  /** The session that runs COMMAND INFO. */
+  #session = -1;
+
+  constructor(database: (context?: RequestContext) => Awaitable<Cachelet>) {
+    this.#database = database;
+  }
+
+  async requiresPassword(context: RequestContext | undefined): Promise<boolean> {
+    return !isOpen(await this.#database(context));
+  }
+
+  /** Asks the engine, so that it logs and counts failed attempts. */
+  async acceptsPassword(password: string, context: RequestContext | undefined): Promise<boolean> {
+    const { instance } = await this.#database(context);
+    const session = instance.door.open(true);
+    try {
+      return !(instance.call(session, ["AUTH", "default", password]) instanceof ReplyError);
+    } finally {
+      instance.door.end(session);
+    }
+  }
+
+  open(access: Access, context: RequestContext | undefined): Awaitable<BackendRequest> {
+    const begin = (db: Cachelet) => new EngineRequest(this, db, access, isApart(db.instance, context));
+    const db = this.#database(context);
+    return "then" in db ? db.then(begin) : begin(db);
+  }
+
+  /** Returns the reason why a command may not run, if there is one. */
+  refuse(db: Cachelet, access: Access, args: readonly Arg[]): ReplyError | undefined {
+    const name = nameOf(args);
+    let flags = this.#flagsOf(db, name);
+    const refused = refuseSession(args, flags.has("blocking"));
+    if (refused) return refused;
+    if (!access.reads) return undefined;
+    if (!flags.has("readonly") && args.length > 1)
+      flags = this.#flagsOf(db, `${name}|${textOf(args[1]!).toLowerCase()}`);
+    if (isMarked(args, "harmless") || (flags.has("readonly") && !flags.has("admin") && !isMarked(args, "allKeys")))
+      return undefined;
+    return new ReplyError(`NOPERM this user has no permissions to run the '${name.slice(0, 128)}' command`);
+  }
+
+  /** The flags of a command. An unknown command has none, and the engine rejects it. */
+  #flagsOf(db: Cachelet, name: string): ReadonlySet<string> {
+    const known = this.#flags.get(name);
+    if (known) return known;
+    if (this.#session < 0) this.#session = db.instance.door.open(true);
+    const info = db.instance.call(this.#session, ["COMMAND", "INFO", name]);
+    const entry = Array.isArray(info) ? info[0] : null;
+    const flags = new Set(Array.isArray(entry) ? (entry[2] as string[]) : []);
+    // Caching unknown names would let clients grow the map without limit.
+    if (Array.isArray(entry)) this.#flags.set(name, flags);
+    return flags;
+  }
+}
+
+class EngineRequest implements BackendRequest {
+  readonly #backend: EngineBackend;
+  readonly #db: Cachelet;
+  readonly #access: Access;
+  /** Whether this is a plain Worker, where one request cannot write to the response of another. */
+  readonly #isIsolated: boolean;
+  #session = -1;
+  /** Whether a write must become durable before the response is sent. */
+  #needsSync = false;
+
+  constructor(backend: EngineBackend, db: Cachelet, access: Access, isIsolated: boolean) {
+    this.#backend = backend;
+    this.#db = db;
+    this.#access = access;
+    this.#isIsolated = isIsolated;
+  }
+
+  refuse(args: readonly Arg[]): ReplyError | undefined {
+    return this.#backend.refuse(this.#db, this.#access, args);
+  }
+
+  run(steps: readonly Step[], binary: boolean): Awaitable<Reply[]> {
+    return this.#inSession(() => steps.map((step) => this.#call(step, binary)));
+  }
+
+  runRaw(steps: readonly Step[]): Awaitable<Uint8Array> {
+    return this.#inSession(() => {
+      const replies = steps.map((step) => this.#callRaw(step));
+      return replies.length === 1 ? replies[0]! : concat(replies);
+    });
+  }
+
+  transact(steps: readonly Step[], binary: boolean): Awaitable<Reply[]> {
+    return this.#inSession(() => {
+      this.#call(["MULTI"], false);
+      for (const step of steps) {
+        const queued = this.#call(step, false);
+        if (queued instanceof ReplyError) throw discarded(queued);
+      }
+      const replies = this.#call(["EXEC"], binary);
+      if (replies instanceof ReplyError) throw replies;
+      return replies as Reply[];
+    });
+  }
+
+  subscribe(command: string, channels: readonly Arg[]): ReadableStream<Uint8Array> {
+    if (this.#isIsolated) throw new ReplyError(`ERR ${APART}`);
+    return engineEvents(this.#db, this.#access.password, command, channels);
+  }
+
+  /** Its commands bypass `refuse`, so that a read-only token can read metrics. */
+  metrics(): Awaitable<string> {
+    const call = (...args: Arg[]) => {
+      const reply = this.#call(args, false);
+      if (reply instanceof ReplyError) throw reply;
+      return reply;
+    };
+    return this.#inSession(() => metrics(call, this.#db.instance.door.now()));
+  }
+
+  /** Calls `work` in a new session. With `appendfsync always`, the result is delayed until its writes are durable. */
+  #inSession<T>(work: () => T): Awaitable<T> {
+    const { instance } = this.#db;
+    const { password } = this.#access;
+    const session = (this.#session = instance.door.open(true));
+    let result: T;
+    try {
+      // Upstash's libraries give their scripts a flag that other servers do not have.
+      instance.door.rarely((engine) => engine.allow_key_locking(session));
+      const hello = instance.call(
+        session,
+        password === undefined ? ["HELLO", 2] : ["HELLO", 2, "AUTH", "default", password],
+      );
+      // The password may have changed since the router checked it.
+      if (hello instanceof ReplyError) throw hello;
+      result = work();
+    } finally {
+      if (!instance.closed) instance.door.end(session);
+    }
+    return instance.persistence?.acknowledged(this.#needsSync)?.then(() => result) ?? result;
+  }
+
+  #call(step: Step, binary: boolean): Reply {
+    if (step instanceof ReplyError) return step;
+    const reply = this.#db.instance.call(this.#session, step, binary);
+    this.#trackWrites();
+    if (reply !== undefined) return reply;
+    return new ReplyError(
+      `ERR Command is not available: '${nameOf(step)}' would block. Use RESP over TCP or WebSocket`,
+    );
+  }
+
+  #callRaw(step: Step): Uint8Array {
+    if (step instanceof ReplyError) return encode(`-${step.message}\r\n`);
+    const { instance } = this.#db;
+    let reply: Uint8Array = new Uint8Array();
+    instance.work(() => (reply = instance.door.callRaw(this.#session, step) as Uint8Array));
+    this.#trackWrites();
+    return reply;
+  }
+
+  #trackWrites(): void {
+    const { closed, persistence, door } = this.#db.instance;
+    if (persistence && !closed) this.#needsSync ||= door.owes(this.#session);
+  }
+}

@@ -1,0 +1,181 @@
+// The router of the Upstash REST API: CORS, authentication, routes and response formats. A backend runs the commands.
+//
+//   POST /                 ["SET", "a", "1"]        → {"result":"OK"}
+//   /set/a/1?EX=100        A command in the path. A body is appended to it, followed by the query
+//   POST /pipeline         [["SET", …], ["GET", …]] → [{"result":…}, {"error":…}]
+//   POST /multi-exec       The same, as one transaction
+//   /subscribe/chat        Server-sent events: `data: message,chat,hello`. Also /psubscribe
+//   GET /metrics           Prometheus metrics, if the backend has them
+//   GET /                  A description of the endpoint
+import { ReplyError } from "../errors/index.js";
+import type { Arg, Reply } from "../resp/codec.js";
+import type { Access, Backend, BackendRequest, Step } from "./backend.js";
+import { isPreflight, preflight, READABLE } from "./cors.js";
+import { isForeign, isSecret } from "./guard.js";
+import { BodyReader, itemOf } from "./json.js";
+import { type Answer, type Call, queryOf, tokenOf } from "./request.js";
+import {
+  ABOUT,
+  EVENTS,
+  failure,
+  inPath,
+  json,
+  nameOf,
+  OCTETS,
+  refusal,
+  SYNCED,
+  TEXT,
+  textOf,
+} from "./rest-protocol.js";
+
+const NO_BYTES = new Uint8Array();
+const DEFAULT_MAX_BODY = 10 << 20;
+const PROMETHEUS = { "content-type": "text/plain; version=0.0.4; charset=utf-8" };
+const RESP_ERROR = 0x2d;
+
+/** `RestOptions` documents these. */
+interface RouterOptions {
+  token: string | null | (() => string | null);
+  readOnlyToken?: string;
+  asDefaultUser?: boolean;
+  maxBody?: number;
+}
+
+type Query = readonly [string, string][];
+
+/** JSON, JSON with strings in Base64, or RESP2. */
+type Format = "json" | "base64" | "resp2";
+
+export class Router {
+  readonly #backend: Backend;
+  readonly #options: RouterOptions;
+  readonly #maxBody: number;
+
+  constructor(backend: Backend, options: RouterOptions) {
+    this.#backend = backend;
+    this.#options = options;
+    this.#maxBody = options.maxBody ?? DEFAULT_MAX_BODY;
+  }
+
+  /** Handles one request. It never rejects. */
+  async answer(call: Call): Promise<Answer> {
+    let needsToken = false;
+    let answer: Answer;
+    try {
+      needsToken = this.#token() !== null || (await this.#needsPassword(call));
+      if (needsToken && isPreflight(call)) return preflight(call);
+      answer = await this.#route(call, needsToken);
+    } catch (error) {
+      answer = failure(error);
+    }
+    return { ...answer, headers: { ...answer.headers, ...SYNCED, ...(needsToken ? READABLE : {}) } };
+  }
+
+  async #route(call: Call, needsToken: boolean): Promise<Answer> {
+    const { method, target } = call;
+    const hasBody = method === "POST" || method === "PUT";
+    if (!hasBody && method !== "GET" && method !== "HEAD")
+      return { status: 405, headers: { allow: "GET, POST, PUT, HEAD" }, body: null };
+    const mark = target.indexOf("?");
+    const path = mark < 0 ? target : target.slice(0, mark);
+    if (path === "/" && !hasBody) return { status: 200, headers: TEXT, body: ABOUT };
+    const query = queryOf(mark < 0 ? "" : target.slice(mark + 1));
+
+    if (!needsToken && isForeign(call.header, call.host))
+      return refusal(403, "NOPERM cross-origin requests require a token");
+    const access = needsToken
+      ? (this.#accessByToken(call, query) ?? (await this.#accessByPassword(call, query)))
+      : this.#anonymousAccess();
+    if (!access) return refusal(401, "WRONGPASS invalid or missing auth token");
+    const format = formatOf(call);
+    const body = hasBody ? await call.body(this.#maxBody) : NO_BYTES;
+    const request = await this.#backend.open(access, call.context);
+    const endpoint = path.replace(/\/+$/, "").toLowerCase();
+
+    if (endpoint === "/pipeline") {
+      const emptyError = format === "resp2" ? "ERR empty command" : "ERR empty pipeline command";
+      const steps = stepsOf(request, body, "pipeline", emptyError);
+      if (format === "resp2") return octets(200, await request.runRaw(steps));
+      return jsonList(await request.run(steps, format === "base64"), format);
+    }
+    if (endpoint === "/multi-exec") {
+      const steps = stepsOf(request, body, "transaction", "ERR empty command");
+      return jsonList(await request.transact(steps, format === "base64"), format);
+    }
+    if (endpoint === "/metrics" && method === "GET" && request.metrics)
+      return { status: 200, headers: PROMETHEUS, body: await request.metrics() };
+
+    const args: Arg[] =
+      path === "/" || path === "" ? new BodyReader(textOf(body), "command").command() : inPath(path, body, query);
+    const name = nameOf(args);
+    if (name === "") return refusal(400, "ERR empty command");
+    if ((name === "subscribe" || name === "psubscribe") && path !== "/") {
+      // @upstash/redis sends the channels in the path, and an empty JSON array as the body.
+      const channels = inPath(path, NO_BYTES, []).slice(1);
+      if (channels.length === 0) return refusal(400, `ERR wrong number of arguments for '${name}' command`);
+      return { status: 200, headers: EVENTS, body: request.subscribe(name, channels) };
+    }
+    const steps = [request.refuse(args) ?? args];
+    if (format === "resp2") {
+      const bytes = await request.runRaw(steps);
+      return octets(bytes[0] === RESP_ERROR ? 400 : 200, bytes);
+    }
+    const reply = (await request.run(steps, format === "base64"))[0]!;
+    return json(reply instanceof ReplyError ? 400 : 200, itemOf(reply, format === "base64"));
+  }
+
+  /** The token that grants full access. */
+  #token(): string | null {
+    const { token } = this.#options;
+    return typeof token === "function" ? token() : token;
+  }
+
+  async #needsPassword(call: Call): Promise<boolean> {
+    return this.#options.asDefaultUser === true && (await this.#backend.requiresPassword?.(call.context)) !== false;
+  }
+
+  #anonymousAccess(): Access {
+    return this.#options.asDefaultUser ? { reads: false, password: "" } : { reads: false };
+  }
+
+  #accessByToken(call: Call, query: Query): Access | undefined {
+    const presented = tokenOf(call, query);
+    if (presented === undefined) return undefined;
+    const token = this.#token();
+    if (token !== null && isSecret(presented, token)) return { reads: false };
+    const { readOnlyToken } = this.#options;
+    return readOnlyToken !== undefined && isSecret(presented, readOnlyToken) ? { reads: true } : undefined;
+  }
+
+  /** Where no token is configured, the default user's password takes its place. */
+  async #accessByPassword(call: Call, query: Query): Promise<Access | undefined> {
+    const password = tokenOf(call, query);
+    if (password === undefined || this.#token() !== null || !this.#options.asDefaultUser) return undefined;
+    return (await this.#backend.acceptsPassword?.(password, call.context)) ? { reads: false, password } : undefined;
+  }
+}
+
+function formatOf(call: Call): Format {
+  const isBase64 = call.header("upstash-encoding")?.toLowerCase() === "base64";
+  const format = call.header("upstash-response-format")?.toLowerCase() ?? "json";
+  if (format === "json") return isBase64 ? "base64" : "json";
+  if (format !== "resp2") throw new ReplyError(`ERR invalid response format: ${format}`);
+  if (isBase64) throw new ReplyError("ERR base64 encoding is not permitted with the resp2 response format");
+  return format;
+}
+
+/** Parses and checks the commands of a pipeline or a transaction. */
+function stepsOf(request: BackendRequest, body: Uint8Array, kind: string, emptyError: string): Step[] {
+  const commands = new BodyReader(textOf(body), `${kind} request`).commands();
+  if (commands.length === 0) throw new ReplyError(`ERR empty ${kind} request`);
+  return commands.map((args) => (args.length === 0 ? new ReplyError(emptyError) : (request.refuse(args) ?? args)));
+}
+
+function jsonList(replies: readonly Reply[], format: Format): Answer {
+  const isBase64 = format === "base64";
+  return json(200, `[${replies.map((reply) => itemOf(reply, isBase64)).join(",")}]`);
+}
+
+function octets(status: number, bytes: Uint8Array): Answer {
+  return { status, headers: OCTETS, body: bytes as Uint8Array<ArrayBuffer> };
+}
