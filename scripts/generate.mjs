@@ -104,8 +104,8 @@ function generate(methods) {
   const waiting = methods.filter(({ waits }) => waits);
   const table = (list) => list.map(({ name, shape, isBinary }) => `${isBinary ? "!" : ""}${name} ${shape}`.trimEnd()).join("\n");
   return `// Written by scripts/generate.mjs from the command table. Never edited.
-import type { Arg, Double, ExactlyOne, Int, Integer, Many, OneOf, Trim, WaitOptions, Word } from "../js/engine/types.js";
-import type { Reply } from "../js/resp/codec.js";
+import type { Arg, Double, ExactlyOne, Int, Integer, Many, OneOf, Trim, WaitOptions, Word } from "../engine/types.js";
+import type { Reply } from "../resp/codec.js";
 
 /** The commands as methods: parameters and reply. \`B\` is what bulk strings come as. Several signatures stand in a tuple. */
 export interface Commands<B = string> {

@@ -12,7 +12,7 @@ export function slim(dist) {
         const text = readFileSync(join(dist, "platform", platform + end), "utf8");
         const to = join(dist, "slim", platform + end);
         const own = platform === "bundled" ? text : text.replaceAll('"./', '"../platform/');
-        writeFileSync(to, own.replaceAll("../js/index.js", "../js/slim.js").replaceAll("cachelet.wasm", "slim.wasm"));
+        writeFileSync(to, own.replaceAll("../index.js", "../slim.js").replaceAll("cachelet.wasm", "slim.wasm"));
         return to;
       }),
   );
