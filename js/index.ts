@@ -15,6 +15,7 @@ export type {
   Stats as Figures,
 } from "./engine/door.js";
 export { ClosedError, EngineLostError, ReplyError, StorageError, StorageTakenError } from "./errors/index.js";
+export type { Size } from "./errors/options.js";
 export {
   type Connection,
   /** @deprecated As a class of one's own use. `open` makes it, and `db.instance` is what servers and links take. */

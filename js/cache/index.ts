@@ -4,6 +4,7 @@
 //   k:KEY    a value: a line of JSON with how long it may be stale, and its tags with their stamps; then the value's text
 //   l:KEY    the lock of who loads the value now
 //   t:TAG    a tag's stamp. A value whose tag has another stamp by now, or none, is over: so all values of a tag end at once
+import { checkOptions, type OptionNames } from "../errors/options.js";
 import { border } from "../database/requests.js";
 import type { Cachelet, AsyncClient } from "../index.js";
 import { literally, portableOf, remove } from "./below.js";
@@ -40,6 +41,19 @@ export interface CacheOptions extends EntryOptions {
   /** Takes loads in the background, where a program ends before them: `ctx.waitUntil` of a Worker's handler. */
   waitUntil?: (load: Promise<unknown>) => void;
 }
+
+const ENTRY_OPTIONS: OptionNames<EntryOptions> = { ttl: 1, stale: 1, jitter: 1, tags: 1 };
+
+const CACHE_OPTIONS: OptionNames<CacheOptions> = {
+  ...ENTRY_OPTIONS,
+  prefix: 1,
+  serialize: 1,
+  deserialize: 1,
+  lockTtl: 1,
+  loadTimeout: 1,
+  onError: 1,
+  waitUntil: 1,
+};
 
 /** What came of the calls of `wrap`. */
 export interface CacheStats {
@@ -105,7 +119,7 @@ export class Cache {
   async wrap<T>(key: string, load: () => T | Promise<T>, options: EntryOptions<T> | Duration = {}): Promise<T> {
     let call = this.#calls.get(key);
     if (!call?.isHere()) {
-      const given = this.#given(options as EntryOptions | Duration);
+      const given = this.#given("wrap", options as EntryOptions | Duration);
       const own: Call = { outcome: this.#wrap(key, load, given), isHere: border() };
       const end = () => void (this.#calls.get(key) === own && this.#calls.delete(key));
       own.outcome.then(end, end);
@@ -128,7 +142,7 @@ export class Cache {
 
   /** Keeps a value, in the place of what is being loaded for the key, too. */
   async set<T>(key: string, value: T, options: EntryOptions<T> | Duration = {}): Promise<void> {
-    const given = settled(this.#given(options as EntryOptions | Duration), value);
+    const given = settled(this.#given("set", options as EntryOptions | Duration), value);
     await this.#write(key, value, given, await this.#stamps(given));
   }
 
@@ -137,7 +151,7 @@ export class Cache {
    * nothing is kept that was read before a change.
    */
   async begin<T>(key: string, options: EntryOptions<T> | Duration = {}): Promise<(value: T) => Promise<void>> {
-    const given = this.#given(options as EntryOptions | Duration);
+    const given = this.#given("begin", options as EntryOptions | Duration);
     const stamps = await this.#stamps(given);
     return async (value) => {
       const known = settled(given, value);
@@ -180,8 +194,9 @@ export class Cache {
   }
 
   /** The options of a call, which may give a ttl alone, with those of the cache. */
-  #given(options: EntryOptions | Duration): EntryOptions {
+  #given(caller: string, options: EntryOptions | Duration): EntryOptions {
     const own = typeof options === "object" ? options : { ttl: options };
+    checkOptions(caller, own, ENTRY_OPTIONS);
     const given = { ...this.#options, ...own };
     if (own.ttl === undefined && this.#options.ttl !== undefined) given.ttl = this.#options.ttl;
     check(given);
@@ -418,5 +433,6 @@ function check({ ttl, stale, jitter }: EntryOptions): void {
  * ```
  */
 export function createCache(db: Cachelet | AsyncClient, options: CacheOptions = {}): Cache {
+  checkOptions("createCache", options, CACHE_OPTIONS);
   return new Cache(db, options);
 }

@@ -1,4 +1,5 @@
 // `cachelet/keyv`: a store for Keyv, and so for all that is built on Keyv, as cache-manager and cacheable are.
+import { checkOptions } from "../errors/options.js";
 import type { Cachelet, AsyncClient } from "../index.js";
 import { literally, matching, portableOf, remove } from "./below.js";
 
@@ -103,5 +104,6 @@ export class KeyvStore {
 
 /** A store for Keyv in a database that this program has open, or a client of one elsewhere: `new Keyv({ store: keyvStore(db) })`. */
 export function keyvStore(db: Cachelet | AsyncClient, options: KeyvStoreOptions = {}): KeyvStore {
+  checkOptions("keyvStore", options, { prefix: 1 });
   return new KeyvStore(db, options);
 }

@@ -1,4 +1,5 @@
 // `cachelet/unstorage`: a driver for unstorage, and so for Nitro and Nuxt. Bytes are kept as they are.
+import { checkOptions } from "../errors/options.js";
 import type { Cachelet, AsyncClient } from "../index.js";
 import { literally, matching, portableOf, remove } from "./below.js";
 
@@ -17,6 +18,7 @@ interface CallOptions {
 
 /** A driver in a database that this program has open, or a client of one elsewhere: `createStorage({ driver: unstorageDriver(db) })`. */
 export function unstorageDriver(db: Cachelet | AsyncClient, options: UnstorageOptions = {}) {
+  checkOptions("unstorageDriver", options, { base: 1, ttl: 1 });
   const client = portableOf(db);
   const base = `${(options.base ?? "storage").replace(/:$/, "")}:`;
   const match = (below = "") => `${literally(base + below)}*`;

@@ -1,4 +1,5 @@
 // Opening a database on a compiled engine: what every platform's entry adds its own way of finding the engine to.
+import { checkOptions, type OptionNames } from "../errors/options.js";
 import { Instance } from "../database/instance.js";
 import type { Dial } from "../database/links.js";
 import { openStore, openStoreSync, type RecoverOptions } from "../database/persistence.js";
@@ -28,6 +29,24 @@ export interface OpenOptions extends EngineOptions, RecoverOptions {
   prepared?: (instance: Instance) => void;
 }
 
+export const OPEN_OPTIONS: OptionNames<OpenOptions> = {
+  storage: 1,
+  module: 1,
+  config: 1,
+  replicaOf: 1,
+  dial: 1,
+  prepared: 1,
+  seed: 1,
+  now: 1,
+  databases: 1,
+  sentinel: 1,
+  memoryLimit: 1,
+  scriptSteps: 1,
+  recover: 1,
+  takeOver: 1,
+  onLoading: 1,
+};
+
 function prepare(module: WebAssembly.Module, options: OpenOptions): Instance {
   if (options.replicaOf !== undefined) throw new TypeError("openSync() does not support replicaOf. Use open()");
   const instance = new Instance(options.module ?? module, options);
@@ -47,6 +66,7 @@ function prepare(module: WebAssembly.Module, options: OpenOptions): Instance {
 
 /** Opens a database on a compiled engine, without waiting: kept nowhere, or in a store that is synchronous. */
 export function openWith(module: WebAssembly.Module, options: OpenOptions = {}): Cachelet {
+  checkOptions("openSync", options, OPEN_OPTIONS);
   const instance = prepare(module, options);
   if (options.storage) {
     try {
@@ -60,20 +80,25 @@ export function openWith(module: WebAssembly.Module, options: OpenOptions = {}):
 }
 
 /** Opens a database on a compiled engine, and reads back what its storage has. */
-export async function openStored(
+export async function openStored(module: WebAssembly.Module, options: OpenOptions): Promise<Cachelet> {
+  checkOptions("open", options, OPEN_OPTIONS);
+  return openUnchecked(module, options);
+}
+
+/** {@link openStored} for callers that have already checked the option names. */
+export async function openUnchecked(
   module: WebAssembly.Module,
   { replicaOf, ...options }: OpenOptions,
 ): Promise<Cachelet> {
   if (replicaOf !== undefined) {
     const { openReplica } = await import("./replica.js");
     return openReplica(replicaOf, (config) =>
-      openStored(module, { ...options, config: { ...options.config, ...config } }),
+      openUnchecked(module, { ...options, config: { ...options.config, ...config } }),
     );
   }
-  if (!options.storage) return openWith(module, options);
   const instance = prepare(module, options);
   try {
-    await openStore(instance, options.storage, options);
+    if (options.storage) await openStore(instance, options.storage, options);
   } catch (error) {
     instance.close();
     throw error;

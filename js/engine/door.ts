@@ -1,5 +1,6 @@
 // The narrow door from the JavaScript side: arguments written straight into the engine's memory, replies read
 // straight out of it. One Door is one WebAssembly instance with a memory of its own.
+import { type Size, toBytes } from "../errors/options.js";
 import { isBytes } from "../resp/bytes.js";
 import { chance } from "./chance.js";
 import { Clock } from "./clock.js";
@@ -27,10 +28,10 @@ export interface EngineOptions {
   /** Makes it a Redis Sentinel, which has the commands of one and keeps no data. */
   sentinel?: boolean;
   /**
-   * Bytes that the engine's memory may come to in all, where the host can bear less than WebAssembly's four gigabytes. At that end
-   * nothing is lost: commands that would grow data answer OOM, reads and deletes go on. In Workers 96 MB by default, else no limit.
+   * Maximum size of the engine's memory, in bytes or as a string such as `"64mb"`. At the limit, commands that add data fail with OOM,
+   * while reads and deletes still work. Default: 96 MB in Workers, and WebAssembly's limit of 4 GB elsewhere.
    */
-  memoryLimit?: number;
+  memoryLimit?: Size;
   /**
    * Steps that a script may take where nobody could end it, in this program and in a transaction: 500 million by default, which are
    * seconds. One that takes more ends with an error; what it wrote stays.
@@ -114,7 +115,7 @@ export class Door {
     }
     this.engine = new glue.Door(seed?.[0] ?? 0, seed?.[1] ?? 0, this.now(), {
       databases: Number(options.databases ?? 16),
-      memoryLimit: Number(options.memoryLimit ?? 0),
+      memoryLimit: Number(toBytes("memoryLimit", options.memoryLimit ?? 0)),
       sentinel: Boolean(options.sentinel),
     });
     if (options.scriptSteps !== undefined) this.engine.set_script_steps(options.scriptSteps);

@@ -9,7 +9,8 @@ export type OptionNames<T> = Record<keyof T, 1>;
 
 const warned = new Set<string>();
 
-function warnOnce(message: string): void {
+/** Prints a warning, unless the same one was printed before. */
+export function warnOnce(message: string): void {
   if (!warned.has(message)) console.warn(`cachelet: ${message}`);
   warned.add(message);
 }

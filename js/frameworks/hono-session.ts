@@ -1,5 +1,6 @@
 // Sessions for Hono. A cookie has a random id and nothing else; what it stands for is a hash in the database, with JSON in its fields.
 import type { Context, MiddlewareHandler } from "hono";
+import { checkOptions } from "../errors/options.js";
 import { portableOf } from "../cache/below.js";
 import { type Duration, milliseconds } from "../cache/duration.js";
 import type { Cachelet, AsyncClient } from "../index.js";
@@ -127,6 +128,7 @@ export class Session {
  * ```
  */
 export function session(db: Database, options: SessionOptions = {}): MiddlewareHandler<SessionEnv> {
+  checkOptions("session", options, { ttl: 1, cookie: 1, path: 1, domain: 1, sameSite: 1, secure: 1, prefix: 1 });
   const { cookie = "session", path = "/", domain, sameSite = "Lax", secure = true, prefix = "hono:session:" } = options;
   const ttl = milliseconds(options.ttl ?? "30m", "ttl");
   if (ttl < 1000 || ttl === Infinity)

@@ -1,6 +1,7 @@
 // `cachelet/hono`: middleware for Hono that keeps responses and sessions in a database. It asks nothing of Hono but its types, and runs
 // wherever the portable client does.
 import type { Context, MiddlewareHandler } from "hono";
+import { checkOptions, type OptionNames, type Size, toBytes } from "../errors/options.js";
 import { Cache } from "../cache/index.js";
 import { type Duration, milliseconds } from "../cache/duration.js";
 import { toBase64 } from "../resp/bytes.js";
@@ -26,11 +27,23 @@ export interface ResponseCacheOptions {
   tags?: readonly string[] | ((c: Context) => readonly string[]);
   /** What the keys begin with; `hono:cache:` by default. */
   prefix?: string;
-  /** Longer responses are not kept; 1 MB by default. */
-  maxBytes?: number;
+  /** Maximum size of a cached response, in bytes or as a string such as `"256kb"`. Default: 1 MiB. */
+  maxBytes?: Size;
   /** Told of errors of the database, without which every request is answered anew. */
   onError?: (error: unknown, key: string) => void;
 }
+
+const CACHE_OPTIONS: OptionNames<ResponseCacheOptions> = {
+  ttl: 1,
+  vary: 1,
+  cacheControl: 1,
+  cacheableStatusCodes: 1,
+  keyGenerator: 1,
+  tags: 1,
+  prefix: 1,
+  maxBytes: 1,
+  onError: 1,
+};
 
 /** A response as it is kept. */
 interface Kept {
@@ -113,16 +126,17 @@ function response({ status, headers, body, isBytes, at }: Kept): Response {
  * ```
  */
 export function cache(db: Database, options: ResponseCacheOptions = {}): MiddlewareHandler {
+  checkOptions("cache", options, CACHE_OPTIONS);
   const {
     ttl = "1m",
     prefix = "hono:cache:",
-    maxBytes = 1 << 20,
     cacheControl,
     cacheableStatusCodes = [200],
     keyGenerator,
     tags,
     onError,
   } = options;
+  const maxBytes = toBytes("maxBytes", options.maxBytes === undefined ? 1 << 20 : options.maxBytes);
   milliseconds(ttl, "ttl");
   const vary = words(options.vary);
   if (vary.includes("*"))

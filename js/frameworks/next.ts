@@ -5,6 +5,7 @@
 //   data:KEY    what outlives a build: fetched data, images, and results of "use cache", whose keys have the build in them
 //   tag:TAG     a hash with when the tag was last revalidated: `dead` at once, `stale` with a last use until `until`
 import { deserialize, serialize } from "node:v8";
+import { checkOptions, type OptionNames } from "../errors/options.js";
 import { portableOf } from "../cache/below.js";
 import { type Duration, milliseconds } from "../cache/duration.js";
 import type { Cachelet, AsyncClient } from "../index.js";
@@ -25,6 +26,8 @@ export interface NextCacheOptions {
   /** Told of errors of the database, without which pages are rendered each time. */
   onError?: (error: unknown) => void;
 }
+
+const NEXT_OPTIONS: OptionNames<NextCacheOptions> = { prefix: 1, ttl: 1, timeout: 1, onError: 1 };
 
 /** How long a response is good, in seconds. */
 interface CacheControl {
@@ -197,6 +200,7 @@ const LONG_AGO = -1e15;
  * ```
  */
 export function cacheHandler(database: Database, options: NextCacheOptions = {}): new (site?: Site) => ResponseHandler {
+  checkOptions("cacheHandler", options, NEXT_OPTIONS);
   const store = new Store(database, options);
   let build: string | undefined;
 
@@ -270,6 +274,7 @@ export function cacheHandler(database: Database, options: NextCacheOptions = {})
  * ```
  */
 export function directiveHandler(database: Database, options: NextCacheOptions = {}) {
+  checkOptions("directiveHandler", options, NEXT_OPTIONS);
   const store = new Store(database, options);
   /** What is being written. */
   const pending = new Map<string, Promise<void>>();

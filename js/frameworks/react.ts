@@ -1,6 +1,7 @@
 "use client";
 // `cachelet/react`: values of a database that a component shows as they are now, whoever changes them: this page, or another tab.
 import { useCallback, useMemo, useSyncExternalStore } from "react";
+import { checkOptions } from "../errors/options.js";
 import { literally } from "../cache/below.js";
 import type { Subscription } from "../client/subscription.js";
 import type { Cachelet, AsyncClient } from "../index.js";
@@ -125,6 +126,7 @@ export function useKey<D extends Cachelet | AsyncClient, T = string | null>(
   key: string,
   options: KeyOptions<D, T> = {},
 ): Awaited<T> | undefined {
+  checkOptions("useKey", options, { read: 1, initial: 1 });
   const read = options.read ?? ((db: D, key: string) => db.get(key) as T | Promise<T>);
   const { initial } = options;
   // Another value to begin with makes no other key.

@@ -1,4 +1,5 @@
 // The Upstash REST API for one database: a `fetch(request)` handler for Node, Deno and Workers. router.ts lists the routes.
+import { checkOptions, type Size } from "../errors/options.js";
 import type { Cachelet } from "../client/client.js";
 import type { ReplyError } from "../errors/index.js";
 import { contextOf, share } from "../database/requests.js";
@@ -32,8 +33,8 @@ export interface RestOptions {
    * token unless it has none. Without this, and with a token, a request may do everything.
    */
   asDefaultUser?: boolean;
-  /** Longest body that is accepted, in bytes; 10 MiB by default, as at Upstash. */
-  maxBody?: number;
+  /** Maximum size of a request body, in bytes or as a string such as `"1mb"`. Default: 10 MiB, as at Upstash. */
+  maxBody?: Size;
 }
 
 /** A database, or what opens it at the first request: Workers may not at module scope. */
@@ -66,6 +67,7 @@ export class Rest {
   readonly #router: Router;
 
   constructor(source: Source, options: RestOptions) {
+    checkOptions("restHandler", options, { token: 1, readOnlyToken: 1, asDefaultUser: 1, maxBody: 1 });
     if (options.token === undefined) throw new TypeError("the token option is required. Pass token: null to disable authentication");
     if (options.token === "" || options.readOnlyToken === "") throw new TypeError("token and readOnlyToken must not be empty");
     this.#backend = new EngineBackend(typeof source === "function" ? share(source) : () => source);

@@ -7,6 +7,7 @@
 //   /subscribe/chat        Server-sent events: `data: message,chat,hello`. Also /psubscribe
 //   GET /metrics           Prometheus metrics, if the backend has them
 //   GET /                  A description of the endpoint
+import { type Size, toBytes } from "../errors/options.js";
 import { ReplyError } from "../errors/index.js";
 import type { Arg, Reply } from "../resp/codec.js";
 import type { Access, Backend, BackendRequest, Step } from "./backend.js";
@@ -38,7 +39,7 @@ interface RouterOptions {
   token: string | null | (() => string | null);
   readOnlyToken?: string;
   asDefaultUser?: boolean;
-  maxBody?: number;
+  maxBody?: Size;
 }
 
 type Query = readonly [string, string][];
@@ -54,7 +55,7 @@ export class Router {
   constructor(backend: Backend, options: RouterOptions) {
     this.#backend = backend;
     this.#options = options;
-    this.#maxBody = options.maxBody ?? DEFAULT_MAX_BODY;
+    this.#maxBody = toBytes("maxBody", options.maxBody ?? DEFAULT_MAX_BODY);
   }
 
   /** Handles one request. It never rejects. */

@@ -1,5 +1,6 @@
 // RESP over WebSocket where the platform has server WebSockets: Workers and Deno. Frames carry RESP as it comes, text
 // or binary, cut anywhere; what is sent is binary. Node's own, which it lacks, is in websocket-node.ts.
+import { checkOptions } from "../errors/options.js";
 import type { Cachelet } from "../client/client.js";
 import type { Connection, Transport } from "../database/instance.js";
 import { APART, APART_SHORT, border, isApart, type RequestContext, watchFor } from "../database/requests.js";
@@ -48,6 +49,7 @@ interface DenoUpgrade {
 
 /** Answers a WebSocket upgrade and connects the client to `db`. For Workers (best in a Durable Object) and Deno. */
 export function upgradeWebSocket(request: Request, db: Cachelet, options: UpgradeOptions = {}): Response {
+  checkOptions("upgradeWebSocket", options, { token: 1, anyOrigin: 1, context: 1 });
   return upgradeTracked(request, db, options, new Set());
 }
 

@@ -1,7 +1,8 @@
 // Cloudflare Workers: compiling is forbidden there, so the module is imported and comes compiled.
+import { checkOptions, toBytes } from "../errors/options.js";
 import module from "../wasm/cachelet.wasm";
 import { setDial } from "../database/links.js";
-import { openStored, openWith } from "../client/open.js";
+import { OPEN_OPTIONS, openStored, openWith } from "../client/open.js";
 import type { Cachelet, OpenOptions } from "../index.js";
 
 export * from "../index.js";
@@ -25,8 +26,13 @@ const MEMORY_LIMIT = 96 << 20;
  * What leaves an isolate safe, where `options` do not say otherwise: WebAssembly's memory only grows, and under churn it comes to nearly
  * twice `maxmemory`, so that is half of its limit.
  */
-function bounded(options: OpenOptions): OpenOptions {
-  const memoryLimit = options.memoryLimit ?? MEMORY_LIMIT;
+function bounded(caller: string, options: OpenOptions): OpenOptions {
+  // Spreading a string would turn each of its characters into an option.
+  if (typeof options === "string") {
+    checkOptions<OpenOptions>(caller, options, OPEN_OPTIONS);
+    options = {};
+  }
+  const memoryLimit = toBytes("memoryLimit", options.memoryLimit ?? MEMORY_LIMIT);
   return { ...options, memoryLimit, config: { maxmemory: Math.floor(memoryLimit / 2), ...options.config } };
 }
 
@@ -42,10 +48,10 @@ function forRequests(db: Cachelet): Cachelet {
  * a `maxmemory-policy`. `memoryLimit: 0` is for no limit at all.
  */
 export function openSync(options: OpenOptions = {}): Cachelet {
-  return forRequests(openWith(options.module ?? module, bounded(options)));
+  return forRequests(openWith(options.module ?? module, bounded("openSync", options)));
 }
 
 /** Opens a database; {@link openSync} has the defaults. One with `storage` is opened in a handler: Workers read nothing at module scope. */
 export async function open(options: OpenOptions = {}): Promise<Cachelet> {
-  return forRequests(await openStored(options.module ?? module, bounded(options)));
+  return forRequests(await openStored(options.module ?? module, bounded("open", options)));
 }

@@ -1,4 +1,5 @@
 // Files of Redis: databases read from RDB files and append logs, and written as RDB files.
+import { checkOptions } from "../errors/options.js";
 import { isBytes } from "../resp/bytes.js";
 import type { Cachelet } from "../client/client.js";
 import type { Instance } from "../database/instance.js";
@@ -63,7 +64,9 @@ class Import {
   #bytes = 0;
   #parts = 0;
 
-  constructor(readonly instance: Instance, { replace = false }: ImportOptions) {
+  constructor(readonly instance: Instance, options: ImportOptions) {
+    checkOptions("importRdb", options, { replace: 1 });
+    const { replace = false } = options;
     const { keys } = instance.stats();
     if (reading.has(instance)) throw new ImportError("another import into this database is in progress");
     if (keys > 0 && !replace) throw new ImportError(`the database holds ${keys} keys. Import into an empty database, or use the replace option`);

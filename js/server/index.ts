@@ -1,5 +1,6 @@
 // A database as a server: RESP over TCP on one port; REST, WebSockets and the console page on another. For Node and
 // Deno; Workers take what they need from cachelet/http.
+import { checkOptions, type OptionNames } from "../errors/options.js";
 import type { Cachelet } from "../client/client.js";
 import { isLoopback, isOpen, UnsafeAddressError } from "../http/guard.js";
 import { Rest } from "../http/rest.js";
@@ -50,6 +51,23 @@ export interface ServeOptions {
   onLost?: (error: unknown) => void;
 }
 
+const SERVE_OPTIONS: OptionNames<ServeOptions> = {
+  port: 1,
+  tlsPort: 1,
+  tls: 1,
+  clusterPort: 1,
+  unixSocket: 1,
+  unixSocketMode: 1,
+  httpPort: 1,
+  bind: 1,
+  backlog: 1,
+  requirepass: 1,
+  httpToken: 1,
+  httpReadOnlyToken: 1,
+  console: 1,
+  onLost: 1,
+};
+
 /** A running server. */
 export interface Server {
   /** Where RESP is spoken. */
@@ -62,6 +80,7 @@ export interface Server {
 
 /** Serves `db`. Rejects, with nothing left open, when an address cannot be had or reaches beyond this machine unprotected. */
 export async function serve(db: Cachelet, options: ServeOptions = {}): Promise<Server> {
+  checkOptions("serve", options, SERVE_OPTIONS);
   if (options.requirepass) {
     const reply = db.call("CONFIG", "SET", "requirepass", options.requirepass);
     if (reply !== "OK") throw new Error(String(reply));

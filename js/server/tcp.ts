@@ -5,6 +5,7 @@
 // output is not taken, and what such a client goes on sending is kept, because clients exist that send a whole
 // pipeline before they read. All sockets together may have so much kept (see Budget); past that they are not read any
 // further, and one that still takes nothing for a while is closed.
+import { checkOptions, type OptionNames } from "../errors/options.js";
 import type { Cachelet } from "../client/client.js";
 import { isLoopback, isOpen, UnsafeAddressError } from "../http/guard.js";
 import type { Listener, TlsOptions } from "./site.js";
@@ -31,8 +32,22 @@ export interface ListenOptions {
   onLost?: (error: unknown) => void;
 }
 
+const TLS_OPTIONS: OptionNames<TlsOptions> = {
+  cert: 1,
+  key: 1,
+  passphrase: 1,
+  ca: 1,
+  clients: 1,
+  minVersion: 1,
+  maxVersion: 1,
+  ciphers: 1,
+  preferServerCiphers: 1,
+};
+
 /** Listens for clients that speak RESP. Rejects when the address is taken, or reaches beyond this machine without a password. */
 export async function listen(db: Cachelet, options: ListenOptions = {}): Promise<Listener> {
+  checkOptions("listen", options, { host: 1, port: 1, backlog: 1, isBus: 1, tls: 1, path: 1, mode: 1, onLost: 1 });
+  checkOptions("listen", options.tls, TLS_OPTIONS);
   const { host = "127.0.0.1", port = 6380, tls, isBus, backlog, path, mode, onLost = throwLater } = options;
   if (path !== undefined) return listenOn(db.instance, { path, mode }, onLost);
   if (!isLoopback(host) && isOpen(db)) {

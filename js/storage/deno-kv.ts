@@ -10,6 +10,7 @@
 // looks for that every second, and renews its entry; where nothing changes there is none. Opening after a crash therefore
 // takes some seconds, or `takeOver`. Beside a file of this machine stands `<path>-owner`, on which its owner has a lock that ends with the
 // process: where the entry says so and the lock is free, nobody waits.
+import { checkOptions } from "../errors/options.js";
 import { StorageError, StorageTakenError } from "../errors/index.js";
 import type { Limits, Operation, Storage, Store } from "./adapter.js";
 import { after, check, closed } from "./internal/contract.js";
@@ -92,7 +93,9 @@ export interface DenoKVOptions {
  * Objects in a Deno KV database: the one that `Deno.openKv` opens by that path, or by none, which is closed with the store;
  * or one that is open, which stays open.
  */
-export function denoKV(database?: string | KvLike, { prefix = ["cachelet"] }: DenoKVOptions = {}): Storage {
+export function denoKV(database?: string | KvLike, options: DenoKVOptions = {}): Storage {
+  checkOptions("denoKV", options, { prefix: 1 });
+  const { prefix = ["cachelet"] } = options;
   const description = `Deno KV ${typeof database === "string" ? `"${database}" ` : ""}${JSON.stringify(prefix)}`;
   return {
     description,

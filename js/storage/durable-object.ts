@@ -17,6 +17,7 @@
 //
 // An object ceases to exist while nothing is in its storage, so the table is made with the first write. `deleteAll` takes it
 // along; the database must then forget what it holds, and nothing else says so: the method is watched.
+import { checkOptions } from "../errors/options.js";
 import { StorageError } from "../errors/index.js";
 import type { InstantStorage, Limits, Operation, Store } from "./adapter.js";
 import { after, check, closed, Owners } from "./internal/contract.js";
@@ -44,7 +45,9 @@ const owners = new Owners<ObjectStorage, SqlStore>();
  * Objects in a Durable Object's own storage: `durableObject(ctx.storage)`. Once a write was rolled back, the store takes no more, and
  * calls `onRollback`: `ctx.abort` there has the object start again with what is stored.
  */
-export function durableObject(storage: ObjectStorage, { onRollback }: { onRollback?: (why: string) => void } = {}): InstantStorage {
+export function durableObject(storage: ObjectStorage, options: { onRollback?: (why: string) => void } = {}): InstantStorage {
+  checkOptions("durableObject", options, { onRollback: 1 });
+  const { onRollback } = options;
   return owners.storage(storage, "Durable Object storage", () => new SqlStore(storage, onRollback));
 }
 

@@ -19,6 +19,7 @@
 //
 // Where there are no Web Locks (pages that did not come over HTTPS), nobody can tell whether the last owner is there still:
 // opening always takes over, and the former owner's next write fails.
+import { checkOptions } from "../errors/options.js";
 import { StorageError, StorageTakenError } from "../errors/index.js";
 import type { Limits, Operation, Storage, Store } from "./adapter.js";
 import { after, check, closed } from "./internal/contract.js";
@@ -45,7 +46,9 @@ export interface IndexedDBOptions {
 }
 
 /** Objects in the IndexedDB database `cachelet:NAME` of this page's origin. */
-export function indexedDB(name: string, { durability = "strict" }: IndexedDBOptions = {}): Storage {
+export function indexedDB(name: string, options: IndexedDBOptions = {}): Storage {
+  checkOptions("indexedDB", options, { durability: 1 });
+  const { durability = "strict" } = options;
   const description = `IndexedDB "${name}"`;
   return { description, open: ({ takeOver = false } = {}) => IndexedStore.open(`cachelet:${name}`, description, durability, takeOver) };
 }

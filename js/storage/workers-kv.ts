@@ -7,6 +7,7 @@
 //
 // A request of a Worker can end at any moment, and what it awaits is then never answered. So nobody waits for another's
 // write for ever.
+import { checkOptions } from "../errors/options.js";
 import { StorageError } from "../errors/index.js";
 import type { Limits, Operation, Storage, Store } from "./adapter.js";
 import { check, closed } from "./internal/contract.js";
@@ -50,7 +51,9 @@ export interface WorkersKVOptions {
  * Objects in a KV namespace. Several programs can have it open, and nothing keeps them from writing at the same time: see to
  * it that one does. A write's operations on different names are done side by side, in no order.
  */
-export function workersKV(namespace: KVNamespaceLike, { prefix = "cachelet/", patience = PATIENCE, propagationTimeout = patience, timeout = ANSWER }: WorkersKVOptions = {}): Storage {
+export function workersKV(namespace: KVNamespaceLike, options: WorkersKVOptions = {}): Storage {
+  checkOptions("workersKV", options, { prefix: 1, propagationTimeout: 1, patience: 1, timeout: 1 });
+  const { prefix = "cachelet/", patience = PATIENCE, propagationTimeout = patience, timeout = ANSWER } = options;
   const description = `Workers KV "${prefix}"`;
   return { description, open: async () => new KVStore(namespace, prefix, description, propagationTimeout, timeout) };
 }

@@ -1,5 +1,6 @@
 // Tabs that share one keyspace: `cachelet/tabs`, for browsers.
-import { openStored } from "../client/open.js";
+import { checkOptions } from "../errors/options.js";
+import { OPEN_OPTIONS, openUnchecked } from "../client/open.js";
 import { type OpenOptions, AsyncClient, type Storage, StorageTakenError } from "../index.js";
 import { loadEngine } from "../platform/browser.js";
 import { whenLeft } from "../platform/hidden.js";
@@ -50,6 +51,8 @@ export type Shared = AsyncClient & {
  * are no Web Locks: on pages that did not come over HTTPS.
  */
 export async function openShared(name: string, options: SharedOptions): Promise<Shared> {
+  const { takeOver: _, ...known } = OPEN_OPTIONS;
+  checkOptions("openShared", options, known);
   requireTabs();
   const { storage, config, module, ...rest } = options;
   const compiled = Promise.resolve(module ?? loadEngine());
@@ -57,7 +60,7 @@ export async function openShared(name: string, options: SharedOptions): Promise<
   const member = new Member(name, async ({ takeOver, taken, lost }) => {
     const open = async (force: boolean) => {
       const watched = { description: storage.description, open: async () => recorded(await storage.open({ takeOver: force }), taken, lost) };
-      const db = await openStored(await compiled, { ...rest, config: { appendfsync: "always", "notify-keyspace-events": "KA", ...config }, storage: watched });
+      const db = await openUnchecked(await compiled, { ...rest, config: { appendfsync: "always", "notify-keyspace-events": "KA", ...config }, storage: watched });
       return db.instance;
     };
     if (takeOver) return open(true);

@@ -12,14 +12,14 @@ const scope = globalThis as unknown as {
 
 const take = host(
   (message) => scope.postMessage(message),
-  async ({ module, config, storage, part, parts }) => {
-    if (storage === undefined) return openStored(module, { config });
+  async ({ module, config, memoryLimit, storage, part, parts }) => {
+    if (storage === undefined) return openStored(module, { config, memoryLimit });
     const prefix = `cachelet:${storage}/`;
     const names = (await indexedDB.databases()).flatMap(({ name }) =>
       name?.startsWith(prefix) ? [name.slice(prefix.length)] : [],
     );
     checkParts(names, parts, storage);
-    return openStored(module, { config, storage: databaseIn(`${storage}/${partOf(part, parts)}`) });
+    return openStored(module, { config, memoryLimit, storage: databaseIn(`${storage}/${partOf(part, parts)}`) });
   },
 );
 scope.onmessage = ({ data }) => take(data);

@@ -1,4 +1,5 @@
 // `cachelet/cluster`: the portable client over the engines of several worker threads. Each platform's entry adds how it starts one.
+import { checkOptions, type Size, toBytes } from "../errors/options.js";
 import { AsyncClient } from "../client/portable.js";
 import { ClusterExecutor } from "./executor.js";
 import { type FromThread, Thread, type ToThread } from "./thread.js";
@@ -14,6 +15,8 @@ export interface ClusterOptions {
   storage?: string;
   /** Settings of each engine under their CONFIG names; `maxmemory` is for one of them. */
   config?: Readonly<Record<string, string | number>>;
+  /** Maximum size of each worker's engine memory, in bytes or as a string such as `"256mb"`. Default: no limit. */
+  memoryLimit?: Size;
   /** The compiled engine, for platforms and bundlers that have a way of their own to get it. */
   module?: WebAssembly.Module;
 }
@@ -26,10 +29,13 @@ export type Spawn = (
 
 /** Opens a cluster on threads that `spawn` starts. */
 export async function openOn(
-  { workers: parts, storage, config = {} }: ClusterOptions,
+  options: ClusterOptions,
   module: () => Promise<WebAssembly.Module>,
   spawn: Spawn,
 ): Promise<AsyncClient> {
+  checkOptions("openCluster", options, { workers: 1, storage: 1, config: 1, memoryLimit: 1, module: 1 });
+  const { workers: parts, storage, config = {} } = options;
+  const memoryLimit = toBytes("memoryLimit", options.memoryLimit ?? 0);
   if (!Number.isInteger(parts) || parts < 1 || parts > 1024)
     throw new RangeError(`workers must be an integer from 1 to 1024, got ${parts}`);
   const compiled = await module();
@@ -47,7 +53,14 @@ export async function openOn(
   }
   const done = await Promise.allSettled(
     threads.map((thread, at) =>
-      thread.ask("open", { module: compiled, config: { databases: 1, ...config }, storage, part: at + 1, parts }),
+      thread.ask("open", {
+        module: compiled,
+        config: { databases: 1, ...config },
+        memoryLimit,
+        storage,
+        part: at + 1,
+        parts,
+      }),
     ),
   );
   const failed = done.find(({ status }) => status === "rejected") as PromiseRejectedResult | undefined;

@@ -9,11 +9,11 @@ const port = parentPort!;
 
 const take = host(
   (message) => port.postMessage(message),
-  async ({ module, config, storage, part, parts }) => {
+  async ({ module, config, memoryLimit, storage, part, parts }) => {
     const { open } = await ("Deno" in globalThis ? import("../platform/deno.js") : import("../platform/node.js"));
-    if (storage === undefined) return open({ module, config });
+    if (storage === undefined) return open({ module, config, memoryLimit });
     if (existsSync(storage)) checkParts(readdirSync(storage), parts, storage);
-    return open({ module, config, storage: files(`${storage}/${partOf(part, parts)}`) });
+    return open({ module, config, memoryLimit, storage: files(`${storage}/${partOf(part, parts)}`) });
   },
 );
 port.on("message", take);

@@ -14,6 +14,7 @@ import type { Cachelet } from "../index.js";
 export interface Opening {
   module: WebAssembly.Module;
   config: Readonly<Record<string, string | number>>;
+  memoryLimit: number;
   /** The name of the whole storage; without one the keys are kept nowhere. */
   storage?: string | undefined;
   /** Which part of the keys it has, from 1 on, and of how many. */

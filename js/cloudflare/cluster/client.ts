@@ -1,5 +1,6 @@
 // The client of a cluster of Durable Objects. It finds the shard of a key by itself: with the table that the cluster was born with, or
 // the newest one that any answer brought. A command costs one request to one object; a pipeline one to each shard that it touches.
+import { checkOptions } from "../../errors/options.js";
 import type { Connection, Transport } from "../../database/connection.js";
 import { isForAll, Scatter, slotOf } from "../../client/scatter.js";
 import { isMarked, word } from "../../client/marks.js";
@@ -292,10 +293,17 @@ export class Cluster extends AsyncClient {
  *     const cache = cluster(env.CACHE, { shards: 16 });
  *     await cache.mget("a", "b");
  */
-export function cluster(
-  namespace: unknown,
-  { shards, name = "cache", locationHint, jurisdiction, token, readFrom, maxStale = 1_000 }: ClusterOptions,
-): Cluster {
+export function cluster(namespace: unknown, options: ClusterOptions): Cluster {
+  checkOptions("cluster", options, {
+    shards: 1,
+    name: 1,
+    locationHint: 1,
+    jurisdiction: 1,
+    token: 1,
+    readFrom: 1,
+    maxStale: 1,
+  });
+  const { shards, name = "cache", locationHint, jurisdiction, token, readFrom, maxStale = 1_000 } = options;
   checkShards(shards);
   if (typeof name !== "string" || name === "" || /[\s:,]/.test(name))
     throw new TypeError(
