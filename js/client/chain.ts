@@ -7,17 +7,29 @@ import type { ScriptArgs, ScriptOptions } from "./script.js";
 
 /** The commands as methods that return their reply. */
 export type Sync<C> = { [K in keyof C]: Direct<C[K]> };
-type Direct<F> = F extends readonly [infer First, ...infer Rest] ? Direct<First> & Direct<Rest> : F extends Method ? F : unknown;
+type Direct<F> = F extends readonly [infer First, ...infer Rest] ? Direct<First> & Direct<Rest> : F extends (...args: infer A) => infer R ? WithFields<A, R> & F : unknown;
 
 /** The commands as methods that promise their reply. */
 export type Promised<C> = { [K in keyof C]: Promising<C[K]> };
 type Promising<F> = F extends readonly [infer First, ...infer Rest]
   ? Promising<First> & Promising<Rest>
   : F extends (...args: infer A) => infer R
-    ? (...args: A) => Promise<R>
+    ? WithFields<A, Promise<R>> & ((...args: A) => Promise<R>)
     : unknown;
 
-type Method = (...args: never[]) => unknown;
+/**
+ * An extra overload for a signature that takes a record, such as `hset`. An interface has no index signature, so it is not assignable to
+ * `Record<string, Arg>`, and only a generic signature can check its properties. It is added here because `infer` would erase a type
+ * parameter declared in `Commands`.
+ */
+type WithFields<A extends unknown[], R> = true extends IsRecord<A[number]>
+  ? <T extends object>(...args: { [I in keyof A]: true extends IsRecord<A[I]> ? T & Fields<T> : A[I] }) => R
+  : unknown;
+
+type IsRecord<P> = P extends unknown ? (string extends keyof P ? true : false) : never;
+
+/** The type that `T` must have to be sent as names and values. */
+type Fields<T> = T extends readonly unknown[] | ((...args: never[]) => unknown) ? never : { [Name in keyof T]: Arg };
 
 /** What distinguishes chains: whether they are transactions, whether they promise. */
 export interface ChainKind {
@@ -36,7 +48,7 @@ type Outcome<R, K extends ChainKind> = K["promised"] extends true ? Promise<K["a
 type Step<F, B, K extends ChainKind, T extends unknown[]> = F extends readonly [infer First, ...infer Rest]
   ? Step<First, B, K, T> & Step<Rest, B, K, T>
   : F extends (...args: infer A) => infer R
-    ? (...args: A) => Chain<B, K, [...T, R]>
+    ? WithFields<A, Chain<B, K, [...T, R]>> & ((...args: A) => Chain<B, K, [...T, R]>)
     : unknown;
 
 /** Commands gathered to be run together: every command method of the client, and `exec`. */

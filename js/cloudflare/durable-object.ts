@@ -10,6 +10,7 @@
 // connection is closed with 1012 when the object went meanwhile. What time asks for (expiry, a snapshot's next slice) is an
 // alarm's when it is not due at once, so that nothing but work keeps the object awake.
 import { DurableObject } from "cloudflare:workers";
+import { type Size, warnOnce } from "../errors/options.js";
 import type { Arg } from "../engine/types.js";
 import { isBytes } from "../resp/bytes.js";
 import type { Cachelet } from "../client/client.js";
@@ -40,6 +41,15 @@ export interface ObjectContext {
   abort(why?: string): void;
 }
 
+type Scalar = string | number | bigint | boolean | null | Uint8Array;
+type Nested<T> = Scalar | T[] | { [key: string]: T };
+
+/**
+ * The reply of `call()`. It is a `Reply` whose type stops after four levels of nesting, because TypeScript cannot apply Cloudflare's RPC
+ * types to a recursive type. Deeper replies are still returned in full.
+ */
+export type RpcReply = Nested<Nested<Nested<Nested<Scalar>>>>;
+
 /** An object's end of a WebSocket. */
 interface ObjectSocket {
   send(bytes: Uint8Array): void;
@@ -65,10 +75,32 @@ const LATE = 60_000;
 const encoder = new TextEncoder();
 
 /**
- * A database in a Durable Object of a class with SQLite. Fields set in a subclass are what it is opened with. A subclass may have members
- * of any other name that does not begin with `cachelet`: so do all that later releases add here.
+ * Fields that accept more types than they are read as. TypeScript infers `string` for `recover = "salvage"` in a subclass, whatever the
+ * base class declares, but widening the field would break code that reads it. A field declared as `this[…][name]` is read with the
+ * getter's type, and an override of it is checked against the setter's type.
+ */
+interface FieldTypes {
+  get memoryLimit(): number;
+  set memoryLimit(value: Size);
+  get recover(): "refuse" | "salvage";
+  set recover(value: string);
+}
+
+declare const FIELD_TYPES: unique symbol;
+
+/**
+ * A database in a SQLite-backed Durable Object. Configure it by setting fields in a subclass. A subclass may add members of any name
+ * that does not start with `cachelet`, which is reserved for later releases.
+ *
+ * @example
+ * export class Cache extends CacheletObject<Env> {
+ *   memoryLimit = "64mb";
+ *   recover = "salvage";
+ * }
  */
 export class CacheletObject<Env = unknown> extends DurableObject<Env> {
+  /** Exists only in the types. */
+  declare readonly [FIELD_TYPES]: FieldTypes;
   /** Settings under their CONFIG names; `appendfsync` is `always` unless they say otherwise. */
   config: Readonly<Record<string, string | number>> = {};
   /**
@@ -78,10 +110,13 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
   token: string | null | undefined = undefined;
   /** A token for REST requests that only read. */
   readOnlyToken: string | undefined = undefined;
-  /** Most bytes of the engine's memory; an isolate has 128 MB in all. `maxmemory` is half of it unless {@link config} says otherwise. */
-  memoryLimit = 96 << 20;
-  /** What to do about damage in the storage. */
-  recover: "refuse" | "salvage" = "refuse";
+  /**
+   * Maximum size of the engine's memory, in bytes or as a string such as `"64mb"`. Default: 96 MB of the isolate's 128 MB.
+   * `maxmemory` is half of it unless {@link config} sets it.
+   */
+  memoryLimit: this[typeof FIELD_TYPES]["memoryLimit"] = 96 << 20;
+  /** How to handle corrupt storage: `"refuse"`, the default, fails to load it, and `"salvage"` loads the intact part. */
+  recover: this[typeof FIELD_TYPES]["recover"] = "refuse";
   /** Drops keys while loading if the stored data exceeds {@link memoryLimit}. Ignored with `recover = "salvage"`. */
   cacheletEvictOnLoad = false;
   /**
@@ -120,6 +155,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
 
   #open(): void {
     const { ctx } = this;
+    if (![undefined, "refuse", "salvage", "evict"].includes(this.recover)) warnOnce(`invalid recover "${this.recover}". Use "refuse" or "salvage"`);
     const following = (this.#following = this.cacheletReplicaOf ? new Following(this.cacheletReplicaOf, this.cacheletCatchUp) : undefined);
     const db = openSync({
       storage: durableObject(ctx.storage, { onRollback: (why) => ctx.abort(why) }),
@@ -192,7 +228,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
   }
 
   /** Does what time asks for. A subclass with alarms of its own calls this in its `alarm`, and sets none earlier than it needs. */
-  async alarm(): Promise<void> {
+  async alarm(_info?: unknown): Promise<void> {
     this.#alarmAt = Infinity;
     this.#work(() => this.db.instance.tick());
     await this.#following?.turn();
@@ -252,12 +288,12 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
   }
 
   /** RPC: runs a command, in a session of its own. An error is thrown, with Redis' text as its message. */
-  async call(...args: Arg[]): Promise<Reply> {
+  async call(...args: Arg[]): Promise<RpcReply> {
     const [bytes] = (await this.#run([args], 0)) as [Uint8Array];
     if (bytes.length > ANSWER) throw tooLong(bytes);
     const reply = new Decoder().reset(bytes).read();
     if (reply instanceof ReplyError) throw reply;
-    return plain(reply);
+    return plain(reply) as RpcReply;
   }
 
   /**
@@ -414,7 +450,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
   }
 
   /** A WebSocket was closed by its client. */
-  async webSocketClose(socket: unknown, code: number): Promise<void> {
+  async webSocketClose(socket: unknown, code: number, _reason?: string, _wasClean?: boolean): Promise<void> {
     const entry = this.#sockets.get(socket);
     if (!entry) return;
     this.#sockets.delete(socket);
@@ -427,8 +463,8 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
   }
 
   /** A WebSocket broke. */
-  async webSocketError(socket: unknown): Promise<void> {
-    await this.webSocketClose(socket, 1006);
+  async webSocketError(socket: unknown, _error?: unknown): Promise<void> {
+    await this.webSocketClose(socket, 1006, "", false);
   }
 }
 

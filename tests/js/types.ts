@@ -165,3 +165,93 @@ export async function tabs(): Promise<void> {
   await openShared("app", {});
   is<Uint8Array | null>()(await shared.binary().get("k"));
 }
+
+interface User {
+  name: string;
+  age: number;
+  avatar?: Uint8Array;
+}
+interface Nested {
+  name: string;
+  address: { city: string };
+}
+interface WithMethod {
+  name: string;
+  greet(): string;
+}
+interface Offsets {
+  events: string;
+}
+
+export async function interfaces(db: Cachelet, client: Portable, user: User, offsets: Offsets): Promise<void> {
+  is<number>()(db.hset("u", user));
+  is<"OK">()(db.hmset("u", user));
+  is<number>()(db.hsetex("u", user, { ex: 1 }));
+  is<"OK">()(db.mset(user));
+  is<number>()(db.msetnx(user));
+  is<number>()(db.msetex(user, { nx: true }));
+  is<"OK">()(db.configSet(user));
+  is<string>()(db.xadd("s", "*", user));
+  is<string | null>()(db.xadd("s", "*", user, { nomkstream: true }));
+  is<Uint8Array>()(db.binary().xadd("s", "*", user, { maxlen: ["~", 10] }));
+  db.xread(offsets, { count: 1 });
+  db.xreadgroup("group", "consumer", offsets);
+  is<number>()(await client.hset("u", user));
+  is<"OK">()(await client.mset(user));
+  is<string>()(await client.xadd("s", "*", user));
+  await client.xread(offsets, { block: 0 });
+  await client.xreadgroup("group", "consumer", offsets, { block: 0 });
+  is<[number, "OK", string]>()(db.pipeline().hset("u", user).mset(user).xadd("s", "*", user).exec());
+  is<[number, "OK"] | null>()(db.multi().hset("u", user).mset(user).exec());
+  is<[number, string]>()(await client.pipeline().hset("u", user).xadd("s", "*", user).exec());
+  is<[number, "OK"] | null>()(await client.multi().hset("u", user).mset(user).exec());
+}
+
+export function records<T extends Record<string, string>>(db: Cachelet, generic: T, record: Record<string, Arg>, either: User | Offsets): void {
+  db.hset("u", generic);
+  db.hset("u", record);
+  db.hset("u", either);
+  db.hset("u", { length: 1, call: "me" });
+  db.hset("u", [{ field: "a", value: 1 }]);
+  const parameters: Parameters<Cachelet["msetex"]> = [record, { ex: 1 }];
+  db.msetex(...parameters);
+}
+
+export function invalidFields(db: Cachelet, client: Portable, user: User, nested: Nested, withMethod: WithMethod): void {
+  // @ts-expect-error a nested object
+  db.hset("u", nested);
+  // @ts-expect-error a nested object
+  db.hset("u", { a: { b: 1 } });
+  // @ts-expect-error a nested object
+  client.mset(nested);
+  // @ts-expect-error a nested object
+  client.multi().xadd("s", "*", nested);
+  // @ts-expect-error a method
+  db.pipeline().hset("u", withMethod);
+  // @ts-expect-error a boolean
+  db.hset("u", { ...user, admin: true });
+  // @ts-expect-error undefined
+  db.hset("u", { a: undefined });
+  // @ts-expect-error null
+  db.hset("u", { a: null });
+  // @ts-expect-error a function
+  db.hset("u", () => user);
+  // @ts-expect-error an array of strings
+  db.hset("u", ["a", "b"]);
+  // @ts-expect-error a Map
+  db.hset("u", new Map([["a", "b"]]));
+  // @ts-expect-error a missing await
+  db.hset("u", Promise.resolve(user));
+  // @ts-expect-error a field without a value
+  db.hset("u", "name");
+  // @ts-expect-error an unknown option
+  db.xadd("s", "*", user, { maxLength: 1 });
+}
+
+export async function optionMistakes(): Promise<void> {
+  await open({ memoryLimit: "16mb" });
+  // @ts-expect-error a path belongs in storage
+  await open("data");
+  // @ts-expect-error a CONFIG parameter belongs in config
+  await open({ maxmemory: "1mb" });
+}
