@@ -8,5 +8,5 @@ declare module "cloudflare:workers" {
   export class RpcTarget {}
 }
 declare module "cloudflare:sockets" {
-  export function connect(address: { hostname: string; port: number }): import("./database/links.js").ByteStream;
+  export function connect(address: { hostname: string; port: number }, options: { secureTransport: "on" | "off" }): import("./database/links.js").ByteStream;
 }

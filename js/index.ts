@@ -14,7 +14,7 @@ export type {
   /** @deprecated Use `Stats`. */
   Stats as Figures,
 } from "./engine/door.js";
-export { ClosedError, EngineLostError, ReplyError, StorageError, StorageTakenError } from "./errors/index.js";
+export { ClosedError, EngineLostError, InterruptedError, ReplyError, StorageError, StorageTakenError } from "./errors/index.js";
 export type { Size } from "./errors/options.js";
 export {
   type Connection,
@@ -24,7 +24,7 @@ export {
   type Transport,
 } from "./database/instance.js";
 export type * from "./generated/commands.js";
-export { type ByteStream, type Dial, streamTo } from "./database/links.js";
+export { type ByteStream, type Dial, type DialOptions, streamTo } from "./database/links.js";
 export type { RecoverOptions } from "./database/persistence.js";
 export type { Recovered } from "./engine/recovered.js";
 export {

@@ -158,6 +158,29 @@ export const SWEEPS = ${JSON.stringify(names(isSweep))};
 `;
 }
 
+/** The text of traits.ts: what the client core needs in order to time out and resend commands. */
+export function traits(commands) {
+  const names = (flag) => commands.filter(({ flags }) => flags.includes(flag)).map(({ name }) => name).join(" ");
+  const timeoutOf = ({ name, arguments: args }) => {
+    const at = args.findIndex((arg) => arg.name === "timeout" || arg.token === "BLOCK");
+    if (at < 0 || (!args[at].token && at !== 0 && at !== args.length - 1)) throw new Advice(`cannot locate the timeout of the blocking command ${name}.`);
+    const place = args[at].token?.toLowerCase() ?? (at === 0 ? 1 : -1);
+    return `  ${name}: [${JSON.stringify(place)}, ${args[at].type === "double" ? 1000 : 1}],\n`;
+  };
+  return `// Written by scripts/generate.mjs from the command table. Never edited.
+
+/** Commands with the \`readonly\` flag. */
+export const READ_ONLY = ${JSON.stringify(names("readonly"))};
+
+/** Commands with the \`write\` flag. */
+export const WRITES = ${JSON.stringify(names("write"))};
+
+/** For each blocking command: the index of its timeout or the keyword before it, and the timeout's unit in milliseconds. */
+export const BLOCKING: Readonly<Record<string, readonly [place: number | string, unit: number]>> = {
+${commands.filter(({ flags }) => flags.includes("blocking")).map(timeoutOf).join("")}};
+`;
+}
+
 /** What Redis declares less of than its clients need: the keys of SORT, and what every node has to do for itself. */
 const computed = { sort: "1,0,1 STORE>-2,0,1", sort_ro: "1,0,1" };
 const everywhere = ["bgrewriteaof", "bgsave", "save"];
@@ -551,7 +574,7 @@ export function following() {
   const methods = methodsOf(commands);
   const byName = new Map(methods.map(({ name, method, waits, mayBlock }) => [name, { method, isAsyncOnly: waits && !mayBlock }]));
   const page = commandsPage(commands, byName, readManifest().slim.features);
-  return { "docs/commands.md": page, "js/generated/commands.ts": generate(methods), "js/generated/marks.ts": marked(commands), "js/generated/reads.ts": kept(commands), "js/generated/routes.ts": routes(commands), "js/generated/slim.ts": leftOut(commands), "docs/differences.md": differencesPage().fresh };
+  return { "docs/commands.md": page, "js/generated/commands.ts": generate(methods), "js/generated/marks.ts": marked(commands), "js/generated/reads.ts": kept(commands), "js/generated/routes.ts": routes(commands), "js/generated/traits.ts": traits(commands), "js/generated/slim.ts": leftOut(commands), "docs/differences.md": differencesPage().fresh };
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {

@@ -17,17 +17,16 @@ export function examples() {
 
 /** Runs lines on a fresh database; what the last one answers, as redis-cli prints it. */
 export async function run(lines) {
-  const [{ openSync }, { memory }, { NodeReader, print }, { splitLine }, { encodeCommand }] = await Promise.all([
-    dist("platform/node.js"), dist("storage/memory.js"), dist("resp/print.js"), dist("resp/split.js"), dist("resp/codec.js"),
+  const [{ openSync }, { memory }, { nodeReader }, { print }, { splitLine }, { encodeCommand }] = await Promise.all([
+    dist("platform/node.js"), dist("storage/memory.js"), dist("resp/nodes.js"), dist("resp/print.js"), dist("resp/split.js"), dist("resp/codec.js"),
   ]);
   const db = openSync({ storage: memory(), config: { save: "", appendonly: "no" } });
-  const reader = new NodeReader();
-  const session = db.instance.connect({ write: (bytes) => (reader.add(bytes.slice()), true), close() {} });
   let printed = "";
+  const reader = nodeReader((node) => (printed += `${print(node)}\n`));
+  const session = db.instance.connect({ write: (bytes) => (reader.write(bytes), true), close() {} });
   for (const line of lines) {
-    session.receive(encodeCommand(splitLine(line)).slice());
     printed = "";
-    for (let node; (node = reader.next()); ) printed += `${print(node)}\n`;
+    session.receive(encodeCommand(splitLine(line)).slice());
   }
   db.close();
   return printed.replace(/\n+$/, "");

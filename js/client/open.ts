@@ -5,10 +5,11 @@ import type { Dial } from "../database/links.js";
 import { openStore, openStoreSync, type RecoverOptions } from "../database/persistence.js";
 import type { EngineOptions } from "../engine/door.js";
 import type { Storage } from "../storage/adapter.js";
+import type { ConnectionOptions } from "./core/tcp.js";
 import { Cachelet } from "./client.js";
 
 /** What a database is opened with. */
-export interface OpenOptions extends EngineOptions, RecoverOptions {
+export interface OpenOptions extends EngineOptions, RecoverOptions, ConnectionOptions {
   /** Where the database is kept: `files("data")`, `indexedDB("app")`, ... from `cachelet/storage/*`. Without it, nowhere. */
   storage?: Storage;
   /** The compiled engine, for platforms and bundlers that have a way of their own to get it. */
@@ -19,8 +20,9 @@ export interface OpenOptions extends EngineOptions, RecoverOptions {
    */
   config?: Readonly<Record<string, string | number>>;
   /**
-   * A master to follow, as `redis://user:password@host:port`: what it has is read from memory here. `db.portable()` passes writes on to
-   * it; the synchronous client refuses them. Not for `openSync`.
+   * A master to replicate, as `redis://user:password@host:port`, or `rediss://` for TLS. Reads are served from memory.
+   * `db.portable()` forwards writes to the master, with the timeouts of {@link ConnectionOptions}, and the synchronous
+   * client refuses them. `openSync` does not support it.
    */
   replicaOf?: string;
   /** How to connect to other servers, where it is not by the platform's sockets. */
@@ -35,6 +37,9 @@ export const OPEN_OPTIONS: OptionNames<OpenOptions> = {
   config: 1,
   replicaOf: 1,
   dial: 1,
+  connectTimeout: 1,
+  commandTimeout: 1,
+  maxConnections: 1,
   prepared: 1,
   seed: 1,
   now: 1,
@@ -92,8 +97,8 @@ export async function openUnchecked(
 ): Promise<Cachelet> {
   if (replicaOf !== undefined) {
     const { openReplica } = await import("./replica.js");
-    return openReplica(replicaOf, (config) =>
-      openUnchecked(module, { ...options, config: { ...options.config, ...config } }),
+    return openReplica(replicaOf, options, (config, dial) =>
+      openUnchecked(module, { ...options, dial, config: { ...options.config, ...config } }),
     );
   }
   const instance = prepare(module, options);

@@ -9,28 +9,19 @@ import { encodeCommand, type Reply } from "../resp/codec.js";
 import { promisedScan, promisedScanPairs, scoreOf } from "./scan.js";
 import { isUnknown, type PromisedScript, type ScriptOptions } from "./script.js";
 import { soon } from "../engine/timers.js";
-import { Inbox, type Listener, type Sessions, sessionsOf, type SubscribeOptions, Subscription } from "./subscription.js";
+import type { Backend, CommandRunner } from "./backend.js";
+import { inbox, type Listener, type Sessions, sessionsOf, type SubscribeOptions, Subscription } from "./subscription.js";
 
-/** What runs a portable client's commands: one session somewhere, and more sessions where it is. */
-export interface Executor extends Sessions {
-  /** The database its session has selected: what waits are sent to. */
-  readonly database: number;
-  /** Whether `script()` always sends EVAL, and so never has to interpret a NOSCRIPT error. */
-  readonly sendsSource?: boolean;
-  /** Runs one command; rejects with a {@link ReplyError} for an error. */
-  run(args: readonly Arg[], binary: boolean): Promise<Reply>;
-  /** Runs several, with nothing in between; errors are among the replies. As a transaction null says that a watched key changed. */
-  batch(commands: readonly (readonly Arg[])[], atomic: boolean, binary: boolean): Promise<Reply[] | null>;
-  /** Resolves when all that was done so far is durable. */
-  durable(): Promise<void>;
+/** Runs an async client's commands, and opens further sessions for blocking commands and subscriptions. */
+export interface Executor extends CommandRunner, Sessions {
   /** Resolves when what was sent so far on sessions of `connect` has arrived; where there is none, it has at once. */
   arrived?(): Promise<void>;
   /** Runs a command that waits, where that is not on a session of `connect`. */
   wait?(args: readonly Arg[], binary: boolean, signal?: AbortSignal): Promise<Reply>;
   /** Another one in the same place, with a session of its own. */
   client(): Executor;
-  /** Ends its session. */
-  close(): Promise<void>;
+  /** @internal See {@link Backend.borrow}. */
+  borrow?(): Promise<Executor>;
 }
 
 /** What runs the commands of portable clients of a database, where that is not its engine alone. */
@@ -134,7 +125,7 @@ class Lane {
       else this.#end(reply);
     };
     this.connection = sessions.connect(
-      new Inbox(binary, take, () => {
+      inbox(binary, take, () => {
         this.isOpen = false;
         this.#end(undefined);
       }),
@@ -174,7 +165,7 @@ export interface AsyncClient<B = string> extends Promised<Omit<Commands<B>, keyo
  * are called, so that others go on meanwhile.
  */
 export class AsyncClient<B = string> {
-  readonly #executor: Executor;
+  readonly #executor: Executor | Backend;
   readonly #isBinary: boolean;
   readonly #spare: Lane[] = [];
   readonly #busy = new Map<Lane, (error: unknown) => void>();
@@ -182,7 +173,7 @@ export class AsyncClient<B = string> {
   #other: AsyncClient<unknown> | undefined;
   #isClosed = false;
 
-  constructor(executor: Executor, isBinary = false) {
+  constructor(executor: Executor | Backend, isBinary = false) {
     this.#executor = executor;
     this.#isBinary = isBinary;
   }
@@ -215,8 +206,11 @@ export class AsyncClient<B = string> {
   #wait(wire: readonly Arg[], signal: AbortSignal | undefined): Promise<Reply> {
     if (signal?.aborted) return aborted(Promise.reject(signal.reason));
     if (this.#executor.wait) return aborted(this.#executor.wait(wire, this.#isBinary, signal));
+    const sessions = this.#executor as Executor;
     const waiting = new Promise<Reply>((resolve, reject) => {
-      const lane = this.#spare.pop() ?? new Lane(this.#executor, this.#isBinary);
+      let spare = this.#spare.pop();
+      while (spare && !spare.isOpen) spare = this.#spare.pop();
+      const lane = spare ?? new Lane(sessions, this.#isBinary);
       let rest = () => {};
       const finish = () => {
         rest();
@@ -237,7 +231,7 @@ export class AsyncClient<B = string> {
       lane.send(wire, this.#executor.database, (reply) => {
         finish();
         if (reply === undefined) {
-          reject(this.#executor.whyEnded() ?? new ClosedError());
+          reject(sessions.whyEnded() ?? new ClosedError());
           return;
         }
         if (lane.isOpen && this.#spare.length < SPARE) this.#spare.push(lane);
@@ -246,7 +240,7 @@ export class AsyncClient<B = string> {
         else resolve(reply);
       });
       if (!this.#busy.has(lane)) return;
-      rest = this.#executor.attend({ connection: lane.connection, lost: () => fail(new ClosedError("the request that sent this blocking command")) });
+      rest = sessions.attend({ connection: lane.connection, lost: () => fail(new ClosedError("the request that sent this blocking command")) });
       signal?.addEventListener("abort", abort);
     });
     return waiting;
@@ -309,9 +303,9 @@ export class AsyncClient<B = string> {
     work: (client: AsyncClient<B>, multi: AsyncMulti<B>) => Promise<{ exec(): Promise<R> } | undefined | null | void>,
     { tries = 32 }: { tries?: number } = {},
   ): Promise<R | null> {
-    const client = this.client();
+    const client = new AsyncClient<B>(this.#executor.borrow ? await this.#executor.borrow() : this.#executor.client(), this.#isBinary);
     try {
-      if (this.#executor.database !== 0) await client.select(this.#executor.database);
+      if (client.#executor.database !== this.#executor.database) await client.select(this.#executor.database);
       for (let i = 0; i < tries; i++) {
         await client.watch(keys);
         const filled = await work(client, client.multi());
@@ -343,28 +337,45 @@ export class AsyncClient<B = string> {
   async #listen(command: string, channels: Many, listener?: Listener<B>, options?: SubscribeOptions): Promise<Subscription<B>> {
     if (this.#isClosed) throw new ClosedError("this client");
     const subscription = new Subscription(this.#executor, this.#subscriptions, command, channels, this.#isBinary, listener, options);
-    await this.#executor.arrived?.();
+    try {
+      await (subscription.confirmed ?? (this.#executor as Executor).arrived?.());
+    } catch (error) {
+      subscription.unsubscribe();
+      throw error;
+    }
     return subscription;
+  }
+
+  /** Makes a scan start over if the server may have changed since the previous page. */
+  #resumable<T>(page: (cursor: Arg) => Promise<T>): (cursor: Arg) => Promise<T> {
+    const executor = this.#executor as Backend;
+    let { generation } = executor;
+    return async (cursor) => {
+      for (; ; cursor = 0) {
+        const result = await page(cursor);
+        if (generation === (generation = executor.generation)) return result;
+      }
+    };
   }
 
   /** Iterates over keys, with SCAN's guarantees: what is there throughout is met, perhaps more than once. */
   scanIterator(options?: ScanOptions): AsyncGenerator<B, void, undefined> {
-    return promisedScan((cursor) => this.scan(cursor, options));
+    return promisedScan(this.#resumable((cursor) => this.scan(cursor, options)));
   }
 
   /** Iterates over the members of a set. */
   sscanIterator(key: Arg, options?: SscanOptions): AsyncGenerator<B, void, undefined> {
-    return promisedScan((cursor) => this.sscan(key, cursor, options));
+    return promisedScan(this.#resumable((cursor) => this.sscan(key, cursor, options)));
   }
 
   /** Iterates over the fields of a hash with their values. */
   hscanIterator(key: Arg, options?: HscanOptions & { novalues?: false }): AsyncGenerator<[field: B, value: B], void, undefined> {
-    return promisedScanPairs((cursor) => this.hscan(key, cursor, options));
+    return promisedScanPairs(this.#resumable((cursor) => this.hscan(key, cursor, options)));
   }
 
   /** Iterates over the members of a sorted set with their scores. */
   async *zscanIterator(key: Arg, options?: ZscanOptions): AsyncGenerator<[member: B, score: number], void, undefined> {
-    for await (const [member, score] of promisedScanPairs((cursor) => this.zscan(key, cursor, options))) yield [member, scoreOf(score)];
+    for await (const [member, score] of promisedScanPairs(this.#resumable((cursor) => this.zscan(key, cursor, options)))) yield [member, scoreOf(score)];
   }
 
   /** Ends this client's sessions. What waits on them is rejected; the database stays open. */

@@ -1,13 +1,19 @@
 // A database that follows a master: commands that read run here; those that write run there, and their promises are kept when what they
 // did has arrived here.
 import type { Instance } from "../database/instance.js";
+import { type Dial, platformDial } from "../database/links.js";
+import { DEFAULT_PORT, invalidUrl, parseRedisUrl, type RedisUrl } from "../resp/url.js";
 import type { Reply } from "../resp/codec.js";
 import { timer } from "../engine/timers.js";
 import type { Arg } from "../engine/types.js";
-import { ClosedError, ReplyError } from "../errors/index.js";
+import { ClosedError, InterruptedError, ReplyError } from "../errors/index.js";
 import type { Cachelet } from "./client.js";
 import { type Executor, executors, LocalExecutor } from "./portable.js";
-import { type Master, Upstream } from "./upstream.js";
+import { transact } from "./chain.js";
+import { onlyReply, SessionExecutor } from "./core/executor.js";
+import { Pool } from "./core/pool.js";
+import { type ConnectionOptions, serverEndpoint } from "./core/tcp.js";
+import { word } from "./marks.js";
 
 /** How long opening waits for a master, in milliseconds. */
 const PATIENCE = 10_000;
@@ -16,38 +22,37 @@ const PATIENCE = 10_000;
 const STAY = 1_000;
 const WAIT = 60_000;
 
-/** Reads a master's address, `redis://user:password@host:port`. */
-export function masterAt(address: string): Master {
-  const url = URL.canParse(address) ? new URL(address) : undefined;
-  if (url?.protocol !== "redis:" || !url.hostname || url.pathname.length > 1)
-    throw new RangeError(
-      `replicaOf: invalid URL "${address.replace(/\/\/.*@/s, "//…@")}". Expected redis://user:password@host:port`,
-    );
-  const host = url.hostname.replace(/^\[(.*)\]$/, "$1");
-  return {
-    host,
-    port: Number(url.port || 6379),
-    user: decodeURIComponent(url.username),
-    password: decodeURIComponent(url.password),
-  };
+/** Parses the `replicaOf` option. */
+export function masterAt(address: string): RedisUrl {
+  const url = parseRedisUrl(address);
+  if (!url?.host || url.database !== undefined)
+    throw new RangeError(`replicaOf: ${invalidUrl(address, "redis://user:password@host:port")}`);
+  return url;
 }
 
-/** The settings with which a database follows a master. */
-export const settingsFor = (master: Master): Record<string, string> => ({
+/** The settings with which a database replicates a master. */
+export const settingsFor = (master: RedisUrl): Record<string, string> => ({
   masteruser: master.user,
   masterauth: master.password,
-  replicaof: `${master.host} ${master.port}`,
+  replicaof: `${master.host} ${master.port ?? DEFAULT_PORT}`,
 });
+
+/** With `rediss:`, every connection that the engine makes uses TLS, because any of them may carry the password. */
+export const dialFor = ({ tls }: RedisUrl, dial: Dial = platformDial): Dial =>
+  tls ? (host, port, options) => dial(host, port, { ...options, tls }) : dial;
 
 /** Opens a database that follows the master at `address`: `open` is given the settings for that. Resolves when it has the master's data. */
 export async function openReplica(
   address: string,
-  open: (config: Record<string, string>) => Promise<Cachelet>,
+  options: ConnectionOptions & { dial?: Dial },
+  open: (config: Record<string, string>, dial: Dial) => Promise<Cachelet>,
 ): Promise<Cachelet> {
   const master = masterAt(address);
-  const db = await open(settingsFor(master));
+  const dial = dialFor(master, options.dial);
+  const pool = new Pool(serverEndpoint(dial, master, options));
+  const db = await open(settingsFor(master), dial);
   const arrivals = new Arrivals(db.instance);
-  executors.set(db.instance, () => new ReplicaExecutor(db.instance, master, arrivals));
+  executors.set(db.instance, () => new ReplicaExecutor(db.instance, new SessionExecutor(pool), arrivals));
   db.instance.arrange();
   await arrivals.first(master, db).catch(async (error: unknown) => {
     await db.close();
@@ -101,7 +106,7 @@ export class Arrivals {
   }
 
   /** Resolves when there is data. What a store had is served also where there is no master now. */
-  async first({ host, port }: Master, db: Cachelet): Promise<void> {
+  async first({ host, port = DEFAULT_PORT }: RedisUrl, db: Cachelet): Promise<void> {
     const hasData = db.recovered?.found ?? false;
     await this.reached(0, PATIENCE).catch((error: unknown) => {
       if (!hasData)
@@ -149,33 +154,26 @@ const PASSED = /^(publish|spublish|watch|unwatch)$/i;
 export const concernsMaster = (commands: readonly (readonly Arg[])[]) =>
   commands.some(([name]) => PASSED.test(String(name)));
 
-/** Runs commands here, or at the master. */
+/** Runs reads on the local replica, and everything else on the master. */
 export class ReplicaExecutor extends LocalExecutor {
-  #there: Upstream | undefined;
-  #callOff = () => {};
-  /** Keys are watched at the master: what is read until they are not is read there, too. */
-  #watches = false;
+  readonly #instance: Instance;
+  readonly #master: SessionExecutor;
+  readonly #arrivals: Arrivals;
+  #cancelDisconnect = () => {};
+  readonly #closeMaster = () => void this.#master.close();
 
-  constructor(
-    private readonly instance: Instance,
-    private readonly master: Master,
-    private readonly arrivals: Arrivals,
-  ) {
+  constructor(instance: Instance, master: SessionExecutor, arrivals: Arrivals) {
     super(instance);
+    this.#instance = instance;
+    this.#master = master;
+    this.#arrivals = arrivals;
+    instance.closing.add(this.#closeMaster);
   }
 
-  override async run(args: readonly Arg[], binary: boolean): Promise<Reply> {
-    if (!this.#watches && !concernsMaster([args])) {
-      try {
-        return await super.run(args, binary);
-      } catch (error) {
-        if (!isRefused(error)) throw error;
-      }
-    }
-    const [reply] = await this.pass([args], binary);
-    if (reply instanceof ReplyError) throw reply;
-    this.#watches = /^watch$/i.test(String(args[0])) || (this.#watches && !/^unwatch$/i.test(String(args[0])));
-    return reply!;
+  override run(args: readonly Arg[], binary: boolean): Promise<Reply> {
+    const forward = () => this.pass([args], binary).then(onlyReply);
+    if (this.#needsMaster([args])) return forward();
+    return super.run(args, binary).catch((error: unknown) => (isRefused(error) ? forward() : Promise.reject(error)));
   }
 
   override async batch(
@@ -183,7 +181,8 @@ export class ReplicaExecutor extends LocalExecutor {
     atomic: boolean,
     binary: boolean,
   ): Promise<Reply[] | null> {
-    if (!this.#watches && !concernsMaster(commands)) {
+    const { database } = this;
+    if (!this.#needsMaster(commands)) {
       try {
         const replies = await super.batch(commands, atomic, binary);
         if (!replies?.some(isRefused)) return replies;
@@ -191,67 +190,101 @@ export class ReplicaExecutor extends LocalExecutor {
         if (!isRefused(error)) throw error;
       }
     }
-    if (!atomic) return this.pass(commands, binary);
-    this.#watches = false;
-    const replies = await this.pass([["MULTI"], ...commands, ["EXEC"]], binary);
-    const last = replies.at(-1)!;
-    if (!(last instanceof ReplyError)) return last as Reply[] | null;
-    last.cause = replies.find((reply) => reply instanceof ReplyError && reply !== last);
-    throw last;
+    const replies = await this.pass(commands, binary, atomic, database);
+    let at = 0;
+    return atomic ? transact(() => replies[at++]!, commands) : replies;
   }
 
-  /** A command that waits does so at the master, on a session of its own. */
+  /** While keys are watched on the master, reads must go there too. */
+  #needsMaster(commands: readonly (readonly Arg[])[]): boolean {
+    return this.#watches || concernsMaster(commands);
+  }
+
+  /** Set when WATCH is sent rather than answered, because reads may follow it at once. */
+  #watches = false;
+
+  /** A blocking command runs on the master, on a pooled connection. */
   async wait(args: readonly Arg[], binary: boolean, signal?: AbortSignal): Promise<Reply> {
-    const there = new Upstream(this.instance.dial, this.master);
-    const close = () => there.close();
-    this.instance.closing.add(close);
-    let abort = () => {};
-    const aborted = new Promise<never>((_, fail) => (abort = () => fail(signal!.reason)));
-    signal?.addEventListener("abort", abort);
+    await this.#select(this.database);
+    const reply = await this.#master.wait(args, binary, signal);
+    // The reply may hold a popped element, which must reach the caller even if replication has stalled.
+    await this.#replicated([args]).catch(() => {});
+    return reply;
+  }
+
+  /** Runs commands on the master. Resolves once their effects have been replicated to this database. */
+  async pass(
+    commands: readonly (readonly Arg[])[],
+    binary: boolean,
+    atomic = false,
+    database = this.database,
+  ): Promise<Reply[]> {
+    this.#arrivals.keep();
+    for (const [name] of commands) if (/^(?:un)?watch$/.test(word(name))) this.#watches = word(name) === "watch";
+    if (atomic) this.#watches = false;
     try {
-      const [reply] = await Promise.race([this.#ask(there, [args], binary), aborted]);
-      if (reply instanceof ReplyError) throw reply;
-      return reply!;
+      const selecting = this.#select(database, commands);
+      if (selecting) await selecting;
+      const sent = this.#master.request(commands, atomic, binary);
+      const replicated = this.#replicated(atomic ? [["EXEC"]] : commands, sent);
+      replicated.catch(() => {});
+      const replies = await sent;
+      await replicated;
+      return replies;
     } finally {
-      signal?.removeEventListener("abort", abort);
-      this.instance.closing.delete(close);
-      there.close();
+      this.#cancelDisconnect();
+      // An open connection would keep a Durable Object awake.
+      if (this.#arrivals.inTurns) this.#cancelDisconnect = timer(() => this.#master.session.disconnectIfIdle(), STAY);
     }
   }
 
-  /** Runs commands at the master. Where links are not to stay this one ends a moment after it was last needed. */
-  async pass(commands: readonly (readonly Arg[])[], binary: boolean): Promise<Reply[]> {
-    if (!this.#there?.isOpen) this.#there = new Upstream(this.instance.dial, this.master);
-    const there = this.#there;
-    this.arrivals.keep();
-    try {
-      return await this.#ask(there, commands, binary);
-    } finally {
-      this.#callOff();
-      if (this.arrivals.inTurns) this.#callOff = timer(() => there.isIdle && !this.#watches && there.close(), STAY);
+  /** The database that the master's session will be in once all requests so far have run, if that is known. */
+  #selected: number | undefined;
+  #selecting: Promise<unknown> | undefined;
+
+  /** Returns a promise while a SELECT is outstanding. Writes wait for it, so that a failure cannot misdirect them. */
+  #select(database: number, commands: readonly (readonly Arg[])[] = []): Promise<unknown> | undefined {
+    if ((this.#selected ?? this.#master.database) !== database) {
+      const select = () => this.#master.run(["SELECT", database], false);
+      const selecting = (this.#selecting = this.#selecting?.then(select, select) ?? select());
+      const settled = (isFailed: boolean) => () => {
+        if (this.#selecting !== selecting) return;
+        this.#selecting = undefined;
+        if (isFailed) this.#selected = -1;
+      };
+      selecting.then(settled(false), settled(true));
     }
+    this.#selected = commands.some(([name]) => word(name) === "select") ? -1 : database;
+    return this.#selecting;
   }
 
-  /** Asks the master; resolves when what that changed is here. */
-  async #ask(there: Upstream, commands: readonly (readonly Arg[])[], binary: boolean): Promise<Reply[]> {
-    if (there.database !== this.database)
-      void there.ask(["SELECT", (there.database = this.database)], false).catch(() => {});
-    const replies = commands.map((args) => there.ask(args, binary));
-    const role = there.ask(["ROLE"], false);
-    const all = await Promise.all([...replies, role]);
-    const place = all.pop() as Reply[] | ReplyError;
-    if (!(place instanceof ReplyError))
-      await this.arrivals.reached(Number(place[0] === "master" ? place[1] : place[4]));
-    return all;
+  /** Waits until this replica has reached the master's offset, which is asked for right behind `commands`. */
+  async #replicated(commands: readonly (readonly Arg[])[], sent?: Promise<unknown>): Promise<void> {
+    const { commandTimeout } = this.#master.pool.endpoint;
+    const askRole = () => this.#master.request([["ROLE"]], false, false);
+    try {
+      const [[role]] = await Promise.all([askRole(), sent]);
+      if (!Array.isArray(role)) return;
+      const offset = Number(role[0] === "master" ? role[1] : role[4]);
+      await this.#arrivals.reached(offset, commandTimeout === Infinity ? undefined : commandTimeout);
+    } catch (cause) {
+      if (this.#instance.closed) throw cause;
+      throw new InterruptedError(word(commands[0]?.[0]).toUpperCase(), cause);
+    }
   }
 
   override client(): Executor {
-    return new ReplicaExecutor(this.instance, this.master, this.arrivals);
+    return new ReplicaExecutor(this.#instance, this.#master.client(), this.#arrivals);
+  }
+
+  async borrow(): Promise<Executor> {
+    return new ReplicaExecutor(this.#instance, await this.#master.borrow(), this.#arrivals);
   }
 
   override close(): Promise<void> {
-    this.#callOff();
-    this.#there?.close();
+    this.#cancelDisconnect();
+    this.#instance.closing.delete(this.#closeMaster);
+    this.#closeMaster();
     return super.close();
   }
 }

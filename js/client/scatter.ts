@@ -25,6 +25,8 @@ export interface Nodes<N> {
   send(node: N, commands: readonly Args[], atomic: boolean, binary: boolean): Promise<Reply[] | null>;
   /** Decides whether a MOVED error for a command on `slot` is a redirect. If so, {@link owner} is up to date and the command is resent. */
   moved?(error: ReplyError, node: N, slot: number): boolean | Promise<boolean>;
+  /** Identifies the current assignment of slots to nodes, in 32 bits. A SCAN starts over when it changes. Default: 0. */
+  layout?(): number;
 }
 
 /** A command for one node. */
@@ -33,6 +35,7 @@ interface Part<N> {
   /** Of its keys; the node is who serves it. */
   readonly slot?: number | undefined;
   readonly node?: N;
+  readonly isWatch?: boolean;
   /** Where its keys stood among all. */
   readonly places?: readonly number[];
   reply?: Reply;
@@ -45,7 +48,7 @@ interface Plan<N> {
 }
 
 /** Most times that a command is sent after a slot, as in other clients. */
-const TRIES = 16;
+export const MAX_REDIRECTS = 16;
 
 const CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot";
 
@@ -144,6 +147,9 @@ export const isForAll = (args: Args): boolean => policyOf(args) !== undefined &&
 /** How many bits of a cursor a node's own takes. */
 const CURSOR_BITS = 52n;
 
+/** The node's index takes the rest of 64 bits. The layout is above them. */
+const LAYOUT_SHIFT = 64n;
+
 const sum = (replies: Reply[]) => {
   const total = replies.reduce<bigint>((sum, reply) => sum + BigInt(reply as number), 0n);
   return Number.isSafeInteger(Number(total)) ? Number(total) : total;
@@ -172,6 +178,8 @@ export class Scatter<N> {
   readonly #nodes: Nodes<N>;
   /** The slot of the keys that are watched. */
   #watched: number | undefined;
+  /** The nodes that have accepted a WATCH. After a slot has moved, that is not its owner. */
+  readonly #watchers = new Set<N>();
 
   constructor(nodes: Nodes<N>) {
     this.#nodes = nodes;
@@ -196,29 +204,42 @@ export class Scatter<N> {
 
   /** Runs commands as one, or not at all: null when a watched key has changed. All keys have to be of one slot. */
   async transaction(commands: readonly Args[], binary: boolean): Promise<Reply[] | null> {
-    let slot = this.#watched;
-    this.#watched = undefined;
-    const watched = slot;
-    for (const args of commands) {
-      const one = slotOf(args);
-      if (one === undefined || one === (slot ??= one)) continue;
-      if (watched !== undefined) await this.#nodes.send(this.#nodes.owner(watched), [["UNWATCH"]], false, binary);
-      throw new ReplyError(CROSS_SLOT);
+    const watched = this.#watched;
+    const watchers = this.#takeWatchers();
+    const unwatch = () => Promise.all(watchers.map((node) => this.#nodes.send(node, [["UNWATCH"]], false, binary)));
+    let slot = watched;
+    try {
+      for (const args of commands) {
+        const one = slotOf(args);
+        if (one !== undefined && one !== (slot ??= one)) throw new ReplyError(CROSS_SLOT);
+      }
+    } catch (error) {
+      await unwatch();
+      throw error;
     }
     for (let tries = 1; ; tries++) {
       const node = slot === undefined ? this.#nodes.all()[0]! : this.#nodes.owner(slot);
+      // The new owner of a slot does not know whether the watched keys have changed.
+      if (watchers.some((watcher) => watcher !== node)) return unwatch().then(() => null);
       try {
         return await this.#nodes.send(node, commands, true, binary);
       } catch (error) {
         const refused = error instanceof ReplyError && error.cause instanceof ReplyError ? error.cause : error;
-        // What was watched there is not watched elsewhere.
-        if (watched !== undefined || tries === TRIES || !(await this.#isMoved(refused as Reply, node, slot)))
-          throw error;
+        if (tries === MAX_REDIRECTS || !(await this.isRedirect(refused, node, slot))) throw error;
+        if (watched !== undefined) return null;
       }
     }
   }
 
-  async #isMoved(reply: Reply | undefined, node: N, slot: number | undefined): Promise<boolean> {
+  #takeWatchers(): N[] {
+    const watchers = [...this.#watchers];
+    this.#watchers.clear();
+    this.#watched = undefined;
+    return watchers;
+  }
+
+  /** Whether a reply says that `node` did not run a command because another node owns `slot`. */
+  async isRedirect(reply: unknown, node: N, slot: number | undefined): Promise<boolean> {
     return (
       slot !== undefined &&
       reply instanceof ReplyError &&
@@ -249,7 +270,9 @@ export class Scatter<N> {
           ))!;
           for (const [at, part] of batch.entries()) {
             part.reply = replies[at]!;
-            if (tries < TRIES && (await this.#isMoved(part.reply, node, part.slot))) again.push(part);
+            if (part.isWatch && part.reply === "OK" && this.#watched === part.slot) this.#watchers.add(node);
+            if (!(part.reply instanceof ReplyError) || tries === MAX_REDIRECTS) continue;
+            if (await this.isRedirect(part.reply, node, part.slot)) again.push(part);
           }
         }),
       );
@@ -269,9 +292,11 @@ export class Scatter<N> {
       throw new ReplyError(`ERR ${name.toUpperCase()} is not allowed in cluster mode`);
     if (name === "scan" && args.length > 1) return this.#scan(args, binary);
     if (name === "unwatch" && this.#watched !== undefined) {
-      const slot = this.#watched;
-      this.#watched = undefined;
-      return whole({ slot });
+      const nodes = new Set([this.#nodes.owner(this.#watched), ...this.#takeWatchers()]);
+      return joined(
+        [...nodes].map((node) => ({ args, node })),
+        "all_succeeded",
+      );
     }
     const policy = policyOf(args);
     const keys = keysOf(args);
@@ -286,27 +311,35 @@ export class Scatter<N> {
     if (policy !== undefined) return split(args, keys, policy);
     const slot = slotOf(args)!;
     if (name === "watch" && (this.#watched ??= slot) !== slot) throw new ReplyError(CROSS_SLOT);
-    return whole({ slot });
+    return whole({ slot, isWatch: name === "watch" });
   }
 
-  /** The cursor says in its upper bits which node is next. */
+  /**
+   * A cursor is the layout, the index of a node, and that node's own cursor. If slots move, keys could pass from a node
+   * that is still to come to one that is done, so the scan starts over.
+   */
   #scan(args: Args, binary: boolean): Plan<N> {
     const nodes = this.#nodes.all();
+    const layoutNow = () => BigInt(this.#nodes.layout?.() ?? 0);
+    const layout = layoutNow();
     const text = word(args[1]);
-    const cursor = /^\d{1,20}$/.test(text) ? BigInt(text) : 0n;
+    const isValid = /^\d{1,30}$/.test(text);
+    const given = isValid ? BigInt(text) : 0n;
+    const cursor = given >> LAYOUT_SHIFT === layout ? BigInt.asUintN(64, given) : 0n;
     const at = Number(cursor >> CURSOR_BITS);
     const own = cursor & ((1n << CURSOR_BITS) - 1n);
-    const asked = /^\d{1,20}$/.test(text) ? [args[0]!, own, ...args.slice(2)] : args;
-    // Nodes that are no more have nothing to tell.
-    if (at >= nodes.length) return { parts: [], join: () => [binary ? encode("0") : "0", []] };
+    const page = (next: bigint, keys: Reply): Reply => [binary ? encode(String(next)) : String(next), keys];
+    if (at >= nodes.length) return { parts: [], join: () => page(0n, []) };
     return {
-      parts: [{ args: asked, node: nodes[at]! }],
+      parts: [{ args: isValid ? [args[0]!, own, ...args.slice(2)] : args, node: nodes[at]! }],
       join([reply]) {
         if (!Array.isArray(reply)) return reply!;
+        // No layout has this value, so the next call starts from the beginning.
+        if (layoutNow() !== layout) return page(1n << (LAYOUT_SHIFT + 32n), reply[1]!);
         const left = BigInt(word(reply[0] as Arg));
-        const next =
-          left !== 0n ? left | (BigInt(at) << CURSOR_BITS) : at + 1 < nodes.length ? BigInt(at + 1) << CURSOR_BITS : 0n;
-        return [binary ? encode(String(next)) : String(next), reply[1]!];
+        if (left === 0n && at + 1 === nodes.length) return page(0n, reply[1]!);
+        const position = left | (BigInt(left === 0n ? at + 1 : at) << CURSOR_BITS);
+        return page((layout << LAYOUT_SHIFT) | position, reply[1]!);
       },
     };
   }

@@ -7,6 +7,8 @@ import { isBytes } from "../resp/bytes.js";
 import { ClosedError, EngineLostError, ReplyError } from "../errors/index.js";
 import type { Connection, Instance, Transport } from "../database/instance.js";
 import { type Arg, Decoder, encodeCommand, type Reply } from "../resp/codec.js";
+import { FrameReader } from "../resp/frames.js";
+import type { Backend, Subscriber } from "./backend.js";
 import { soon, timer } from "../engine/timers.js";
 import { readText } from "../resp/text.js";
 import { type Waiter, waitersOf } from "../database/waiters.js";
@@ -29,7 +31,7 @@ export interface SubscribeOptions {
   limit?: number;
   /** Ends the subscription. */
   signal?: AbortSignal;
-  /** Called once subscribed, and after each resubscription (such as a change of leader tab). Messages published in between are lost. */
+  /** Called once subscribed, and after each resubscription (after a reconnection or a change of leader tab). Messages published in between are lost. */
   onSubscribe?: () => void;
   /** @deprecated Use {@link onSubscribe}. */
   begun?: () => void;
@@ -49,55 +51,12 @@ const LIMIT = 32 << 20;
 /** A bulk string as text. */
 export const textOf = (reply: unknown): string => (isBytes(reply) ? readText(reply, 0, reply.length) : String(reply));
 
-/** RESP out of blocks of any size. */
-export class Inbox implements Transport {
-  readonly #decoder = new Decoder();
-  readonly #take: (reply: Reply, isPush: boolean, size: number) => void;
-  readonly #ended: () => void;
-  #held = new Uint8Array();
-  #length = 0;
-
-  constructor(binary: boolean, take: (reply: Reply, isPush: boolean, size: number) => void, ended: () => void) {
-    this.#decoder.binary = binary;
-    this.#take = take;
-    this.#ended = ended;
-  }
-
-  /** Whether the replies from here on, the next one too while one is taken, come as bytes. */
-  set binary(isBinary: boolean) {
-    this.#decoder.binary = isBinary;
-  }
-
-  write(bytes: Uint8Array): boolean {
-    let whole = bytes;
-    if (this.#length > 0) {
-      const length = this.#length + bytes.length;
-      if (length > this.#held.length) {
-        const larger = new Uint8Array(length * 2);
-        larger.set(this.#held.subarray(0, this.#length));
-        this.#held = larger;
-      }
-      this.#held.set(bytes, this.#length);
-      whole = this.#held.subarray(0, length);
-    }
-    const decoder = this.#decoder.reset(whole);
-    for (;;) {
-      const start = decoder.at;
-      const reply = decoder.next();
-      if (reply === undefined) break;
-      this.#take(reply, decoder.type === 0x3e, decoder.at - start);
-    }
-    const rest = whole.subarray(decoder.at);
-    const isInPlace = rest.buffer === this.#held.buffer && rest.byteOffset === this.#held.byteOffset;
-    if (rest.length === 0) this.#held = new Uint8Array();
-    else if (!isInPlace) this.#held = rest.slice();
-    this.#length = rest.length;
-    return true;
-  }
-
-  close(): void {
-    this.#ended();
-  }
+/** A transport that decodes a session's output. `size` is the length of the reply in bytes. */
+export function inbox(binary: boolean, take: (reply: Reply, isPush: boolean, size: number) => void, close: () => void): Transport {
+  const decoder = new Decoder();
+  decoder.binary = binary;
+  const reader = new FrameReader((bytes, start, end) => take(decoder.reset(bytes, start, end).read(), bytes[start] === 0x3e, end - start));
+  return { write: (bytes) => (reader.write(bytes), true), close };
 }
 
 /** What sessions are opened on. */
@@ -160,19 +119,35 @@ export function sessionsOf(instance: Instance): Sessions {
   };
 }
 
+/** Subscribes on a new session of an engine in this thread, which confirms or refuses at once. */
+function subscribeOn(sessions: Sessions, command: string, names: readonly Arg[], binary: boolean, subscriber: Subscriber): Connection {
+  let unconfirmed = names.length;
+  let refusal: Reply | undefined;
+  const take = (reply: Reply, isPush: boolean, size: number) => {
+    if (!isPush) refusal = reply;
+    else if (unconfirmed === 0) subscriber.push(reply as Reply[], size);
+    else if (--unconfirmed === 0) subscriber.subscribed();
+  };
+  const connection = sessions.connect(inbox(binary, take, () => subscriber.ended(sessions.whyEnded())));
+  connection.receive(encodeCommand([command, ...names]));
+  if (refusal === undefined) return connection;
+  connection.close();
+  throw refusal;
+}
+
 /** Messages of some channels. Iterate over it once, or give a listener; `unsubscribe` ends it. */
 export class Subscription<B = string> implements AsyncIterableIterator<Message<B>> {
-  readonly #sessions: Sessions;
+  /** Absent if the database is in another thread or process. */
+  readonly #sessions: Sessions | undefined;
   /** The open subscriptions of its client, which ends them when it closes. */
   readonly #siblings: Set<{ unsubscribe(): void }>;
   readonly #channels: string;
   readonly #limit: number;
   readonly #listener: Listener<B> | undefined;
   readonly #signal: AbortSignal | undefined;
-  readonly #onSubscribe: (() => void) | undefined;
-  /** How many channels it has when it holds. */
-  readonly #wanted: number;
-  #connection: Connection | undefined;
+  /** @internal Resolves when the server has confirmed the subscription, if it did not do so at once. */
+  readonly confirmed: Promise<void> | undefined;
+  #connection: { close(): void } | undefined;
   #queue: { message: Message<B>; size: number }[] = [];
   #head = 0;
   #waiting: { resolve: (result: IteratorResult<Message<B>>) => void; reject: (error: unknown) => void; rest: () => void }[] = [];
@@ -180,33 +155,30 @@ export class Subscription<B = string> implements AsyncIterableIterator<Message<B
   #isOver = false;
   #error: unknown;
   #isDelivering = false;
-  #confirmed: Reply | undefined;
   #done: Promise<void> | undefined;
   #settle: ((error: unknown) => void) | undefined;
   #rest = () => {};
 
   /** @internal */
-  constructor(sessions: Sessions, siblings: Set<{ unsubscribe(): void }>, command: string, channels: Many, binary: boolean, listener?: Listener<B>, options: SubscribeOptions = {}) {
+  constructor(source: Sessions | Backend, siblings: Set<{ unsubscribe(): void }>, command: string, channels: Many, binary: boolean, listener?: Listener<B>, options: SubscribeOptions = {}) {
     const names = Array.isArray(channels) ? (channels as readonly Arg[]) : [channels as Arg];
-    this.#sessions = sessions;
     this.#siblings = siblings;
     this.#channels = names.map(textOf).join(", ");
     this.#limit = options.limit ?? LIMIT;
     this.#listener = listener;
     this.#signal = options.signal;
-    this.#onSubscribe = options.onSubscribe ?? options.begun;
-    this.#wanted = new Set(names.map(textOf)).size;
+    const onSubscribe = options.onSubscribe ?? options.begun;
+    const subscriber: Subscriber = {
+      push: (items, size) => this.#take(items, size),
+      subscribed: () => onSubscribe && soon(onSubscribe),
+      ended: (error) => this.#end(error),
+    };
     options.signal?.throwIfAborted();
-    const inbox = new Inbox(binary, (reply, isPush, size) => this.#take(reply, isPush, size), () => this.#end(sessions.whyEnded()));
-    this.#connection = sessions.connect(inbox);
+    if ("listen" in source) ({ confirmed: this.confirmed } = this.#connection = source.listen([command, ...names], binary, subscriber));
+    else this.#connection = subscribeOn((this.#sessions = source), command, names, binary, subscriber);
     siblings.add(this);
-    this.#connection.receive(encodeCommand([command, ...names]));
-    if (this.#confirmed instanceof ReplyError) {
-      this.unsubscribe();
-      throw this.#confirmed;
-    }
     if (listener) void this.done;
-    if (listener && sessions.isForRequests) this.#rest = sessions.attend({ look: () => this.#announce(), lost: this.#abort });
+    if (listener && this.#sessions?.isForRequests) this.#rest = this.#sessions.attend({ look: () => this.#announce(), lost: this.#abort });
     this.#signal?.addEventListener("abort", this.#abort);
   }
 
@@ -258,7 +230,7 @@ export class Subscription<B = string> implements AsyncIterableIterator<Message<B
       resolve({ value: message, done: false });
     };
     this.#waiting.push(waiting);
-    waiting.rest = this.#sessions.attend({ look, lost: this.#abort });
+    if (this.#sessions) waiting.rest = this.#sessions.attend({ look, lost: this.#abort });
   }
 
   /** Ends the subscription: what leaving a `for await` does. */
@@ -271,21 +243,15 @@ export class Subscription<B = string> implements AsyncIterableIterator<Message<B
 
   #abort = () => this.unsubscribe();
 
-  #take(reply: Reply, isPush: boolean, size: number): void {
-    if (!isPush) {
-      this.#confirmed = reply;
-      return;
-    }
+  #take(items: Reply[], size: number): void {
     if (this.#isOver) return;
-    const items = reply as Reply[];
     const kind = textOf(items[0]);
     if (kind === "message" || kind === "smessage") this.#put({ channel: textOf(items[1]), message: items[2] as B }, size);
     else if (kind === "pmessage") this.#put({ channel: textOf(items[2]), message: items[3] as B, pattern: textOf(items[1]) }, size);
-    else if (this.#onSubscribe && /^[ps]?subscribe$/.test(kind) && items[2] === this.#wanted) soon(this.#onSubscribe);
   }
 
   #put(message: Message<B>, size: number): void {
-    const waiting = this.#sessions.isForRequests ? undefined : this.#waiting.shift();
+    const waiting = this.#sessions?.isForRequests ? undefined : this.#waiting.shift();
     if (waiting) {
       waiting.rest();
       waiting.resolve({ value: message, done: false });
@@ -298,7 +264,7 @@ export class Subscription<B = string> implements AsyncIterableIterator<Message<B
     }
     this.#size += size;
     this.#queue.push({ message, size });
-    if (!this.#sessions.isForRequests) this.#announce();
+    if (!this.#sessions?.isForRequests) this.#announce();
   }
 
   /** Has the listener called when this stretch ends. */

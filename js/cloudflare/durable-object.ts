@@ -29,7 +29,8 @@ import { refusedUpgrade, SUBPROTOCOL } from "../http/websocket.js";
 
 export { cluster, type Cluster, type ClusterCost, type ClusterOptions, type ClusterStatus } from "./cluster/client.js";
 export type { Region } from "./cluster/regions.js";
-export { cacheletClient, type CacheletStub } from "./client.js";
+export { cacheletClient, type CacheletStub, type ObjectClientOptions } from "./client.js";
+export { ClosedError, InterruptedError, ReplyError } from "../errors/index.js";
 
 /** What is used of an object's `ctx`. */
 export interface ObjectContext {
@@ -273,7 +274,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
     const leave = await member.attach(index, epoch, slots, () => endSession());
     return attach(write, ended, (transport) => {
       endSession = transport.close;
-      return this.#openSession(transport);
+      return member.pausedByHolds(this.#openSession(transport));
     }, leave, member.tableUpdates());
   }
 

@@ -1,12 +1,24 @@
 // A Durable Object that follows a master. A connection that stays would keep it in memory, which costs: it catches up by alarm, in turns,
 // or is fed by `cachelet feed`. What writes is passed on to the master, and answered when it is here.
-import { settingsFor, Arrivals, concernsMaster, isRefused, masterAt, ReplicaExecutor } from "../client/replica.js";
+import {
+  settingsFor,
+  Arrivals,
+  concernsMaster,
+  dialFor,
+  isRefused,
+  masterAt,
+  ReplicaExecutor,
+} from "../client/replica.js";
 import type { Cachelet } from "../client/client.js";
 import { isMarked } from "../client/marks.js";
 import { executors } from "../client/portable.js";
-import { lineTo, type Master } from "../client/upstream.js";
+import { SessionExecutor } from "../client/core/executor.js";
+import { Pool } from "../client/core/pool.js";
+import { hello, serverEndpoint, tcpChannel } from "../client/core/tcp.js";
 import type { Connection, Instance, Transport } from "../database/instance.js";
-import { type Arg, concat, Decoder } from "../resp/codec.js";
+import { type Arg, concat, Decoder, encodeCommand } from "../resp/codec.js";
+import { afterFirstFrame } from "../resp/frames.js";
+import type { RedisUrl } from "../resp/url.js";
 import { encodeReply } from "../resp/encode-reply.js";
 
 /** What stands in the place of an address where the master is not called, but calls. */
@@ -15,11 +27,14 @@ const FEED = "feed";
 /** How long an alarm waits for its turn's end, in milliseconds. */
 const TURN = 60_000;
 
+/** The first byte of an error reply. */
+const ERROR = 0x2d;
+
 /** What an object is that follows a master. */
 export class Following {
   /** Settings that it is opened with. */
   readonly config: Record<string, string>;
-  readonly #master: Master | undefined;
+  readonly #master: RedisUrl | undefined;
   readonly #pause: number;
   #arrivals!: Arrivals;
   #executor: ReplicaExecutor | undefined;
@@ -35,8 +50,10 @@ export class Following {
   }
 
   /** Sees to an instance before it is opened. */
-  readonly prepared = (instance: Instance): void =>
+  readonly prepared = (instance: Instance): void => {
+    if (this.#master) instance.dial = dialFor(this.#master);
     instance.door.rarely((engine) => engine.follow_in_turns(this.#pause));
+  };
 
   /** Resolves when there is data, where it can be asked for. */
   async begin(db: Cachelet): Promise<void> {
@@ -45,7 +62,9 @@ export class Following {
     this.#instance = instance;
     this.#arrivals = new Arrivals(instance, true);
     if (!master) return;
-    this.#another = () => new ReplicaExecutor(instance, master, this.#arrivals);
+    // Idle connections would keep the object awake.
+    const pool = new Pool({ ...serverEndpoint(instance.dial!, master, {}), maxIdle: 0 });
+    this.#another = () => new ReplicaExecutor(instance, new SessionExecutor(pool), this.#arrivals);
     executors.set(instance, this.#another);
     this.#executor = this.#another();
     if (!db.recovered?.found) await this.#arrivals.first(master, db);
@@ -63,7 +82,7 @@ export class Following {
 
   /** Whether a command was refused that the master would take. */
   isRefused(reply: Uint8Array): boolean {
-    return this.#executor !== undefined && reply[0] === 0x2d && isRefused(new Decoder().reset(reply).read());
+    return this.#executor !== undefined && reply[0] === ERROR && isRefused(new Decoder().reset(reply).read());
   }
 
   /** Runs commands at the master; their replies in RESP3, given when what they did is here. */
@@ -88,7 +107,18 @@ export class Following {
     const pass = (bytes: Uint8Array) => {
       passed = passed.then(() => executor.pass([], true)).then(() => void transport.write(bytes), close);
     };
-    const there = lineTo(this.#instance.dial, this.#master!, pass, close);
-    return { receive: (bytes) => void there.write(bytes.slice()), drained() {}, close: () => there.close() };
+    const accepts = (type: number) => {
+      if (type === ERROR) close();
+      return type !== ERROR;
+    };
+    const master = this.#master!;
+    const channel = tcpChannel(
+      this.#instance.dial!,
+      master,
+      { active() {}, lost: close },
+      afterFirstFrame(pass, accepts),
+    );
+    channel.send(encodeCommand(hello(master)));
+    return { receive: (bytes) => channel.send(bytes.slice()), drained() {}, close: () => channel.close(false) };
   }
 }

@@ -10,8 +10,16 @@ export interface ByteStream {
   readonly addresses?: readonly [string, string];
 }
 
+/** Passed to a {@link Dial} by clients. */
+export interface DialOptions {
+  /** Whether the URL has the `rediss:` scheme. */
+  readonly tls?: boolean;
+  /** Aborted if the connection is no longer needed. */
+  readonly signal?: AbortSignal;
+}
+
 /** Connects to an address; rejects when nobody is there. */
-export type Dial = (host: string, port: number) => ByteStream | Promise<ByteStream>;
+export type Dial = (host: string, port: number, options?: DialOptions) => ByteStream | Promise<ByteStream>;
 
 /** Connects a session's other side, whose bytes it hands in; tells the addresses, `ip:port`, where they are known. */
 export type Join = (
@@ -28,6 +36,9 @@ let platform: Dial = () =>
 export function setDial(dial: Dial): void {
   platform = dial;
 }
+
+/** Connects with the platform's sockets. */
+export const platformDial: Dial = (...address) => platform(...address);
 
 /** Connects a session's transport by `dial`; what is written before that waits. `connected` is told the addresses. */
 export function link(

@@ -1,6 +1,29 @@
 // A socket of Node as streams of the web.
 import type { Duplex } from "node:stream";
-import type { ByteStream } from "./links.js";
+import type { ByteStream, DialOptions } from "./links.js";
+
+/** TCP keepalive detects a dead connection that is blocked, and so cannot be pinged. */
+const KEEPALIVE_MS = 15_000;
+
+/** Connects with Node's sockets, which Deno and Workers with `nodejs_compat` have too. */
+export async function dialNode(host: string, port: number, { tls, signal }: DialOptions = {}): Promise<ByteStream> {
+  const [net, { Duplex }] = await Promise.all([import("node:net"), import("node:stream")]);
+  const secure = tls ? await import("node:tls") : undefined;
+  signal?.throwIfAborted();
+  const socket = secure
+    ? secure.connect({ host, port, ...(net.isIP(host) ? {} : { servername: host }) })
+    : net.connect({ host, port });
+  socket.setNoDelay(true).setKeepAlive(true, KEEPALIVE_MS);
+  const abort = () => void socket.destroy(signal!.reason);
+  signal?.addEventListener("abort", abort);
+  await new Promise((done, fail) => socket.once(tls ? "secureConnect" : "connect", done).once("error", fail));
+  signal?.removeEventListener("abort", abort);
+  const addresses = [
+    `${socket.remoteAddress}:${socket.remotePort}`,
+    `${socket.localAddress}:${socket.localPort}`,
+  ] as const;
+  return { ...streamOf(socket, Duplex.toWeb), addresses };
+}
 
 /**
  * Both ways of a socket; `toWeb` is that of Node's `Duplex`. Only its readable half is used: the writable one of Node 20 throws where

@@ -2,6 +2,7 @@
 // it has. It takes no connections but those of the system, so it gets one to a Unix socket, or to a named pipe on Windows.
 import * as redis from "redis";
 import type { Cachelet } from "../index.js";
+import { parseRedisUrl } from "../resp/url.js";
 import { addressOf, serverAt } from "./server.js";
 import { isOurs, socketOf } from "./socket.js";
 
@@ -30,14 +31,13 @@ function located(given: unknown): object {
   const { host, port, path } = options.socket ?? {};
   // One that is made again from its own options has its socket.
   if (path !== undefined && isOurs(path)) return options;
-  const from = url !== undefined && URL.canParse(url) ? new URL(url) : undefined;
+  const from = url === undefined ? undefined : parseRedisUrl(url);
   const server = serverAt(url ?? path ?? addressOf(host, port));
-  const password = from?.password ? decodeURIComponent(from.password) : options.password;
+  const password = from?.password || options.password;
   // A password without a name is sent in a way that servers without one refuse.
-  const username =
-    (from?.username ? decodeURIComponent(from.username) : options.username) || (password ? "default" : undefined);
+  const username = from?.user || options.username || (password ? "default" : undefined);
   server.admit(username, password);
-  const database = /^\/\d+$/.test(from?.pathname ?? "") ? Number(from!.pathname.slice(1)) : undefined;
+  const database = from?.database;
   const { host: _, port: __, tls, ...socket } = { tls: undefined, ...options.socket };
   return {
     ...options,

@@ -12,12 +12,33 @@ export class ReplyError extends Error {
   }
 }
 
-/** The client, or the database behind it, was closed. */
+/** Appends the message of a cause. */
+const because = (cause: unknown): string => (cause instanceof Error ? `: ${cause.message}` : "");
+
+/** The client or its database was closed, or the connection is down. `cause` says why, if that is known. */
 export class ClosedError extends Error {
   override readonly name = "ClosedError";
 
-  constructor(what = "the database") {
-    super(`${what} is closed`);
+  constructor(what = "the database", cause?: unknown) {
+    super(`${what} is closed${because(cause)}`, cause === undefined ? {} : { cause });
+  }
+}
+
+/**
+ * The connection was lost after a command was sent and before its reply arrived. The command may have changed data, so
+ * it was not sent again.
+ */
+export class InterruptedError extends Error {
+  override readonly name = "InterruptedError";
+  /** The command's name, or `EXEC` for a transaction. For a pipeline, the name of its first command. */
+  readonly command: string;
+  readonly outcome = "unknown";
+
+  constructor(command: string, cause?: unknown) {
+    super(`${command} was interrupted${because(cause)}. It may or may not have run, so check before retrying`, {
+      cause,
+    });
+    this.command = command;
   }
 }
 

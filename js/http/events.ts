@@ -3,7 +3,8 @@ import type { Cachelet } from "../client/client.js";
 import { ReplyError } from "../errors/index.js";
 import type { Connection, Transport } from "../database/instance.js";
 import { APART, border, watchFor } from "../database/requests.js";
-import { type Arg, concat, Decoder, encodeCommand, type Reply } from "../resp/codec.js";
+import { type Arg, Decoder, encodeCommand, type Reply } from "../resp/codec.js";
+import { FrameReader } from "../resp/frames.js";
 import { soon } from "../engine/timers.js";
 
 const encoder = new TextEncoder();
@@ -77,9 +78,16 @@ export function engineEvents(
     let connection: Connection | undefined;
     let isLost = false;
     let stopWatching = () => {};
-    let held: Uint8Array = new Uint8Array();
+    let text = "";
     const decoder = new Decoder();
-    decoder.binary = false;
+    const reader = new FrameReader((bytes, start, end) => {
+      const message = decoder.reset(bytes, start, end).read();
+      if (Array.isArray(message)) text += eventOf(message);
+      else if (message instanceof ReplyError) {
+        text += errorOf(message.message);
+        soon(() => sink.end());
+      }
+    });
     const transport: Transport = {
       write(bytes) {
         if (!isSameRequest()) {
@@ -87,17 +95,9 @@ export function engineEvents(
           isLost = true;
           return false;
         }
-        decoder.reset(held.length === 0 ? bytes : concat([held, bytes]));
-        let text = "";
-        for (let message = decoder.next(); message !== undefined; message = decoder.next()) {
-          if (Array.isArray(message)) text += eventOf(message);
-          else if (message instanceof ReplyError) {
-            text += errorOf(message.message);
-            soon(() => sink.end());
-          }
-        }
-        held = decoder.bytes.slice(decoder.at, decoder.end);
+        reader.write(bytes);
         if (text !== "") sink.send(text);
+        text = "";
         return sink.hasCapacity();
       },
       close() {

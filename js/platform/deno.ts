@@ -9,11 +9,10 @@ export * from "../index.js";
 /** The part of Deno that is used here. */
 declare const Deno: {
   readFileSync(path: URL): Uint8Array<ArrayBuffer>;
-  connect(to: { hostname: string; port: number }): Promise<ByteStream & Record<"remoteAddr" | "localAddr", { hostname: string; port: number }>>;
-};
+} & Record<"connect" | "connectTls", (to: { hostname: string; port: number }) => Promise<ByteStream & Record<"remoteAddr" | "localAddr", { hostname: string; port: number }>>>;
 
-setDial(async (hostname, port) => {
-  const { readable, writable, remoteAddr, localAddr } = await Deno.connect({ hostname, port });
+setDial(async (hostname, port, options) => {
+  const { readable, writable, remoteAddr, localAddr } = await Deno[options?.tls ? "connectTls" : "connect"]({ hostname, port });
   return { readable, writable, addresses: [`${remoteAddr.hostname}:${remoteAddr.port}`, `${localAddr.hostname}:${localAddr.port}`] };
 });
 

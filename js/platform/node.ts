@@ -7,7 +7,6 @@ import { setSource } from "../engine/chance.js";
 import { openStored, openWith } from "../client/open.js";
 import type { Cachelet, OpenOptions } from "../index.js";
 import { setDial } from "../database/links.js";
-import { streamOf } from "../database/sockets.js";
 import { endingOf, settledAtExit } from "./exit.js";
 import { setReader } from "../resp/text.js";
 
@@ -33,13 +32,7 @@ setSource(() => {
 });
 
 // Loaded when it is wanted: a program that connects to nobody starts without it.
-setDial(async (host, port) => {
-  const [{ connect }, { Duplex }] = await Promise.all([import("node:net"), import("node:stream")]);
-  const socket = connect({ host, port, noDelay: true });
-  await new Promise<void>((done, fail) => socket.once("connect", done).once("error", fail));
-  const addresses = [`${socket.remoteAddress}:${socket.remotePort}`, `${socket.localAddress}:${socket.localPort}`] as const;
-  return { ...streamOf(socket, Duplex.toWeb), addresses };
-});
+setDial(async (...address) => (await import("../database/sockets.js")).dialNode(...address));
 
 let compiled: WebAssembly.Module | undefined;
 

@@ -8,10 +8,10 @@ import type { Cachelet, OpenOptions } from "../index.js";
 export * from "../index.js";
 
 // A bundler that does not know the name leaves it alone where its absence is seen to.
-setDial(async (hostname, port) => {
+setDial(async (hostname, port, options) => {
   const sockets = await import("cloudflare:sockets").catch(() => undefined);
   if (!sockets) throw new Error("cloudflare:sockets is not available on this platform");
-  return sockets.connect({ hostname, port });
+  return sockets.connect({ hostname, port }, { secureTransport: options?.tls ? "on" : "off" });
 });
 
 /** The compiled engine, for `module` of {@link open}. */

@@ -1,184 +1,173 @@
-// Runs a portable client's commands at another server, and answers what was read before from memory, while the server tells of changes
-// (CLIENT TRACKING).
-import type { Connection, Transport } from "../database/connection.js";
-import type { Dial } from "../database/links.js";
-import type { Reply } from "../resp/codec.js";
-import type { Arg } from "../engine/types.js";
-import { ClosedError, ReplyError } from "../errors/index.js";
-import type { Executor } from "../client/portable.js";
+// Client-side caching on top of the client core. The server reports changed keys through CLIENT TRACKING.
+import type { Backend, Subscriber, SubscriptionHandle } from "../client/backend.js";
+import type { Args } from "../client/core/endpoint.js";
+import { onlyReply, SessionExecutor, takesOver } from "../client/core/executor.js";
+import type { Pool } from "../client/core/pool.js";
+import { Session } from "../client/core/session.js";
+import { SessionState } from "../client/core/state.js";
+import { word } from "../client/marks.js";
 import { textOf } from "../client/subscription.js";
-import { lineTo, type Master, Upstream } from "../client/upstream.js";
-import { Kept, question } from "./kept.js";
+import { ReplyError } from "../errors/index.js";
+import type { Reply } from "../resp/codec.js";
+import { question, ReplyCache } from "./cache.js";
 
-/** After so long without a word from the server, in milliseconds, it is asked: a connection can be gone without a sign. */
-const SILENCE = 10_000;
+/** A connection can die without notice, so cached replies are served only this long after the server was last heard. */
+const MAX_SILENCE_MS = 10_000;
 
-/** What ends tracking, or the order of replies. */
-const TAKEN = /^(?:client (?:tracking|reply|caching)|hello|reset|monitor|sync|psync)\b/i;
-
-/** Whether a command selects a database. */
-const selects = (args: readonly Arg[]): boolean => /^select$/i.test(String(args[0]));
-
-/** What a push begins with. */
-const PUSH = 0x3e;
-
-/** Where to connect. */
-export interface Place extends Master {
-  dial: Dial;
-  database: number;
-  /** Most replies that are kept; 0 for none. */
-  kept: number;
-  /** Most bytes that they take, about. */
-  keptBytes: number;
+/** Throws for a command that would end tracking or RESP3. */
+function checkSupported(args: Args): void {
+  const name = word(args[0]);
+  if (name === "hello" || name === "reset") throw takesOver(name);
+  if (name === "client" && /^(?:tracking|caching)$/.test(word(args[1]))) throw takesOver(`client ${word(args[1])}`);
 }
 
-/** A session at a server. */
-export class RemoteExecutor implements Executor {
-  readonly #place: Place;
-  readonly #kept: Kept;
-  #there: Upstream | undefined;
-  /** The reply to the SELECT that a connection begins with. */
-  #selected: Promise<Reply> | undefined;
-  #isTracked = false;
-  #heardAt = 0;
-  /** Keys are watched: what is read now has to be what the server has. */
-  #watches = false;
-  #isClosed = false;
-  database: number;
+/** Callers may modify a reply, so they never get the cached one. */
+function copyOf(reply: Reply): Reply {
+  if (typeof reply !== "object" || reply === null || reply instanceof ReplyError) return reply;
+  if (reply instanceof Uint8Array) return reply.slice();
+  if (Array.isArray(reply)) return reply.map(copyOf);
+  return Object.fromEntries(Object.entries(reply).map(([name, value]) => [name, copyOf(value)]));
+}
 
-  constructor(place: Place) {
-    this.#place = place;
-    this.#kept = new Kept(place.kept, place.keptBytes);
-    this.database = place.database;
+/** A client of a server that caches nothing itself, and removes the keys that it writes from a cache. */
+class InvalidatingExecutor implements Backend {
+  protected readonly executor: SessionExecutor;
+  protected readonly cache: ReplyCache;
+
+  constructor(executor: SessionExecutor, cache: ReplyCache) {
+    this.executor = executor;
+    this.cache = cache;
   }
 
-  /** The connection; another one when it was lost. */
-  #line(): Upstream {
-    if (this.#isClosed) throw new ClosedError("this client");
-    if (this.#there?.isOpen) return this.#there;
-    this.#kept.clear();
-    this.#isTracked = false;
-    this.#watches = false;
-    const there = new Upstream(this.#place.dial, this.#place, (push) => this.#hear(push));
-    this.#there = there;
-    const quietly = (...args: Arg[]) => there.ask(args, false).catch(() => null);
-    this.#selected = this.database === 0 ? undefined : quietly("SELECT", this.database);
-    if (this.#place.kept > 0)
-      void quietly("CLIENT", "TRACKING", "ON").then(
-        (reply) => (this.#isTracked = reply === "OK" && this.#there === there),
+  get database(): number {
+    return this.executor.database;
+  }
+
+  get generation(): number {
+    return this.executor.session.disconnections;
+  }
+
+  run(args: Args, binary: boolean): Promise<Reply> {
+    return this.batch([args], false, binary).then(onlyReply).then(plain);
+  }
+
+  async batch(commands: readonly Args[], atomic: boolean, binary: boolean): Promise<Reply[] | null> {
+    commands.forEach(checkSupported);
+    return this.send(commands, atomic, binary);
+  }
+
+  /** The invalidation for a write on another connection may arrive after the write's reply. */
+  protected send(commands: readonly Args[], atomic: boolean, binary: boolean): Promise<Reply[] | null> {
+    return this.executor.batch(commands, atomic, binary).finally(() => this.invalidate(commands));
+  }
+
+  protected invalidate(commands: readonly Args[]): void {
+    for (const args of commands) this.cache.changed(args);
+  }
+
+  wait(args: Args, binary: boolean, signal?: AbortSignal): Promise<Reply> {
+    return this.executor.wait(args, binary, signal).finally(() => this.invalidate([args]));
+  }
+
+  listen(args: Args, binary: boolean, subscriber: Subscriber): SubscriptionHandle {
+    return this.executor.listen(args, binary, subscriber);
+  }
+
+  durable(): Promise<void> {
+    return this.executor.durable();
+  }
+
+  client(): Backend {
+    return new RemoteExecutor(this.executor.pool, this.database, new ReplyCache(this.cache.limit, this.cache.bytes));
+  }
+
+  async borrow(): Promise<Backend> {
+    return new InvalidatingExecutor(await this.executor.borrow(), this.cache);
+  }
+
+  close(): Promise<void> {
+    return this.executor.close();
+  }
+}
+
+/** Released clients return a map from a single command as an ordinary object. */
+const plain = (reply: Reply): Reply =>
+  typeof reply === "object" && reply !== null && !(reply instanceof Uint8Array) && hasMap(reply)
+    ? copyOf(reply)
+    : reply;
+
+const hasMap = (reply: Reply): boolean =>
+  Array.isArray(reply)
+    ? reply.some(hasMap)
+    : typeof reply === "object" && reply !== null && !Object.getPrototypeOf(reply);
+
+/** Whether the server reports changes on the current connection, and when it was last heard. */
+interface Tracking {
+  isOn: boolean;
+  heardAt: number;
+}
+
+function trackedSession(pool: Pool, database: number, cache: ReplyCache, tracking: Tracking): Session {
+  const hooks = {
+    setup: ["CLIENT", "TRACKING", "ON"],
+    // A server or user without tracking is usable, without a cache.
+    acceptSetup: (reply: Reply) => ((tracking.isOn = reply === "OK"), true),
+    disconnected() {
+      tracking.isOn = false;
+      cache.clear();
+    },
+    push([kind, keys]: Reply[]) {
+      tracking.heardAt = Date.now();
+      if (textOf(kind) !== "invalidate") return;
+      if (Array.isArray(keys)) for (const key of keys) cache.forget(textOf(key));
+      else cache.clear();
+    },
+  };
+  return new Session(pool.endpoint, "shared", new SessionState(database), {
+    ...(cache.limit > 0 ? hooks : {}),
+    probe: pool.probe,
+  });
+}
+
+export class RemoteExecutor extends InvalidatingExecutor {
+  readonly #tracking: Tracking;
+  readonly #maxSilence: number;
+
+  constructor(pool: Pool, database: number, cache: ReplyCache) {
+    const tracking = { isOn: false, heardAt: 0 };
+    super(new SessionExecutor(pool, trackedSession(pool, database, cache, tracking)), cache);
+    this.#tracking = tracking;
+    this.#maxSilence = Math.min(MAX_SILENCE_MS, pool.endpoint.commandTimeout!);
+  }
+
+  override run(args: Args, binary: boolean): Promise<Reply> {
+    const { cache, executor } = this;
+    const asked = this.#tracking.isOn && executor.session.isSettled ? question(args, binary) : undefined;
+    if (asked === undefined) return super.run(args, binary);
+    let reply = Date.now() - this.#tracking.heardAt < this.#maxSilence ? cache.find(asked) : undefined;
+    if (!reply) {
+      const key = String(args[1]);
+      const replies = this.#heard(executor.request([args, ["PTTL", key]], false, binary));
+      reply = replies.then(onlyReply);
+      cache.keep(
+        asked,
+        key,
+        reply,
+        replies.then(([, left]) => left!),
       );
-    return there;
-  }
-
-  #hear(push: Reply): void {
-    this.#heardAt = Date.now();
-    if (!Array.isArray(push) || textOf(push[0]) !== "invalidate") return;
-    const [, keys] = push;
-    if (Array.isArray(keys)) for (const key of keys) this.#kept.forget(textOf(key));
-    else this.#kept.clear();
-  }
-
-  async #ask(there: Upstream, args: readonly Arg[], binary: boolean): Promise<Reply> {
-    // What is asked after it is asked of another database.
-    if (selects(args)) this.#kept.clear();
-    else this.#kept.changed(args);
-    const [greeting, selected, reply] = await Promise.all([there.greeting, this.#selected, there.ask(args, binary)]);
-    if (greeting instanceof ReplyError) throw greeting;
-    if (selected instanceof ReplyError) throw selected;
-    this.#heardAt = Date.now();
-    this.#note(args, reply);
-    return reply;
-  }
-
-  /** Remembers which database a SELECT that succeeded has selected. */
-  #note(args: readonly Arg[], reply: Reply | undefined): void {
-    if (reply === "OK" && selects(args)) this.database = Number(args[1]);
-  }
-
-  async run(args: readonly Arg[], binary: boolean): Promise<Reply> {
-    const there = this.#line();
-    const name = `${args[0]} ${args[1] ?? ""}`;
-    if (TAKEN.test(name))
-      throw new TypeError(
-        `${name.trim().toUpperCase()} is not supported because it would take over this client's connection. Use a separate Redis client`,
-      );
-    const reply = await (this.#known(there, args, binary) ?? this.#ask(there, args, binary));
-    if (reply instanceof ReplyError) throw reply;
-    if (/^(?:un)?watch /i.test(name)) this.#watches = /^w/i.test(name);
-    // Nobody is to change what others are given.
-    return typeof reply === "object" && reply !== null ? structuredClone(reply) : reply;
-  }
-
-  /** The reply to what is kept, or will be. */
-  #known(there: Upstream, args: readonly Arg[], binary: boolean): Promise<Reply> | undefined {
-    const asked = this.#isTracked && !this.#watches ? question(args, binary) : undefined;
-    if (asked === undefined) return undefined;
-    const known = Date.now() - this.#heardAt < SILENCE ? this.#kept.find(asked) : undefined;
-    if (known) return known;
-    const key = String(args[1]);
-    const reply = this.#ask(there, args, binary);
-    this.#kept.keep(asked, key, reply, there.ask(["PTTL", key], false));
-    return reply;
-  }
-
-  async batch(commands: readonly (readonly Arg[])[], atomic: boolean, binary: boolean): Promise<Reply[] | null> {
-    const there = this.#line();
-    if (!atomic) return Promise.all(commands.map((args) => this.#ask(there, args, binary)));
-    this.#watches = false;
-    const replies = await Promise.all([["MULTI"], ...commands, ["EXEC"]].map((args) => this.#ask(there, args, binary)));
-    const last = replies.at(-1)!;
-    if (!(last instanceof ReplyError)) {
-      for (const [at, args] of commands.entries()) this.#note(args, (last as Reply[] | null)?.[at]);
-      return last as Reply[] | null;
     }
-    last.cause = replies.find((reply) => reply instanceof ReplyError && reply !== last);
-    throw last;
+    return reply.then(copyOf);
   }
 
-  async durable(): Promise<void> {
-    await this.run(["WAITAOF", 1, 0, 0], false);
+  /** Requests on this connection run in order, so later reads see a write as soon as it is sent. */
+  protected override send(commands: readonly Args[], atomic: boolean, binary: boolean): Promise<Reply[] | null> {
+    // Cached replies belong to one database and one user.
+    if (commands.some(([name]) => /^(?:select|auth)$/.test(word(name)))) this.cache.clear();
+    else this.invalidate(commands);
+    return this.#heard(this.executor.batch(commands, atomic, binary));
   }
 
-  /** A connection of its own, for what waits or listens. */
-  connect(transport: Transport): Connection {
-    let isOpen = true;
-    const end = () => {
-      if (!isOpen) return;
-      isOpen = false;
-      transport.close();
-    };
-    const take = (bytes: Uint8Array) => {
-      // What waited may have changed something; a message has not.
-      if (bytes[0] !== PUSH) this.#kept.clear();
-      transport.write(bytes);
-    };
-    const there = lineTo(this.#place.dial, this.#place, take, end);
-    return {
-      receive: (bytes) => void there.write(bytes),
-      drained() {},
-      close() {
-        isOpen = false;
-        there.close();
-      },
-    };
-  }
-
-  whyEnded(): unknown {
-    return this.#isClosed ? undefined : new ClosedError("the connection to the server");
-  }
-
-  /** Its sockets keep a program that waits. */
-  attend(): () => void {
-    return () => {};
-  }
-
-  client(): Executor {
-    return new RemoteExecutor({ ...this.#place, database: this.database });
-  }
-
-  async close(): Promise<void> {
-    this.#isClosed = true;
-    this.#kept.clear();
-    this.#there?.close();
+  #heard<T>(request: Promise<T>): Promise<T> {
+    return request.then((replies) => ((this.#tracking.heardAt = Date.now()), replies));
   }
 }

@@ -1,13 +1,19 @@
-// `cachelet/remote`: the portable client of a Cachelet or Redis elsewhere. What it has read it keeps, until the server says that it changed.
-import type { Dial } from "../database/links.js";
-import { streamOf } from "../database/sockets.js";
+// `cachelet/remote`: an async client for a Cachelet or Redis server, with client-side caching.
+import { Pool } from "../client/core/pool.js";
+import { type ConnectionOptions, serverEndpoint } from "../client/core/tcp.js";
 import { AsyncClient } from "../client/portable.js";
+import type { Dial } from "../database/links.js";
+import { dialNode } from "../database/sockets.js";
+import { checkOptions, type Size, toBytes } from "../errors/options.js";
+import { invalidUrl, parseRedisUrl } from "../resp/url.js";
+import { ReplyCache } from "./cache.js";
 import { RemoteExecutor } from "./executor.js";
 
-export type { ByteStream, Dial } from "../database/links.js";
+export type { ByteStream, Dial, DialOptions } from "../database/links.js";
+export { ClosedError, InterruptedError, ReplyError } from "../errors/index.js";
 
-/** How to reach a server. */
-export interface RemoteOptions {
+/** Options of {@link connect}. */
+export interface RemoteOptions extends ConnectionOptions {
   /** Maximum number of replies in the client-side cache. Default: 10,000. 0 disables the cache. */
   cacheSize?: number;
   /** Approximate maximum size of the client-side cache, in bytes. Default: 64 MiB. */
@@ -16,48 +22,41 @@ export interface RemoteOptions {
   kept?: number;
   /** @deprecated Use {@link cacheBytes}. */
   keptBytes?: number;
-  /** How to connect, where it is not by Node's sockets, which Deno and Workers with `nodejs_compat` have, too. */
+  /** Opens connections. Default: Node's sockets, which Deno and Workers with `nodejs_compat` have too. */
   dial?: Dial;
 }
 
-/** Connects by the sockets of Node. */
-function dialer(isSecure: boolean): Dial {
-  return async (host, port) => {
-    const { Duplex } = await import("node:stream");
-    const socket = isSecure
-      ? (await import("node:tls")).connect({ host, port, servername: host })
-      : (await import("node:net")).connect({ host, port, noDelay: true });
-    await new Promise<void>((done, fail) =>
-      socket.once(isSecure ? "secureConnect" : "connect", done).once("error", fail),
-    );
-    return streamOf(socket, Duplex.toWeb);
-  };
-}
-
 /**
- * Connects to a server, `redis://user:password@host:port/database`, or `rediss:` for TLS. Rejects when it does not let this client in.
- * A reply that was read before costs no trip, as long as its key has not changed.
+ * Connects to `redis://user:password@host:port/database`, or `rediss://` for TLS. Rejects if the server cannot be
+ * reached or refuses the login. Afterwards, the client reconnects by itself.
+ *
+ * @example
+ * const client = await connect("redis://localhost:6379", { commandTimeout: 2_000 });
  */
-export async function connect(url: string, options: RemoteOptions = {}): Promise<AsyncClient> {
-  const { cacheSize = options.kept ?? 10_000, cacheBytes = options.keptBytes ?? 64 * 2 ** 20, dial } = options;
-  const at = URL.canParse(url) ? new URL(url) : undefined;
-  if (!at || !/^rediss?:$/.test(at.protocol) || !at.hostname || !/^\/?\d*$/.test(at.pathname)) {
-    throw new RangeError(
-      `invalid URL "${url.replace(/\/\/.*@/s, "//…@")}". Expected redis://user:password@host:port/database`,
-    );
-  }
-  if (!(cacheSize >= 0)) throw new RangeError(`cacheSize must be 0 or more, got ${cacheSize}`);
-  if (!(cacheBytes >= 0)) throw new RangeError(`cacheBytes must be 0 or more, got ${cacheBytes}`);
-  const executor = new RemoteExecutor({
-    host: at.hostname.replace(/^\[(.*)\]$/, "$1"),
-    port: Number(at.port || 6379),
-    user: decodeURIComponent(at.username),
-    password: decodeURIComponent(at.password),
-    database: Number(at.pathname.slice(1)),
-    dial: dial ?? dialer(at.protocol === "rediss:"),
-    kept: cacheSize,
-    keptBytes: cacheBytes,
+export async function connect(
+  url: string,
+  options: Omit<RemoteOptions, "cacheBytes"> & { cacheBytes?: Size } = {},
+): Promise<AsyncClient> {
+  checkOptions<RemoteOptions>("connect", options as RemoteOptions, {
+    cacheSize: 1,
+    cacheBytes: 1,
+    kept: 1,
+    keptBytes: 1,
+    dial: 1,
+    connectTimeout: 1,
+    commandTimeout: 1,
+    maxConnections: 1,
   });
+  const { cacheSize = options.kept ?? 10_000, dial = dialNode } = options;
+  const givenBytes = options.cacheBytes ?? options.keptBytes ?? "64mb";
+  const cacheBytes = toBytes("cacheBytes", givenBytes);
+  const server = parseRedisUrl(url);
+  if (!server?.host) throw new RangeError(invalidUrl(url));
+  if (!(cacheSize >= 0)) throw new RangeError(`cacheSize must be 0 or more, got ${cacheSize}`);
+  if (!(cacheBytes >= 0)) throw new RangeError(`cacheBytes must be 0 or more, got ${givenBytes}`);
+  // Until the server has answered once, a failed attempt is reported rather than repeated.
+  const pool = new Pool({ ...serverEndpoint(dial, server, options), isDown: true });
+  const executor = new RemoteExecutor(pool, server.database ?? 0, new ReplyCache(cacheSize, cacheBytes));
   try {
     await executor.run(["PING"], false);
   } catch (error) {

@@ -2,7 +2,7 @@
 // engine's own memory: nothing it returns refers to them.
 import { isBytes } from "./bytes.js";
 import { ReplyError } from "../errors/index.js";
-import { encode, readName, readText } from "./text.js";
+import { BEYOND_ASCII, encode, readName, readText } from "./text.js";
 
 /** What an argument may be. Numbers and bigints are sent as decimal text. */
 export type Arg = string | Uint8Array | number | bigint;
@@ -10,14 +10,13 @@ export type Arg = string | Uint8Array | number | bigint;
 /** A decoded reply. Maps become plain objects without prototype, sets and pushes arrays; integers beyond 2^53 stay exact as bigint. */
 export type Reply = string | number | bigint | boolean | null | Uint8Array | ReplyError | Reply[] | { [key: string]: Reply };
 
-/** Thrown inside the decoder when the bytes end before the reply does. */
-const INCOMPLETE = Symbol("incomplete");
+const truncated = () => new Error("invalid RESP reply: it is truncated");
 
 /** Deeper replies become an error, because decoding or serializing them could overflow the stack. */
 const MAX_DEPTH = 1024;
 
 /**
- * Reads replies one after another out of bytes.
+ * Decodes complete replies. `FrameReader` finds where they end in a stream.
  *
  * `binary` makes bulk strings `Uint8Array` copies instead of text; keys of maps stay text, in which bytes that are none stay apart.
  */
@@ -26,8 +25,6 @@ export class Decoder {
   at = 0;
   end = 0;
   binary = false;
-  /** The type byte of the reply read last: `>` tells a push from a reply. */
-  type = 0;
   /** Elements below `MAX_DEPTH` that have yet to be skipped. */
   #excess = 0;
 
@@ -39,31 +36,16 @@ export class Decoder {
     return this;
   }
 
-  /** The next reply, or `undefined` (and nothing read) when it is not whole yet. Errors are returned, not thrown. */
-  next(): Reply | undefined {
-    const start = this.at;
-    try {
-      const type = this.bytes[start]!;
-      const reply = this.read();
-      this.type = type;
-      return reply;
-    } catch (error) {
-      if (error !== INCOMPLETE) throw error;
-      this.at = start;
-      return undefined;
-    }
-  }
-
   /** The next reply, which must be whole. */
   read(depth = 0): Reply {
-    if (this.at >= this.end) throw INCOMPLETE;
+    if (this.at >= this.end) throw truncated();
     const type = this.bytes[this.at++]!;
     switch (type) {
       case 0x24: { // $
         const length = this.#length();
         if (length < 0) return null;
         const start = this.at;
-        if (start + length + 2 > this.end) throw INCOMPLETE;
+        if (start + length + 2 > this.end) throw truncated();
         this.at = start + length + 2;
         return this.binary ? this.bytes.slice(start, start + length) : readText(this.bytes, start, start + length);
       }
@@ -95,14 +77,14 @@ export class Decoder {
       case 0x3d: { // =
         const length = this.#length();
         const start = this.at;
-        if (start + length + 2 > this.end) throw INCOMPLETE;
+        if (start + length + 2 > this.end) throw truncated();
         this.at = start + length + 2;
         return this.binary ? this.bytes.slice(start + 4, start + length) : readText(this.bytes, start + 4, start + length);
       }
       case 0x21: { // !
         const length = this.#length();
         const start = this.at;
-        if (start + length + 2 > this.end) throw INCOMPLETE;
+        if (start + length + 2 > this.end) throw truncated();
         this.at = start + length + 2;
         return new ReplyError(readText(this.bytes, start, start + length));
       }
@@ -126,7 +108,7 @@ export class Decoder {
     this.at++;
     const length = this.#length();
     const start = this.at;
-    if (start + length + 2 > this.end) throw INCOMPLETE;
+    if (start + length + 2 > this.end) throw truncated();
     this.at = start + length + 2;
     return readName(this.bytes, start, start + length);
   }
@@ -157,13 +139,13 @@ export class Decoder {
     for (; at < this.end; at++) {
       const byte = bytes[at]!;
       if (byte === 0x0d) {
-        if (at + 2 > this.end) throw INCOMPLETE;
+        if (at + 2 > this.end) throw truncated();
         this.at = at + 2;
         return negative ? -value : value;
       }
       value = value * 10 + byte - 48;
     }
-    throw INCOMPLETE;
+    throw truncated();
   }
 
   #integer(): number | bigint {
@@ -177,22 +159,38 @@ export class Decoder {
     const bytes = this.bytes;
     let at = this.at;
     while (at < this.end && bytes[at] !== 0x0d) at++;
-    if (at + 2 > this.end) throw INCOMPLETE;
+    if (at + 2 > this.end) throw truncated();
     const text = readText(bytes, this.at, at);
     this.at = at + 2;
     return text;
   }
 }
 
-/** One command as a RESP array of bulk strings. */
-export function encodeCommand(args: readonly Arg[]): Uint8Array {
-  const parts: Uint8Array[] = [encode(`*${args.length}\r\n`)];
-  for (const arg of args) {
-    const bytes = isBytes(arg) ? arg : encode(String(arg));
-    parts.push(encode(`$${bytes.length}\r\n`), bytes, encode("\r\n"));
+/** Commands are collected in a string, which is encoded when it reaches this length. */
+const FLUSH_LENGTH = 1 << 20;
+
+/** Encodes commands as RESP arrays of bulk strings. */
+export function encodeCommands(commands: readonly (readonly Arg[])[]): Uint8Array {
+  const parts: Uint8Array[] = [];
+  let text = "";
+  for (const args of commands) {
+    text += `*${args.length}\r\n`;
+    for (const arg of args) {
+      const value = isBytes(arg) ? arg : String(arg);
+      if (typeof value === "string" && text.length + value.length < FLUSH_LENGTH && !BEYOND_ASCII.test(value)) {
+        text += `$${value.length}\r\n${value}\r\n`;
+        continue;
+      }
+      const bytes = typeof value === "string" ? encode(value) : value;
+      parts.push(encode(`${text}$${bytes.length}\r\n`), bytes);
+      text = "\r\n";
+    }
   }
-  return concat(parts);
+  return parts.length === 0 ? encode(text) : concat([...parts, encode(text)]);
 }
+
+/** Encodes one command. */
+export const encodeCommand = (args: readonly Arg[]): Uint8Array => encodeCommands([args]);
 
 /** One array out of several. */
 export function concat(parts: readonly Uint8Array[]): Uint8Array {

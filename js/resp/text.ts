@@ -135,7 +135,7 @@ export function writeText(bytes: Uint8Array, at: number, text: string): number {
   return at + encoder.encodeInto(text, bytes.subarray(at, at + length * 3)).written;
 }
 
-const BEYOND_ASCII = /[^\0-\x7f]/;
+export const BEYOND_ASCII = /[^\0-\x7f]/;
 
 /** Bytes that a text takes at most. Of a long one they are counted: memory for all that it could be may not be there. */
 export function roomFor(text: string): number {

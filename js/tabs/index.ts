@@ -1,14 +1,16 @@
 // Tabs that share one keyspace: `cachelet/tabs`, for browsers.
+import { newSession, SessionExecutor } from "../client/core/executor.js";
+import { Pool } from "../client/core/pool.js";
 import { checkOptions } from "../errors/options.js";
 import { OPEN_OPTIONS, openUnchecked } from "../client/open.js";
 import { type OpenOptions, AsyncClient, type Storage, StorageTakenError } from "../index.js";
 import { loadEngine } from "../platform/browser.js";
 import { whenLeft } from "../platform/hidden.js";
-import { SharedExecutor } from "./executor.js";
+import { TabEndpoint } from "./endpoint.js";
 import { Member, requireTabs, type User } from "./member.js";
 import { recorded } from "./taken.js";
 
-export { InterruptedError } from "./interrupted.js";
+export { InterruptedError } from "../errors/index.js";
 
 /** What a shared keyspace is opened with. */
 export interface SharedOptions extends Omit<OpenOptions, "takeOver"> {
@@ -38,7 +40,7 @@ export type Shared = AsyncClient & {
  * What was on its way then is sent again where that is safe: what only reads, and what certainly has not happened. The rest is
  * rejected with an {@link InterruptedError}. Subscriptions are made again (what is published meanwhile is missed, as between
  * any client and a server); a command that waits goes on waiting, or is rejected likewise; a transaction whose keys were watched
- * answers null. Selected database and open transactions are kept; names and other things that CLIENT sets are not.
+ * answers null. The selected database, the client name and an open transaction are restored.
  *
  * Whoever leads tells of changed keys (`notify-keyspace-events` is `KA` unless `config` says otherwise), which costs nothing while nobody
  * listens: `useKey` of `cachelet/react` does.
@@ -75,7 +77,10 @@ export async function openShared(name: string, options: SharedOptions): Promise<
     }
   });
   const page = lifecycle(member);
-  const executor = new SharedExecutor(member, async () => {
+  const pool = new Pool(new TabEndpoint(member));
+  const session = newSession(pool, "shared");
+  const executor = new SessionExecutor(pool, session, async () => {
+    session.close();
     page.abort();
     await member.close();
   });

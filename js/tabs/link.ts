@@ -1,7 +1,9 @@
 // A member's side of its link to the leader: sessions over one channel, and the watch over whether the leader answers.
 import { StorageError } from "../errors/index.js";
-import { type Line, LineSession, type Session, skipping } from "../client/line.js";
-import type { Place } from "./place.js";
+import type { Connection, ConnectionEvents, Role } from "../client/core/endpoint.js";
+import { RespConnection } from "../client/core/resp-connection.js";
+import { afterFirstFrame } from "../resp/frames.js";
+import { type Place, sessionEnded } from "./place.js";
 import { after, areSlow } from "./timers.js";
 import { type Answer, type Ask, CALM, type Loss, type Names, QUIET, SILENCE, WINDOW } from "./protocol.js";
 
@@ -41,9 +43,7 @@ export class Link implements Place {
   /** Since when an answer is due; 0 for none. */
   #asked: number;
   #heard: number;
-  /** Commands without a reply, and those who wait for what may take any time. */
-  #unanswered = 0;
-  #waiting = 0;
+  readonly #connections = new Map<RespConnection, Role>();
   #isWatching = false;
   #watched = 0;
   #isOver = false;
@@ -124,78 +124,44 @@ export class Link implements Place {
     const now = performance.now();
     const late = now - this.#watched > (areSlow() ? 1150 : 150);
     this.#watched = now;
-    const isUrgent = this.#unanswered > 0 || !this.isReady;
+    let isUrgent = this.#questions.size > 0 || !this.isReady;
+    let isWaiting = false;
+    for (const [{ isBusy }, role] of this.#connections) {
+      isUrgent ||= isBusy && role !== "blocking";
+      isWaiting ||= isBusy || role === "subscription";
+    }
     // This tab was held up itself: what was said meanwhile still has to be heard.
     if (late && this.#asked > 0) this.#asked = now;
     else if (this.#asked > 0 && now - this.#asked > SILENCE) this.#owner.silent(this);
     else if (this.#asked === 0 && now - this.#heard > (isUrgent ? QUIET : CALM)) {
-      if (!isUrgent && this.#waiting === 0) this.#isWatching = false;
+      if (!isUrgent && !isWaiting) this.#isWatching = false;
       else this.#say(["ping", ++this.#last]);
     }
   }
 
-  line(take: (bytes: Uint8Array) => void, ended: () => void): Line {
+  connect(events: ConnectionEvents, role: Role): Connection {
     const id = ++this.#last;
-    this.#lines.set(id, { took: 0, take: skipping(1, take), ended });
-    this.#say(["open", id]);
-    return {
-      send: (bytes) => {
-        const number = this.#owner.count();
-        this.#say(["send", id, number, bytes]);
-        return number;
-      },
-      close: () => {
-        if (this.#lines.delete(id)) this.#say(["close", id]);
-      },
-    };
-  }
-
-  session(ended: () => void): Session {
-    let unanswered = 0;
-    const count = (change: number) => {
-      unanswered += change;
-      this.#unanswered += change;
-    };
-    const session = new LineSession(this.line.bind(this), () => {
-      count(-unanswered);
-      ended();
+    const connection: RespConnection = new RespConnection(events, (onData) => {
+      // The leader begins each session with HELLO.
+      this.#lines.set(id, { took: 0, take: afterFirstFrame(onData), ended: () => sessionEnded(events) });
+      this.#say(["open", id]);
+      return {
+        send: (bytes) => this.#say(["send", id, this.#owner.count(), bytes]),
+        close: () => {
+          this.#connections.delete(connection);
+          if (this.#lines.delete(id)) this.#say(["close", id]);
+        },
+      };
     });
-    return {
-      perform: (commands, atomic, binary) => {
-        count(1);
-        const sending = session.perform(commands, atomic, binary);
-        const answered = () => count(-1);
-        sending.done.then(answered, answered);
-        return sending;
-      },
-      close: () => {
-        count(-unanswered);
-        session.close();
-      },
-    };
-  }
-
-  #question(kind: "durable" | "ping"): Promise<void> {
-    const id = ++this.#last;
-    this.#unanswered++;
-    const done = new Promise<void>((resolve, reject) => this.#questions.set(id, { resolve, reject }));
-    const answered = () => void this.#unanswered--;
-    done.then(answered, answered);
-    this.#say([kind, id]);
-    return done;
+    this.#connections.set(connection, role);
+    return connection;
   }
 
   durable(): Promise<void> {
-    return this.#question("durable");
-  }
-
-  arrived(): Promise<void> {
-    return this.#question("ping");
-  }
-
-  attend(change: 1 | -1): void {
-    this.#waiting += change;
-    if (change > 0) this.#attend();
+    const id = ++this.#last;
+    const done = new Promise<void>((resolve, reject) => this.#questions.set(id, { resolve, reject }));
+    this.#say(["durable", id]);
+    return done;
   }
 
   /** Ends it: nothing that the leader says counts from here on. */

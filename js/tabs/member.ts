@@ -84,6 +84,11 @@ export class Member implements LinkOwner {
     return this.#channel !== undefined;
   }
 
+  /** The number that {@link count} returns next. */
+  get nextNumber(): number {
+    return this.#count + 1;
+  }
+
   count(): number {
     return ++this.#count;
   }

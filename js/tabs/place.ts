@@ -1,28 +1,29 @@
-// Where commands are run: the engine in this tab, or that of the tab that leads.
-import { ReplyError } from "../errors/index.js";
-import type { Instance } from "../database/instance.js";
-import type { Line, Session } from "../client/line.js";
+// Where commands run: on the engine in this tab, or on that of the leader tab.
+import type { Connection, ConnectionEvents, Role } from "../client/core/endpoint.js";
+import { RespConnection } from "../client/core/resp-connection.js";
 import { LocalExecutor } from "../client/portable.js";
-import type { Reply } from "../resp/codec.js";
+import type { Instance } from "../database/instance.js";
+import { ClosedError } from "../errors/index.js";
 
-/** Who runs commands now. */
+/** The engine that currently runs commands. */
 export interface Place {
-  /** No sending of this tab above that number had an effect on what was read back when that place began. */
+  /** No request of this tab with a higher number had an effect on the data that this engine loaded. */
   readonly most: number;
-  /** A session that speaks RESP3. What comes of it goes to `take`; `ended` is called when the engine ends it. */
-  line(take: (bytes: Uint8Array) => void, ended: () => void): Line;
-  /** A session for commands with replies; `ended` is called when the engine ends it. */
-  session(ended: () => void): Session;
+  /** Opens a session. It reports a loss only if the engine ends it. The member reports the loss of the whole place. */
+  connect(events: ConnectionEvents, role: Role): Connection;
   durable(): Promise<void>;
-  /** Resolves when all that was sent so far has arrived. */
-  arrived(): Promise<void>;
-  /** Called when somebody begins or ends to wait for what may take any time. */
-  attend(change: 1 | -1): void;
 }
 
-/** The engine of this tab. `enter` runs work once it is certain that this tab leads. */
+/** The loss of a session that the engine ended, because of CLIENT KILL or a failing store. */
+export const sessionEnded = (events: ConnectionEvents): void => events.lost({ cause: new ClosedError("this session") });
+
+/** The engine of this tab. */
 export class LocalPlace implements Place {
-  /** @param count counts a sending, which is taken when it is let in */
+  /**
+   * @param enter runs work once it is certain that this tab is still the leader
+   * @param count numbers a request
+   * @param take records that the engine has received a request
+   */
   constructor(
     readonly instance: Instance,
     readonly most: number,
@@ -31,37 +32,37 @@ export class LocalPlace implements Place {
     readonly take: (number: number) => void,
   ) {}
 
-  line(take: (bytes: Uint8Array) => void, ended: () => void): Line {
-    const transport = { write: (bytes: Uint8Array) => (take(bytes), true), close: ended };
-    const connection = this.instance.connect(transport, { internal: true });
-    return {
-      send: (bytes) => {
-        const number = this.count();
-        this.enter(() => {
-          this.take(number);
-          connection.receive(bytes);
-        });
-        return number;
-      },
-      close: () => connection.close(),
-    };
+  connect(events: ConnectionEvents, role: Role): Connection {
+    return role === "blocking" || role === "subscription" ? this.#stream(events) : this.#direct(events);
   }
 
-  session(): Session {
+  #admit(work: () => void): void {
+    const number = this.count();
+    this.enter(() => {
+      this.take(number);
+      work();
+    });
+  }
+
+  #stream(events: ConnectionEvents): Connection {
+    return new RespConnection(events, (onData) => {
+      const transport = { write: (bytes: Uint8Array) => (onData(bytes), true), close: () => sessionEnded(events) };
+      const session = this.instance.connect(transport, { internal: true });
+      return { send: (bytes) => this.#admit(() => session.receive(bytes)), close: () => session.close() };
+    });
+  }
+
+  /** Ordinary commands skip the RESP encoding. */
+  #direct(events: ConnectionEvents): Connection {
     const executor = new LocalExecutor(this.instance);
     return {
-      perform: (commands, atomic, binary) => {
-        const number = this.count();
-        const done = new Promise<Reply[] | null>((resolve, reject) =>
-          this.enter(() => {
-            this.take(number);
-            const [first] = commands;
-            if (atomic || commands.length !== 1) executor.batch(commands, atomic, binary).then(resolve, reject);
-            else executor.run(first!, binary).then((reply) => resolve([reply]), (error: unknown) => (error instanceof ReplyError ? resolve([error]) : reject(error)));
-          }),
-        );
-        return { number, done };
-      },
+      send: ({ commands, binary, resolve, reject }) =>
+        this.#admit(() =>
+          executor.batch(commands, false, binary).then(
+            (replies) => resolve(replies!),
+            (error: unknown) => (error instanceof ClosedError ? events.lost({ cause: error }) : reject(error)),
+          ),
+        ),
       close: () => void executor.close(),
     };
   }
@@ -69,10 +70,4 @@ export class LocalPlace implements Place {
   durable(): Promise<void> {
     return this.instance.persistence!.durable();
   }
-
-  arrived(): Promise<void> {
-    return new Promise((resolve) => this.enter(resolve));
-  }
-
-  attend(): void {}
 }

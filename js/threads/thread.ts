@@ -4,10 +4,12 @@
 //                     [session, bytes]          a third part says that the session begins; null instead of bytes ends it
 //   from the thread   { id, error? }            it is done, or why not
 //                     [session, bytes]          the same
-import { type Line, skipping } from "../client/line.js";
+import type { Connection as ClientConnection, ConnectionEvents, Endpoint } from "../client/core/endpoint.js";
+import { RespConnection } from "../client/core/resp-connection.js";
 import type { Connection } from "../database/connection.js";
 import { encodeCommand } from "../resp/codec.js";
-import { StorageError, StorageTakenError } from "../errors/index.js";
+import { afterFirstFrame } from "../resp/frames.js";
+import { ClosedError, StorageError, StorageTakenError } from "../errors/index.js";
 import type { Cachelet } from "../index.js";
 
 /** What a thread's engine is opened with. */
@@ -43,7 +45,8 @@ function revived({ name, message }: { name: string; message: string }): Error {
 }
 
 /** The engine of a thread, as the program sees it. */
-export class Thread {
+export class Thread implements Endpoint {
+  readonly name = "a worker thread";
   readonly #say: (message: ToThread) => void;
   readonly #lines = new Map<number, { take(bytes: Uint8Array): void; ended(): void }>();
   readonly #asked = new Map<number, { done(): void; fail(error: unknown): void }>();
@@ -88,21 +91,30 @@ export class Thread {
     });
   }
 
-  /** Opens a session that speaks RESP3. */
-  line(take: (bytes: Uint8Array) => void, ended: () => void): Line {
+  durable(): Promise<void> {
+    return this.ask("durable");
+  }
+
+  open(events: ConnectionEvents): ClientConnection {
+    if (this.error !== undefined) throw this.error;
     const id = ++this.#last;
     let isNew = true;
-    this.#lines.set(id, { take, ended });
-    return {
-      send: (bytes) => {
-        if (this.#lines.has(id)) this.#say(isNew ? [id, bytes, true] : [id, bytes]);
-        isNew = false;
-        return 0;
-      },
-      close: () => {
-        if (this.#lines.delete(id) && !isNew) this.#say([id, null]);
-      },
+    const ended = () => {
+      const { error } = this;
+      events.lost({ cause: error ?? new ClosedError("this session"), error, isPermanent: error !== undefined });
     };
+    return new RespConnection(events, (take) => {
+      this.#lines.set(id, { take, ended });
+      return {
+        send: (bytes) => {
+          this.#say(isNew ? [id, bytes, true] : [id, bytes]);
+          isNew = false;
+        },
+        close: () => {
+          if (this.#lines.delete(id) && !isNew) this.#say([id, null]);
+        },
+      };
+    });
   }
 }
 
@@ -137,7 +149,7 @@ export function host(
     }
     if (isNew) {
       // A clone of a part takes the whole along.
-      const write = skipping(1, (bytes) => say([id, bytes.slice()]));
+      const write = afterFirstFrame((bytes) => say([id, bytes.slice()]));
       const close = () => {
         if (sessions.delete(id)) say([id, null]);
       };

@@ -7,6 +7,7 @@ import { dirname, join } from "node:path";
 import { after } from "node:test";
 import assert from "node:assert/strict";
 import { Decoder, encodeCommand } from "../../dist/resp/codec.js";
+import { FrameReader } from "../../dist/resp/frames.js";
 import { serve } from "../../dist/server/index.js";
 import { connect } from "node:net";
 import { redisProgram } from "../../scripts/servers.mjs";
@@ -67,7 +68,6 @@ export function servedRedis(other = program) {
 
 /** A connection whose replies come as bytes. */
 export class Link {
-  #bytes = Buffer.alloc(0);
   #waiting = [];
 
   static async open(port) {
@@ -80,13 +80,10 @@ export class Link {
     this.socket = socket;
     socket.on("error", () => {});
     socket.on("close", () => this.#waiting.splice(0).forEach(({ fail }) => fail(new Error("the connection was closed"))));
-    socket.on("data", (bytes) => {
-      this.#bytes = Buffer.concat([this.#bytes, bytes]);
-      const decoder = new Decoder().reset(this.#bytes);
-      decoder.binary = true;
-      for (let reply = decoder.next(); reply !== undefined; reply = decoder.next()) this.#waiting.shift().done(reply);
-      this.#bytes = this.#bytes.subarray(decoder.at);
-    });
+    const decoder = new Decoder();
+    decoder.binary = true;
+    const reader = new FrameReader((bytes, start, end) => this.#waiting.shift().done(decoder.reset(Buffer.from(bytes.buffer, bytes.byteOffset, end), start).read()));
+    socket.on("data", (bytes) => reader.write(bytes));
   }
 
   /** The reply; an error is one. */

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import { fileURLToPath } from "node:url";
 import { Decoder, encodeCommand } from "../../dist/resp/codec.js";
+import { FrameScanner } from "../../dist/resp/frames.js";
 import { freePort } from "../js/ports.mjs";
 import { residentBytes } from "../js/ps.mjs";
 
@@ -77,9 +78,8 @@ export class Raw {
 
   #serve() {
     while (this.#waiting.length > 0) {
-      this.#decoder.reset(this.#bytes);
-      const reply = this.#decoder.next();
-      if (reply === undefined) return;
+      if (new FrameScanner().scan(this.#bytes, 0) < 0) return;
+      const reply = this.#decoder.reset(this.#bytes).read();
       this.#bytes = this.#bytes.subarray(this.#decoder.at);
       this.#waiting.shift().done(reply);
     }

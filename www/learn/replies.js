@@ -1,7 +1,7 @@
 // Replies as plain texts, for conditions: what is nested is written in one line.
 const decoder = new TextDecoder();
 
-/** @param {import("../../dist/resp/print.js").Node} node */
+/** @param {import("../../dist/resp/nodes.js").Node} node */
 export function textOf(node) {
   if (node === undefined) return "";
   if (node.type === "null") return "(nil)";

@@ -1,5 +1,6 @@
 // A session of redis-cli's kind on an engine in this page: replies as nodes, and what the prompt tells.
-import { answersText, NodeReader } from "../../dist/resp/print.js";
+import { nodeReader } from "../../dist/resp/nodes.js";
+import { answersText } from "../../dist/resp/print.js";
 import { encodeCommand } from "../../dist/resp/codec.js";
 import { textOf } from "./replies.js";
 
@@ -15,16 +16,15 @@ export class Session {
 
   /**
    * @param {import("../../dist/index.js").Instance} instance
-   * @param {(node: import("../../dist/resp/print.js").Node, isText: boolean) => void} take
+   * @param {(node: import("../../dist/resp/nodes.js").Node, isText: boolean) => void} take
    */
   constructor(instance, take) {
-    const reader = new NodeReader();
+    const reader = nodeReader((node) => {
+      this.#watch(node);
+      take(node, answersText(this.#sent));
+    });
     const write = (bytes) => {
-      reader.add(bytes);
-      for (let node = reader.next(); node !== undefined; node = reader.next()) {
-        this.#watch(node);
-        take(node, answersText(this.#sent));
-      }
+      reader.write(bytes);
       return true;
     };
     this.#connection = instance.connect(

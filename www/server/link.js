@@ -1,12 +1,15 @@
 // A connection to the server that this page came from: RESP over WebSocket, a promise for each reply.
-import { NodeReader } from "../../dist/resp/print.js";
+import { nodeReader } from "../../dist/resp/nodes.js";
+import { ReplyQueue } from "../../dist/resp/reply-queue.js";
 import { encodeCommand } from "../../dist/resp/codec.js";
 
 const encoder = new TextEncoder();
 
 export class Link {
-  #reader = new NodeReader();
-  #waiting = [];
+  #queue = new ReplyQueue();
+  #reader = nodeReader((node) => {
+    if (node.type === "push" || !this.#queue.accept(node)) this.onMessage(node);
+  });
   /** Told of replies that answer nothing: pushes, messages. */
   onMessage = () => {};
   onClose = () => {};
@@ -15,14 +18,10 @@ export class Link {
     this.socket = socket;
     socket.binaryType = "arraybuffer";
     socket.addEventListener("message", ({ data }) => {
-      this.#reader.add(typeof data === "string" ? encoder.encode(data) : new Uint8Array(data));
-      for (let node = this.#reader.next(); node !== undefined; node = this.#reader.next()) {
-        if (node.type === "push" || this.#waiting.length === 0) this.onMessage(node);
-        else this.#waiting.shift().resolve(node);
-      }
+      this.#reader.write(typeof data === "string" ? encoder.encode(data) : new Uint8Array(data));
     });
     socket.addEventListener("close", () => {
-      for (const { reject } of this.#waiting.splice(0)) reject(new Error("the connection was closed"));
+      this.#queue.rejectAll(new Error("the connection was closed"));
       this.onClose();
     });
   }
@@ -39,7 +38,7 @@ export class Link {
   call(words) {
     return new Promise((resolve, reject) => {
       if (this.socket.readyState !== WebSocket.OPEN) return reject(new Error("the connection was closed"));
-      this.#waiting.push({ resolve, reject });
+      this.#queue.expect(1, { resolve: ([node]) => resolve(node), reject });
       this.socket.send(encodeCommand(words));
     });
   }

@@ -12,7 +12,7 @@ const LIMIT = 30;
 
 export default {
   async fetch(request: Request, env: Env): Promise<Response> {
-    const db = cacheletClient(env.CACHE.getByName("site"));
+    const db = cacheletClient(env.CACHE, "site");
     const visitor = request.headers.get("cf-connecting-ip") ?? "unknown";
     const minute = `limit:${visitor}:${Math.floor(Date.now() / 60_000)}`;
     // A transaction answers null only where a key that was watched has changed.

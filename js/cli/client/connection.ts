@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { UsageError } from "../options.js";
 import { answersText, print, printRaw } from "../../resp/print.js";
+import { invalidUrl, parseRedisUrl } from "../../resp/url.js";
 import { type Place, Wire } from "./wire.js";
 
 /** What the client was asked for. */
@@ -106,19 +107,15 @@ function pem(option: string, path: string): Buffer {
 }
 
 function address(text: string, options: ClientOptions): void {
-  let url: URL;
-  try {
-    url = new URL(text);
-  } catch {
-    usage(`invalid URL '${text.replace(/\/\/.*@/s, "//…@")}'. Expected redis://user:password@host:port/database`);
-  }
-  if (url.protocol === "rediss:") options.tls ??= {};
-  else if (url.protocol !== "redis:") usage("only redis:// and rediss:// URLs are supported");
-  options.host = url.hostname.replace(/^\[(.*)\]$/, "$1") || options.host;
-  if (url.port) options.port = Number(url.port);
-  options.user = decodeURIComponent(url.username);
-  if (url.password) options.password = decodeURIComponent(url.password);
-  if (/^\/\d+$/.test(url.pathname)) options.db = Number(url.pathname.slice(1));
+  const url = parseRedisUrl(text);
+  if (!url)
+    usage(/^(?!rediss?:)\w+:\/\//i.test(text) ? "only redis:// and rediss:// URLs are supported" : invalidUrl(text));
+  if (url.tls) options.tls ??= {};
+  options.host = url.host || options.host;
+  options.port = url.port ?? options.port;
+  options.user = url.user;
+  if (url.password) options.password = url.password;
+  if (url.database !== undefined) options.db = url.database;
 }
 
 /** Connects, authenticates and selects as the options say. */

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { type ClientOptions, LISTENING, named, open, perform, show } from "./connection.js";
 import { hasSecret } from "../../client/marks.js";
-import type { Node } from "../../resp/print.js";
+import type { Node } from "../../resp/nodes.js";
 import { splitLine } from "../../resp/split.js";
 import { placeText, type Wire } from "./wire.js";
 

@@ -1,29 +1,9 @@
 // A connection to a server that speaks RESP, replies with their types kept.
 import { connect, isIP, type Socket } from "node:net";
 import type { ConnectionOptions } from "node:tls";
-import { encodeCommand } from "../../resp/codec.js";
-import { type Node, NodeReader } from "../../resp/print.js";
-
-/** Commands as RESP in one piece; texts in them are ASCII. Far quicker than each for itself, and than the system is with many pieces. */
-function encodeAll(commands: readonly (string | Uint8Array)[][]): Buffer {
-  // No header is longer than a mark, ten digits and two ends of lines.
-  const header = 15;
-  const bytes = Buffer.allocUnsafe(commands.reduce((sum, args) => args.reduce((part, { length }) => part + header + length, sum + header), 0));
-  let at = 0;
-  for (const args of commands) {
-    at += bytes.write(`*${args.length}\r\n`, at, "latin1");
-    for (const arg of args) {
-      if (typeof arg === "string") at += bytes.write(`$${arg.length}\r\n${arg}\r\n`, at, "latin1");
-      else {
-        at += bytes.write(`$${arg.length}\r\n`, at, "latin1");
-        bytes.set(arg, at);
-        at += arg.length;
-        at += bytes.write("\r\n", at, "latin1");
-      }
-    }
-  }
-  return bytes.subarray(0, at);
-}
+import { encodeCommand, encodeCommands } from "../../resp/codec.js";
+import { type Node, nodeReader } from "../../resp/nodes.js";
+import { ReplyQueue } from "../../resp/reply-queue.js";
 
 /** Where a server listens: on a port, with TLS where that is said, or on a Unix socket. */
 export interface Place {
@@ -49,8 +29,11 @@ export class Wire {
   onPush: (push: Node) => void = () => {};
   /** Told when the connection ends. */
   onEnd: () => void = () => {};
-  #reader = new NodeReader();
-  #waiting: { done: (reply: Node) => void; fail: (error: Error) => void }[] = [];
+  readonly #reader = nodeReader((reply) => {
+    if (this.#listener) this.#listener(reply);
+    else if (reply.type === "push" || !this.#queue.accept(reply)) this.onPush(reply);
+  });
+  readonly #queue = new ReplyQueue<Node>();
   #listener: ((reply: Node) => void) | undefined;
   #ended: Error | undefined;
 
@@ -85,7 +68,7 @@ export class Wire {
   call(args: readonly (string | Uint8Array)[]): Promise<Node> {
     return new Promise((done, fail) => {
       if (this.#ended) return fail(this.#ended);
-      this.#waiting.push({ done, fail });
+      this.#queue.expect(1, { resolve: ([reply]) => done(reply!), reject: fail });
       this.send(args);
     });
   }
@@ -96,12 +79,12 @@ export class Wire {
       if (this.#ended) return fail(this.#ended);
       const replies: Node[] = [];
       if (commands.length === 0) return done(replies);
-      const take = (reply: Node) => {
-        answered(reply, replies.length);
-        if (replies.push(reply) === commands.length) done(replies);
+      const resolve = ([reply]: Node[]) => {
+        answered(reply!, replies.length);
+        if (replies.push(reply!) === commands.length) done(replies);
       };
-      for (let at = 0; at < commands.length; at++) this.#waiting.push({ done: take, fail });
-      this.socket.write(encodeAll(commands));
+      for (let at = 0; at < commands.length; at++) this.#queue.expect(1, { resolve, reject: fail });
+      this.socket.write(encodeCommands(commands));
     });
   }
 
@@ -145,12 +128,7 @@ export class Wire {
 
   #take(bytes: Uint8Array): void {
     try {
-      this.#reader.add(bytes);
-      for (let reply = this.#reader.next(); reply; reply = this.#reader.next()) {
-        if (this.#listener) this.#listener(reply);
-        else if (reply.type === "push" || this.#waiting.length === 0) this.onPush(reply);
-        else this.#waiting.shift()!.done(reply);
-      }
+      this.#reader.write(bytes);
     } catch (error) {
       this.socket.destroy(error as Error);
     }
@@ -159,7 +137,7 @@ export class Wire {
   #end(error: Error): void {
     if (this.#ended) return;
     this.#ended = error;
-    for (const { fail } of this.#waiting.splice(0)) fail(error);
+    this.#queue.rejectAll(error);
     this.onEnd();
   }
 }

@@ -2,7 +2,8 @@
 import { isBytes } from "../../resp/bytes.js";
 import type { Cachelet } from "../../client/client.js";
 import { encodeCommand } from "../../resp/codec.js";
-import { type Node, print } from "../../resp/print.js";
+import type { Node } from "../../resp/nodes.js";
+import { print } from "../../resp/print.js";
 import type { Wire } from "../client/wire.js";
 
 /** A key's value as DUMP gives it out, and when it expires in milliseconds since 1970, "0" for never. */

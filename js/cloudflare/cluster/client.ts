@@ -1,23 +1,16 @@
 // The client of a cluster of Durable Objects. It finds the shard of a key by itself: with the table that the cluster was born with, or
 // the newest one that any answer brought. A command costs one request to one object; a pipeline one to each shard that it touches.
 import { checkOptions } from "../../errors/options.js";
-import type { Connection, Transport } from "../../database/connection.js";
-import { isForAll, Scatter, slotOf } from "../../client/scatter.js";
-import { isMarked, word } from "../../client/marks.js";
-import { type Executor, AsyncClient } from "../../client/portable.js";
-import type { Reply } from "../../resp/codec.js";
-import type { Arg } from "../../engine/types.js";
-import { ClosedError, ReplyError } from "../../errors/index.js";
-import { READS } from "../../generated/reads.js";
-import type { RemoteExecutor } from "../client.js";
+import { AsyncClient } from "../../client/portable.js";
 import { bodyOf } from "../../http/request.js";
-import { Listening } from "./listening.js";
+import { commandTimeoutOf } from "../endpoint.js";
+import { ClusterExecutor } from "./executor.js";
 import { type ObjectNamespace, stubOf } from "./member.js";
 import { type Region, regionOf } from "./regions.js";
 import { answerRest } from "./rest.js";
 import { upgrade } from "./socket.js";
 import { checkShards, rangesOf, shardsOf } from "./table.js";
-import { type ClusterCost, ShardStub, View } from "./view.js";
+import { type ClusterCost, View } from "./view.js";
 
 export type { ClusterCost } from "./view.js";
 
@@ -37,6 +30,8 @@ export interface ClusterOptions {
   readFrom?: Region | Request;
   /** How old the keys of a replica may be, in milliseconds; 1,000 by default. */
   maxStale?: number;
+  /** How long a shard may be silent while a reply is due, in milliseconds. Default: 30,000. 0 disables the timeout. */
+  commandTimeout?: number;
 }
 
 /** How a cluster is. */
@@ -50,165 +45,6 @@ export interface ClusterStatus {
   moves: { from: number; to: number; slots: number; problem?: string }[];
   /** Present if the latest `reshard(shards)` could not succeed and is being, or has been, rolled back. */
   failure?: { shards: number; reason: string };
-}
-
-/** Most times that a command is sent after its slot. */
-const TRIES = 16;
-
-/** What any copy of the keys answers alike. */
-const reads = new Set([...READS.split(" "), "mget", "exists"]);
-
-/** Whether a command depends on which shards there are. */
-const isForCluster = (args: readonly Arg[]) => isForAll(args) || word(args[0]) === "scan";
-
-export class ClusterExecutor implements Executor {
-  readonly #view: View;
-  readonly #resp2: boolean;
-  readonly #scatter: Scatter<number>;
-  readonly #shards = new Map<number, RemoteExecutor>();
-  readonly #replicas = new Map<number, RemoteExecutor>();
-  /** It has state at shards, as watched keys: what it reads has to be theirs. */
-  #hasState = false;
-  /** Resolves when the commands for the whole cluster that are on their way will be repeated no more. */
-  #barrier: Promise<unknown> | undefined;
-  /** The subscription that was opened last. */
-  #listening: Listening | undefined;
-  #isClosed = false;
-  readonly database = 0;
-  /** A script could forge NOSCRIPT to run twice. Shards also lose their script cache whenever they hibernate. */
-  readonly sendsSource = true;
-
-  constructor(view: View, resp2 = false) {
-    this.#view = view;
-    this.#resp2 = resp2;
-    this.#scatter = new Scatter({
-      owner: (slot) => view.known.owners[slot]!,
-      all: () => view.known.shards,
-      send: (...sending) => this.#send(...sending),
-      moved: (error, shard, slot) => view.isRedirect(error, shard, slot),
-    });
-  }
-
-  #send(
-    shard: number,
-    commands: readonly (readonly Arg[])[],
-    atomic: boolean,
-    binary: boolean,
-  ): Promise<Reply[] | null> {
-    const view = this.#view;
-    this.#hasState ||= commands.some((args) => isMarked(args, "state"));
-    const isRead = commands.every((args) => reads.has(word(args[0])));
-    const replicas = isRead && !atomic && !this.#hasState && !view.isAhead(shard) ? view.replicas : undefined;
-    const executors = replicas ? this.#replicas : this.#shards;
-    const there = executors.get(shard) ?? new ShardStub(view, shard, this.#resp2, replicas).executor(false);
-    executors.set(shard, there);
-    const request = there.batch(commands, atomic, binary);
-    return isRead ? request : view.writing(shard, request);
-  }
-
-  async run(args: readonly Arg[], binary: boolean): Promise<Reply> {
-    const [reply] = (await this.batch([args], false, binary))!;
-    if (reply instanceof ReplyError) throw reply;
-    return reply!;
-  }
-
-  async batch(commands: readonly (readonly Arg[])[], atomic: boolean, binary: boolean): Promise<Reply[] | null> {
-    if (this.#isClosed) throw new ClosedError("this client");
-    const isBarrier = !atomic && commands.some(isForCluster);
-    const run = () =>
-      atomic
-        ? this.#scatter.transaction(commands, binary)
-        : isBarrier
-          ? this.#inParts(commands, binary)
-          : this.#scatter.run(commands, binary);
-    const replies = this.#barrier ? this.#barrier.then(run) : run();
-    if (isBarrier) {
-      const barrier = (this.#barrier = replies.catch(() => {}));
-      void barrier.then(() => this.#barrier === barrier && (this.#barrier = undefined));
-    }
-    return replies;
-  }
-
-  /** A command for the whole cluster may be repeated, so those behind it wait: a second FLUSHDB would delete what they wrote. */
-  async #inParts(commands: readonly (readonly Arg[])[], binary: boolean): Promise<Reply[]> {
-    const { known } = this.#view;
-    const parts: Reply[][] = [];
-    let from = 0;
-    for (const [at, args] of commands.entries()) {
-      if (!isForCluster(args)) continue;
-      // An object that is no shard any more has other libraries, and a shard that was asked before refuses the repetition.
-      const isOfLibraries = word(args[0]) === "function";
-      if (isOfLibraries) await this.#view.refresh();
-      let { changes } = known;
-      const replies = await this.#scatter.run(commands.slice(from, at + 1), binary);
-      // Who asked all shards by an old table has not asked those that came since.
-      while (changes !== known.changes) {
-        ({ changes } = known);
-        const [renewed] = await this.#scatter.run([args], binary);
-        if (!isOfLibraries) replies[at - from] = renewed!;
-      }
-      parts.push(replies);
-      from = at + 1;
-    }
-    return [...parts, await this.#scatter.run(commands.slice(from), binary)].flat();
-  }
-
-  /** A wait has a session of its own at the shard of its keys. */
-  async wait(args: readonly Arg[], binary: boolean, signal?: AbortSignal): Promise<Reply> {
-    const slot = slotOf(args);
-    if (slot === undefined) return this.run(args, binary);
-    for (let tries = 1; ; tries++) {
-      const shard = this.#view.known.owners[slot]!;
-      const session = new ShardStub(this.#view, shard, false).executor(true);
-      let abort = () => {};
-      const aborted = new Promise<never>((_, reject) => {
-        abort = () => reject(signal!.reason);
-        signal?.addEventListener("abort", abort);
-      });
-      try {
-        return await this.#view.writing(shard, Promise.race([session.run(args, binary), aborted]));
-      } catch (error) {
-        if (
-          !(error instanceof ReplyError && error.code === "MOVED") ||
-          tries === TRIES ||
-          !(await this.#view.isRedirect(error, shard, slot))
-        )
-          throw error;
-      } finally {
-        signal?.removeEventListener("abort", abort);
-        void session.close();
-      }
-    }
-  }
-
-  connect(transport: Transport): Connection {
-    return (this.#listening = new Listening(this.#view, transport));
-  }
-
-  async arrived(): Promise<void> {
-    await this.#listening?.arrived();
-  }
-
-  whyEnded(): unknown {
-    return new ClosedError("this session");
-  }
-
-  attend(): () => void {
-    return () => {};
-  }
-
-  async durable(): Promise<void> {
-    await Promise.all([...this.#shards.values()].map((shard) => shard.durable()));
-  }
-
-  client(): Executor {
-    return new ClusterExecutor(this.#view, this.#resp2);
-  }
-
-  async close(): Promise<void> {
-    this.#isClosed = true;
-    await Promise.all([...this.#shards.values()].map((shard) => shard.close()));
-  }
 }
 
 /** The client of a cluster: the methods of `db.portable()`, and what a cluster has beside them. */
@@ -302,6 +138,7 @@ export function cluster(namespace: unknown, options: ClusterOptions): Cluster {
     token: 1,
     readFrom: 1,
     maxStale: 1,
+    commandTimeout: 1,
   });
   const { shards, name = "cache", locationHint, jurisdiction, token, readFrom, maxStale = 1_000 } = options;
   checkShards(shards);
@@ -324,6 +161,7 @@ export function cluster(namespace: unknown, options: ClusterOptions): Cluster {
         ...(locationHint === undefined ? {} : { locationHint }),
         ...(jurisdiction === undefined ? {} : { jurisdiction }),
       },
+      commandTimeoutOf(options.commandTimeout),
       replicas,
     ),
     token,

@@ -6,7 +6,7 @@
 // together, and nobody hears of either before.
 import { word } from "../../client/marks.js";
 import { keySlot } from "../../client/scatter.js";
-import type { Instance } from "../../database/instance.js";
+import type { Connection, Instance } from "../../database/instance.js";
 import { concat, Decoder, type Reply } from "../../resp/codec.js";
 import { encode } from "../../resp/text.js";
 import type { Arg } from "../../engine/types.js";
@@ -391,6 +391,29 @@ export class Member implements MemberCalls {
     const listening = { ranges: slots?.map((slot): Range => [slot, slot]) ?? rangesOf(shard.table, index), end };
     if (listening.ranges.length > 0) this.#listening.add(listening);
     return () => void this.#listening.delete(listening);
+  }
+
+  /** Makes a session's input wait while slots are held, as {@link run} does, so that its commands never get TRYAGAIN. */
+  pausedByHolds(session: Connection): Connection {
+    const shard = this.#shard!;
+    const backlog: Uint8Array[] = [];
+    const resume = async (held: Promise<void> | undefined) => {
+      for (; held; held = shard.settled) await held;
+      if (backlog.length > 0) session.receive(concat(backlog.splice(0)));
+    };
+    return {
+      receive(bytes) {
+        if (backlog.push(bytes) > 1) return;
+        const held = shard.settled;
+        if (held) void resume(held);
+        else session.receive(backlog.pop()!);
+      },
+      drained: () => session.drained(),
+      close() {
+        backlog.length = 0;
+        session.close();
+      },
+    };
   }
 
   /** Returns a function for one session's output. It yields the current table on the first call and after each change. */

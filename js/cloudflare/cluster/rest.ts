@@ -1,7 +1,8 @@
 // The REST backend for a cluster of Durable Objects.
 import { commandsOf } from "../../client/arguments.js";
 import { word } from "../../client/marks.js";
-import { AsyncClient, type Executor } from "../../client/portable.js";
+import type { Backend } from "../../client/backend.js";
+import { AsyncClient } from "../../client/portable.js";
 import type { Listener } from "../../client/subscription.js";
 import { ReplyError } from "../../errors/index.js";
 import { WAITING } from "../../generated/commands.js";
@@ -19,16 +20,16 @@ const MAX_QUEUED_BYTES = 8 << 20;
 const blocking = new Set(commandsOf(WAITING).map(({ words }) => words[0]!.toLowerCase()));
 
 /** Handles one request, and closes `executor` after using it. Its replies must have RESP2's shapes. A null `token` disables authentication. */
-export function answerRest(call: Call, token: string | null, executor: Executor): Promise<Answer> {
+export function answerRest(call: Call, token: string | null, executor: Backend): Promise<Answer> {
   return new Router({ open: () => new ClusterRequest(executor) }, { token }).answer(call);
 }
 
 const isCommand = (step: Step): step is readonly Arg[] => !(step instanceof ReplyError);
 
 class ClusterRequest implements BackendRequest {
-  readonly #executor: Executor;
+  readonly #executor: Backend;
 
-  constructor(executor: Executor) {
+  constructor(executor: Backend) {
     this.#executor = executor;
   }
 

@@ -1,10 +1,11 @@
 // RESP over WebSocket in front of a whole cluster: a connection is a session of this program, which keeps what the client said to it, and
 // asks the shards. What arrives together costs one request to each shard that it touches.
 import { isMarked, word } from "../../client/marks.js";
-import type { Executor } from "../../client/portable.js";
-import { Inbox, textOf } from "../../client/subscription.js";
-import type { Connection } from "../../database/connection.js";
-import { concat, Decoder, encodeCommand, type Reply } from "../../resp/codec.js";
+import type { Backend, SubscriptionHandle } from "../../client/backend.js";
+import { mayBlock } from "../../client/core/traits.js";
+import { textOf } from "../../client/subscription.js";
+import { concat, type Reply } from "../../resp/codec.js";
+import { RequestReader } from "../../resp/requests.js";
 import { encode } from "../../resp/text.js";
 import type { Arg } from "../../engine/types.js";
 import { ReplyError } from "../../errors/index.js";
@@ -13,57 +14,23 @@ import { refusedUpgrade, SUBPROTOCOL } from "../../http/websocket.js";
 
 type Args = readonly Arg[];
 
-/** Longest request that is waited for. */
-const LONGEST = 32 << 20;
-
-/** Reads requests out of blocks of any size: arrays of bulk strings, or words on a line. */
-class Requests {
-  #held: Uint8Array = new Uint8Array();
-
-  /** The requests that are whole with these bytes. Throws for what is no RESP. */
-  *take(bytes: Uint8Array): Generator<Args> {
-    this.#held = this.#held.length === 0 ? bytes : concat([this.#held, bytes]);
-    const decoder = new Decoder();
-    decoder.binary = true;
-    let at = 0;
-    try {
-      while (at < this.#held.length) {
-        if (this.#held[at] === 0x2a) {
-          const request = decoder.reset(this.#held, at).next();
-          if (request === undefined) break;
-          at = decoder.at;
-          if (!Array.isArray(request) || request.some((part) => !(part instanceof Uint8Array)))
-            throw new ReplyError("ERR Protocol error: expected '$'");
-          if (request.length > 0) yield request as Args;
-        } else {
-          const end = this.#held.indexOf(0x0a, at);
-          if (end < 0) break;
-          const words = new TextDecoder().decode(this.#held.subarray(at, end)).trim();
-          at = end + 1;
-          if (words !== "") yield words.split(/\s+/).map(encode);
-        }
-      }
-    } finally {
-      this.#held = this.#held.slice(at);
-    }
-    if (this.#held.length > LONGEST) throw new ReplyError("ERR Protocol error: invalid bulk length");
-  }
-}
+/** The largest request, in bytes. */
+const MAX_REQUEST = 32 << 20;
 
 /** What runs a connection's commands, in either protocol. */
-export type Executors = (resp2: boolean) => Executor;
+export type Executors = (resp2: boolean) => Backend;
 
 /** One client of the whole cluster. */
 export class ClusterSession {
   readonly #write: (bytes: Uint8Array) => void;
   readonly #close: () => void;
   readonly #executors: Executors;
-  readonly #requests = new Requests();
-  #executor: Executor;
+  readonly #requests = new RequestReader(MAX_REQUEST);
+  #executor: Backend;
   #resp2 = true;
   #queue: Args[] | undefined;
   #isSpoilt = false;
-  readonly #listening = new Map<string, Connection>();
+  readonly #listening = new Map<string, SubscriptionHandle>();
   /** Answers come in the order of the requests. */
   #done: Promise<void> = Promise.resolve();
   #isOpen = true;
@@ -107,13 +74,13 @@ export class ClusterSession {
     for (const args of this.#requests.take(bytes)) {
       if (!this.#isOpen) return;
       const own = this.#own(args);
-      if (!own && !this.#waits(args)) {
+      if (!own && !mayBlock(args)) {
         together.push(args);
         continue;
       }
       await send();
       try {
-        const reply = own ? await own() : this.#shaped(await this.#executor.wait!(args, true));
+        const reply = own ? await own() : this.#shaped(await this.#executor.wait(args, true));
         if (reply !== undefined) this.#say([reply]);
       } catch (error) {
         if (!(error instanceof ReplyError)) throw error;
@@ -135,10 +102,6 @@ export class ClusterSession {
     )
       return reply;
     return Object.entries(reply).map(([name, value]) => [encode(name), value]);
-  }
-
-  #waits(args: Args): boolean {
-    return /^b(?:l|r|z)|^wait|^xread/.test(word(args[0])) && !isMarked(args, "harmless");
   }
 
   /** What the connection itself answers; undefined for all else. */
@@ -257,31 +220,40 @@ export class ClusterSession {
     return Object.fromEntries(about.flatMap((item, at) => (at % 2 === 0 ? [[word(item as Arg), about[at + 1]!]] : [])));
   }
 
-  /** A line to the shard of each channel; what comes there is passed on as it is. */
-  #listen(name: string, channels: Args): Reply | undefined {
+  /** Subscribes to each channel separately, so that each can be left separately. */
+  async #listen(name: string, channels: Args): Promise<undefined> {
     if (channels.length === 0) throw new ReplyError(`ERR wrong number of arguments for '${name}' command`);
     const kind = name.replace("subscribe", "");
-    for (const channel of channels) {
+    const outcomes = channels.map((channel) => {
       const key = `${kind} ${textOf(channel)}`;
-      if (!this.#listening.has(key)) {
-        const inbox = new Inbox(
-          true,
-          (reply, isPush) => {
-            // A confirmation says how many there are here; so it is given below.
-            if (isPush && Array.isArray(reply) && word(reply[0] as Arg).endsWith("message")) this.#push(reply);
-          },
-          () => {
-            if (!this.#isOpen || !this.#listening.delete(key)) return;
+      // Messages that arrive before the confirmation has been sent wait for it.
+      let early: Reply[][] | undefined = [];
+      const subscription =
+        this.#listening.get(key) ??
+        this.#executor.listen([name, channel], true, {
+          push: (items) => (early ? early.push(items) : this.#push(items)),
+          subscribed() {},
+          ended: () => {
             this.end();
             this.#close();
           },
-        );
-        const line = this.#executor.connect(inbox);
-        this.#listening.set(key, line);
-        line.receive(encodeCommand([name, channel]));
-      }
-      this.#push([encode(name), channel as Uint8Array, this.#count(kind)]);
-    }
+        });
+      this.#listening.set(key, subscription);
+      const confirmation = [encode(name), channel as Uint8Array, this.#count(kind)];
+      const confirm = () => {
+        for (const items of [confirmation, ...early!]) this.#push(items);
+        early = undefined;
+      };
+      const refuse = (error: unknown) => {
+        this.#listening.delete(key);
+        this.#say([error instanceof ReplyError ? error : new ReplyError(`ERR ${(error as Error).message}`)]);
+      };
+      return subscription.confirmed.then(
+        () => confirm,
+        (error: unknown) => () => refuse(error),
+      );
+    });
+    for (const report of await Promise.all(outcomes)) report();
     return undefined;
   }
 

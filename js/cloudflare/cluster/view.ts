@@ -1,7 +1,11 @@
 // What a client knows of a cluster of Durable Objects, and how it reaches one of them.
+import type { Args, Endpoint } from "../../client/core/endpoint.js";
+import { FanOut, type Routes } from "../../client/core/sharded.js";
+import { word } from "../../client/marks.js";
+import { keySlot } from "../../client/scatter.js";
 import type { Arg } from "../../engine/types.js";
 import type { ReplyError } from "../../errors/index.js";
-import { type CacheletStub, RemoteExecutor } from "../client.js";
+import { type CacheletStub, objectEndpoint } from "../endpoint.js";
 import { type ClusterName, type MemberCalls, type MemberStub, type ObjectNamespace, stubOf } from "./member.js";
 import type { Region } from "./regions.js";
 import { ownerOf, ownersOf, type SlotTable, tableAtBirth } from "./table.js";
@@ -28,15 +32,24 @@ class Known {
   shards!: readonly number[];
   /** Rises when slots turn out to be elsewhere. */
   changes = 0;
+  /** A hash of the slots' owners, the same in every isolate. It is 0 while they are as they were at creation. */
+  layout = 0;
+  readonly #initialRuns: string;
 
   /** @param shards how many it may have been born with: the first answer says what is so */
   constructor(shards: number) {
-    this.#take({ ...tableAtBirth(shards), epoch: -1 });
+    const table = tableAtBirth(shards);
+    this.#initialRuns = String(table.runs);
+    this.#take({ ...table, epoch: -1 });
   }
 
   #take(table: SlotTable): void {
     this.table = table;
     this.owners = ownersOf(table);
+    const runs = String(table.runs);
+    // FNV-1a.
+    const mix = (hash: number, digit: string) => Math.imul(hash ^ digit.charCodeAt(0), 0x01000193) >>> 0;
+    this.layout = runs === this.#initialRuns ? 0 : Array.from(runs).reduce(mix, 0x811c9dc5);
     this.shards = [...new Set(table.runs.map(([shard]) => shard))].sort((a, b) => a - b);
   }
 
@@ -48,11 +61,11 @@ class Known {
 }
 
 /** Plain data, so requests may share it. */
-const known = new WeakMap<ObjectNamespace, Map<string, Known>>();
+const knownClusters = new WeakMap<ObjectNamespace, Map<string, Known>>();
 
 function knownOf(namespace: ObjectNamespace, { name, jurisdiction, shards }: ClusterName): Known {
-  const clusters = known.get(namespace) ?? new Map<string, Known>();
-  known.set(namespace, clusters);
+  const clusters = knownClusters.get(namespace) ?? new Map<string, Known>();
+  knownClusters.set(namespace, clusters);
   const key = `${jurisdiction ?? ""} ${name}`;
   const there = clusters.get(key) ?? new Known(shards);
   clusters.set(key, there);
@@ -72,6 +85,7 @@ export class View {
   constructor(
     readonly namespace: ObjectNamespace,
     readonly cluster: ClusterName,
+    readonly commandTimeout: number,
     readonly replicas?: Replicas,
   ) {
     this.known = knownOf(namespace, cluster);
@@ -120,81 +134,113 @@ export class View {
     if (this.known.owners[slot] === shard) await this.refresh();
     return this.known.owners[slot] !== shard;
   }
+
+  /** The endpoint of a shard or its replica. {@link isRedirect} can classify its errors. */
+  endpoint(shard: number, options: ShardOptions): Endpoint {
+    return objectEndpoint({
+      stub: () => new ShardStub(this, shard, options),
+      renews: true,
+      commandTimeout: this.commandTimeout,
+      resp2: options.resp2 ?? false,
+      onError(error, stub, commands) {
+        const table = stub.tableOf(commands);
+        if (table) tableOfError.set(error, table);
+      },
+    });
+  }
+
+  /** The endpoint of a subscription: the shards that own its channels, or all of them for patterns. */
+  subscription(args: Args): Endpoint {
+    const { commandTimeout } = this;
+    let attempts = 0;
+    return {
+      name: "the cluster",
+      commandTimeout,
+      connectTimeout: commandTimeout,
+      // A shard ends a subscription when its slots move.
+      open: (events) => new FanOut(events, () => this.#routes(args), attempts++ > 0 ? this.refresh() : undefined),
+    };
+  }
+
+  #routes([command, ...names]: Args): Routes {
+    const { owners, shards, changes } = this.known;
+    const isPattern = word(command) === "psubscribe";
+    const byShard = new Map<number, Arg[]>();
+    // Without names, one shard is asked so that it reports the error.
+    for (const shard of names.length === 0 ? [shards[0]!] : isPattern ? shards : []) byShard.set(shard, names);
+    for (const name of isPattern ? [] : names) {
+      const shard = owners[keySlot(name)]!;
+      if (!byShard.get(shard)?.push(name)) byShard.set(shard, [name]);
+    }
+    return {
+      parts: Array.from(byShard, ([shard, own]) => [
+        this.endpoint(shard, { slots: isPattern ? "all" : own.map(keySlot) }),
+        [command!, ...own],
+      ]),
+      isStale: () => this.known.changes !== changes,
+    };
+  }
 }
 
-/** A shard, or its replica, as a client of one object sees it. */
-export class ShardStub implements CacheletStub {
-  /**
-   * What is asked of one stub arrives in order, and one whose object has ended is of no use any more: so it is kept while it has something to
-   * answer.
-   */
-  #stub: MemberStub | undefined;
-  #open = 0;
+interface ShardOptions {
+  readonly resp2?: boolean;
+  readonly replicas?: Replicas | undefined;
+  /** The shard ends the session when one of these slots moves away. */
+  readonly slots?: readonly number[] | "all";
+}
+
+/** Makes a shard, or its replica, look like a single object. */
+class ShardStub implements CacheletStub {
+  readonly #view: View;
+  readonly #index: number;
+  readonly #options: ShardOptions;
+  readonly #stub: MemberStub;
   /** The shard's table for each `execute` call, and for the latest output of the session. */
   readonly #tables = new WeakMap<object, SlotTable>();
   #sessionTable: SlotTable | undefined;
 
-  constructor(
-    readonly view: View,
-    readonly index: number,
-    readonly resp2: boolean,
-    readonly replicas?: Replicas,
-  ) {}
-
-  /** Creates the executor for this stub. {@link View.isRedirect} can classify its errors. */
-  executor(isSession: boolean): RemoteExecutor {
-    return new RemoteExecutor(this, isSession, this.resp2, (error, commands) => {
-      const table = commands ? this.#tables.get(commands) : this.#sessionTable;
-      if (table) tableOfError.set(error, table);
-    });
+  constructor(view: View, index: number, options: ShardOptions) {
+    this.#view = view;
+    this.#index = index;
+    this.#options = options;
+    this.#stub = stubOf(view.namespace, view.cluster, index, options.replicas?.region);
   }
 
-  async execute(commands: readonly (readonly Arg[])[]): Promise<Uint8Array | ReadableStream<Uint8Array>> {
-    const { view, index, replicas } = this;
-    view.cost.requests++;
-    view.cost.commands += commands.length;
-    this.#stub ??= stubOf(view.namespace, view.cluster, index, replicas?.region);
-    this.#open++;
-    try {
-      const assumed = view.known.table;
-      const run = { commands, epoch: assumed.epoch, resp2: this.resp2 };
-      const { replies, table, isPassedOn } = await (replicas
-        ? this.#stub.cacheletCluster(view.cluster, "read", index, run, replicas.region, replicas.maxStale)
-        : this.#stub.cacheletCluster(view.cluster, "run", index, run));
-      if (isPassedOn) view.cost.requests++;
-      view.known.learn(table);
-      this.#tables.set(commands, table ?? assumed);
-      return replies;
-    } finally {
-      if (--this.#open === 0) this.#stub = undefined;
-    }
+  tableOf(commands: readonly Args[] | undefined): SlotTable | undefined {
+    return commands ? this.#tables.get(commands) : this.#sessionTable;
+  }
+
+  async execute(commands: readonly Args[]): Promise<Uint8Array | ReadableStream<Uint8Array>> {
+    const { cluster, cost, known } = this.#view;
+    const { replicas, resp2 = false } = this.#options;
+    cost.requests++;
+    cost.commands += commands.length;
+    const assumed = known.table;
+    const run = { commands, epoch: assumed.epoch, resp2 };
+    const { replies, table, isPassedOn } = await (replicas
+      ? this.#stub.cacheletCluster(cluster, "read", this.#index, run, replicas.region, replicas.maxStale)
+      : this.#stub.cacheletCluster(cluster, "run", this.#index, run));
+    if (isPassedOn) cost.requests++;
+    known.learn(table);
+    this.#tables.set(commands, table ?? assumed);
+    return replies;
   }
 
   attach(write: (bytes: Uint8Array) => void, ended: () => void): unknown {
-    return this.listen([], write, ended);
-  }
-
-  /** The same, to be ended when one of these slots goes elsewhere; without any when one that the shard has does. */
-  listen(slots: readonly number[] | undefined, write: (bytes: Uint8Array) => void, ended: () => void): unknown {
-    const { namespace, cluster, known, cost } = this.view;
+    const { cluster, known, cost } = this.#view;
+    const { slots = [] } = this.#options;
     cost.requests++;
-    this.#sessionTable = undefined;
-    return stubOf(namespace, cluster, this.index).cacheletAttach(
-      cluster,
-      this.index,
-      known.table.epoch,
-      slots,
-      (bytes, table) => {
-        this.#sessionTable = table ?? this.#sessionTable;
-        known.learn(table);
-        write(bytes);
-      },
-      ended,
-    );
+    const receive = (bytes: Uint8Array, table?: SlotTable) => {
+      this.#sessionTable = table ?? this.#sessionTable;
+      known.learn(table);
+      write(bytes);
+    };
+    const watched = slots === "all" ? undefined : slots;
+    return this.#stub.cacheletAttach(cluster, this.#index, known.table.epoch, watched, receive, ended);
   }
 
   async durable(): Promise<void> {
-    this.view.cost.requests++;
-    await stubOf(this.view.namespace, this.view.cluster, this.index).durable();
+    this.#view.cost.requests++;
+    await this.#stub.durable();
   }
 }

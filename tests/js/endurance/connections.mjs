@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { connect as connectTcp } from "node:net";
 import { connect as connectRemote } from "cachelet/remote";
 import { serve } from "cachelet/server";
-import { Inbox } from "../../../dist/client/subscription.js";
+import { inbox } from "../../../dist/client/subscription.js";
 import { BINARY, CLOSE, frame, Peer } from "../../clients/_websocket.mjs";
 
 /**
@@ -67,12 +67,12 @@ async function connect(dial, tracking) {
   const replies = [];
   /** @type {((value?: unknown) => void) | undefined} */
   let wake;
-  const inbox = new Inbox(
+  const transport = inbox(
     false,
     (reply) => (replies.push(reply), wake?.()),
     () => {},
   );
-  const socket = await dial((bytes) => inbox.write(bytes));
+  const socket = await dial((bytes) => transport.write(bytes));
   const read = async () => {
     if (replies.length === 0) await new Promise((resolve) => (wake = resolve));
     return replies.shift();

@@ -2,7 +2,7 @@
 // one sleeps until it has answered.
 import { MessageChannel, receiveMessageOnPort, Worker } from "node:worker_threads";
 import { splitLine } from "../../../dist/resp/split.js";
-import { NodeReader } from "../../../dist/resp/print.js";
+import { nodeReader } from "../../../dist/resp/nodes.js";
 import { encodeCommand } from "../../../dist/resp/codec.js";
 import { Machine } from "../../../www/learn/machine.js";
 import { textOf } from "../../../www/learn/replies.js";
@@ -38,10 +38,8 @@ export class Servers {
 }
 
 const nodesOf = (bytes) => {
-  const reader = new NodeReader();
-  reader.add(bytes);
   const nodes = [];
-  for (let node = reader.next(); node !== undefined; node = reader.next()) nodes.push(node);
+  nodeReader((node) => nodes.push(node)).write(bytes);
   return nodes;
 };
 

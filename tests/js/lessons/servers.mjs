@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { setImmediate as turn, setTimeout as sleep } from "node:timers/promises";
 import { workerData } from "node:worker_threads";
 import { Decoder, encodeCommand } from "../../../dist/resp/codec.js";
+import { FrameReader } from "../../../dist/resp/frames.js";
 import { redisProgram } from "../../../scripts/servers.mjs";
 import { FakeClock } from "../fake-clock.mjs";
 
@@ -25,8 +26,7 @@ let server;
 class Connection {
   /** @type {Buffer[]} */
   #parts = [];
-  #decoder = new Decoder();
-  #rest = Buffer.alloc(0);
+  #reader = new FrameReader(() => this.count++);
   /** Replies so far. */
   count = 0;
 
@@ -43,10 +43,7 @@ class Connection {
     socket.on("error", () => {});
     socket.on("data", (bytes) => {
       this.#parts.push(bytes);
-      this.#rest = Buffer.concat([this.#rest, bytes]);
-      this.#decoder.reset(this.#rest);
-      while (this.#decoder.next() !== undefined) this.count++;
-      this.#rest = this.#rest.subarray(this.#decoder.at);
+      this.#reader.write(bytes);
       this.arrived?.();
     });
   }
@@ -65,7 +62,7 @@ class Connection {
   }
 
   async ask(...words) {
-    return new Decoder().reset(await this.bytes(encodeCommand(words).slice())).next();
+    return new Decoder().reset(await this.bytes(encodeCommand(words).slice())).read();
   }
 }
 

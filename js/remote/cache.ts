@@ -1,4 +1,4 @@
-// What a client keeps of a server's replies, until the server says that a key has changed.
+// The client-side cache: replies of a server, until it reports that their key has changed.
 import type { Arg, Reply } from "../resp/codec.js";
 import { ReplyError } from "../errors/index.js";
 import { READS, SWEEPS } from "../generated/reads.js";
@@ -37,7 +37,7 @@ export function question(args: readonly Arg[], binary: boolean): string | undefi
 }
 
 /** Replies by question, those used least lately first. */
-export class Kept {
+export class ReplyCache {
   readonly #entries = new Map<string, Entry>();
   readonly #byKey = new Map<string, Set<string>>();
 

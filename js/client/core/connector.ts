@@ -1,0 +1,165 @@
+// Keeps one connection open while it is needed: connecting, the handshake, the connect timeout and backoff.
+import { ClosedError, type ReplyError } from "../../errors/index.js";
+import type { Reply } from "../../resp/codec.js";
+import type { Args, Connection, ConnectionEvents, Endpoint, Loss, Role } from "./endpoint.js";
+import { backoff } from "./retry.js";
+import { after, timeoutError } from "./watchdog.js";
+
+/** The session that a connector works for. */
+export interface ConnectorOwner extends ConnectionEvents {
+  /** Whether the owner has requests or a subscription, and so needs a connection. */
+  needsConnection(): boolean;
+  /** Called when the transport is ready. */
+  prepare(): Handshake;
+  /** The connection is ready for requests. */
+  connected(): void;
+  /** No connection could be made in time. */
+  unreachable(error: unknown, isPermanent: boolean): void;
+}
+
+/** The commands that a new connection runs before any request. */
+export interface Handshake {
+  readonly commands: readonly Args[];
+  readonly binary: boolean;
+  /** Takes the replies. Returns the error that makes the connection unusable, if there is one. */
+  check(replies: Reply[]): ReplyError | undefined;
+}
+
+/** Refusals that another attempt would only repeat. */
+const DENIED = /^(?:WRONGPASS|NOAUTH|NOPERM)$/;
+
+export class Connector {
+  /** The open connection, once its handshake has succeeded. */
+  connection: Connection | undefined;
+  readonly #endpoint: Endpoint;
+  readonly #role: Role;
+  readonly #owner: ConnectorOwner;
+  /** Identifies the current attempt, so that late events of earlier connections are ignored. */
+  #attempt: { connection?: Connection } | undefined;
+  #failures = 0;
+  #lastCause: unknown;
+  #cancelRetry: (() => void) | undefined;
+  #cancelDeadline: (() => void) | undefined;
+
+  constructor(endpoint: Endpoint, role: Role, owner: ConnectorOwner) {
+    this.#endpoint = endpoint;
+    this.#role = role;
+    this.#owner = owner;
+  }
+
+  /** Starts connecting, unless a connection exists or is on its way. */
+  connect(): void {
+    if (this.#attempt || this.#cancelRetry) return;
+    const attempt: { connection?: Connection } = (this.#attempt = {});
+    const isCurrent = () => this.#attempt === attempt;
+    const owner = this.#owner;
+    const failed = (cause: unknown) => void (isCurrent() && this.#failed({ cause }));
+    try {
+      const connection = (attempt.connection = this.#endpoint.open(
+        {
+          active: () => void (isCurrent() && owner.active()),
+          push: (items, size) => void (isCurrent() && owner.push(items, size)),
+          lost: (loss) => void (isCurrent() && (this.connection ? this.drop(loss) : this.#failed(loss))),
+        },
+        this.#role,
+      ));
+      const greet = () => void (isCurrent() && this.#greet(connection, isCurrent));
+      if (connection.ready) connection.ready.then(greet).catch(failed);
+      else greet();
+    } catch (error) {
+      if (isCurrent()) this.#failed({ error });
+    }
+    if (isCurrent() && !this.connection) this.#startDeadline();
+  }
+
+  /** Notes that the connection has answered a request, which ends the backoff. */
+  succeeded(): void {
+    this.#failures = 0;
+  }
+
+  /** Gives up an open connection, tells the owner, and reconnects if the owner still needs it. */
+  drop(loss: Loss): void {
+    this.close(true);
+    this.#lastCause = loss.cause;
+    this.#owner.lost(loss);
+    this.#retry();
+  }
+
+  /** Closes the connection and stops connecting. `connect` may be called again. */
+  close(abort: boolean): void {
+    this.#cancelRetry?.();
+    this.#cancelRetry = undefined;
+    this.#stopDeadline();
+    this.#endAttempt(abort);
+  }
+
+  #endAttempt(abort: boolean): void {
+    const connection = this.#attempt?.connection;
+    this.#attempt = this.connection = undefined;
+    connection?.close(abort);
+  }
+
+  /** Requests wait for the handshake, or they could run as the wrong user or in the wrong database. */
+  #greet(connection: Connection, isCurrent: () => boolean): void {
+    const { commands, binary, check } = this.#owner.prepare();
+    const resolve = (replies: Reply[]) => {
+      if (!isCurrent()) return;
+      const error = check(replies);
+      if (error) return this.#failed({ error, isPermanent: DENIED.test(error.code) });
+      if (replies.length > 0) this.succeeded();
+      this.#stopDeadline();
+      this.#endpoint.isDown = false;
+      this.#lastCause = undefined;
+      this.connection = connection;
+      this.#owner.connected();
+    };
+    const reject = (error: unknown) => void (isCurrent() && this.#failed({ error }));
+    if (commands.length === 0) resolve([]);
+    else connection.send({ commands, atomic: false, binary, resolve, reject });
+  }
+
+  #failed({ cause, error, isPermanent }: Loss): void {
+    this.#endAttempt(true);
+    this.#lastCause = cause;
+    if (error !== undefined || this.#endpoint.isDown) this.#giveUp(error ?? this.#closedError(cause), isPermanent);
+    this.#retry();
+  }
+
+  #retry(): void {
+    if (this.#attempt || this.#cancelRetry) return;
+    if (!this.#owner.needsConnection()) return this.#stopDeadline();
+    const delay = backoff(++this.#failures);
+    if (delay === 0) return this.connect();
+    this.#startDeadline();
+    this.#cancelRetry = after(delay, () => {
+      this.#cancelRetry = undefined;
+      this.connect();
+    });
+  }
+
+  #startDeadline(): void {
+    const { connectTimeout = Infinity } = this.#endpoint;
+    if (this.#cancelDeadline || connectTimeout === Infinity) return;
+    this.#cancelDeadline = after(connectTimeout, () => {
+      this.close(true);
+      this.#endpoint.isDown = true;
+      this.#giveUp(this.#closedError(this.#lastCause ?? timeoutError(`could not connect within ${connectTimeout} ms`)));
+      this.#retry();
+    });
+  }
+
+  #stopDeadline(): void {
+    this.#cancelDeadline?.();
+    this.#cancelDeadline = undefined;
+  }
+
+  #giveUp(error: unknown, isPermanent = false): void {
+    this.#stopDeadline();
+    this.#lastCause = undefined;
+    this.#owner.unreachable(error, isPermanent);
+  }
+
+  #closedError(cause: unknown): ClosedError {
+    return new ClosedError(`the connection to ${this.#endpoint.name}`, cause);
+  }
+}

@@ -1,0 +1,84 @@
+// The contract between the client core and a transport. A transport moves commands and replies, and reports when it
+// has lost a connection. The core decides everything else.
+import type { Arg, Reply } from "../../resp/codec.js";
+
+export type Args = readonly Arg[];
+
+/**
+ * What a connection is used for, so that a transport can choose the cheapest kind. `shared` carries a client's ordinary
+ * commands, and `exclusive` those of `client()` or `transaction()`.
+ */
+export type Role = "shared" | "exclusive" | "blocking" | "subscription";
+
+/** One attempt to run commands, which are sent together. */
+export interface Exchange {
+  readonly commands: readonly Args[];
+  /** Whether the commands are one whole transaction, from MULTI to EXEC. */
+  readonly atomic: boolean;
+  readonly binary: boolean;
+  /** Takes one reply for each command, errors included. */
+  resolve(replies: Reply[]): void;
+  /** Fails this exchange alone. The connection stays usable. */
+  reject(error: unknown): void;
+}
+
+/** How a connection was lost. */
+export interface Loss {
+  readonly cause?: unknown;
+  /** If set, commands that could be sent again reject with this error instead of waiting for another connection. */
+  readonly error?: unknown;
+  /** Whether reconnecting is pointless, so that subscriptions end with `error` too. */
+  readonly isPermanent?: boolean;
+  /** Whether an unanswered exchange certainly left no effect. Asked once the next connection is ready. */
+  hadNoEffect?(exchange: Exchange): boolean;
+}
+
+export interface ConnectionEvents {
+  /** Data arrived, or a large request made progress. */
+  active(): void;
+  /** A push arrived, such as a message or an invalidation. `size` is its length in bytes. */
+  push(items: Reply[], size: number): void;
+  /** The connection is gone. Its unanswered exchanges are neither resolved nor rejected. */
+  lost(loss: Loss): void;
+}
+
+export interface Connection {
+  /** If present, nothing may be sent before it resolves. */
+  readonly ready?: Promise<void> | undefined;
+  /** Whether outstanding exchanges can finish after the client is closed, because they hold no resource open. */
+  readonly canDrain?: boolean;
+  send(exchange: Exchange): void;
+  /** `abort` means that unsent data need not be flushed. No events follow. */
+  close(abort: boolean): void;
+}
+
+/** A database that connections can be opened to. */
+export interface Endpoint {
+  /** Names it in errors, as in "the server". */
+  readonly name: string;
+  /** Opens a connection that speaks RESP3 after the handshake. No event is reported before this returns. */
+  open(events: ConnectionEvents, role: Role): Connection;
+  /** Commands that must succeed on each new connection before any other is sent. */
+  readonly handshake?: readonly Args[];
+  /** How long commands wait for a connection, in milliseconds. Default: no limit. */
+  readonly connectTimeout?: number;
+  /** How long a connection may be silent while a reply is due, in milliseconds. Default: no limit. */
+  readonly commandTimeout?: number;
+  /** Limit on the connections that blocking commands and transactions use at once. Default: no limit. */
+  readonly maxConnections?: number;
+  /** How many of those connections stay open for reuse. Default: 8. */
+  readonly maxIdle?: number;
+  /** Whether this is a server at a network address, which may lead to another server after a failover. */
+  readonly isServer?: boolean;
+  /** Maintained by the core: the last attempts to connect failed. Commands then fail with their first attempt. */
+  isDown?: boolean;
+  /** Resolves when all writes so far are durable. Default: WAITAOF. */
+  durable?(): Promise<void>;
+}
+
+/** Checks a timeout option. Returns Infinity for 0, which disables the timeout. */
+export function timeoutOption(name: string, milliseconds: number): number {
+  if (typeof milliseconds !== "number" || !(milliseconds >= 0))
+    throw new RangeError(`${name} must be 0 or more milliseconds, got ${milliseconds}`);
+  return milliseconds || Infinity;
+}

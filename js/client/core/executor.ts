@@ -1,0 +1,148 @@
+// The backend of an async client for one endpoint: a main session, plus pooled ones for commands that would hold it up.
+import { ClosedError, ReplyError } from "../../errors/index.js";
+import type { Reply } from "../../resp/codec.js";
+import type { Backend, Subscriber, SubscriptionHandle } from "../backend.js";
+import { transact } from "../chain.js";
+import { word } from "../marks.js";
+import type { Args } from "./endpoint.js";
+import { listen } from "./listen.js";
+import type { Pool } from "./pool.js";
+import { Session } from "./session.js";
+import { SessionState } from "./state.js";
+
+/** Returns a request's only reply, or throws it if it is an error. */
+export function onlyReply(replies: readonly Reply[] | null): Reply {
+  const reply = replies![0]!;
+  if (reply instanceof ReplyError) throw reply;
+  return reply;
+}
+
+/** Runs `work`, and calls `abort` if the signal fires before it has settled. */
+export async function abortable<T>(
+  signal: AbortSignal | undefined,
+  work: Promise<T>,
+  abort: (reason: unknown) => void,
+): Promise<T> {
+  if (!signal) return work;
+  let onAbort!: () => void;
+  const aborted = new Promise<never>((_, reject) => {
+    onAbort = () => {
+      reject(signal.reason);
+      abort(signal.reason);
+    };
+  });
+  if (signal.aborted) onAbort();
+  signal.addEventListener("abort", onAbort);
+  try {
+    return await Promise.race([work, aborted]);
+  } finally {
+    signal.removeEventListener("abort", onAbort);
+  }
+}
+
+/** A session that is not part of the pool. */
+export const newSession = (pool: Pool, role: "shared" | "exclusive", database = 0): Session =>
+  new Session(pool.endpoint, role, new SessionState(database), { probe: pool.probe });
+
+/** Throws for a command after which replies could no longer be matched to requests. */
+function checkSupported(args: Args): void {
+  const name = word(args[0]);
+  if (/^(?:monitor|p?sync)$/.test(name)) throw takesOver(name);
+  if (name === "client" && word(args[1]) === "reply") throw takesOver("client reply");
+}
+
+export const takesOver = (command: string): TypeError =>
+  new TypeError(
+    `${command.toUpperCase()} is not supported because it would take over this client's connection. Use a separate Redis client`,
+  );
+
+export class SessionExecutor implements Backend {
+  readonly pool: Pool;
+  readonly session: Session;
+  readonly #onClose: () => unknown;
+  readonly #unregister: () => void;
+  readonly #blocked = new Set<Session>();
+  #isClosed = false;
+
+  /** `onClose` disposes of the session. */
+  constructor(pool: Pool, session = newSession(pool, "shared"), onClose: () => unknown = () => session.close()) {
+    this.pool = pool;
+    this.session = session;
+    this.#onClose = onClose;
+    this.#unregister = pool.retain();
+  }
+
+  get database(): number {
+    return this.session.state.database;
+  }
+
+  run(args: Args, binary: boolean): Promise<Reply> {
+    return this.request([args], false, binary).then(onlyReply);
+  }
+
+  batch(commands: readonly Args[], atomic: boolean, binary: boolean): Promise<Reply[] | null> {
+    const sent = this.request(commands, atomic, binary);
+    if (!atomic) return sent;
+    return sent.then((replies) => {
+      let at = 0;
+      return transact(() => replies[at++]!, commands);
+    });
+  }
+
+  /** Returns the reply of every command as it was sent, including MULTI and EXEC. */
+  request(commands: readonly Args[], atomic: boolean, binary: boolean): Promise<Reply[]> {
+    try {
+      if (this.#isClosed) throw new ClosedError("this client");
+      commands.forEach(checkSupported);
+      return this.session.request(commands, atomic, binary);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  async wait(args: Args, binary: boolean, signal?: AbortSignal): Promise<Reply> {
+    // Redis counts only the writes of the connection that sends WAIT or WAITAOF.
+    if (this.pool.endpoint.isServer && /^wait(?:aof)?$/.test(word(args[0])))
+      return abortable(signal, this.run(args, binary), (reason) => this.session.reconnect(reason));
+    const session = this.pool.acquire("blocking", this.session.state, signal);
+    return this.#block(session instanceof Session ? session : await session, args, binary, signal);
+  }
+
+  async #block(session: Session, args: Args, binary: boolean, signal: AbortSignal | undefined): Promise<Reply> {
+    this.#blocked.add(session);
+    try {
+      if (this.#isClosed) throw new ClosedError("this client");
+      signal?.throwIfAborted();
+      return onlyReply(await abortable(signal, session.request([args], false, binary), (why) => session.close(why)));
+    } finally {
+      this.#blocked.delete(session);
+      this.pool.release(session);
+    }
+  }
+
+  listen(args: Args, binary: boolean, subscriber: Subscriber): SubscriptionHandle {
+    return listen(this.pool.endpoint, args, binary, subscriber, this.session.state.auth);
+  }
+
+  async durable(): Promise<void> {
+    await (this.pool.endpoint.durable?.() ?? this.run(["WAITAOF", 1, 0, 0], false));
+  }
+
+  client(): SessionExecutor {
+    return new SessionExecutor(this.pool, newSession(this.pool, "exclusive"));
+  }
+
+  async borrow(): Promise<SessionExecutor> {
+    const session = await this.pool.acquire("exclusive", this.session.state);
+    return new SessionExecutor(this.pool, session, () => this.pool.release(session));
+  }
+
+  async close(): Promise<void> {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    for (const session of this.#blocked) session.close();
+    const closed = this.#onClose();
+    this.#unregister();
+    await closed;
+  }
+}

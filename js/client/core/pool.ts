@@ -1,0 +1,92 @@
+// The extra sessions that blocking commands and transactions need, shared by all clients of one endpoint.
+import { ClosedError } from "../../errors/index.js";
+import type { Endpoint, Role } from "./endpoint.js";
+import { Session } from "./session.js";
+import { SessionState } from "./state.js";
+import { after, timeoutError } from "./watchdog.js";
+
+const DEFAULT_MAX_IDLE = 8;
+
+export class Pool {
+  readonly endpoint: Endpoint;
+  #idle: Session[] = [];
+  /** Sessions that are lent, or promised to a waiter. */
+  #lent = 0;
+  readonly #waiters = new Set<() => void>();
+  #clients = 0;
+  #prober: Session | undefined;
+  #probing: Promise<unknown> | undefined;
+
+  constructor(endpoint: Endpoint) {
+    this.endpoint = endpoint;
+  }
+
+  /** Registers a client. Returns a function that unregisters it. Idle sessions are closed after the last client. */
+  retain(): () => void {
+    this.#clients++;
+    return () => {
+      if (--this.#clients > 0) return;
+      for (const session of this.#idle.splice(0)) session.close();
+      this.#prober?.close();
+      this.#prober = undefined;
+    };
+  }
+
+  /** Pings the endpoint on a connection that never blocks. Concurrent callers share one request. */
+  readonly probe = (): Promise<unknown> => {
+    this.#prober ??= new Session(this.endpoint, "shared");
+    return (this.#probing ??= this.#prober
+      .request([["PING"]], false, false)
+      .finally(() => (this.#probing = undefined)));
+  };
+
+  /** Lends a session with the database and user of `like`. The result is a promise only if all sessions are in use. */
+  acquire(role: Role, like: SessionState, signal?: AbortSignal): Session | Promise<Session> {
+    const state = new SessionState(like.database, like.auth);
+    if (this.#lent >= (this.endpoint.maxConnections ?? Infinity))
+      return this.#turn(signal).then(() => this.#take(role, state));
+    this.#lent++;
+    return this.#take(role, state);
+  }
+
+  /** Takes a session back. One with outstanding requests is closed. */
+  release(session: Session): void {
+    const { maxIdle = DEFAULT_MAX_IDLE } = this.endpoint;
+    if (maxIdle > 0 && this.#clients > 0 && session.isIdle && !session.isClosed && !session.state.queued) {
+      session.unwatch();
+      if (this.#idle.push(session) > maxIdle) this.#idle.shift()!.close();
+    } else session.close();
+    const [next] = this.#waiters;
+    if (next) next();
+    else this.#lent--;
+  }
+
+  #take(role: Role, state: SessionState): Session {
+    const at = this.#idle.findIndex((idle) => idle.role === role && idle.state.equals(state.database, state.auth));
+    if (at >= 0) return this.#idle.splice(at, 1)[0]!;
+    if (this.#idle.length + this.#lent > (this.endpoint.maxConnections ?? Infinity)) this.#idle.shift()!.close();
+    return new Session(this.endpoint, role, state, { probe: this.probe });
+  }
+
+  /** Waits, first come first served, until a session is released. */
+  #turn(signal: AbortSignal | undefined): Promise<void> {
+    const { commandTimeout = Infinity, maxConnections, name } = this.endpoint;
+    return new Promise((resolve, reject) => {
+      const leave = (error?: unknown) => {
+        this.#waiters.delete(grant);
+        cancel();
+        signal?.removeEventListener("abort", abort);
+        if (error === undefined) resolve();
+        else reject(error);
+      };
+      const grant = () => leave();
+      const abort = () => leave(signal!.reason);
+      const cancel = after(commandTimeout, () => {
+        const cause = timeoutError(`all ${maxConnections} are in use. Increase maxConnections`);
+        leave(new ClosedError(`the pool of connections to ${name}`, cause));
+      });
+      signal?.addEventListener("abort", abort);
+      this.#waiters.add(grant);
+    });
+  }
+}

@@ -1,0 +1,344 @@
+// One logical connection that outlives the physical ones. It runs requests in order, restores its state after a
+// reconnection, resends what is safe to resend, and rejects the rest.
+import { ClosedError, InterruptedError, ReplyError } from "../../errors/index.js";
+import { isBytes } from "../../resp/bytes.js";
+import type { Reply } from "../../resp/codec.js";
+import { word } from "../marks.js";
+import { Connector, type Handshake } from "./connector.js";
+import type { Args, Endpoint, Exchange, Loss, Role } from "./endpoint.js";
+import { changedNothing, isExec, isMulti, isReadOnlyError, MAX_RETRIES, mayResend } from "./retry.js";
+import { SessionState } from "./state.js";
+import { blockingTime, isStateful } from "./traits.js";
+import { timeoutError, Watchdog } from "./watchdog.js";
+
+/** Optional behavior that a session's user adds. */
+export interface SessionHooks {
+  /** The last command of each connection's handshake, such as SUBSCRIBE or CLIENT TRACKING. */
+  readonly setup?: Args;
+  /** Takes its reply. Returns false if the connection is useless because of an error. */
+  acceptSetup?(reply: Reply): boolean;
+  /** Whether to stay connected, with heartbeats, even when there are no requests. */
+  readonly staysConnected?: boolean;
+  /** Whether pushes are decoded as bytes. */
+  readonly binary?: boolean;
+  /** The connection was lost or closed. */
+  disconnected?(): void;
+  /** There is no connection, and waiting requests were rejected with `error`. */
+  unreachable?(error: unknown, isPermanent: boolean): void;
+  push?(items: Reply[], size: number): void;
+  /** Checks on another connection that the endpoint still responds, while this one is blocked. */
+  probe?(): Promise<unknown>;
+}
+
+interface Request {
+  commands: readonly Args[];
+  readonly atomic: boolean;
+  readonly binary: boolean;
+  readonly isStateful: boolean;
+  readonly resolve: (replies: Reply[]) => void;
+  readonly reject: (error: unknown) => void;
+  retries: number;
+  /** The position of an EXEC that was replaced by DISCARD, because its watch was lost. */
+  discardedAt: number;
+  wasRedirected: boolean;
+}
+
+/** After a reconnection for READONLY, further such errors are reported for this long: the server may be meant to be a replica. */
+const READ_ONLY_PAUSE_MS = 1_000;
+
+/** A request may be sent later or twice, and the caller is free to reuse its buffers. */
+const snapshot = (args: Args): Args =>
+  args.some(isBytes) ? args.map((arg) => (isBytes(arg) ? new Uint8Array(arg) : arg)) : args;
+
+export class Session {
+  readonly role: Role;
+  readonly state: SessionState;
+  /** How many connections were lost or closed. */
+  disconnections = 0;
+  readonly #endpoint: Endpoint;
+  readonly #hooks: SessionHooks;
+  readonly #connector: Connector;
+  readonly #watchdog: Watchdog;
+  #unsent: Request[] = [];
+  /** In the order of sending. */
+  readonly #inFlight = new Map<Exchange, Request>();
+  /** The unanswered requests of a lost connection, while their fate is undecided. */
+  #undecided: { requests: [Exchange, Request][]; loss: Loss } | undefined;
+  /** While the connection is being replaced because of READONLY: the requests to resend on the next one. */
+  #redirected: Request[] | undefined;
+  #redirectedAt = -Infinity;
+  #statefulRequests = 0;
+  #isProbing = false;
+  #isClosed = false;
+
+  constructor(endpoint: Endpoint, role: Role, state = new SessionState(), hooks: SessionHooks = {}) {
+    this.role = role;
+    this.state = state;
+    this.#endpoint = endpoint;
+    this.#hooks = hooks;
+    this.#watchdog = new Watchdog(endpoint.commandTimeout ?? Infinity, (timeouts) => this.#checkSilence(timeouts));
+    this.#connector = new Connector(endpoint, role, {
+      needsConnection: () => !this.isIdle || (hooks.staysConnected === true && !this.#isClosed),
+      prepare: () => this.#prepare(),
+      connected: () => this.#connected(),
+      unreachable: (error, isPermanent) => this.#unreachable(error, isPermanent),
+      active: () => this.#watchdog.reset(),
+      push: (items, size) => hooks.push?.(items, size),
+      lost: (loss) => this.#lost(loss),
+    });
+  }
+
+  get isIdle(): boolean {
+    return this.#inFlight.size === 0 && this.#unsent.length === 0 && !this.#undecided;
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** Whether a command sent now runs outside any transaction, in the state that {@link state} describes. */
+  get isSettled(): boolean {
+    return this.#statefulRequests === 0 && !this.state.isInTransaction;
+  }
+
+  /** Runs commands, wrapped in MULTI and EXEC if `atomic`. Resolves with a reply for each, errors included. */
+  request(commands: readonly Args[], atomic: boolean, binary: boolean): Promise<Reply[]> {
+    return new Promise((resolve, reject) => {
+      if (this.#isClosed) throw new ClosedError("this client");
+      if (commands.length === 0 && !atomic) return resolve([]);
+      const copies = commands.map(snapshot);
+      const request: Request = {
+        commands: atomic ? [["MULTI"], ...copies, ["EXEC"]] : copies,
+        atomic,
+        binary,
+        isStateful: atomic || commands.some(isStateful),
+        resolve,
+        reject,
+        retries: MAX_RETRIES,
+        discardedAt: -1,
+        wasRedirected: false,
+      };
+      if (request.isStateful) this.#statefulRequests++;
+      this.#dispatch(request);
+    });
+  }
+
+  /** Drops any watch without waiting. If UNWATCH fails, the connection is gone, and the watch with it. */
+  unwatch(): void {
+    if (this.state.watch === "active") this.request([["UNWATCH"]], false, false).catch(() => {});
+    this.state.watch = "none";
+  }
+
+  /** Connects without a request, for a session that stays connected. */
+  connect(): void {
+    this.#connector.connect();
+  }
+
+  /** Abandons the connection as if it had been lost. */
+  reconnect(cause: unknown): void {
+    if (this.#connector.connection) this.#connector.drop({ cause });
+  }
+
+  /** Closes the connection if nothing depends on it. The next request opens another. */
+  disconnectIfIdle(): void {
+    if (this.isIdle && this.isSettled) this.#disconnect(false);
+  }
+
+  /** Rejects outstanding requests with `error`, unless the transport can finish them. */
+  close(error: unknown = new ClosedError("this client")): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    if (!this.isIdle && this.#connector.connection?.canDrain) return;
+    const requests = [...this.#inFlight.values(), ...(this.#redirected ?? []), ...this.#unsent.splice(0)];
+    for (const [, request] of this.#undecided?.requests ?? []) requests.push(request);
+    this.#inFlight.clear();
+    this.#undecided = this.#redirected = undefined;
+    this.#disconnect(false);
+    for (const request of requests) this.#fail(request, error);
+  }
+
+  #disconnect(abort: boolean): void {
+    this.#connector.close(abort);
+    this.#forgetConnection();
+  }
+
+  #forgetConnection(): void {
+    this.disconnections++;
+    this.#watchdog.stop();
+    if (this.state.watch === "active") this.state.watch = "lost";
+    this.#hooks.disconnected?.();
+  }
+
+  #prepare(): Handshake {
+    this.#decide();
+    const { setup, acceptSetup, binary = false } = this.#hooks;
+    const { queued } = this.state;
+    const commands = [...(this.#endpoint.handshake ?? []), ...this.state.restore()];
+    if (setup) commands.push(setup);
+    if (queued) commands.push(["MULTI"]);
+    const required = commands.length;
+    const isRefusal = (reply: Reply, at: number) =>
+      commands[at] === setup ? !acceptSetup!(reply) : reply instanceof ReplyError;
+    return {
+      commands: commands.concat(queued ?? []),
+      binary,
+      check: (replies) => replies.slice(0, required).find(isRefusal) as ReplyError | undefined,
+    };
+  }
+
+  #connected(): void {
+    if (this.#hooks.staysConnected) this.#watchdog.start();
+    for (const request of this.#unsent.splice(0)) this.#dispatch(request);
+  }
+
+  #dispatch(request: Request): void {
+    if (this.#connector.connection && !this.#redirected) return this.#send(request);
+    this.#unsent.push(request);
+    this.#connector.connect();
+  }
+
+  #send(request: Request): void {
+    if (this.state.watch === "lost" && request.isStateful) this.#discardUnwatched(request);
+    const exchange: Exchange = {
+      commands: request.commands,
+      atomic: request.atomic,
+      binary: request.binary,
+      resolve: (replies) => void (this.#inFlight.delete(exchange) && this.#answered(exchange, request, replies)),
+      reject: (error) => {
+        if (!this.#inFlight.delete(exchange)) return;
+        this.#fail(request, error);
+        this.#afterRequest();
+      },
+    };
+    this.#inFlight.set(exchange, request);
+    this.#watchdog.start();
+    try {
+      this.#connector.connection!.send(exchange);
+    } catch (error) {
+      exchange.reject(error);
+    }
+  }
+
+  /** The watched keys may have changed unnoticed, so the transaction fails as if they had. */
+  #discardUnwatched(request: Request): void {
+    let isQueueing = this.state.queued !== undefined;
+    for (const [at, args] of request.commands.entries()) {
+      isQueueing ||= isMulti(args);
+      if (!(isQueueing ? /^(?:exec|discard|reset)$/ : /^(?:unwatch|reset)$/).test(word(args[0]))) continue;
+      this.state.watch = "none";
+      if (!isExec(args)) return;
+      request.commands = request.commands.map((one, index) => (index === at ? ["DISCARD"] : one));
+      request.discardedAt = at;
+      return;
+    }
+  }
+
+  #answered(exchange: Exchange, request: Request, replies: Reply[]): void {
+    this.#connector.succeeded();
+    this.#watchdog.reset();
+    if (this.#shouldRedirect(request, replies)) this.#redirected = [];
+    if (this.#redirected && !request.wasRedirected && !this.state.queued && changedNothing(exchange, replies)) {
+      request.wasRedirected = true;
+      this.#redirected.push(request);
+    } else {
+      if (request.isStateful || this.state.queued)
+        request.commands.forEach((args, at) => this.state.record(args, replies[at]!));
+      if (replies[request.discardedAt] === "OK") replies[request.discardedAt] = null;
+      if (request.isStateful) this.#statefulRequests--;
+      request.resolve(replies);
+    }
+    this.#afterRequest();
+  }
+
+  /** A master that was demoted keeps its connections, while its address may already lead to the new master. */
+  #shouldRedirect(request: Request, replies: readonly Reply[]): boolean {
+    if (!this.#endpoint.isServer || this.#redirected || request.wasRedirected || !replies.some(isReadOnlyError))
+      return false;
+    if (Math.abs(Date.now() - this.#redirectedAt) < READ_ONLY_PAUSE_MS) return false;
+    this.#redirectedAt = Date.now();
+    return true;
+  }
+
+  #afterRequest(): void {
+    if (this.#inFlight.size > 0) return;
+    if (this.#redirected) this.reconnect(undefined);
+    else if (this.#isClosed && this.isIdle) this.#disconnect(false);
+    else if (!this.#hooks.staysConnected) this.#watchdog.stop();
+  }
+
+  #fail(request: Request, error: unknown): void {
+    if (request.isStateful) this.#statefulRequests--;
+    if (request.discardedAt >= 0 || request.commands.some(isExec)) this.state.endTransaction();
+    request.reject(error);
+  }
+
+  #lost(loss: Loss): void {
+    this.#undecided = this.#inFlight.size > 0 ? { requests: [...this.#inFlight], loss } : undefined;
+    this.#inFlight.clear();
+    if (!loss.hadNoEffect) this.#decide();
+    this.#unsent = [...(this.#redirected ?? []), ...this.#unsent];
+    this.#redirected = undefined;
+    this.#forgetConnection();
+    if (loss.error !== undefined) this.#unreachable(loss.error, loss.isPermanent ?? false);
+  }
+
+  /** Queues the undecided requests that may be resent, and rejects the others. */
+  #decide(canAsk = true): void {
+    if (!this.#undecided) return;
+    const { requests, loss } = this.#undecided;
+    const { cause } = loss;
+    this.#undecided = undefined;
+    const verdicts = mayResend(
+      requests.map(([exchange]) => exchange),
+      this.state.queued !== undefined,
+      (exchange) => canAsk && loss.hadNoEffect?.(exchange) === true,
+    );
+    const resent: Request[] = [];
+    for (const [at, [, request]] of requests.entries()) {
+      // A command that times out is probably slow, and would only add load.
+      if ((cause as Error | undefined)?.name === "TimeoutError") request.retries = Math.min(request.retries, 1);
+      // A blocking command may outlast any number of orderly handovers.
+      if (this.role === "blocking" && loss.hadNoEffect) request.retries++;
+      if (verdicts[at] && request.retries-- > 0) {
+        resent.push(request);
+        continue;
+      }
+      const name = request.atomic ? "EXEC" : word(request.commands[0]![0]).toUpperCase();
+      const what = `the connection to ${this.#endpoint.name}`;
+      this.#fail(request, verdicts[at] ? new ClosedError(what, cause) : new InterruptedError(name, cause));
+    }
+    this.#unsent = [...resent, ...this.#unsent];
+  }
+
+  #unreachable(error: unknown, isPermanent: boolean): void {
+    this.#decide(false);
+    for (const request of this.#unsent.splice(0)) this.#fail(request, error);
+    this.#hooks.unreachable?.(error, isPermanent);
+  }
+
+  #checkSilence(timeouts: number): void {
+    const timeout = this.#endpoint.commandTimeout!;
+    const [first] = this.#inFlight.values();
+    if (!first) {
+      this.#watchdog.reset();
+      // A heartbeat that fails has already caused a reconnection.
+      return void this.request([["PING"]], false, this.#hooks.binary ?? false).catch(() => {});
+    }
+    const blocked = first.atomic ? 0 : first.commands.reduce((sum, args) => sum + blockingTime(args), 0);
+    if ((timeouts - 1) * timeout >= blocked) this.reconnect(timeoutError(`no reply within ${timeout} ms`));
+    else if (Number.isInteger(timeouts) && !this.#isProbing) void this.#probe(first);
+  }
+
+  /** A blocked connection cannot be asked whether the endpoint is alive. */
+  async #probe(blocked: Request): Promise<void> {
+    this.#isProbing = true;
+    try {
+      await this.#hooks.probe?.();
+    } catch (error) {
+      const [first] = this.#inFlight.values();
+      if (first === blocked && !(error instanceof ReplyError)) this.reconnect((error as Error).cause ?? error);
+    } finally {
+      this.#isProbing = false;
+    }
+  }
+}

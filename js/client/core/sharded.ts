@@ -1,0 +1,143 @@
+// The backend of an async client for a database that is split by hash slot. Each node is reached through the core.
+import { ClosedError, ReplyError } from "../../errors/index.js";
+import type { Reply } from "../../resp/codec.js";
+import type { Backend, Subscriber, SubscriptionHandle } from "../backend.js";
+import { MAX_REDIRECTS, type Nodes, Scatter, slotOf } from "../scatter.js";
+import type { Args, Connection, ConnectionEvents, Endpoint, Exchange } from "./endpoint.js";
+import { abortable, onlyReply, SessionExecutor } from "./executor.js";
+import { listen } from "./listen.js";
+import type { Pool } from "./pool.js";
+
+/** The nodes of a sharded database, and how to reach them. */
+export interface Topology<N> extends Omit<Nodes<N>, "send"> {
+  pool(node: N): Pool;
+  /** The endpoint for one subscription command. See {@link FanOut}. */
+  subscription(args: Args): Endpoint;
+}
+
+export abstract class ShardedExecutor<N> implements Backend {
+  /** A cluster has only this database. */
+  readonly database = 0;
+  protected readonly scatter: Scatter<N>;
+  protected readonly executors = new Map<N, SessionExecutor>();
+  readonly #topology: Topology<N>;
+  /** The clients of blocking commands that have no keys. */
+  readonly #waiting = new Set<Backend>();
+  #isClosed = false;
+
+  constructor(topology: Topology<N>) {
+    this.#topology = topology;
+    this.scatter = new Scatter({ ...topology, send: (...request) => this.send(...request) });
+  }
+
+  abstract client(): Backend;
+  abstract durable(): Promise<void>;
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  protected at(node: N): SessionExecutor {
+    let executor = this.executors.get(node);
+    if (executor) return executor;
+    if (this.#isClosed) throw new ClosedError("this client");
+    executor = new SessionExecutor(this.#topology.pool(node));
+    this.executors.set(node, executor);
+    return executor;
+  }
+
+  protected send(node: N, commands: readonly Args[], atomic: boolean, binary: boolean): Promise<Reply[] | null> {
+    return this.at(node).batch(commands, atomic, binary);
+  }
+
+  protected waitAt(node: N, args: Args, binary: boolean, signal: AbortSignal | undefined): Promise<Reply> {
+    return this.at(node).wait(args, binary, signal);
+  }
+
+  run(args: Args, binary: boolean): Promise<Reply> {
+    return this.batch([args], false, binary).then(onlyReply);
+  }
+
+  batch(commands: readonly Args[], atomic: boolean, binary: boolean): Promise<Reply[] | null> {
+    if (this.#isClosed) return Promise.reject(new ClosedError("this client"));
+    return this.route(commands, atomic, binary);
+  }
+
+  protected route(commands: readonly Args[], atomic: boolean, binary: boolean): Promise<Reply[] | null> {
+    return atomic ? this.scatter.transaction(commands, binary) : this.scatter.run(commands, binary);
+  }
+
+  /** A blocking command follows its keys when they move. */
+  async wait(args: Args, binary: boolean, signal?: AbortSignal): Promise<Reply> {
+    const slot = slotOf(args);
+    if (slot === undefined) return this.#waitWithoutKeys(args, binary, signal);
+    for (let tries = 1; ; tries++) {
+      const node = this.#topology.owner(slot);
+      try {
+        return await this.waitAt(node, args, binary, signal);
+      } catch (error) {
+        if (tries === MAX_REDIRECTS || !(await this.scatter.isRedirect(error, node, slot))) throw error;
+      }
+    }
+  }
+
+  async #waitWithoutKeys(args: Args, binary: boolean, signal: AbortSignal | undefined): Promise<Reply> {
+    const client = this.client();
+    this.#waiting.add(client);
+    try {
+      return await abortable(signal, client.run(args, binary), () => {});
+    } finally {
+      this.#waiting.delete(client);
+      await client.close();
+    }
+  }
+
+  listen(args: Args, binary: boolean, subscriber: Subscriber): SubscriptionHandle {
+    return listen(this.#topology.subscription(args), args, binary, subscriber);
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await Promise.all([...this.executors.values(), ...this.#waiting].map((executor) => executor.close()));
+  }
+}
+
+/** Where the parts of one subscription go. */
+export interface Routes {
+  readonly parts: readonly (readonly [Endpoint, Args])[];
+  /** Whether slots have moved since the parts were chosen. */
+  isStale?(): boolean;
+}
+
+/** Connections to several nodes that act as one subscription. If any of them is lost, all are. */
+export class FanOut implements Connection {
+  readonly ready: Promise<void> | undefined;
+  readonly #events: ConnectionEvents;
+  readonly #route: () => Routes;
+  #connections: Connection[] = [];
+
+  constructor(events: ConnectionEvents, route: () => Routes, ready?: Promise<void>) {
+    this.ready = ready;
+    this.#events = events;
+    this.#route = route;
+  }
+
+  /** The first exchange is the subscription command, which is split. Later ones are heartbeats for every node. */
+  send(exchange: Exchange): void {
+    const routes = this.#connections.length === 0 ? this.#route() : undefined;
+    for (const [endpoint] of routes?.parts ?? []) this.#connections.push(endpoint.open(this.#events, "subscription"));
+    const answers: Reply[][] = [];
+    const resolve = (replies: Reply[]) => {
+      if (answers.push(replies) < this.#connections.length) return;
+      if (routes?.isStale?.()) return this.#events.lost({ cause: new Error("hash slots have moved") });
+      exchange.resolve(answers.find(([reply]) => reply instanceof ReplyError) ?? replies);
+    };
+    this.#connections.forEach((connection, at) =>
+      connection.send({ ...exchange, commands: routes ? [routes.parts[at]![1]] : exchange.commands, resolve }),
+    );
+  }
+
+  close(abort: boolean): void {
+    for (const connection of this.#connections) connection.close(abort);
+  }
+}

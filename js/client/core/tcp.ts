@@ -1,0 +1,87 @@
+// The transport to a Redis server: a byte stream from a `Dial` function.
+import type { ByteStream, Dial } from "../../database/links.js";
+import { DEFAULT_PORT, type RedisUrl } from "../../resp/url.js";
+import { type Args, type ConnectionEvents, type Endpoint, timeoutOption } from "./endpoint.js";
+import { type Channel, RespConnection } from "./resp-connection.js";
+import { after } from "./watchdog.js";
+
+/** Timeouts and limits for the connections to a server. Times are in milliseconds, and 0 disables a timeout. */
+export interface ConnectionOptions {
+  /** How long commands wait for a connection, including reconnection attempts. Default: 5,000. */
+  connectTimeout?: number;
+  /** How long the server may be silent while a reply is due. A blocking command adds its own timeout. Default: 10,000. */
+  commandTimeout?: number;
+  /** Maximum number of concurrent blocking commands and `transaction()` calls. Further ones wait. Default: 1,024. */
+  maxConnections?: number;
+}
+
+/** A large request is written in parts of this size, so that its progress counts as activity. */
+const WRITE_SIZE = 256 << 10;
+
+/** How long the server has to close its side after the client has closed its own. */
+const CLOSE_TIMEOUT_MS = 1_000;
+
+/** Opens a channel to a server. Bytes that are sent before it is connected wait. */
+export function tcpChannel(
+  dial: Dial,
+  url: RedisUrl,
+  events: Pick<ConnectionEvents, "active" | "lost">,
+  onData: (bytes: Uint8Array) => void,
+): Channel {
+  const dialing = new AbortController();
+  let isEnded = false;
+  let cancelTimer = () => {};
+  const streams = Promise.resolve()
+    .then(() => dial(url.host, url.port ?? DEFAULT_PORT, { tls: url.tls, signal: dialing.signal }))
+    .then(({ readable, writable }: ByteStream) => ({ reader: readable.getReader(), writer: writable.getWriter() }));
+  // Errors after the end are of no interest: the core has given this connection up.
+  const destroy = () => {
+    isEnded = true;
+    cancelTimer();
+    dialing.abort();
+    streams.then(({ reader, writer }) => Promise.allSettled([reader.cancel(), writer.abort()])).catch(() => {});
+  };
+  const lost = (cause: unknown) => {
+    if (isEnded) return;
+    destroy();
+    events.lost({ cause });
+  };
+  const read = async () => {
+    const { reader } = await streams;
+    for (let part = await reader.read(); !part.done; part = await reader.read()) onData(part.value);
+    throw new Error("the server closed the connection");
+  };
+  read().catch(lost);
+  return {
+    send(bytes) {
+      for (let at = 0; at < bytes.length; at += WRITE_SIZE) {
+        const part = bytes.subarray(at, at + WRITE_SIZE);
+        streams.then(({ writer }) => writer.write(part)).then(at > 0 ? events.active : undefined, lost);
+      }
+    },
+    close(abort) {
+      if (abort || isEnded) return destroy();
+      dialing.abort();
+      streams.then(({ writer }) => writer.close()).catch(lost);
+      cancelTimer = after(CLOSE_TIMEOUT_MS, destroy);
+    },
+  };
+}
+
+/** The command that selects RESP3 and logs in. */
+export const hello = ({ user, password }: RedisUrl): Args =>
+  password ? ["HELLO", 3, "AUTH", user || "default", password] : ["HELLO", 3];
+
+export function serverEndpoint(dial: Dial, url: RedisUrl, options: ConnectionOptions): Endpoint {
+  const { connectTimeout = 5_000, commandTimeout = 10_000, maxConnections = 1_024 } = options;
+  if (!(maxConnections >= 1)) throw new RangeError(`maxConnections must be 1 or more, got ${maxConnections}`);
+  return {
+    name: "the server",
+    isServer: true,
+    handshake: [hello(url)],
+    connectTimeout: timeoutOption("connectTimeout", connectTimeout),
+    commandTimeout: timeoutOption("commandTimeout", commandTimeout),
+    maxConnections,
+    open: (events) => new RespConnection(events, (onData) => tcpChannel(dial, url, events, onData)),
+  };
+}

@@ -1,0 +1,109 @@
+// Runs an async client's commands on the shards and read replicas of a cluster of Durable Objects.
+import type { Args } from "../../client/core/endpoint.js";
+import { SessionExecutor } from "../../client/core/executor.js";
+import { Pool } from "../../client/core/pool.js";
+import { ShardedExecutor } from "../../client/core/sharded.js";
+import { isMarked, word } from "../../client/marks.js";
+import { isForAll } from "../../client/scatter.js";
+import { READS } from "../../generated/reads.js";
+import type { Reply } from "../../resp/codec.js";
+import type { View } from "./view.js";
+
+/** Commands that a replica can answer. */
+const reads = new Set([...READS.split(" "), "mget", "exists"]);
+
+/** Whether a command depends on which shards there are. */
+const isForCluster = (args: Args) => isForAll(args) || word(args[0]) === "scan";
+
+export class ClusterExecutor extends ShardedExecutor<number> {
+  /** A script could forge NOSCRIPT to run twice. Shards also lose their script cache whenever they hibernate. */
+  readonly sendsSource = true;
+  readonly #view: View;
+  readonly #resp2: boolean;
+  readonly #replicas = new Map<number, SessionExecutor>();
+  /** With state on a shard, such as watched keys, reads must go to the shards. */
+  #hasState = false;
+  /** Resolves when the outstanding commands for the whole cluster will not be repeated any more. */
+  #barrier: Promise<unknown> | undefined;
+
+  constructor(view: View, resp2 = false) {
+    super({
+      owner: (slot) => view.known.owners[slot]!,
+      all: () => view.known.shards,
+      layout: () => view.known.layout,
+      moved: (error, shard, slot) => view.isRedirect(error, shard, slot),
+      pool: (shard) => new Pool(view.endpoint(shard, { resp2 })),
+      subscription: (args) => view.subscription(args),
+    });
+    this.#view = view;
+    this.#resp2 = resp2;
+  }
+
+  protected override send(
+    shard: number,
+    commands: readonly Args[],
+    atomic: boolean,
+    binary: boolean,
+  ): Promise<Reply[] | null> {
+    const view = this.#view;
+    const { replicas } = view;
+    if (!replicas) return super.send(shard, commands, atomic, binary);
+    this.#hasState ||= commands.some((args) => isMarked(args, "state"));
+    if (!commands.every((args) => reads.has(word(args[0]))))
+      return view.writing(shard, super.send(shard, commands, atomic, binary));
+    if (atomic || this.#hasState || view.isAhead(shard)) return super.send(shard, commands, atomic, binary);
+    const replica =
+      this.#replicas.get(shard) ??
+      new SessionExecutor(new Pool(view.endpoint(shard, { resp2: this.#resp2, replicas })));
+    this.#replicas.set(shard, replica);
+    return replica.batch(commands, false, binary);
+  }
+
+  protected override waitAt(shard: number, ...wait: [Args, boolean, AbortSignal | undefined]): Promise<Reply> {
+    return this.#view.writing(shard, super.waitAt(shard, ...wait));
+  }
+
+  override batch(commands: readonly Args[], atomic: boolean, binary: boolean): Promise<Reply[] | null> {
+    if (this.isClosed) return super.batch(commands, atomic, binary);
+    const isBarrier = !atomic && commands.some(isForCluster);
+    const run = () => (isBarrier ? this.#inParts(commands, binary) : this.route(commands, atomic, binary));
+    const replies = this.#barrier ? this.#barrier.then(run) : run();
+    if (isBarrier) {
+      const barrier = (this.#barrier = replies.catch(() => {}));
+      void barrier.then(() => this.#barrier === barrier && (this.#barrier = undefined));
+    }
+    return replies;
+  }
+
+  /** A command for the whole cluster may be repeated, so those behind it wait: a second FLUSHDB would delete what they wrote. */
+  async #inParts(commands: readonly Args[], binary: boolean): Promise<Reply[]> {
+    const { known } = this.#view;
+    const parts: Reply[][] = [];
+    let from = 0;
+    for (const [at, args] of commands.entries()) {
+      if (!isForCluster(args)) continue;
+      // An object that is no shard any more has other libraries, and a shard that was asked before refuses the repetition.
+      const isOfLibraries = word(args[0]) === "function";
+      if (isOfLibraries) await this.#view.refresh();
+      let { changes } = known;
+      const replies = await this.scatter.run(commands.slice(from, at + 1), binary);
+      // Who asked all shards by an old table has not asked those that came since.
+      while (changes !== known.changes) {
+        ({ changes } = known);
+        const [renewed] = await this.scatter.run([args], binary);
+        if (!isOfLibraries) replies[at - from] = renewed!;
+      }
+      parts.push(replies);
+      from = at + 1;
+    }
+    return [...parts, await this.scatter.run(commands.slice(from), binary)].flat();
+  }
+
+  async durable(): Promise<void> {
+    await Promise.all(Array.from(this.executors.values(), (shard) => shard.durable()));
+  }
+
+  client(): ClusterExecutor {
+    return new ClusterExecutor(this.#view, this.#resp2);
+  }
+}

@@ -1,0 +1,184 @@
+// The transport to a CacheletObject: Workers RPC.
+import type { Args, Connection, ConnectionEvents, Endpoint, Exchange, Loss, Role } from "../client/core/endpoint.js";
+import { timeoutOption } from "../client/core/endpoint.js";
+import { RespConnection } from "../client/core/resp-connection.js";
+import { isMarked, word } from "../client/marks.js";
+import { ClosedError, ReplyError } from "../errors/index.js";
+import { type Arg, Decoder, type Reply } from "../resp/codec.js";
+
+/** The methods of a CacheletObject's stub, `env.CACHE.getByName("x")`, that a client uses. */
+export interface CacheletStub {
+  execute(
+    commands: readonly (readonly Arg[])[],
+    database: number,
+    streams: true,
+  ): Promise<Uint8Array | ReadableStream<Uint8Array>>;
+  attach(write: (bytes: Uint8Array) => void, ended: () => void): unknown;
+  durable(): Promise<void>;
+}
+
+/** The stub of a session in the object. It can be called before the session exists. */
+interface SessionStub extends Partial<Disposable> {
+  receive(bytes: Uint8Array): Promise<void>;
+  close(): Promise<void>;
+}
+
+/** How to reach one object. */
+export interface ObjectAccess<S extends CacheletStub = CacheletStub> {
+  stub(): S;
+  /** Whether {@link stub} returns a new stub each time. A stub is unusable once its object has restarted. */
+  readonly renews: boolean;
+  readonly commandTimeout?: number | undefined;
+  readonly resp2?: boolean;
+  /** Called for each error reply. `commands` is the array that was passed to `execute`, if it was used. */
+  onError?(error: ReplyError, stub: S, commands?: readonly Args[]): void;
+}
+
+/** Cloudflare itself resets an object that blocks for 30 seconds. */
+const COMMAND_TIMEOUT_MS = 30_000;
+
+export const commandTimeoutOf = (given = COMMAND_TIMEOUT_MS): number => timeoutOption("commandTimeout", given);
+
+export function objectEndpoint<S extends CacheletStub>(access: ObjectAccess<S>): Endpoint {
+  const commandTimeout = commandTimeoutOf(access.commandTimeout);
+  return {
+    name: "the Durable Object",
+    commandTimeout,
+    connectTimeout: commandTimeout,
+    // An open session keeps the object awake, and belongs to the request that opened it.
+    maxIdle: 0,
+    open: (events, role) => new ObjectConnection(access, events, role),
+    durable: () => access.stub().durable(),
+  };
+}
+
+/** The properties that Cloudflare sets on the errors of a stub. */
+interface StubError extends Error {
+  retryable?: boolean;
+  overloaded?: boolean;
+  remote?: boolean;
+  durableObjectReset?: boolean;
+}
+
+const isTransient = (error: StubError) => !error.overloaded && (error.retryable || error.durableObjectReset);
+
+/** Whether a call is known to have failed by itself: it was refused, could not be serialized, or threw in the object. */
+const isRefusal = (error: StubError) =>
+  !isTransient(error) &&
+  (error.overloaded ||
+    error.remote ||
+    error.name === "DataCloneError" ||
+    String(error.message).startsWith("Serialized RPC"));
+
+/**
+ * Runs each exchange as one `execute` call, which leaves nothing behind in the object. From the first command that needs
+ * connection state, it uses a session instead.
+ */
+class ObjectConnection<S extends CacheletStub> implements Connection {
+  readonly #access: ObjectAccess<S>;
+  readonly #events: ConnectionEvents;
+  readonly #needsSession: boolean;
+  /** Calls on one stub arrive in order, so it is kept while calls are outstanding. An idle one may be broken. */
+  #stub: S | undefined;
+  #calls = 0;
+  #session: { connection: RespConnection; stub: S } | undefined;
+  /** The database for `execute`, including the effect of a SELECT that has not been answered. */
+  #database = 0;
+
+  constructor(access: ObjectAccess<S>, events: ConnectionEvents, role: Role) {
+    this.#access = access;
+    this.#events = events;
+    this.#needsSession = role !== "shared";
+  }
+
+  get canDrain(): boolean {
+    return this.#session === undefined;
+  }
+
+  send(exchange: Exchange): void {
+    const { commands, atomic } = exchange;
+    const isStateful = (args: Args) => isMarked(args, "state");
+    if (!this.#session && !this.#needsSession && (atomic || !commands.some(isStateful)))
+      return void this.#execute(exchange);
+    const { connection, stub } = (this.#session ??= this.#attach());
+    connection.send({ ...exchange, resolve: (replies) => exchange.resolve(this.#observed(replies, stub)) });
+  }
+
+  close(abort: boolean): void {
+    this.#session?.connection.close(abort);
+  }
+
+  async #execute(exchange: Exchange): Promise<void> {
+    const { commands, binary } = exchange;
+    const database = this.#database;
+    const selectAt = commands.map((args) => args.length === 2 && word(args[0]) === "select").lastIndexOf(true);
+    if (selectAt >= 0) this.#database = Number(word(commands[selectAt]![1]));
+    let replies: Reply[] | undefined;
+    this.#calls++;
+    try {
+      const stub = (this.#stub ??= this.#access.stub());
+      const body = await stub.execute(commands, database, true);
+      const bytes = body instanceof Uint8Array ? body : new Uint8Array(await new Response(body).arrayBuffer());
+      replies = this.#observed(decodeAll(bytes, binary), stub, commands);
+    } catch (error) {
+      if (!(error as StubError).remote) this.#stub = undefined;
+      if (isRefusal(error as StubError)) exchange.reject(error);
+      else this.#events.lost(this.#lossOf(error as StubError));
+    }
+    if (--this.#calls === 0) this.#stub = undefined;
+    const outcome = exchange.atomic ? (replies?.at(-1) as Reply[] | null)?.[selectAt - 1] : replies?.[selectAt];
+    if (selectAt >= 0 && outcome !== "OK" && outcome !== "QUEUED") this.#database = database;
+    if (replies) exchange.resolve(replies);
+  }
+
+  #observed(replies: Reply[], stub: S, commands?: readonly Args[]): Reply[] {
+    for (const reply of replies) if (reply instanceof ReplyError) this.#access.onError?.(reply, stub, commands);
+    return replies;
+  }
+
+  /** Follows Cloudflare's rules: retry only what it calls retryable, never when overloaded, and always on a new stub. */
+  #lossOf(cause: StubError): Loss {
+    if (!isTransient(cause)) return { cause, error: cause, isPermanent: true };
+    if (this.#access.renews) return { cause };
+    const what = "the stub (use cacheletClient(namespace, name) to reconnect automatically)";
+    return { cause, error: Object.assign(new ClosedError(what, cause), { retryable: true }), isPermanent: true };
+  }
+
+  #attach(): { connection: RespConnection; stub: S } {
+    const stub = this.#stub ?? this.#access.stub();
+    const events = this.#events;
+    const connection = new RespConnection(events, (onData) => {
+      let received = Promise.resolve();
+      // A call that failed explains the end better, so it goes first.
+      const ended = () => void received.then(() => events.lost({ cause: new Error("the object ended the session") }));
+      // The runtime disposes of the callback if the object restarts, which is the only sign of that.
+      const session = stub.attach(onData, Object.assign(ended, { [Symbol.dispose]: ended })) as SessionStub;
+      return {
+        send: (bytes) => {
+          received = session.receive(bytes).catch((error: StubError) => {
+            // Once a session's object is gone, its calls fail without any of Cloudflare's properties.
+            const isGone = !isTransient(error) && !isRefusal(error);
+            events.lost(isGone ? { cause: error } : this.#lossOf(error));
+          });
+        },
+        close() {
+          // A stub that is not disposed retains the session on both sides until the request ends.
+          const dispose = () => session[Symbol.dispose]?.();
+          session.close().then(dispose, dispose);
+        },
+      };
+    });
+    const commands: Args[] = this.#access.resp2 ? [["HELLO", 2]] : [];
+    if (this.#database !== 0) commands.push(["SELECT", this.#database]);
+    if (commands.length > 0) connection.send({ commands, atomic: false, binary: false, resolve() {}, reject() {} });
+    return { connection, stub };
+  }
+}
+
+function decodeAll(bytes: Uint8Array, binary: boolean): Reply[] {
+  const decoder = new Decoder().reset(bytes);
+  decoder.binary = binary;
+  const replies: Reply[] = [];
+  while (decoder.at < decoder.end) replies.push(decoder.read());
+  return replies;
+}
