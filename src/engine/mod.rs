@@ -798,10 +798,10 @@ impl Engine {
 }
 
 #[cfg(test)]
-mod failover_workload;
-#[cfg(test)]
 pub(crate) mod large_values;
 #[cfg(test)]
 mod recovery_tests;
+#[cfg(test)]
+pub(crate) mod simulation;
 #[cfg(test)]
 pub(crate) mod tests;

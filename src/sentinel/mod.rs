@@ -366,6 +366,6 @@ fn parts(mut reply: &[u8]) -> Vec<String> {
 }
 
 #[cfg(test)]
-mod simulation;
+mod simulation_tests;
 #[cfg(test)]
 mod tests;

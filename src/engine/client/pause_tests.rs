@@ -2,8 +2,7 @@
 
 use crate::bytes::SlotSet;
 use crate::cluster::SlotMap;
-use crate::engine::failover_workload::call;
-use crate::engine::replication::tests::Net;
+use crate::engine::simulation::{call, Net};
 use crate::engine::tests::{ask, engine, text};
 use crate::engine::Engine;
 

@@ -1,7 +1,7 @@
 //! Manual failovers and write pauses in the simulated cluster.
 
 use super::simulation::{begun, client, say, World, MASTERS};
-use crate::engine::failover_workload::{seeds, Workload};
+use crate::engine::simulation::{seeds, Workload};
 use crate::engine::tests::text;
 
 #[test]
@@ -21,7 +21,7 @@ fn cluster_failover_loses_no_acknowledged_write() {
                 world.pass(50);
             }
             world.until("the roles are swapped", |world| world.tell(old, "ROLE").contains("connected"));
-            workload.verify(&mut world.nodes, old, new);
+            workload.verify(&mut world.servers, old, new);
         }
     }
 }

@@ -1,5 +1,6 @@
 use crate::bytes::{key_slot, Rng};
 use crate::engine::cluster::simulation::{begun, client, say, World, MASTERS, NODES};
+use crate::engine::simulation::seeds;
 use crate::engine::tests::text;
 use crate::engine::SessionId;
 
@@ -34,8 +35,7 @@ fn a_range_moves_at_once() {
         assert!(rounds < 200, "{}", state(&mut world, 0));
     }
     world.pass(1000);
-    let asker = world.clients[0];
-    assert_eq!(text(world.at(0), asker), "+OK\r\n", "it is answered once the target agreed");
+    assert_eq!(world.heard(0), "+OK\r\n", "it is answered once the target agreed");
     assert_eq!(text(world.at(0), writer), "-MOVED 3300 127.0.0.1:7001\r\n");
     assert_eq!(text(world.at(0), waiting), "-MOVED 3300 127.0.0.1:7001\r\n");
     assert_eq!((state(&mut world, 0), state(&mut world, 1)), ("success".into(), "success".into()));
@@ -92,7 +92,6 @@ fn a_move_ends_without_a_trace() {
     let big = "v".repeat(50_000);
     (0..600).for_each(|key| drop(world.tell(0, &format!("SET {{b}}{key} {big}"))));
     let asked = format!("CLUSTER MIGRATESLOTS SLOTSRANGE 3300 3300 NODE {}", ids[1]);
-    let asker = world.clients[0];
     let begin = |world: &mut World| {
         world.tell(0, &asked);
         // A batch takes some steps, and there are dozens.
@@ -102,7 +101,7 @@ fn a_move_ends_without_a_trace() {
                 break;
             }
         }
-        assert_eq!(text(world.at(0), asker), "+OK\r\n");
+        assert_eq!(world.heard(0), "+OK\r\n");
     };
     begin(&mut world);
     assert_eq!(world.tell(0, &asked), "-ERR I am already migrating slot 3300.\r\n");
@@ -145,9 +144,9 @@ impl Counter {
 
     fn go_on(&mut self, world: &mut World) {
         let reply = match self.open {
-            Some((at, _)) if world.stands[at] > world.now => return,
+            Some((at, _)) if world.is_stalled(at) => return,
             Some((at, session)) => text(world.at(at), session),
-            None if world.stands[self.at] > world.now => return,
+            None if world.is_stalled(self.at) => return,
             None => {
                 let session = client(world, self.at);
                 self.open = Some((self.at, session));
@@ -187,7 +186,7 @@ fn run(seed: u64) {
                 let owned = world.owners(at);
                 let own: Vec<usize> =
                     (0..owned.len()).filter(|&slot| owned[slot].is_some_and(|id| id == *ids[at].as_bytes())).collect();
-                if !own.is_empty() && world.stands[at] <= world.now {
+                if !own.is_empty() && !world.is_stalled(at) {
                     let first = own[rng.below(own.len())];
                     let last = (first..first + 3000).take_while(|slot| own.contains(slot)).last().unwrap_or(first);
                     let session = client(&mut world, at);
@@ -200,9 +199,9 @@ fn run(seed: u64) {
                     moved += 1;
                 }
             }
-            2 => world.stands[at] = world.now + rng.below(3000) as i64,
-            3 if !world.wires.is_empty() => {
-                let place = rng.below(world.wires.len());
+            2 => world.stall(at, rng.below(3000) as i64),
+            3 if world.connection_count() > 0 => {
+                let place = rng.below(world.connection_count());
                 world.cut(place);
             }
             _ => {}
@@ -244,7 +243,5 @@ fn run(seed: u64) {
 
 #[test]
 fn what_was_acknowledged_moves_along() {
-    let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
-    let first = number("CACHELET_SEED").unwrap_or(1);
-    (first..first + number("CACHELET_SEEDS").unwrap_or(3)).for_each(run);
+    seeds(3).for_each(run);
 }

@@ -5,12 +5,13 @@
 //! then votes there and its successor on the other side, so there are more voters than masters, and two majorities.
 
 use crate::bytes::crc16::SLOTS;
-use crate::bytes::Rng;
-use crate::engine::failover_workload::seeds;
+use crate::engine::simulation::{seeds, with_client, Net, Options, LOOPBACK};
 use crate::engine::tests::{ask, engine, text};
 use crate::engine::{Engine, Host, HostResult, SessionId};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::ops::{Deref, DerefMut};
+use std::rc::Rc;
 
 /// `cluster-node-timeout`, in milliseconds.
 const TIMEOUT: i64 = 500;
@@ -19,114 +20,96 @@ const STEP: i64 = 50;
 pub(super) const MASTERS: usize = 3;
 pub(super) const NODES: usize = 6;
 
-/// Where nodes serve clients, and where they hear each other.
+/// The client port of the first node.
 const PORT: u16 = 7000;
-const BUS: u16 = 17000;
 
+/// State that outlives a node: its file, and the elections that it logged.
 #[derive(Default)]
-struct Disks {
-    /// The node that runs.
-    current: usize,
+struct Records {
     files: BTreeMap<usize, Vec<u8>>,
-    /// By epoch: who won an election in it.
+    /// The winner of each epoch.
     winners: BTreeMap<String, usize>,
-    /// By epoch: who voted in it.
+    /// The nodes that voted in each epoch.
     voters: BTreeMap<String, Vec<usize>>,
-    fault: Option<String>,
 }
 
-thread_local! {
-    static DISKS: RefCell<Disks> = RefCell::default();
+/// Stores a node's `nodes.conf`, and checks the elections in its log.
+struct NodeHost {
+    seed: u64,
+    at: usize,
+    records: Rc<RefCell<Records>>,
 }
 
-struct Disk;
-
-impl Host for Disk {
+impl Host for NodeHost {
     fn log(&self, _: u8, text: &[u8]) {
-        log(text);
+        let (seed, at, mut records) = (self.seed, self.at, self.records.borrow_mut());
+        let text = String::from_utf8_lossy(text);
+        if let Some(epoch) = text.strip_prefix("Failover auth granted ").and_then(|rest| rest.rsplit(' ').next()) {
+            let voters = records.voters.entry(epoch.to_owned()).or_default();
+            assert!(!voters.contains(&at), "seed {seed}: node {at} voted twice in epoch {epoch}");
+            voters.push(at);
+        }
+        if let Some(epoch) = text.strip_prefix("configEpoch set to ").and_then(|rest| rest.split(' ').next()) {
+            let other = records.winners.insert(epoch.to_owned(), at).unwrap_or(at);
+            let has_extra_voters = records.voters.get(epoch).map_or(0, Vec::len) > MASTERS;
+            assert!(other == at || has_extra_voters, "seed {seed}: nodes {other} and {at} won in epoch {epoch}");
+        }
     }
 
     fn load_cluster(&self) -> HostResult<Vec<u8>> {
-        DISKS.with_borrow(|disks| Ok(disks.files.get(&disks.current).cloned().unwrap_or_default()))
+        Ok(self.records.borrow().files.get(&self.at).cloned().unwrap_or_default())
     }
 
     fn save_cluster(&self, text: &str) -> HostResult {
-        DISKS.with_borrow_mut(|disks| disks.files.insert(disks.current, text.into()));
+        self.records.borrow_mut().files.insert(self.at, text.into());
         Ok(())
     }
 }
 
-fn log(text: &[u8]) {
-    let text = String::from_utf8_lossy(text);
-    if let Some(epoch) = text.strip_prefix("Failover auth granted ").and_then(|rest| rest.rsplit(' ').next()) {
-        return DISKS.with_borrow_mut(|disks| {
-            let voters = disks.voters.entry(epoch.to_owned()).or_default();
-            if voters.contains(&disks.current) {
-                disks.fault = Some(format!("node {} voted twice in epoch {epoch}", disks.current));
-            }
-            voters.push(disks.current);
-        });
-    }
-    let Some(epoch) = text.strip_prefix("configEpoch set to ").and_then(|rest| rest.split(' ').next()) else { return };
-    DISKS.with_borrow_mut(|disks| {
-        let winner = disks.current;
-        let other = disks.winners.insert(epoch.to_owned(), winner).filter(|&other| other != winner);
-        if let Some(other) = other.filter(|_| disks.voters.get(epoch).map_or(0, Vec::len) <= MASTERS) {
-            disks.fault = Some(format!("nodes {other} and {winner} won in epoch {epoch}"));
-        }
-    });
-}
-
-/// A connection, and the bytes that are on their way with the moment of their arrival.
-pub(super) struct Wire {
-    ends: [(usize, SessionId); 2],
-    transit: [Vec<(i64, Vec<u8>)>; 2],
-}
-
+/// A network of cluster nodes.
 pub(super) struct World {
+    net: Net,
     seed: u64,
-    pub(super) rng: Rng,
-    pub(super) now: i64,
-    pub(super) nodes: Vec<Engine>,
-    pub(super) clients: Vec<SessionId>,
-    pub(super) wires: Vec<Wire>,
-    /// Until when a node stands still.
-    pub(super) stands: Vec<i64>,
-    /// Which side of a rift a node is on.
-    sides: Vec<usize>,
-    lives: u64,
+    records: Rc<RefCell<Records>>,
+    starts: u64,
+}
+
+impl Deref for World {
+    type Target = Net;
+
+    fn deref(&self) -> &Net {
+        &self.net
+    }
+}
+
+impl DerefMut for World {
+    fn deref_mut(&mut self) -> &mut Net {
+        &mut self.net
+    }
 }
 
 impl World {
     pub(super) fn new(seed: u64) -> Self {
-        DISKS.set(Disks::default());
-        let mut world = World {
-            seed,
-            rng: Rng::new(seed),
-            now: 1_000_000,
-            nodes: Vec::new(),
-            clients: Vec::new(),
-            wires: Vec::new(),
-            stands: vec![0; NODES],
-            sides: vec![0; NODES],
-            lives: 0,
+        let options = Options {
+            step_ms: Some(STEP),
+            latency: |rng| rng.below(2 * STEP as usize) as i64,
+            max_rounds: 1,
+            ..Options::default()
         };
+        let mut world = World { net: Net::empty(seed, options), seed, records: Rc::default(), starts: 0 };
         for at in 0..NODES {
-            let node = world.make(at);
-            world.nodes.push(node);
-            let client = world.nodes[at].open(false);
-            world.clients.push(client);
+            let node = world.start(at);
+            world.add(LOOPBACK, PORT + at as u16, node);
         }
         world
     }
 
-    /// A node that begins, with what its disk has.
-    fn make(&mut self, at: usize) -> Engine {
-        self.lives += 1;
-        DISKS.with_borrow_mut(|disks| disks.current = at);
-        let mut node = engine();
-        node.begin(self.seed * 1000 + self.lives, self.now * 1000);
-        node.set_host(Box::new(Disk));
+    /// Starts a node from its `nodes.conf`.
+    fn start(&mut self, at: usize) -> Engine {
+        self.starts += 1;
+        let mut node = with_client(engine());
+        node.begin(self.seed * 1000 + self.starts, self.now() * 1000);
+        node.set_host(Box::new(NodeHost { seed: self.seed, at, records: self.records.clone() }));
         node.configure("cluster-enabled", &[b"yes"]).unwrap();
         node.configure("cluster-node-timeout", &[TIMEOUT.to_string().as_bytes()]).unwrap();
         node.set_host_parameter("port", (PORT + at as u16).to_string().as_bytes());
@@ -134,116 +117,18 @@ impl World {
         node
     }
 
-    /// The node, which sees the time of now.
-    pub(super) fn at(&mut self, at: usize) -> &mut Engine {
-        DISKS.with_borrow_mut(|disks| disks.current = at);
-        self.nodes[at].set_clock(self.now * 1000);
-        &mut self.nodes[at]
-    }
-
-    pub(super) fn tell(&mut self, at: usize, line: &str) -> String {
-        let client = self.clients[at];
-        ask(self.at(at), client, line)
-    }
-
-    fn reaches(&self, one: usize, other: usize) -> bool {
-        self.sides[one] == self.sides[other]
-    }
-
-    /// Takes what a node has to send, and connects what it calls.
-    fn collect(&mut self, at: usize) {
-        while let Some(id) = self.at(at).next_listed() {
-            if let Some((_, port)) = self.at(at).next_dial(id) {
-                let (there, is_bus) = if port >= BUS { (port - BUS, true) } else { (port - PORT, false) };
-                let there = there as usize;
-                if !self.reaches(at, there) {
-                    self.at(at).close(id);
-                    continue;
-                }
-                let session = self.at(there).open(is_bus);
-                if is_bus {
-                    self.at(there).accept_node(session);
-                }
-                if let Some(session) = self.nodes[there].session_mut(session) {
-                    (session.address, session.local_address) = ("127.0.0.1:1".into(), "127.0.0.1:2".into());
-                }
-                self.wires.push(Wire { ends: [(at, id), (there, session)], transit: Default::default() });
-            }
-            // What clients are answered they take themselves.
-            let Some(place) = self.wires.iter().position(|wire| wire.ends.contains(&(at, id))) else { continue };
-            let bytes = self.at(at).output(id).to_vec();
-            self.at(at).sent(id, bytes.len());
-            let to = (self.wires[place].ends[0] == (at, id)) as usize;
-            if !bytes.is_empty() {
-                let before = self.wires[place].transit[to].last().map_or(0, |(at, _)| *at);
-                let arrives = before.max(self.now + self.rng.below(2 * STEP as usize) as i64);
-                self.wires[place].transit[to].push((arrives, bytes));
-            }
-            if self.nodes[at].is_to_close(id) {
-                self.cut(place);
-            }
-        }
-    }
-
-    pub(super) fn cut(&mut self, place: usize) {
-        for (node, session) in self.wires.swap_remove(place).ends {
-            self.at(node).close(session);
-        }
-    }
-
-    fn step(&mut self) {
-        self.now += STEP;
-        for at in 0..NODES {
-            if self.stands[at] <= self.now {
-                self.at(at).tick();
-                self.collect(at);
-            }
-        }
-        let mut place = 0;
-        while place < self.wires.len() {
-            let [(a, _), (b, _)] = self.wires[place].ends;
-            if !self.reaches(a, b) {
-                self.cut(place);
-                continue;
-            }
-            for to in 0..2 {
-                let Some(wire) = self.wires.get_mut(place) else { break };
-                let (node, session) = wire.ends[to];
-                if self.stands[node] > self.now {
-                    continue;
-                }
-                let due = wire.transit[to].partition_point(|(at, _)| *at <= self.now);
-                let parts: Vec<Vec<u8>> = wire.transit[to].drain(..due).map(|(_, bytes)| bytes).collect();
-                for bytes in parts {
-                    self.at(node).receive(session, &bytes);
-                }
-                if due > 0 {
-                    self.collect(node);
-                }
-            }
-            place += 1;
-        }
-        DISKS.with_borrow(|disks| assert!(disks.fault.is_none(), "seed {}: {:?}", self.seed, disks.fault));
-    }
-
-    pub(super) fn pass(&mut self, millis: i64) {
-        (0..millis / STEP).for_each(|_| self.step());
-    }
-
-    /// A node ends and begins again; what it held is gone, what it has written is there.
-    fn crash(&mut self, at: usize) {
-        while let Some(place) = self.wires.iter().position(|wire| wire.ends.iter().any(|end| end.0 == at)) {
-            self.cut(place);
-        }
-        self.nodes[at] = self.make(at);
-        self.clients[at] = self.nodes[at].open(false);
+    /// Crashes and restarts a node. It loses its data but not its `nodes.conf`.
+    fn reboot(&mut self, at: usize) {
+        self.crash(at);
+        let node = self.start(at);
+        self.restart(at, node);
     }
 
     /// A node crashes without its disk, and begins as a stranger. Answers who it was.
     fn wipe(&mut self, at: usize) -> String {
         let id = self.id(at);
-        DISKS.with_borrow_mut(|disks| disks.files.remove(&at));
-        self.crash(at);
+        self.records.borrow_mut().files.remove(&at);
+        self.reboot(at);
         id
     }
 
@@ -273,7 +158,7 @@ impl World {
 
     /// Whose each slot is, as a node sees it.
     pub(super) fn owners(&self, at: usize) -> Vec<Option<crate::cluster::NodeId>> {
-        let cluster = self.nodes[at].cluster.as_ref().expect("a node");
+        let cluster = self.servers[at].cluster.as_ref().expect("a node");
         (0..SLOTS).map(|slot| cluster.owner(slot).map(|node| node.id)).collect()
     }
 
@@ -319,33 +204,33 @@ impl World {
 }
 
 /// Runs the world of `seed`.
-fn run(seed: u64) {
+fn run(seed: u64) -> World {
     let mut world = World::new(seed);
     world.begin();
     let mut wiped = None;
     for _ in 0..6 {
         let at = world.rng.below(NODES);
         match world.rng.below(7) {
-            0 => world.stands[at] = world.now + 500 + world.rng.below(3000) as i64,
-            1 => world.crash(at),
-            2 => {
-                for node in 0..NODES {
-                    world.sides[node] = world.rng.below(2);
-                }
+            0 => {
+                let millis = 500 + world.rng.below(3000) as i64;
+                world.stall(at, millis);
             }
-            3 => world.sides.fill(0),
+            1 => world.reboot(at),
+            2 => world.partition(|_, rng| rng.below(2)),
+            3 => world.heal(),
             4 => drop(world.tell(at, "CLUSTER FAILOVER")),
             5 if wiped.is_none() => wiped = Some((at, world.wipe(at))),
-            _ if !world.wires.is_empty() => {
-                let place = world.rng.below(world.wires.len());
-                world.cut(place);
+            _ if world.connection_count() > 0 => {
+                let count = world.connection_count();
+                let index = world.rng.below(count);
+                world.cut(index);
             }
             _ => {}
         }
         let millis = world.rng.below(4000) as i64;
         world.pass(millis);
     }
-    world.sides.fill(0);
+    world.heal();
     if let Some((at, id)) = wiped {
         world.replace(at, &id);
     }
@@ -356,17 +241,18 @@ fn run(seed: u64) {
             && (1..NODES).all(|at| world.owners(at) == first)
             && (0..NODES).all(|at| world.tell(at, "CLUSTER INFO").contains("cluster_state:ok"))
     });
+    world
 }
 
 #[test]
 fn an_epoch_has_one_winner_and_a_slot_one_owner() {
-    seeds(20).for_each(run);
+    seeds(20).for_each(|seed| drop(run(seed)));
 }
 
 #[test]
 fn a_cluster_settles_after_an_old_master_and_its_successor_both_voted() {
-    run(3693);
-    DISKS.with_borrow(|disks| assert!(disks.voters.values().any(|voters| voters.len() > MASTERS), "find another seed"));
+    let records = run(3693).records;
+    assert!(records.borrow().voters.values().any(|voters| voters.len() > MASTERS), "find another seed");
 }
 
 /// A client more at a node.
@@ -422,8 +308,7 @@ fn a_slot_that_moves_is_served_by_both() {
     assert_eq!(say(&mut world, 0, writer, ""), "");
     world.pass(1000);
     assert_eq!(text(world.at(0), writer), "-ASK 3300 127.0.0.1:7001\r\n");
-    let client = world.clients[0];
-    assert_eq!(text(world.at(0), client), "+OK\r\n");
+    assert_eq!(world.heard(0), "+OK\r\n");
     assert_eq!(world.tell(1, "GET b"), "-MOVED 3300 127.0.0.1:7000\r\n");
     assert_eq!(world.tell(1, "ASKING"), "+OK\r\n");
     assert_eq!(world.tell(1, "GET b"), "$1\r\n1\r\n");
@@ -437,7 +322,7 @@ fn a_slot_that_moves_is_served_by_both() {
     assert!(refused.contains("while I still hold keys"), "{refused}");
     world.tell(0, "MIGRATE 127.0.0.1 7001 \"\" 0 5000 KEYS {b}2 {b}none");
     world.pass(1000);
-    assert_eq!(text(world.at(0), client), "+OK\r\n");
+    assert_eq!(world.heard(0), "+OK\r\n");
     for at in [1, 0] {
         assert_eq!(world.tell(at, &format!("CLUSTER SETSLOT 3300 NODE {}", ids[1])), "+OK\r\n");
     }
@@ -456,8 +341,7 @@ fn keys_stay_where_the_target_refuses_their_database() {
     world.tell(0, "SET b 1");
     assert_eq!(world.tell(0, "MIGRATE 127.0.0.1 7001 b 99 5000"), "");
     world.pass(1000);
-    let client = world.clients[0];
-    let reply = text(world.at(0), client);
+    let reply = world.heard(0);
     assert!(reply.starts_with("-ERR Target instance replied with error: "), "{reply}");
     assert_eq!(world.tell(0, "GET b"), "$1\r\n1\r\n");
 }
@@ -471,12 +355,11 @@ fn what_this_program_writes_during_a_move_moves_too() {
     assert_eq!(world.tell(0, "MIGRATE 127.0.0.1 7001 \"\" 0 5000 KEYS b {b}2 {b}3"), "");
     let own = world.at(0).open(true);
     // The keys are on their way before the first step.
-    world.collect(0);
+    world.collect_from(0);
     assert_eq!(say(&mut world, 0, own, "SET b new"), "+OK\r\n");
     assert_eq!(say(&mut world, 0, own, "DEL {b}2"), ":1\r\n");
     world.pass(2000);
-    let client = world.clients[0];
-    assert_eq!(text(world.at(0), client), "+OK\r\n");
+    assert_eq!(world.heard(0), "+OK\r\n");
     assert_eq!(world.tell(0, "CLUSTER COUNTKEYSINSLOT 3300"), ":0\r\n");
     for (key, value) in [("b", "$3\r\nnew\r\n"), ("{b}2", "$-1\r\n"), ("{b}3", "$1\r\n3\r\n")] {
         world.tell(1, "ASKING");

@@ -62,7 +62,7 @@ impl Engine {
 
 #[cfg(test)]
 mod tests {
-    use crate::engine::replication::tests::Net;
+    use crate::engine::simulation::Net;
 
     /// A master, its replica that has not said yet that it has the last write, and SHUTDOWN.
     fn ending(net: &mut Net, line: &str) {

@@ -368,6 +368,6 @@ impl Engine {
 #[cfg(test)]
 mod simulation;
 #[cfg(test)]
-pub(super) mod tests;
+mod tests;
 #[cfg(test)]
 mod turns_tests;

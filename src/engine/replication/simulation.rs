@@ -1,8 +1,7 @@
 //! Whole groups of servers in one thread: what happens, and when each byte arrives, follows from a seed.
 
-use super::tests::Net;
 use crate::bytes::Rng;
-use crate::engine::failover_workload::{seeds, Workload};
+use crate::engine::simulation::{seeds, Net, Workload};
 
 const SERVERS: usize = 4;
 
@@ -80,8 +79,8 @@ fn run(seed: u64) {
     }
     for _ in 0..300 {
         match rng.below(20) {
-            0 if !net.links.is_empty() => {
-                let place = rng.below(net.links.len());
+            0 if net.connection_count() > 0 => {
+                let place = rng.below(net.connection_count());
                 net.cut(place);
             }
             1 => {
@@ -105,8 +104,8 @@ fn run(seed: u64) {
                 let (server, millis) = (rng.below(SERVERS), rng.below(700) as i64);
                 net.wait(server, millis);
             }
-            6..12 if !net.links.is_empty() => {
-                let (place, to, most) = (rng.below(net.links.len()), rng.below(2), 1 << rng.below(12));
+            6..12 if net.connection_count() > 0 => {
+                let (place, to, most) = (rng.below(net.connection_count()), rng.below(2), 1 << rng.below(12));
                 net.deliver(place, to, most);
             }
             _ => {

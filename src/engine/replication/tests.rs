@@ -1,150 +1,8 @@
-//! Servers in memory: what each has for its sessions goes to the other side at once.
+//! Replication between engines on the simulated network.
 
-use crate::bytes::Rng;
-use crate::engine::tests::{ask, engine, text};
-use crate::engine::{Engine, SessionId};
-
-/// Servers whose links are connected by their port, which is their place here.
-pub(crate) struct Net {
-    pub(crate) servers: Vec<Engine>,
-    pub(super) links: Vec<Wire>,
-    clients: Vec<SessionId>,
-}
-
-/// A connection between two sessions.
-pub(super) struct Wire {
-    /// Server and session on either side.
-    pub(super) ends: [(usize, SessionId); 2],
-    /// Bytes on their way to that side.
-    pub(super) transit: [Vec<u8>; 2],
-}
-
-impl Net {
-    pub(crate) fn new(count: usize, seed: u64) -> Self {
-        let mut servers: Vec<Engine> = (0..count).map(|_| engine()).collect();
-        for (at, server) in servers.iter_mut().enumerate() {
-            server.begin(seed * 100 + at as u64, 1_000_000);
-            server.configure("enable-debug-command", &[b"yes"]).unwrap();
-            server.set_host_parameter("port", at.to_string().as_bytes());
-        }
-        let clients = servers.iter_mut().map(|server| server.open(false)).collect();
-        Net { servers, links: Vec::new(), clients }
-    }
-
-    /// What a server answers, and nothing else happens.
-    pub(crate) fn tell(&mut self, server: usize, line: &str) -> String {
-        ask(&mut self.servers[server], self.clients[server], line)
-    }
-
-    pub(crate) fn ask(&mut self, server: usize, line: &str) -> String {
-        let reply = self.tell(server, line);
-        self.settle();
-        reply
-    }
-
-    /// What a client has been told since it last asked.
-    fn heard(&mut self, server: usize) -> String {
-        text(&mut self.servers[server], self.clients[server])
-    }
-
-    /// Takes what all sessions have to send, and connects those that are to be.
-    pub(super) fn collect(&mut self) {
-        for at in 0..self.servers.len() {
-            while let Some(id) = self.servers[at].next_listed() {
-                if let Some((_, port)) = self.servers[at].next_dial(id) {
-                    let there = port as usize;
-                    let session = self.servers[there].open(false);
-                    self.servers[there].session_mut(session).unwrap().address = "127.0.0.1:1".into();
-                    self.links.push(Wire { ends: [(at, id), (there, session)], transit: Default::default() });
-                }
-                self.take_output(at, id);
-            }
-        }
-    }
-
-    fn take_output(&mut self, at: usize, id: SessionId) {
-        let Some(place) = self.links.iter().position(|link| link.ends.contains(&(at, id))) else { return };
-        let to = (self.links[place].ends[0] == (at, id)) as usize;
-        loop {
-            let bytes = self.servers[at].output(id).to_vec();
-            if bytes.is_empty() {
-                break;
-            }
-            self.servers[at].sent(id, bytes.len());
-            self.links[place].transit[to].extend(bytes);
-        }
-        if self.servers[at].is_to_close(id) {
-            self.cut(place);
-        }
-    }
-
-    /// Hands over at most so many bytes to one side of a link; whether there were any.
-    pub(super) fn deliver(&mut self, place: usize, to: usize, most: usize) -> bool {
-        let Some(link) = self.links.get_mut(place) else { return false };
-        let count = link.transit[to].len().min(most);
-        let bytes: Vec<u8> = link.transit[to].drain(..count).collect();
-        let (server, session) = link.ends[to];
-        if count > 0 {
-            self.servers[server].receive(session, &bytes);
-            self.collect();
-        }
-        count > 0
-    }
-
-    /// Moves bytes until there are none.
-    pub(crate) fn settle(&mut self) {
-        self.collect();
-        while (0..self.links.len()).any(|place| self.deliver(place, 0, usize::MAX) | self.deliver(place, 1, usize::MAX))
-        {
-        }
-    }
-
-    /// Ends a connection on both sides.
-    pub(super) fn cut(&mut self, place: usize) {
-        for (server, session) in self.links.swap_remove(place).ends {
-            self.servers[server].close(session);
-        }
-    }
-
-    /// Lets time go by for one server.
-    pub(super) fn wait(&mut self, server: usize, millis: i64) {
-        let now = self.servers[server].keyspace.now_us() + millis * 1000;
-        self.servers[server].set_clock(now);
-        self.servers[server].tick();
-    }
-
-    pub(crate) fn pass(&mut self, millis: i64) {
-        (0..self.servers.len()).for_each(|server| self.wait(server, millis));
-        self.settle();
-    }
-
-    /// Advances all clocks, and delivers the bytes in transit on a random part of the links.
-    pub(crate) fn pass_with_delays(&mut self, rng: &mut Rng, millis: i64) {
-        (0..self.servers.len()).for_each(|server| self.wait(server, millis));
-        self.collect();
-        for end in (0..2 * self.links.len()).filter(|_| rng.below(3) > 0) {
-            self.deliver(end / 2, end % 2, usize::MAX);
-        }
-    }
-
-    /// Replaces a server that has no links yet.
-    pub(crate) fn replace(&mut self, server: usize, mut engine: Engine) {
-        self.clients[server] = engine.open(false);
-        self.servers[server] = engine;
-    }
-
-    /// A server's replication offset.
-    pub(crate) fn offset(&self, server: usize) -> u64 {
-        self.servers[server].replication.written()
-    }
-
-    pub(crate) fn digest(&mut self, server: usize) -> String {
-        let session = self.servers[server].open(false);
-        let digest = ask(&mut self.servers[server], session, "DEBUG DIGEST");
-        self.servers[server].close(session);
-        digest
-    }
-}
+use crate::engine::simulation::{Net, CLIENT};
+use crate::engine::tests::{ask, engine};
+use crate::engine::Engine;
 
 #[test]
 fn a_replica_gets_what_is_there_and_what_follows() {
@@ -213,9 +71,7 @@ fn what_has_expired_is_hidden_by_a_replica_and_deleted_by_its_master() {
     net.ask(1, "REPLICAOF host 0");
     net.pass(1);
     net.ask(0, "SET a 1 PX 500");
-    let now = net.servers[1].keyspace.now_us() + 600_000;
-    net.servers[1].set_clock(now);
-    net.servers[1].tick();
+    net.wait(1, 600);
     assert_eq!(net.ask(1, "GET a"), "$-1\r\n");
     assert_eq!(net.ask(1, "EXISTS a"), ":0\r\n");
     assert_eq!(net.ask(1, "DBSIZE"), ":1\r\n");
@@ -235,8 +91,7 @@ fn fields_that_have_expired_are_hidden_likewise() {
     net.pass(1);
     net.ask(0, "HSET h a 1 b 2");
     net.ask(0, "HPEXPIRE h 500 FIELDS 1 a");
-    let now = net.servers[1].keyspace.now_us() + 600_000;
-    net.servers[1].set_clock(now);
+    net.shift_clock(1, 600);
     assert_eq!(net.ask(1, "HGETALL h"), "*2\r\n$1\r\nb\r\n$1\r\n2\r\n");
     assert_eq!(net.ask(1, "HGET h a"), "$-1\r\n");
     assert_eq!(net.digest(0), net.digest(1));
@@ -284,7 +139,7 @@ fn a_snapshot_is_of_one_instant_while_others_write() {
         net.tell(0, &format!("INCR key:{}x", step % 7));
         net.tell(0, &format!("APPEND key:{} x", step * 9));
         net.tell(0, &format!("DEL key:{}", step * 7 + 3));
-        for place in 0..net.links.len() {
+        for place in 0..net.connection_count() {
             net.deliver(place, step % 2, 3000);
         }
     }
@@ -319,7 +174,6 @@ fn who_has_to_know_its_length_gets_a_snapshot_in_pieces_while_others_write() {
         net.tell(0, "HPEXPIRE timed 100000 FIELDS 1 f");
         net.tell(0, "SELECT 1");
         net.tell(0, "DEBUG POPULATE 3000 key 60");
-        let client = net.clients[0];
         let (sent, pieces) = measured(&mut net.servers[0], |master, step| {
             let line = match step {
                 4 => "DEL timed".into(),
@@ -328,7 +182,7 @@ fn who_has_to_know_its_length_gets_a_snapshot_in_pieces_while_others_write() {
                 ..60 => format!("SET key:{} {}", step * 40, "x".repeat(step * 10 + 1)),
                 _ => return,
             };
-            assert!(!ask(master, client, &line).starts_with('-'), "{line}");
+            assert!(!ask(master, CLIENT, &line).starts_with('-'), "{line}");
         });
         assert!(pieces > 30, "{pieces}");
         let replica = &mut net.servers[1];

@@ -1,6 +1,6 @@
 //! Replicas without a connection that stays: those that call now and then, and those that are called.
 
-use super::tests::{Net, Wire};
+use crate::engine::simulation::Net;
 use crate::engine::tests::{ask, text};
 
 #[test]
@@ -11,23 +11,23 @@ fn a_replica_in_turns_takes_what_is_new_and_hangs_up() {
     net.ask(1, "REPLICAOF host 0");
     net.pass(1);
     net.collect();
-    assert_eq!((net.links.len(), net.ask(1, "GET a")), (0, "$1\r\n1\r\n".into()));
+    assert_eq!((net.connection_count(), net.ask(1, "GET a")), (0, "$1\r\n1\r\n".into()));
     net.ask(0, "SET a 2");
     net.pass(4000);
     assert_eq!(net.ask(1, "GET a"), "$1\r\n1\r\n", "it is not its turn");
     net.pass(1001);
     net.collect();
-    assert_eq!((net.links.len(), net.ask(1, "GET a")), (0, "$1\r\n2\r\n".into()));
+    assert_eq!((net.connection_count(), net.ask(1, "GET a")), (0, "$1\r\n2\r\n".into()));
     assert_eq!(net.servers[0].replication.syncs, [1, 1, 0]);
     // Who waits for something has it called at once, and keeps it there.
     net.ask(0, "SET a 3");
     net.servers[1].keep_link(1500);
     net.pass(1);
     net.ask(0, "SET a 4");
-    assert_eq!((net.links.len(), net.ask(1, "GET a")), (1, "$1\r\n4\r\n".into()));
+    assert_eq!((net.connection_count(), net.ask(1, "GET a")), (1, "$1\r\n4\r\n".into()));
     net.pass(1000);
     net.pass(1000);
-    assert_eq!(net.links.len(), 0);
+    assert_eq!(net.connection_count(), 0);
     assert_eq!(net.digest(0), net.digest(1));
 }
 
@@ -39,16 +39,16 @@ fn a_master_that_does_not_say_how_far_it_is_is_left_when_it_is_silent() {
     net.servers[1].follow_in_turns(5000);
     net.ask(1, "REPLICAOF host 0");
     net.pass(1);
-    assert_eq!((net.links.len(), net.ask(1, "GET a")), (1, "$1\r\n1\r\n".into()));
+    assert_eq!((net.connection_count(), net.ask(1, "GET a")), (1, "$1\r\n1\r\n".into()));
     net.pass(1000);
     net.pass(1000);
-    assert_eq!(net.links.len(), 0);
+    assert_eq!(net.connection_count(), 0);
 }
 
 /// Has server 0 call server 1 and be followed by it; the session there.
 fn feed(net: &mut Net) -> u32 {
     let [master, replica] = [0, 1].map(|at| net.servers[at].open(false));
-    net.links.push(Wire { ends: [(1, replica), (0, master)], transit: Default::default() });
+    net.connect((1, replica), (0, master));
     net.servers[1].receive(replica, b"REPLCONF FEED 1\r\n");
     net.settle();
     replica
@@ -63,7 +63,7 @@ fn a_master_that_calls_is_followed_and_its_replica_may_sleep() {
     assert!(ask(&mut net.servers[1], client, "REPLCONF FEED 1").starts_with("-ERR This server does not accept a feed"));
     net.ask(1, "REPLICAOF feed 0");
     net.pass(1);
-    assert_eq!(net.links.len(), 0, "nobody is called");
+    assert_eq!(net.connection_count(), 0, "nobody is called");
     let session = feed(&mut net);
     net.ask(0, "SET b 1");
     assert_eq!(net.digest(0), net.digest(1));

@@ -2,22 +2,22 @@
 //! mock servers that hold no data.
 
 use crate::bytes::Rng;
-use crate::engine::failover_workload::{seeds, Workload};
-use crate::engine::replication::tests::Net;
+use crate::engine::simulation::{seeds, with_client, Net, Workload};
 use crate::engine::{Engine, Setup};
 
 const SENTINEL: usize = 0;
 const MASTER: usize = 1;
 const REPLICA: usize = 2;
 
-/// Sentinel does not pause the old master, so this follows the documented procedure: pause, catch up, fail over.
+/// Sentinel does not pause the old master, so this follows the documented procedure: pause, catch up, fail over, demote.
 fn run(seed: u64) {
     let (mut net, mut rng) = (Net::new(3, seed), Rng::new(seed));
     net.ask(REPLICA, &format!("REPLICAOF 127.0.0.1 {MASTER}"));
     net.pass(1);
-    let mut sentinel = Engine::new(crate::catalog::table_of(true), Setup { seed, now_us: 1_000_000, databases: 1 });
+    let mut sentinel =
+        Engine::new(crate::catalog::table_of(true), Setup { seed, now_us: net.now() * 1000, databases: 1 });
     sentinel.configure("sentinel", &[b"monitor", b"m", b"127.0.0.1", MASTER.to_string().as_bytes(), b"1"]).unwrap();
-    net.replace(SENTINEL, sentinel);
+    net.restart(SENTINEL, with_client(sentinel));
 
     let mut workload = Workload::new(seed, &mut net.servers[MASTER]);
     let mut write_until = |net: &mut Net, what: &str, holds: &dyn Fn(&mut Net) -> bool| {
@@ -32,7 +32,13 @@ fn run(seed: u64) {
     assert_eq!(net.tell(MASTER, "CLIENT PAUSE 600000 WRITE"), "+OK\r\n");
     write_until(&mut net, "the replica has caught up", &|net| net.offset(MASTER) == net.offset(REPLICA));
     assert_eq!(net.tell(SENTINEL, "SENTINEL FAILOVER m"), "+OK\r\n");
-    write_until(&mut net, "the old master is a replica", &|net| net.servers[MASTER].replication.is_replica());
+    write_until(&mut net, "the replica is promoted", &|net| {
+        net.tell(SENTINEL, "SENTINEL GET-MASTER-ADDR-BY-NAME m").ends_with(&format!("\r\n{REPLICA}\r\n"))
+    });
+    // The pause also blocks Sentinel's own commands, which wait behind its PUBLISH.
+    assert_eq!(net.tell(MASTER, &format!("REPLICAOF 127.0.0.1 {REPLICA}")), "+OK\r\n");
+    assert_eq!(net.tell(MASTER, "CLIENT UNPAUSE"), "+OK\r\n");
+    write_until(&mut net, "the old master is a replica", &|net| net.tell(MASTER, "ROLE").contains("connected"));
     workload.verify(&mut net.servers, MASTER, REPLICA);
 }
 

@@ -2,8 +2,12 @@
 //! messages and broken connections. No engine may trap, and each still answers.
 
 use super::commands::{run_words, Input};
-use super::network::{Damage, Network};
-use cachelet::engine::Engine;
+use super::network::{Corruption, Network, Options};
+use cachelet::catalog;
+use cachelet::engine::{Engine, Setup};
+
+const START_MS: i64 = 1_700_000_000_000;
+const PORT: u16 = 6379;
 
 const SERVER: [(&str, &str); 2] = [("proto-max-bulk-len", "1mb"), ("repl-diskless-sync-delay", "0")];
 
@@ -80,11 +84,30 @@ const KEYS: &[&str] = &[
     "XREADGROUP GROUP group consumer STREAMS {b}stream >",
 ];
 
+fn empty_network() -> Network {
+    // Servers that replicate in a circle may never become idle, so the rounds are limited.
+    Network::empty(0, Options { start_ms: START_MS, max_rounds: 8, flush_on_close: true, ..Options::default() })
+}
+
+/// Starts the next engine. Engine `n` listens at 10.0.0.`n`, and its session 0 is taken.
+fn start(network: &mut Network, is_sentinel: bool, config: &[(&str, &str)]) {
+    let at = network.servers.len();
+    let setup = Setup { seed: at as u64 + 1, now_us: START_MS * 1000, ..Setup::default() };
+    let mut engine = Engine::new(catalog::table_of(is_sentinel), setup);
+    engine.set_host_parameter("port", PORT.to_string().as_bytes());
+    for (name, value) in config {
+        engine.configure(name, &[value.as_bytes()]).expect("a parameter");
+    }
+    engine.open(true);
+    engine.join_cluster().expect("no file to read");
+    network.add(&format!("10.0.0.{at}"), PORT, engine);
+}
+
 /// Writes the initial keys to the first engine, once it accepts writes.
 fn populate(network: &mut Network) {
     until(network, 0, "SET b there", "OK");
     for line in KEYS {
-        let reply = ask(&mut network.engines[0], line);
+        let reply = ask(&mut network.servers[0], line);
         assert!(!reply.starts_with('-'), "{line}: {reply}");
     }
 }
@@ -101,7 +124,7 @@ fn ask(engine: &mut Engine, line: &str) -> String {
 /// Lets time pass until an engine's reply has these words.
 fn until(network: &mut Network, at: usize, line: &str, wanted: &str) {
     for _ in 0..50 {
-        if ask(&mut network.engines[at], line).contains(wanted) {
+        if ask(&mut network.servers[at], line).contains(wanted) {
             return;
         }
         network.pass(200);
@@ -115,8 +138,8 @@ fn node_id(engine: &mut Engine) -> String {
 
 /// A master, and replicas that each follow the one before.
 fn chain(length: usize) -> Network {
-    let mut network = Network::default();
-    (0..length).for_each(|_| network.start(false, &SERVER));
+    let mut network = empty_network();
+    (0..length).for_each(|_| start(&mut network, false, &SERVER));
     populate(&mut network);
     for at in 1..length {
         until(&mut network, at, &format!("REPLICAOF 10.0.0.{} 6379", at - 1), "OK");
@@ -127,10 +150,10 @@ fn chain(length: usize) -> Network {
 
 /// Two masters, and a replica of the first.
 fn cluster() -> Network {
-    let mut network = Network::default();
+    let mut network = empty_network();
     let config = [SERVER, [("cluster-enabled", "yes"), ("cluster-node-timeout", "2000")]].concat();
-    (0..3).for_each(|_| network.start(false, &config));
-    let replicate = format!("REPLICATE {}", node_id(&mut network.engines[0]));
+    (0..3).for_each(|_| start(&mut network, false, &config));
+    let replicate = format!("REPLICATE {}", node_id(&mut network.servers[0]));
     let meet = "MEET 10.0.0.0 6379";
     let lines = [(0, "ADDSLOTSRANGE 0 8191"), (1, "ADDSLOTSRANGE 8192 16383"), (1, meet), (2, meet), (2, &replicate)];
     for (at, line) in lines {
@@ -144,7 +167,7 @@ fn cluster() -> Network {
 fn watched() -> Network {
     let mut network = chain(2);
     for at in [2, 3] {
-        network.start(true, &[]);
+        start(&mut network, true, &[]);
         until(&mut network, at, "SENTINEL MONITOR main 10.0.0.0 6379 2", "OK");
         until(&mut network, at, "SENTINEL SET main down-after-milliseconds 2000", "OK");
     }
@@ -172,7 +195,7 @@ pub fn run(data: &[u8]) {
         1 => (cluster(), CLUSTER),
         _ => (watched(), SENTINEL),
     };
-    let mut clients: Vec<_> = network.engines.iter_mut().map(|engine| engine.open(false)).collect();
+    let mut clients: Vec<_> = network.servers.iter_mut().map(|engine| engine.open(false)).collect();
     for _ in 0..48 {
         if input.0.is_empty() {
             break;
@@ -180,16 +203,22 @@ pub fn run(data: &[u8]) {
         let (what, which) = (input.byte() % 10, input.byte());
         let at = which % clients.len();
         match what {
-            0 => network.cut(which),
-            1 => network.paused = (network.paused != Some(at)).then_some(at),
+            0 if network.connection_count() == 0 => {}
+            0 => network.cut(which % network.connection_count()),
+            1 => {
+                // Stalls or resumes this engine, and resumes all others.
+                let millis = if network.is_stalled(at) { 0 } else { i64::MAX };
+                (0..clients.len()).for_each(|other| network.stall(other, 0));
+                network.stall(at, millis);
+            }
             2 => (0..4).for_each(|_| network.pass(4 * which as i64)),
             3 | 4 => {
-                let at = input.byte() << 8 | input.byte();
-                network.damage.push(Damage { spared: which % 16, at, bytes: input.argument(&[]) });
+                let offset = input.byte() << 8 | input.byte();
+                network.corruptions.push(Corruption { skip: which % 16, offset, bytes: input.argument(&[]) });
             }
             _ => {
-                let words = if what == 5 { input.command() } else { order(orders, &mut input, &mut network.engines) };
-                let engine = &mut network.engines[at];
+                let words = if what == 5 { input.command() } else { order(orders, &mut input, &mut network.servers) };
+                let engine = &mut network.servers[at];
                 if engine.is_to_close(clients[at]) {
                     engine.close(clients[at]);
                     clients[at] = engine.open(false);
@@ -199,7 +228,7 @@ pub fn run(data: &[u8]) {
         }
         network.pass(100);
     }
-    for engine in &mut network.engines {
+    for engine in &mut network.servers {
         assert_ne!(ask(engine, "PING"), "");
     }
 }

@@ -6,14 +6,20 @@ pub mod commands;
 pub mod files;
 pub mod groups;
 pub mod hyperloglogs;
+#[path = "../../../src/engine/simulation/network.rs"]
+#[allow(dead_code)]
 mod network;
 pub mod patterns;
 pub mod payloads;
 pub mod requests;
 pub mod scripts;
 
+// The network imports these from its parent.
+use cachelet::bytes::Rng;
+use cachelet::engine::{Engine, SessionId};
+
 /// Asserts that a client who comes now is answered as if nothing had been.
-fn serves_the_next(engine: &mut cachelet::engine::Engine) {
+fn serves_the_next(engine: &mut Engine) {
     let fresh = engine.open(false);
     engine.receive(fresh, b"PING\r\n");
     let output = engine.output(fresh);

@@ -2,31 +2,24 @@
 //!
 //! Every write appends a unique number to one list. Afterwards the list must hold exactly the acknowledged numbers.
 
-use super::blocking::KeptArgs;
-use super::tests::{ask, text};
-use super::{Engine, SessionId};
 use crate::bytes::{sha1_hex, Rng};
+use crate::engine::blocking::KeptArgs;
+use crate::engine::tests::{ask, text};
+use crate::engine::{Engine, SessionId};
 
 /// In the cluster simulation, this key belongs to the first node.
 const KEY: &str = "{b}log";
 const SCRIPT: &str = "return redis.call('RPUSH', KEYS[1], ARGV[1])";
 
-/// The seeds to simulate: `count` of them, unless the environment selects others.
-pub(super) fn seeds(count: u64) -> std::ops::Range<u64> {
-    let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
-    let first = number("CACHELET_SEED").unwrap_or(1);
-    first..first + number("CACHELET_SEEDS").unwrap_or(count)
-}
-
 /// Runs a command as the synchronous in-process client does.
-pub(super) fn call(engine: &mut Engine, id: SessionId, words: &[&str]) -> String {
+pub(in crate::engine) fn call(engine: &mut Engine, id: SessionId, words: &[&str]) -> String {
     let mut out = Vec::new();
     engine.call(id, KeptArgs::of(words.iter().map(|word| word.as_bytes())).args(), &mut out);
     String::from_utf8_lossy(&out).into_owned()
 }
 
 /// The clients of one master.
-pub(super) struct Workload {
+pub(in crate::engine) struct Workload {
     seed: u64,
     rng: Rng,
     last_number: u64,
