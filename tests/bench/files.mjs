@@ -9,6 +9,7 @@ import { exportRdb, importRdbSync } from "../../dist/rdb.js";
 import { startRedis } from "../clients/_redis.mjs";
 import { cli, startServer } from "../clients/_server.mjs";
 import { median, ratio, table } from "./measure.mjs";
+import { sleep } from "../support/wait.mjs";
 
 const KEYS = Number(process.env.CACHELET_BENCH_KEYS ?? 1_000_000);
 const ROUNDS = 3;
@@ -51,7 +52,7 @@ function timed(work) {
 /** How long redis-server takes to load what is in its folder, by its own clock. */
 async function theirLoad(dir, keys) {
   const server = await startRedis(dir, "--loglevel", "notice");
-  for (let tries = 0; tries < 100 && !/DB loaded from disk/.test(server.output()); tries++) await new Promise((wake) => setTimeout(wake, 10));
+  for (let tries = 0; tries < 100 && !/DB loaded from disk/.test(server.output()); tries++) await sleep(10);
   const [, seconds] = /DB loaded from disk: ([\d.]+) seconds/.exec(server.output());
   if ((await server.link.call("DBSIZE")) !== keys) throw new Error("redis-server did not load what was saved");
   await server.stop("SIGKILL");

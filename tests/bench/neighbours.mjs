@@ -6,6 +6,7 @@ import { redisProgram } from "../../scripts/servers.mjs";
 import { Raw } from "../clients/_server.mjs";
 import { median, ratio, table } from "./measure.mjs";
 import { haveRedis, startCachelet, startRedis } from "./peers.mjs";
+import { sleep } from "../support/wait.mjs";
 
 const ITEMS = 1_000_000;
 const OPTIONS = ["--enable-debug-command", "yes", "--save", "100000 1", "--appendonly", "no"];
@@ -24,7 +25,7 @@ async function longestPing(port, work) {
   let longest = 0;
   while (!state.isDone) {
     longest = Math.max(longest, await timed(() => other.call("PING")));
-    await new Promise((wake) => setTimeout(wake, 1));
+    await sleep(1);
   }
   await Promise.all([working, other.close()]);
   return longest;

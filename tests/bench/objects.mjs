@@ -4,10 +4,9 @@
 //   node tests/bench/objects.mjs
 import { cpSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { Miniflare } from "miniflare";
 import { root } from "../../scripts/shell.mjs";
-import { modulesOf } from "../clients/_workerd.mjs";
 import { installed } from "../js/package.mjs";
+import { bundleWorker, startWorker } from "../support/workerd.mjs";
 
 const VIEWS = 1_000;
 const CLICKS = 5;
@@ -71,11 +70,8 @@ export default {
 };
 `;
 
-const miniflare = new Miniflare({
-  cf: false,
-  compatibilityDate: "2026-04-01",
-  ...(await modulesOf("objects-bench", source)),
-  durableObjects: { CACHE: { className: "Cache", useSQLite: true } },
+const miniflare = startWorker(await bundleWorker(source), {
+  durableObjects: { CACHE: "Cache" },
 });
 await miniflare.ready;
 const ask = (path, init) => miniflare.dispatchFetch(`http://game${path}`, init);

@@ -4,6 +4,7 @@
 // beside the longest of as many calls on a small keyspace, which is what the garbage collector and the machine add.
 import { openSync } from "../../dist/platform/node.js";
 import { table } from "./measure.mjs";
+import { sleep } from "../support/wait.mjs";
 
 const KEYS = 1_000_000;
 
@@ -76,7 +77,7 @@ export async function run() {
   fill(db, 0, KEYS / 2);
   const at = Date.now() + 4000;
   fill(db, KEYS / 2, KEYS / 2, { pxat: at });
-  while (Date.now() <= at) await new Promise((done) => setTimeout(done, 20));
+  while (Date.now() <= at) await sleep(20);
   const expired = ticks(db, () => db.instance.figures().keys <= KEYS / 2);
   add(`${KEYS / 2} keys expire at once`, expired.max, undefined, `${expired.count} ticks`);
 

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { redisProgram } from "../../scripts/servers.mjs";
 import { freePort } from "../js/ports.mjs";
+import { sleep } from "../support/wait.mjs";
 
 const redisServer = redisProgram("redis-server");
 const redisBenchmark = redisProgram("redis-benchmark");
@@ -33,7 +34,7 @@ async function whenListening(port, child) {
       socket.once("connect", () => socket.destroy());
     });
     if (up) return;
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    await sleep(50);
   }
   throw new Error("the server does not listen");
 }

@@ -10,6 +10,7 @@ import { memory } from "../../dist/storage/memory.js";
 import { redisProgram } from "../../scripts/servers.mjs";
 import { table } from "./measure.mjs";
 import { freePort, haveRedis } from "./peers.mjs";
+import { sleep } from "../support/wait.mjs";
 
 const KEYS = Number(process.env.CACHELET_BENCH_KEYS ?? 1_000_000);
 const VALUE = "a value of some bytes";
@@ -62,7 +63,7 @@ async function redis(folder, args, work) {
     try {
       up = cli("PING").startsWith("PONG");
     } catch {}
-    if (!up) await new Promise((resolve) => setTimeout(resolve, 10));
+    if (!up) await sleep(10);
   }
   const ready = ms(started);
   try {

@@ -3,6 +3,7 @@
 import { Raw } from "../clients/_server.mjs";
 import { median, ratio, table } from "./measure.mjs";
 import { haveRedis, redisBenchmarkCommand, startCachelet, startRedis } from "./peers.mjs";
+import { sleep } from "../support/wait.mjs";
 
 const KEYS = 1_000_000;
 const ROUNDS = 5;
@@ -32,11 +33,11 @@ async function synchronise(master, replica) {
       const sent = performance.now();
       await pinged.call("PING");
       longest = Math.max(longest, performance.now() - sent);
-      await new Promise((wake) => setTimeout(wake, 1));
+      await sleep(1);
     }
   })();
   await asked.call("REPLICAOF", "127.0.0.1", master.port);
-  while ((await role(asked)).master_link_status !== "up") await new Promise((wake) => setTimeout(wake, 20));
+  while ((await role(asked)).master_link_status !== "up") await sleep(20);
   const took = performance.now() - begun;
   isDone = true;
   await pings;

@@ -7,9 +7,9 @@ import { createServer } from "node:http";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
-import { Miniflare } from "miniflare";
 import { rates } from "./_rate.mjs";
 import { median, table } from "./measure.mjs";
+import { bundleWorker, startWorker } from "../support/workerd.mjs";
 
 const ROUNDS = 3;
 const MS = 400;
@@ -103,13 +103,9 @@ export default {
   },
 };
 `;
-  const contents = await bundle(folder, [["durableObject", "durable-object"], ["workersKV", "workers-kv"]], body);
-  const miniflare = new Miniflare({
-    cf: false,
-    compatibilityDate: "2026-04-01",
-    modules: [{ type: "ESModule", path: "worker.mjs", contents }],
-    modulesRoot: "/",
-    durableObjects: { CACHE: { className: "Cache", useSQLite: true } },
+  const worker = await bundleWorker(source([["durableObject", "durable-object"], ["workersKV", "workers-kv"]], body));
+  const miniflare = startWorker(worker, {
+    durableObjects: { CACHE: "Cache" },
     durableObjectsPersist: join(folder, "objects"),
     kvNamespaces: ["KV"],
     kvPersist: join(folder, "kv"),

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { Raw, startServer } from "../clients/_server.mjs";
 import { median, ratio, table } from "./measure.mjs";
 import { haveRedis, processorTimeOf, redisBenchmarkCommand, startRedis } from "./peers.mjs";
+import { sleep } from "../support/wait.mjs";
 
 const ROUNDS = 3;
 
@@ -17,7 +18,7 @@ async function failover(folder) {
   const [master, replica] = [await Raw.open(server.port), await Raw.open(server.port + 1)];
   const begun = performance.now();
   master.send("DEBUG PANIC\r\n");
-  while ((await replica.call("SET", "k", "v")) !== "OK") await new Promise((wake) => setTimeout(wake, 1));
+  while ((await replica.call("SET", "k", "v")) !== "OK") await sleep(1);
   const took = performance.now() - begun;
   await server.stop("SIGKILL");
   return took;

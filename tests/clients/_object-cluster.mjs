@@ -5,24 +5,19 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before } from "node:test";
-import { Miniflare } from "miniflare";
-import { modulesOf } from "./_workerd.mjs";
+import { bundleWorker, startWorker, WAIT_MODULE } from "../support/workerd.mjs";
 
 const PRELUDE = `
 import { CacheletObject, cluster } from "cachelet/durable-object";
+import { until as poll } from ${WAIT_MODULE};
 
 function same(actual, expected) {
   const [left, right] = [JSON.stringify(actual), JSON.stringify(expected)];
   if (left !== right) throw new Error("got " + left + ", expected " + right);
 }
 
-async function until(holds) {
-  for (;;) {
-    const found = await holds();
-    if (found) return found;
-    await scheduler.wait(20);
-  }
-}
+// The scenario as a whole has a timeout.
+const until = (condition) => poll(condition, { timeoutMs: Infinity });
 
 const idle = (cache) => until(() => cache.status().then((status) => !status.isBusy && status, () => false));
 
@@ -42,16 +37,11 @@ export default {
  */
 export function scenarioRunner(name, source, classes) {
   const root = mkdtempSync(join(tmpdir(), `cachelet-${name}-`));
-  /** @type {Miniflare} */
+  /** @type {import("miniflare").Miniflare} */
   let miniflare;
   before(async () => {
-    miniflare = new Miniflare({
-      cf: false,
-      compatibilityDate: "2026-04-01",
-      ...(await modulesOf(name, PRELUDE + source)),
-      durableObjects: Object.fromEntries(
-        Object.entries(classes).map(([binding, className]) => [binding, { className, useSQLite: true }]),
-      ),
+    miniflare = startWorker(await bundleWorker(PRELUDE + source), {
+      durableObjects: classes,
       durableObjectsPersist: root,
     });
     await miniflare.ready;

@@ -12,6 +12,7 @@ import { serve } from "../../dist/server/index.js";
 import { connect } from "node:net";
 import { redisProgram } from "../../scripts/servers.mjs";
 import { freePort } from "./_server.mjs";
+import { sleep } from "../support/wait.mjs";
 
 const program = redisProgram("redis-server");
 
@@ -50,7 +51,7 @@ async function startProgram(server, dir = folder(), ...options) {
       };
     }
     link?.close();
-    await new Promise((wake) => setTimeout(wake, 20));
+    await sleep(20);
   }
 }
 

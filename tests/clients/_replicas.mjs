@@ -5,7 +5,7 @@ import { hasMixedScores, LEFT_OUT } from "../js/oracle/differences.mjs";
 import { declarations, Generator } from "../js/oracle/generate.mjs";
 import { Link, servedRedis } from "./_redis.mjs";
 import { startServer } from "./_server.mjs";
-import { until } from "../js/until.mjs";
+import { until } from "../support/wait.mjs";
 
 export { until };
 
@@ -53,7 +53,7 @@ export async function settled(master, ...replicas) {
   const digest = (server) => server.call("DEBUG", "DIGEST");
   for (const replica of replicas) {
     const same = async () => (await digest(master)) === (await digest(replica));
-    await until("the digests are equal", same, 20_000).catch(async (error) => {
+    await until("the digests are equal", same, { timeoutMs: 20_000 }).catch(async (error) => {
       throw new Error(
         `${error.message}: ${replica.kind} behind ${master.kind}\n${(await differences(master, replica)).join("\n")}`,
       );

@@ -5,11 +5,11 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { redisProgram } from "../../scripts/servers.mjs";
 import { folder, Link } from "./_redis.mjs";
-import { until as untilThen } from "./_replicas.mjs";
+import { until as poll } from "../support/wait.mjs";
 import { cli, freePort } from "./_server.mjs";
 
 /** A failover can take several tries on a slow machine. */
-export const until = (what, holds) => untilThen(what, holds, 300_000);
+export const until = (what, holds) => poll(what, holds, { timeoutMs: 300_000 });
 
 const text = (reply) =>
   reply instanceof Uint8Array ? Buffer.from(reply).toString() : Array.isArray(reply) ? reply.map(text) : reply;

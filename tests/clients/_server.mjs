@@ -7,6 +7,7 @@ import { Decoder, encodeCommand } from "../../dist/resp/codec.js";
 import { FrameScanner } from "../../dist/resp/frames.js";
 import { freePort } from "../js/ports.mjs";
 import { residentBytes } from "../js/ps.mjs";
+import { sleep } from "../support/wait.mjs";
 
 export const root = fileURLToPath(new URL("../..", import.meta.url));
 export const cli = `${root}dist/cli.js`;
@@ -28,7 +29,7 @@ export async function startServer({ args: more = [], before = [], runner = [proc
   child.stderr.setEncoding("utf8").on("data", collect);
   const ended = once(child, "exit");
   while (!/^ {2}HTTP /m.test(output)) {
-    const over = await Promise.race([ended.then(() => true), new Promise((go) => setTimeout(go, 20))]);
+    const over = await Promise.race([ended.then(() => true), sleep(20)]);
     if (over) throw new Error(`the server ended before it listened:\n${output}`);
   }
   return {

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { after, before, beforeEach, test } from "node:test";
 import { FlowProducer, Queue, QueueEvents, Worker } from "bullmq";
 import { startServer } from "./_server.mjs";
+import { until } from "../support/wait.mjs";
 
 let server;
 let connection;
@@ -102,7 +103,7 @@ test("a rate limit holds for all workers", async () => {
     const counts = await jobs.getJobCounts("completed", "waiting");
     return counts.completed === completed && counts.waiting === waiting;
   };
-  while (!(await isAt(2, 3))) await new Promise((go) => setTimeout(go, 10));
+  await until(() => isAt(2, 3));
   assert.ok((await jobs.getRateLimitTtl(limiter.max)) > 0);
   await Promise.all(workers.map((one) => one.close()));
   assert.deepEqual(done.sort(), [1, 2]);

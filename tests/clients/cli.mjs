@@ -10,6 +10,7 @@ import { after, before, describe, test } from "node:test";
 import { watched } from "../../dist/cli/transfer/progress.js";
 import { installed } from "../js/package.mjs";
 import { cli, freePort, Raw, root, startServer } from "./_server.mjs";
+import { until } from "../support/wait.mjs";
 
 const folder = mkdtempSync(join(tmpdir(), "cachelet-cli-"));
 after(() => rmSync(folder, { recursive: true }));
@@ -113,7 +114,7 @@ describe("cachelet serve", () => {
 
   test("the words that test containers and supervisors wait for, in their order", async () => {
     const server = await startServer();
-    while (!server.output().includes("Ready to accept connections")) await new Promise((wake) => setTimeout(wake, 20));
+    await until(() => server.output().includes("Ready to accept connections"));
     assert.match(server.output(), new RegExp(`^.* PID: ${server.pid}\\n(.*\\n)*Server initialized\\n(.*\\n)*Ready to accept connections\\n$`));
     await server.stop();
   });
@@ -138,9 +139,9 @@ describe("cachelet serve", () => {
   test("whoever ends npx ends the server that it started", async () => {
     const pidfile = join(folder, "npx-pid");
     const npx = spawn("npx", ["--no-install", "cachelet", "serve", "--port", String(await freePort()), "--http-port", "0", "--pidfile", pidfile], { cwd: installed(), stdio: "ignore" });
-    while (!existsSync(pidfile)) await new Promise((wake) => setTimeout(wake, 50));
+    await until(() => existsSync(pidfile));
     npx.kill();
-    while (existsSync(pidfile)) await new Promise((wake) => setTimeout(wake, 50));
+    await until(() => !existsSync(pidfile));
   });
 
   test("a configuration file, its includes, and options that win over it", async () => {
@@ -263,7 +264,7 @@ describe("cachelet serve", () => {
       rmSync(dir, { recursive: true });
       assert.equal((await raw.call("SHUTDOWN")).message, "ERR Errors trying to SHUTDOWN. Check logs.");
       server.child.kill("SIGTERM");
-      while (!/termination requested\ncould not persist all writes: .*\nthe server is still running/.test(server.output())) await new Promise((wake) => setTimeout(wake, 20));
+      await until(() => /termination requested\ncould not persist all writes: .*\nthe server is still running/.test(server.output()));
       assert.equal(await raw.call("GET", "a"), "1");
       raw.send(`${last}\r\n`);
       if (server.child.exitCode === null) await once(server.child, "exit");

@@ -11,7 +11,7 @@ import { after, describe, test } from "node:test";
 import { Redis } from "ioredis";
 import { createClient } from "redis";
 import { cli, freePort, Raw, startServer } from "./_server.mjs";
-import { until } from "../js/until.mjs";
+import { sleep, until } from "../support/wait.mjs";
 
 const KILLS = Number(process.env.CACHELET_KILLS ?? 4);
 const deno = process.env.CACHELET_DENO ?? "node_modules/.bin/deno";
@@ -59,7 +59,7 @@ async function load(port, account, isOver, saving) {
     });
     return client;
   };
-  const until = async (work) => {
+  const repeatUntilKilled = async (work) => {
     try {
       for (;;) await work();
     } catch (error) {
@@ -75,24 +75,24 @@ async function load(port, account, isOver, saving) {
   const ahead = (count, send) => Promise.all(Array.from({ length: count }, send));
   const parts = account.strings.map(async (acknowledged, connection) => {
     const client = io();
-    await until(async () => {
+    await repeatUntilKilled(async () => {
       const first = acknowledged.length;
       // Each by itself: of a pipeline that breaks off, the beginning may be acknowledged.
       await ahead(25, (_, at) => client.set(`s:${connection}:${first + at}`, valueOf(first + at)).then(() => (acknowledged[first + at] = performance.now())));
     });
   });
   const first = io();
-  parts.push(until(() => ahead(10, () => incremented(account.counters[0], () => first.incr("counter:0")))));
+  parts.push(repeatUntilKilled(() => ahead(10, () => incremented(account.counters[0], () => first.incr("counter:0")))));
   parts.push(
     (async () => {
       const client = await node();
-      await until(() => ahead(10, () => incremented(account.counters[1], () => client.incr("counter:1"))));
+      await repeatUntilKilled(() => ahead(10, () => incremented(account.counters[1], () => client.incr("counter:1"))));
     })(),
   );
   parts.push(
     (async () => {
       const client = await node();
-      await until(() =>
+      await repeatUntilKilled(() =>
         ahead(5, async () => {
           await client.rPush("list", String(account.list.sent++));
           account.list.acknowledged++;
@@ -103,7 +103,7 @@ async function load(port, account, isOver, saving) {
   parts.push(
     (async () => {
       const client = await node();
-      await until(async () => {
+      await repeatUntilKilled(async () => {
         const number = account.transactions.sent++;
         await client.multi().incr("transaction:a").rPush("transaction:l", String(number)).incr("transaction:b").exec();
         account.transactions.acknowledged++;
@@ -113,9 +113,9 @@ async function load(port, account, isOver, saving) {
   if (saving) {
     const client = io();
     parts.push(
-      until(async () => {
+      repeatUntilKilled(async () => {
         await client.call(account.saves++ % 2 ? "BGSAVE" : "BGREWRITEAOF").catch((error) => assert.ok(isOver() || /in progress|active/.test(error.message), error.message));
-        await new Promise((wake) => setTimeout(wake, 15));
+        await sleep(15);
         if (isOver()) throw new Error("over");
       }),
     );
@@ -315,7 +315,7 @@ describe("a start", () => {
     const child = spawn(process.execPath, [cli, "serve", "--port", String(port), "--http-port", "0", "--storage", storage], { stdio: ["ignore", "ignore", "inherit"] });
     const ended = once(child, "exit");
     let raw;
-    while (!raw) raw = await Raw.open(port).catch(() => new Promise((wake) => setTimeout(wake, 2)));
+    while (!raw) raw = await Raw.open(port).catch(() => sleep(2));
     const keys = await raw.call("DBSIZE");
     const ms = performance.now() - begun;
     await raw.close();

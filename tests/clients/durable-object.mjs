@@ -1,18 +1,16 @@
 // CacheletObject in workerd, through miniflare, on the installed package: RPC, REST by @upstash/redis, WebSockets through
 // hibernation, alarms, restarts, and workerd killed under load. And Workers KV as a place for snapshots.
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
-import { build } from "esbuild";
-import { Miniflare } from "miniflare";
 import { Redis } from "@upstash/redis";
-import { installed } from "../js/package.mjs";
 import { freePort } from "./_server.mjs";
 import { BINARY, CLOSE, frame, Peer } from "./_websocket.mjs";
 import { workerdChildren } from "../js/ps.mjs";
-import { until } from "../js/until.mjs";
+import { sleep, until } from "../support/wait.mjs";
+import { bundleWorker, startWorker } from "../support/workerd.mjs";
 
 const KILLS = Number(process.env.CACHELET_KILLS ?? 3);
 const TOKEN = "a-token-of-the-test";
@@ -169,26 +167,16 @@ export default {
 };
 `;
 
-const folder = installed();
-writeFileSync(join(folder, "object.mjs"), source);
-const bundled = await build({ entryPoints: [join(folder, "object.mjs")], bundle: true, write: false, format: "esm", target: "es2022", conditions: ["workerd"], external: ["*.wasm", "cloudflare:*"], logLevel: "error" });
-const wasm = readFileSync(join(folder, "node_modules/cachelet/dist/wasm/cachelet.wasm"));
+const bundle = await bundleWorker(source);
 const port = await freePort();
 let miniflare;
 const url = `http://127.0.0.1:${port}`;
 
 async function start() {
-  miniflare = new Miniflare({
-    cf: false,
+  miniflare = startWorker(bundle, {
     port,
-    compatibilityDate: "2026-04-01",
     bindings: { TOKEN },
-    modules: [
-      { type: "ESModule", path: "platform/worker.mjs", contents: bundled.outputFiles[0].text },
-      { type: "CompiledWasm", path: "wasm/cachelet.wasm", contents: wasm },
-    ],
-    modulesRoot: "/",
-    durableObjects: { CACHE: { className: "Cache", useSQLite: true } },
+    durableObjects: { CACHE: "Cache" },
     durableObjectsPersist: join(root, "objects"),
     kvNamespaces: ["KV"],
     kvPersist: join(root, "kv"),
@@ -206,7 +194,6 @@ const ask = async (path) => {
   return text;
 };
 const life = async (object) => JSON.parse(await ask(`/life?object=${object}`));
-const pause = (ms) => new Promise((wake) => setTimeout(wake, ms));
 
 before(start);
 after(() => miniflare.dispose());
@@ -245,7 +232,7 @@ describe("a CacheletObject over HTTP", () => {
     const { born } = await life("sleeper");
     let isRebuilt = false;
     for (const wait of [12_000, 15_000, 20_000]) {
-      await pause(wait);
+      await sleep(wait);
       if ((isRebuilt = (await life("sleeper")).born !== born)) break;
     }
     assert.ok(isRebuilt, "it did not hibernate");

@@ -8,6 +8,7 @@ import { dataFiles } from "../../dist/cli/transfer/log-files.js";
 import { openSync } from "../../dist/platform/node.js";
 import { exportRdb, importParts, importRdb, importRdbSync } from "../../dist/rdb.js";
 import { chance, contents, fill, folder, loaded, ours, same, servedRedis, unseen } from "./_redis.mjs";
+import { sleep } from "../support/wait.mjs";
 
 const { redis } = servedRedis();
 
@@ -91,7 +92,7 @@ describe("RDB", () => {
     await server.link.call("RPUSH", "past list", "x", "y");
     await server.link.call("PEXPIRE", "past list", "1");
     await server.link.call("SET", "stays", "x", "EX", "1000");
-    await new Promise((wake) => setTimeout(wake, 20));
+    await sleep(20);
     await server.link.call("SAVE");
     const db = openSync();
     const report = importRdbSync(db, readFileSync(join(server.dir, "dump.rdb")));
@@ -191,10 +192,10 @@ describe("append logs", () => {
       await run(server.link, below, 2000);
       await server.link.call("BGREWRITEAOF");
       await run(server.link, below, 2000);
-      for (let tries = 0; /aof_rewrite_in_progress:1/.test(Buffer.from(await server.link.call("INFO", "persistence")).toString()); tries++) await new Promise((wake) => setTimeout(wake, 20));
+      for (let tries = 0; /aof_rewrite_in_progress:1/.test(Buffer.from(await server.link.call("INFO", "persistence")).toString()); tries++) await sleep(20);
       await run(server.link, below, 1000);
       // What has expired goes.
-      await new Promise((wake) => setTimeout(wake, 100));
+      await sleep(100);
       const wanted = await reloadedLog(server);
       const db = openSync();
       const parts = dataFiles(server.dir);

@@ -3,14 +3,13 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 import { Hono } from "hono";
-import { Miniflare } from "miniflare";
 import { createCache } from "../../dist/cache/index.js";
 import { cache, session } from "../../dist/frameworks/hono.js";
 import { open } from "../../dist/platform/node.js";
 import { connect } from "../../dist/remote/index.js";
 import { serve } from "../../dist/server/index.js";
 import { appOf } from "./_hono-app.mjs";
-import { modulesOf } from "./_workerd.mjs";
+import { bundleWorker, startWorker } from "../support/workerd.mjs";
 
 let now = 1_800_000_000_000;
 const closing = [];
@@ -58,11 +57,8 @@ before(async () => {
   const server = await serve(await open(), { port: 0, httpPort: false });
   const remote = await connect(`redis://127.0.0.1:${server.resp[0].port}`);
   places["a server"] = asking(remote);
-  const miniflare = new Miniflare({
-    cf: false,
-    compatibilityDate: "2026-04-01",
-    durableObjects: { CACHE: { className: "Cache", useSQLite: true } },
-    ...(await modulesOf("hono", worker)),
+  const miniflare = startWorker(await bundleWorker(worker), {
+    durableObjects: { CACHE: "Cache" },
   });
   places["a Durable Object"] = (path, init) => miniflare.dispatchFetch(`http://localhost${path}`, init);
   closing.push(

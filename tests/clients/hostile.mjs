@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import { after, before, describe, test } from "node:test";
 import { Raw, startServer } from "./_server.mjs";
+import { sleep, until } from "../support/wait.mjs";
 
 const MB = 1 << 20;
 
@@ -34,13 +35,6 @@ for (const [where, runner] of [["Node", [process.execPath]], ["Deno", [deno, "ru
     await fresh.close();
   };
   const sessions = async () => Number(/connected_clients:(\d+)/.exec(await good.call("INFO", "clients"))[1]);
-  const until = async (what, holds) => {
-    for (let tries = 0; tries < 500; tries++) {
-      if (await holds()) return;
-      await new Promise((go) => setTimeout(go, 20));
-    }
-    assert.fail(what);
-  };
 
   test("ten thousand connections, opened and dropped", async () => {
     const before = server.memory();
@@ -61,7 +55,7 @@ for (const [where, runner] of [["Node", [process.execPath]], ["Deno", [deno, "ru
     }
     // Connections are accepted in order: behind a new one that is served, none is still on its way in.
     await isServed();
-    await until("sessions are left", async () => (await sessions()) === few);
+    await until("the dropped sessions are closed", async () => (await sessions()) === few);
     assert.deepEqual([await sessions(), await good.call("PUBSUB", "NUMSUB", "x")], [few, ["x", 0]]);
     assert.match(await good.call("INFO", "clients"), /blocked_clients:0/);
     assert.ok(server.memory() - before < 150 * MB, `${server.memory() - before} bytes are left behind`);
@@ -91,11 +85,11 @@ for (const [where, runner] of [["Node", [process.execPath]], ["Deno", [deno, "ru
     const request = "*2\r\n$3\r\nGET\r\n$5\r\nlarge\r\n".repeat(1000);
     for (let i = 0; i < 20 && deaf.write(request); i++);
     await isServed();
-    await new Promise((go) => setTimeout(go, 300));
+    await sleep(300);
     assert.ok(server.memory() - before < 100 * MB, `${(server.memory() - before) / MB} MB are held`);
     await isServed();
     deaf.destroy();
-    await until("its session is left", async () => (await sessions()) === few);
+    await until("its session is closed", async () => (await sessions()) === few);
   });
 
   test("a client that never reads and never stops sending", async () => {
@@ -111,13 +105,13 @@ for (const [where, runner] of [["Node", [process.execPath]], ["Deno", [deno, "ru
     while (!held && sent < 1000 * MB) {
       sent += part.length;
       if (mad.write(part)) continue;
-      held = await Promise.race([once(mad, "drain").then(() => false), new Promise((go) => setTimeout(go, 2000, true))]);
+      held = await Promise.race([once(mad, "drain").then(() => false), sleep(2000, true)]);
     }
     assert.ok(held, "the server goes on taking");
     assert.ok(server.memory() - before < 1000 * MB, `${(server.memory() - before) / MB} MB are held`);
     await isServed();
     mad.destroy();
-    await until("its session is left", async () => (await sessions()) === few);
+    await until("its session is closed", async () => (await sessions()) === few);
     await isServed();
   });
 

@@ -12,6 +12,7 @@ import { importRdbSync } from "../../dist/rdb.js";
 import { files } from "../../dist/storage/files.js";
 import { census, contents, fill, folder, Link, loaded, ours, same, servedRedis, unseen } from "./_redis.mjs";
 import { cli, freePort, startServer } from "./_server.mjs";
+import { sleep, until } from "../support/wait.mjs";
 
 const { servers, redis } = servedRedis();
 
@@ -73,7 +74,7 @@ describe("import", () => {
       const server = await redis(folder(), "--appendonly", "yes", ...options);
       await fill(server.link, { debug: false });
       await server.link.call("BGREWRITEAOF");
-      for (let tries = 0; tries < 500 && !readFileSync(join(server.dir, "appendonlydir/appendonly.aof.manifest"), "utf8").includes(".2.base."); tries++) await new Promise((wake) => setTimeout(wake, 20));
+      for (let tries = 0; tries < 500 && !readFileSync(join(server.dir, "appendonlydir/appendonly.aof.manifest"), "utf8").includes(".2.base."); tries++) await sleep(20);
       await server.link.call("RPUSH", "list:10", "appended since");
       await server.link.call("DEL", "set:3");
       await Promise.all([["MULTI"], ["SELECT", 4], ["SET", "elsewhere", "x"], ["EXEC"], ["SELECT", 0]].map((args) => server.link.call(...args)));
@@ -126,7 +127,7 @@ describe("import", () => {
           return openSync({ storage: files(storage) });
         } catch (error) {
           if (!/still starting/.test(error.message)) throw error;
-          await new Promise((wake) => setTimeout(wake, 100));
+          await sleep(100);
         }
       }
     };
@@ -345,7 +346,7 @@ describe("export", () => {
     for (const signal of ["SIGINT", "SIGTERM"]) {
       const child = spawn(process.execPath, [cli, "export", file, "-p", String(server.port)], { stdio: "ignore" });
       const ended = once(child, "exit");
-      while (readdirSync(dir).length < 2) await new Promise((wake) => setTimeout(wake, 5));
+      await until(() => readdirSync(dir).length >= 2, { intervalMs: 5 });
       child.kill(signal);
       await ended;
       assert.equal(readFileSync(file, "utf8"), "what was there");
@@ -356,7 +357,7 @@ describe("export", () => {
     let said = "";
     child.stderr.setEncoding("utf8").on("data", (text) => (said += text));
     const ended = once(child, "exit");
-    while (readdirSync(dir).length < 2) await new Promise((wake) => setTimeout(wake, 5));
+    await until(() => readdirSync(dir).length >= 2, { intervalMs: 5 });
     await server.stop("SIGKILL");
     assert.equal((await ended)[0], 1);
     assert.match(said, /^cachelet: (?:the server closed the connection|.*ECONNRESET)\n$/);

@@ -18,6 +18,7 @@ import { open } from "../../dist/platform/node.js";
 import * as ioredis from "../../dist/drivers/ioredis.js";
 import * as nodeRedis from "../../dist/drivers/node-redis.js";
 import { root } from "./_server.mjs";
+import { until } from "../support/wait.mjs";
 
 const { Redis, serverAt } = ioredis;
 const require = createRequire(import.meta.url);
@@ -68,7 +69,7 @@ test("a server's time moves ahead: keys expire, waits end; reset, it is as new",
   server.advance(3_599_000);
   assert.equal(await client.ttl("session"), 1);
   const wait = client.blpop("jobs", 5_000);
-  while (!/blocked_clients:1/.test(server.db.info("clients"))) await new Promise((go) => setTimeout(go, 5));
+  await until(() => /blocked_clients:1/.test(server.db.info("clients")));
   server.advance(5_000_000);
   assert.equal(await wait, null);
   assert.equal(await client.exists("session"), 0);
@@ -127,14 +128,14 @@ for (const [name, { client: connect, call, hear }] of Object.entries(libraries))
     const other = client.duplicate();
     if (!other.status) await other.connect();
     const wait = call(other, "BLPOP", "jobs", "0");
-    while (!/blocked_clients:1/.test(db.info("clients"))) await new Promise((go) => setTimeout(go, 5));
+    await until(() => /blocked_clients:1/.test(db.info("clients")));
     await call(client, "RPUSH", "jobs", "one");
     assert.deepEqual(await wait, ["jobs", "one"]);
-    while (heard.length < 1) await new Promise((go) => setTimeout(go, 5));
+    await until(() => heard.length >= 1);
     // Subscribed again after the connection was lost.
     await call(client, "CLIENT", "KILL", "TYPE", "PUBSUB");
-    while (db.publish("news", "again") === 0) await new Promise((go) => setTimeout(go, 5));
-    while (heard.length < 2) await new Promise((go) => setTimeout(go, 5));
+    await until(() => db.publish("news", "again") !== 0);
+    await until(() => heard.length >= 2);
     assert.deepEqual(heard, ["hello", "again"]);
     const quit = (one) => (one.close ? one.close() : one.quit());
     await Promise.all([client, listener, other].map(quit));

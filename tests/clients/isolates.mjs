@@ -1,9 +1,8 @@
 // Workers KV under isolates that come and go: each is a Worker of its own, on one namespace.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { Miniflare } from "miniflare";
-import { modulesOf } from "./_workerd.mjs";
-import { until } from "../js/until.mjs";
+import { sleep, until } from "../support/wait.mjs";
+import { bundleWorker, startWorker } from "../support/workerd.mjs";
 
 const source = `
 import { open } from "cachelet";
@@ -63,20 +62,15 @@ export default {
 `;
 
 const COUNT = 24;
-const built = await modulesOf("isolates", source);
-const miniflare = new Miniflare({
-  cf: false,
+const built = await bundleWorker(source);
+const miniflare = startWorker(built, {
   workers: Array.from({ length: COUNT }, (_, index) => ({
     name: `isolate-${index}`,
-    compatibilityDate: "2026-04-01",
-    ...built,
     kvNamespaces: { KV: "shared" },
   })),
 });
 before(() => miniflare.ready);
 after(() => miniflare.dispose());
-
-const pause = (ms) => new Promise((wake) => setTimeout(wake, ms));
 
 let used = 0;
 /** An isolate that has done nothing yet. */
@@ -145,7 +139,7 @@ test("a part that is not to be seen yet is waited for; then the start is empty a
   assert.match(lost.join(), /^chunk\/\S+ is corrupt at byte 0: it is missing, so the database starts empty$/);
   await empty("set", { key: "new", value: "1" });
   await assert.rejects(empty("save"), /could not be read when the database was opened/);
-  await pause(1500);
+  await sleep(1500);
   // Nor does a save point, and writes go on.
   await empty("set", { key: "new", value: "2" });
   await assert.rejects(empty("save"), /could not be read when the database was opened/);
@@ -180,7 +174,7 @@ test("save points that no request lives to see the end of refuse no writes", asy
   await a("open", { place, save: "1 1", putsTake: 300, timeouts: { timeout: 1000 } });
   for (let round = 0; round < 8; round++) {
     await a("set", { key: "round", value: String(round) });
-    await pause(400);
+    await sleep(400);
   }
   // SAVE is refused until the last abandoned save has timed out, and the short timeout applies to SAVE too.
   const save = () => a("save").catch((error) => assert.match(error.message, /already in progress|no response within/));

@@ -13,6 +13,7 @@ import { createStorage } from "unstorage";
 import redisDriver from "unstorage/drivers/redis";
 import upstashDriver from "unstorage/drivers/upstash";
 import { startServer } from "./_server.mjs";
+import { until } from "../support/wait.mjs";
 
 const token = "a-token-of-the-test";
 let server;
@@ -25,7 +26,7 @@ after(async () => assert.equal(await server.stop(), 0));
 
 /** Asks until the answer is nothing, as when something expires. */
 async function gone(ask) {
-  while ((await ask()) != null) await new Promise((go) => setTimeout(go, 20));
+  await until(async () => (await ask()) == null);
 }
 
 test("connect-redis: visitors of an Express app keep their sessions when it starts anew", async () => {

@@ -11,6 +11,7 @@ import { BurstyRateLimiter, RateLimiterQueue, RateLimiterRedis } from "rate-limi
 import { RedisStore } from "rate-limit-redis";
 import Redlock, { ExecutionError } from "redlock";
 import { startServer } from "./_server.mjs";
+import { sleep, until } from "../support/wait.mjs";
 
 const token = "a-token-of-the-test";
 let server;
@@ -23,15 +24,6 @@ after(async () => {
   await redis.quit();
   assert.equal(await server.stop(), 0);
 });
-
-/** Asks until the answer is as wanted. */
-async function until(ask, isWanted) {
-  for (;;) {
-    const answer = await ask();
-    if (isWanted(answer)) return answer;
-    await new Promise((go) => setTimeout(go, 20));
-  }
-}
 
 for (const [name, limiter] of [
   ["fixed window", () => Ratelimit.fixedWindow(3, "1000 d")],
@@ -117,10 +109,7 @@ test("rate-limit-redis behind express-rate-limit", async () => {
 
 test("redis.log writes to the server's log", async () => {
   await redis.eval("redis.log(redis.LOG_WARNING, 'this is', 'told') redis.log(redis.LOG_DEBUG, 'this is not')", 0);
-  await until(
-    () => server.output(),
-    (output) => output.includes("# this is told\n"),
-  );
+  await until(() => server.output().includes("# this is told\n"));
   assert.ok(!server.output().includes("this is not"));
 });
 
@@ -132,17 +121,14 @@ test("redlock: one holder at a time, for as long as it says", async () => {
   await longer.release();
   await assert.rejects(longer.extend(60_000), ExecutionError);
   await locks.acquire(["c"], 50);
-  await until(
-    () => locks.acquire(["c"], 60_000).catch(() => null),
-    (taken) => taken !== null,
-  );
+  await until(() => locks.acquire(["c"], 60_000).catch(() => null));
   const order = [];
   const patient = new Redlock([redis], { retryCount: -1, retryDelay: 10 });
   await Promise.all(
     [1, 2].map((number) =>
       patient.using(["d"], 60_000, async () => {
         order.push(number);
-        await new Promise((go) => setTimeout(go, 5));
+        await sleep(5);
         order.push(number);
       }),
     ),

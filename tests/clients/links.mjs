@@ -1,18 +1,18 @@
 // Links: the engine asks for a connection to another server, and each platform makes it.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { promisify } from "node:util";
-import { build } from "esbuild";
-import { Miniflare } from "miniflare";
 import * as cachelet from "../../dist/platform/node.js";
 import { listen } from "../../dist/server/index.js";
 import { told } from "./_links.mjs";
 import { freePort, root } from "./_server.mjs";
+import { sleep } from "../support/wait.mjs";
+import { bundleWorker, startWorker } from "../support/workerd.mjs";
 
 const there = cachelet.openSync();
 const folder = mkdtempSync(join(tmpdir(), "cachelet-links-"));
@@ -44,7 +44,7 @@ test("a server that hangs up, with its reply or without one, ends the link and n
     ),
   );
   // What Node would throw comes a turn later.
-  await new Promise((done) => setTimeout(done, 100));
+  await sleep(100);
   rude.close();
   assert.deepEqual(
     [...new Set(said)],
@@ -95,28 +95,7 @@ test("Deno connects by its sockets", async () => {
 test("a Worker connects by cloudflare:sockets", async () => {
   const contents = `import * as cachelet from "./dist/platform/workerd.js"; import { told } from "./tests/clients/_links.mjs";
     export default { fetch: async () => Response.json(await told(cachelet, ${JSON.stringify(lines("workerd"))})) };`;
-  const { outputFiles } = await build({
-    stdin: { contents, resolveDir: root },
-    bundle: true,
-    write: false,
-    format: "esm",
-    target: "es2022",
-    external: ["*.wasm"],
-    logLevel: "error",
-  });
-  const miniflare = new Miniflare({
-    cf: false,
-    compatibilityDate: "2026-04-01",
-    modules: [
-      { type: "ESModule", path: "platform/worker.mjs", contents: outputFiles[0].text },
-      {
-        type: "CompiledWasm",
-        path: "wasm/cachelet.wasm",
-        contents: readFileSync(join(root, "dist/wasm/cachelet.wasm")),
-      },
-    ],
-    modulesRoot: "/",
-  });
+  const miniflare = startWorker(await bundleWorker(contents, { directory: root }));
   try {
     assert.equal(await (await miniflare.dispatchFetch("http://localhost/")).json(), reply);
   } finally {

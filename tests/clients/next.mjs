@@ -8,6 +8,7 @@ import { cacheHandler, directiveHandler } from "../../dist/frameworks/next.js";
 import { open } from "../../dist/platform/node.js";
 import { connect } from "../../dist/remote/index.js";
 import { serve } from "../../dist/server/index.js";
+import { until } from "../support/wait.mjs";
 
 const folder = mkdtempSync(join(tmpdir(), "cachelet-next-"));
 let url;
@@ -40,11 +41,8 @@ async function instance(context, build, options) {
     db,
   };
 }
-const until = async (holds) => {
-  while (!(await holds())) await new Promise((go) => setTimeout(go, 5));
-};
 /** Entries and invalidations are ordered by their timestamps, which must differ. */
-const nextMillisecond = (now = Date.now()) => until(() => Date.now() > now);
+const nextMillisecond = (now = Date.now()) => until(() => Date.now() > now, { intervalMs: 1 });
 const page = (text, tags = "a,_N_T_/") => ({
   kind: "APP_PAGE",
   html: text,

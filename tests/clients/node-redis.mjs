@@ -4,6 +4,7 @@ import { after, before, describe, test } from "node:test";
 import { createClient } from "redis";
 import { parts } from "../scenario/scenario.mjs";
 import { startServer } from "./_server.mjs";
+import { sleep } from "../support/wait.mjs";
 
 /** The scenario's door over a node-redis client. */
 async function door(options) {
@@ -79,7 +80,7 @@ for (const RESP of [2, 3]) {
         } catch {
           // In between.
         }
-        await new Promise((go) => setTimeout(go, 20));
+        await sleep(20);
       }
       await client.close();
     });

@@ -5,21 +5,21 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
-import { Miniflare } from "miniflare";
 import { open } from "cachelet";
 import { restHandler } from "cachelet/http";
 import { Ratelimit } from "@upstash/ratelimit";
 import { Redis } from "@upstash/redis";
 import { freePort } from "./_server.mjs";
 import { BINARY, frame, Peer } from "./_websocket.mjs";
-import { modulesOf } from "./_workerd.mjs";
 import { Chance } from "../js/oracle/generate.mjs";
+import { bundleWorker, startWorker, WAIT_MODULE } from "../support/workerd.mjs";
 
 const ROUNDS = Number(process.env.CACHELET_ROUNDS ?? 1);
 const TOKEN = "a-token-of-the-test";
 
 const source = `
 import { CacheletObject, cluster } from "cachelet/durable-object";
+import { sleep } from ${WAIT_MODULE};
 
 /** Calls at which an object ends: who is asked, or the map. They share an isolate, and so this. */
 let traps = [];
@@ -46,7 +46,6 @@ export class Cache extends CacheletObject {
   }
 }
 
-const pause = (ms) => scheduler.wait(ms);
 const show = (value) => JSON.stringify(value, (_, one) => (typeof one === "bigint" ? one + "n" : one));
 const same = (actual, expected) => {
   if (show(actual) !== show(expected)) throw new Error("got " + show(actual) + ", expected " + show(expected));
@@ -57,7 +56,7 @@ async function settled(cache) {
   for (;;) {
     const status = await cache.status();
     if (!status.isBusy) return status;
-    await pause(20);
+    await sleep(20);
   }
 }
 
@@ -79,7 +78,7 @@ async function fromReplica(client, key) {
     const before = client.cost().requests;
     const value = await client.get(key);
     if (client.cost().requests === before + 1) return value;
-    await pause(5);
+    await sleep(5);
   }
 }
 
@@ -143,7 +142,7 @@ const works = {
     same(await reader("apac").transaction("a", async (client, multi) => multi.echo(await client.get("a"))), ["new"]);
     const writer = reader("apac");
     same([...(await Promise.all([writer.set("a", "own"), writer.get("a")])), await writer.get("a")], ["OK", "own", "own"]);
-    await pause(20);
+    await sleep(20);
     same(await reader("apac", 10).get("a"), "own");
     same(await env.CACHE.getByName("replicas:0@apac").call("DBSIZE"), 0);
     for (const wrong of [["mars"], ["apac", 0]]) same(await (async () => reader(...wrong))().catch((error) => error.name), "RangeError");
@@ -157,7 +156,7 @@ const works = {
     let [isOver, behind] = [false, 0];
     const play = async () => {
       for (let number = 1; !isOver; number++) {
-        await pause(2);
+        await sleep(2);
         const tag = "{" + letters[number % 8] + "}";
         if ((await codeOf(cache.mset({ [tag + 1]: number, [tag + 2]: number }))) === "none") written.push({ tag, number, at: Date.now() });
         const due = written.findLast((one) => one.tag === tag && one.at < Date.now() - maxStale)?.number ?? 0;
@@ -171,14 +170,14 @@ const works = {
     const disturb = async () => {
       for (const step of [() => {}, () => resize(cache, 4), () => end("0"), () => end("1@oc"), () => resize(cache, 1)]) {
         await step();
-        await pause(2 * maxStale);
-        for (const before = behind; behind === before; ) await pause(10);
+        await sleep(2 * maxStale);
+        for (const before = behind; behind === before; ) await sleep(10);
       }
       isOver = true;
     };
     await Promise.all([play(), disturb()]);
     await cache.flushdb();
-    await pause(maxStale + 1);
+    await sleep(maxStale + 1);
     same(await fromReplica(reader, "{a}1"), null);
   },
   async typed(env) {
@@ -225,7 +224,7 @@ const works = {
     await settled(cache);
     for (let tries = 0; (await cache.publish("two", "again")) < 2; tries++) {
       if (tries > 200) throw new Error("nobody listens any more");
-      await pause(20);
+      await sleep(20);
     }
     const last = async (subscription) => { for (;;) if ((await subscription.next()).value.message === "again") return true; };
     same([await last(heard), await last(fitting)], [true, true]);
@@ -252,7 +251,7 @@ const works = {
       const own = cluster(env.CACHE, options);
       for (let number = 1; !isOver; number++) {
         // Without a rest for all of them no timer would come in a local workerd.
-        if (number % 8 === 0) await pause(1);
+        if (number % 8 === 0) await sleep(1);
         const key = "k" + writer + ":" + (number % 7);
         const entry = (known[key] ??= { done: 0, tried: 0 });
         entry.tried = number;
@@ -279,10 +278,10 @@ const works = {
         }
         for (let isBusy = true; isBusy; ) {
           isBusy = (await cache.status().catch(() => ({ isBusy: true }))).isBusy;
-          await pause(10);
+          await sleep(10);
         }
       }
-      while (acknowledged <= 100) await pause(10);
+      while (acknowledged <= 100) await sleep(10);
       isOver = true;
     };
     await Promise.race([Promise.all([failed, work()]), failed.then(() => work)]);
@@ -321,13 +320,10 @@ const port = await freePort();
 const url = `http://127.0.0.1:${port}`;
 let miniflare;
 before(async () => {
-  miniflare = new Miniflare({
-    cf: false,
+  miniflare = startWorker(await bundleWorker(source), {
     port,
-    compatibilityDate: "2026-04-01",
     bindings: { TOKEN },
-    ...(await modulesOf("object-cluster", source)),
-    durableObjects: { CACHE: { className: "Cache", useSQLite: true } },
+    durableObjects: { CACHE: "Cache" },
     durableObjectsPersist: root,
   });
   await miniflare.ready;

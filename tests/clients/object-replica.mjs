@@ -5,11 +5,11 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import { after, before, test } from "node:test";
-import { Miniflare } from "miniflare";
 import { Link } from "./_redis.mjs";
 import { served, standing, until } from "./_replicas.mjs";
 import { cli, freePort, startServer } from "./_server.mjs";
-import { modulesOf } from "./_workerd.mjs";
+import { sleep } from "../support/wait.mjs";
+import { bundleWorker, startWorker } from "../support/workerd.mjs";
 
 const { redis } = served();
 const TOKEN = "a-token-of-the-test";
@@ -147,13 +147,10 @@ before(async () => {
   await master.call("CONFIG", "SET", "requirepass", "se:cret");
   await master.call("MSET", "a", "1", "n", "0");
   gate = await Gate.open(master.port);
-  miniflare = new Miniflare({
-    cf: false,
+  miniflare = startWorker(await bundleWorker(source), {
     port,
-    compatibilityDate: "2026-04-01",
-    ...(await modulesOf("object-replica", source)),
     bindings: { TOKEN, MASTER: `redis://:${encodeURIComponent("se:cret")}@127.0.0.1:${gate.port}` },
-    durableObjects: { CALLS: { className: "Calls", useSQLite: true }, FED: { className: "Fed", useSQLite: true } },
+    durableObjects: { CALLS: "Calls", FED: "Fed" },
   });
   await miniflare.ready;
 });
@@ -300,10 +297,10 @@ test("a feed brings what the master has, also to an object that slept, and goes 
     await until(
       "it slept",
       async () => {
-        await new Promise((wake) => setTimeout(wake, 21_000));
+        await sleep(21_000);
         return (await ask("FED/life")).born !== born;
       },
-      300_000,
+      { timeoutMs: 300_000 },
     );
     assert.equal((await ask("FED/life")).state, "connected");
     await master.call("SET", "a", "6");

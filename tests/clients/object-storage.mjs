@@ -1,9 +1,8 @@
 // A Durable Object whose storage its program empties, and what a database in an object writes.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { Miniflare } from "miniflare";
-import { modulesOf } from "./_workerd.mjs";
-import { until } from "../js/until.mjs";
+import { until } from "../support/wait.mjs";
+import { bundleWorker, startWorker } from "../support/workerd.mjs";
 
 const source = `
 import { DurableObject } from "cloudflare:workers";
@@ -108,11 +107,8 @@ export default {
 };
 `;
 
-const miniflare = new Miniflare({
-  cf: false,
-  compatibilityDate: "2026-04-01",
-  ...(await modulesOf("object-storage", source)),
-  durableObjects: { CACHE: { className: "Cache", useSQLite: true }, OWN: { className: "Own", useSQLite: true } },
+const miniflare = startWorker(await bundleWorker(source), {
+  durableObjects: { CACHE: "Cache", OWN: "Own" },
 });
 before(() => miniflare.ready);
 after(() => miniflare.dispose());

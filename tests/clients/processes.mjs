@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { after, describe, test } from "node:test";
 import { cli, freePort, Raw, startServer } from "./_server.mjs";
 import { isRunning, isZombie, startTime } from "../js/ps.mjs";
-import { until } from "../js/until.mjs";
+import { sleep, until } from "../support/wait.mjs";
 
 const deno = process.env.CACHELET_DENO ?? "node_modules/.bin/deno";
 const root = mkdtempSync(join(tmpdir(), "cachelet-processes-"));
@@ -106,7 +106,7 @@ for (const [name, runner] of [
       const storage = fresh();
       const { shell, pid, raw } = await inShell('"$@"', storage);
       process.kill(-shell.pid, "SIGHUP");
-      await new Promise((wake) => setTimeout(wake, 200));
+      await sleep(200);
       assert.equal(await raw.call("INCR", "a"), 2);
       process.kill(pid, "SIGTERM");
       await gone(pid);

@@ -6,6 +6,7 @@ import { open } from "../../dist/platform/node.js";
 import { connect } from "../../dist/remote/index.js";
 import { serve } from "../../dist/server/index.js";
 import { servedRedis } from "./_redis.mjs";
+import { until } from "../support/wait.mjs";
 
 const { redis } = servedRedis();
 const ports = {};
@@ -23,10 +24,6 @@ before(async () => {
 after(async () => {
   for (const close of closing) await close();
 });
-
-const until = async (holds) => {
-  while (!(await holds())) await new Promise((go) => setTimeout(go, 5));
-};
 
 for (const name of ["redis-server", "cachelet"]) {
   const url = (rest = "") => `redis://127.0.0.1:${ports[name]}${rest}`;
@@ -139,7 +136,7 @@ for (const name of ["redis-server", "cachelet"]) {
   test(`${name}: a key's end is kept to; a lost connection forgets; errors are errors`, async (context) => {
     const { db, other } = await begin(context);
     await other.set("short", "1", { px: 60 });
-    while ((await db.get("short")) !== null) await new Promise((go) => setTimeout(go, 5));
+    await until(async () => (await db.get("short")) === null);
     assert.equal(await other.get("short"), null);
     await other.set("a", "1");
     assert.equal(await db.get("a"), "1");

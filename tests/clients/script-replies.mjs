@@ -3,11 +3,10 @@
 // needs: redis-server
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Miniflare } from "miniflare";
 import { open, openSync } from "../../dist/platform/node.js";
 import { servedRedis } from "./_redis.mjs";
 import { Raw, startServer } from "./_server.mjs";
-import { modulesOf } from "./_workerd.mjs";
+import { bundleWorker, startWorker } from "../support/workerd.mjs";
 
 const { redis } = servedRedis();
 
@@ -79,11 +78,8 @@ test("Durable Object RPC", async (t) => {
         );
       },
     };`;
-  const worker = new Miniflare({
-    ...(await modulesOf("script-replies", source)),
-    cf: false,
-    compatibilityDate: "2026-04-01",
-    durableObjects: { CACHE: { className: "Cache", useSQLite: true } },
+  const worker = startWorker(await bundleWorker(source), {
+    durableObjects: { CACHE: "Cache" },
   });
   t.after(() => worker.dispose());
   await checkReplies((body) => worker.dispatchFetch("http://localhost/", { method: "POST", body }).then(resultOf));

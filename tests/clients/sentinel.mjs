@@ -15,6 +15,7 @@ import { folder, Link } from "./_redis.mjs";
 import { connected, follow, served, standing } from "./_replicas.mjs";
 import { Raw, root } from "./_server.mjs";
 import { startGroup, startSentinel, switched, until } from "./_sentinels.mjs";
+import { sleep } from "../support/wait.mjs";
 
 const { redis, cachelet } = served();
 const running = [];
@@ -49,7 +50,7 @@ function writers(ports) {
     while (!isOver) {
       // What fails while there is no master is written again.
       counts[name] = Number(await incr().catch(() => counts[name]));
-      await new Promise((wake) => setTimeout(wake, 50));
+      await sleep(50);
     }
   };
   const io = new Redis({ sentinels, name: "mymaster", maxRetriesPerRequest: 3 });

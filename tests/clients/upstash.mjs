@@ -1,17 +1,13 @@
 // @upstash/redis over HTTP: against the real server process, and against workerd, where the packed package serves from
 // a Durable Object and from a Worker that opens its database at the first request.
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
-import { build } from "esbuild";
-import { Miniflare } from "miniflare";
 import { Redis } from "@upstash/redis";
 import { Redis as CloudflareRedis } from "@upstash/redis/cloudflare";
-import { installed } from "../js/package.mjs";
 import { parts } from "../scenario/scenario.mjs";
 import { freePort, startServer } from "./_server.mjs";
 import { BINARY, CLOSE, frame, Peer, TEXT } from "./_websocket.mjs";
+import { bundleWorker, startWorker } from "../support/workerd.mjs";
 
 const TOKEN = "a-token-of-the-test";
 
@@ -146,29 +142,14 @@ suite("@upstash/redis and cachelet serve", async () => {
 });
 
 /** A Worker that uses the installed package, in workerd. */
-async function startWorker(source, options) {
-  const folder = installed();
-  const file = join(folder, "worker.mjs");
-  writeFileSync(file, source);
-  const bundled = await build({ entryPoints: [file], bundle: true, write: false, format: "esm", target: "es2022", conditions: ["workerd"], external: ["*.wasm"], logLevel: "error" });
-  const miniflare = new Miniflare({
-    cf: false,
-    port: await freePort(),
-    compatibilityDate: "2026-04-01",
-    bindings: { TOKEN },
-    modules: [
-      { type: "ESModule", path: "platform/worker.mjs", contents: bundled.outputFiles[0].text },
-      { type: "CompiledWasm", path: "wasm/cachelet.wasm", contents: readFileSync(join(folder, "node_modules/cachelet/dist/wasm/cachelet.wasm")) },
-    ],
-    modulesRoot: "/",
-    ...options,
-  });
+async function serveWorker(source, options) {
+  const miniflare = startWorker(await bundleWorker(source), { port: await freePort(), bindings: { TOKEN }, ...options });
   const url = String(await miniflare.ready).replace(/\/$/, "");
   return { url, stop: () => miniflare.dispose() };
 }
 
 const inObject = () =>
-  startWorker(
+  serveWorker(
     `import { open } from "cachelet";
      import { restHandler, upgradeWebSocket } from "cachelet/http";
      export class Cache {
@@ -183,7 +164,7 @@ const inObject = () =>
        }
      }
      export default { fetch: (request, env) => env.CACHE.get(env.CACHE.idFromName("one")).fetch(request) };`,
-    { durableObjects: { CACHE: "Cache" } },
+    { durableObjects: { CACHE: { className: "Cache", useSQLite: false } } },
   );
 
 suite("@upstash/redis and a Durable Object in workerd", inObject);
@@ -191,7 +172,7 @@ suite("@upstash/redis and a Durable Object in workerd", inObject);
 suite(
   "@upstash/redis and a Worker in workerd",
   () =>
-    startWorker(
+    serveWorker(
       `import { open } from "cachelet";
        import { restHandler } from "cachelet/http";
        let token;

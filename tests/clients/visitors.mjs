@@ -3,11 +3,10 @@
 import assert from "node:assert/strict";
 import { request } from "node:http";
 import { after, before, describe, test } from "node:test";
-import { Miniflare } from "miniflare";
-import { modulesOf } from "./_workerd.mjs";
 import { freePort } from "./_server.mjs";
 import { BINARY, CLOSE, frame, Peer } from "./_websocket.mjs";
-import { until } from "../js/until.mjs";
+import { sleep, until } from "../support/wait.mjs";
+import { bundleWorker, startWorker } from "../support/workerd.mjs";
 
 const source = `
 import * as cachelet from "cachelet";
@@ -67,8 +66,7 @@ export default {
 };
 `;
 
-const built = await modulesOf("visitors", source);
-const pause = (ms) => new Promise((wake) => setTimeout(wake, ms));
+const built = await bundleWorker(source);
 
 for (const compatibilityDate of ["2026-04-01", "2024-09-01"]) {
   describe(`a Worker of ${compatibilityDate}`, () => {
@@ -76,10 +74,8 @@ for (const compatibilityDate of ["2026-04-01", "2024-09-01"]) {
     before(async () => {
       // Miniflare's own door goes on with what a visitor began.
       port = await freePort();
-      miniflare = new Miniflare({
-        cf: false,
+      miniflare = startWorker(built, {
         compatibilityDate,
-        ...built,
         kvNamespaces: ["KV"],
         unsafeDirectSockets: [{ host: "127.0.0.1", port }],
       });
@@ -137,9 +133,9 @@ for (const compatibilityDate of ["2026-04-01", "2024-09-01"]) {
       assert.deepEqual(await waiting, ["jobs", "a"]);
       assert.equal(await get("/briefly"), null);
       await ask("/wait", { leaves: arrived("/wait", 2) });
-      await pause(200);
+      await sleep(200);
       assert.equal(await get("/push?job=b"), 1);
-      await pause(200);
+      await sleep(200);
       assert.deepEqual(await get("/left"), ["b"]);
       assert.deepEqual(await get("/wait"), ["jobs", "b"]);
     });
@@ -166,11 +162,8 @@ test(
   { timeout: 90_000 },
   async () => {
     const port = await freePort();
-    const miniflare = new Miniflare({
-      cf: false,
+    const miniflare = startWorker(built, {
       port,
-      compatibilityDate: "2026-04-01",
-      ...built,
       kvNamespaces: ["KV"],
     });
     try {

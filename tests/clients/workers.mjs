@@ -9,6 +9,7 @@ import { folder } from "./_redis.mjs";
 import { until } from "./_replicas.mjs";
 import { cli, Raw, root, startServer } from "./_server.mjs";
 import { spawnSync } from "node:child_process";
+import { sleep } from "../support/wait.mjs";
 
 const closing = [];
 after(() => Promise.all(closing.map((close) => close())));
@@ -181,7 +182,7 @@ test("a replica takes the place of a worker that dies while clients write: what 
         acknowledged++;
       }
       // What is refused is refused at once: others have their turn.
-      if (replies.length === 0 || replies[0][0]) await new Promise((wake) => setTimeout(wake, 20));
+      if (replies.length === 0 || replies[0][0]) await sleep(20);
     }
   };
   const writing = Promise.all([0, 1, 2, 3, 4, 5].map(write));

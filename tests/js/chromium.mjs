@@ -3,6 +3,7 @@ import { spawn } from "node:child_process";
 import { chromium } from "playwright-core";
 import { locate } from "../../scripts/needs.mjs";
 import { ending } from "./pages.mjs";
+import { until } from "../support/wait.mjs";
 
 const executablePath = locate("chromium");
 if (!executablePath) throw new Error("Chromium is not installed (Debian: apt-get install chromium)");
@@ -99,7 +100,7 @@ async function pipeIn(profile) {
       if (exceptionDetails) throw new Error(exceptionDetails.exception?.description ?? exceptionDetails.text);
       return result.value;
     };
-    while (!(await evaluate(() => document.readyState === "complete" && location.href !== "about:blank"))) await new Promise((done) => setTimeout(done, 20));
+    await until(() => evaluate(() => document.readyState === "complete" && location.href !== "about:blank"));
     return {
       evaluate,
       close: () => send("Target.closeTarget", { targetId }),

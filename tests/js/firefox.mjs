@@ -6,7 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { find } from "../../scripts/shell.mjs";
 import { Skipped } from "./harness.mjs";
-import { ending, Page, pause } from "./pages.mjs";
+import { ending, Page } from "./pages.mjs";
+import { sleep } from "../support/wait.mjs";
 
 const executablePath = process.env.CACHELET_FIREFOX ?? find("firefox-esr", "firefox");
 if (!executablePath) throw new Error("Firefox is not installed (Debian: apt-get install firefox-esr)");
@@ -225,7 +226,7 @@ export async function launchIn(profile) {
     },
     async close() {
       await Promise.race([send("browser.close", {}).catch(() => {}), gone]);
-      await Promise.race([gone, pause(10_000)]);
+      await Promise.race([gone, sleep(10_000)]);
       await kill();
     },
   };

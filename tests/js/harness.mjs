@@ -9,6 +9,7 @@
 // `t` has the checks below; `open(options)`, whose databases are closed after the test; `cachelet`, the package's
 // exports; and `runtime`, one of node, deno, workerd, chromium.
 import isSame from "deep-eql";
+import { sleep, TimeoutError, until } from "../support/wait.mjs";
 
 /** Thrown by what a test uses, where that cannot be had. */
 export class Skipped extends Error {}
@@ -104,15 +105,11 @@ const checks = {
   },
   /** Waits until something holds. */
   async until(holds, why = "it did not come to hold") {
-    for (let i = 0; i < 3000; i++) {
-      if (await holds()) return;
-      await new Promise((wake) => setTimeout(wake, 10));
-    }
-    throw new Failed(why);
+    await until(holds, { intervalMs: 10 }).catch((error) => {
+      throw error instanceof TimeoutError ? new Failed(why) : error;
+    });
   },
-  pause(ms) {
-    return new Promise((wake) => setTimeout(wake, ms));
-  },
+  pause: sleep,
 };
 
 function fits(error, expected = {}) {

@@ -3,8 +3,7 @@
 // In Chromium the thread makes a synchronous request, and the test decides when to respond. Other browsers may deliver
 // events during such a request, so there the thread spins for a fixed time instead.
 import { name } from "./browser.mjs";
-import { pause } from "./pages.mjs";
-import { until } from "./until.mjs";
+import { sleep, until } from "../support/wait.mjs";
 
 const usesRequest = name === "chromium";
 const responses = [];
@@ -27,7 +26,7 @@ export const serveHold = (response) => void responses.push(response);
 
 /** Waits until a thread has called `hold()`, runs `work`, and releases the thread. */
 export async function whileHeld(work) {
-  const response = await (usesRequest ? until("a thread is blocked", () => responses.shift()) : pause(50));
+  const response = await (usesRequest ? until("a thread is blocked", () => responses.shift()) : sleep(50));
   try {
     return await work();
   } finally {

@@ -49,7 +49,7 @@ export function prepared(name, words = process.argv.slice(2), from = "cachelet")
   const folder = join(installed(), `suite-${name}`);
   const chosen = readdirSync(join(root, "tests/js/suite")).filter((file) => file.endsWith(".mjs") && (words.length === 0 || words.some((word) => file.includes(word))));
   rmSync(folder, { recursive: true, force: true });
-  for (const part of ["js/suite", "js/storage", "scenario"]) cpSync(join(root, "tests", part), join(folder, part), { recursive: true });
+  for (const part of ["js/suite", "js/storage", "scenario", "support/wait.mjs"]) cpSync(join(root, "tests", part), join(folder, part), { recursive: true });
   // Bundled, because browsers and Deno cannot resolve its dependency from this directory.
   buildSync({ entryPoints: [join(root, "tests/js/harness.mjs")], bundle: true, format: "esm", outfile: join(folder, "js/harness.mjs") });
   cpSync(join(root, "examples/recipes"), join(folder, "recipes"), { recursive: true });

@@ -1,6 +1,7 @@
 // Pages of browsers that Playwright does not drive, with what the suites use of its pages. A driver makes a class of its own that
 // knows how its browser is told: `run(source, given)` calls a function of one text in the page, and answers the text that it promises.
 import { EventEmitter } from "node:events";
+import { until } from "../support/wait.mjs";
 
 /** How a value crosses as text: JSON, in which what is undefined stays so and what is no data becomes an empty object. */
 const write = (value) =>
@@ -22,8 +23,6 @@ const read = (text) => {
   };
   return revived(JSON.parse(text));
 };
-
-export const pause = (ms) => new Promise((done) => setTimeout(done, ms));
 
 export class Page extends EventEmitter {
   #address = "about:blank";
@@ -54,9 +53,7 @@ export class Page extends EventEmitter {
   }
 
   async waitForFunction(work, given, { timeout = 30_000 } = {}) {
-    for (const end = Date.now() + timeout; Date.now() < end; await pause(20))
-      if (await this.evaluate(`!!(${work})(${JSON.stringify(given)})`)) return;
-    throw new Error(`not within ${timeout} ms: ${work}`);
+    await until(String(work), () => this.evaluate(`!!(${work})(${JSON.stringify(given)})`), { timeoutMs: timeout });
   }
 
   waitForEvent(name) {

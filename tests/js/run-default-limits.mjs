@@ -16,7 +16,7 @@ import { Simulation } from "./memory-rule/simulation.mjs";
 import { assertState, assertSurvivors, stateOf } from "./memory-rule/state.mjs";
 import { directoryBytes, temporaryDirectory } from "./memory-rule/stores.mjs";
 import { MB, range, scaled, workerLimits } from "./memory-rule/values.mjs";
-import { until } from "./until.mjs";
+import { until } from "../support/wait.mjs";
 
 const test = sampledTest(
   /^workerd: (1,000|a 25 MB|an object)|^files: (40,000|the log|BGSAVE|.* is refused)|^extra memory.*\(list\)/,

@@ -1,22 +1,19 @@
 // Stores in workerd, through miniflare, on the installed package: memory, a Durable Object's storage and Workers KV. Storage is
 // kept in a folder; then workerd is ended in the middle of writing and started again.
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { build } from "esbuild";
-import { Miniflare } from "miniflare";
+import { mkdtempSync, rmSync } from "node:fs";
+import { join } from "node:path";
 import { summary } from "./harness.mjs";
 import { prepared } from "./package.mjs";
 import { workerdChildren } from "./ps.mjs";
-import { until } from "./until.mjs";
+import { until } from "../support/wait.mjs";
+import { bundleWorker, startWorker } from "../support/workerd.mjs";
 
 /** Times that workerd is killed. */
 const KILLS = Number(process.env.CACHELET_KILLS ?? 2);
 
 const folder = prepared("storage-workerd");
 const root = mkdtempSync(join(folder, "data-"));
-writeFileSync(
-  join(folder, "worker.mjs"),
-  `import { DurableObject } from "cloudflare:workers";
+const source = `import { DurableObject } from "cloudflare:workers";
 import { durableObject } from "cachelet/storage/durable-object";
 import { memory } from "cachelet/storage/memory";
 import { workersKV } from "cachelet/storage/workers-kv";
@@ -69,20 +66,11 @@ export default {
     return env.CACHE.get(env.CACHE.idFromName(url.searchParams.get("object") ?? "suite")).fetch(request);
   },
 };
-`,
-);
-const bundled = await build({ entryPoints: [join(folder, "worker.mjs")], bundle: true, write: false, format: "esm", target: "es2022", conditions: ["workerd"], external: ["*.wasm", "cloudflare:*"], logLevel: "error" });
-const wasm = readFileSync(join(dirname(folder), "node_modules/cachelet/dist/wasm/cachelet.wasm"));
+`;
+const bundle = await bundleWorker(source, { directory: folder });
 const start = () =>
-  new Miniflare({
-    cf: false,
-    compatibilityDate: "2026-04-01",
-    modules: [
-      { type: "ESModule", path: "platform/worker.mjs", contents: bundled.outputFiles[0].text },
-      { type: "CompiledWasm", path: "wasm/cachelet.wasm", contents: wasm },
-    ],
-    modulesRoot: "/",
-    durableObjects: { CACHE: { className: "Cache", useSQLite: true } },
+  startWorker(bundle, {
+    durableObjects: { CACHE: "Cache" },
     durableObjectsPersist: join(root, "objects"),
     kvNamespaces: ["KV"],
     kvPersist: join(root, "kv"),

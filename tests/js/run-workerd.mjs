@@ -1,16 +1,11 @@
 // The suites in workerd, through miniflare: the installed package, bundled as Workers are.
-import { readFileSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { build } from "esbuild";
-import { Miniflare } from "miniflare";
 import { summary } from "./harness.mjs";
 import { prepared } from "./package.mjs";
+import { sleep } from "../support/wait.mjs";
+import { bundleWorker, startWorker } from "../support/workerd.mjs";
 
 const folder = prepared("workerd");
-const worker = join(folder, "worker.mjs");
-writeFileSync(
-  worker,
-  `import { main } from "./entry.mjs";
+const source = `import { main } from "./entry.mjs";
 import { EngineLostError, openSync } from "cachelet";
 let db;
 const early = openSync();
@@ -74,20 +69,9 @@ export default {
     return Response.json(await answers[new URL(request.url).pathname]());
   },
 };
-`,
-);
-const bundled = await build({ entryPoints: [worker], bundle: true, write: false, format: "esm", target: "es2022", conditions: ["workerd"], external: ["*.wasm"], logLevel: "error" });
-const wasm = readFileSync(join(dirname(folder), "node_modules/cachelet/dist/wasm/cachelet.wasm"));
+`;
 
-const miniflare = new Miniflare({
-  cf: false,
-  compatibilityDate: "2026-04-01",
-  modules: [
-    { type: "ESModule", path: "platform/worker.mjs", contents: bundled.outputFiles[0].text },
-    { type: "CompiledWasm", path: "wasm/cachelet.wasm", contents: wasm },
-  ],
-  modulesRoot: "/",
-});
+const miniflare = startWorker(await bundleWorker(source, { directory: folder }));
 try {
   const get = async (path) => {
     const response = await miniflare.dispatchFetch(`http://worker${path}`);
@@ -102,7 +86,7 @@ try {
       const waiting = get(wait);
       waiting.catch(() => {});
       while (bring) {
-        await new Promise((wake) => setTimeout(wake, 50));
+        await sleep(50);
         if ((await get(bring)) === 1) break;
       }
       const got = JSON.stringify(await waiting);

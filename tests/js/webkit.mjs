@@ -6,7 +6,8 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { ask, find } from "../../scripts/shell.mjs";
-import { ending, Page, pause } from "./pages.mjs";
+import { ending, Page } from "./pages.mjs";
+import { sleep } from "../support/wait.mjs";
 
 // Debian's own: its libraries are not for others.
 const python = "/usr/bin/python3";
@@ -120,7 +121,7 @@ export async function launchIn(profile) {
     },
     async close() {
       send("quit").catch(() => {});
-      await Promise.race([gone, pause(5_000)]);
+      await Promise.race([gone, sleep(5_000)]);
       await kill();
     },
   };

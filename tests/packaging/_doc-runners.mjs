@@ -5,9 +5,9 @@ import { createReadStream, existsSync, mkdtempSync, readFileSync, statSync, writ
 import { createServer } from "node:http";
 import { basename, dirname, extname, join, normalize } from "node:path";
 import { build } from "esbuild";
-import { Miniflare } from "miniflare";
 import { launch } from "../js/chromium.mjs";
 import { installed } from "../js/package.mjs";
+import { bundleWorker, startWorker } from "../support/workerd.mjs";
 
 const folder = installed();
 
@@ -33,32 +33,12 @@ export const runners = {
         fetch: (request, ...rest) =>
           request.url.endsWith("/doc-results") ? Response.json(docResults) : worker.fetch(request, ...rest),
       };`;
-    const { outputFiles } = await build({
-      stdin: { contents, resolveDir: dirname(file) },
-      bundle: true,
-      write: false,
-      format: "esm",
-      target: "es2022",
-      conditions: ["workerd"],
-      external: ["*.wasm", "cloudflare:*"],
-      logLevel: "error",
-    });
+    const bundle = await bundleWorker(contents, { directory: dirname(file) });
     const classes = [...code.matchAll(/^export class (\w+)/gm)].map(([, name]) => name);
-    const miniflare = new Miniflare({
-      cf: false, // Otherwise Miniflare downloads request metadata from Cloudflare.
-      compatibilityDate: "2026-04-01",
-      modules: [
-        { type: "ESModule", path: "platform/worker.mjs", contents: outputFiles[0].text },
-        {
-          type: "CompiledWasm",
-          path: "wasm/cachelet.wasm",
-          contents: readFileSync(join(folder, "node_modules/cachelet/dist/wasm/cachelet.wasm")),
-        },
-      ],
-      modulesRoot: "/",
+    const miniflare = startWorker(bundle, {
       kvNamespaces: ["KV"],
       bindings: { TOKEN: "secret" },
-      durableObjects: Object.fromEntries(classes.map((className) => ["CACHE", { className, useSQLite: true }])),
+      durableObjects: Object.fromEntries(classes.map((className) => ["CACHE", className])),
     });
     try {
       const response = await miniflare.dispatchFetch("http://worker/", {

@@ -2,6 +2,7 @@
 import { strict as assert } from "node:assert";
 import { createServer } from "node:http";
 import { freePort, startServer } from "../clients/_server.mjs";
+import { sleep } from "../support/wait.mjs";
 
 const page = (body) => `import { cacheLife, cacheTag } from "next/cache";
 import { connection } from "next/server";
@@ -96,7 +97,7 @@ export async function check(folder, { served, shell }) {
             const [here, there] = [await text(one, path), await text(other, path)];
             if (here && here === there && here !== before) return here;
             if (tries === 200) throw new Error(`${path}: ${here} at one, ${there} at the other, ${before} before`);
-            await new Promise((go) => setTimeout(go, 50));
+            await sleep(50);
           }
         };
         for (const [path, tag] of [

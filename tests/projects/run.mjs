@@ -23,6 +23,7 @@ import { launch } from "../js/chromium.mjs";
 import { installed } from "../js/package.mjs";
 import { freePort } from "../js/ports.mjs";
 import { kinds } from "./kinds.mjs";
+import { sleep } from "../support/wait.mjs";
 
 const WANTED = "PONG 1";
 const types = {
@@ -172,7 +173,7 @@ export async function served(folder, command, visit) {
         )
       )
         return await visit(port);
-      await new Promise((done) => setTimeout(done, 100));
+      await sleep(100);
     }
     throw new Error("it did not answer");
   } finally {

@@ -1,6 +1,7 @@
 // What is done with every store of a release: it is opened three times. Each time it holds what it should, by contents.json and what
 // was written since; then something is written, at first to the log alone, then with a new snapshot before it.
 import { connect, contentsOf, leftAt } from "./read.mjs";
+import { sleep } from "../support/wait.mjs";
 
 /** A fixture's snapshot is old, so the database may already have started a background save. Waits for it. */
 async function save(call) {
@@ -9,7 +10,7 @@ async function save(call) {
       return await call("SAVE");
     } catch (error) {
       if (!error.message.includes("Background save already in progress") || tries === 3000) throw error;
-      await new Promise((resolve) => setTimeout(resolve, 20));
+      await sleep(20);
     }
   }
 }

@@ -8,6 +8,7 @@
 //   subscribe(channel, heard)  calls heard(message) for each; a promise of a function that ends it
 //   close()
 // Runs in Node, Deno, workerd and Chromium: nothing here but the language.
+import { sleep } from "../support/wait.mjs";
 
 /** Players on the leaderboard. */
 const PLAYERS = 100_000;
@@ -20,8 +21,6 @@ function same(actual, expected, what) {
   const [a, b] = [JSON.stringify(actual), JSON.stringify(expected)];
   if (a !== b) throw new Error(`${what}: expected ${b}, got ${a}`);
 }
-
-const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
 /** A hash's or a scored range's reply as pairs, whether it came as a map, as pairs or flat. */
 function pairs(reply) {
@@ -40,7 +39,7 @@ async function expire(door, key) {
   same(Number(await door.call("PEXPIRE", key, "20", "XX")), 1, "the key has a TTL");
   for (let tries = 0; (await door.call("GET", key)) !== null; tries++) {
     check(tries < 100, "the key expires");
-    await pause(20);
+    await sleep(20);
   }
 }
 
@@ -172,7 +171,7 @@ async function workQueue(door, name) {
       else {
         job = await door.call("LMOVE", queue, own, "RIGHT", "LEFT");
         if (job === null && done.length < jobs.length) {
-          await pause(20);
+          await sleep(20);
           continue;
         }
       }
@@ -195,9 +194,9 @@ async function chat(door, name) {
   const room = name("room");
   const heard = [];
   const leave = await door.subscribe(room, (message) => heard.push(String(message)));
-  while (Number(pairs(await door.call("PUBSUB", "NUMSUB", room))[0]?.[1] ?? 0) === 0) await pause(20);
+  while (Number(pairs(await door.call("PUBSUB", "NUMSUB", room))[0]?.[1] ?? 0) === 0) await sleep(20);
   for (const words of ["hello", "grüezi", "bye"]) same(Number(await door.call("PUBLISH", room, words)), 1, "one listener");
-  while (heard.length < 3) await pause(20);
+  while (heard.length < 3) await sleep(20);
   same(heard, ["hello", "grüezi", "bye"], "in the order they were said");
   await leave();
 }

@@ -12,11 +12,10 @@ import { contentsOf } from "../released/read.mjs";
 import { differences } from "../released/steps.mjs";
 import { kinds } from "./kinds.mjs";
 import { chances, commandsOf, LANES } from "./operations.mjs";
+import { sleep } from "../support/wait.mjs";
 
 /** How long a program may need to take writes again after trouble, and to start; milliseconds. */
 const PATIENCE = 20_000;
-
-const pause = (ms) => new Promise((wake) => setTimeout(wake, ms));
 
 /** What was promised, or a failure where nothing comes of it. */
 function inTime(promised) {
@@ -173,7 +172,7 @@ async function soak(kind, seconds, seed) {
           // The browser's doing, which it tells the first to open it.
           result.deleted++;
           renew();
-        } else if (Date.now() < late) await pause(200);
+        } else if (Date.now() < late) await sleep(200);
         else {
           report(`it does not start any more: ${error.message}`);
           renew();
@@ -206,7 +205,7 @@ async function soak(kind, seconds, seed) {
       while (!isOver) {
         busy.delete(lane);
         if (isPaused) {
-          await pause(5);
+          await sleep(5);
           continue;
         }
         busy.add(lane);
@@ -231,7 +230,7 @@ async function soak(kind, seconds, seed) {
         refusals.set(kindOf, (refusals.get(kindOf) ?? 0) + 1);
         // Whether the step that failed was done is for the database to say.
         for (let known = false; !known && !isOver;) {
-          await pause(50);
+          await sleep(50);
           const there = await inTime(life.ask("at", lane)).catch(() => undefined);
           if (there === undefined || isOver) continue;
           known = true;
@@ -244,30 +243,30 @@ async function soak(kind, seconds, seed) {
     });
     const idle = async () => {
       isPaused = true;
-      for (const late = Date.now() + PATIENCE; busy.size > 0 && Date.now() < late;) await pause(5);
+      for (const late = Date.now() + PATIENCE; busy.size > 0 && Date.now() < late;) await sleep(5);
     };
     /** Whether every lane is acknowledged something again. */
     const goesOn = async (after) => {
       fresh = all(0);
-      for (const late = Date.now() + PATIENCE; !lanes.every((lane) => fresh[lane] > 0); await pause(20)) {
+      for (const late = Date.now() + PATIENCE; !lanes.every((lane) => fresh[lane] > 0); await sleep(20)) {
         if (Date.now() < late) continue;
         report(`${after} no write is acknowledged for ${PATIENCE / 1000} s: ${[...refusals.keys()].at(-1)}`);
         return;
       }
     };
 
-    await pause(100 + random(2500));
+    await sleep(100 + random(2500));
     if (random(2) === 0) {
       result.snapshots++;
       past.push("snapshot");
-      await Promise.race([life.ask("snapshot").catch(() => {}), pause(random(300))]);
+      await Promise.race([life.ask("snapshot").catch(() => {}), sleep(random(300))]);
     }
     const chance = random(10);
     if (chance < 2 && fills && place.isSmall) {
       result.full++;
       past.push("disk full");
       place.fill();
-      await pause(300 + random(1500));
+      await sleep(300 + random(1500));
       // Killed while there is no room, or after there is again.
       if (random(2) === 0 && heals) {
         place.free();
@@ -284,7 +283,7 @@ async function soak(kind, seconds, seed) {
       expected.push(empty);
       isPaused = false;
       await goesOn("after its data was cleared");
-      await pause(random(1000));
+      await sleep(random(1000));
     }
     if (chance === 9) {
       await idle();
@@ -293,7 +292,7 @@ async function soak(kind, seconds, seed) {
       past.push("closed");
       await Promise.race([
         life.ask("close").catch((error) => report(`it cannot be closed: ${error.message}`)),
-        pause(PATIENCE),
+        sleep(PATIENCE),
       ]);
     } else {
       result.kills++;

@@ -1,12 +1,9 @@
 // A Durable Object and Workers KV in workerd, which is killed and started again on the same folder.
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
-import { build } from "esbuild";
-import { Miniflare } from "miniflare";
 import { workerdChildren } from "../js/ps.mjs";
+import { bundleWorker, startWorker } from "../support/workerd.mjs";
 
 const path = (name) => JSON.stringify(fileURLToPath(new URL(name, import.meta.url)));
 const source = `import { open } from ${path("../../dist/platform/workerd.js")};
@@ -44,44 +41,14 @@ export default {
 };
 `;
 
-let bundled;
-async function bundle() {
-  const work = mkdtempSync(join(tmpdir(), "cachelet-soak-"));
-  try {
-    writeFileSync(join(work, "worker.mjs"), source);
-    const { outputFiles } = await build({
-      entryPoints: [join(work, "worker.mjs")],
-      bundle: true,
-      write: false,
-      format: "esm",
-      target: "es2022",
-      conditions: ["workerd"],
-      external: ["*.wasm", "cloudflare:*"],
-      logLevel: "error",
-    });
-    return outputFiles[0].text;
-  } finally {
-    rmSync(work, { recursive: true });
-  }
-}
+let bundle;
 
 /** Starts workerd on what is in `folder`. */
 export async function start(kind, folder, seed) {
-  bundled ??= await bundle();
-  const miniflare = new Miniflare({
-    cf: false,
-    compatibilityDate: "2026-04-01",
-    modules: [
-      { type: "ESModule", path: "platform/worker.mjs", contents: bundled },
-      {
-        type: "CompiledWasm",
-        path: "wasm/cachelet.wasm",
-        contents: readFileSync(new URL("../../dist/wasm/cachelet.wasm", import.meta.url)),
-      },
-    ],
-    modulesRoot: "/",
+  bundle ??= await bundleWorker(source);
+  const miniflare = startWorker(bundle, {
     handleRuntimeStdio: (stdout, stderr) => (stdout.resume(), stderr.resume()),
-    durableObjects: { CACHE: { className: "Cache", useSQLite: true } },
+    durableObjects: { CACHE: "Cache" },
     durableObjectsPersist: join(folder, "objects"),
     kvNamespaces: ["KV"],
     kvPersist: join(folder, "kv"),

@@ -11,6 +11,9 @@ export function sleep(ms, value) {
   return new Promise((resolve) => setTimeout(resolve, ms, value));
 }
 
+/** Thrown by {@link until} when its timeout expires. */
+export class TimeoutError extends Error {}
+
 /**
  * Polls `condition` and returns its first truthy result. If the condition throws, so does this.
  *
@@ -32,7 +35,7 @@ export async function until(what, condition, options) {
   for (;;) {
     const result = await condition();
     if (result) return result;
-    if (performance.now() > deadline) throw new Error(`Timed out waiting until ${what}`);
+    if (performance.now() > deadline) throw new TimeoutError(`Timed out waiting until ${what}`);
     await sleep(intervalMs);
   }
 }

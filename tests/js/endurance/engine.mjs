@@ -1,5 +1,6 @@
 // @ts-check
 // Measures the engine. Runs in Node and in workerd.
+import { sleep } from "../../support/wait.mjs";
 
 /** @typedef {import("cachelet").Cachelet} Cachelet */
 
@@ -30,7 +31,7 @@ export async function compactLog(db) {
   const busy = ["aof_rewrite_in_progress", "aof_rewrite_scheduled", "rdb_bgsave_in_progress"];
   const finish = async () => {
     do {
-      await new Promise((wake) => setTimeout(wake, 1));
+      await sleep(1);
       await db.durable();
     } while (busy.some((name) => infoField(db, "persistence", name) > 0));
   };

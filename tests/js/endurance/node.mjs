@@ -8,8 +8,8 @@ import { getHeapSpaceStatistics } from "node:v8";
 import { open } from "cachelet";
 import { files } from "cachelet/storage/files";
 import { memory } from "cachelet/storage/memory";
-import { until } from "../until.mjs";
 import { compactLog, engineSizes, infoField, storeLimit } from "./engine.mjs";
+import { until } from "../../support/wait.mjs";
 
 /**
  * @typedef {object} Context

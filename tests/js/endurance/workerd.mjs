@@ -2,9 +2,9 @@
 // Runs worker.mjs in workerd. The Worker and its objects share an isolate, whose heap the inspector reports.
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
-import { fetch, Miniflare } from "miniflare";
-import { modulesOf } from "../../clients/_workerd.mjs";
+import { fetch } from "miniflare";
 import { freePort } from "../ports.mjs";
+import { bundleWorker, startWorker } from "../../support/workerd.mjs";
 
 const OPERATIONS_PER_REQUEST = 100;
 
@@ -41,11 +41,8 @@ async function heapSize(port) {
 export async function startInWorkerd() {
   const entry = JSON.stringify(fileURLToPath(new URL("worker.mjs", import.meta.url)));
   const inspectorPort = await freePort();
-  const miniflare = new Miniflare({
-    .../** @type {any} */ (await modulesOf("endurance", `export { Cache, default } from ${entry};`)),
-    cf: false,
-    compatibilityDate: "2026-04-01",
-    durableObjects: { CACHE: { className: "Cache", useSQLite: true, unsafePreventEviction: true } },
+  const miniflare = startWorker(await bundleWorker(`export { Cache, default } from ${entry};`), {
+    durableObjects: { CACHE: { className: "Cache", unsafePreventEviction: true } },
     inspectorPort,
   });
   /** @param {import("miniflare").RequestInit} [init] */

@@ -5,12 +5,13 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setImmediate as turn, setTimeout as sleep } from "node:timers/promises";
+import { setImmediate as turn } from "node:timers/promises";
 import { workerData } from "node:worker_threads";
 import { Decoder, encodeCommand } from "../../../dist/resp/codec.js";
 import { FrameReader } from "../../../dist/resp/frames.js";
 import { redisProgram } from "../../../scripts/servers.mjs";
 import { FakeClock } from "../fake-clock.mjs";
+import { sleep, until } from "../../support/wait.mjs";
 
 const program = redisProgram("redis-server");
 const BEGINS = Date.UTC(2026, 0, 1, 12);
@@ -68,13 +69,10 @@ class Connection {
 
 const hidden = () => server.connections.get("");
 
-/** Waits until `what` of INFO's field holds. */
-async function until(field, holds) {
-  for (;;) {
-    const found = new RegExp(`^${field}:(.*?)\r?$`, "m").exec(await hidden().ask("INFO", "everything"))?.[1];
-    if (holds(found)) return;
-    await sleep(5);
-  }
+/** Waits until a field of INFO satisfies `holds`. */
+function untilInfo(field, holds) {
+  const read = async () => new RegExp(`^${field}:(.*?)\r?$`, "m").exec(await hidden().ask("INFO", "everything"))?.[1];
+  return until(`${field} satisfies ${holds}`, async () => holds(await read()), { intervalMs: 5 });
 }
 
 async function launch() {
@@ -103,7 +101,7 @@ async function launch() {
     if (typeof connection?.id === "number") {
       server.connections = new Map([["", connection]]);
       await connection.ask("CLIENT", "NO-TOUCH", "ON");
-      return until("loading", (is) => is === "0");
+      return untilInfo("loading", (is) => is === "0");
     }
     connection?.socket.destroy();
     await sleep(5);
@@ -155,9 +153,9 @@ const calls = {
   /** Moves the clock; the server has looked at it, and finished what it began then. */
   async pass(seconds) {
     server.clock.advance(seconds * 1000);
-    await until("lru_clock", (clock) => Number(clock) === ((server.clock.now / 1000) & 0xffffff));
-    await until("rdb_bgsave_in_progress", (is) => is === "0");
-    await until("aof_rewrite_in_progress", (is) => is === "0");
+    await untilInfo("lru_clock", (clock) => Number(clock) === ((server.clock.now / 1000) & 0xffffff));
+    await untilInfo("rdb_bgsave_in_progress", (is) => is === "0");
+    await untilInfo("aof_rewrite_in_progress", (is) => is === "0");
   },
 
   async crash() {
@@ -173,7 +171,7 @@ const calls = {
   async logged() {
     const folder = join(server.folder, "appendonlydir");
     if (!existsSync(folder)) return Buffer.alloc(0);
-    await until("aof_buffer_length", (length) => length === undefined || length === "0");
+    await untilInfo("aof_buffer_length", (length) => length === undefined || length === "0");
     const found = [];
     for (const file of readdirSync(folder)
       .filter((name) => name.endsWith(".incr.aof"))

@@ -2,8 +2,7 @@
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Miniflare } from "miniflare";
-import { modulesOf } from "../../clients/_workerd.mjs";
+import { bundleWorker, startWorker } from "../../support/workerd.mjs";
 
 /** Turns a request that is never answered into a failure. */
 const REQUEST_TIMEOUT_MS = 60_000;
@@ -13,16 +12,12 @@ let modules;
 /** Starts workerd with empty storage. It stops when the test ends. */
 export async function startObjects(t) {
   const source = readFileSync(new URL("./worker.mjs", import.meta.url), "utf8");
-  modules ??= await modulesOf(`memory-rule-${process.pid}`, source);
+  modules ??= await bundleWorker(source);
   const directory = mkdtempSync(join(tmpdir(), "cachelet-memory-rule-"));
   const start = (bindings) =>
-    new Miniflare({
-      ...modules,
+    startWorker(modules, {
       bindings,
-      cf: false,
-      host: "127.0.0.1",
-      compatibilityDate: "2026-04-01",
-      durableObjects: { CACHE: { className: "Cache", useSQLite: true } },
+      durableObjects: { CACHE: "Cache" },
       durableObjectsPersist: directory,
     });
   let miniflare = start();

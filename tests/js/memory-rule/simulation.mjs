@@ -1,8 +1,9 @@
 // Databases on a manual clock. Background work advances only in `step`, so a test controls how it interleaves with
 // writes, and a failure repeats exactly.
 import assert from "node:assert/strict";
-import { setImmediate, setTimeout } from "node:timers/promises";
+import { setImmediate } from "node:timers/promises";
 import { open } from "../../../dist/platform/node.js";
+import { sleep } from "../../support/wait.mjs";
 
 const STEP_MS = 10;
 
@@ -43,7 +44,7 @@ export class Simulation {
     await setImmediate();
     // The speed of the disk must not affect the number of steps.
     const isFlushing = ({ closed, persistence }) => !closed && persistence?.store.flushing > 0;
-    while (this.#instances.some(isFlushing)) await setTimeout(1);
+    while (this.#instances.some(isFlushing)) await sleep(1);
   }
 
   /** Calls `work` and steps until `holds` returns true. */

@@ -3,10 +3,10 @@
 // Ours runs first: it is synchronous, so it tells at once how many replies a command has and on which connections. The
 // real server is then waited for until it has said as much; what it says beyond that is found at the next look.
 
-import { setTimeout as sleep } from "node:timers/promises";
 import { same } from "./compare.mjs";
 import { AFTER_SORT } from "./differences.mjs";
 import { encode } from "./transcript.mjs";
+import { sleep } from "../../support/wait.mjs";
 
 /** Connections of a sequence, and the one beside them that sets up and compares keyspaces. */
 const CONNECTIONS = 3;

@@ -6,9 +6,9 @@
 
 import net from "node:net";
 import { once } from "node:events";
-import { setTimeout as sleep } from "node:timers/promises";
 import { FrameReader } from "./frames.mjs";
 import { bytesOf, encode } from "./transcript.mjs";
+import { sleep } from "../../support/wait.mjs";
 
 const PAUSED_TIMEOUT_MS = 60;
 const REPLY_TIMEOUT_MS = 10_000;

@@ -5,11 +5,11 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { once } from "node:events";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { redisProgram } from "../../../scripts/servers.mjs";
 import { FakeClock } from "../fake-clock.mjs";
 import { freePort } from "../ports.mjs";
 import { Connection } from "./player.mjs";
+import { sleep } from "../../support/wait.mjs";
 
 /** Starts redis-server, or one that takes its options, and waits until it answers; { port, name, version, clock, stop() }.
  *  With `frozen`, its clock moves only through `clock.advance()`. */

@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { build } from "esbuild";
-import { Miniflare } from "miniflare";
 import { root } from "../../../scripts/shell.mjs";
 import { emptyDirectory, packageDirectory, project, readJson } from "./workspace.mjs";
+import { bundleWorker, startWorker } from "../../support/workerd.mjs";
 
 const HANG_TIMEOUT_MS = 180_000;
 const COMMANDS = {
@@ -61,22 +61,13 @@ if (result?.length > 0) process.exit();
  * Each exported class is a Durable Object, bound under its name in upper case. `state` is a directory that persists storage.
  */
 export async function withWorker(entry, { state, bindings }, use) {
-  const contents = await bundle(entry, { conditions: ["workerd"], external: ["*.wasm", "cloudflare:*"] });
+  const path = JSON.stringify(entry);
+  const source = `export * from ${path}; export { default } from ${path};`;
+  const worker = await bundleWorker(source, { directory: project, wasm });
   const classes = readFileSync(entry, "utf8").match(/(?<=^export class )\w+/gm);
-  const miniflare = new Miniflare({
-    // Recent enough that one request may resolve a promise that another awaits.
-    compatibilityDate: "2026-04-01",
-    // Otherwise Miniflare downloads the contents of `request.cf`.
-    cf: false,
-    modules: [
-      { type: "ESModule", path: "platform/worker.mjs", contents },
-      { type: "CompiledWasm", path: "wasm/cachelet.wasm", contents: wasm },
-    ],
-    modulesRoot: "/",
+  const miniflare = startWorker(worker, {
     bindings,
-    durableObjects: Object.fromEntries(
-      classes.map((name) => [name.toUpperCase(), { className: name, useSQLite: true }]),
-    ),
+    durableObjects: Object.fromEntries(classes.map((name) => [name.toUpperCase(), name])),
     kvNamespaces: ["KV"],
     ...(state && { durableObjectsPersist: join(state, "objects"), kvPersist: join(state, "kv") }),
   });

@@ -29,7 +29,7 @@ export const packageDirectory = join(project, "node_modules/cachelet");
 
 /** Has the same layout as tests/, so relative imports work in both places. */
 const workspace = temporary(project);
-for (const part of ["released", "js/released"]) {
+for (const part of ["released", "js/released", "support/wait.mjs"]) {
   cpSync(join(root, "tests", part), join(workspace, part), { recursive: true });
 }
 

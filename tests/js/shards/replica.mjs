@@ -4,6 +4,7 @@ import { openSync } from "cachelet";
 import { ReadReplica } from "../../../dist/cloudflare/cluster/replica.js";
 import { tableAtBirth } from "../../../dist/cloudflare/cluster/table.js";
 import { encodeCommand } from "../../../dist/resp/codec.js";
+import { sleep } from "../../support/wait.mjs";
 
 const table = tableAtBirth(1);
 const turn = () => new Promise(setImmediate);
@@ -56,7 +57,7 @@ export const replicaScenarios = {
       await send(Buffer.concat([grown(), encodeCommand(["RESTORE", "list", 0, "corrupt", "REPLACE"])]), 0);
       while (pulls.length === 0) {
         assert.equal(length(), undefined);
-        await new Promise((wake) => setTimeout(wake, 10));
+        await sleep(10);
       }
       assert.deepEqual(pulls[0].position, { source: "", batches: 0 });
     }),

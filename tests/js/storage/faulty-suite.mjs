@@ -20,7 +20,7 @@ const put = (name, bytes) => ({ kind: "put", name, bytes });
 const append = (name, bytes) => ({ kind: "append", name, bytes });
 
 /** Writes records until the disk crashes; the last one that was acknowledged. */
-async function until(disk, count) {
+async function writeUntilCrash(disk, count) {
   let acknowledged = -1;
   try {
     await work(await disk.storage.open(), 0, (index) => void (acknowledged = index), count);
@@ -34,13 +34,13 @@ export const faults = (test) => {
   for (const kind of KINDS) {
     test(`${kindOf(kind)}: a crash at every operation loses nothing that was acknowledged`, async (t) => {
       const calm = new Disk(kind);
-      await until(calm, 15);
+      await writeUntilCrash(calm, 15);
       t.ok(calm.count >= 15);
       const lost = new Set();
       for (let at = 0; at < calm.count; at++) {
         for (let seed = 0; seed < 6; seed++) {
           const disk = new Disk({ ...kind, seed, faults: { [at]: "crash" } });
-          const acknowledged = await until(disk, 15);
+          const acknowledged = await writeUntilCrash(disk, 15);
           disk.crash();
           const found = await check(await disk.storage.open(), acknowledged).catch((error) => t.ok(false, `seed ${seed}: ${error.message}\n${disk.trace.join("\n")}`));
           lost.add(found - acknowledged);

@@ -35,7 +35,7 @@ export const powerCuts = ({ model, storage }) => (test) => {
   const open = () => storage.open({ takeOver: true });
 
   /** Writes until it is done or crashes; the last record acknowledged. */
-  async function until(first, records) {
+  async function writeUntilCrash(first, records) {
     let acknowledged = first - 1;
     await survived(async () => work(await open(), first, (index) => void (acknowledged = index), records));
     return acknowledged;
@@ -43,7 +43,7 @@ export const powerCuts = ({ model, storage }) => (test) => {
 
   test("a power cut at every call, and more after it: what was acknowledged is there", async (t) => {
     const calm = model(dice(1));
-    await until(0, 12);
+    await writeUntilCrash(0, 12);
     t.ok(calm.calls > 30, `${calm.calls}`);
     for (let at = 0; at < calm.calls; at++) {
       for (let seed = 0; seed < SEEDS; seed++) {
@@ -51,14 +51,14 @@ export const powerCuts = ({ model, storage }) => (test) => {
         const machine = model(random);
         const told = (error) => t.ok(false, `crash at ${at}, seed ${seed}: ${error.stack}`);
         machine.crashAt = at;
-        const acknowledged = await until(0, 12);
+        const acknowledged = await writeUntilCrash(0, 12);
         machine.restart();
         let found = await check(await open(), acknowledged).catch(told);
         for (let again = 0; again < 2; again++) {
           // The program ends without a word, and later the machine does.
           machine.abandon();
           machine.crashAt = machine.calls + random(30);
-          const more = await until(found, 8);
+          const more = await writeUntilCrash(found, 8);
           machine.restart();
           found = await check(await open(), more).catch(told);
         }

@@ -1,5 +1,6 @@
 // Files of Redis through the package's door: RDB both ways, append logs in, and what becomes of a file that is not sound.
 import { ImportError, exportRdb, importParts, importRdb, importRdbSync } from "cachelet/rdb";
+import { sleep } from "../../support/wait.mjs";
 
 const encoder = new TextEncoder();
 
@@ -23,7 +24,7 @@ function* pieces(bytes, size) {
 /** The same, each in its own time. */
 async function* slowly(bytes, size) {
   for (const piece of pieces(bytes, size)) {
-    await new Promise((go) => setTimeout(go, 0));
+    await sleep(0);
     yield piece;
   }
 }

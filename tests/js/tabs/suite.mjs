@@ -3,8 +3,8 @@
 // Counters tell: each tab increments one without pause and keeps what it was acknowledged and what it was told is unknown. Whatever
 // happens to leaders, the counter is no less than all that was acknowledged, and no more than that and the unknown.
 import { whileHeld } from "../hold.mjs";
+import { sleep } from "../../support/wait.mjs";
 
-const pause = (ms) => new Promise((done) => setTimeout(done, ms));
 const median = (times) => times.slice().sort((a, b) => a - b)[times.length >> 1];
 const shown = (times) => `median ${median(times).toFixed(0)}, longest ${Math.max(...times).toFixed(0)} of ${times.length}`;
 
@@ -23,7 +23,7 @@ const states = (pages) =>
         const names = (locks) => locks.map(({ name, mode }) => `${name} ${mode}`);
         return JSON.stringify({ me: window.me, joined: !!window.db, leads: window.db?.isLeading, held: names(held), pending: names(pending) });
       });
-      const told = await Promise.race([state, pause(2000).then(() => "no answer")]).catch((error) => error.message);
+      const told = await Promise.race([state, sleep(2000).then(() => "no answer")]).catch((error) => error.message);
       return `page ${index} at ${page.url()}: ${told}`;
     }),
   );
@@ -60,7 +60,7 @@ export function tabs({ context, url, clear, crash, only = [] }) {
           await body(t, `tabs ${++last}`);
         } finally {
           clearTimeout(late);
-          await Promise.all(pages.map((page) => Promise.race([page.close(), pause(2_000)]).catch(() => {})));
+          await Promise.all(pages.map((page) => Promise.race([page.close(), sleep(2_000)]).catch(() => {})));
           console.log(`  ${name}: ${((performance.now() - begun) / 1000).toFixed(1)} s`);
         }
       }, MOST);
@@ -306,10 +306,10 @@ export function tabs({ context, url, clear, crash, only = [] }) {
             }
           })();
         });
-        await pause(100);
+        await sleep(100);
         await leader.close();
         await pages[0].waitForFunction(() => window.db.isLeading);
-        await pause(50);
+        await sleep(50);
         times.push(await pages[0].evaluate(async () => ((window.stop = true), await window.running, window.gap)));
       }
       console.log(`  takeover after a close: ${shown(times)} ms without a reply`);
@@ -451,7 +451,7 @@ export function tabs({ context, url, clear, crash, only = [] }) {
       for (let round = 0; round < 5; round++) {
         await Promise.all(
           pages.slice(0, 3).map(async (page, index) => {
-            await pause(index * 40);
+            await sleep(index * 40);
             await page.reload();
             await page.evaluate((name) => window.join(name), name);
             await page.evaluate(() => window.db.incr("reloads"));
