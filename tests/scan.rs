@@ -3,7 +3,7 @@
 
 use cachelet::bytes::Rng;
 use cachelet::engine::{Engine, SessionId, Setup, Table, FAMILIES};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 struct Client {
     engine: Engine,
@@ -113,6 +113,104 @@ fn a_scan_of_a_set_returns_all_that_stays() {
     }
 }
 
+/// The number of items in each scanned collection.
+const ITEMS: usize = 1_000;
+
+/// The command that adds item `#`, and the command that scans the items.
+const KEYS: (&str, &str) = ("SET item:# x", "SCAN");
+const KEYS_OF_ONE_SEGMENT: (&str, &str) = ("SET item:#{tag} x", "SCAN");
+const HASH: (&str, &str) = ("HSET key item:# x", "HSCAN key");
+const SET: (&str, &str) = ("SADD key item:#", "SSCAN key");
+const SORTED_SET: (&str, &str) = ("ZADD key # item:#", "ZSCAN key");
+
+fn filled(seed: u64, add: &str, numbers: impl Iterator<Item = usize>) -> Client {
+    let mut client = Client::new(seed);
+    numbers.for_each(|n| drop(client.ask(&add.replace('#', &n.to_string()))));
+    client
+}
+
+/// Scans with COUNT 1 and returns the items, including duplicates. Before each call, `between` receives the number of
+/// items so far.
+fn scan_all(client: &mut Client, scan: &str, mut between: impl FnMut(&mut Client, usize)) -> Vec<String> {
+    let (mut cursor, mut items) = (0, Vec::new());
+    for _ in 0..3 * ITEMS {
+        between(client, items.len());
+        let (next, words) = client.scan(&format!("{scan} {cursor} COUNT 1"));
+        assert!(next < 1 << 52, "{scan}: cluster clients need the upper bits of {next}");
+        items.extend(words.into_iter().filter(|word| word.starts_with("item:")));
+        cursor = next;
+        if cursor == 0 {
+            return items;
+        }
+    }
+    panic!("{scan} does not end");
+}
+
+fn distinct(items: &[String]) -> usize {
+    items.iter().collect::<HashSet<_>>().len()
+}
+
+#[test]
+fn a_scan_that_continues_on_another_engine_misses_nothing() {
+    let found = [KEYS, KEYS_OF_ONE_SEGMENT, HASH, SET, SORTED_SET].map(|(add, scan)| {
+        // The insertion order differs too, as it does after loading a snapshot.
+        let mut second = Some(filled(2, add, (0..ITEMS).rev()));
+        distinct(&scan_all(&mut filled(1, add, 0..ITEMS), scan, |client, seen| {
+            if let Some(second) = second.take_if(|_| seen >= ITEMS / 2) {
+                *client = second;
+            }
+        }))
+    });
+    assert_eq!(found, [ITEMS; 5]);
+}
+
+#[test]
+fn a_scan_that_continues_after_a_reload_misses_nothing() {
+    for (add, scan) in [KEYS_OF_ONE_SEGMENT, HASH, SET, SORTED_SET] {
+        // Scores are neither ascending nor descending, so loading changes the order of a sorted set's slots.
+        let mut client = filled(1, add, (0..ITEMS).map(|n| n * 7 % ITEMS));
+        client.engine.configure("enable-debug-command", &[b"yes"]).expect("a parameter");
+        let items = scan_all(&mut client, scan, |client, seen| {
+            if seen == ITEMS / 2 {
+                client.ask("DEBUG RELOAD");
+            }
+        });
+        assert_eq!(distinct(&items), ITEMS, "{add}");
+    }
+}
+
+#[test]
+fn a_scan_on_one_engine_returns_each_item_once() {
+    for (add, scan) in [KEYS, KEYS_OF_ONE_SEGMENT, HASH, SET, SORTED_SET] {
+        let items = scan_all(&mut filled(1, add, 0..ITEMS), scan, |_, _| {});
+        assert_eq!((items.len(), distinct(&items)), (ITEMS, ITEMS), "{add}");
+    }
+}
+
+#[test]
+fn replacing_a_value_does_not_restart_its_scan() {
+    let restore = "EVAL \"return redis.call('RESTORE', KEYS[1], 0, redis.call('DUMP', KEYS[1]), 'REPLACE')\" 1 key";
+    let cases = [
+        (SET, "SUNIONSTORE key key"),
+        (SET, "SINTERSTORE key key"),
+        (SET, "SDIFFSTORE key key missing"),
+        (SET, restore),
+        (HASH, restore),
+        (SORTED_SET, "ZUNIONSTORE key 1 key"),
+        (SORTED_SET, "ZRANGESTORE key key 0 -1"),
+        (SORTED_SET, restore),
+    ];
+    for ((add, scan), replace) in cases {
+        let mut client = filled(1, add, 0..ITEMS);
+        let items = scan_all(&mut client, scan, |client, seen| {
+            if seen % 100 == 50 {
+                client.ask(replace);
+            }
+        });
+        assert_eq!(items.len(), ITEMS, "{scan} with {replace}");
+    }
+}
+
 #[test]
 fn a_cursor_that_nobody_gave_out_is_harmless() {
     let mut rng = Rng::new(3);
@@ -123,7 +221,9 @@ fn a_cursor_that_nobody_gave_out_is_harmless() {
         let cursor = rng.next_u64() >> rng.below(64);
         for line in [format!("SCAN {cursor} COUNT 20"), format!("SSCAN s {cursor} COUNT 20")] {
             let (next, names) = client.scan(&line);
-            assert!((next == 0 || next > cursor) && names.len() <= 20);
+            assert!(next < 1 << 52 && names.len() <= 20);
+            let (after, _) = client.scan(&line.replace(&format!(" {cursor} COUNT"), &format!(" {next} COUNT")));
+            assert!(after == 0 || after > next);
         }
     }
 }

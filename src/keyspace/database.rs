@@ -66,6 +66,9 @@ pub struct Database {
     pub(super) widest: [usize; 2],
 }
 
+/// [`Dict::scan`] or [`Dict::scan_tagged`].
+type ScanTable<'a> = fn(&'a Dict<Entry>, u64, usize, &mut dyn FnMut(&'a Entry)) -> u64;
+
 /// Where `key` belongs in a keyspace seeded with `seed`.
 #[inline(never)]
 pub(crate) fn place(seed: u64, key: &[u8]) -> Place {
@@ -270,11 +273,27 @@ impl Database {
     /// from the first call to the last is visited, whatever is written in between. The cursor is a segment's
     /// number above the position in its table: 52 bits, which clients that keep it in a double do not lose.
     pub fn scan(&self, cursor: u64, count: usize, visit: &mut dyn FnMut(&Entry)) -> u64 {
+        self.scan_segments(Dict::scan, cursor, count, visit)
+    }
+
+    /// Like [`Database::scan`], for clients: a cursor from another engine instance restarts its segment. A key's segment
+    /// does not depend on the seed, so earlier segments are not repeated. See [`Dict::scan_tagged`].
+    pub fn scan_tagged(&self, cursor: u64, count: usize, visit: &mut dyn FnMut(&Entry)) -> u64 {
+        self.scan_segments(Dict::scan_tagged, cursor, count, visit)
+    }
+
+    fn scan_segments<'a>(
+        &'a self,
+        scan: ScanTable<'a>,
+        cursor: u64,
+        count: usize,
+        visit: &mut dyn FnMut(&Entry),
+    ) -> u64 {
         let (mut segment, mut inside) = (cursor >> CURSOR_BITS, cursor & ((1 << CURSOR_BITS) - 1));
         let mut seen = 0;
         while let Some(table) = self.segments.get(segment as usize).map(|segment| &segment.entries) {
             if !table.is_empty() {
-                inside = table.scan(inside, count.saturating_sub(seen), &mut |entry| {
+                inside = scan(table, inside, count.saturating_sub(seen), &mut |entry| {
                     seen += 1;
                     visit(entry);
                 });

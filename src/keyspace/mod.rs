@@ -311,6 +311,8 @@ impl Keyspace {
         let mut other = Keyspace::new(self.databases(), self.seed);
         other.set_clock(self.now_us);
         other.limits = self.limits;
+        // Loading renumbers the members of sorted sets. A new seed makes ZSCAN restart at a cursor from before the load.
+        other.limits.sorted_set.seed = Rng::new(self.limits.sorted_set.seed).next_u64();
         other.set_policy(self.policy());
         other
     }
@@ -323,6 +325,7 @@ impl Keyspace {
             self.note_whole(index);
         }
         self.backlog |= other.backlog;
+        self.limits.sorted_set.seed = other.limits.sorted_set.seed;
     }
 
     /// Marks every key of a database as touched, for those who watch or wait.

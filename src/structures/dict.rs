@@ -18,6 +18,7 @@ mod directory;
 #[cfg(test)]
 mod tests;
 
+use super::cursor::{self, TAG_BITS};
 use super::order::sort_indices;
 use crate::bytes::{hash_bytes, same, same_at_once, Rng};
 use crate::memory::{Mover, Relocate};
@@ -511,9 +512,24 @@ impl<T: Keyed> Dict<T> {
     /// unless the iteration ends. An item that is present from the first call to the last is visited exactly
     /// once, whatever happens to others between calls. Any cursor is safe; one past the end finishes.
     /// O(count + a segment).
+    ///
+    /// The cursor is an exact position in hash order, valid only for this seed. Use [`Dict::scan_tagged`] for clients.
     pub fn scan<'a>(&'a self, cursor: u64, count: usize, visit: &mut dyn FnMut(&'a T)) -> u64 {
+        self.scan_aligned(cursor, 1, count, visit)
+    }
+
+    /// Like [`Dict::scan`], but the cursor's low bits hold a tag derived from the seed. A cursor with another tag
+    /// restarts the scan, so a scan that began in another engine instance can repeat items but does not miss any.
+    pub fn scan_tagged<'a>(&'a self, cursor: u64, count: usize, visit: &mut dyn FnMut(&'a T)) -> u64 {
+        let from = cursor::decode(self.seed, cursor) << TAG_BITS;
+        let next = self.scan_aligned(from, 1 << TAG_BITS, count, visit);
+        cursor::encode(self.seed, next >> TAG_BITS)
+    }
+
+    /// Scans with positions rounded down to a multiple of `step`, a power of two that divides every segment boundary.
+    fn scan_aligned<'a>(&'a self, from: u64, step: u64, count: usize, visit: &mut dyn FnMut(&'a T)) -> u64 {
         const END: u64 = 1 << CURSOR_BITS;
-        let mut at = cursor;
+        let mut at = from;
         let mut left = count.max(1);
         let mut visited = false;
         while at < END {
@@ -528,7 +544,7 @@ impl<T: Keyed> Dict<T> {
             } else {
                 let ahead: Vec<(u64, &T)> = table
                     .iter()
-                    .map(|item| (item_hash(self.seed, item) >> (64 - CURSOR_BITS), item))
+                    .map(|item| ((item_hash(self.seed, item) >> (64 - CURSOR_BITS)) & !(step - 1), item))
                     .filter(|(position, _)| *position >= at)
                     .collect();
                 if ahead.len() > left {
@@ -536,7 +552,7 @@ impl<T: Keyed> Dict<T> {
                     // Items at one position go together. Those at `next` wait for the next call, unless there
                     // is nothing before them.
                     let together = ahead.iter().all(|(position, _)| *position >= next);
-                    let stop = if together { next + 1 } else { next };
+                    let stop = if together { next + step } else { next };
                     ahead.iter().filter(|(position, _)| *position < stop).for_each(|(_, item)| visit(item));
                     return stop % END;
                 }

@@ -1,6 +1,7 @@
 //! The containers behind the values: no keys, no clock, no replies. Each states what its operations cost.
 
 pub(crate) mod block;
+mod cursor;
 pub mod dict;
 pub mod geohash;
 pub mod hash;

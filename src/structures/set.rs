@@ -367,10 +367,10 @@ impl Set {
         *self = kept;
     }
 
-    /// One step of a full iteration; see [`Dict::scan`]. The compact forms are visited whole in one step.
+    /// One step of a full iteration; see [`Dict::scan_tagged`]. The compact forms are visited whole in one step.
     pub fn scan<'a>(&'a self, cursor: u64, count: usize, visit: &mut dyn FnMut(Item<'a>)) -> u64 {
         match self {
-            Set::Table(dict) => dict.scan(cursor, count, &mut |member| visit(text(member))),
+            Set::Table(dict) => dict.scan_tagged(cursor, count, &mut |member| visit(text(member))),
             _ => {
                 self.iter().for_each(visit);
                 0

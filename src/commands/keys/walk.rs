@@ -31,7 +31,7 @@ pub(super) fn scan(ctx: &mut Context, args: Args) -> Handled {
     let (mut names, mut count) = (Vec::new(), 0);
     let mut found = Reply::new(&mut names, ctx.reply.resp3());
     let mut due: Vec<Box<[u8]>> = Vec::new();
-    let next = ctx.keys.space().database(db).scan(from, options.count, &mut |entry| {
+    let next = ctx.keys.space().database(db).scan_tagged(from, options.count, &mut |entry| {
         if entry.expire_at().is_some_and(|at| at <= now) {
             // The rest expires in its time.
             if due.len() < MOST_DUE {

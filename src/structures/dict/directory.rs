@@ -1,13 +1,16 @@
 //! The directory of a dict that has outgrown one table.
 
 use super::{full_capacity, item_hash, place, rebuild, relocate, room, shrink, take_any, Keyed, Room};
-use super::{CURSOR_BITS, SEGMENT_ITEMS, TRIES};
+use super::{CURSOR_BITS, SEGMENT_ITEMS, TAG_BITS, TRIES};
 use crate::bytes::Rng;
 use crate::memory::Mover;
 use hashbrown::HashTable;
 
 /// The directory has at most 2^26 entries: cursors and tags have bits of their own below.
 const MAX_DEPTH: u32 = 26;
+
+// A tagged cursor must have enough position bits to point at the start of any segment.
+const _: () = assert!(MAX_DEPTH + TAG_BITS <= CURSOR_BITS);
 
 /// Neighbours that together hold no more than this become one. Half a segment, so that the next few
 /// insertions do not split it again.

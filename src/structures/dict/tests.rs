@@ -142,6 +142,34 @@ fn hostile_cursors_are_safe_and_finish() {
 }
 
 #[test]
+fn a_tagged_scan_visits_items_that_share_a_position_together() {
+    let mut dict: Dict<Vec<u8>> = Dict::new(5);
+    let mut positions = HashMap::new();
+    let position = |number| dict.hash_of(&key(number)) >> (64 - CURSOR_BITS + TAG_BITS);
+    let collisions = (0..).filter_map(|number| Some([positions.insert(position(number), number)?, number]));
+    let numbers: Vec<usize> = collisions.take(3).flatten().collect();
+    numbers.iter().for_each(|&number| drop(dict.insert(key(number))));
+    let (mut cursor, mut seen) = (0, HashSet::new());
+    for call in 1..=3 {
+        cursor = dict.scan_tagged(cursor, 1, &mut |item| assert!(seen.insert(item)));
+        assert_eq!(seen.len(), 2 * call);
+    }
+    assert_eq!(dict.scan_tagged(cursor, 1, &mut |_| panic!("all items were visited")), 0);
+}
+
+#[test]
+fn any_position_with_a_matching_tag_is_safe() {
+    let mut rng = Rng::new(9);
+    let mut dict: Dict<Vec<u8>> = Dict::new(5);
+    (0..5_000).for_each(|number| drop(dict.insert(key(number))));
+    for _ in 0..1_000 {
+        let cursor = cursor::encode(5, rng.next_u64() >> TAG_BITS >> rng.below(48));
+        let next = dict.scan_tagged(cursor, rng.below(50), &mut |_| {});
+        assert!(next == 0 || (next > cursor && next < 1 << CURSOR_BITS));
+    }
+}
+
+#[test]
 fn no_operation_moves_more_than_a_segment() {
     let mut dict: Dict<Vec<u8>> = Dict::new(11);
     let mut most = 0;

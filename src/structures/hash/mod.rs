@@ -417,15 +417,15 @@ impl Hash {
         }
     }
 
-    /// One step of a full iteration, with the guarantees of [`Dict::scan`](dict::Dict::scan); a listpack gives
-    /// everything in one step. Returns the cursor to go on with, 0 at the end.
+    /// One step of a full iteration, with the guarantees of [`Dict::scan_tagged`](dict::Dict::scan_tagged). A listpack
+    /// is visited in one step. Returns the next cursor, or 0 at the end.
     pub fn scan<'a>(&'a self, cursor: u64, count: usize, visit: &mut dyn FnMut(Item<'a>, Item<'a>)) -> u64 {
         let Form::Table(table) = &self.form else {
             self.iter().for_each(|(field, value)| visit(field, value));
             return 0;
         };
         let hidden = table.hidden();
-        table.dict.scan(cursor, count, &mut |field| {
+        table.dict.scan_tagged(cursor, count, &mut |field| {
             if shows(hidden, field) {
                 visit(Item::Bytes(field.key()), Item::Bytes(field.value()));
             }

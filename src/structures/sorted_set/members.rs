@@ -1,6 +1,6 @@
 //! The members of a large sorted set: a slab of (score, member) slots named by id, and an index from member to id.
 //!
-//! An id never changes while its member stays, so the id doubles as the SCAN cursor: whoever was there from the
+//! An id never changes while its member stays, so the id doubles as the scan position: whoever was there from the
 //! first call to the last is seen exactly once, whatever else comes and goes. Neither half ever stops the world:
 //! slots come in chunks of [`CHUNK`], and the index is a hash table per segment under an extendible directory,
 //! where a full segment splits in two (some ten microseconds).
@@ -9,6 +9,7 @@
 
 use crate::bytes::hash_bytes;
 use crate::memory::{note_element, Mover, Relocate};
+use crate::structures::cursor;
 use hashbrown::HashTable;
 use std::mem::size_of;
 
@@ -306,10 +307,16 @@ impl Members {
         slot.is_some_and(|slot| !matches!(slot.member, Member::Free(_)) && slot.score == score)
     }
 
-    /// Visits the ids from slot `cursor` on, at least `count` slots' worth, and returns where to go on; 0 at
-    /// the end. A member that stays throughout is visited once.
-    pub fn scan(&self, cursor: u64, count: usize, mut visit: impl FnMut(u32)) -> u64 {
-        let mut at = usize::try_from(cursor).unwrap_or(usize::MAX);
+    /// Visits the ids in about `count` slots and returns the next cursor, or 0 at the end. A member that stays
+    /// throughout is visited once. Ids depend on insertion order, which differs in another engine instance, so a cursor
+    /// with the tag of another seed restarts the scan.
+    pub fn scan(&self, cursor: u64, count: usize, visit: impl FnMut(u32)) -> u64 {
+        cursor::encode(self.seed, self.scan_slots(cursor::decode(self.seed, cursor), count, visit))
+    }
+
+    /// Like [`Members::scan`], with slot numbers instead of cursors.
+    fn scan_slots(&self, from: u64, count: usize, mut visit: impl FnMut(u32)) -> u64 {
+        let mut at = usize::try_from(from).unwrap_or(usize::MAX);
         let mut left = count.max(1);
         while let Some(chunk) = self.chunks.get(at / CHUNK) {
             let next = (at / CHUNK + 1) * CHUNK;

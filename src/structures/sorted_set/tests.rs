@@ -359,7 +359,8 @@ fn a_scan_meets_everyone_who_stays_exactly_once() {
     }
     let mut set = SortedSet::new();
     set.insert(b"a", 1.0, &LARGE);
-    assert_eq!(set.scan(u64::MAX, 10, |_, _| panic!("nobody is there")), 0);
+    let past_the_end = crate::structures::cursor::encode(LARGE.seed, 1 << 47);
+    assert_eq!(set.scan(past_the_end, 10, |_, _| panic!("the cursor is past the end")), 0);
 }
 
 #[test]
