@@ -127,7 +127,11 @@ export const WAITING = \`${table(waiting)}\`;
 
 /** The text of marks.ts: what the declarations say of commands to the rest of the JavaScript. */
 export function marked(commands) {
-  const names = (mark) => commands.filter(({ marks }) => marks.includes(mark)).map(({ name }) => name).join(" ");
+  const names = (mark) => {
+    const all = commands.filter(({ marks }) => marks.includes(mark)).map(({ name }) => name);
+    // A marked container stands for itself and all of its subcommands.
+    return all.filter((name) => !name.includes("|") || !all.includes(name.split("|")[0])).join(" ");
+  };
   const used = { takesOver: "takes_over", session: "session", state: "state", repeats: "repeats", harmless: "harmless", allKeys: "all_keys" };
   const secrets = commands.filter(({ secret }) => secret).map(({ name, secret }) => `  ${JSON.stringify(name)}: ${JSON.stringify(secret)},\n`);
   return `// Written by scripts/generate.mjs from the command table. Never edited.

@@ -20,6 +20,7 @@ crate::commands! {
         reply "[any]",
         tips "nondeterministic_output_order",
         also "connection",
+        marks [REPEATS],
         run all,
     }
     /// Counts the commands.
@@ -28,6 +29,7 @@ crate::commands! {
         args "",
         reply "int",
         also "connection",
+        marks [REPEATS],
         run count,
     }
     /// Returns the summary, complexity and arguments of commands.
@@ -37,6 +39,7 @@ crate::commands! {
         reply "{any}",
         tips "nondeterministic_output_order",
         also "connection",
+        marks [REPEATS],
         run docs,
     }
     /// Returns the key arguments of a command line.
@@ -45,6 +48,7 @@ crate::commands! {
         args "command [arg...]",
         reply "[bytes]",
         also "connection",
+        marks [REPEATS],
         run getkeys,
     }
     /// Returns the key arguments of a command line, with their access flags.
@@ -53,6 +57,7 @@ crate::commands! {
         args "command [arg...]",
         reply "[any]",
         also "connection",
+        marks [REPEATS],
         run getkeysandflags,
     }
     /// Lists the subcommands.
@@ -61,6 +66,7 @@ crate::commands! {
         args "",
         reply "[simple]",
         also "connection",
+        marks [REPEATS],
         run explain,
     }
     /// Describes the given commands: arity, flags, keys.
@@ -70,6 +76,7 @@ crate::commands! {
         reply "[any]",
         tips "nondeterministic_output_order",
         also "connection",
+        marks [REPEATS],
         run info,
     }
     /// Lists the names of commands.
@@ -79,6 +86,7 @@ crate::commands! {
         reply "[bytes]",
         tips "nondeterministic_output_order",
         also "connection",
+        marks [REPEATS],
         run list,
     }
 }

@@ -251,6 +251,7 @@ crate::commands! {
         since "6.2.0", cost "O(1)", flags [LOADING STALE],
         args "",
         reply "[simple]",
+        marks [REPEATS],
         run object_help,
     }
     /// Returns the number of seconds since a key was last accessed.

@@ -68,7 +68,8 @@ pub mod marks {
     pub const TAKES_OVER: u16 = 1 << 5;
     /// It concerns the connection's state, and means nothing where every request has a session of its own.
     pub const SESSION: u16 = 1 << 6;
-    /// Nothing comes of it being sent twice but in its own session.
+    /// Clients may resend it after a lost connection, as they do a `READONLY` command: it only reports something, changes
+    /// only its own session, or is idempotent and harmless to repeat. The engine ignores this mark.
     pub const REPEATS: u16 = 1 << 7;
     /// It reads no key and changes nothing, or stands around commands that may.
     pub const HARMLESS: u16 = 1 << 8;

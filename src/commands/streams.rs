@@ -122,6 +122,7 @@ commands! {
         since "5.0.0", cost "O(1)", flags [LOADING STALE],
         args "",
         reply "[simple]",
+        marks [REPEATS],
         run xgroup_help,
     }
     /// Sets the ID after which a consumer group reads entries.
@@ -157,6 +158,7 @@ commands! {
         since "5.0.0", cost "O(1)", flags [LOADING STALE],
         args "",
         reply "[simple]",
+        marks [REPEATS],
         run xinfo_help,
     }
     /// Describes a stream. FULL includes its entries, groups and pending entries.

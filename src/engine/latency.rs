@@ -26,6 +26,7 @@ crate::commands! {
         args "",
         reply "bytes",
         tips "nondeterministic_output request_policy:all_nodes response_policy:special",
+        marks [REPEATS],
         run doctor,
     }
     /// Draws an event's latency over time.
@@ -34,6 +35,7 @@ crate::commands! {
         args "event",
         reply "bytes",
         tips "nondeterministic_output request_policy:all_nodes response_policy:special",
+        marks [REPEATS],
         run graph,
     }
     /// Lists the subcommands.
@@ -41,6 +43,7 @@ crate::commands! {
         since "2.8.13", cost "O(1)", flags [LOADING STALE],
         args "",
         reply "[simple]",
+        marks [REPEATS],
         run super::help,
     }
     /// Returns the latency distribution of the given commands, or of all commands.
@@ -50,6 +53,7 @@ crate::commands! {
         args "[command...]",
         reply "{any}",
         tips "nondeterministic_output request_policy:all_nodes response_policy:special",
+        marks [REPEATS],
         run histogram,
     }
     /// Returns the latency samples of an event, oldest first.
@@ -58,6 +62,7 @@ crate::commands! {
         args "event",
         reply "[[int int]]",
         tips "nondeterministic_output request_policy:all_nodes response_policy:special",
+        marks [REPEATS],
         run history,
     }
     /// Returns the latest and maximum latency of every event.
@@ -66,6 +71,7 @@ crate::commands! {
         args "",
         reply "[any]",
         tips "nondeterministic_output request_policy:all_nodes response_policy:special",
+        marks [REPEATS],
         run latest,
     }
     /// Clears the samples of the given events, or of all events, and returns the number cleared.

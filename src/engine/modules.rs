@@ -21,6 +21,7 @@ crate::commands! {
         flags [LOADING STALE],
         args "",
         reply "[simple]",
+        marks [REPEATS],
         run super::help,
     }
     /// Returns an empty list. Modules are not supported.
@@ -30,6 +31,7 @@ crate::commands! {
         args "",
         reply "any",
         tips "nondeterministic_output_order",
+        marks [REPEATS],
         run list,
     }
     /// Returns an error. Modules are not supported.

@@ -32,6 +32,7 @@ crate::commands! {
         reply "int",
         tips "nondeterministic_output",
         also "admin dangerous",
+        marks [REPEATS],
         run lastsave,
     }
     /// Writes a snapshot and blocks until it is durable.

@@ -42,6 +42,7 @@ crate::commands! {
         since "2.8.0", cost "O(N) where N is the number of channels", flags [LOADING PUBSUB STALE],
         args "[pattern:pattern]",
         reply "[bytes]",
+        marks [REPEATS],
         run pubsub_channels,
     }
     /// Lists the subcommands.
@@ -49,6 +50,7 @@ crate::commands! {
         since "6.2.0", cost "O(1)", flags [LOADING STALE],
         args "",
         reply "[simple]",
+        marks [REPEATS],
         run super::help,
     }
     /// Counts the distinct patterns that have subscribers.
@@ -56,6 +58,7 @@ crate::commands! {
         since "2.8.0", cost "O(1)", flags [LOADING PUBSUB STALE],
         args "",
         reply "int",
+        marks [REPEATS],
         run pubsub_numpat,
     }
     /// Counts the subscribers of each channel, excluding pattern subscriptions.
@@ -63,6 +66,7 @@ crate::commands! {
         since "2.8.0", cost "O(N) where N is the number of given channels", flags [LOADING PUBSUB STALE],
         args "[channel...]",
         reply "[any]",
+        marks [REPEATS],
         run pubsub_numsub,
     }
     /// Lists the shard channels that have subscribers.
@@ -70,6 +74,7 @@ crate::commands! {
         since "7.0.0", cost "O(N) where N is the number of shard channels", flags [LOADING PUBSUB STALE],
         args "[pattern:pattern]",
         reply "[bytes]",
+        marks [REPEATS],
         run pubsub_shardchannels,
     }
     /// Counts the subscribers of each shard channel.
@@ -77,6 +82,7 @@ crate::commands! {
         since "7.0.0", cost "O(N) where N is the number of given shard channels", flags [LOADING PUBSUB STALE],
         args "[shardchannel...]",
         reply "[any]",
+        marks [REPEATS],
         run pubsub_shardnumsub,
     }
     /// Unsubscribes from the given patterns, or from all of them.

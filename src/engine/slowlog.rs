@@ -32,6 +32,7 @@ crate::commands! {
         args "[count:int]",
         reply "[any]",
         tips "request_policy:all_nodes nondeterministic_output",
+        marks [REPEATS],
         run get,
     }
     /// Lists the subcommands.
@@ -39,6 +40,7 @@ crate::commands! {
         since "6.2.0", cost "O(1)", flags [LOADING STALE],
         args "",
         reply "[simple]",
+        marks [REPEATS],
         run super::help,
     }
     /// Counts the entries of the slow log.
@@ -47,6 +49,7 @@ crate::commands! {
         args "",
         reply "int",
         tips "request_policy:all_nodes response_policy:agg_sum nondeterministic_output",
+        marks [REPEATS],
         run len,
     }
     /// Clears the slow log.

@@ -33,7 +33,7 @@ crate::commands! {
         since "6.0.0", cost "O(1)", flags [LOADING NOSCRIPT STALE],
         args "",
         reply "int",
-        marks [STATE],
+        marks [STATE REPEATS],
         run getredir,
     }
     /// Enables or disables invalidation messages for client-side caching.
@@ -50,7 +50,7 @@ crate::commands! {
         since "6.2.0", cost "O(1)", flags [LOADING NOSCRIPT STALE],
         args "",
         reply "{any}",
-        marks [STATE],
+        marks [STATE REPEATS],
         run trackinginfo,
     }
 }

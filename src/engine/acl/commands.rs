@@ -25,6 +25,7 @@ crate::commands! {
         since "6.0.0", cost "O(N) where N is the number of commands", flags [LOADING NOSCRIPT STALE],
         args "[category]",
         reply "[bytes]",
+        marks [REPEATS],
         run cat,
     }
     /// Removes users and closes their connections.
@@ -41,6 +42,7 @@ crate::commands! {
         since "7.0.0", cost "O(N) where N is the number of the user's rules", flags [ADMIN LOADING NOSCRIPT STALE],
         args "username command [arg...]",
         reply "ok | bytes",
+        marks [REPEATS],
         run dryrun,
     }
     /// Generates a secure random password in hexadecimal.
@@ -48,6 +50,7 @@ crate::commands! {
         since "6.0.0", cost "O(1)", flags [LOADING NOSCRIPT STALE],
         args "[bits:int]",
         reply "bytes",
+        marks [REPEATS],
         run genpass,
     }
     /// Returns the flags, password hashes and permissions of a user.
@@ -55,6 +58,7 @@ crate::commands! {
         since "6.0.0", cost "O(N) where N is the number of the user's rules", flags [ADMIN LOADING NOSCRIPT STALE],
         args "username",
         reply "{any}?",
+        marks [REPEATS],
         secret "*",
         run getuser,
     }
@@ -63,6 +67,7 @@ crate::commands! {
         since "6.0.0", cost "O(1)", flags [LOADING STALE],
         args "",
         reply "[simple]",
+        marks [REPEATS],
         run crate::engine::help,
     }
     /// Lists the users and their rules in ACL file format.
@@ -70,6 +75,7 @@ crate::commands! {
         since "6.0.0", cost "O(N) where N is the number of users", flags [ADMIN LOADING NOSCRIPT STALE],
         args "",
         reply "[bytes]",
+        marks [REPEATS],
         run list,
     }
     /// Reloads the users from the ACL file.
@@ -109,6 +115,7 @@ crate::commands! {
         since "6.0.0", cost "O(N) where N is the number of users", flags [ADMIN LOADING NOSCRIPT STALE],
         args "",
         reply "[bytes]",
+        marks [REPEATS],
         run users,
     }
     /// Returns the connection's user name, or null for an in-process client without a user.
@@ -116,6 +123,7 @@ crate::commands! {
         since "6.0.0", cost "O(1)", flags [LOADING NOSCRIPT STALE],
         args "",
         reply "bytes?",
+        marks [REPEATS],
         run whoami,
     }
 }

@@ -27,7 +27,7 @@ crate::commands! {
         since "2.6.9", cost "O(1)", flags [LOADING NOSCRIPT STALE],
         args "",
         reply "bytes?",
-        marks [STATE],
+        marks [STATE REPEATS],
         run getname,
     }
     /// Lists the subcommands.
@@ -35,6 +35,7 @@ crate::commands! {
         since "5.0.0", cost "O(1)", flags [LOADING STALE],
         args "",
         reply "[simple]",
+        marks [REPEATS],
         run crate::engine::help,
     }
     /// Returns the connection's unique ID.
@@ -42,7 +43,7 @@ crate::commands! {
         since "5.0.0", cost "O(1)", flags [LOADING NOSCRIPT STALE],
         args "",
         reply "int",
-        marks [STATE],
+        marks [STATE REPEATS],
         run id,
     }
     /// Describes this connection in one line.
@@ -51,7 +52,7 @@ crate::commands! {
         args "",
         reply "bytes",
         tips "nondeterministic_output",
-        marks [STATE],
+        marks [STATE REPEATS],
         run list::info,
     }
     /// Closes the connections that match an address or all given filters.
@@ -68,7 +69,7 @@ crate::commands! {
         args "[TYPE client-type=(NORMAL | MASTER | REPLICA | PUBSUB)] [ID client-id:int...]",
         reply "bytes",
         tips "nondeterministic_output",
-        marks [STATE],
+        marks [STATE REPEATS],
         run list::list,
     }
     /// Sets whether the connection is exempt from client eviction.
@@ -76,7 +77,7 @@ crate::commands! {
         since "7.0.0", cost "O(1)", flags [ADMIN LOADING NOSCRIPT STALE],
         args "enabled=(ON | OFF)",
         reply "ok",
-        marks [STATE],
+        marks [STATE REPEATS],
         run no_evict,
     }
     /// Sets whether the connection's commands leave the last access time of keys unchanged.
@@ -84,7 +85,7 @@ crate::commands! {
         since "7.2.0", cost "O(1)", flags [LOADING NOSCRIPT STALE],
         args "enabled=(ON | OFF)",
         reply "ok",
-        marks [STATE],
+        marks [STATE REPEATS],
         run no_touch,
     }
     /// Pauses all commands, or only writes, for a time in milliseconds.
@@ -109,7 +110,7 @@ crate::commands! {
         args "attr=(LIB-NAME libname | LIB-VER libver)",
         reply "ok",
         tips "request_policy:all_nodes response_policy:all_succeeded",
-        marks [STATE KEEPS],
+        marks [STATE KEEPS REPEATS],
         run setinfo,
     }
     /// Names the connection.
@@ -118,7 +119,7 @@ crate::commands! {
         args "connection-name",
         reply "ok",
         tips "request_policy:all_nodes response_policy:all_succeeded",
-        marks [STATE KEEPS],
+        marks [STATE KEEPS REPEATS],
         run setname,
     }
     /// Interrupts another connection's blocking command.

@@ -77,6 +77,7 @@ crate::commands! {
         args "node-id",
         reply "any",
         tips "nondeterministic_output",
+        marks [REPEATS],
         run answers::reports,
     }
     /// Counts the keys of a slot.
@@ -85,6 +86,7 @@ crate::commands! {
         flags [STALE],
         args "slot:int",
         reply "any",
+        marks [REPEATS],
         run answers::countkeysinslot,
     }
     /// Marks slots as unassigned on this node.
@@ -142,6 +144,7 @@ crate::commands! {
         args "slot:int count:int",
         reply "any",
         tips "nondeterministic_output",
+        marks [REPEATS],
         run answers::getkeysinslot,
     }
     /// Returns the status of slot migrations.
@@ -151,6 +154,7 @@ crate::commands! {
         args "",
         reply "any",
         tips "nondeterministic_output",
+        marks [REPEATS],
         run moves::getslotmigrations,
     }
     /// Lists the subcommands.
@@ -159,6 +163,7 @@ crate::commands! {
         flags [LOADING STALE],
         args "",
         reply "[simple]",
+        marks [REPEATS],
         run help,
     }
     /// Returns the state of the cluster.
@@ -168,6 +173,7 @@ crate::commands! {
         args "",
         reply "any",
         tips "nondeterministic_output",
+        marks [REPEATS],
         run answers::info,
     }
     /// Returns the slot of a key.
@@ -176,6 +182,7 @@ crate::commands! {
         flags [STALE],
         args "key",
         reply "any",
+        marks [REPEATS],
         run answers::keyslot,
     }
     /// Returns the links to the other nodes.
@@ -185,6 +192,7 @@ crate::commands! {
         args "",
         reply "any",
         tips "nondeterministic_output",
+        marks [REPEATS],
         run answers::links,
     }
     /// Connects to another node and adds it to the cluster.
@@ -209,6 +217,7 @@ crate::commands! {
         flags [STALE],
         args "",
         reply "any",
+        marks [REPEATS],
         run answers::myid,
     }
     /// Returns the ID of this node's shard.
@@ -218,6 +227,7 @@ crate::commands! {
         args "",
         reply "any",
         tips "nondeterministic_output",
+        marks [REPEATS],
         run answers::myshardid,
     }
     /// Lists all known nodes in nodes.conf format.
@@ -227,6 +237,7 @@ crate::commands! {
         args "",
         reply "any",
         tips "nondeterministic_output",
+        marks [REPEATS],
         run answers::nodes,
     }
     /// Returns the replicas of a master.
@@ -236,6 +247,7 @@ crate::commands! {
         args "node-id",
         reply "any",
         tips "nondeterministic_output",
+        marks [REPEATS],
         run answers::replicas,
     }
     /// Makes this node the replica of a master.
@@ -285,6 +297,7 @@ crate::commands! {
         args "",
         reply "any",
         tips "nondeterministic_output",
+        marks [REPEATS],
         run answers::shards,
     }
     /// Alias of CLUSTER REPLICAS.
@@ -294,6 +307,7 @@ crate::commands! {
         args "node-id",
         reply "any",
         tips "nondeterministic_output",
+        marks [REPEATS],
         run answers::replicas,
     }
     /// Lists the slot ranges and the nodes that serve them.
@@ -303,6 +317,7 @@ crate::commands! {
         args "",
         reply "any",
         tips "nondeterministic_output",
+        marks [REPEATS],
         run answers::slots,
     }
     /// Transfers slot data between nodes. For internal use.
@@ -320,6 +335,7 @@ crate::commands! {
         args "",
         reply "any",
         also "connection",
+        marks [REPEATS],
         run changes::readonly,
     }
     /// Turns off READONLY mode for this connection.
@@ -329,6 +345,7 @@ crate::commands! {
         args "",
         reply "any",
         also "connection",
+        marks [REPEATS],
         run changes::readonly,
     }
 }

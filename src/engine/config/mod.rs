@@ -36,6 +36,7 @@ crate::commands! {
         since "2.0.0", cost "O(N) where N is the number of given patterns", flags [ADMIN LOADING NOSCRIPT STALE],
         args "parameter...",
         reply "{bytes}",
+        marks [REPEATS],
         run get,
     }
     /// Lists the subcommands.
@@ -43,6 +44,7 @@ crate::commands! {
         since "5.0.0", cost "O(1)", flags [LOADING STALE],
         args "",
         reply "[simple]",
+        marks [REPEATS],
         run super::help,
     }
     /// Resets the counters reported by INFO.

@@ -31,6 +31,7 @@ crate::commands! {
         args "",
         reply "bytes",
         tips "nondeterministic_output request_policy:all_shards response_policy:special",
+        marks [REPEATS],
         run figures::doctor,
     }
     /// Lists the subcommands.
@@ -38,6 +39,7 @@ crate::commands! {
         since "4.0.0", cost "O(1)", flags [LOADING STALE],
         args "",
         reply "[simple]",
+        marks [REPEATS],
         run super::help,
     }
     /// Reports that allocator statistics are not supported.
@@ -46,6 +48,7 @@ crate::commands! {
         args "",
         reply "bytes",
         tips "nondeterministic_output request_policy:all_shards response_policy:special",
+        marks [REPEATS],
         run malloc_stats,
     }
     /// Immediately frees memory that is waiting to be freed in the background.
@@ -54,6 +57,7 @@ crate::commands! {
         args "",
         reply "ok",
         tips "request_policy:all_shards response_policy:all_succeeded",
+        marks [REPEATS],
         run purge,
     }
     /// Returns a breakdown of memory usage.
@@ -62,6 +66,7 @@ crate::commands! {
         args "",
         reply "{any}",
         tips "nondeterministic_output request_policy:all_shards response_policy:special",
+        marks [REPEATS],
         run figures::stats,
     }
     /// Returns how many bytes a key and its value occupy.

@@ -77,6 +77,7 @@ crate::commands! {
         args "",
         reply "[any]",
         also "admin dangerous",
+        marks [REPEATS],
         run info::role,
     }
     /// Alias of REPLICAOF.

@@ -49,6 +49,7 @@ crate::commands! {
         since "7.0.0", cost "O(N) where N is the number of functions", flags [NOSCRIPT],
         args "",
         reply "bytes",
+        marks [REPEATS],
         run dump,
     }
     /// Deletes all libraries.
@@ -64,6 +65,7 @@ crate::commands! {
         since "7.0.0", cost "O(1)", flags [LOADING STALE],
         args "",
         reply "[simple]",
+        marks [REPEATS],
         run crate::engine::help,
     }
     /// Stops the running function, unless it has written data.
@@ -80,6 +82,7 @@ crate::commands! {
         args "[LIBRARYNAME library-name-pattern] [WITHCODE]",
         reply "any",
         tips "nondeterministic_output_order",
+        marks [REPEATS],
         run list,
     }
     /// Loads a function library and returns its name.
@@ -104,6 +107,7 @@ crate::commands! {
         args "",
         reply "any",
         tips "nondeterministic_output request_policy:all_shards response_policy:special",
+        marks [REPEATS],
         run stats,
     }
 }

@@ -80,6 +80,7 @@ crate::commands! {
         args "sha1...",
         reply "[int]",
         tips "request_policy:all_shards response_policy:agg_logical_and",
+        marks [REPEATS],
         run exists,
     }
     /// Clears the script cache.
@@ -95,6 +96,7 @@ crate::commands! {
         since "5.0.0", cost "O(1)", flags [LOADING STALE],
         args "",
         reply "[simple]",
+        marks [REPEATS],
         run super::help,
     }
     /// Stops the running script, unless it has written data.
@@ -111,7 +113,7 @@ crate::commands! {
         args "script",
         reply "bytes",
         tips "request_policy:all_nodes response_policy:all_succeeded",
-        marks [KEEPS],
+        marks [KEEPS REPEATS],
         run load,
     }
 }

@@ -16,6 +16,7 @@ crate::commands! {
     "info" {
         since "1.0.0", cost "O(1)", flags [LOADING STALE],
         args "[section...]", reply "bytes", also "dangerous",
+        marks [REPEATS],
         run info,
     }
     /// Receives a hello message from another Sentinel.
@@ -28,6 +29,7 @@ crate::commands! {
     "role" {
         since "2.8.12", cost "O(1)", flags [FAST LOADING NOSCRIPT STALE],
         args "", reply "[any]", also "admin dangerous",
+        marks [REPEATS],
         run role,
     }
     /// Inspects and manages Sentinel monitoring.
