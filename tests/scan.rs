@@ -165,6 +165,19 @@ fn a_scan_that_continues_on_another_engine_misses_nothing() {
 }
 
 #[test]
+fn a_scan_ends_although_every_call_reaches_a_new_engine() {
+    for (add, scan) in [KEYS_OF_ONE_SEGMENT, HASH, SET, SORTED_SET] {
+        let mut engines = 1;
+        let items = scan_all(&mut filled(1, add, 0..ITEMS), scan, |client, _| {
+            engines += 1;
+            assert!(engines < 10, "{scan} keeps restarting");
+            *client = filled(engines, add, 0..ITEMS);
+        });
+        assert_eq!(distinct(&items), ITEMS, "{scan}");
+    }
+}
+
+#[test]
 fn a_scan_that_continues_after_a_reload_misses_nothing() {
     for (add, scan) in [KEYS_OF_ONE_SEGMENT, HASH, SET, SORTED_SET] {
         // Scores are neither ascending nor descending, so loading changes the order of a sorted set's slots.
@@ -221,7 +234,8 @@ fn a_cursor_that_nobody_gave_out_is_harmless() {
         let cursor = rng.next_u64() >> rng.below(64);
         for line in [format!("SCAN {cursor} COUNT 20"), format!("SSCAN s {cursor} COUNT 20")] {
             let (next, names) = client.scan(&line);
-            assert!(next < 1 << 52 && names.len() <= 20);
+            // Its two lowest bits count restarts, after which pages are larger.
+            assert!(next < 1 << 52 && (names.len() <= 20 || cursor & 3 != 0));
             let (after, _) = client.scan(&line.replace(&format!(" {cursor} COUNT"), &format!(" {next} COUNT")));
             assert!(after == 0 || after > next);
         }

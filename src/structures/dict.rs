@@ -521,9 +521,9 @@ impl<T: Keyed> Dict<T> {
     /// Like [`Dict::scan`], but the cursor's low bits hold a tag derived from the seed. A cursor with another tag
     /// restarts the scan, so a scan that began in another engine instance can repeat items but does not miss any.
     pub fn scan_tagged<'a>(&'a self, cursor: u64, count: usize, visit: &mut dyn FnMut(&'a T)) -> u64 {
-        let from = cursor::decode(self.seed, cursor) << TAG_BITS;
-        let next = self.scan_aligned(from, 1 << TAG_BITS, count, visit);
-        cursor::encode(self.seed, next >> TAG_BITS)
+        cursor::step(self.seed, cursor, count, |from, count| {
+            self.scan_aligned(from << TAG_BITS, 1 << TAG_BITS, count, visit) >> TAG_BITS
+        })
     }
 
     /// Scans with positions rounded down to a multiple of `step`, a power of two that divides every segment boundary.

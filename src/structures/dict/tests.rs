@@ -163,7 +163,7 @@ fn any_position_with_a_matching_tag_is_safe() {
     let mut dict: Dict<Vec<u8>> = Dict::new(5);
     (0..5_000).for_each(|number| drop(dict.insert(key(number))));
     for _ in 0..1_000 {
-        let cursor = cursor::encode(5, rng.next_u64() >> TAG_BITS >> rng.below(48));
+        let cursor = cursor::step(5, 0, 1, |_, _| rng.next_u64() >> TAG_BITS >> rng.below(48));
         let next = dict.scan_tagged(cursor, rng.below(50), &mut |_| {});
         assert!(next == 0 || (next > cursor && next < 1 << CURSOR_BITS));
     }

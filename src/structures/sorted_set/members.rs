@@ -311,7 +311,7 @@ impl Members {
     /// throughout is visited once. Ids depend on insertion order, which differs in another engine instance, so a cursor
     /// with the tag of another seed restarts the scan.
     pub fn scan(&self, cursor: u64, count: usize, visit: impl FnMut(u32)) -> u64 {
-        cursor::encode(self.seed, self.scan_slots(cursor::decode(self.seed, cursor), count, visit))
+        cursor::step(self.seed, cursor, count, |from, count| self.scan_slots(from, count, visit))
     }
 
     /// Like [`Members::scan`], with slot numbers instead of cursors.

@@ -359,7 +359,7 @@ fn a_scan_meets_everyone_who_stays_exactly_once() {
     }
     let mut set = SortedSet::new();
     set.insert(b"a", 1.0, &LARGE);
-    let past_the_end = crate::structures::cursor::encode(LARGE.seed, 1 << 47);
+    let past_the_end = crate::structures::cursor::step(LARGE.seed, 0, 1, |_, _| 1 << 47);
     assert_eq!(set.scan(past_the_end, 10, |_, _| panic!("the cursor is past the end")), 0);
 }
 
