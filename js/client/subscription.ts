@@ -7,6 +7,7 @@ import { isBytes } from "../resp/bytes.js";
 import { ClosedError, EngineLostError, ReplyError } from "../errors/index.js";
 import type { Connection, Instance, Transport } from "../database/instance.js";
 import { type Arg, Decoder, encodeCommand, type Reply } from "../resp/codec.js";
+import { checkOptions, type Size, toBytes } from "../errors/options.js";
 import { FrameReader } from "../resp/frames.js";
 import type { Backend, Subscriber } from "./backend.js";
 import { soon, timer } from "../engine/timers.js";
@@ -28,7 +29,7 @@ export type Listener<B = string> = (message: Message<B>) => void;
 /** How to listen. */
 export interface SubscribeOptions {
   /** Most bytes of messages that wait for the listener; more end the subscription. 32 MiB by default. */
-  limit?: number;
+  limit?: Size;
   /** Ends the subscription. */
   signal?: AbortSignal;
   /** Called once subscribed, and after each resubscription (after a reconnection or a change of leader tab). Messages published in between are lost. */
@@ -161,10 +162,11 @@ export class Subscription<B = string> implements AsyncIterableIterator<Message<B
 
   /** @internal */
   constructor(source: Sessions | Backend, siblings: Set<{ unsubscribe(): void }>, command: string, channels: Many, binary: boolean, listener?: Listener<B>, options: SubscribeOptions = {}) {
+    checkOptions(command.toLowerCase(), options, { limit: 1, signal: 1, onSubscribe: 1, begun: 1 });
     const names = Array.isArray(channels) ? (channels as readonly Arg[]) : [channels as Arg];
     this.#siblings = siblings;
     this.#channels = names.map(textOf).join(", ");
-    this.#limit = options.limit ?? LIMIT;
+    this.#limit = toBytes("limit", options.limit ?? LIMIT);
     this.#listener = listener;
     this.#signal = options.signal;
     const onSubscribe = options.onSubscribe ?? options.begun;

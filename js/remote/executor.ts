@@ -1,7 +1,7 @@
 // Client-side caching on top of the client core. The server reports changed keys through CLIENT TRACKING.
 import type { Backend, Subscriber, SubscriptionHandle } from "../client/backend.js";
 import type { Args } from "../client/core/endpoint.js";
-import { onlyReply, SessionExecutor, takesOver } from "../client/core/executor.js";
+import { onlyReply, SessionExecutor } from "../client/core/executor.js";
 import type { Pool } from "../client/core/pool.js";
 import { Session } from "../client/core/session.js";
 import { SessionState } from "../client/core/state.js";
@@ -14,11 +14,12 @@ import { question, ReplyCache } from "./cache.js";
 /** A connection can die without notice, so cached replies are served only this long after the server was last heard. */
 const MAX_SILENCE_MS = 10_000;
 
-/** Throws for a command that would end tracking or RESP3. */
-function checkSupported(args: Args): void {
-  const name = word(args[0]);
-  if (name === "hello" || name === "reset") throw takesOver(name);
-  if (name === "client" && /^(?:tracking|caching)$/.test(word(args[1]))) throw takesOver(`client ${word(args[1])}`);
+/** Throws for a command that would interfere with the client's own tracking. */
+function checkSupported([name, subcommand]: Args): void {
+  if (word(name) === "client" && /^(?:tracking|caching)$/.test(word(subcommand)))
+    throw new TypeError(
+      `CLIENT ${word(subcommand).toUpperCase()} is not supported because it would take over this client's connection. Use a separate Redis client`,
+    );
 }
 
 /** Callers may modify a reply, so they never get the cached one. */

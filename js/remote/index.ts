@@ -16,8 +16,8 @@ export { ClosedError, InterruptedError, ReplyError } from "../errors/index.js";
 export interface RemoteOptions extends ConnectionOptions {
   /** Maximum number of replies in the client-side cache. Default: 10,000. 0 disables the cache. */
   cacheSize?: number;
-  /** Approximate maximum size of the client-side cache, in bytes. Default: 64 MiB. */
-  cacheBytes?: number;
+  /** Approximate maximum size of the client-side cache, in bytes or as a string such as `"16mb"`. Default: 64 MiB. */
+  cacheBytes?: Size;
   /** @deprecated Use {@link cacheSize}. */
   kept?: number;
   /** @deprecated Use {@link cacheBytes}. */
@@ -33,11 +33,8 @@ export interface RemoteOptions extends ConnectionOptions {
  * @example
  * const client = await connect("redis://localhost:6379", { commandTimeout: 2_000 });
  */
-export async function connect(
-  url: string,
-  options: Omit<RemoteOptions, "cacheBytes"> & { cacheBytes?: Size } = {},
-): Promise<AsyncClient> {
-  checkOptions<RemoteOptions>("connect", options as RemoteOptions, {
+export async function connect(url: string, options: RemoteOptions = {}): Promise<AsyncClient> {
+  checkOptions("connect", options, {
     cacheSize: 1,
     cacheBytes: 1,
     kept: 1,

@@ -95,7 +95,7 @@ export class Decoder {
 
   /** The key of a map. */
   #name(depth: number): string {
-    if (this.bytes[this.at] !== 0x24) {
+    if (this.bytes[this.at] !== 0x24 || this.bytes[this.at + 1] === 0x2d) {
       const start = this.at;
       const key = this.read(depth);
       try {

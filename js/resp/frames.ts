@@ -6,6 +6,8 @@ const STRINGS = "$=!";
 const AGGREGATES = "*~>%";
 const LINES = "+-:_,#(";
 
+const malformedLength = () => new Error("invalid RESP reply: malformed length");
+
 /**
  * Finds the end of each frame. It can stop and resume at any byte and buffers nothing, so the time for a frame is
  * linear in its size, however many blocks it arrives in.
@@ -18,8 +20,9 @@ export class FrameScanner {
   /** The type of the line being read, or "" between lines. */
   #type = "";
   #hasLength = false;
-  /** The length read so far. It is -Infinity for a null. */
-  #length = 0;
+  /** The digits of the length read so far, or -1 before the first character. */
+  #length = -1;
+  #isNegative = false;
 
   /** Returns the position after the current frame, or -1 if it continues beyond `bytes`. Throws if they are not RESP. */
   scan(bytes: Uint8Array, at: number): number {
@@ -35,9 +38,9 @@ export class FrameScanner {
       for (let byte; (byte = bytes[at++]) !== 0x0d;) {
         if (byte === undefined) return -1;
         if (!this.#hasLength) continue;
-        if (byte >= 0x30 && byte <= 0x39) this.#length = this.#length * 10 + byte - 0x30;
-        else if (byte === 0x2d && this.#length === 0) this.#length = -Infinity;
-        else throw new Error("invalid RESP reply: malformed length");
+        if (byte >= 0x30 && byte <= 0x39) this.#length = Math.max(this.#length, 0) * 10 + byte - 0x30;
+        else if (byte === 0x2d && this.#length < 0 && !this.#isNegative) this.#isNegative = true;
+        else throw malformedLength();
       }
       this.#endLine();
     }
@@ -48,7 +51,8 @@ export class FrameScanner {
     if (!this.#hasLength && !LINES.includes(type))
       throw new Error(`invalid RESP reply: unexpected first byte ${JSON.stringify(type)}`);
     this.#type = type;
-    this.#length = 0;
+    this.#length = -1;
+    this.#isNegative = false;
   }
 
   #endLine(): void {
@@ -56,7 +60,9 @@ export class FrameScanner {
     this.#type = "";
     this.#missing--;
     this.#skip = 1;
-    if (!this.#hasLength || this.#length < 0) return;
+    // RESP2 has two nulls.
+    if (!this.#hasLength || (this.#isNegative && this.#length === 1 && "$*".includes(type))) return;
+    if (this.#isNegative || this.#length < 0) throw malformedLength();
     if (STRINGS.includes(type)) this.#skip += this.#length + 2;
     else this.#missing += type === "%" ? 2 * this.#length : this.#length;
   }

@@ -1,5 +1,5 @@
 // `npm run bench [-- section ...] [--json file] [--against DIR]`: what Cachelet costs, beside its peers in the same run.
-// With --against, in-process and resp measure another build too, in turns with this one: DIR is its dist directory.
+// With --against, in-process, resp and clients measure another build too, in turns with this one: DIR is its dist directory.
 //
 // Machines drift, so nothing here is a bare number: every row is measured in turn with what it is compared to,
 // several rounds of each, and the ratio of the medians is what counts. Timings are never test assertions.
@@ -14,6 +14,7 @@ const sections = {
   workers: () => import("./workers.mjs"),
   limiter: () => import("./limiter.mjs"),
   libraries: () => import("./libraries.mjs"),
+  clients: () => import("./clients.mjs"),
   start: () => import("./start.mjs"),
   page: () => import("./page.mjs"),
   pauses: () => import("./pauses.mjs"),

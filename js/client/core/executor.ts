@@ -44,18 +44,6 @@ export async function abortable<T>(
 export const newSession = (pool: Pool, role: "shared" | "exclusive", database = 0): Session =>
   new Session(pool.endpoint, role, new SessionState(database), { probe: pool.probe });
 
-/** Throws for a command after which replies could no longer be matched to requests. */
-function checkSupported(args: Args): void {
-  const name = word(args[0]);
-  if (/^(?:monitor|p?sync)$/.test(name)) throw takesOver(name);
-  if (name === "client" && word(args[1]) === "reply") throw takesOver("client reply");
-}
-
-export const takesOver = (command: string): TypeError =>
-  new TypeError(
-    `${command.toUpperCase()} is not supported because it would take over this client's connection. Use a separate Redis client`,
-  );
-
 export class SessionExecutor implements Backend {
   readonly pool: Pool;
   readonly session: Session;
@@ -91,13 +79,8 @@ export class SessionExecutor implements Backend {
 
   /** Returns the reply of every command as it was sent, including MULTI and EXEC. */
   request(commands: readonly Args[], atomic: boolean, binary: boolean): Promise<Reply[]> {
-    try {
-      if (this.#isClosed) throw new ClosedError("this client");
-      commands.forEach(checkSupported);
-      return this.session.request(commands, atomic, binary);
-    } catch (error) {
-      return Promise.reject(error);
-    }
+    if (this.#isClosed) return Promise.reject(new ClosedError("this client"));
+    return this.session.request(commands, atomic, binary);
   }
 
   async wait(args: Args, binary: boolean, signal?: AbortSignal): Promise<Reply> {

@@ -224,7 +224,7 @@ export class Session {
     let isQueueing = this.state.queued !== undefined;
     for (const [at, args] of request.commands.entries()) {
       isQueueing ||= isMulti(args);
-      if (!(isQueueing ? /^(?:exec|discard|reset)$/ : /^(?:unwatch|reset)$/).test(word(args[0]))) continue;
+      if (!(isQueueing ? /^(?:exec|discard)$/ : /^unwatch$/).test(word(args[0]))) continue;
       this.state.watch = "none";
       if (!isExec(args)) return;
       request.commands = request.commands.map((one, index) => (index === at ? ["DISCARD"] : one));

@@ -7,7 +7,7 @@ import type { Args } from "./endpoint.js";
 /** Names the connection setting that a command changes, if any. A later command replaces one with the same name. */
 function settingOf(args: Args): string | undefined {
   const name = word(args[0]);
-  if (name === "auth" || (name === "hello" && args.length > 1)) return name;
+  if (name === "auth") return name;
   if (name !== "client") return undefined;
   const subcommand = word(args[1]);
   if (subcommand === "setinfo") return word(args[2]);
@@ -65,10 +65,6 @@ export class SessionState {
     if (queued && (name === "exec" || name === "discard")) {
       this.endTransaction();
       if (Array.isArray(reply)) queued.forEach((one, at) => this.record(one, reply[at] ?? null));
-    } else if (name === "reset" && reply === "RESET") {
-      this.endTransaction();
-      this.database = 0;
-      this.#settings.clear();
     } else if (queued) {
       // A refused command is included, because it must abort the transaction on the next connection too.
       if (name !== "multi" && name !== "watch") queued.push(args);

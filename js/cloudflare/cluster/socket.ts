@@ -173,12 +173,10 @@ export class ClusterSession {
       case "punsubscribe":
       case "sunsubscribe":
         return () => this.#leave(name, args.slice(1));
-      case "monitor":
-      case "sync":
-      case "psync":
-        return () => new ReplyError(`ERR ${name.toUpperCase()} requires a connection to a single shard`);
       default:
-        return undefined;
+        return isMarked(args, "takesOver")
+          ? () => new ReplyError(`ERR ${name.toUpperCase()} requires a connection to a single shard`)
+          : undefined;
     }
   }
 

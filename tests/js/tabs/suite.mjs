@@ -409,7 +409,12 @@ export function tabs({ context, url, clear, crash, only = [] }) {
 
     test("a listener that does not listen does not fill the leader's memory", async (t, name) => {
       const [leader, listener] = await several(2, name);
-      await listener.evaluate(() => window.db.subscribe("flood", () => {}).then((subscription) => void (window.done = window.outcome(subscription.done))));
+      await listener.evaluate(() => {
+        let count = 0;
+        let onSubscribe;
+        window.renewed = new Promise((resolve) => (onSubscribe = () => ++count === 2 && resolve()));
+        return window.db.subscribe("flood", () => {}, { onSubscribe }).then(() => {});
+      });
       const held = listener.evaluate(() => window.hold(4000));
       const published = await whileHeld(() => leader.evaluate(async () => {
         const block = "x".repeat(1 << 20);
@@ -420,7 +425,8 @@ export function tabs({ context, url, clear, crash, only = [] }) {
       // Redis' limit for listeners, 32 MB, ends it.
       t.equal([published[0], published.at(-1)], [1, 0]);
       await held;
-      t.equal((await listener.evaluate(() => window.done)).error, "ClosedError");
+      await listener.evaluate(() => window.renewed);
+      t.equal(await call(leader, "PUBLISH", "flood", "x"), { value: 1 });
       t.equal(await call(listener, "PING"), { value: "PONG" });
     });
 
