@@ -99,7 +99,7 @@ function methodsOf(commands) {
 }
 
 /** The text of commands.ts. */
-function generate(methods) {
+function generate(methods, commands) {
   const plain = methods.flatMap((one) => (!one.waits ? [one] : one.mayBlock ? [unblocked(one)] : []));
   const waiting = methods.filter(({ waits }) => waits);
   const table = (list) => list.map(({ name, shape, isBinary }) => `${isBinary ? "!" : ""}${name} ${shape}`.trimEnd()).join("\n");
@@ -122,17 +122,16 @@ export const COMMANDS = \`${table(plain)}\`;
 
 /** The same for the commands that may wait. */
 export const WAITING = \`${table(waiting)}\`;
+
+/** @internal Commands with the \`takes_over\` mark. It is not in marks.ts, which in-process clients do not load. */
+export const TAKES_OVER = ${JSON.stringify(commands.filter(({ marks }) => marks.includes("takes_over")).map(({ name }) => name).join(" "))};
 `;
 }
 
 /** The text of marks.ts: what the declarations say of commands to the rest of the JavaScript. */
 export function marked(commands) {
-  const names = (mark) => {
-    const all = commands.filter(({ marks }) => marks.includes(mark)).map(({ name }) => name);
-    // A marked container stands for itself and all of its subcommands.
-    return all.filter((name) => !name.includes("|") || !all.includes(name.split("|")[0])).join(" ");
-  };
-  const used = { takesOver: "takes_over", session: "session", state: "state", repeats: "repeats", harmless: "harmless", allKeys: "all_keys" };
+  const names = (mark) => commands.filter(({ marks }) => marks.includes(mark)).map(({ name }) => name).join(" ");
+  const used = { session: "session", state: "state", harmless: "harmless", allKeys: "all_keys" };
   const secrets = commands.filter(({ secret }) => secret).map(({ name, secret }) => `  ${JSON.stringify(name)}: ${JSON.stringify(secret)},\n`);
   return `// Written by scripts/generate.mjs from the command table. Never edited.
 
@@ -164,7 +163,7 @@ export const SWEEPS = ${JSON.stringify(names(isSweep))};
 
 /** The text of traits.ts: what the client core needs in order to time out and resend commands. */
 export function traits(commands) {
-  const names = (flag) => commands.filter(({ flags }) => flags.includes(flag)).map(({ name }) => name).join(" ");
+  const names = (flag, mark) => commands.filter(({ flags, marks }) => flags.includes(flag) || marks.includes(mark)).map(({ name }) => name).join(" ");
   const timeoutOf = ({ name, arguments: args }) => {
     const at = args.findIndex((arg) => arg.name === "timeout" || arg.token === "BLOCK");
     if (at < 0 || (!args[at].token && at !== 0 && at !== args.length - 1)) throw new Advice(`cannot locate the timeout of the blocking command ${name}.`);
@@ -173,8 +172,8 @@ export function traits(commands) {
   };
   return `// Written by scripts/generate.mjs from the command table. Never edited.
 
-/** Commands with the \`readonly\` flag. */
-export const READ_ONLY = ${JSON.stringify(names("readonly"))};
+/** Commands with the \`readonly\` flag or the \`repeats\` mark. */
+export const REPEATABLE = ${JSON.stringify(names("readonly", "repeats"))};
 
 /** Commands with the \`write\` flag. */
 export const WRITES = ${JSON.stringify(names("write"))};
@@ -578,7 +577,7 @@ export function following() {
   const methods = methodsOf(commands);
   const byName = new Map(methods.map(({ name, method, waits, mayBlock }) => [name, { method, isAsyncOnly: waits && !mayBlock }]));
   const page = commandsPage(commands, byName, readManifest().slim.features);
-  return { "docs/commands.md": page, "js/generated/commands.ts": generate(methods), "js/generated/marks.ts": marked(commands), "js/generated/reads.ts": kept(commands), "js/generated/routes.ts": routes(commands), "js/generated/traits.ts": traits(commands), "js/generated/slim.ts": leftOut(commands), "docs/differences.md": differencesPage().fresh };
+  return { "docs/commands.md": page, "js/generated/commands.ts": generate(methods, commands), "js/generated/marks.ts": marked(commands), "js/generated/reads.ts": kept(commands), "js/generated/routes.ts": routes(commands), "js/generated/traits.ts": traits(commands), "js/generated/slim.ts": leftOut(commands), "docs/differences.md": differencesPage().fresh };
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {

@@ -1,6 +1,7 @@
 // From the arguments of a method to the arguments on the wire: the one encoder that reads the layouts of the generated table.
 import { isBytes } from "../resp/bytes.js";
-import { isMarked } from "./marks.js";
+import { TAKES_OVER } from "../generated/commands.js";
+import { membersOf } from "./names.js";
 import type { Arg } from "../resp/codec.js";
 
 /** Whether it is sent as it is. */
@@ -198,11 +199,14 @@ export function commandsOf(table: string): Command[] {
   return table.split("\n").map((line) => new Command(line));
 }
 
+/** Whether a command would change the protocol or the purpose of its connection. */
+export const takesOver = membersOf(TAKES_OVER);
+
 /** Arguments of `call`, which may be anything in untyped programs. */
 export function checkArgs(args: readonly unknown[]): readonly Arg[] {
   if (args.length === 0) throw new TypeError("call() requires a command name");
   if (!args.every(isValue)) throw new TypeError("call() expects a string, number, bigint or Uint8Array for each argument");
-  if (isMarked(args, "takesOver")) {
+  if (takesOver(args)) {
     const word = String(args[0]).toUpperCase();
     throw new TypeError(`${word} is not supported by call() because it changes the connection state${word.endsWith("SUBSCRIBE") ? ". Use the subscribe methods" : ""}`);
   }

@@ -33,10 +33,13 @@ export interface SubscriptionHandle {
   close(): void;
 }
 
+/** Fetches the page of a scan that begins at `cursor`. */
+export type ScanPage<T> = (cursor: Arg) => Promise<T>;
+
 /** A database in another thread, tab, object or process. `js/client/core` implements this for any transport. */
 export interface Backend extends CommandRunner {
-  /** Changes whenever the server may have been replaced by one that does not understand earlier scan cursors. */
-  readonly generation?: number;
+  /** Makes one scan start over if the server may have been replaced by one that misreads its cursor. */
+  resumable?<T>(page: ScanPage<T>): ScanPage<T>;
   /** Runs a blocking command without holding up other commands. */
   wait(args: readonly Arg[], binary: boolean, signal?: AbortSignal): Promise<Reply>;
   /** Runs SUBSCRIBE, PSUBSCRIBE or SSUBSCRIBE, and repeats it after each reconnection. */

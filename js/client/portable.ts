@@ -9,7 +9,7 @@ import { encodeCommand, type Reply } from "../resp/codec.js";
 import { promisedScan, promisedScanPairs, scoreOf } from "./scan.js";
 import { isUnknown, type PromisedScript, type ScriptOptions } from "./script.js";
 import { soon } from "../engine/timers.js";
-import type { Backend, CommandRunner } from "./backend.js";
+import type { Backend, CommandRunner, ScanPage } from "./backend.js";
 import { inbox, type Listener, type Sessions, sessionsOf, type SubscribeOptions, Subscription } from "./subscription.js";
 
 /** Runs an async client's commands, and opens further sessions for blocking commands and subscriptions. */
@@ -346,16 +346,8 @@ export class AsyncClient<B = string> {
     return subscription;
   }
 
-  /** Makes a scan start over if the server may have changed since the previous page. */
-  #resumable<T>(page: (cursor: Arg) => Promise<T>): (cursor: Arg) => Promise<T> {
-    const executor = this.#executor as Backend;
-    let { generation } = executor;
-    return async (cursor) => {
-      for (; ; cursor = 0) {
-        const result = await page(cursor);
-        if (generation === (generation = executor.generation)) return result;
-      }
-    };
+  #resumable<T>(page: ScanPage<T>): ScanPage<T> {
+    return (this.#executor as Backend).resumable?.(page) ?? page;
   }
 
   /** Iterates over keys, with SCAN's guarantees: what is there throughout is met, perhaps more than once. */

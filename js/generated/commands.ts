@@ -2454,3 +2454,6 @@ wait
 waitaof
 xread count- block- =STREAMS %key,id
 xreadgroup =GROUP . . count- block- noack =STREAMS %key,id`;
+
+/** @internal Commands with the `takes_over` mark. It is not in marks.ts, which in-process clients do not load. */
+export const TAKES_OVER = "client|reply hello monitor psubscribe psync punsubscribe quit reset ssubscribe subscribe sunsubscribe sync unsubscribe";

@@ -1,5 +1,5 @@
 // Client-side caching on top of the client core. The server reports changed keys through CLIENT TRACKING.
-import type { Backend, Subscriber, SubscriptionHandle } from "../client/backend.js";
+import type { Backend, ScanPage, Subscriber, SubscriptionHandle } from "../client/backend.js";
 import type { Args } from "../client/core/endpoint.js";
 import { onlyReply, SessionExecutor } from "../client/core/executor.js";
 import type { Pool } from "../client/core/pool.js";
@@ -44,8 +44,17 @@ class InvalidatingExecutor implements Backend {
     return this.executor.database;
   }
 
-  get generation(): number {
-    return this.executor.session.disconnections;
+  resumable<T>(page: ScanPage<T>): ScanPage<T> {
+    const { session } = this.executor;
+    let seen = session.disconnections;
+    return async (cursor) => {
+      let result = await page(cursor);
+      while (seen !== session.disconnections) {
+        seen = session.disconnections;
+        result = await page(0);
+      }
+      return result;
+    };
   }
 
   run(args: Args, binary: boolean): Promise<Reply> {

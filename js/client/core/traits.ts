@@ -1,24 +1,14 @@
 // What the core must know about a command in order to time it out or resend it.
-import { BLOCKING, READ_ONLY, WRITES } from "../../generated/traits.js";
+import { BLOCKING, REPEATABLE, WRITES } from "../../generated/traits.js";
 import { isMarked, word } from "../marks.js";
+import { membersOf } from "../names.js";
 import type { Args } from "./endpoint.js";
-
-function membersOf(list: string): (args: Args) => boolean {
-  let names: Set<string> | undefined;
-  return (args) => {
-    names ??= new Set(list.split(" "));
-    const name = word(args[0]);
-    return names.has(name) || names.has(`${name}|${word(args[1])}`);
-  };
-}
-
-const isReadOnly = membersOf(READ_ONLY);
 
 /** Whether a command writes keys directly. Scripts and PUBLISH do not count, because they can have other effects. */
 export const isWrite = membersOf(WRITES);
 
 /** Whether running a command twice is harmless. Unknown commands are assumed to write. */
-export const isRepeatable = (args: Args): boolean => isReadOnly(args) || isMarked(args, "repeats");
+export const isRepeatable = membersOf(REPEATABLE);
 
 /** Whether a command reads or changes the state of its connection. */
 export const isStateful = (args: Args): boolean => isMarked(args, "state") || isMarked(args, "session");

@@ -1,6 +1,7 @@
 // RESP over WebSocket in front of a whole cluster: a connection is a session of this program, which keeps what the client said to it, and
 // asks the shards. What arrives together costs one request to each shard that it touches.
-import { isMarked, word } from "../../client/marks.js";
+import { takesOver } from "../../client/arguments.js";
+import { word } from "../../client/marks.js";
 import type { Backend, SubscriptionHandle } from "../../client/backend.js";
 import { mayBlock } from "../../client/core/traits.js";
 import { textOf } from "../../client/subscription.js";
@@ -109,7 +110,7 @@ export class ClusterSession {
     const name = word(args[0]);
     if (this.#queue && !["exec", "discard", "multi", "watch", "quit", "reset"].includes(name)) {
       return () => {
-        if (isMarked(args, "takesOver")) {
+        if (takesOver(args)) {
           this.#isSpoilt = true;
           throw new ReplyError("ERR Command not allowed inside a transaction");
         }
@@ -174,7 +175,7 @@ export class ClusterSession {
       case "sunsubscribe":
         return () => this.#leave(name, args.slice(1));
       default:
-        return isMarked(args, "takesOver")
+        return takesOver(args)
           ? () => new ReplyError(`ERR ${name.toUpperCase()} requires a connection to a single shard`)
           : undefined;
     }

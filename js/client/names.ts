@@ -1,0 +1,20 @@
+// Matches commands against the lists of names that are generated from the command table.
+import { isBytes } from "../resp/bytes.js";
+import type { Arg } from "../resp/codec.js";
+
+const decoder = new TextDecoder();
+
+/** An argument as a lowercase protocol word. */
+export const word = (arg: Arg | undefined): string =>
+  (isBytes(arg) ? decoder.decode(arg) : String(arg ?? "")).toLowerCase();
+
+/** Creates a test for a space-separated list of commands, in which a subcommand is written as `client|reply`. */
+export function membersOf(list: string): (args: readonly Arg[]) => boolean {
+  let names: Set<string> | undefined;
+  return (args) => {
+    // A container is entered as `client|`, so that other commands need no look at their second argument.
+    names ??= new Set(list.split(" ").flatMap((name) => [name, name.replace(/\|.*/, "|")]));
+    const name = word(args[0]);
+    return names.has(name) || (names.has(`${name}|`) && names.has(`${name}|${word(args[1]) || " "}`));
+  };
+}
