@@ -11,6 +11,7 @@ const TEST_FILES = {
   cargo: /^[^_].*\.mjs$/,
   checks: /^[^_].*\.mjs$/,
   clients: /^[^_].*\.mjs$/,
+  contract: /\.test\.mjs$/,
   js: /^run-.*\.mjs$/,
   packaging: /^[^_].*\.mjs$/,
   projects: /^run\.mjs$/,

@@ -1,0 +1,97 @@
+// A follower tab. Opening a tab is slow, so the scenarios of a batch share one leader tab and its failure.
+import { indexedDB } from "cachelet/storage/indexeddb";
+import { openShared } from "cachelet/tabs";
+import { until } from "../../support/wait.mjs";
+import { check } from "../features.mjs";
+import { started } from "../scenario.mjs";
+import { callOnce, KILL_SESSIONS } from "../sessions.mjs";
+
+let engine;
+/** The databases that the leader has yet to open. */
+const unopened = [];
+
+/** Opens a shared database. The leader tab calls this too. */
+export async function join(name) {
+  engine ??= WebAssembly.compileStreaming(fetch("/cachelet.wasm"));
+  return openShared(name, { module: await engine, storage: indexedDB(name, { durability: "relaxed" }) });
+}
+
+/** Asks browser.test.mjs to do something to the leader tab. */
+async function leader(action, argument = null) {
+  const response = await fetch(`/leader/${action}`, { method: "POST", body: JSON.stringify(argument) });
+  if (!response.ok) throw new Error(await response.text());
+}
+
+/** Does something to the leader tab once every scenario is ready for it. */
+const atOnce = ({ together }, action) => together(action, () => leader(action));
+
+/**
+ * A follower replaces a leader that is silent for half a second, and a busy machine can pause any tab for that long.
+ * So this tab's clock runs slowly, except while the leader is meant to be silent.
+ */
+const SLOW = 1 / 50;
+const realNow = performance.now.bind(performance);
+
+function setClockRate(rate) {
+  const [start, realStart] = [performance.now(), realNow()];
+  performance.now = () => start + (realNow() - realStart) * rate;
+}
+
+const takeover = ({ client }) => until("this tab is the leader", () => client.isLeader);
+
+export default {
+  name: "tabs",
+  capabilities: ["databases"],
+  events: {
+    disconnect: { "CLIENT KILL between requests": KILL_SESSIONS },
+    silence: {
+      "the leader's thread is blocked": {
+        inFlight: true,
+        async run(deployment, request) {
+          await atOnce(deployment, "block");
+          setClockRate(1);
+          return request().finally(async () => {
+            await takeover(deployment);
+            await atOnce(deployment, "unblock");
+          });
+        },
+      },
+      "the leader is frozen between requests": {
+        async run(deployment, request) {
+          await atOnce(deployment, "freeze");
+          await takeover(deployment);
+          return request();
+        },
+      },
+    },
+    failover: {
+      "the leader closes between requests": {
+        async run(deployment, request) {
+          await atOnce(deployment, "close");
+          await takeover(deployment);
+          return request();
+        },
+      },
+      "the leader closes before its reply arrives": {
+        inFlight: true,
+        async run(deployment, request) {
+          await atOnce(deployment, "mute");
+          const result = started(request());
+          await atOnce(deployment, "close");
+          await takeover(deployment);
+          return result;
+        },
+      },
+    },
+  },
+  async open({ together, defer }) {
+    setClockRate(SLOW);
+    const name = crypto.randomUUID();
+    unopened.push(name);
+    await together("join", () => leader("join", unopened.splice(0)));
+    const client = await join(name);
+    defer(() => client.close());
+    check(!client.isLeader, "this tab starts as a follower");
+    return { client, together, peer: (...args) => callOnce(client.client(), args) };
+  },
+};

@@ -1,0 +1,137 @@
+// The expected outcome of every cell of the matrix: client × feature × event.
+// docs/client-support.md is generated from this file: `node tests/contract/docs.test.mjs --write`.
+
+export const FEATURES = {
+  commands: "Commands",
+  pipelines: "Pipelines",
+  transactions: "Transactions",
+  scripts: "Scripts",
+  blocking: "Blocking commands",
+  pubsub: "Pub/sub",
+  scans: "Scans",
+  database: "Whole-database commands",
+  caching: "Client-side caching",
+};
+
+export const EVENTS = ["none", "disconnect", "silence", "restart", "failover", "reshard"];
+
+const INTERRUPTED = "InterruptedError";
+const CLOSED = "ClosedError";
+
+/** Every feature works. */
+const WORKS = {};
+
+/** Reads are retried. A write whose reply is lost has an unknown outcome. */
+const LOST_REPLY = {
+  commands: [INTERRUPTED],
+  pipelines: [INTERRUPTED],
+  transactions: [INTERRUPTED],
+  scripts: [INTERRUPTED],
+  blocking: [INTERRUPTED],
+  pubsub: [INTERRUPTED],
+  database: [INTERRUPTED],
+  caching: [INTERRUPTED],
+};
+
+/** No request gets a reply before its timeout. */
+const TIMEOUT = {
+  ...Object.fromEntries(Object.keys(FEATURES).map((feature) => [feature, [INTERRUPTED, CLOSED]])),
+  scans: [CLOSED],
+};
+
+/** A demoted master also refuses scripts that write, and ends blocking commands. */
+const NEW_MASTER = { ...LOST_REPLY, scripts: [INTERRUPTED, "READONLY"], blocking: [INTERRUPTED, "UNBLOCKED"] };
+
+const NO_CACHE = { caching: "only the remote client has a client-side cache" };
+const NO_SHARDS = "the database has no shards";
+
+/**
+ * For each event, a client has either the errors that each feature may report, or the reason why the event does not
+ * apply. A feature without errors works. `lacks` gives the reason why a feature does not apply.
+ */
+export const CLIENTS = {
+  "in-process": {
+    title: "In-process",
+    api: "`db.portable()`",
+    lacks: NO_CACHE,
+    none: WORKS,
+    disconnect: "there is no connection",
+    silence: "the engine runs on the caller's thread",
+    restart: "the client closes with its database",
+    failover: "there is only one engine",
+    reshard: NO_SHARDS,
+  },
+  threads: {
+    title: "Worker threads",
+    api: "`openCluster()`",
+    lacks: NO_CACHE,
+    none: WORKS,
+    disconnect: { blocking: [INTERRUPTED] },
+    silence: "there are no timeouts, so commands wait for a busy thread",
+    restart: "a thread that crashes is not restarted",
+    failover: "threads have no replicas",
+    reshard: "the number of threads is fixed",
+  },
+  tabs: {
+    title: "Tabs",
+    api: "`openShared()`",
+    lacks: NO_CACHE,
+    none: WORKS,
+    disconnect: { blocking: [INTERRUPTED] },
+    silence: LOST_REPLY,
+    restart: "reloading the leader tab is a failover",
+    failover: LOST_REPLY,
+    reshard: NO_SHARDS,
+  },
+  remote: {
+    title: "Remote server",
+    api: "`connect()`",
+    lacks: {},
+    none: WORKS,
+    disconnect: LOST_REPLY,
+    silence: TIMEOUT,
+    restart: LOST_REPLY,
+    failover: NEW_MASTER,
+    reshard: "the client connects to one server",
+  },
+  replica: {
+    title: "In-process replica",
+    api: "`db.portable()` with `replicaOf`",
+    lacks: NO_CACHE,
+    none: WORKS,
+    disconnect: LOST_REPLY,
+    silence: { ...TIMEOUT, scans: [] },
+    restart: LOST_REPLY,
+    failover: NEW_MASTER,
+    reshard: "the replica has one master",
+  },
+  object: {
+    title: "Durable Object",
+    api: "`cacheletClient(namespace, name)`",
+    lacks: NO_CACHE,
+    none: WORKS,
+    disconnect: "a lost connection breaks the stub, so see Restart",
+    silence: TIMEOUT,
+    restart: LOST_REPLY,
+    failover: "Cloudflare moves an object by restarting it",
+    reshard: NO_SHARDS,
+  },
+  "object-cluster": {
+    title: "Durable Object cluster",
+    api: "`cluster()`",
+    lacks: NO_CACHE,
+    none: WORKS,
+    disconnect: "a lost connection breaks the stub, so see Restart",
+    silence: TIMEOUT,
+    restart: LOST_REPLY,
+    failover: "Cloudflare moves an object by restarting it",
+    reshard: WORKS,
+  },
+};
+
+/** @returns {{ reason: string } | { errors: string[] }} why a cell does not apply, or the errors that it may report */
+export function expectation(client, feature, event) {
+  const { lacks, [event]: outcomes } = CLIENTS[client];
+  if (typeof outcomes === "string") return { reason: outcomes };
+  return lacks[feature] ? { reason: lacks[feature] } : { errors: outcomes[feature] ?? [] };
+}
