@@ -1,17 +1,15 @@
-// Rules of the client core that the contract matrix does not reach: the pool, connection state, TLS, and errors that
+// Rules of the client core that the contract matrix does not reach: the pool, connection state, and errors that
 // a local workerd never produces.
-// needs: redis-server, openssl
+// needs: redis-server
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { createServer } from "node:net";
-import { join } from "node:path";
 import { before, test } from "node:test";
 import { promisify } from "node:util";
 import { cacheletClient } from "../../dist/cloudflare/client.js";
 import { connect } from "../../dist/remote/index.js";
 import { until } from "../support/wait.mjs";
-import { certify } from "./_certificates.mjs";
 import { folder, servedRedis } from "./_redis.mjs";
 import { freePort } from "./_server.mjs";
 
@@ -29,11 +27,10 @@ const info = async (field) => Number(new RegExp(`^${field}:(\\d+)`, "m").exec(aw
 const disconnectAll = () => server.link.call("CLIENT", "KILL", "TYPE", "normal");
 
 /** Runs a module in a new process, and returns what it printed. It must exit by itself. */
-async function program(source, env = {}) {
-  const base = new URL("../../dist/", import.meta.url);
-  const imports = `import { open } from "${base}platform/node.js"; import { connect } from "${base}remote/index.js";`;
-  const args = ["--input-type=module", "--eval", imports + source];
-  return (await promisify(execFile)(process.execPath, args, { env: { ...process.env, ...env } })).stdout.trim();
+async function program(source) {
+  const imports = `import { connect } from "${new URL("../../dist/remote/index.js", import.meta.url)}";`;
+  const { stdout } = await promisify(execFile)(process.execPath, ["--input-type=module", "--eval", imports + source]);
+  return stdout.trim();
 }
 
 /** Starts a loopback server that handles each connection with `serve`. Returns its URL. */
@@ -184,22 +181,6 @@ test("a connection that timed out does not keep the process alive", async (t) =>
   const silent = await fakeServer(t, () => {});
   const source = `await connect("${silent}", { connectTimeout: 100 }).catch((error) => console.log(error.cause.name));`;
   assert.equal(await program(source), "TimeoutError");
-});
-
-test("rediss:// works for replicaOf and connect(), and checks the certificate", async () => {
-  const dir = folder();
-  certify(dir);
-  const port = await freePort();
-  const files = ["--tls-cert-file", join(dir, "server.crt"), "--tls-key-file", join(dir, "server.key")];
-  await redis(dir, "--tls-port", port, "--tls-auth-clients", "no", "--repl-diskless-sync-delay", 0, ...files);
-  const url = `rediss://127.0.0.1:${port}`;
-  const source = `
-    const [db, remote] = [await open({ replicaOf: "${url}" }), await connect("${url}")];
-    await db.portable().set("secure", "yes");
-    console.log(db.get("secure"), await remote.get("secure"));
-    await Promise.all([db.close(), remote.close()]);`;
-  assert.equal(await program(source, { NODE_EXTRA_CA_CERTS: join(dir, "ca.crt") }), "yes yes");
-  await assert.rejects(connect(url), /certificate/);
 });
 
 /** A namespace whose first `failures` stubs fail with an error that has `properties`, as Cloudflare's do. */

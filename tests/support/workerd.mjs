@@ -26,7 +26,7 @@ export async function bundleWorker(source, { directory = installed(), wasm = pac
     format: "esm",
     target: "es2022",
     conditions: ["workerd"],
-    external: ["*.wasm", "cloudflare:*"],
+    external: ["*.wasm", "cloudflare:*", "node:*"],
     logLevel: "error",
   });
   return {
