@@ -1,0 +1,111 @@
+// A loopback TCP proxy that loses, delays and redirects traffic on request.
+import { once } from "node:events";
+import { connect, createServer } from "node:net";
+
+export class Proxy {
+  port;
+  /** The port that new connections lead to. */
+  target;
+  #server = createServer({ noDelay: true }, (socket) => this.#accept(socket));
+  #links = new Set();
+  /** The deliveries that wait while the proxy is frozen. */
+  #held;
+  #trap;
+  #requests = "";
+
+  static async start(target) {
+    const proxy = new Proxy();
+    proxy.target = target;
+    await once(proxy.#server.listen(0, "127.0.0.1"), "listening");
+    proxy.port = proxy.#server.address().port;
+    return proxy;
+  }
+
+  #accept(client) {
+    const server = connect({ port: this.target, host: "127.0.0.1", noDelay: true });
+    const link = { client, server, isDead: false, onReply: undefined };
+    const deliver = (step) => (this.#held ? this.#held.push(step) : link.isDead || step());
+    this.#links.add(link);
+    client.on("error", () => {});
+    server.on("error", () => {});
+    client.on("data", (bytes) => deliver(() => this.#forwardRequest(link, bytes)));
+    server.on("data", (bytes) => deliver(() => (link.onReply ? link.onReply(bytes) : client.write(bytes))));
+    server.on("close", () => deliver(() => client.end()));
+    client.on("close", () => {
+      this.#links.delete(link);
+      deliver(() => server.end());
+    });
+  }
+
+  #forwardRequest(link, bytes) {
+    const trap = this.#trap;
+    const text = bytes.toString("latin1").toUpperCase();
+    this.#requests += text;
+    if (trap && text.includes(`\r\n${trap.command}`)) {
+      this.#trap = undefined;
+      const spring = () => {
+        link.isDead = true;
+        trap.resolve();
+      };
+      if (trap.lose === "request") return spring();
+      link.onReply = (reply) => {
+        if (trap.lose === "half of the reply") link.client.write(reply.subarray(0, reply.length >> 1));
+        spring();
+      };
+    }
+    link.server.write(bytes);
+  }
+
+  /**
+   * Resolves once the next request with `command` has lost something. Its connection then carries nothing more.
+   * @param {string} command
+   * @param {"request" | "reply" | "half of the reply"} lose
+   */
+  intercept(command, lose) {
+    return new Promise((resolve) => (this.#trap = { command, lose, resolve }));
+  }
+
+  /** How often clients have sent `command`. */
+  count(command) {
+    return this.#requests.split(`\r\n${command}\r\n`).length - 1;
+  }
+
+  /** Closes every connection, and resolves when the clients have noticed. */
+  async cut() {
+    this.#trap = undefined;
+    await Promise.all(
+      [...this.#links].map((link) => {
+        link.isDead = true;
+        link.server.destroy();
+        return new Promise((resolve) => link.client.end().once("close", resolve));
+      }),
+    );
+  }
+
+  /** Drops every connection without notifying its client, as a firewall does. New connections work. */
+  abandon() {
+    for (const link of this.#links) {
+      link.isDead = true;
+      link.server.destroy();
+    }
+  }
+
+  /** Holds back all traffic, including that of new connections, until {@link thaw}. */
+  freeze() {
+    this.#held = [];
+  }
+
+  thaw() {
+    const held = this.#held;
+    this.#held = undefined;
+    for (const step of held) step();
+  }
+
+  close() {
+    this.#server.close();
+    for (const { client, server } of this.#links) {
+      client.destroy();
+      server.destroy();
+    }
+  }
+}
