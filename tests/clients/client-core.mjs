@@ -8,7 +8,9 @@ import { createServer } from "node:net";
 import { before, test } from "node:test";
 import { promisify } from "node:util";
 import { cacheletClient } from "../../dist/cloudflare/client.js";
+import { open } from "../../dist/platform/node.js";
 import { connect } from "../../dist/remote/index.js";
+import { serve } from "../../dist/server/index.js";
 import { until } from "../support/wait.mjs";
 import { folder, servedRedis } from "./_redis.mjs";
 import { freePort } from "./_server.mjs";
@@ -33,12 +35,12 @@ async function program(source) {
   return stdout.trim();
 }
 
-/** Starts a loopback server that handles each connection with `serve`. Returns its URL. */
-async function fakeServer(t, serve) {
+/** Starts a loopback server that handles each connection with `handle`. Returns its URL. */
+async function fakeServer(t, handle) {
   const sockets = [];
   const fake = createServer({ allowHalfOpen: true }, (socket) => {
     sockets.push(socket.on("error", () => {}));
-    serve(socket);
+    handle(socket);
   });
   await once(fake.listen(0, "127.0.0.1"), "listening");
   t.after(() => {
@@ -94,6 +96,30 @@ test("a caller that gets no connection from the pool is rejected, aborted or clo
     ["this client is closed", "this client is closed"],
   );
 });
+
+for (const kind of ["Redis", "Cachelet", "Redis without CLIENT LIST"]) {
+  test(`${kind}: a healthy blocking command outlasts its probes`, async (t) => {
+    let url = `redis://127.0.0.1:${server.port}`;
+    if (kind === "Cachelet") {
+      const engine = await open();
+      const listening = await serve(engine, { port: 0, httpPort: false });
+      t.after(() => listening.close().then(() => engine.close()));
+      url = `redis://127.0.0.1:${listening.resp[0].port}`;
+    } else if (kind !== "Redis") {
+      await server.link.call("ACL", "SETUSER", "plain", "on", ">secret", "~*", "+@all", "-client|list");
+      url = url.replace("//", "//plain:secret@");
+    }
+    const db = await connect(url, { commandTimeout: 500 });
+    t.after(() => db.close());
+    const pings = async () => Number(/cmdstat_ping:calls=(\d+)/.exec(await db.info("commandstats"))[1]);
+    const first = await pings();
+    let hasSettled = false;
+    const job = db.blpop("probed", 0).finally(() => (hasSettled = true));
+    await until(async () => hasSettled || (await pings()) >= first + 3);
+    await db.rpush("probed", "job");
+    assert.deepEqual(await job, ["probed", "job"]);
+  });
+}
 
 test("the login applies to pooled connections, and survives a reconnection", async (t) => {
   await server.link.call("ACL", "SETUSER", "app", "on", ">secret", "~app:*", "&app:*", "+@all");

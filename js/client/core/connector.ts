@@ -141,10 +141,12 @@ export class Connector {
     const { connectTimeout = Infinity } = this.#endpoint;
     if (this.#cancelDeadline || connectTimeout === Infinity) return;
     this.#cancelDeadline = after(connectTimeout, () => {
-      this.close(true);
+      this.#endAttempt(true);
       this.#endpoint.isDown = true;
       this.#giveUp(this.#closedError(this.#lastCause ?? timeoutError(`could not connect within ${connectTimeout} ms`)));
-      this.#retry();
+      // A retry that is already scheduled must survive, because its delay may exceed the timeout.
+      if (this.#owner.needsConnection()) this.#retry();
+      else this.close(true);
     });
   }
 

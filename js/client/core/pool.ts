@@ -15,7 +15,6 @@ export class Pool {
   readonly #waiters = new Set<() => void>();
   #clients = 0;
   #prober: Session | undefined;
-  #probing: Promise<unknown> | undefined;
 
   constructor(endpoint: Endpoint) {
     this.endpoint = endpoint;
@@ -32,12 +31,16 @@ export class Pool {
     };
   }
 
-  /** Pings the endpoint on a connection that never blocks. Concurrent callers share one request. */
-  readonly probe = (): Promise<unknown> => {
-    this.#prober ??= new Session(this.endpoint, "shared");
-    return (this.#probing ??= this.#prober
-      .request([["PING"]], false, false)
-      .finally(() => (this.#probing = undefined)));
+  /** Implements `SessionHooks.probe`, on a connection that never blocks. */
+  readonly probe = async (clientId: number | undefined): Promise<boolean> => {
+    const prober = (this.#prober ??= new Session(this.endpoint, "shared"));
+    await prober.request([["PING"]], false, false);
+    if (clientId === undefined || prober.clientId === undefined) return true;
+    const ownId = prober.clientId;
+    const [list] = await prober.request([["CLIENT", "LIST", "ID", ownId, clientId]], false, false);
+    const flagsOf = (id: number) => new RegExp(`^id=${id} .* flags=(\\S*)`, "m").exec(String(list))?.[1];
+    // The list is not evidence if ACLs deny it, or if a proxy makes up client IDs.
+    return flagsOf(ownId) === undefined || flagsOf(clientId)?.includes("b") === true;
   };
 
   /** Lends a session with the database and user of `like`. The result is a promise only if all sessions are in use. */

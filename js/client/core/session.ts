@@ -26,8 +26,8 @@ export interface SessionHooks {
   /** There is no connection, and waiting requests were rejected with `error`. */
   unreachable?(error: unknown, isPermanent: boolean): void;
   push?(items: Reply[], size: number): void;
-  /** Checks on another connection that the endpoint still responds, while this one is blocked. */
-  probe?(): Promise<unknown>;
+  /** Asks on another connection whether this one may still be blocked. Rejects if the endpoint does not respond. */
+  probe?(clientId: number | undefined): Promise<boolean>;
 }
 
 interface Request {
@@ -55,6 +55,8 @@ export class Session {
   readonly state: SessionState;
   /** How many connections were lost or closed. */
   disconnections = 0;
+  /** The server's ID for the latest connection, if the handshake reported one. */
+  clientId: number | undefined;
   readonly #endpoint: Endpoint;
   readonly #hooks: SessionHooks;
   readonly #connector: Connector;
@@ -69,6 +71,8 @@ export class Session {
   #redirectedAt = -Infinity;
   #statefulRequests = 0;
   #isProbing = false;
+  /** A blocking exchange that the server no longer has blocked, so that its reply is due. */
+  #unblocked: Exchange | undefined;
   #isClosed = false;
 
   constructor(endpoint: Endpoint, role: Role, state = new SessionState(), hooks: SessionHooks = {}) {
@@ -182,7 +186,10 @@ export class Session {
     return {
       commands: commands.concat(queued ?? []),
       binary,
-      check: (replies) => replies.slice(0, required).find(isRefusal) as ReplyError | undefined,
+      check: (replies) => {
+        this.clientId = (replies[0] as { id?: number } | null | undefined)?.id;
+        return replies.slice(0, required).find(isRefusal) as ReplyError | undefined;
+      },
     };
   }
 
@@ -318,25 +325,28 @@ export class Session {
 
   #checkSilence(timeouts: number): void {
     const timeout = this.#endpoint.commandTimeout!;
-    const [first] = this.#inFlight.values();
+    const [first] = this.#inFlight.keys();
     if (!first) {
       this.#watchdog.reset();
       // A heartbeat that fails has already caused a reconnection.
       return void this.request([["PING"]], false, this.#hooks.binary ?? false).catch(() => {});
     }
-    const blocked = first.atomic ? 0 : first.commands.reduce((sum, args) => sum + blockingTime(args), 0);
+    const blocked =
+      first.atomic || first === this.#unblocked ? 0 : first.commands.reduce((sum, args) => sum + blockingTime(args), 0);
     if ((timeouts - 1) * timeout >= blocked) this.reconnect(timeoutError(`no reply within ${timeout} ms`));
     else if (Number.isInteger(timeouts) && !this.#isProbing) void this.#probe(first);
   }
 
-  /** A blocked connection cannot be asked whether the endpoint is alive. */
-  async #probe(blocked: Request): Promise<void> {
+  /** A blocked connection is silent whether or not it still works, and cannot be pinged. */
+  async #probe(blocked: Exchange): Promise<void> {
     this.#isProbing = true;
     try {
-      await this.#hooks.probe?.();
+      if ((await this.#hooks.probe?.(this.clientId)) !== false || !this.#inFlight.has(blocked)) return;
+      this.#unblocked = blocked;
+      this.#watchdog.reset();
     } catch (error) {
-      const [first] = this.#inFlight.values();
-      if (first === blocked && !(error instanceof ReplyError)) this.reconnect((error as Error).cause ?? error);
+      if (this.#inFlight.has(blocked) && !(error instanceof ReplyError))
+        this.reconnect((error as Error).cause ?? error);
     } finally {
       this.#isProbing = false;
     }
