@@ -259,7 +259,7 @@ fn an_eviction_is_told_to_all_who_listen() {
     for i in 0..400 {
         assert_eq!(bench.ask(&format!("SET k{i} {}", "x".repeat(200))), "+OK\r\n");
         bench.pass(1000);
-        for effect in bench.engine.take_effects().into_iter().flat_map(|unit| unit.effects) {
+        for effect in bench.engine.effects.take().into_iter().flat_map(|unit| unit.effects) {
             deleted += (*effect.argv[0] == *b"DEL") as u64;
             if *effect.argv[1] == *b"old" {
                 order.push(effect.argv[0].clone());

@@ -99,7 +99,7 @@ fn ten_thousand_clients_that_come_and_go_leave_nothing() {
         }
         engine.close(id);
     }
-    assert_eq!(engine.sessions().count(), 0);
+    assert_eq!(engine.sessions.iter().count(), 0);
     let id = engine.open(false);
     assert!(id < 4, "session ids are used again");
     engine.receive(id, b"PUBSUB CHANNELS\r\n");

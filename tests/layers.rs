@@ -1,5 +1,6 @@
 //! The ladder: `src` lists its rooms lowest first, and a room imports only rooms listed before it.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
@@ -59,4 +60,52 @@ fn only_the_wasm_room_knows_the_target() {
             assert!(!text.contains("target_arch"), "{name}: native tests must prove what wasm runs");
         }
     }
+}
+
+/// The words of the paths in a file that start at the root of the engine. `depth` is the number of `super::` to get there.
+fn engine_imports(text: &str, depth: usize) -> Vec<String> {
+    let code: String = text.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
+    let code = code.split("#[cfg(test)]mod tests {").next().unwrap_or_default();
+    let code = code.replace(&"super::".repeat(depth), "crate::engine::");
+    let is_word = |c: char| c.is_alphanumeric() || c == '_';
+    let mut names = Vec::new();
+    for path in code.split("crate::engine::").skip(1) {
+        let list =
+            path.strip_prefix('{').map_or(vec![path], |list| list.split(';').next().unwrap().split(',').collect());
+        names.extend(list.iter().filter_map(|item| item.trim_start().split(|c| !is_word(c)).next()).map(str::to_owned));
+    }
+    names
+}
+
+#[test]
+fn the_modules_of_the_engine_import_each_other_without_cycles() {
+    // The root re-exports items, and an import of one of them counts as an import of its module.
+    let root = fs::read_to_string("src/engine/mod.rs").expect("src/engine/mod.rs");
+    let mut owners = BTreeMap::new();
+    for line in root.lines() {
+        if let Some(module) = line.strip_prefix("mod ").and_then(|rest| rest.strip_suffix(';')) {
+            owners.insert(module, module);
+        } else if let Some((module, items)) =
+            line.trim_start_matches("pub ").strip_prefix("use ").and_then(|path| path.split_once("::"))
+        {
+            owners.extend(items.split(|c: char| !c.is_alphanumeric() && c != '_').map(|item| (item, module)));
+        }
+    }
+    let mut files = Vec::new();
+    sources(Path::new("src/engine"), &mut files);
+    let mut imports: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
+    for (name, text) in files.iter().filter(|(name, _)| !name.contains("tests") && !name.contains("simulation")) {
+        let path = Path::new(name).strip_prefix("src/engine").unwrap().with_extension("");
+        let parts: Vec<_> = path.iter().map(|part| part.to_string_lossy()).filter(|part| part != "mod").collect();
+        let Some(module) = parts.first() else { continue };
+        let used = engine_imports(text, parts.len()).into_iter().filter_map(|item| owners.get(item.as_str()).copied());
+        imports.entry(module.to_string()).or_default().extend(used.filter(|used| used != module));
+    }
+    assert!(imports["dispatch"].contains("session"), "imports are recognized");
+    // Remove modules that import none of the remaining ones. Only a cycle, and whatever imports it, is left.
+    while let Some(leaf) = imports.iter().find(|(_, used)| used.iter().all(|used| !imports.contains_key(*used))) {
+        let leaf = leaf.0.clone();
+        imports.remove(&leaf);
+    }
+    assert!(imports.is_empty(), "import cycle among {imports:#?}");
 }

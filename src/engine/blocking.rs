@@ -3,52 +3,33 @@
 //! A waiting command is kept whole and run again when one of its keys was written. Clients are served per key in
 //! the order in which they began to wait; keys in the order in which they were written.
 
-use super::dispatch::OnWait;
-use super::{Engine, SessionId};
+use super::call::OnWait;
+use super::session::{Blocked, KeptArgs, Session};
+use super::{Command, Engine, SessionId};
 use crate::commands::{TimeoutReply, Wait};
-use crate::resp::{join, Args, Fault, Reply, Span};
+use crate::resp::{join, Args, Fault, Reply};
 use crate::structures::ordered::{OrderedMap, OrderedSet};
 use std::collections::VecDeque;
 
-/// A command with its arguments, kept beyond the input it came from.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct KeptArgs {
-    bytes: Vec<u8>,
-    spans: Vec<Span>,
+/// A session that is blocked in WAIT or WAITAOF.
+#[derive(Clone, Copy)]
+pub(super) struct AckWait {
+    pub session: SessionId,
+    pub replicas: i64,
+    /// Where the client's last write stands in the stream for replicas.
+    pub offset: u64,
+    /// Logs are asked for, not memory: whether the own one, and up to which effect.
+    pub logs: Option<(bool, u64)>,
 }
 
-impl KeptArgs {
-    pub(crate) fn new(args: Args) -> Self {
-        Self::of(args.iter_from(0))
-    }
-
-    pub(crate) fn of<'a>(args: impl ExactSizeIterator<Item = &'a [u8]>) -> Self {
-        let mut kept = KeptArgs { bytes: Vec::new(), spans: Vec::with_capacity(args.len()) };
-        for arg in args {
-            kept.spans.push(Span { start: kept.bytes.len() as u32, len: arg.len() as u32 });
-            kept.bytes.extend_from_slice(arg);
-        }
-        kept
-    }
-
-    pub(crate) fn args(&self) -> Args<'_> {
-        Args::new(&self.bytes, &self.spans)
-    }
-
-    pub(crate) fn size(&self) -> usize {
-        self.bytes.len()
-    }
+/// A session that waits for the store.
+pub(super) struct StoreWait {
+    pub session: SessionId,
+    /// The snapshot of this number; none for the log, which is then read back.
+    pub snapshot: Option<u64>,
 }
 
-/// A session's waiting command.
-pub(crate) struct Blocked {
-    pub(crate) command: super::table::Command,
-    pub(crate) args: KeptArgs,
-    pub(crate) wait: Box<Wait>,
-    pub(crate) db: usize,
-}
-
-/// Who waits for what.
+/// The blocked sessions, indexed by what unblocks them.
 #[derive(Default)]
 pub(crate) struct Waits {
     queues: OrderedMap<(usize, Box<[u8]>), VecDeque<SessionId>>,
@@ -57,7 +38,10 @@ pub(crate) struct Waits {
     ready: VecDeque<(usize, Box<[u8]>)>,
     /// Written keys whose blocked clients could not be served because of a pause.
     deferred: OrderedSet<(usize, Box<[u8]>)>,
-    pub(crate) count: usize,
+    acks: Vec<AckWait>,
+    store: Vec<StoreWait>,
+    /// The number of blocked sessions.
+    count: usize,
 }
 
 impl Waits {
@@ -89,6 +73,68 @@ impl Waits {
     pub(crate) fn keys(&self) -> usize {
         self.queues.len()
     }
+
+    fn add(&mut self, id: SessionId, session: &mut Session, command: Command, args: Args, mut wait: Box<Wait>) {
+        let args = match wait.again.take() {
+            Some(again) => KeptArgs::of(again.iter().map(|arg| &**arg)),
+            None => KeptArgs::new(args),
+        };
+        for key in &wait.keys {
+            let queue = self.queues.or_default((session.db, key.clone()));
+            if !queue.contains(&id) {
+                queue.push_back(id);
+            }
+        }
+        if let Some(deadline) = wait.deadline.filter(|_| !session.asks) {
+            self.deadlines.insert((deadline, id));
+        }
+        self.count += 1;
+        session.blocked = Some(Blocked { command, args, wait, db: session.db });
+    }
+
+    /// Removes a session from every index.
+    fn remove(&mut self, id: SessionId, blocked: &Blocked) {
+        self.store.retain(|wait| wait.session != id);
+        self.acks.retain(|wait| wait.session != id);
+        for key in &blocked.wait.keys {
+            let name = (blocked.db, key.clone());
+            if let Some(queue) = self.queues.get_mut(&name) {
+                queue.retain(|&waiting| waiting != id);
+                if queue.is_empty() {
+                    self.queues.remove(&name);
+                }
+            }
+        }
+        if let Some(deadline) = blocked.wait.deadline {
+            self.deadlines.remove(&(deadline, id));
+        }
+        self.count -= 1;
+    }
+
+    /// Registers a WAIT or WAITAOF. It replaces an earlier one of the same session that never blocked.
+    pub(super) fn add_ack_wait(&mut self, wait: AckWait) {
+        self.acks.retain(|other| other.session != wait.session);
+        self.acks.push(wait);
+    }
+
+    pub(super) fn has_ack_waits(&self) -> bool {
+        !self.acks.is_empty()
+    }
+
+    pub(super) fn ack_waits(&self) -> Vec<AckWait> {
+        self.acks.clone()
+    }
+
+    /// Registers a wait for the store. It replaces an earlier one of the same session that EXEC did not let block.
+    pub(super) fn add_store_wait(&mut self, wait: StoreWait) {
+        self.store.retain(|other| other.session != wait.session);
+        self.store.push(wait);
+    }
+
+    /// Takes all waits for the store. The caller adds the unfinished ones again.
+    pub(super) fn take_store_waits(&mut self) -> Vec<StoreWait> {
+        std::mem::take(&mut self.store)
+    }
 }
 
 impl TimeoutReply {
@@ -119,71 +165,46 @@ impl TimeoutReply {
 
 impl Engine {
     /// Puts a session to wait.
-    pub(crate) fn block(&mut self, id: SessionId, command: super::table::Command, args: Args, mut wait: Box<Wait>) {
-        let Some(session) = self.session_mut(id) else { return };
-        let (db, asks) = (session.db, session.asks);
-        let (keys, deadline) = (wait.keys.clone(), wait.deadline);
-        let args = match wait.again.take() {
-            Some(again) => KeptArgs::of(again.iter().map(|arg| &**arg)),
-            None => KeptArgs::new(args),
-        };
-        session.blocked = Some(Blocked { command, args, wait, db });
-        for key in keys {
-            let queue = self.waits.queues.or_default((db, key));
-            if !queue.contains(&id) {
-                queue.push_back(id);
-            }
-        }
-        if let Some(deadline) = deadline.filter(|_| !asks) {
-            self.waits.deadlines.insert((deadline, id));
-        }
-        self.waits.count += 1;
-        self.next_epoch();
+    pub(crate) fn block(&mut self, id: SessionId, command: Command, args: Args, wait: Box<Wait>) {
+        let Some(session) = self.sessions.get_mut(id) else { return };
+        self.waits.add(id, session, command, args, wait);
+        self.sessions.next_epoch();
         self.refresh_listeners();
     }
 
     /// Ends a session's wait without a reply; what it waited with.
-    pub(crate) fn unblock(&mut self, id: SessionId) -> Option<Blocked> {
+    pub(super) fn unblock(&mut self, id: SessionId) -> Option<Blocked> {
         let blocked = self.session_mut(id)?.blocked.take()?;
-        self.forget_store_wait(id);
-        self.forget_awaited(id);
+        self.waits.remove(id, &blocked);
         self.forget_question(id, &blocked);
         self.leave_script(id, &blocked);
-        for key in &blocked.wait.keys {
-            let name = (blocked.db, key.clone());
-            if let Some(queue) = self.waits.queues.get_mut(&name) {
-                queue.retain(|&waiting| waiting != id);
-                if queue.is_empty() {
-                    self.waits.queues.remove(&name);
-                }
-            }
-        }
-        if let Some(deadline) = blocked.wait.deadline {
-            self.waits.deadlines.remove(&(deadline, id));
-        }
-        self.waits.count -= 1;
         self.refresh_listeners();
         Some(blocked)
     }
 
+    /// Unblocks a session with a reply, and schedules its buffered input.
+    pub(super) fn unblock_with(&mut self, id: SessionId, write: impl FnOnce(&mut Reply)) {
+        self.unblock(id);
+        self.write_to(id, write);
+        self.sessions.resume(id);
+    }
+
     /// Ends a wait with what its time-out answers, and goes on with the session's input later.
-    pub(crate) fn time_out(&mut self, id: SessionId) {
-        let acknowledged = self.acknowledged_for(id);
-        if let Some(blocked) = self.unblock(id) {
-            self.write_to(id, |reply| match acknowledged {
-                Some(counts) => reply.raw(&counts),
-                None => blocked.wait.on_timeout.write(reply),
-            });
-            self.resumable.push_back(id);
-        }
+    pub(super) fn time_out(&mut self, id: SessionId) {
+        let Some(blocked) = self.session(id).and_then(|session| session.blocked.as_ref()) else { return };
+        let on_timeout = blocked.wait.on_timeout;
+        let ack = self.waits.acks.iter().find(|ack| ack.session == id);
+        let counts = ack.map(|ack| ack.count(&self.persist, &self.replication, &self.sessions));
+        self.unblock_with(id, |reply| match counts {
+            Some(counts) => counts.write(reply),
+            None => on_timeout.write(reply),
+        });
     }
 
     /// Ends all waits, and the connections that wait: what they wait for does not come here any more.
     pub(super) fn send_waiting_away(&mut self) {
-        let waiting = self.sessions().filter(|(_, session)| session.blocked.is_some()).map(|(id, _)| id);
-        for id in waiting.collect::<Vec<_>>() {
-            self.unblock(id);
-            self.write_to(id, |reply| {
+        for id in self.sessions.select(&|session| session.blocked.is_some()) {
+            self.unblock_with(id, |reply| {
                 reply.error(&Fault::Text(
                     "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)",
                 ));
@@ -191,12 +212,11 @@ impl Engine {
             if let Some(session) = self.session_mut(id) {
                 session.closing |= !session.internal;
             }
-            self.resumable.push_back(id);
         }
     }
 
     /// Ends the waits whose time is up.
-    pub(crate) fn time_out_waits(&mut self) {
+    pub(super) fn time_out_waits(&mut self) {
         while let Some(&(deadline, id)) = self.waits.deadlines.first() {
             if deadline > self.keyspace.now() {
                 break;
@@ -207,7 +227,7 @@ impl Engine {
 
     /// Runs the waiting commands of written keys again, until no key is left that could serve somebody.
     #[inline(always)]
-    pub(crate) fn serve_waits(&mut self) {
+    pub(super) fn serve_waits(&mut self) {
         if !self.waits.ready.is_empty() {
             self.serve_ready();
         }
@@ -217,7 +237,7 @@ impl Engine {
     #[inline(never)]
     fn serve_ready(&mut self) {
         // Blocked clients must not see the intermediate state of an import or a script.
-        if self.keyspace.holds_expiry || self.is_running_script() {
+        if self.keyspace.holds_expiry || self.scripts.is_running() {
             return;
         }
         while let Some((db, key)) = self.waits.ready.pop_front() {
@@ -233,7 +253,7 @@ impl Engine {
     /// Runs a session's waiting command again if `key` is what it waits for.
     fn retry_for(&mut self, id: SessionId, db: usize, key: &[u8]) {
         let Some(blocked) = self.session(id).and_then(|session| session.blocked.as_ref()) else { return };
-        if self.is_running_script() {
+        if self.scripts.is_running() {
             return;
         }
         if self.is_paused_for(id, blocked.command, blocked.args.args()) {
@@ -245,14 +265,6 @@ impl Engine {
         if fits || any_change {
             self.retry(id);
             self.settle_changes();
-        }
-    }
-
-    /// From now on what a session waits for is given to it only by [`Engine::ask_again`]: where its host may be gone without a
-    /// word, nothing is taken out of a key for nobody.
-    pub fn set_asking(&mut self, id: SessionId) {
-        if let Some(session) = self.session_mut(id) {
-            session.asks = true;
         }
     }
 
@@ -278,7 +290,13 @@ impl Engine {
         let db = std::mem::replace(&mut session.db, blocked.db);
         // Permissions may have changed while it waited.
         let permitted = match self.session(id).is_some_and(|session| !session.unrestricted) {
-            true => self.check_permission(id, blocked.command, blocked.args.args()),
+            true => self.acl.check_permission(
+                &mut self.sessions,
+                id,
+                blocked.command,
+                blocked.args.args(),
+                self.keyspace.now(),
+            ),
             false => Ok(()),
         };
         let permitted = permitted.and_then(|()| self.check_room(id, blocked.command, blocked.args.args()));
@@ -296,8 +314,8 @@ impl Engine {
             session.blocked = Some(blocked);
             if served {
                 self.unblock(id);
-                self.list(id);
-                self.resumable.push_back(id);
+                self.sessions.list(id);
+                self.sessions.resume(id);
             }
         }
     }

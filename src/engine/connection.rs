@@ -76,14 +76,28 @@ crate::commands! {
 fn auth(engine: &mut Engine, mut call: Call) -> Handled {
     let args = call.args;
     match args.len() {
-        2 if engine.default_needs_no_password() => {
+        2 if engine.acl.default_needs_no_password() => {
             return Err(Fault::Text(
                 "ERR AUTH <password> called without any password configured for the default user. \
                  Are you sure your configuration is correct?",
             ));
         }
-        2 => engine.authenticate(call.session, args.at(0), b"default", args.at(1))?,
-        3 => engine.authenticate(call.session, args.at(0), args.at(1), args.at(2))?,
+        2 => engine.acl.authenticate(
+            &mut engine.sessions,
+            call.session,
+            args.at(0),
+            b"default",
+            args.at(1),
+            engine.keyspace.now(),
+        )?,
+        3 => engine.acl.authenticate(
+            &mut engine.sessions,
+            call.session,
+            args.at(0),
+            args.at(1),
+            args.at(2),
+            engine.keyspace.now(),
+        )?,
         _ => return Err(Fault::Syntax),
     }
     call.reply().ok();
@@ -131,7 +145,14 @@ fn hello(engine: &mut Engine, call: Call) -> Handled {
         }
     }
     if let Some((user, password)) = credentials {
-        engine.authenticate(call.session, args.at(0), user, password)?;
+        engine.acl.authenticate(
+            &mut engine.sessions,
+            call.session,
+            args.at(0),
+            user,
+            password,
+            engine.keyspace.now(),
+        )?;
     }
     let session = engine.caller(&call);
     if !session.authenticated {
@@ -149,7 +170,7 @@ fn hello(engine: &mut Engine, call: Call) -> Handled {
     // The reply is in the protocol that was just chosen.
     let (resp3, id) = (session.resp3, session.client_id);
     let role = if engine.replication.is_replica() { "replica" } else { "master" };
-    let (mode, is_sentinel) = (engine.mode(), engine.is_sentinel());
+    let (mode, is_sentinel) = (engine.mode(), engine.sentinel.is_enabled());
     let mut reply = Reply::new(call.out, resp3);
     reply.map(7 - is_sentinel as usize);
     for (key, value) in [("server", "redis"), ("version", REDIS_VERSION)] {
@@ -195,7 +216,7 @@ fn quit(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn reset(engine: &mut Engine, mut call: Call) -> Handled {
-    let session = engine.caller(&call);
+    let session = engine.sessions.get_mut(call.session).expect("the caller is open");
     session.transaction = None;
     session.db = 0;
     // A client in this program reads RESP3 alone, and need not authenticate.
@@ -205,11 +226,8 @@ fn reset(engine: &mut Engine, mut call: Call) -> Handled {
     session.no_evict = false;
     session.no_touch = false;
     session.said = Default::default();
-    engine.set_first_user(call.session);
-    engine.unwatch_all(call.session);
-    engine.forget_subscriptions(call.session);
-    engine.stop_tracking(call.session);
-    engine.stop_monitoring(call.session);
+    engine.acl.assign_initial_user(session);
+    engine.stop_listening(call.session);
     call.reply().simple("RESET");
     Ok(Outcome::Done)
 }

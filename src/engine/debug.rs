@@ -1,6 +1,6 @@
 //! DEBUG: what tests of servers and of clients lean on. Closed unless `enable-debug-command` opens it.
 
-use super::config::{parse_memory, DebugAllowed};
+use super::config::parse_memory;
 use super::{digest, Call, Engine, HostError};
 use crate::bytes::number::{parse_f64, parse_i64};
 use crate::commands::{Handled, Outcome};
@@ -58,7 +58,7 @@ const MAX_VALUE: i64 = 1 << 20;
 pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
     let session = engine.caller(&call);
     let local = session.internal || ["127.", "[::1]", "::1"].iter().any(|local| session.address.starts_with(local));
-    if !(engine.debug_allowed == DebugAllowed::Yes || engine.debug_allowed == DebugAllowed::Local && local) {
+    if !engine.config.allows_debug(local) {
         return Err(Fault::Text(
             "ERR DEBUG command not allowed. If the enable-debug-command option is set to \"local\", you can run it from a \
              local connection, otherwise you need to set this option in the configuration file, and then restart the server.",
@@ -77,7 +77,7 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
             }
         }
         (b"change-repl-id", 2) => {
-            engine.renew_history();
+            engine.replication.renew_history(engine.keyspace.now_us());
             call.reply().ok();
         }
         (b"config-rewrite-force-all", 2) => {
@@ -124,12 +124,12 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
             }
             let length = engine.keyspace.keys(db).held(args.at(2)).map_or(0, serialized);
             let text = format!("DEBUG LISTPACK: {length} bytes");
-            engine.log(3, text.as_bytes());
+            engine.config.log(3, text.as_bytes());
             call.reply().simple("Listpack size written to the log");
         }
         (b"loadaof", 2) => return super::persistence::load_log(engine, call),
         (b"log", 3) => {
-            engine.log(3, &[b"DEBUG LOG: ", args.at(2)].concat());
+            engine.config.log(3, &[b"DEBUG LOG: ", args.at(2)].concat());
             call.reply().ok();
         }
         (b"object", 3) => object(engine, &mut call)?,
@@ -142,7 +142,7 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
             protocol(name, &mut call.reply())?;
         }
         (b"replicate", 3..) => {
-            engine.tell_followers(&args.iter_from(2).collect::<Vec<_>>());
+            engine.replication.tell_followers(&args.iter_from(2).collect::<Vec<_>>());
             call.reply().ok();
         }
         (b"reload", 2..) => {
@@ -166,13 +166,13 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
             call.reply().ok();
         }
         (b"set-active-expire", 3) => {
-            engine.active_expiry = parse_i64(args.at(2)).unwrap_or(0) != 0;
+            engine.expiry.set_enabled(parse_i64(args.at(2)).unwrap_or(0) != 0);
             call.reply().ok();
         }
         (b"sleep", 3) => {
             // The host stops, and everybody with it.
             let none = "ERR DEBUG SLEEP is not available: the host controls this engine's clock";
-            engine.host().sleep(parse_f64(args.at(2)).unwrap_or(0.0)).map_err(|error| match error {
+            engine.config.host().sleep(parse_f64(args.at(2)).unwrap_or(0.0)).map_err(|error| match error {
                 HostError::Unsupported => Fault::Text(none),
                 HostError::Failed(why) => Fault::made(why),
             })?;
@@ -184,7 +184,7 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn reload(engine: &mut Engine) -> Result<(), Fault> {
-    if !crate::memory::is_room_for(engine.memory_usage().map_or(0, |usage| usage.used)) {
+    if !crate::memory::is_room_for(engine.memory.usage().map_or(0, |usage| usage.used)) {
         return Err(Fault::NO_MEMORY);
     }
     let mut space = engine.keyspace.beside();
@@ -197,7 +197,7 @@ fn reload(engine: &mut Engine) -> Result<(), Fault> {
         reader.feed(&piece, false, &mut space).map_err(|damage| Fault::made(format!("ERR {damage}")))?;
     }
     engine.keyspace.adopt(space);
-    engine.reload_functions();
+    engine.scripts.reload_functions(&engine.keyspace);
     Ok(())
 }
 

@@ -4,7 +4,7 @@
 use super::replication::Replication;
 use super::Engine;
 use crate::keyspace::{Effect, EffectReader, Words};
-use crate::persist::LogBuffer;
+use crate::persist::{LogBuffer, Persistence};
 use crate::resp::Args;
 
 /// Effects that belong together: of one command, of one transaction.
@@ -22,7 +22,7 @@ pub(crate) const REPLICAS: u8 = 2;
 
 /// Where the stream stands.
 #[derive(Default)]
-pub(crate) struct EffectStream {
+pub struct EffectStream {
     /// Number of the last effect. While nobody reads none are made.
     last: u64,
     /// How many units are open, one inside the other: they are one.
@@ -30,7 +30,7 @@ pub(crate) struct EffectStream {
     /// Those who were told of the unit that is open, as it has effects for them: [`LOG`] and [`REPLICAS`].
     told: u8,
     /// Those who are not told of the changes of now, see `redis.set_repl`; only of the removal of keys that were due.
-    pub(crate) deaf: u8,
+    deaf: u8,
     host: Option<Kept>,
 }
 
@@ -39,6 +39,51 @@ impl EffectStream {
     /// lead to more evictions.
     pub(crate) fn bytes(&self) -> usize {
         self.host.as_ref().map_or(0, |kept| kept.bytes)
+    }
+
+    /// The effects since the last call, in units.
+    pub fn take(&mut self) -> Vec<Unit> {
+        let Some(kept) = &mut self.host else { return Vec::new() };
+        kept.bytes = 0;
+        std::mem::take(&mut kept.units)
+    }
+
+    /// Begins a unit, or goes on with the one that is open; each has an [`EffectStream::end_unit`].
+    pub(crate) fn begin_unit(&mut self) {
+        self.depth += 1;
+    }
+
+    /// Whether a unit is open inside another.
+    pub(crate) fn is_inside_unit(&self) -> bool {
+        self.depth > 1
+    }
+
+    /// Ends what [`EffectStream::begin_unit`] began. The unit is whole with the last end.
+    pub(super) fn end_unit(&mut self, persist: &mut Persistence, replication: &mut Replication) {
+        self.depth -= 1;
+        if self.depth == 0 {
+            self.cut_unit(persist, replication);
+        }
+    }
+
+    /// Ends the unit here for all who read. What still follows in it is another one.
+    fn cut_unit(&mut self, persist: &mut Persistence, replication: &mut Replication) {
+        let told = std::mem::take(&mut self.told);
+        if told != 0 {
+            readers(&mut persist.log, &mut self.host, replication)
+                .filter(|(who, _)| told & who != 0)
+                .for_each(|(_, reader)| reader.end());
+        }
+    }
+
+    /// Hides the following changes from these readers, and returns the readers that were muted before.
+    pub(super) fn mute(&mut self, readers: u8) -> u8 {
+        std::mem::replace(&mut self.deaf, readers)
+    }
+
+    /// Continues the numbering of a log that was loaded from a store.
+    pub(super) fn continue_from(&mut self, last: u64) {
+        self.last = last;
     }
 }
 
@@ -92,57 +137,17 @@ impl Engine {
         self.refresh_listeners();
     }
 
-    /// The effects since the last call, in units.
-    pub fn take_effects(&mut self) -> Vec<Unit> {
-        let Some(kept) = &mut self.effects.host else { return Vec::new() };
-        kept.bytes = 0;
-        std::mem::take(&mut kept.units)
-    }
-
     /// Whether somebody reads the effects.
     #[inline]
-    pub(crate) fn wants_effects(&self) -> bool {
+    pub(super) fn wants_effects(&self) -> bool {
         self.persist.log.is_some() || self.effects.host.is_some() || self.replication.writes()
-    }
-
-    /// Begins a unit, or goes on with the one that is open; each has an [`Engine::end_unit`].
-    pub(crate) fn begin_unit(&mut self) {
-        self.effects.depth += 1;
-    }
-
-    /// Whether a unit is open inside another.
-    pub(crate) fn is_inside_unit(&self) -> bool {
-        self.effects.depth > 1
-    }
-
-    /// Ends what [`Engine::begin_unit`] began. The unit is whole with the last end.
-    pub(crate) fn end_unit(&mut self) {
-        self.effects.depth -= 1;
-        if self.effects.depth == 0 {
-            self.cut_unit();
-        }
-    }
-
-    /// Ends the unit here for all who read. What still follows in it is another one.
-    fn cut_unit(&mut self) {
-        let told = std::mem::take(&mut self.effects.told);
-        if told != 0 {
-            readers(&mut self.persist.log, &mut self.effects.host, &mut self.replication)
-                .filter(|(who, _)| told & who != 0)
-                .for_each(|(_, reader)| reader.end());
-        }
     }
 
     /// `appendonly`. A transaction that switches the log is cut in two.
     pub(super) fn set_append_log(&mut self, wanted: bool) {
-        self.cut_unit();
+        self.effects.cut_unit(&mut self.persist, &mut self.replication);
         self.persist.set_log(wanted, self.effects.last);
         self.refresh_listeners();
-    }
-
-    /// Goes on with the numbers of what was read out of a store.
-    pub(super) fn continue_numbers(&mut self) {
-        self.effects.last = self.persist.sequence();
     }
 
     /// Tells those who read what a command changed; `args` stand for it when it named no effects of its own.
@@ -192,8 +197,8 @@ impl Engine {
         }
         if logs || self.replication.writes() {
             let (last, sent) = (self.effects.last, self.replication.written());
-            if let Some((id, _)) = self.current.filter(|_| is_own) {
-                if let Some(session) = self.session_mut(id) {
+            if let Some(client) = self.sessions.current().filter(|_| is_own) {
+                if let Some(session) = self.session_mut(client.session) {
                     session.logged = (last, session.commands);
                     session.written = sent;
                 }

@@ -6,8 +6,7 @@
 //! ```
 
 use super::{Engine, SessionId};
-use crate::engine::acl::NOBODY;
-use crate::engine::session::ReplyMode;
+use crate::engine::session::{ReplyMode, NOBODY};
 
 const RESP3: u8 = 1;
 const TRUSTED: u8 = 2;
@@ -37,7 +36,7 @@ impl Engine {
             return None;
         }
         if session.link.is_some() {
-            return self.feed_place(id).map(|place| [&[FEED][..], &place.to_le_bytes()].concat());
+            return self.replication.feed_place(id).map(|place| [&[FEED][..], &place.to_le_bytes()].concat());
         }
         let flag = |is: bool, flag: u8| if is { flag } else { 0 };
         let mut bytes = vec![
@@ -72,7 +71,9 @@ impl Engine {
     /// Makes a new session what [`Engine::remember`] said of another. False where it cannot be: its user is gone.
     pub fn resume(&mut self, id: SessionId, mut bytes: &[u8]) -> bool {
         if let [FEED, place @ ..] = bytes {
-            return place.try_into().is_ok_and(|place| self.resume_feed(id, u64::from_le_bytes(place)));
+            return place.try_into().is_ok_and(|place| {
+                self.replication.resume_feed(&mut self.sessions, id, u64::from_le_bytes(place), self.keyspace.now())
+            });
         }
         let mut take = |length: usize| {
             let (taken, rest) = bytes.split_at_checked(length)?;

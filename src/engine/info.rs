@@ -1,37 +1,18 @@
 //! INFO: figures in Redis' sections and under Redis' names. What belongs to a process (its id, its processor time) is told by the host,
 //! where there is one that knows; what this engine never does, as forking, is 0.
 
-use super::{Call, Engine, Session, REDIS_VERSION};
+use super::metrics::{CommandStats, Section};
+use super::{Call, Engine, Host, Session, REDIS_VERSION};
 use crate::bytes::{hash_bytes, Rng};
 use crate::commands::{Handled, Outcome};
 use crate::persist::Reason;
-use crate::structures::ordered::OrderedMap;
-use std::fmt::{Display, Write};
-
-/// What happened to one command.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct CommandStats {
-    /// How often it ran.
-    pub calls: u64,
-    /// How often a gate stopped it.
-    pub rejected: u64,
-    /// How often it answered with an error.
-    pub failed: u64,
-    /// How long it took in all, in nanoseconds, as far as it was timed: see [`Engine::set_stopwatch`].
-    pub nanos: u64,
-}
-
-/// Most kinds of errors that are counted: the first words come from clients when commands like DEBUG ERROR run.
-const MAX_ERROR_KINDS: usize = 128;
+use std::fmt::Write;
 
 /// Most entries that the average time to live is taken from.
 const SAMPLE: usize = 1000;
 
 /// Name, title, whether it is shown when none is named, and what writes it.
 type Described = (&'static str, &'static str, bool, fn(&Engine, &mut Section));
-
-/// An instant, and what there had been by then: commands, bytes in and out, and the same of replication.
-pub(super) type Look = (i64, [u64; 5]);
 
 /// The sections in the order in which they are shown.
 const SECTIONS: &[Described] = &[
@@ -45,7 +26,7 @@ const SECTIONS: &[Described] = &[
     ("module_list", "Modules", true, |_, _| {}),
     ("commandstats", "Commandstats", false, commandstats),
     ("errorstats", "Errorstats", true, errorstats),
-    ("latencystats", "Latencystats", false, super::latency::info),
+    ("latencystats", "Latencystats", false, super::metrics::latency::info),
     ("cluster", "Cluster", true, cluster),
     ("keyspace", "Keyspace", true, keyspace),
 ];
@@ -78,58 +59,7 @@ const ABSENT: &[(&str, &str)] = &[
     ),
 ];
 
-/// The lines of one section.
-pub(super) struct Section(String);
-
-impl Section {
-    pub(super) fn line(&mut self, name: &str, value: impl Display) {
-        let _ = write!(self.0, "{name}:{value}\r\n");
-    }
-}
-
 impl Engine {
-    /// What happened to a command so far, by its index in the table.
-    pub fn command_stats(&self, index: usize) -> CommandStats {
-        self.command_stats.get(index).copied().unwrap_or_default()
-    }
-
-    /// How often each kind of error was answered, by its first word.
-    pub fn error_stats(&self) -> &OrderedMap<String, u64> {
-        &self.error_stats
-    }
-
-    /// Counts an error that is answered.
-    pub(crate) fn count_error(&mut self, kind: String) {
-        self.stats.errors += 1;
-        if self.error_stats.len() < MAX_ERROR_KINDS || self.error_stats.contains_key(&kind) {
-            *self.error_stats.or_default(kind) += 1;
-        }
-    }
-
-    /// CONFIG RESETSTAT: counters of what happened start anew; those of what is there stay.
-    pub(crate) fn reset_stats(&mut self) {
-        self.stats = super::Stats::default();
-        self.looks.set([(self.keyspace.now_us(), Default::default()); 2]);
-        self.keyspace.stats = crate::keyspace::Stats::default();
-        self.command_stats.fill(CommandStats::default());
-        self.error_stats.clear();
-        self.latency.reset_histograms();
-    }
-
-    /// What [`Look`] has, a second, since somebody looked a second ago or longer.
-    fn rates(&self) -> [f64; 5] {
-        let (now, stats) = (self.keyspace.now_us(), &self.stats);
-        let [input, output] = stats.replicated;
-        let counts = [stats.commands, stats.bytes_in, stats.bytes_out, input, output];
-        let [mut before, mut last] = self.looks.get();
-        if now - last.0 >= 1_000_000 {
-            (before, last) = (last, (now, counts));
-            self.looks.set([before, last]);
-        }
-        let seconds = (now - before.0).max(1) as f64 / 1e6;
-        std::array::from_fn(|at| counts[at].saturating_sub(before.1[at]) as f64 / seconds)
-    }
-
     /// The text of INFO. A section is chosen by its lower-case name; each opens with a comment line.
     pub fn info(&self, chosen: impl Fn(&str) -> bool) -> String {
         let mut text = Section(String::new());
@@ -141,28 +71,17 @@ impl Engine {
                 let _ = write!(text.0, "# {title}\r\n");
                 let start = text.0.len();
                 write(self, &mut text);
-                self.add_absent(name, start, &mut text.0);
+                add_absent(self.config.host(), name, start, &mut text.0);
             }
         }
         text.0
     }
-}
 
-impl Engine {
-    /// Adds the fields of a section that it does not have by itself, as its host has them where that knows.
-    fn add_absent(&self, section: &str, start: usize, text: &mut String) {
-        let Some((_, fields)) = ABSENT.iter().find(|(name, _)| *name == section) else { return };
-        let told = self.host().info(section);
-        // Clients that connect ask for INFO: each line is looked at once.
-        let name = |line: &str| line.split(':').next().unwrap_or_default().to_owned();
-        let mut known: Vec<String> = text[start..].lines().map(name).collect();
-        for line in told.iter().map(String::as_str).chain(fields.split(' ')) {
-            let name = name(line);
-            if !known.contains(&name) {
-                let _ = write!(text, "{line}\r\n");
-                known.push(name);
-            }
-        }
+    /// CONFIG RESETSTAT: resets the counters of past events.
+    pub(super) fn reset_stats(&mut self) {
+        self.metrics.reset(self.keyspace.now_us());
+        self.keyspace.stats = Default::default();
+        self.acl.reset_stats();
     }
 }
 
@@ -179,21 +98,11 @@ pub(super) fn info(engine: &mut Engine, mut call: Call) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// Bytes as people read them.
-pub(super) fn human(bytes: u64) -> String {
-    let units = ["K", "M", "G", "T", "P"];
-    let power = (1..=units.len()).take_while(|&power| bytes >= 1 << (10 * power)).last();
-    match power {
-        None => format!("{bytes}B"),
-        Some(power) => format!("{:.2}{}", bytes as f64 / (1u64 << (10 * power)) as f64, units[power - 1]),
-    }
-}
-
 fn server(engine: &Engine, text: &mut Section) {
     let now = engine.keyspace.now_us();
-    let uptime = (now - engine.started_us).max(0) / 1_000_000;
+    let uptime = (now - engine.metrics.started_us()).max(0) / 1_000_000;
     // One engine has one id: it follows from its seed and the instant it was made at.
-    let mut rng = Rng::new(hash_bytes(engine.keyspace.seed, &engine.started_us.to_le_bytes()));
+    let mut rng = Rng::new(hash_bytes(engine.keyspace.seed, &engine.metrics.started_us().to_le_bytes()));
     let id: String = (0..5).map(|_| format!("{:08x}", rng.next_u64() as u32)).collect();
     text.line("redis_version", REDIS_VERSION);
     text.line("cachelet_version", env!("CARGO_PKG_VERSION"));
@@ -201,13 +110,13 @@ fn server(engine: &Engine, text: &mut Section) {
     // Clients turn features off where it is 32, and integers have 64 bits here, too.
     text.line("arch_bits", 64);
     text.line("run_id", id);
-    if let Some(port) = engine.parameter("port") {
+    if let Some(port) = engine.config.parameter("port") {
         text.line("tcp_port", String::from_utf8_lossy(&port));
     }
     text.line("server_time_usec", now);
     text.line("uptime_in_seconds", uptime);
     text.line("uptime_in_days", uptime / 86400);
-    let hz = engine.parameter("hz").unwrap_or_default();
+    let hz = engine.config.parameter("hz").unwrap_or_default();
     text.line("hz", String::from_utf8_lossy(&hz));
     text.line("configured_hz", String::from_utf8_lossy(&hz));
     text.line("lru_clock", (now / 1_000_000) & 0xff_ffff);
@@ -215,13 +124,13 @@ fn server(engine: &Engine, text: &mut Section) {
 
 fn clients(engine: &Engine, text: &mut Section) {
     let count = |wanted: fn(&Session) -> bool| {
-        engine.sessions().filter(|(_, session)| !session.killed && !session.refused && wanted(session)).count()
+        engine.sessions.iter().filter(|(_, session)| !session.killed && !session.refused && wanted(session)).count()
     };
     text.line("connected_clients", count(|session| !session.is_replica()));
-    text.line("cluster_connections", engine.node_links());
-    text.line("maxclients", engine.limits.clients);
+    text.line("cluster_connections", engine.cluster.node_links());
+    text.line("maxclients", engine.sessions.limits.clients);
     text.line("blocked_clients", count(|session| session.blocked.is_some() || session.paused));
-    text.line("tracking_clients", engine.tracking.sessions);
+    text.line("tracking_clients", engine.tracking.sessions());
     text.line("pubsub_clients", count(|session| session.subscriptions() > 0));
     text.line("watching_clients", count(|session| !session.watched.is_empty()));
     text.line(
@@ -231,7 +140,7 @@ fn clients(engine: &Engine, text: &mut Section) {
     text.line("total_watched_keys", engine.watches.len());
     text.line("total_blocking_keys", engine.waits.keys());
     text.line("total_blocking_keys_on_nokey", 0);
-    let longest = |buffer: fn(&Session) -> usize| engine.sessions().map(|(_, one)| buffer(one)).max().unwrap_or(0);
+    let longest = |buffer: fn(&Session) -> usize| engine.sessions.iter().map(|(_, one)| buffer(one)).max().unwrap_or(0);
     text.line("client_recent_max_input_buffer", longest(|session| session.pending.capacity()));
     text.line("client_recent_max_output_buffer", longest(|session| session.out.capacity()));
 }
@@ -245,9 +154,9 @@ fn persistence(engine: &Engine, text: &mut Section) {
     let status = |failed: bool| if failed { "err" } else { "ok" };
     let seconds = |millis: i64| if millis < 0 { -1 } else { millis / 1000 };
     let (saving, rewriting) = (runs(Reason::Save), runs(Reason::Rewrite));
-    let last = if persist.is_attached() { persist.last_save } else { engine.started_us.div_euclid(1000) };
+    let last = if persist.is_attached() { persist.last_save } else { engine.metrics.started_us().div_euclid(1000) };
     let logs = persist.log.is_some();
-    text.line("loading", engine.loader.is_some() as u8);
+    text.line("loading", engine.loading.is_active() as u8);
     text.line("async_loading", 0);
     text.line("current_cow_size", copied);
     text.line("rdb_changes_since_last_save", persist.changes);
@@ -281,11 +190,11 @@ fn persistence(engine: &Engine, text: &mut Section) {
 }
 
 fn stats(engine: &Engine, text: &mut Section) {
-    let (stats, space) = (&engine.stats, &engine.keyspace.stats);
+    let (stats, space) = (&engine.metrics.stats, &engine.keyspace.stats);
     let (channels, patterns, shard_channels) = engine.subscriptions.counts();
     text.line("total_connections_received", stats.sessions);
     text.line("total_commands_processed", stats.commands);
-    let [commands, rates @ ..] = engine.rates();
+    let [commands, rates @ ..] = engine.metrics.rates(engine.keyspace.now_us());
     text.line("instantaneous_ops_per_sec", commands.round());
     for (name, rate) in ["input", "output", "input_repl", "output_repl"].iter().zip(rates) {
         text.line(&format!("instantaneous_{name}_kbps"), format_args!("{:.2}", rate / 1024.0));
@@ -326,22 +235,25 @@ fn stats(engine: &Engine, text: &mut Section) {
     text.line("total_error_replies", stats.errors);
     text.line("unexpected_error_replies", stats.unexpected_errors);
     // Every payload is looked through.
-    let restored = engine.table.commands().iter().zip(&engine.command_stats);
+    let restored = engine.table.commands().iter().zip(engine.metrics.commands());
     let restored =
         restored.filter(|(command, _)| command.spec.name.starts_with("restore")).map(|(_, stats)| stats.calls);
     text.line("dump_payload_sanitizations", restored.sum::<u64>());
     text.line("evicted_scripts", stats.evicted_scripts);
-    text.line("eventloop_duration_cmd_sum", engine.command_stats.iter().map(|stats| stats.nanos).sum::<u64>() / 1000);
+    text.line(
+        "eventloop_duration_cmd_sum",
+        engine.metrics.commands().iter().map(|stats| stats.nanos).sum::<u64>() / 1000,
+    );
     text.line("client_query_buffer_limit_disconnections", stats.input_limit_closed);
     text.line("client_output_buffer_limit_disconnections", stats.output_limit_closed);
-    let [command, key, auth, channel] = stats.denied;
+    let [command, key, auth, channel] = engine.acl.denied();
     for (name, count) in [("auth", auth), ("cmd", command), ("key", key), ("channel", channel)] {
         text.line(&format!("acl_access_denied_{name}"), count);
     }
 }
 
 fn commandstats(engine: &Engine, text: &mut Section) {
-    for (command, stats) in engine.table.commands().iter().zip(&engine.command_stats) {
+    for (command, stats) in engine.table.commands().iter().zip(engine.metrics.commands()) {
         let CommandStats { calls, rejected, failed, nanos } = stats;
         if calls + rejected + failed > 0 {
             // What was not timed stays 0, in the place where readers look for it.
@@ -355,13 +267,13 @@ fn commandstats(engine: &Engine, text: &mut Section) {
 }
 
 fn errorstats(engine: &Engine, text: &mut Section) {
-    for (kind, count) in engine.error_stats.iter() {
+    for (kind, count) in engine.metrics.errors().iter() {
         text.line(&format!("errorstat_{kind}"), format!("count={count}"));
     }
 }
 
 fn cluster(engine: &Engine, text: &mut Section) {
-    text.line("cluster_enabled", engine.is_clustered() as u8);
+    text.line("cluster_enabled", engine.cluster.is_enabled() as u8);
 }
 
 fn keyspace(engine: &Engine, text: &mut Section) {
@@ -382,6 +294,22 @@ fn keyspace(engine: &Engine, text: &mut Section) {
         let average = sum / count.max(1);
         let fields = database.timed();
         text.line(&format!("db{index}"), format!("keys={keys},expires={expires},avg_ttl={average},subexpiry={fields}"));
+    }
+}
+
+/// Adds the fields of a section that it does not have by itself, as its host has them where that knows.
+fn add_absent(host: &dyn Host, section: &str, start: usize, text: &mut String) {
+    let Some((_, fields)) = ABSENT.iter().find(|(name, _)| *name == section) else { return };
+    let told = host.info(section);
+    // Clients that connect ask for INFO: each line is looked at once.
+    let name = |line: &str| line.split(':').next().unwrap_or_default().to_owned();
+    let mut known: Vec<String> = text[start..].lines().map(name).collect();
+    for line in told.iter().map(String::as_str).chain(fields.split(' ')) {
+        let name = name(line);
+        if !known.contains(&name) {
+            let _ = write!(text, "{line}\r\n");
+            known.push(name);
+        }
     }
 }
 

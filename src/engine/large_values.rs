@@ -1,6 +1,6 @@
 //! Test data: a key of every type that is too large for one frame, one piece or one migration command.
 
-use super::blocking::KeptArgs;
+use super::session::KeptArgs;
 use super::Engine;
 use crate::bytes::Rng;
 

@@ -9,7 +9,7 @@
 //!   READONLY, NOREPLICAS, MISCONF and cluster routing. A script without a shebang passes these checks, and its first
 //!   write command is checked instead.
 
-use super::{Command, Engine, SessionId};
+use super::{Command, Engine, Session, SessionId};
 use crate::commands::spec::{flags, Spec};
 use crate::resp::Args;
 
@@ -39,21 +39,21 @@ impl RequestFlags {
     }
 }
 
-impl Engine {
-    /// Visits the commands that a request runs: the command itself and, for EXEC, the session's queue.
-    fn visit_request(&self, id: SessionId, command: Command, args: Args, visit: &mut dyn FnMut(&Spec, Args)) {
-        visit(command.spec, args);
-        let transaction = self.session(id).and_then(|session| session.transaction.as_ref());
-        if let Some(transaction) = transaction.filter(|_| command.spec.name == "exec") {
-            transaction.queue.iter().for_each(|(command, args)| visit(command.spec, args.args()));
-        }
+/// Visits the commands that a request runs: the command itself and, for EXEC, the session's queue.
+fn visit_request(session: Option<&Session>, command: Command, args: Args, visit: &mut dyn FnMut(&Spec, Args)) {
+    visit(command.spec, args);
+    let transaction = session.and_then(|session| session.transaction.as_ref());
+    if let Some(transaction) = transaction.filter(|_| command.spec.name == "exec") {
+        transaction.queue.iter().for_each(|(command, args)| visit(command.spec, args.args()));
     }
+}
 
+impl Engine {
     /// Returns the flags of a request, including those of its script or its queued commands.
     pub(super) fn request_flags(&self, id: SessionId, command: Command, args: Args) -> RequestFlags {
         let (mut any, mut all) = (0, u32::MAX);
-        self.visit_request(id, command, args, &mut |spec, args| {
-            let flags = self.command_flags(spec, args);
+        visit_request(self.session(id), command, args, &mut |spec, args| {
+            let flags = self.scripts.command_flags(spec, args);
             any |= flags;
             all &= flags;
         });
@@ -73,8 +73,9 @@ impl Engine {
         matches: &dyn Fn(&[u8]) -> bool,
     ) -> bool {
         let mut found = false;
-        self.visit_request(id, command, args, &mut |spec, args| {
-            let may_write = RequestFlags(self.command_flags(spec, args)).may_write() && !spec.has(flags::PUBSUB);
+        visit_request(self.session(id), command, args, &mut |spec, args| {
+            let may_write =
+                RequestFlags(self.scripts.command_flags(spec, args)).may_write() && !spec.has(flags::PUBSUB);
             let mut has_keys = false;
             spec.visit_keys(args, &mut |at, _| {
                 has_keys = true;

@@ -1,9 +1,9 @@
 //! MONITOR: every command that runs, as it runs, for those who debug. And what must never be shown or kept: secrets
 //! among the arguments.
 
-use super::table::Command;
+use super::session::{address, Session};
 use super::{Call, Engine, PowerHandler, SessionId};
-use crate::commands::spec::{flags, Spec};
+use crate::commands::spec::Spec;
 use crate::commands::{Handled, Outcome};
 use crate::resp::{Args, Fault};
 use std::fmt::Write;
@@ -30,17 +30,10 @@ fn monitor(engine: &mut Engine, mut call: Call) -> Handled {
     }
     // As in Redis a second MONITOR answers nothing.
     if !std::mem::replace(&mut session.monitor, true) {
-        engine.monitors.push(call.session);
+        engine.monitors.sessions.push(call.session);
         call.reply().ok();
     }
     Ok(Outcome::Done)
-}
-
-/// Where a command came from.
-#[derive(Clone, Copy)]
-pub(super) enum Shown {
-    Client,
-    Script,
 }
 
 /// Stands in the place of a secret.
@@ -69,44 +62,47 @@ pub(super) fn push_quoted(line: &mut String, arg: &[u8]) {
     line.push('"');
 }
 
-impl Engine {
-    /// Shows a command that has run to those who monitor.
-    pub(crate) fn feed_monitors(&mut self, id: SessionId, command: Command, args: Args) {
-        if command.spec.flags & (flags::SKIP_MONITOR | flags::ADMIN) == 0 {
-            self.show_monitors(id, command.spec, args, if self.is_scripted { Shown::Script } else { Shown::Client });
-        }
+/// The sessions that run MONITOR.
+#[derive(Default)]
+pub(super) struct Monitors {
+    sessions: Vec<SessionId>,
+}
+
+impl Monitors {
+    #[inline(always)]
+    pub(super) fn is_empty(&self) -> bool {
+        self.sessions.is_empty()
     }
 
-    pub(super) fn show_monitors(&mut self, id: SessionId, spec: &Spec, args: Args, from: Shown) {
+    /// Ends a session's MONITOR.
+    pub(super) fn remove_session(&mut self, id: SessionId, session: &mut Session) {
+        if std::mem::take(&mut session.monitor) {
+            self.sessions.retain(|&monitor| monitor != id);
+        }
+    }
+}
+
+impl Engine {
+    /// Sends a command to every monitor.
+    pub(super) fn show_monitors(&mut self, id: SessionId, spec: &Spec, args: Args, is_from_script: bool) {
         if self.monitors.is_empty() {
             return;
         }
         // Quoted, a byte takes four at most; and what grows as it is written takes as much again.
         if !crate::memory::is_room_for(8 * args.size() + 8 * args.len()) {
-            return self.monitors.clone().into_iter().for_each(|monitor| self.kill(monitor));
+            return self.monitors.sessions.clone().into_iter().for_each(|monitor| self.kill(monitor));
         }
         let Some(session) = self.session(id) else { return };
         let now = self.keyspace.now_us();
-        let address = match from {
-            Shown::Client => super::client::list::address(&session.address),
-            Shown::Script => "lua",
-        };
+        let address = if is_from_script { "lua" } else { address(&session.address) };
         let (seconds, micros) = (now.div_euclid(1_000_000), now.rem_euclid(1_000_000));
         let mut line = format!("{seconds}.{micros:06} [{} {address}]", session.db);
         for (at, arg) in args.iter_from(0).enumerate() {
             line.push(' ');
             push_quoted(&mut line, if spec.hides(args, at) { REDACTED } else { arg });
         }
-        for monitor in self.monitors.clone() {
+        for monitor in self.monitors.sessions.clone() {
             self.write_to(monitor, |reply| reply.simple(&line));
-        }
-    }
-
-    /// Ends a session's monitoring.
-    pub(crate) fn stop_monitoring(&mut self, id: SessionId) {
-        if let Some(session) = self.session_mut(id).filter(|session| session.monitor) {
-            session.monitor = false;
-            self.monitors.retain(|&monitor| monitor != id);
         }
     }
 }

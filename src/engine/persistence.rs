@@ -1,10 +1,9 @@
-//! The commands of persistence, and the admission check that applies while a store fails.
+//! The persistence commands, and the calls with which a host writes to the store.
 
-use super::may_write::RequestFlags;
+use super::blocking::StoreWait;
 use super::{Call, Engine, PowerHandler, Session, SessionId};
-use crate::commands::spec::Spec;
 use crate::commands::{Handled, Outcome, TimeoutReply, Wait};
-use crate::persist::{Fsync, Goal, Reason, Want, Write};
+use crate::persist::{Goal, Reason, Write};
 use crate::resp::Fault;
 
 crate::commands! {
@@ -47,13 +46,6 @@ crate::commands! {
 /// The `kind` of waits that the store ends.
 const SAVED: &str = "save";
 
-/// A session that waits for the store.
-pub(crate) struct StoreWait {
-    session: SessionId,
-    /// The snapshot of this number; none for the log, which is then read back.
-    snapshot: Option<u64>,
-}
-
 /// By default, `auto-aof-rewrite-min-size` is at most this fraction of the memory limit.
 const MIN_REWRITE_SHARE: u64 = 24;
 
@@ -80,7 +72,7 @@ fn save(engine: &mut Engine, call: Call) -> Handled {
     // A rewrite that runs is no obstacle: it makes way, and what it was for is done by this snapshot; or it is all but
     // written, and this snapshot follows it.
     let number = if engine.persist.make_way(&mut engine.keyspace) {
-        engine.keep_snapshot(|persist, space| persist.begin(space, Reason::Save));
+        engine.with_position(|persist, space| persist.begin(space, Reason::Save));
         // A client in this program may have its answer from this very call; others are served meanwhile.
         let at_once = engine.caller(&call).internal;
         engine.advance_snapshot(|persist, space| persist.hurry(space, at_once));
@@ -92,14 +84,14 @@ fn save(engine: &mut Engine, call: Call) -> Handled {
         engine.persist.queue(Reason::Save);
         engine.persist.snapshot_number() + 1
     };
-    Ok(engine.wait_for_store(&call, Some(number)))
+    Ok(wait_for_store(engine, &call, Some(number)))
 }
 
 /// DEBUG LOADAOF: what the store has takes the place of what is in memory.
 pub(super) fn load_log(engine: &mut Engine, mut call: Call) -> Handled {
     if engine.persist.log.is_some() && !engine.persist.is_durable() {
         engine.persist.ask(&mut engine.keyspace, false);
-        return Ok(engine.wait_for_store(&call, None));
+        return Ok(wait_for_store(engine, &call, None));
     }
     engine.read_back()?;
     call.reply().ok();
@@ -123,7 +115,7 @@ fn bgsave(engine: &mut Engine, mut call: Call) -> Handled {
             ))
         }
         None if !queued => {
-            engine.keep_snapshot(|persist, space| persist.begin(space, Reason::Save));
+            engine.with_position(|persist, space| persist.begin(space, Reason::Save));
             return simple(&mut call, "Background saving started");
         }
         _ => {}
@@ -140,7 +132,7 @@ fn bgrewriteaof(engine: &mut Engine, mut call: Call) -> Handled {
             return Err(Fault::Text("ERR Background append only file rewriting already in progress"))
         }
         None if !queued => {
-            engine.keep_snapshot(|persist, space| persist.begin(space, Reason::Rewrite));
+            engine.with_position(|persist, space| persist.begin(space, Reason::Rewrite));
             return simple(&mut call, "Background append only file rewriting started");
         }
         _ => {}
@@ -150,36 +142,29 @@ fn bgrewriteaof(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn lastsave(engine: &mut Engine, mut call: Call) -> Handled {
-    let at = if engine.persist.is_attached() { engine.persist.last_save } else { engine.started_us.div_euclid(1000) };
+    let at = if engine.persist.is_attached() {
+        engine.persist.last_save
+    } else {
+        engine.metrics.started_us().div_euclid(1000)
+    };
     call.reply().int(at.div_euclid(1000));
     Ok(Outcome::Done)
 }
 
+/// Blocks the caller until the snapshot with this number is durable, or the log if there is no number.
+fn wait_for_store(engine: &mut Engine, call: &Call, snapshot: Option<u64>) -> Outcome {
+    engine.waits.add_store_wait(StoreWait { session: call.session, snapshot });
+    Outcome::Wait(Wait::new(SAVED, Vec::new(), None, TimeoutReply::Null))
+}
+
 impl Engine {
-    /// Has the calling session wait until the snapshot of that number is durable, or the log where there is none.
-    fn wait_for_store(&mut self, call: &Call, snapshot: Option<u64>) -> Outcome {
-        // Of one that was refused within EXEC nothing may be left.
-        self.forget_store_wait(call.session);
-        self.store_waits.push(StoreWait { session: call.session, snapshot });
-        Outcome::Wait(Wait::new(SAVED, Vec::new(), None, TimeoutReply::Null))
-    }
-
-    /// Forgets what a session waits for: its wait ends.
-    pub(super) fn forget_store_wait(&mut self, id: SessionId) {
-        self.store_waits.retain(|wait| wait.session != id);
-    }
-
     /// Ends the waits of those for whom the store is done; of those who ask by themselves only that of `asking`.
     pub(super) fn serve_store_waits(&mut self, asking: Option<SessionId>) {
-        if !self.awaited.is_empty() {
+        if self.waits.has_ack_waits() {
             self.serve_acknowledged(asking);
         }
-        if self.store_waits.is_empty() {
-            return;
-        }
-        for wait in std::mem::take(&mut self.store_waits) {
-            let blocked = self.session(wait.session).and_then(|session| session.blocked.as_ref());
-            if blocked.is_none_or(|blocked| blocked.wait.kind != SAVED) {
+        for wait in self.waits.take_store_waits() {
+            if !self.session(wait.session).is_some_and(|session| session.is_blocked_on(SAVED)) {
                 continue;
             }
             let ended = match wait.snapshot {
@@ -188,7 +173,7 @@ impl Engine {
             };
             let asks = self.session(wait.session).is_some_and(|session| session.asks);
             if !ended || (asks && asking != Some(wait.session)) {
-                self.store_waits.push(wait);
+                self.waits.add_store_wait(wait);
                 continue;
             }
             let done = match wait.snapshot {
@@ -196,54 +181,27 @@ impl Engine {
                 Some(_) => Err(Fault::Text(self.persist.why_unsaved().unwrap_or("ERR"))),
                 None => self.read_back(),
             };
-            self.unblock(wait.session);
-            self.write_to(wait.session, |reply| match &done {
+            self.unblock_with(wait.session, |reply| match &done {
                 Ok(()) => reply.ok(),
                 Err(fault) => reply.error(fault),
             });
-            self.resumable.push_back(wait.session);
         }
-    }
-
-    /// Why a command is refused while the store fails.
-    #[inline]
-    pub(super) fn check_store(&self, spec: &Spec, request: RequestFlags) -> Result<(), Fault> {
-        match self.persist.refusal() {
-            Some(fault) if request.writes() || spec.name == "ping" => Err(fault),
-            _ => Ok(()),
-        }
-    }
-
-    /// Whether a keyspace is being read back: nothing expires, is evicted or written meanwhile.
-    pub(crate) fn is_recovering(&self) -> bool {
-        self.loader.is_some() && self.import.is_none()
     }
 
     /// Says that this engine will be given a store: what CONFIG says of persistence may then be set.
     pub fn expect_store(&mut self) {
         self.persist.expected = true;
-        let size = self.memory_usage().map_or(u64::MAX, |usage| usage.limit as u64 / MIN_REWRITE_SHARE);
+        let size = self.memory.usage().map_or(u64::MAX, |usage| usage.limit as u64 / MIN_REWRITE_SHARE);
         if size < self.persist.rewrite_min_size {
             self.configure("auto-aof-rewrite-min-size", &[size.to_string().as_bytes()]).expect("a valid size");
         }
-    }
-
-    /// Says that the store is empty, though it was not: all is written again.
-    pub fn renew_store(&mut self) {
-        self.persist.begin_anew(&mut self.keyspace);
-    }
-
-    /// What the host is to do for the store now.
-    #[inline]
-    pub fn storage_want(&self) -> Want {
-        self.persist.want(self.keyspace.now())
     }
 
     /// The next write for the store, which still flushes so many objects by itself; [`Engine::wrote`] says how it went
     /// before another is handed out.
     pub fn next_write(&mut self, flushing: u32) -> Option<Write> {
         // A script that runs in slices has made only some of its writes.
-        if self.persist.needs_driving() && !self.is_running_script() {
+        if self.persist.needs_driving() && !self.scripts.is_running() {
             self.advance_snapshot(|persist, space| persist.drive(space));
             self.serve_store_waits(None);
         }
@@ -268,22 +226,11 @@ impl Engine {
             if failed && held && self.persist.log_failure.is_some() {
                 let durable = self.persist.durable();
                 let owed = |session: &Session| session.unsent() > 0 && session.logged.0 > durable;
-                let waiting = self.sessions().filter(|(_, session)| !session.internal && owed(session));
-                let waiting: Vec<SessionId> = waiting.map(|(id, _)| id).collect();
+                let waiting = self.sessions.select(&|session| !session.internal && owed(session));
                 waiting.into_iter().for_each(|id| self.kill(id));
             }
             self.finish();
         }
-    }
-
-    /// Says that nothing is in the store any more, or is to be there yet: it begins anew with the next change.
-    pub fn rest_store(&mut self) {
-        self.persist.rest(&mut self.keyspace);
-    }
-
-    /// The objects that the host is to read before a snapshot goes to a store that others write to.
-    pub fn store_looks(&self) -> Option<Vec<String>> {
-        self.persist.looks()
     }
 
     /// Takes the first of them, and whether the second is there; an error is the store's.
@@ -293,44 +240,10 @@ impl Engine {
         self.finish();
     }
 
-    /// Takes the names of all objects in such a store, to see which are nobody's.
-    pub fn tidy_store(&mut self, names: &[String]) {
-        self.persist.tidy(names);
-    }
-
     /// Asks that all that was done so far becomes durable now, in a snapshot where SHUTDOWN SAVE said so; what to wait for.
     pub fn request_durable(&mut self) -> Goal {
-        let in_snapshot = self.shutdown_saves == Some(true);
-        self.keep_snapshot(|persist, space| persist.ask(space, in_snapshot))
-    }
-
-    /// Whether what was asked for is durable; the store's words when it fails for now.
-    pub fn is_reached(&self, goal: Goal) -> Result<bool, String> {
-        self.persist.is_reached(goal)
-    }
-
-    /// Whether all that was done is durable.
-    pub fn is_durable(&self) -> bool {
-        self.persist.is_durable()
-    }
-
-    /// Whether there is an append log.
-    pub fn logs(&self) -> bool {
-        self.persist.log.is_some()
-    }
-
-    /// Whether an end of the program is to write a snapshot first: SHUTDOWN said so, or there are save points.
-    pub fn saves_at_end(&self) -> bool {
-        let persist = &self.persist;
-        persist.is_attached() && self.shutdown_saves.unwrap_or(!persist.save_points.is_empty())
-    }
-
-    pub(super) fn set_fsync(&mut self, choice: i64) {
-        self.persist.fsync = match choice {
-            0 => Fsync::Everysec,
-            1 => Fsync::Always,
-            _ => Fsync::No,
-        };
+        let in_snapshot = self.shutdown.saves() == Some(true);
+        self.with_position(|persist, space| persist.ask(space, in_snapshot))
     }
 }
 

@@ -152,7 +152,7 @@ fn a_log_that_begins_anew_does_not_wait_for_what_the_last_one_had_under_way() {
     engine.tick();
     engine.wrote(Ok(()));
     settle(&mut engine);
-    assert!(engine.is_durable());
+    assert!(engine.persist.is_durable());
 }
 
 #[test]
@@ -274,7 +274,7 @@ fn shutdown_save_writes_a_snapshot_beside_the_log() {
             while let Some(write) = engine.next_write(0) {
                 engine.wrote(Ok(()));
                 if write.operations.iter().any(|(_, name, _)| name == MANIFEST) {
-                    assert_eq!(engine.is_reached(goal), Ok(true));
+                    assert_eq!(engine.persist.is_reached(goal), Ok(true));
                     return true;
                 }
             }
@@ -296,9 +296,9 @@ fn what_is_in_memory_is_written_again_when_the_store_was_emptied() {
     ask(&mut engine, a, "SET b 2");
     // One is under way, and goes with what was there.
     assert!(engine.next_write(0).is_some());
-    engine.renew_store();
+    engine.persist.begin_anew(&mut engine.keyspace);
     ask(&mut engine, a, "SET c 3");
-    assert!(engine.storage_want().hold);
+    assert!(engine.persist.want(engine.keyspace.now()).hold);
     let mut objects = std::collections::BTreeMap::<String, Vec<u8>>::new();
     for _ in 0..50 {
         while let Some(write) = engine.next_write(0) {
@@ -313,7 +313,7 @@ fn what_is_in_memory_is_written_again_when_the_store_was_emptied() {
         }
         engine.tick();
     }
-    assert!(!engine.storage_want().hold);
+    assert!(!engine.persist.want(engine.keyspace.now()).hold);
     let mut next = self::engine();
     next.expect_store();
     next.configure("appendonly", &[b"yes"]).unwrap();

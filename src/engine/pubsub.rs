@@ -143,6 +143,8 @@ pub(crate) struct Subscriptions {
     channels: Listeners,
     patterns: Listeners,
     shard_channels: Listeners,
+    /// `notify-keyspace-events`: the classes of events, and the kinds of channels that they go to.
+    notify: u32,
 }
 
 impl Subscriptions {
@@ -184,6 +186,35 @@ impl Subscriptions {
             Kind::Channel => &mut self.channels,
             Kind::Pattern => &mut self.patterns,
             Kind::Shard => &mut self.shard_channels,
+        }
+    }
+
+    #[cfg(test)]
+    pub(super) fn notify(&self) -> u32 {
+        self.notify
+    }
+
+    /// Sets `notify-keyspace-events`.
+    pub(super) fn set_notify(&mut self, flags: u32) {
+        self.notify = flags;
+    }
+
+    /// The classes of events that somebody may hear.
+    pub(crate) fn heard_events(&self) -> u32 {
+        let published = self.notify & (NOTIFY_KEYSPACE | NOTIFY_KEYEVENT) != 0;
+        if published && !self.is_empty() {
+            self.notify
+        } else {
+            0
+        }
+    }
+
+    /// Ends all subscriptions of a session, without confirmations.
+    pub(super) fn remove_session(&mut self, id: SessionId, session: &mut Session) {
+        for kind in Kind::ALL {
+            for name in std::mem::take(kind.of(session)) {
+                self.remove(kind, &name, id);
+            }
         }
     }
 }
@@ -298,10 +329,10 @@ fn sunsubscribe(engine: &mut Engine, call: Call) -> Handled {
 
 fn publish(engine: &mut Engine, mut call: Call) -> Handled {
     let receivers = engine.publish(call.args.at(1), call.args.at(2));
-    match engine.is_clustered() {
+    match engine.cluster.is_enabled() {
         // There the bus brings it to all.
         true => engine.tell_cluster(false, call.args.at(1), call.args.at(2)),
-        false => engine.tell_followers(&[b"PUBLISH", call.args.at(1), call.args.at(2)]),
+        false => engine.replication.tell_followers(&[b"PUBLISH", call.args.at(1), call.args.at(2)]),
     }
     call.reply().count(receivers);
     Ok(Outcome::Done)
@@ -310,9 +341,9 @@ fn publish(engine: &mut Engine, mut call: Call) -> Handled {
 fn spublish(engine: &mut Engine, mut call: Call) -> Handled {
     let (channel, message) = (call.args.at(1), call.args.at(2));
     let receivers = engine.publish_to_shard(channel, message);
-    match engine.is_clustered() {
+    match engine.cluster.is_enabled() {
         true => engine.tell_cluster(true, channel, message),
-        false => engine.tell_followers(&[b"SPUBLISH", channel, message]),
+        false => engine.replication.tell_followers(&[b"SPUBLISH", channel, message]),
     }
     call.reply().count(receivers);
     Ok(Outcome::Done)
@@ -370,7 +401,7 @@ fn pubsub_numpat(engine: &mut Engine, mut call: Call) -> Handled {
 
 impl Engine {
     /// Sends a message to everybody who listens to `channel`, by name or by pattern; how many received it.
-    pub fn publish(&mut self, channel: &[u8], message: &[u8]) -> usize {
+    pub(super) fn publish(&mut self, channel: &[u8], message: &[u8]) -> usize {
         if self.subscriptions.is_empty() {
             return 0;
         }
@@ -430,38 +461,17 @@ impl Engine {
     }
 
     /// Publishes what happened to keys, as far as `notify-keyspace-events` asks for it.
-    pub(crate) fn publish_events(&mut self, events: Vec<Event>) {
+    pub(super) fn publish_events(&mut self, events: Vec<Event>) {
         for event in events {
             let db = event.db;
-            if self.notify & NOTIFY_KEYSPACE != 0 {
+            if self.subscriptions.notify & NOTIFY_KEYSPACE != 0 {
                 let channel = [format!("__keyspace@{db}__:").as_bytes(), &event.key].concat();
                 self.publish(&channel, event.name.as_bytes());
             }
-            if self.notify & NOTIFY_KEYEVENT != 0 {
+            if self.subscriptions.notify & NOTIFY_KEYEVENT != 0 {
                 self.publish(format!("__keyevent@{db}__:{}", event.name).as_bytes(), &event.key);
             }
         }
-    }
-
-    /// The classes of events that somebody may hear.
-    pub(crate) fn heard_events(&self) -> u32 {
-        let published = self.notify & (NOTIFY_KEYSPACE | NOTIFY_KEYEVENT) != 0;
-        if published && !self.subscriptions.is_empty() {
-            self.notify
-        } else {
-            0
-        }
-    }
-
-    /// Ends all subscriptions of a session without telling it.
-    pub(crate) fn forget_subscriptions(&mut self, id: SessionId) {
-        for kind in Kind::ALL {
-            let Some(session) = self.session_mut(id) else { return };
-            for name in std::mem::take(kind.of(session)) {
-                self.subscriptions.remove(kind, &name, id);
-            }
-        }
-        self.refresh_listeners();
     }
 }
 

@@ -61,7 +61,7 @@ fn a_push_to_the_publisher_itself_follows_its_reply() {
 fn events_go_to_the_channels_that_the_configuration_names() {
     let mut engine = engine();
     let (a, b) = (engine.open(false), engine.open(false));
-    engine.notify = super::NOTIFY_KEYEVENT | super::NOTIFY_KEYSPACE | Class::STRING;
+    engine.subscriptions.notify = super::NOTIFY_KEYEVENT | super::NOTIFY_KEYSPACE | Class::STRING;
     ask(&mut engine, a, "PSUBSCRIBE __key*");
     ask(&mut engine, b, "SET k v");
     assert_eq!(
@@ -69,7 +69,7 @@ fn events_go_to_the_channels_that_the_configuration_names() {
         "*4\r\n$8\r\npmessage\r\n$6\r\n__key*\r\n$16\r\n__keyspace@0__:k\r\n$3\r\nset\r\n\
          *4\r\n$8\r\npmessage\r\n$6\r\n__key*\r\n$18\r\n__keyevent@0__:set\r\n$1\r\nk\r\n"
     );
-    engine.notify = super::NOTIFY_KEYEVENT;
+    engine.subscriptions.notify = super::NOTIFY_KEYEVENT;
     engine.refresh_listeners();
     ask(&mut engine, b, "SET k v");
     assert_eq!(text(&mut engine, a), "");

@@ -59,7 +59,7 @@ impl Disk {
 
     fn settle(&mut self, engine: &mut Engine) {
         engine.request_durable();
-        while self.write(engine) || engine.storage_want().tick {
+        while self.write(engine) || engine.persist.want(engine.keyspace.now()).tick {
             engine.tick();
         }
     }

@@ -1,9 +1,9 @@
 //! Commands about the server itself.
 
-use super::{Call, Engine, PowerHandler, SessionId, REDIS_VERSION};
+use super::{Call, Engine, PowerHandler, REDIS_VERSION};
 use crate::bytes::number::parse_i64;
 use crate::bytes::Rng;
-use crate::commands::{help, Handled, Outcome};
+use crate::commands::{Handled, Outcome};
 use crate::resp::Fault;
 
 crate::commands! {
@@ -42,7 +42,7 @@ crate::commands! {
         args "[save-selector=(NOSAVE | SAVE)] [NOW] [FORCE] [ABORT]",
         reply "ok",
         marks [NO_METHOD],
-        run shutdown,
+        run super::shutdown::shutdown,
     }
     /// Returns the current Unix time as seconds and microseconds.
     "time" {
@@ -53,14 +53,6 @@ crate::commands! {
         marks [REPEATS HARMLESS],
         run time,
     }
-}
-
-/// HELP of every container whose subcommands live in this room.
-pub(super) fn help(engine: &mut Engine, mut call: Call) -> Handled {
-    let container = call.spec.name.split('|').next().unwrap_or_default();
-    let specs = engine.table.commands().iter().map(|command| command.spec);
-    help::write_specs(&mut call.reply(), specs, container);
-    Ok(Outcome::Done)
 }
 
 /// Side of LOLWUT's picture, in blocks.
@@ -86,48 +78,6 @@ fn lolwut(engine: &mut Engine, mut call: Call) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// Who asked for the end, and how.
-pub(crate) struct Ending {
-    /// Session and client; none for a signal.
-    by: Option<(SessionId, i64)>,
-    /// Also where not all can be written.
-    is_forced: bool,
-    /// Without waiting for replicas.
-    pub(super) is_at_once: bool,
-}
-
-fn shutdown(engine: &mut Engine, mut call: Call) -> Handled {
-    let args = call.args;
-    let given = |word: &str| (1..args.len()).any(|at| args.is(at, word));
-    let words = ["nosave", "save", "now", "force", "abort"];
-    let known = (1..args.len()).all(|at| words.iter().any(|word| args.is(at, word)));
-    let abort = given("abort");
-    if !known || (abort && args.iter_from(1).any(|word| !word.eq_ignore_ascii_case(b"abort"))) {
-        return Err(Fault::Syntax);
-    }
-    if given("nosave") && given("save") {
-        return Err(Fault::Syntax);
-    }
-    if abort {
-        if !std::mem::take(&mut engine.shutdown) {
-            return Err(Fault::Text("ERR No shutdown in progress."));
-        }
-        engine.shutdown_saves = None;
-        call.reply().ok();
-        return Ok(Outcome::Done);
-    }
-    if engine.is_running_script() && !given("nosave") {
-        return Err(engine.busy());
-    }
-    if given("save") && !given("force") && !engine.persist.is_attached() {
-        return Err(Fault::Text("ERR Errors trying to SHUTDOWN: cannot save because persistence is disabled"));
-    }
-    let client = engine.caller(&call).client_id;
-    // Nothing is answered: the connection ends with the server.
-    engine.wish_end(given, Some((call.session, client)));
-    Ok(Outcome::Done)
-}
-
 fn time(engine: &mut Engine, mut call: Call) -> Handled {
     let now = engine.keyspace.now_us();
     let mut reply = call.reply();
@@ -135,52 +85,6 @@ fn time(engine: &mut Engine, mut call: Call) -> Handled {
     reply.bulk_int(now.div_euclid(1_000_000));
     reply.bulk_int(now.rem_euclid(1_000_000));
     Ok(Outcome::Done)
-}
-
-impl Engine {
-    /// Whether a client asked for the end by SHUTDOWN. The host then drains and closes; until it has, SHUTDOWN ABORT
-    /// takes the wish back.
-    pub fn shutdown_requested(&self) -> bool {
-        self.shutdown
-    }
-
-    fn wish_end(&mut self, given: impl Fn(&str) -> bool, by: Option<(SessionId, i64)>) {
-        self.shutdown_saves = match (given("save"), given("nosave")) {
-            (true, _) => Some(true),
-            (_, true) => Some(false),
-            _ => None,
-        };
-        self.shutdown = true;
-        self.shutdown_by = Some(Ending { by, is_forced: given("force"), is_at_once: given("now") });
-    }
-
-    /// Asks for the end as a signal does, in the way that a parameter says.
-    pub fn end_as(&mut self, parameter: &str) {
-        let how = self.parameter(parameter).unwrap_or_default();
-        self.wish_end(|word| how.split(|&byte| byte == b' ').any(|one| one == word.as_bytes()), None);
-    }
-
-    /// What was to be written before the end could not be: tells who said SHUTDOWN, and takes the wish back. False where
-    /// it said FORCE: then the end is the end.
-    pub fn refuse_shutdown(&mut self) -> bool {
-        let wished = std::mem::take(&mut self.shutdown);
-        let Some(Ending { by, is_forced, .. }) = self.shutdown_by.take().filter(|_| wished) else {
-            self.go_on_writing();
-            return true;
-        };
-        self.shutdown = is_forced;
-        if is_forced {
-            return false;
-        }
-        self.shutdown_saves = None;
-        if let Some((id, client)) = by {
-            if self.session(id).is_some_and(|session| session.client_id == client && !session.internal) {
-                self.write_to(id, |reply| reply.error(&Fault::Text("ERR Errors trying to SHUTDOWN. Check logs.")));
-            }
-        }
-        self.go_on_writing();
-        true
-    }
 }
 
 #[cfg(test)]

@@ -18,11 +18,11 @@ fn shutdown_is_a_wish_that_can_be_taken_back() {
     }
     assert_eq!(ask(&mut engine, a, "SHUTDOWN ABORT"), "-ERR No shutdown in progress.\r\n");
     assert!(ask(&mut engine, a, "SHUTDOWN SAVE").starts_with("-ERR Errors trying to SHUTDOWN"));
-    assert!(!engine.shutdown_requested());
+    assert!(!engine.shutdown.is_requested());
     assert_eq!(ask(&mut engine, a, "SHUTDOWN NOSAVE NOW"), "");
-    assert!(engine.shutdown_requested());
+    assert!(engine.shutdown.is_requested());
     assert_eq!(ask(&mut engine, b, "SHUTDOWN ABORT"), "+OK\r\n");
-    assert!(!engine.shutdown_requested());
+    assert!(!engine.shutdown.is_requested());
 }
 
 #[test]
@@ -31,11 +31,11 @@ fn a_shutdown_whose_writes_fail_is_called_off_and_answered_unless_it_is_by_force
     let (a, b) = (engine.open(false), engine.open(false));
     assert!(engine.refuse_shutdown(), "a signal of the host's is called off as well");
     assert_eq!(ask(&mut engine, a, "SHUTDOWN"), "");
-    assert!(engine.refuse_shutdown() && !engine.shutdown_requested());
+    assert!(engine.refuse_shutdown() && !engine.shutdown.is_requested());
     assert_eq!(text(&mut engine, a), "-ERR Errors trying to SHUTDOWN. Check logs.\r\n");
     assert_eq!(ask(&mut engine, a, "PING"), "+PONG\r\n");
     assert_eq!(ask(&mut engine, a, "SHUTDOWN FORCE"), "");
-    assert!(!engine.refuse_shutdown() && engine.shutdown_requested());
+    assert!(!engine.refuse_shutdown() && engine.shutdown.is_requested());
     assert_eq!(text(&mut engine, a), "");
     assert_eq!(ask(&mut engine, b, "SHUTDOWN ABORT"), "+OK\r\n");
     assert!(engine.refuse_shutdown());

@@ -12,7 +12,7 @@ const BUFFERS: usize = 4 * UNIT;
 impl Engine {
     /// Compacts memory if a snapshot's next piece would not fit.
     pub(super) fn make_snapshot_room(&mut self) {
-        if self.memory_usage().is_some_and(|usage| usage.is_close()) && !has_piece(BUFFERS) {
+        if self.memory.usage().is_some_and(|usage| usage.is_close()) && !has_piece(BUFFERS) {
             self.make_piece(BUFFERS);
         }
     }
@@ -22,18 +22,18 @@ impl Engine {
         if self.persist.is_encoding() {
             self.make_snapshot_room();
         }
-        self.keep_snapshot(work);
+        self.with_position(work);
         self.update_snapshot_pause();
     }
 
     /// Pauses writes while an exclusive snapshot is encoded. That is the last resort after copy-on-write repeatedly ran
     /// out of memory. The pause ends after `repl-timeout` even if the store or the replica has stalled.
     pub(super) fn update_snapshot_pause(&mut self) {
-        let is_needed = self.persist.needs_pause() || self.sends_exclusive_snapshot();
-        match (std::mem::replace(&mut self.pauses.for_snapshot, is_needed), is_needed) {
+        let is_needed = self.persist.needs_pause() || self.replication.sends_exclusive_snapshot(&self.sessions);
+        match (self.pauses.set_for_snapshot(is_needed), is_needed) {
             (false, true) => {
                 let deadline = self.keyspace.now() + self.replication.settings.timeout * 1000;
-                self.pause_writes(PauseReason::Snapshot, deadline);
+                self.pauses.start(PauseReason::Snapshot, deadline, &mut self.keyspace, &mut self.sessions);
             }
             (true, false) => self.unpause(PauseReason::Snapshot),
             _ => {}

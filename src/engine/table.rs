@@ -1,10 +1,12 @@
 //! The command table: found by name in one probe or two, whatever the case.
 
-use super::memory::Needs;
-use super::{Engine, PowerHandler};
+use super::PowerHandler;
 use crate::commands::grammar::Begin;
-use crate::commands::spec::{flags, Declared, Spec};
+use crate::commands::spec::{flags, marks, Declared, Spec};
 use crate::commands::DataHandler;
+use crate::resp::{quoted, Args, Fault, QUOTED};
+use crate::structures::ordered::OrderedMap;
+use std::borrow::Cow;
 
 /// What runs a command.
 #[derive(Clone, Copy)]
@@ -59,6 +61,8 @@ pub struct Table {
     commands: Vec<Command>,
     /// Open addressing over the hash of the name.
     slots: Vec<Slot>,
+    /// From `rename-command`: the original name for each new one. It is empty for a name that was taken away.
+    renamed: Option<Box<OrderedMap<Vec<u8>, Vec<u8>>>>,
 }
 
 /// A place in the index: what tells names apart, and where the command is.
@@ -121,7 +125,7 @@ impl Table {
             }
         }
         let empty = Slot { word: 0, length: 0, is_whole: false, index: EMPTY };
-        let mut table = Table { slots: vec![empty; (commands.len() * 2).next_power_of_two()], commands };
+        let mut table = Table { slots: vec![empty; (commands.len() * 2).next_power_of_two()], commands, renamed: None };
         for at in 0..table.commands.len() {
             let name = table.commands[at].spec.name.as_bytes();
             debug_assert!(name.len() <= MAX_NAME && table.find_name(name).is_none(), "{name:?}");
@@ -193,11 +197,102 @@ impl Table {
             .copied()
             .filter(|command| command.spec.name.strip_prefix(container.name).is_some_and(|rest| rest.starts_with('|')))
     }
+
+    /// Finds the command that a client names, or its subcommand. Does not check the number of arguments.
+    #[inline]
+    pub(super) fn resolve(&self, name: &[u8], args: Args) -> Result<Command, Fault> {
+        // `container|sub` is a name for COMMAND INFO, not for clients.
+        let command = self.find_name(name).filter(|command| !command.spec.name.contains('|'));
+        let command = command.ok_or_else(|| unknown(args))?;
+        if !command.has_subcommands || args.len() < 2 {
+            return Ok(command);
+        }
+        let sub = args.at(1);
+        self.find_sub(command.spec, sub).ok_or_else(|| {
+            let container = command.spec.name.to_ascii_uppercase();
+            Fault::naming("ERR unknown subcommand '", quoted(sub), &format!("'. Try {container} HELP."))
+        })
+    }
+
+    /// Whether `rename-command` was used.
+    #[inline(always)]
+    pub(super) fn has_renames(&self) -> bool {
+        self.renamed.is_some()
+    }
+
+    /// What a command was called before it was renamed, in lower case; nothing where a name stands for none.
+    pub(super) fn real_name<'a>(&self, name: &'a [u8]) -> Cow<'a, [u8]> {
+        let Some(names) = &self.renamed else { return name.into() };
+        let lower = name.to_ascii_lowercase();
+        names.get(&lower).cloned().unwrap_or(lower).into()
+    }
+
+    /// `rename-command`: gives a command another name, or none at all.
+    pub(super) fn rename_command(&mut self, args: &[&[u8]]) -> Result<(), String> {
+        let [old, new] = args else { return Err("Bad directive or wrong number of arguments".into()) };
+        let (old, new) = (old.to_ascii_lowercase(), new.to_ascii_lowercase());
+        let is_command = |name: &[u8]| !name.contains(&b'|') && self.find_name(name).is_some();
+        let renamed = self.renamed.as_ref();
+        let is_known = |name: &Vec<u8>| match renamed.and_then(|names| names.get(name)) {
+            Some(original) => !original.is_empty(),
+            None => is_command(name),
+        };
+        if !is_known(&old) {
+            return Err("No such command in rename-command".into());
+        }
+        if !new.is_empty() && is_known(&new) {
+            return Err("Target command name already exists".into());
+        }
+        let names = self.renamed.get_or_insert_default();
+        let original = names.get(&old).cloned().unwrap_or_else(|| old.clone());
+        names.insert(old, Vec::new());
+        if !new.is_empty() {
+            names.insert(new, original);
+        }
+        Ok(())
+    }
 }
 
-impl Engine {
-    /// The command table.
-    pub fn table(&self) -> &Table {
-        &self.table
+/// What a command needs memory for beyond its reply.
+#[derive(Clone, Copy)]
+pub(in crate::engine) struct Needs {
+    /// For anything: what writes leaves effects at the least.
+    pub any: bool,
+    /// For what it keeps, so that it must not run where there is none.
+    pub keeps: bool,
+    /// For a part of what its keys hold, which it gathers.
+    pub gathers: bool,
+    /// For what its arguments are, and an index that doubles: nothing of a whole key, while compact forms are short.
+    pub is_bounded: bool,
+}
+
+impl Needs {
+    pub(in crate::engine) fn of(spec: &Spec) -> Self {
+        let gathers = spec.is_marked(marks::GATHERS);
+        let keeps = spec.has(flags::DENYOOM) || spec.is_marked(marks::KEEPS);
+        // What is read to be written elsewhere is declared as another use of keys.
+        let uses = spec.keys.as_slice();
+        let reads = uses.iter().any(|keys| keys.flags.starts_with("RO"));
+        let is_bounded = !reads && uses.len() <= 1 && !gathers;
+        Needs { any: keeps || gathers || spec.has(flags::WRITE), keeps, gathers, is_bounded }
     }
+}
+
+/// The error for an unknown command, which quotes the client's own bytes.
+pub(super) fn unknown(args: Args) -> Fault {
+    let mut text = b"ERR unknown command '".to_vec();
+    text.extend_from_slice(quoted(args.at(0)));
+    text.extend_from_slice(b"', with args beginning with: ");
+    let start = text.len();
+    for arg in args.iter_from(1) {
+        let given = text.len() - start;
+        if given >= QUOTED {
+            break;
+        }
+        text.push(b'\'');
+        let arg = quoted(arg);
+        text.extend_from_slice(&arg[..arg.len().min(QUOTED - given)]);
+        text.extend_from_slice(b"' ");
+    }
+    Fault::made(text)
 }

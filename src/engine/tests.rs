@@ -58,7 +58,7 @@ fn effects_are_numbered_and_a_transaction_is_one_unit() {
     for line in ["SET a 1", "GET a", "MULTI", "SET b 2", "SET c 3", "EXEC"] {
         ask(&mut engine, id, line);
     }
-    let units = engine.take_effects();
+    let units = engine.effects.take();
     assert_eq!(units.len(), 2);
     assert_eq!((units[0].first, units[0].effects.len()), (1, 1));
     assert_eq!((units[1].first, units[1].effects.len()), (2, 2));
@@ -69,16 +69,16 @@ fn a_unit_within_a_unit_is_one_with_it() {
     let mut engine = engine();
     engine.record_effects(true);
     let id = engine.open(false);
-    engine.begin_unit();
+    engine.effects.begin_unit();
     ask(&mut engine, id, "SET a 1");
     // A transaction opens a unit of its own.
     for line in ["MULTI", "SET b 2", "SET c 3", "EXEC", "SET d 4"] {
         ask(&mut engine, id, line);
     }
-    assert!(engine.take_effects().is_empty(), "it is open");
-    engine.end_unit();
+    assert!(engine.effects.take().is_empty(), "it is open");
+    engine.effects.end_unit(&mut engine.persist, &mut engine.replication);
     ask(&mut engine, id, "SET e 5");
-    let units = engine.take_effects();
+    let units = engine.effects.take();
     let sizes: Vec<(u64, usize)> = units.iter().map(|unit| (unit.first, unit.effects.len())).collect();
     assert_eq!(sizes, [(1, 4), (5, 1)]);
 }
@@ -119,7 +119,7 @@ fn a_client_that_never_reads_is_bounded() {
     let request = b"GET k\r\n".repeat(1000);
     engine.receive(id, &request);
     let unsent = engine.output(id).len();
-    assert!(unsent < STALL + 70000, "{unsent}");
+    assert!(unsent < output::STALL_BYTES + 70000, "{unsent}");
     let mut total = 0;
     while !engine.output(id).is_empty() {
         let some = engine.output(id).len().min(100_000);

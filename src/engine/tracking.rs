@@ -6,6 +6,7 @@
 //! gone cost nothing to leave behind: they go with the key's next change, or with the limit
 //! `tracking-table-max-keys`.
 
+use super::session::{ClientRef, Sessions, Tracks};
 use super::table::Command;
 use super::{Call, Engine, PowerHandler, Session, SessionId};
 use crate::bytes::number::parse_i64;
@@ -61,40 +62,10 @@ const CHANNEL: &[u8] = b"__redis__:invalidate";
 /// Most keys that are pushed out of a full table before one command.
 const EVICTIONS: usize = 100;
 
-/// A session while one client has it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Holder {
-    session: SessionId,
-    client: i64,
-}
-
-/// How a session tracks.
-#[derive(Default)]
-pub(crate) struct Tracks {
-    /// Who gets the messages instead.
-    redirect: Option<Holder>,
-    /// It is known that `redirect` is gone.
-    pub(crate) broken: bool,
-    pub(crate) bcast: bool,
-    optin: bool,
-    optout: bool,
-    noloop: bool,
-    /// CLIENT CACHING was given for the command to come.
-    caching: bool,
-    prefixes: OrderedSet<Box<[u8]>>,
-}
-
-impl Tracks {
-    /// The client that gets the messages; 0 for the session's own.
-    pub(crate) fn redirect(&self) -> i64 {
-        self.redirect.map_or(0, |holder| holder.client)
-    }
-}
-
 /// A key and who read it.
 struct TrackedKey {
     key: Box<[u8]>,
-    holders: Vec<Holder>,
+    holders: Vec<ClientRef>,
 }
 
 impl Keyed for TrackedKey {
@@ -106,16 +77,16 @@ impl Keyed for TrackedKey {
 /// Who listens to a prefix, and what changed under it in this input and by whom.
 #[derive(Default)]
 struct Prefix {
-    holders: OrderedSet<Holder>,
-    changed: OrderedMap<Box<[u8]>, Option<Holder>>,
+    holders: OrderedSet<ClientRef>,
+    changed: OrderedMap<Box<[u8]>, Option<ClientRef>>,
 }
 
 /// What all sessions track.
 pub(crate) struct TrackingTable {
     /// Sessions that track.
-    pub(crate) sessions: usize,
+    sessions: usize,
     /// `tracking-table-max-keys`; 0 for no limit.
-    pub(crate) limit: usize,
+    limit: usize,
     keys: Dict<TrackedKey>,
     holders: usize,
     prefixes: OrderedMap<Box<[u8]>, Prefix>,
@@ -147,6 +118,77 @@ impl TrackingTable {
     pub(crate) fn counts(&self) -> (usize, usize, usize) {
         (self.keys.len(), self.holders, self.prefixes.len())
     }
+
+    /// Whether any session has tracking enabled.
+    #[inline(always)]
+    pub(super) fn is_active(&self) -> bool {
+        self.sessions > 0
+    }
+
+    /// The number of sessions that have tracking enabled.
+    pub(super) fn sessions(&self) -> usize {
+        self.sessions
+    }
+
+    /// Sets `tracking-table-max-keys`.
+    pub(super) fn set_limit(&mut self, limit: usize) {
+        self.limit = limit;
+    }
+
+    fn clear_keys(&mut self) {
+        self.keys = Dict::new(self.seed);
+        self.holders = 0;
+    }
+
+    /// Ends a session's tracking.
+    pub(super) fn remove_session(&mut self, id: SessionId, session: &mut Session) {
+        let Some(tracks) = session.tracks.take() else { return };
+        let holder = ClientRef { session: id, client: session.client_id };
+        for prefix in tracks.prefixes.iter() {
+            if let Some(state) = self.prefixes.get_mut(prefix) {
+                state.holders.remove(&holder);
+                if state.holders.is_empty() {
+                    self.prefixes.remove(prefix);
+                }
+            }
+        }
+        self.sessions -= 1;
+        if self.sessions == 0 {
+            self.clear_keys();
+        }
+    }
+
+    /// Remembers the keys that a session's command read, and ends what CLIENT CACHING said.
+    pub(super) fn remember_keys(&mut self, id: SessionId, session: &mut Session, command: Command, args: Args) {
+        let holder = ClientRef { session: id, client: session.client_id };
+        let in_transaction = session.transaction.is_some();
+        let Some(tracks) = session.tracks.as_deref_mut() else { return };
+        let caching = tracks.caching;
+        // Inside MULTI what CLIENT CACHING said holds until EXEC is through.
+        if !in_transaction && !command.spec.name.starts_with("client|") {
+            tracks.caching = false;
+        }
+        let wanted = !(tracks.bcast || tracks.optin && !caching || tracks.optout && caching);
+        if !wanted || !command.spec.has(flags::READONLY) || command.spec.has(flags::PUBSUB) {
+            return;
+        }
+        command.spec.visit_keys(args, &mut |at, flags| {
+            if flags.contains("not_key") {
+                return;
+            }
+            let key = args.at(at);
+            let make = || TrackedKey { key: key.into(), holders: Vec::with_capacity(1) };
+            let (entry, _) = self.keys.get_or_insert_with(key, make);
+            // Session IDs are reused. Replacing the previous client bounds the list by the peak number of connections.
+            match entry.holders.binary_search_by_key(&id, |other| other.session) {
+                Ok(place) => entry.holders[place] = holder,
+                Err(place) => {
+                    entry.holders.insert(place, holder);
+                    self.holders += 1;
+                }
+            }
+        });
+    }
 }
 
 /// What a message names.
@@ -171,94 +213,30 @@ fn write_named(reply: &mut Reply, named: &Named) {
     }
 }
 
+/// A client's session, unless it has disconnected or is being closed.
+fn live(sessions: &Sessions, client: ClientRef) -> Option<&Session> {
+    sessions.of_client(client).filter(|session| !session.killed)
+}
+
 impl Engine {
-    fn holder(&self, id: SessionId) -> Option<Holder> {
-        self.session(id).map(|session| Holder { session: id, client: session.client_id })
-    }
-
-    /// The session of a holder, unless its client is gone.
-    fn held(&self, holder: Holder) -> Option<&Session> {
-        self.session(holder.session).filter(|session| session.client_id == holder.client && !session.killed)
-    }
-
-    /// Whether somebody tracks keys.
-    #[inline]
-    pub(crate) fn tracks(&self) -> bool {
-        self.tracking.sessions > 0
-    }
-
-    /// Ends a session's tracking.
-    pub(crate) fn stop_tracking(&mut self, id: SessionId) {
-        let Some(holder) = self.holder(id) else { return };
-        let Some(tracks) = self.session_mut(id).and_then(|session| session.tracks.take()) else { return };
-        for prefix in tracks.prefixes.iter() {
-            if let Some(state) = self.tracking.prefixes.get_mut(prefix) {
-                state.holders.remove(&holder);
-                if state.holders.is_empty() {
-                    self.tracking.prefixes.remove(prefix);
-                }
-            }
-        }
-        self.tracking.sessions -= 1;
-        if self.tracking.sessions == 0 {
-            self.tracking.keys = Dict::new(self.tracking.seed);
-            self.tracking.holders = 0;
-        }
-        self.refresh_listeners();
-    }
-
-    /// Remembers the keys that a session's command read, and ends what CLIENT CACHING said.
-    pub(crate) fn remember_keys(&mut self, id: SessionId, command: Command, args: Args) {
-        let Some(holder) = self.holder(id) else { return };
-        let Some(session) = self.session_mut(id) else { return };
-        let in_transaction = session.transaction.is_some();
-        let Some(tracks) = session.tracks.as_deref_mut() else { return };
-        let caching = tracks.caching;
-        // Inside MULTI what CLIENT CACHING said holds until EXEC is through.
-        if !in_transaction && !command.spec.name.starts_with("client|") {
-            tracks.caching = false;
-        }
-        let wanted = !(tracks.bcast || tracks.optin && !caching || tracks.optout && caching);
-        if !wanted || !command.spec.has(flags::READONLY) || command.spec.has(flags::PUBSUB) {
-            return;
-        }
-        let table = &mut self.tracking;
-        command.spec.visit_keys(args, &mut |at, flags| {
-            if flags.contains("not_key") {
-                return;
-            }
-            let key = args.at(at);
-            let make = || TrackedKey { key: key.into(), holders: Vec::with_capacity(1) };
-            let (entry, _) = table.keys.get_or_insert_with(key, make);
-            // Session IDs are reused. Replacing the previous client bounds the list by the peak number of connections.
-            match entry.holders.binary_search_by_key(&id, |other| other.session) {
-                Ok(place) => entry.holders[place] = holder,
-                Err(place) => {
-                    entry.holders.insert(place, holder);
-                    table.holders += 1;
-                }
-            }
-        });
-    }
-
     /// Tells those who read `key` that it has changed, and notes it for prefixes that it begins with.
-    pub(crate) fn invalidate(&mut self, key: &[u8]) {
-        let by = self.current;
+    pub(super) fn invalidate(&mut self, key: &[u8]) {
+        let by = self.sessions.current();
         for (prefix, state) in self.tracking.prefixes.iter_mut() {
             if key.starts_with(prefix) {
-                state.changed.insert(key.into(), by.map(|(session, client)| Holder { session, client }));
+                state.changed.insert(key.into(), by);
                 self.tracking.changed = true;
             }
         }
         self.tell_holders(key, by);
     }
 
-    fn tell_holders(&mut self, key: &[u8], by: Option<(SessionId, i64)>) {
+    fn tell_holders(&mut self, key: &[u8], by: Option<ClientRef>) {
         let Some(entry) = self.tracking.keys.remove(key) else { return };
         self.tracking.holders -= entry.holders.len();
         for holder in entry.holders {
-            let tracks = self.held(holder).and_then(|session| session.tracks.as_deref());
-            let own = by == Some((holder.session, holder.client));
+            let tracks = live(&self.sessions, holder).and_then(|session| session.tracks.as_deref());
+            let own = by == Some(holder);
             if tracks.is_some_and(|tracks| !(tracks.bcast || tracks.noloop && own)) {
                 self.send_tracking(holder, Named::Key(key));
             }
@@ -266,21 +244,21 @@ impl Engine {
     }
 
     /// Tells everybody that all keys are gone.
-    pub(crate) fn invalidate_all(&mut self) {
-        let trackers: Vec<Holder> = self
-            .sessions()
+    pub(super) fn invalidate_all(&mut self) {
+        let trackers: Vec<ClientRef> = self
+            .sessions
+            .iter()
             .filter(|(_, session)| session.tracks.is_some())
-            .map(|(id, session)| Holder { session: id, client: session.client_id })
+            .map(|(id, session)| ClientRef { session: id, client: session.client_id })
             .collect();
         for holder in trackers {
             self.send_tracking(holder, Named::All);
         }
-        self.tracking.keys = Dict::new(self.tracking.seed);
-        self.tracking.holders = 0;
+        self.tracking.clear_keys();
     }
 
     /// Tells those who track prefixes what has changed under them since the last time.
-    pub(crate) fn broadcast_changes(&mut self) {
+    pub(super) fn broadcast_changes(&mut self) {
         if !std::mem::take(&mut self.tracking.changed) {
             return;
         }
@@ -291,10 +269,11 @@ impl Engine {
             if changed.is_empty() {
                 continue;
             }
-            let holders: Vec<Holder> = state.holders.iter().copied().collect();
+            let holders: Vec<ClientRef> = state.holders.iter().copied().collect();
             for holder in holders {
-                let noloop =
-                    self.held(holder).and_then(|session| session.tracks.as_deref()).is_some_and(|tracks| tracks.noloop);
+                let noloop = live(&self.sessions, holder)
+                    .and_then(|session| session.tracks.as_deref())
+                    .is_some_and(|tracks| tracks.noloop);
                 let others = changed.iter().filter(|(_, by)| !(noloop && **by == Some(holder)));
                 let keys: Vec<&[u8]> = others.map(|(key, _)| &**key).collect();
                 if !keys.is_empty() {
@@ -305,7 +284,7 @@ impl Engine {
     }
 
     /// Pushes keys out of a table that holds more than it may.
-    pub(crate) fn limit_tracking(&mut self) {
+    pub(super) fn limit_tracking(&mut self) {
         let table = &mut self.tracking;
         if table.limit == 0 || table.keys.len() <= table.limit {
             table.found_full = 0;
@@ -324,11 +303,11 @@ impl Engine {
     }
 
     /// Sends a message to a session that tracks, or to whom it redirects.
-    fn send_tracking(&mut self, holder: Holder, named: Named) {
-        let Some(tracks) = self.held(holder).and_then(|session| session.tracks.as_deref()) else { return };
+    fn send_tracking(&mut self, holder: ClientRef, named: Named) {
+        let Some(tracks) = live(&self.sessions, holder).and_then(|session| session.tracks.as_deref()) else { return };
         let redirect = tracks.redirect;
         let target = redirect.unwrap_or(holder);
-        let Some(session) = self.held(target) else {
+        let Some(session) = live(&self.sessions, target) else {
             self.redirect_is_broken(holder, target.client);
             return;
         };
@@ -348,7 +327,7 @@ impl Engine {
         });
     }
 
-    fn redirect_is_broken(&mut self, holder: Holder, target: i64) {
+    fn redirect_is_broken(&mut self, holder: ClientRef, target: i64) {
         if let Some(tracks) = self.session_mut(holder.session).and_then(|session| session.tracks.as_deref_mut()) {
             tracks.broken = true;
         }
@@ -392,9 +371,9 @@ fn tracking(engine: &mut Engine, mut call: Call) -> Handled {
                 return Err(Fault::Text("ERR A client can only redirect to a single other client"));
             }
             let client = parse_i64(args.at(at + 1)).ok_or(Fault::NotInteger)?;
-            let found = engine.sessions().find(|(_, session)| session.client_id == client && !session.killed);
+            let found = engine.sessions.iter().find(|(_, session)| session.client_id == client && !session.killed);
             let (session, _) = found.ok_or(Fault::Text("ERR The client ID you want redirect to does not exist"))?;
-            given.redirect = Some(Holder { session, client });
+            given.redirect = Some(ClientRef { session, client });
             at += 1;
         } else if args.is(at, "prefix") && more {
             prefixes.push(args.at(at + 1));
@@ -415,7 +394,9 @@ fn tracking(engine: &mut Engine, mut call: Call) -> Handled {
     if args.is(2, "on") {
         start(engine, &call, given, &prefixes)?;
     } else if args.is(2, "off") {
-        engine.stop_tracking(call.session);
+        let session = engine.sessions.get_mut(call.session).expect("the caller is open");
+        engine.tracking.remove_session(call.session, session);
+        engine.refresh_listeners();
     } else {
         return Err(Fault::Syntax);
     }
@@ -455,7 +436,7 @@ fn start(engine: &mut Engine, call: &Call, mut given: Tracks, prefixes: &[&[u8]]
         }
     }
     let new = held.is_none();
-    let Some(holder) = engine.holder(call.session) else { return Ok(()) };
+    let Some(holder) = engine.sessions.client(call.session) else { return Ok(()) };
     if let Some(held) = engine.caller(call).tracks.as_deref_mut() {
         given.prefixes = std::mem::take(&mut held.prefixes);
         given.caching = held.caching;

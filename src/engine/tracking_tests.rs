@@ -40,7 +40,7 @@ fn nothing_is_recorded_without_trackers_nor_left_behind_by_them() {
     assert_eq!(engine.tracking.counts(), (2, 2, 0));
     ask(&mut engine, a, "RESET");
     assert_eq!(engine.tracking.counts(), (0, 0, 0));
-    assert!(!engine.keyspace.changes.record_touched && !engine.tracks());
+    assert!(!engine.keyspace.changes.record_touched && !engine.tracking.is_active());
     engine.close(a);
     assert_eq!(engine.tracking.sessions, 0);
 }

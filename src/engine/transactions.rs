@@ -1,35 +1,12 @@
 //! MULTI, EXEC, DISCARD, WATCH, UNWATCH.
 
-use super::blocking::KeptArgs;
-use super::dispatch::OnWait;
-use super::table::Command;
+use super::call::OnWait;
+use super::session::{Session, Sessions, Transaction};
 use super::{Call, Engine, PowerHandler, SessionId};
 use crate::commands::{Handled, Outcome};
+use crate::keyspace::Keyspace;
 use crate::resp::Fault;
-
-/// Commands queued since MULTI.
-#[derive(Default)]
-pub(crate) struct Transaction {
-    pub(crate) queue: Vec<(Command, KeptArgs)>,
-    bytes: usize,
-    /// A command could not be queued: EXEC will refuse.
-    pub(crate) spoiled: bool,
-    /// How many commands EXEC is running: they see the transaction as still open.
-    pub(crate) running: usize,
-}
-
-impl Transaction {
-    /// Puts a command at the end of the queue.
-    pub(crate) fn push(&mut self, command: Command, args: KeptArgs) {
-        self.bytes += args.size();
-        self.queue.push((command, args));
-    }
-
-    /// Bytes of the queued arguments.
-    pub(crate) fn size(&self) -> usize {
-        self.bytes
-    }
-}
+use crate::structures::ordered::OrderedMap;
 
 crate::commands! {
     /// The transaction commands.
@@ -105,15 +82,8 @@ fn watch(engine: &mut Engine, mut call: Call) -> Handled {
         // A key that is due but still there counts as gone already: its removal later is no change.
         let is_hidden = engine.keyspace.keys(db).expire_or_hide(key);
         engine.settle_changes();
-        let name: (usize, Box<[u8]>) = (db, key.into());
-        let session = engine.caller(&call);
-        if !session.watched.contains(&name) {
-            if is_hidden {
-                session.watched_expired.push(name.clone());
-            }
-            session.watched.push(name.clone());
-            engine.watches.or_default(name).push(call.session);
-        }
+        let session = engine.sessions.get_mut(call.session).expect("the caller is open");
+        engine.watches.add(call.session, session, (db, key.into()), is_hidden);
     }
     engine.refresh_listeners();
     call.reply().ok();
@@ -149,37 +119,87 @@ fn exec(engine: &mut Engine, mut call: Call) -> Handled {
         return Ok(Outcome::Done);
     }
     call.reply().array(running);
-    engine.caller(&call).transaction = Some(Transaction { running, ..Transaction::default() });
-    engine.begin_unit();
+    engine.caller(&call).transaction = Some(Transaction::executing(running));
+    engine.effects.begin_unit();
     for (command, args) in &transaction.queue {
-        let checked = engine.check_queued(call.session, *command, args);
+        let checked =
+            engine.acl.check_queued(&mut engine.sessions, call.session, *command, args.args(), engine.keyspace.now());
         if let Err(fault) = checked.and_then(|()| engine.check_room(call.session, *command, args.args())) {
             engine.refuse(call.session, &fault, call.out);
             continue;
         }
         engine.run_inside(call.session, *command, args.args(), call.out, OnWait::Refuse);
     }
-    engine.end_unit();
+    engine.effects.end_unit(&mut engine.persist, &mut engine.replication);
     if let Some(session) = engine.session_mut(call.session) {
         session.transaction = None;
     }
     Ok(Outcome::Done)
 }
 
-impl Engine {
-    /// Forgets what a session watches.
-    pub(crate) fn unwatch_all(&mut self, id: SessionId) {
-        let Some(session) = self.session_mut(id) else { return };
+/// A database number and a key.
+type Name = (usize, Box<[u8]>);
+
+/// The sessions that WATCH each key. Mirrors the `watched` list of each session.
+#[derive(Default)]
+pub(super) struct Watches {
+    watchers: OrderedMap<Name, Vec<SessionId>>,
+}
+
+impl Watches {
+    /// The number of watched keys.
+    pub(super) fn len(&self) -> usize {
+        self.watchers.len()
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.watchers.is_empty()
+    }
+
+    /// Starts watching a key. `is_expired` means that it has expired but could not be deleted yet.
+    fn add(&mut self, id: SessionId, session: &mut Session, name: Name, is_expired: bool) {
+        if session.watched.contains(&name) {
+            return;
+        }
+        if is_expired {
+            session.watched_expired.push(name.clone());
+        }
+        session.watched.push(name.clone());
+        self.watchers.or_default(name).push(id);
+    }
+
+    /// Unwatches all keys of a session.
+    pub(super) fn remove_session(&mut self, id: SessionId, session: &mut Session) {
         session.watch_broken = false;
         session.watched_expired = Vec::new();
         for name in std::mem::take(&mut session.watched) {
-            if let Some(watchers) = self.watches.get_mut(&name) {
+            if let Some(watchers) = self.watchers.get_mut(&name) {
                 watchers.retain(|&watcher| watcher != id);
                 if watchers.is_empty() {
-                    self.watches.remove(&name);
+                    self.watchers.remove(&name);
                 }
             }
         }
+    }
+
+    /// Makes the next EXEC fail for the sessions that watch a key.
+    pub(super) fn key_changed(&self, name: &Name, keyspace: &Keyspace, sessions: &mut Sessions) {
+        let Some(watchers) = self.watchers.get(name) else { return };
+        let is_gone = keyspace.find(name.0, &name.1).is_none();
+        for &id in watchers {
+            if let Some(session) = sessions.get_mut(id) {
+                // Deleting a key that had already expired at WATCH changes nothing for that client.
+                session.watch_broken |= !(is_gone && session.watched_expired.contains(name));
+            }
+        }
+    }
+}
+
+impl Engine {
+    /// Unwatches all keys of a session.
+    pub(super) fn unwatch_all(&mut self, id: SessionId) {
+        let Some(session) = self.sessions.get_mut(id) else { return };
+        self.watches.remove_session(id, session);
         self.refresh_listeners();
     }
 }

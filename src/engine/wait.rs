@@ -1,9 +1,11 @@
 //! WAIT and WAITAOF: a client's writes are acknowledged by replicas, as they say themselves, and by the own log when it is
 //! durable.
 
-use super::{Call, Engine, PowerHandler, SessionId};
+use super::blocking::AckWait;
+use super::{Call, Engine, PowerHandler, Replication, SessionId, Sessions};
 use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome, TimeoutReply, Wait};
+use crate::persist::Persistence;
 use crate::resp::{Fault, Reply};
 
 crate::commands! {
@@ -34,17 +36,6 @@ crate::commands! {
 /// The `kind` of these waits.
 const ACKNOWLEDGED: &str = "acknowledged";
 
-/// What a session waits for.
-#[derive(Clone, Copy)]
-pub(crate) struct Awaited {
-    session: SessionId,
-    replicas: i64,
-    /// Where the client's last write stands in the stream for replicas.
-    offset: u64,
-    /// Logs are asked for, not memory: whether the own one, and up to which effect.
-    logs: Option<(bool, u64)>,
-}
-
 /// Reads a time-out in milliseconds: the deadline, none for 0.
 fn deadline(text: &[u8], now: i64) -> Result<Option<i64>, Fault> {
     let millis = parse_i64(text).ok_or(Fault::Text("ERR timeout is not an integer or out of range"))?;
@@ -66,7 +57,7 @@ fn wait(engine: &mut Engine, call: Call) -> Handled {
     }
     let replicas = parse_i64(call.args.at(1)).ok_or(Fault::NotInteger)?;
     let deadline = deadline(call.args.at(2), engine.keyspace.now())?;
-    engine.wait_for(call, replicas, None, deadline)
+    block(engine, call, replicas, None, deadline)
 }
 
 fn waitaof(engine: &mut Engine, call: Call) -> Handled {
@@ -92,68 +83,71 @@ fn waitaof(engine: &mut Engine, call: Call) -> Handled {
     if local > 0 && engine.persist.durable() < number {
         engine.request_durable();
     }
-    engine.wait_for(call, replicas, Some((local > 0, number)), deadline)
+    block(engine, call, replicas, Some((local > 0, number)), deadline)
+}
+
+/// Replies now if enough acknowledgements have arrived, and blocks otherwise.
+fn block(
+    engine: &mut Engine,
+    mut call: Call,
+    replicas: i64,
+    logs: Option<(bool, u64)>,
+    deadline: Option<i64>,
+) -> Handled {
+    let session = engine.caller(&call);
+    let wait = AckWait { session: call.session, replicas, offset: session.written, logs };
+    let cannot_block = session.transaction.is_some();
+    let acks = wait.count(&engine.persist, &engine.replication, &engine.sessions);
+    if cannot_block || acks.satisfy(&wait) {
+        acks.write(&mut call.reply());
+        return Ok(Outcome::Done);
+    }
+    if replicas > 0 && !engine.pauses.is_active() {
+        engine.replication.request_acks();
+    }
+    engine.waits.add_ack_wait(wait);
+    let on_timeout = if logs.is_some() { TimeoutReply::ZeroZero } else { TimeoutReply::Zero };
+    Ok(Outcome::Wait(Wait::new(ACKNOWLEDGED, Vec::new(), deadline, on_timeout)))
+}
+
+/// The acknowledgements of a session's last write.
+pub(super) struct Acks {
+    /// Whether the local log has the write. `None` for WAIT, which does not ask.
+    local: Option<bool>,
+    replicas: i64,
+}
+
+impl AckWait {
+    pub(super) fn count(&self, persist: &Persistence, replication: &Replication, sessions: &Sessions) -> Acks {
+        let local = self.logs.map(|(_, number)| persist.log.is_some() && persist.durable() >= number);
+        Acks { local, replicas: replication.count_acknowledged(sessions, self.offset, self.logs.is_some()) }
+    }
+}
+
+impl Acks {
+    fn satisfy(&self, wait: &AckWait) -> bool {
+        let needs_local = wait.logs.is_some_and(|(wanted, _)| wanted);
+        self.replicas >= wait.replicas && (self.local == Some(true) || !needs_local)
+    }
+
+    pub(super) fn write(&self, reply: &mut Reply) {
+        if let Some(local) = self.local {
+            reply.array(2);
+            reply.int(local as i64);
+        }
+        reply.int(self.replicas);
+    }
 }
 
 impl Engine {
-    fn wait_for(&mut self, mut call: Call, replicas: i64, logs: Option<(bool, u64)>, deadline: Option<i64>) -> Handled {
-        let session = self.caller(&call);
-        let awaited = Awaited { session: call.session, replicas, offset: session.written, logs };
-        // Where nothing may wait, what there is now is the answer.
-        let at_once = session.transaction.is_some();
-        if at_once || self.is_acknowledged(&awaited) {
-            self.answer_acknowledged(&awaited, &mut call.reply());
-            return Ok(Outcome::Done);
-        }
-        if replicas > 0 {
-            self.ask_followers();
-        }
-        self.forget_awaited(call.session);
-        self.awaited.push(awaited);
-        let on_timeout = if logs.is_some() { TimeoutReply::ZeroZero } else { TimeoutReply::Zero };
-        Ok(Outcome::Wait(Wait::new(ACKNOWLEDGED, Vec::new(), deadline, on_timeout)))
-    }
-
-    /// In how many logs here, and at how many replicas, what is waited for has arrived.
-    fn count_arrived(&self, awaited: &Awaited) -> (i64, i64) {
-        let local =
-            awaited.logs.is_some_and(|(_, number)| self.persist.log.is_some() && self.persist.durable() >= number);
-        (local as i64, self.count_acknowledged(awaited.offset, awaited.logs.is_some()))
-    }
-
-    fn is_acknowledged(&self, awaited: &Awaited) -> bool {
-        let (local, replicas) = self.count_arrived(awaited);
-        replicas >= awaited.replicas && (local > 0 || !awaited.logs.is_some_and(|(wanted, _)| wanted))
-    }
-
-    fn answer_acknowledged(&self, awaited: &Awaited, reply: &mut Reply) {
-        let (local, replicas) = self.count_arrived(awaited);
-        if awaited.logs.is_some() {
-            reply.array(2);
-            reply.int(local);
-        }
-        reply.int(replicas);
-    }
-
-    /// Forgets what a session waits for: its wait ends.
-    pub(super) fn forget_awaited(&mut self, id: SessionId) {
-        self.awaited.retain(|awaited| awaited.session != id);
-    }
-
-    /// What is answered to a session that waits for acknowledgements, as RESP; none for others.
-    pub(super) fn acknowledged_for(&self, id: SessionId) -> Option<Vec<u8>> {
-        let awaited = self.awaited.iter().find(|awaited| awaited.session == id)?;
-        let mut out = Vec::new();
-        self.answer_acknowledged(awaited, &mut Reply::new(&mut out, false));
-        Some(out)
-    }
-
     /// Ends the waits for what has been acknowledged; of those who ask by themselves only that of `asking`.
     pub(super) fn serve_acknowledged(&mut self, asking: Option<SessionId>) {
-        for awaited in self.awaited.clone() {
+        for awaited in self.waits.ack_waits() {
             let id = awaited.session;
             let asks = self.session(id).is_some_and(|session| session.asks);
-            if (!asks || asking == Some(id)) && self.is_acknowledged(&awaited) {
+            if (!asks || asking == Some(id))
+                && awaited.count(&self.persist, &self.replication, &self.sessions).satisfy(&awaited)
+            {
                 self.time_out(id);
             }
         }

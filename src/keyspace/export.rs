@@ -178,6 +178,13 @@ impl Keyspace {
         }
     }
 
+    /// How many keys are in some slots. O(N) for the keys of their segments.
+    pub fn keys_in_slots(&self, slots: &SlotSet) -> usize {
+        let database = self.database(0);
+        let segments = (0..SEGMENTS).filter(|&segment| slots.has_some(segment, SEGMENTS));
+        segments.map(|segment| database.segment(segment).filter(|entry| slots.has(key_slot(entry.key()))).count()).sum()
+    }
+
     /// Deletes up to `most` keys of some slots out of a segment of database 0, though nothing happened to them: who hears of events does not
     /// hear of it. How many.
     pub fn delete_unheard(&mut self, segment: usize, slots: &SlotSet, most: usize) -> usize {

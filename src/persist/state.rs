@@ -585,6 +585,11 @@ impl Persistence {
         self.again
     }
 
+    /// Whether there is an append-only log.
+    pub fn has_log(&self) -> bool {
+        self.log.is_some()
+    }
+
     /// Whether writes are refused.
     #[inline]
     pub(crate) fn refuses(&self) -> bool {

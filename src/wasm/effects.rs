@@ -13,7 +13,7 @@ impl Door {
 
     /// The effects since the last call: a list of them for each unit.
     pub fn take_effects(&mut self) -> JsValue {
-        let units = self.inner.engine.take_effects();
+        let units = self.inner.engine.effects.take();
         let lists = units.iter().map(|unit| {
             let effects = unit.effects.iter();
             effects

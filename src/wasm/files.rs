@@ -40,7 +40,7 @@ impl Inner {
                         return true;
                     }
                     Err(damage) => {
-                        let key = engine.importing().and_then(|reader| reader.key());
+                        let key = engine.loading.reader().and_then(|reader| reader.key());
                         reply.array(if key.is_some() { 3 } else { 1 });
                         reply.bulk(damage.to_string().as_bytes());
                         if let Some((db, key)) = key {
@@ -52,7 +52,7 @@ impl Inner {
                 }
             }
             step::FOUND => {
-                let Some(report) = engine.importing().map(|reader| &reader.report) else { return true };
+                let Some(report) = engine.loading.reader().map(|reader| &reader.report) else { return true };
                 reply.array(6);
                 for figure in [report.version as u64, report.keys, report.expired, report.empty, report.functions] {
                     reply.int(figure as i64);

@@ -39,13 +39,13 @@ impl Door {
     /// Sets the `files(job, input)` callback. It must not call the engine.
     pub fn set_files(&mut self, files: Function) {
         FILES.set(Some(files));
-        self.inner.engine.set_host(Box::new(Callbacks));
+        self.inner.engine.config.set_host(Box::new(Callbacks));
     }
 
     /// Sets the `log(level, text)` callback. It must not call the engine.
     pub fn set_log(&mut self, take: Function) {
         LOG.set(Some(take));
-        self.inner.engine.set_host(Box::new(Callbacks));
+        self.inner.engine.config.set_host(Box::new(Callbacks));
     }
 }
 

@@ -19,7 +19,7 @@ use std::mem::offset_of;
 pub(super) struct Shared {
     /// GETs that JavaScript answered from copies, for the session of the last [`door_read`] before each. Goes round.
     pub(super) copied: u32,
-    /// Where [`Engine::epoch`] stands.
+    /// The address of [`crate::engine::Sessions::epoch`].
     epoch: u32,
     /// Where the request begins.
     pub(super) base: u32,
@@ -123,7 +123,7 @@ impl Inner {
     /// The database from which the value just read for `session` may be copied: it will be there to the end of this
     /// second, if nobody changes it.
     fn source(&mut self, session: SessionId) -> Option<usize> {
-        let epoch = *self.engine.epoch();
+        let epoch = *self.engine.sessions.epoch();
         if (self.lane.reader.0, self.lane.reader.1) != (session, epoch) {
             self.lane.reader = (session, epoch, self.engine.copies_for(session));
         }
@@ -151,7 +151,7 @@ impl Inner {
 #[no_mangle]
 pub unsafe extern "C" fn door_words(door: *mut u8) -> *const u32 {
     let inner = unsafe { super::at(door) };
-    inner.lane.shared.epoch = inner.engine.epoch() as *const u32 as u32;
+    inner.lane.shared.epoch = inner.engine.sessions.epoch() as *const u32 as u32;
     (&raw const inner.lane.shared).cast()
 }
 

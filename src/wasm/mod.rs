@@ -98,8 +98,8 @@ impl Door {
         allocator::set_ceiling(memory_limit as usize);
         allocator::begin();
         let mut engine = Engine::new(crate::catalog::table_of(sentinel), setup);
-        engine.set_entropy(fill_with_chance);
-        engine.set_stopwatch(Some(stopwatch));
+        engine.acl.set_entropy(fill_with_chance);
+        engine.metrics.set_stopwatch(Some(stopwatch));
         let mut request = Vec::new();
         let lane = Lane::new(&engine, &mut request);
         request.resize(request.len() + REQUEST, 0);
@@ -114,7 +114,7 @@ impl Door {
             lane,
         });
         inner.engine.set_memory_source(Some(allocator::usage));
-        inner.engine.set_ground(allocator::ground());
+        inner.engine.memory.set_ground(allocator::ground());
         Ok(Door { inner })
     }
 
@@ -139,29 +139,32 @@ impl Door {
 
     /// Bounds the steps of scripts that nobody could end.
     pub fn set_script_steps(&mut self, steps: f64) {
-        self.inner.engine.set_script_steps(steps as u64);
+        self.inner.engine.scripts.set_step_limit(steps as u64);
     }
 
     /// How old a replica's data may be, in milliseconds.
     pub fn lag(&self) -> f64 {
-        self.inner.engine.lag().map_or(f64::INFINITY, |millis| millis as f64)
+        let engine = &self.inner.engine;
+        engine.replication.lag(engine.keyspace.now()).map_or(f64::INFINITY, |millis| millis as f64)
     }
 
     /// Follows masters in turns, with so many milliseconds in between.
     pub fn follow_in_turns(&mut self, millis: f64) {
-        self.inner.engine.follow_in_turns(millis as i64);
+        self.inner.engine.replication.follow_in_turns(millis as i64);
     }
 
     /// Has the link to the master there for so many milliseconds from `now` on.
     pub fn keep_link(&mut self, millis: f64, now: f64) {
         self.inner.engine.set_clock(micros(now));
-        self.inner.engine.keep_link(millis as i64);
+        self.inner.engine.replication.keep_link(millis as i64, self.inner.engine.keyspace.now());
     }
 
     /// Where to connect a session that the engine asked for: `port host`, by TLS where `s` stands behind the port. None for others, and
     /// once it was told.
     pub fn dial(&mut self, session: SessionId) -> Option<String> {
-        let secured = if self.inner.engine.is_secured(session) { "s" } else { "" };
+        let engine = &self.inner.engine;
+        let uses_tls = engine.session(session).is_some_and(|link| engine.replication.uses_tls(link));
+        let secured = if uses_tls { "s" } else { "" };
         self.inner.engine.next_dial(session).map(|(host, port)| format!("{port}{secured} {host}"))
     }
 
@@ -203,12 +206,12 @@ impl Door {
 
     /// Whether anybody who connects is let in without a password.
     pub fn needs_no_password(&self) -> bool {
-        self.inner.engine.needs_no_password()
+        self.inner.engine.acl.needs_no_password()
     }
 
     /// Gives a session what it waits for only when it is asked for with `ask_again`.
     pub fn set_asking(&mut self, session: SessionId) {
-        self.inner.engine.set_asking(session);
+        self.inner.engine.sessions.set_asking(session);
     }
 
     /// Gives a session what it waits for, if that has come.
@@ -219,28 +222,28 @@ impl Door {
 
     /// Lets the scripts of a session have the flag `allow-key-locking`, which means nothing here.
     pub fn allow_key_locking(&mut self, session: SessionId) {
-        self.inner.engine.allow_key_locking(session);
+        self.inner.engine.sessions.allow_key_locking(session);
     }
 
     /// Lets a session do everything: the host knows who it is.
     pub fn trust(&mut self, session: SessionId) {
-        self.inner.engine.trust(session);
+        self.inner.engine.sessions.trust(session);
     }
 
     /// Shows a parameter that belongs to the host in CONFIG GET: its name is the first line, its value the rest.
     pub fn set_host_parameter(&mut self, parameter: &str) {
         let (name, value) = parameter.split_once('\n').unwrap_or((parameter, ""));
-        self.inner.engine.set_host_parameter(name, value.as_bytes());
+        self.inner.engine.config.set_host_parameter(name, value.as_bytes());
     }
 
     /// The value of a parameter as CONFIG GET shows it; `undefined` when there is none of this name.
     pub fn parameter(&self, name: &str) -> Option<String> {
-        self.inner.engine.parameter(name).map(|value| String::from_utf8_lossy(&value).into_owned())
+        self.inner.engine.config.parameter(name).map(|value| String::from_utf8_lossy(&value).into_owned())
     }
 
     /// Whether a parameter is read and answered, and changes nothing.
     pub fn is_parameter_idle(&self, name: &str) -> bool {
-        self.inner.engine.is_parameter_idle(name)
+        self.inner.engine.config.is_parameter_idle(name)
     }
 
     /// Reads a configuration file: its directives. Throws when its quotes do not fit.
@@ -262,8 +265,8 @@ impl Door {
         let keys: usize = (0..space.databases()).map(|db| space.database(db).len()).sum();
         shown(&Figures {
             keys: keys as f64,
-            commands: engine.stats.commands as f64,
-            sessions: engine.sessions().count() as f64,
+            commands: engine.metrics.stats.commands as f64,
+            sessions: engine.sessions.iter().count() as f64,
             hits: space.stats.hits as f64,
             misses: space.stats.misses as f64,
             expired: space.stats.expired as f64,
@@ -492,7 +495,7 @@ pub unsafe extern "C" fn door_next_tick(door: *mut u8) -> f64 {
 
 /// When a tick is wanted, as a number: -1 for not before something else happens, -2 when SHUTDOWN asks for the end.
 fn wanted(engine: &Engine, at: Option<i64>) -> f64 {
-    if engine.shutdown_requested() {
+    if engine.shutdown.is_requested() {
         return tick::END.into();
     }
     at.map_or(tick::NEVER.into(), |at| at as f64)

@@ -27,7 +27,7 @@ impl Door {
 
     /// Begins to send the keys of some slots; its number.
     pub fn begin_export(&mut self, slots: &str) -> Result<u32, JsError> {
-        self.inner.engine.begin_export(read(slots)?).map_err(thrown)
+        self.inner.engine.cluster.begin_export(&mut self.inner.engine.keyspace, read(slots)?).map_err(thrown)
     }
 
     /// The next batch of an export, of about `most` bytes, where the other side has `arrived` batches.
@@ -46,7 +46,7 @@ impl Door {
 
     /// Ends an export.
     pub fn end_export(&mut self, id: u32) {
-        self.inner.engine.end_export(id);
+        self.inner.engine.cluster.end_export(&mut self.inner.engine.keyspace, id);
     }
 
     /// Has commands with keys of these slots wait, or go on.
@@ -57,22 +57,22 @@ impl Door {
 
     /// Deletes the keys of slots that are another's, slice by slice.
     pub fn drop_slots(&mut self, slots: &str) -> Result<(), JsError> {
-        self.inner.engine.drop_slots(&read(slots)?).map_err(thrown)
+        self.inner.engine.cluster.drop_slots(&read(slots)?).map_err(thrown)
     }
 
     /// Whether there are keys left of what is to be deleted.
     pub fn is_dropping(&self) -> bool {
-        self.inner.engine.is_dropping()
+        self.inner.engine.cluster.is_dropping()
     }
 
     /// How many keys are in some slots.
     pub fn keys_in_slots(&self, slots: &str) -> Result<f64, JsError> {
-        Ok(self.inner.engine.keys_in_slots(&read(slots)?) as f64)
+        Ok(self.inner.engine.keyspace.keys_in_slots(&read(slots)?) as f64)
     }
 
     /// Begins to take keys of slots that are another's; its number.
     pub fn begin_import_of_slots(&mut self, slots: &str) -> Result<u32, JsError> {
-        self.inner.engine.begin_import_of_slots(read(slots)?).map_err(thrown)
+        self.inner.engine.cluster.begin_import(&self.inner.engine.keyspace, read(slots)?).map_err(thrown)
     }
 
     /// Applies a batch.
@@ -90,6 +90,6 @@ impl Door {
 
     /// Ends an import.
     pub fn end_import_of_slots(&mut self, id: u32) {
-        self.inner.engine.end_import_of_slots(id);
+        self.inner.engine.cluster.end_import(id);
     }
 }

@@ -116,7 +116,7 @@ impl Door {
     pub fn renew_store(&mut self, now: f64) {
         let engine = &mut self.inner.engine;
         engine.set_clock(micros(now));
-        engine.renew_store();
+        engine.persist.begin_anew(&mut engine.keyspace);
     }
 
     /// Says how the write went: the store's words where it failed.
@@ -128,12 +128,12 @@ impl Door {
 
     /// Says that nothing is in the store any more, or is to be there yet: it begins anew with the next change.
     pub fn rest_store(&mut self) {
-        self.inner.engine.rest_store();
+        self.inner.engine.persist.rest(&mut self.inner.engine.keyspace);
     }
 
     /// What is to be read before the next write, a line each, where others write to the store: `undefined` when nothing is.
     pub fn store_looks(&self) -> Option<String> {
-        Some(self.inner.engine.store_looks()?.join("\n"))
+        Some(self.inner.engine.persist.looks()?.join("\n"))
     }
 
     /// Takes the first of these objects, `undefined` where there is none, and whether the second is there; or the store's words
@@ -147,7 +147,7 @@ impl Door {
     /// Takes the names of all objects in such a store, a line each, to see which are nobody's.
     pub fn tidy_store(&mut self, names: &str) {
         let names: Vec<String> = names.lines().map(str::to_owned).collect();
-        self.inner.engine.tidy_store(&names);
+        self.inner.engine.persist.tidy(&names);
     }
 
     /// Asks that all that was done so far becomes durable now; what to give to `is_durable`.
@@ -163,7 +163,7 @@ impl Door {
     /// Whether what was asked for is durable. Throws the store's words when it fails for now.
     pub fn is_durable(&self, goal: f64) -> Result<bool, JsError> {
         let goal = if goal < 0.0 { Goal::Snapshot((-goal - 1.0) as u64) } else { Goal::Effect(goal as u64) };
-        self.inner.engine.is_reached(goal).map_err(|text| JsError::new(&text))
+        self.inner.engine.persist.is_reached(goal).map_err(|text| JsError::new(&text))
     }
 
     /// Whether the last command of a session changed what is not durable yet, though that is promised.
@@ -173,12 +173,12 @@ impl Door {
 
     /// Whether there is an append log.
     pub fn logs(&self) -> bool {
-        self.inner.engine.logs()
+        self.inner.engine.persist.has_log()
     }
 
     /// Whether the end of the program is to write a snapshot first.
     pub fn saves_at_end(&self) -> bool {
-        self.inner.engine.saves_at_end()
+        self.inner.engine.shutdown.needs_snapshot(&self.inner.engine.persist)
     }
 
     /// A session as bytes, for a connection that outlives this engine; `undefined` while they cannot say what it holds.
@@ -193,7 +193,8 @@ impl Door {
 
     /// Asks for the end as a signal does, in the way that a parameter says.
     pub fn end_as(&mut self, parameter: &str) {
-        self.inner.engine.end_as(parameter);
+        let engine = &mut self.inner.engine;
+        engine.shutdown.request_by_signal(&engine.config.parameter(parameter).unwrap_or_default());
     }
 
     /// Whether the end that was asked for may come, or has to wait for replicas; `undefined` when it was called off.
@@ -212,7 +213,7 @@ impl super::Inner {
     /// Leaves what is to be done for the store where JavaScript looks after every call.
     #[inline]
     pub(super) fn leave_wants(&mut self) {
-        let want = self.engine.storage_want();
+        let want = self.engine.persist.want(self.engine.keyspace.now());
         self.wants = (want.write as u32 * bit::WRITE)
             | (want.hold as u32 * bit::HOLD)
             | (want.tick as u32 * bit::TICK)

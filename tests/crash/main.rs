@@ -87,7 +87,7 @@ impl Life {
     }
 
     fn look(&mut self) {
-        if self.engine.is_durable() {
+        if self.engine.persist.is_durable() {
             self.acknowledged = self.states.len() - 1;
         }
     }
@@ -104,7 +104,7 @@ impl Life {
         if self.unheard.is_some() {
             return Ok(false);
         }
-        if let Some(names) = self.engine.store_looks() {
+        if let Some(names) = self.engine.persist.looks() {
             let manifest = disk.get(&names[0]);
             self.engine.store_looked(Ok((manifest.as_deref(), false)));
         }

@@ -59,7 +59,7 @@ impl Host {
         arena::set_ceiling(ceiling);
         let mut engine = Engine::new(cachelet::catalog::table(), Setup { seed, now_us: NOW, databases: 16 });
         engine.set_memory_source(Some(arena::usage));
-        engine.set_ground(arena::ground());
+        engine.memory.set_ground(arena::ground());
         if keeps {
             engine.expect_store();
         }
@@ -160,7 +160,7 @@ impl Host {
                 self.sessions.iter_mut().filter(|session| **session == id).for_each(|session| *session = fresh);
             }
         }
-        if self.keeps && (self.engine.storage_want().hold || self.rng.below(20) == 0) {
+        if self.keeps && (self.engine.persist.want(self.engine.keyspace.now()).hold || self.rng.below(20) == 0) {
             while self.engine.next_write(0).is_some() {
                 self.engine.wrote(Ok(()));
             }

@@ -51,8 +51,10 @@ fn migrate(source: &mut Engine, mut step: impl FnMut(usize, &mut dyn FnMut() -> 
     target.set_memory_source(Some(arena::usage));
     let (mut steps, mut failures) = (0.., 0);
     'restart: loop {
-        let (export, import) =
-            (source.begin_export(all.clone()).unwrap(), target.begin_import_of_slots(all.clone()).unwrap());
+        let (export, import) = (
+            source.cluster.begin_export(&mut source.keyspace, all.clone()).unwrap(),
+            target.cluster.begin_import(&target.keyspace, all.clone()).unwrap(),
+        );
         let mut arrived = 0;
         while source.left_to_export(export) > 0 {
             assert!(failures < 10, "the migration does not recover");
@@ -64,11 +66,11 @@ fn migrate(source: &mut Engine, mut step: impl FnMut(usize, &mut dyn FnMut() -> 
                 arrived += 1;
             } else {
                 failures += 1;
-                source.end_export(export);
+                source.cluster.end_export(&mut source.keyspace, export);
                 continue 'restart;
             }
         }
-        source.end_export(export);
+        source.cluster.end_export(&mut source.keyspace, export);
         assert_eq!(call(&mut target, &words("DEBUG DIGEST")), call(source, &words("DEBUG DIGEST")));
         return failures;
     }

@@ -28,7 +28,7 @@ fn a_float_sum_is_recorded_as_its_digits() {
     assert_eq!(ask(&mut engine, id, "HINCRBYFLOAT h f 0.1"), "$3\r\n0.1\r\n");
     assert_eq!(ask(&mut engine, id, "HINCRBYFLOAT h f 0.2"), "$3\r\n0.3\r\n");
     assert_eq!(ask(&mut engine, id, "HINCRBYFLOAT h f x"), "-ERR value is not a valid float\r\n");
-    let units = engine.take_effects();
+    let units = engine.effects.take();
     let written: Vec<_> = units.iter().map(|unit| unit.effects[0].argv.join(&b' ')).collect();
     assert_eq!(written, [&b"HSET h f 0.1"[..], b"HSET h f 0.3"]);
 }

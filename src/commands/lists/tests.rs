@@ -19,7 +19,7 @@ fn ask(engine: &mut Engine, id: SessionId, line: &str) -> String {
 }
 
 fn effects(engine: &mut Engine) -> Vec<String> {
-    let units = engine.take_effects();
+    let units = engine.effects.take();
     let line = |argv: &Vec<Box<[u8]>>| {
         argv.iter().map(|arg| String::from_utf8_lossy(arg).into_owned()).collect::<Vec<_>>().join(" ")
     };

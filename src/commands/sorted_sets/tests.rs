@@ -237,7 +237,8 @@ fn waiting_clients_are_served_in_turn_and_effects_name_what_was_taken() {
     assert_eq!(room.answer(second), "*2 $1 z *2 *2 $1 a $1 1 *2 $1 b $1 2");
     let effects: Vec<String> = room
         .engine
-        .take_effects()
+        .effects
+        .take()
         .iter()
         .flat_map(|unit| &unit.effects)
         .map(|effect| effect.argv.iter().map(|arg| String::from_utf8_lossy(arg)).collect::<Vec<_>>().join(" "))

@@ -174,7 +174,7 @@ fn effects_alone_lead_to_the_same_streams() {
             };
             first.line(&line);
             let now = 1_000_000 + turn * 3000;
-            for unit in first.engine.take_effects() {
+            for unit in first.engine.effects.take() {
                 for effect in unit.effects {
                     second.run(&effect.argv.iter().map(|arg| &**arg).collect::<Vec<_>>());
                 }

@@ -36,7 +36,7 @@ impl Room {
 
     /// The effects since the last call, an effect a line.
     fn effects(&mut self) -> Vec<String> {
-        let units = self.0.take_effects();
+        let units = self.0.effects.take();
         let effects = units.into_iter().flat_map(|unit| unit.effects);
         effects.map(|effect| String::from_utf8_lossy(&effect.argv.join(&b' ')).into_owned()).collect()
     }
@@ -468,7 +468,7 @@ fn repeating_the_effects_later_gives_the_same_data() {
         room.0.set_clock(1_000_000_000 + step * 7_000);
         room.ask(&any_line(&mut rng));
         // The replica's clock stands still: only what it is told may make a key go.
-        for unit in room.0.take_effects() {
+        for unit in room.0.effects.take() {
             for effect in unit.effects {
                 let mut request = format!("*{}\r\n", effect.argv.len()).into_bytes();
                 for arg in &effect.argv {
@@ -486,7 +486,7 @@ fn repeating_the_effects_later_gives_the_same_data() {
                 for ask in ["EXISTS", "GET", "PEXPIRETIME"] {
                     let line = format!("{ask} {key}");
                     let expected = room.ask(&line);
-                    for effect in room.0.take_effects().into_iter().flat_map(|unit| unit.effects) {
+                    for effect in room.0.effects.take().into_iter().flat_map(|unit| unit.effects) {
                         assert_eq!(&*effect.argv[0], b"DEL");
                         replica.ask(&format!("DEL {key}"));
                     }

@@ -243,7 +243,7 @@ fn getuser(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn list(engine: &mut Engine, mut call: Call) -> Handled {
-    write_all(&mut call.reply(), engine.user_lines());
+    write_all(&mut call.reply(), engine.acl.user_lines());
     Ok(Outcome::Done)
 }
 
@@ -265,7 +265,8 @@ fn log(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn setuser(engine: &mut Engine, mut call: Call) -> Handled {
-    engine.set_user(Some(call.session), call.args.at(2), call.args.iter_from(3))?;
+    let user = engine.acl.with_rules(&engine.table, call.args.at(2), call.args.iter_from(3))?;
+    engine.put_user(Some(call.session), call.args.at(2), user);
     call.reply().ok();
     Ok(Outcome::Done)
 }

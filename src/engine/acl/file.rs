@@ -1,9 +1,9 @@
 //! The file of users: ACL SAVE and ACL LOAD. The host reads and writes it, see [`crate::engine::Host`].
 
 use super::rules::{merge_brackets, RuleFault, User};
-use super::DEFAULT_NAME;
+use super::{Acl, DEFAULT_NAME};
 use crate::commands::{Handled, Outcome};
-use crate::engine::{Call, Engine, HostError, SessionId};
+use crate::engine::{Call, Engine, HostError, SessionId, Table};
 use crate::resp::Fault;
 use crate::structures::ordered::OrderedMap;
 
@@ -17,8 +17,8 @@ type Users = OrderedMap<Box<[u8]>, User>;
 
 pub(super) fn save(engine: &mut Engine, mut call: Call) -> Handled {
     let mut text = Vec::new();
-    engine.user_lines().for_each(|line| text.extend([&line[..], b"\n"].concat()));
-    engine.host().save_acl(&text).map_err(|error| match error {
+    engine.acl.user_lines().for_each(|line| text.extend([&line[..], b"\n"].concat()));
+    engine.config.host().save_acl(&text).map_err(|error| match error {
         HostError::Unsupported => NO_FILE,
         HostError::Failed(_) => Fault::Text(
             "ERR There was an error trying to save the ACLs. Please check the server logs for more information",
@@ -29,11 +29,12 @@ pub(super) fn save(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 pub(super) fn load(engine: &mut Engine, mut call: Call) -> Handled {
-    let text = engine.host().load_acl().map_err(|error| match error {
+    let text = engine.config.host().load_acl().map_err(|error| match error {
         HostError::Unsupported => NO_FILE,
         HostError::Failed(why) => Fault::made(format!("ERR {why}")),
     })?;
-    let users = engine.read_users(&text).map_err(|errors| {
+    let file = engine.config.parameter("aclfile").unwrap_or_default();
+    let users = engine.acl.read_users(&engine.table, &file, &text).map_err(|errors| {
         Fault::made(format!(
             "ERR {errors}WARNING: ACL errors detected, no change to the previously active ACL rules was performed"
         ))
@@ -43,19 +44,19 @@ pub(super) fn load(engine: &mut Engine, mut call: Call) -> Handled {
     Ok(Outcome::Done)
 }
 
-impl Engine {
+impl Acl {
     /// The users as lines of a file.
     pub(in crate::engine) fn user_lines(&self) -> impl ExactSizeIterator<Item = Vec<u8>> + '_ {
-        self.acl.names.iter().map(|(name, &id)| {
-            let rules = self.acl.user(id).map_or(Vec::new(), User::describe);
+        self.names.iter().map(|(name, &id)| {
+            let rules = self.user(id).map_or(Vec::new(), User::describe);
             [b"user ", &name[..], b" ", &rules].concat()
         })
     }
 
     /// Reads a file's users, which start from nothing; all that is wrong with it, by the line, when something is.
-    fn read_users(&self, text: &[u8]) -> Result<Users, String> {
+    fn read_users(&self, table: &Table, file: &[u8], text: &[u8]) -> Result<Users, String> {
         let (mut users, mut errors) = (Users::default(), String::new());
-        let file = String::from_utf8_lossy(&self.parameter("aclfile").unwrap_or_default()).into_owned();
+        let file = String::from_utf8_lossy(file);
         for (at, line) in text.split(|&byte| byte == b'\n').enumerate() {
             let mut words = line.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty());
             let Some(first) = words.next() else { continue };
@@ -65,7 +66,7 @@ impl Engine {
                 Some(name) if users.contains_key(name) => {
                     format!("WARNING: Duplicate user '{}' found on line {line}. ", String::from_utf8_lossy(name))
                 }
-                Some(name) => match self.read_user(words) {
+                Some(name) => match self.read_user(table, words) {
                     Err(why) => format!("{file}:{line}: {why}. "),
                     Ok(user) => {
                         users.insert(name.into(), user);
@@ -77,11 +78,11 @@ impl Engine {
         errors.is_empty().then_some(users).ok_or(errors)
     }
 
-    fn read_user<'a>(&self, words: impl Iterator<Item = &'a [u8]>) -> Result<User, String> {
+    fn read_user<'a>(&self, table: &Table, words: impl Iterator<Item = &'a [u8]>) -> Result<User, String> {
         let words = merge_brackets(words).map_err(|_| "Unmatched parenthesis in selector definition".to_owned())?;
-        let mut user = User::new(self.acl.all_channels);
+        let mut user = User::new(self.all_channels);
         for word in words {
-            user.apply(&self.table, &word, self.acl.all_channels).map_err(|fault| match fault {
+            user.apply(table, &word, self.all_channels).map_err(|fault| match fault {
                 // Others may be of passwords.
                 RuleFault::UnknownName => {
                     format!("Error in applying operation '{}': {}", String::from_utf8_lossy(&word), fault.text())
@@ -91,7 +92,9 @@ impl Engine {
         }
         Ok(user)
     }
+}
 
+impl Engine {
     /// Makes these the users, all at once. Sessions of those that are gone are closed.
     fn replace_users(&mut self, caller: SessionId, mut users: Users) {
         if !users.contains_key(DEFAULT_NAME) {

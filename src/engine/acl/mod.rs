@@ -10,7 +10,7 @@ mod file;
 mod log;
 mod rules;
 
-use super::blocking::KeptArgs;
+use super::session::{Session, Sessions, UserId, DEFAULT, NOBODY};
 use super::table::{Command, Table};
 use super::{Engine, SessionId};
 use crate::resp::{Args, Fault};
@@ -18,15 +18,6 @@ use crate::structures::ordered::OrderedMap;
 use check::{allows_channel, Denial, Reason};
 use log::{Log, Refusal};
 use rules::{has_spaces, merge_brackets, User};
-
-/// A user's place. Taken again when the user is gone and nobody is it any more.
-pub(crate) type UserId = u32;
-
-/// The user that everybody is before they authenticate.
-pub(crate) const DEFAULT: UserId = 0;
-
-/// What sessions in this program are: no user at all, bound by nothing.
-pub(crate) const NOBODY: UserId = UserId::MAX;
 
 /// Its name.
 const DEFAULT_NAME: &[u8] = b"default";
@@ -37,15 +28,17 @@ const WRONG_PASSWORD: Fault = Fault::Text("WRONGPASS invalid username-password p
 pub type Entropy = Box<dyn FnMut(&mut [u8]) + Send>;
 
 /// The users, and what they were refused.
-pub(crate) struct Acl {
+pub struct Acl {
     names: OrderedMap<Box<[u8]>, UserId>,
     users: Vec<Option<User>>,
     /// Nobody needs to authenticate: the default user is on and takes any password.
-    pub(crate) open: bool,
+    open: bool,
     /// `acl-pubsub-default`: new selectors allow every channel.
-    pub(crate) all_channels: bool,
-    pub(crate) log: Log,
-    pub(crate) entropy: Option<Entropy>,
+    all_channels: bool,
+    log: Log,
+    /// Denials, indexed by [`Reason`].
+    denied: [u64; 4],
+    entropy: Option<Entropy>,
 }
 
 impl Acl {
@@ -57,6 +50,7 @@ impl Acl {
             open: true,
             all_channels: false,
             log: Log::default(),
+            denied: [0; 4],
             entropy: None,
         }
     }
@@ -97,42 +91,80 @@ impl Acl {
         self.open = self.user(DEFAULT).is_some_and(|user| user.enabled && user.nopass);
         id
     }
-}
 
-impl Engine {
     /// Gives the engine a source of chance for secrets, which ACL GENPASS needs: a host hands in its system's. The
     /// engine's own chance follows from its seed and is no secret.
     pub fn set_entropy(&mut self, fill: impl FnMut(&mut [u8]) + Send + 'static) {
-        self.acl.entropy = Some(Box::new(fill));
+        self.entropy = Some(Box::new(fill));
     }
 
-    /// Makes a session what it is when it comes: the default user, or in this program nobody.
-    pub(crate) fn set_first_user(&mut self, id: SessionId) {
-        let Some(session) = self.session_mut(id) else { return };
-        session.user = if session.internal { NOBODY } else { DEFAULT };
-        session.authenticated = session.internal;
-        let user = session.user;
-        let (unrestricted, open) = (self.acl.is_unrestricted(user), self.acl.open);
-        if let Some(session) = self.session_mut(id) {
-            session.authenticated |= open;
-            session.unrestricted = unrestricted;
+    /// Whether anybody who connects is let in without a password: the default user is on and takes any. Setting
+    /// `requirepass` and ACL SETUSER both have a say in it.
+    #[inline(always)]
+    pub fn needs_no_password(&self) -> bool {
+        self.open
+    }
+
+    /// Whether the default user's password may be anything, so that naming one alone makes no sense.
+    pub(crate) fn default_needs_no_password(&self) -> bool {
+        self.user(DEFAULT).is_some_and(|user| user.nopass)
+    }
+
+    /// Sets `requirepass`: the default user's only password, or none when it is empty.
+    pub(crate) fn set_default_password(&mut self, password: &[u8]) {
+        if let Some(mut user) = self.user(DEFAULT).cloned() {
+            user.set_password(password);
+            self.put(DEFAULT_NAME, user);
         }
+    }
+
+    #[cfg(test)]
+    pub(crate) fn all_channels(&self) -> bool {
+        self.all_channels
+    }
+
+    /// Sets `acl-pubsub-default`.
+    pub(crate) fn set_all_channels(&mut self, all_channels: bool) {
+        self.all_channels = all_channels;
+    }
+
+    /// Sets `acllog-max-len`.
+    pub(crate) fn set_log_limit(&mut self, entries: usize) {
+        self.log.set_longest(entries);
+    }
+
+    /// The number of denied commands, keys, logins and channels.
+    pub(crate) fn denied(&self) -> [u64; 4] {
+        self.denied
+    }
+
+    pub(crate) fn reset_stats(&mut self) {
+        self.denied = [0; 4];
+    }
+
+    /// Gives a new or reset session the default user. An in-process client gets no user, and so no restrictions.
+    pub(crate) fn assign_initial_user(&self, session: &mut Session) {
+        session.user = if session.internal { NOBODY } else { DEFAULT };
+        session.authenticated = session.internal || self.open;
+        session.unrestricted = self.is_unrestricted(session.user);
     }
 
     /// Makes a session a user's, if the password fits. `word` is the command that asked, for the log.
     pub(crate) fn authenticate(
         &mut self,
+        sessions: &mut Sessions,
         id: SessionId,
         word: &[u8],
         name: &[u8],
         password: &[u8],
+        now: i64,
     ) -> Result<(), Fault> {
-        let Some((user, _)) = self.acl.find(name).filter(|(_, user)| user.accepts(password)) else {
-            self.note_refusal(id, Reason::Auth, word, Some(name));
+        let Some((user, _)) = self.find(name).filter(|(_, user)| user.accepts(password)) else {
+            self.note_refusal(sessions, id, Reason::Auth, word, Some(name), now);
             return Err(WRONG_PASSWORD);
         };
-        let unrestricted = self.acl.is_unrestricted(user);
-        if let Some(session) = self.session_mut(id) {
+        let unrestricted = self.is_unrestricted(user);
+        if let Some(session) = sessions.get_mut(id) {
             session.user = user;
             session.unrestricted = unrestricted;
             session.authenticated = true;
@@ -140,55 +172,18 @@ impl Engine {
         Ok(())
     }
 
-    /// Whether anybody who connects is let in without a password: the default user is on and takes any. Setting
-    /// `requirepass` and ACL SETUSER both have a say in it.
-    pub fn needs_no_password(&self) -> bool {
-        self.acl.open
-    }
-
-    /// Lets a session do everything, as those in this program may: its host has found out by itself who it is.
-    pub fn trust(&mut self, id: SessionId) {
-        self.next_epoch();
-        if let Some(session) = self.session_mut(id) {
-            session.user = NOBODY;
-            session.unrestricted = true;
-            session.authenticated = true;
-        }
-    }
-
-    /// A `user` line of a configuration file: a name and its rules, which for the default user replace all it had.
-    pub(crate) fn configure_user(&mut self, args: &[&[u8]]) -> Result<(), String> {
-        if cfg!(not(feature = "acl")) {
-            return Err("ACL users require the full build of Cachelet".into());
-        }
-        let [name, rules @ ..] = args else { return Err("Bad directive or wrong number of arguments".into()) };
-        let is_default = *name == DEFAULT_NAME;
-        if !is_default && self.acl.id_of(name).is_some() {
-            return Err(format!("Duplicate user '{}' found", String::from_utf8_lossy(name)));
-        }
-        let reset = is_default.then_some(&b"reset"[..]);
-        let set = self.set_user(None, name, reset.into_iter().chain(rules.iter().copied()));
-        set.map_err(|fault| String::from_utf8_lossy(fault.text().as_bytes()).trim_start_matches("ERR ").to_owned())
-    }
-
-    /// Whether the default user's password may be anything, so that naming one alone makes no sense.
-    pub(crate) fn default_needs_no_password(&self) -> bool {
-        self.acl.user(DEFAULT).is_some_and(|user| user.nopass)
-    }
-
-    /// Sets `requirepass`: the default user's only password, or none when it is empty.
-    pub(crate) fn set_default_password(&mut self, password: &[u8]) {
-        if let Some(mut user) = self.acl.user(DEFAULT).cloned() {
-            user.set_password(password);
-            self.acl.put(DEFAULT_NAME, user);
-        }
-    }
-
-    /// The gate: whether a session's user may run a command. Refusals are logged.
+    /// Checks that a session's user may run a command, and logs a denial.
     #[cold]
-    pub(crate) fn check_permission(&mut self, id: SessionId, command: Command, args: Args) -> Result<(), Fault> {
-        let Some(session) = self.session(id) else { return Ok(()) };
-        let Some(user) = self.acl.user(session.user) else { return Ok(()) };
+    pub(crate) fn check_permission(
+        &mut self,
+        sessions: &mut Sessions,
+        id: SessionId,
+        command: Command,
+        args: Args,
+        now: i64,
+    ) -> Result<(), Fault> {
+        let Some(session) = sessions.get(id) else { return Ok(()) };
+        let Some(user) = self.user(session.user) else { return Ok(()) };
         let denial = match user.check(command, args) {
             Ok(()) => return user.check_patterns(command, args),
             Err(denial) => denial,
@@ -196,26 +191,27 @@ impl Engine {
         let fault = match denial.0 {
             Reason::Key => Fault::Text("NOPERM No permissions to access a key"),
             Reason::Channel => Fault::Text("NOPERM No permissions to access a channel"),
-            _ => Fault::made([b"NOPERM ", &refusal(self.acl.name(session.user), command, denial, args)[..]].concat()),
+            _ => Fault::made([b"NOPERM ", &refusal(self.name(session.user), command, denial, args)[..]].concat()),
         };
-        self.note_denial(id, command, args, denial);
+        self.note_denial(sessions, id, command, args, denial, now);
         Err(fault)
     }
 
-    /// Whether a session's user may run a command; nothing is logged.
-    pub(crate) fn is_permitted(&self, id: SessionId, command: Command, args: Args) -> bool {
-        let user = self.session(id).and_then(|session| self.acl.user(session.user));
-        user.is_none_or(|user| user.check(command, args).is_ok())
-    }
-
-    /// The same for a command that EXEC is about to run: rules may have changed since it was queued.
-    pub(crate) fn check_queued(&mut self, id: SessionId, command: Command, args: &KeptArgs) -> Result<(), Fault> {
-        let Some(session) = self.session(id).filter(|session| !session.unrestricted) else { return Ok(()) };
-        let Some(user) = self.acl.user(session.user) else { return Ok(()) };
-        let Err(denial) = user.check(command, args.args()) else {
-            return user.check_patterns(command, args.args());
+    /// Checks a command again when EXEC runs it, because the rules may have changed since it was queued.
+    pub(crate) fn check_queued(
+        &mut self,
+        sessions: &mut Sessions,
+        id: SessionId,
+        command: Command,
+        args: Args,
+        now: i64,
+    ) -> Result<(), Fault> {
+        let Some(session) = sessions.get(id).filter(|session| !session.unrestricted) else { return Ok(()) };
+        let Some(user) = self.user(session.user) else { return Ok(()) };
+        let Err(denial) = user.check(command, args) else {
+            return user.check_patterns(command, args);
         };
-        self.note_denial(id, command, args.args(), denial);
+        self.note_denial(sessions, id, command, args, denial, now);
         let reason = match denial.0 {
             Reason::Key => "no permission to touch the specified keys",
             Reason::Channel => "no permission to access one of the channels used as arguments",
@@ -227,89 +223,114 @@ impl Engine {
         )))
     }
 
-    fn note_denial(&mut self, id: SessionId, command: Command, args: Args, denial: Denial) {
-        if let Some(session) = self.session_mut(id) {
+    /// Whether a session's user may run a command; nothing is logged.
+    pub(crate) fn is_permitted(&self, sessions: &Sessions, id: SessionId, command: Command, args: Args) -> bool {
+        let user = sessions.get(id).and_then(|session| self.user(session.user));
+        user.is_none_or(|user| user.check(command, args).is_ok())
+    }
+
+    fn note_denial(
+        &mut self,
+        sessions: &mut Sessions,
+        id: SessionId,
+        command: Command,
+        args: Args,
+        denial: Denial,
+        now: i64,
+    ) {
+        if let Some(session) = sessions.get_mut(id) {
             session.last_command = command.spec.name;
         }
         let (reason, at) = denial;
         let object = if reason == Reason::Command { command.spec.name.as_bytes() } else { args.at(at) };
-        self.note_refusal(id, reason, object, None);
+        self.note_refusal(sessions, id, reason, object, None, now);
     }
 
-    /// Logs a refusal; `name` is who the session tried to be, when it is not who it is.
-    fn note_refusal(&mut self, id: SessionId, reason: Reason, object: &[u8], name: Option<&[u8]>) {
-        let client = self.describe_client(id);
-        let Some(session) = self.session(id) else { return };
-        let (in_transaction, user) = (session.transaction.is_some(), session.user);
-        self.stats.denied[reason as usize] += 1;
-        let username = name.unwrap_or(self.acl.name(user)).to_vec();
-        let refusal = Refusal { reason, in_transaction, object, username: &username, client };
-        self.acl.log.add(refusal, self.keyspace.now());
-    }
-
-    /// Changes a user by rules, all or none, and makes it when there is none of this name. Sessions that listen to
-    /// channels which the user may no longer hear are closed. `caller` keeps its connection until it has its answer.
-    pub(crate) fn set_user<'a>(
+    /// Counts and logs a denial. `name` is the user that a failed login named.
+    fn note_refusal(
         &mut self,
-        caller: Option<SessionId>,
-        name: &[u8],
-        words: impl Iterator<Item = &'a [u8]>,
-    ) -> Result<(), Fault> {
+        sessions: &Sessions,
+        id: SessionId,
+        reason: Reason,
+        object: &[u8],
+        name: Option<&[u8]>,
+        now: i64,
+    ) {
+        let Some(session) = sessions.get(id) else { return };
+        let client = session.describe(id, self.name(session.user), now, None);
+        let username = name.unwrap_or(self.name(session.user)).to_vec();
+        let in_transaction = session.transaction.is_some();
+        self.denied[reason as usize] += 1;
+        self.log.add(Refusal { reason, in_transaction, object, username: &username, client }, now);
+    }
+
+    /// Returns a copy of a user, or a new user, with these rules applied.
+    fn with_rules<'a>(&self, table: &Table, name: &[u8], words: impl Iterator<Item = &'a [u8]>) -> Result<User, Fault> {
         if has_spaces(name) {
             return Err(Fault::Text("ERR Usernames can't contain spaces or null characters"));
         }
         let words = merge_brackets(words).map_err(|start| {
             Fault::made([b"ERR Unmatched parenthesis in acl selector starting at '", start, b"'."].concat())
         })?;
-        let all_channels = self.acl.all_channels;
-        let before = self.acl.find(name).map(|(_, user)| user.clone());
+        let all_channels = self.all_channels;
+        let before = self.find(name).map(|(_, user)| user.clone());
         let mut user = before.unwrap_or_else(|| User::new(all_channels));
         for word in &words {
-            user.apply(&self.table, word, all_channels).map_err(|fault| {
+            user.apply(table, word, all_channels).map_err(|fault| {
                 Fault::naming("ERR Error in ACL SETUSER modifier '", word, &format!("': {}", fault.text()))
             })?;
         }
-        self.put_user(caller, name, user);
-        Ok(())
+        Ok(user)
+    }
+}
+
+impl Engine {
+    /// A `user` line of a configuration file: a name and its rules, which for the default user replace all it had.
+    pub(super) fn configure_user(&mut self, args: &[&[u8]]) -> Result<(), String> {
+        if cfg!(not(feature = "acl")) {
+            return Err("ACL users require the full build of Cachelet".into());
+        }
+        let [name, rules @ ..] = args else { return Err("Bad directive or wrong number of arguments".into()) };
+        let is_default = *name == DEFAULT_NAME;
+        if !is_default && self.acl.id_of(name).is_some() {
+            return Err(format!("Duplicate user '{}' found", String::from_utf8_lossy(name)));
+        }
+        let reset = is_default.then_some(&b"reset"[..]);
+        let user = self.acl.with_rules(&self.table, name, reset.into_iter().chain(rules.iter().copied()));
+        let set = user.map(|user| self.put_user(None, name, user));
+        set.map_err(|fault| String::from_utf8_lossy(fault.text().as_bytes()).trim_start_matches("ERR ").to_owned())
     }
 
-    /// Makes a user what it is to be, and with it its sessions.
+    /// Stores a user and updates its sessions. Closes those that subscribe to channels which it may no longer use;
+    /// `caller` stays connected until it has its reply.
     fn put_user(&mut self, caller: Option<SessionId>, name: &[u8], user: User) {
         let heard = self.acl.find(name).and_then(|(_, before)| lost_channels(before, &user));
         let id = self.acl.put(name, user);
         if let Some(heard) = heard {
-            self.close_listeners(caller, id, &heard);
+            let is_cut_off = |session: &Session| {
+                session.user == id
+                    && (session.patterns.iter().any(|pattern| !allows_channel(&heard, pattern, true))
+                        || session.channels.iter().any(|name| !allows_channel(&heard, name, false))
+                        || session.shard_channels.iter().any(|name| !allows_channel(&heard, name, false)))
+            };
+            self.sessions.select(&is_cut_off).into_iter().for_each(|id| self.deauthenticate_and_close(caller, id));
         }
         let unrestricted = self.acl.is_unrestricted(id);
-        for session in self.sessions.iter_mut().flatten().filter(|session| session.user == id) {
+        for session in self.sessions.iter_mut().filter(|session| session.user == id) {
             session.unrestricted = unrestricted;
         }
     }
 
-    /// Closes the sessions of a user that listen to what is not among the channels it may hear.
-    fn close_listeners(&mut self, caller: Option<SessionId>, user: UserId, heard: &[Box<[u8]>]) {
-        let lost: Vec<SessionId> = self
-            .sessions()
-            .filter(|(_, session)| {
-                session.user == user
-                    && (session.patterns.iter().any(|pattern| !allows_channel(heard, pattern, true))
-                        || session.channels.iter().any(|name| !allows_channel(heard, name, false))
-                        || session.shard_channels.iter().any(|name| !allows_channel(heard, name, false)))
-            })
-            .map(|(id, _)| id)
-            .collect();
-        lost.into_iter().for_each(|id| self.deauthenticate_and_close(caller, id));
-    }
-
     fn deauthenticate_and_close(&mut self, caller: Option<SessionId>, id: SessionId) {
         let unrestricted = self.acl.is_unrestricted(DEFAULT);
-        let Some(session) = self.session_mut(id) else { return };
+        let Some(session) = self.sessions.get_mut(id) else { return };
         session.user = DEFAULT;
         session.unrestricted = unrestricted;
         session.authenticated = false;
         if session.internal {
             // It has no connection that could be cut; RESET makes it what it was.
-            self.forget_subscriptions(id);
+            self.subscriptions.remove_session(id, session);
+            self.refresh_listeners();
         } else if caller == Some(id) {
             session.closing = true;
         } else {
@@ -321,8 +342,7 @@ impl Engine {
     fn remove_user(&mut self, caller: SessionId, name: &[u8]) -> bool {
         let Some(user) = self.acl.names.remove(name) else { return false };
         self.acl.users[user as usize] = None;
-        let gone: Vec<SessionId> =
-            self.sessions().filter(|(_, session)| session.user == user).map(|(id, _)| id).collect();
+        let gone = self.sessions.select(&|session| session.user == user);
         gone.into_iter().for_each(|id| self.deauthenticate_and_close(Some(caller), id));
         true
     }

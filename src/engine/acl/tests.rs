@@ -248,7 +248,7 @@ fn passwords_are_made_of_the_hosts_entropy_alone() {
     let mut engine = engine();
     let id = engine.open(false);
     assert!(ask(&mut engine, id, "ACL GENPASS").starts_with("-ERR ACL GENPASS requires a secure random source"));
-    engine.set_entropy(|bytes| bytes.fill(0xa7));
+    engine.acl.set_entropy(|bytes| bytes.fill(0xa7));
     assert_eq!(ask(&mut engine, id, "ACL GENPASS"), format!("$64\r\n{}\r\n", "a7".repeat(32)));
     assert_eq!(ask(&mut engine, id, "ACL GENPASS 5"), "$2\r\na7\r\n");
     assert_eq!(ask(&mut engine, id, "ACL GENPASS 9"), "$3\r\na7a\r\n");
@@ -296,7 +296,7 @@ fn keys_behind_words_and_counts_are_found() {
 fn whether_a_password_is_needed_is_the_default_users_matter() {
     let mut engine = engine();
     let admin = engine.open(true);
-    assert!(engine.needs_no_password());
+    assert!(engine.acl.needs_no_password());
     for (line, open) in [
         ("ACL SETUSER default resetpass >secret", false),
         ("ACL SETUSER default nopass", true),
@@ -307,7 +307,7 @@ fn whether_a_password_is_needed_is_the_default_users_matter() {
         ("ACL SETUSER other on >x", true),
     ] {
         assert_eq!(ask(&mut engine, admin, line), "+OK\r\n");
-        assert_eq!(engine.needs_no_password(), open, "{line}");
+        assert_eq!(engine.acl.needs_no_password(), open, "{line}");
     }
 }
 
@@ -317,7 +317,7 @@ fn users_of_a_configuration_file() {
     let admin = engine.open(true);
     assert_eq!(engine.configure("user", &[b"bob", b"on", b">x", b"~b:*", b"+get"]), Ok(()));
     assert_eq!(engine.configure("USER", &[b"default", b"on", b">y", b"+@all", b"~*"]), Ok(()));
-    assert!(!engine.needs_no_password());
+    assert!(!engine.acl.needs_no_password());
     assert!(described(&mut engine, admin, "bob").ends_with("~b:* resetchannels -@all +get"));
     assert!(!described(&mut engine, admin, "default").contains("&*"), "its rules replace all it had");
     assert_eq!(engine.configure("user", &[b"bob", b"on"]), Err("Duplicate user 'bob' found".into()));
@@ -332,7 +332,7 @@ fn a_session_that_its_host_trusts_is_nobody() {
     assert_eq!(engine.configure("requirepass", &[b"secret"]), Ok(()));
     let id = engine.open(false);
     assert!(ask(&mut engine, id, "GET a").starts_with("-NOAUTH"));
-    engine.trust(id);
+    engine.sessions.trust(id);
     assert_eq!(ask(&mut engine, id, "GET a"), "$-1\r\n");
 }
 

@@ -1,12 +1,11 @@
 //! The lines of CLIENT LIST, and the filters of CLIENT LIST and CLIENT KILL.
 
-use crate::bytes::{c_text, number::parse_i64};
+use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome};
-use crate::engine::acl::UserId;
+use crate::engine::session::{address, UserId};
 use crate::engine::{Call, Engine, Session, SessionId};
-use crate::resp::{Args, Fault};
+use crate::resp::Fault;
 use crate::structures::order::sort_by_key;
-use std::fmt::Write;
 
 /// A kind of client that filters name.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -41,104 +40,10 @@ impl ClientType {
     }
 }
 
-/// Where a session's client is; Redis' form for an address that is not known when it is in this program.
-pub(in crate::engine) fn address(address: &str) -> &str {
-    if address.is_empty() {
-        "?:0"
-    } else {
-        address
-    }
-}
-
-/// One session's line, without the line end.
-fn line(id: SessionId, session: &Session, user: &[u8], now: i64, running: Option<Args>) -> String {
-    let mut flags = String::new();
-    let tracks = session.tracks.as_deref();
-    for (flag, set) in [
-        ('O', session.monitor),
-        ('S', session.is_replica()),
-        ('M', session.link.is_some()),
-        ('P', session.subscriptions() > 0),
-        ('x', session.transaction.is_some()),
-        ('b', session.blocked.is_some() || session.paused),
-        ('t', tracks.is_some()),
-        ('R', tracks.is_some_and(|tracks| tracks.broken)),
-        ('B', tracks.is_some_and(|tracks| tracks.bcast)),
-        ('d', session.watch_broken),
-        ('c', session.closing),
-        ('A', session.killed),
-        ('e', session.no_evict),
-        ('T', session.no_touch),
-    ] {
-        if set {
-            flags.push(flag);
-        }
-    }
-    if flags.is_empty() {
-        flags.push('N');
-    }
-    let queued = session.transaction.as_ref();
-    let waiting = session.blocked.as_ref().map_or(0, |blocked| blocked.args.size());
-    let argv = running.map_or(waiting, |args| args.iter_from(0).map(<[u8]>::len).sum());
-    // What runs stood in the buffer, each argument behind its length.
-    let digits = |number: usize| number.checked_ilog10().unwrap_or(0) as usize + 1;
-    let framed = |args: Args| {
-        args.iter_from(0).map(|arg| digits(arg.len()) + arg.len() + 5).sum::<usize>() + digits(args.len()) + 3
-    };
-    let unprocessed = session.unprocessed() + running.map_or(0, framed);
-    let queue = queued.map_or(0, |transaction| transaction.size());
-    let mut line = format!("id={} addr={}", session.client_id, address(&session.address));
-    let text = |bytes: &[u8]| String::from_utf8_lossy(c_text(bytes)).into_owned();
-    let mut field = |name: &str, value: &dyn std::fmt::Display| {
-        let _ = write!(line, " {name}={value}");
-    };
-    field("laddr", &address(&session.local_address));
-    field("fd", &id);
-    field("name", &text(&session.name));
-    field("age", &((now - session.created) / 1000));
-    field("idle", &((now - session.active) / 1000));
-    field("flags", &flags);
-    field("db", &session.db);
-    field("sub", &session.channels.len());
-    field("psub", &session.patterns.len());
-    field("ssub", &session.shard_channels.len());
-    field("multi", &queued.map_or(-1, |transaction| (transaction.queue.len() + transaction.running) as i64));
-    field("watch", &session.watched.len());
-    field("qbuf", &unprocessed);
-    field("qbuf-free", &(session.pending.capacity() - session.unprocessed()));
-    field("argv-mem", &argv);
-    field("multi-mem", &queue);
-    field("rbs", &session.out.capacity());
-    field("rbp", &session.out.len());
-    field("obl", &session.unsent());
-    field("oll", &0);
-    field("omem", &0);
-    field("tot-mem", &session.bytes());
-    field("events", &if session.unsent() > 0 { "rw" } else { "r" });
-    field("cmd", &session.last_command);
-    field("user", &text(user));
-    field("redir", &tracks.map_or(-1, |tracks| tracks.redirect()));
-    field("resp", &if session.resp3 { 3 } else { 2 });
-    field("lib-name", &text(&session.library.0));
-    field("lib-ver", &text(&session.library.1));
-    line
-}
-
-impl Engine {
-    /// A session's line in CLIENT LIST; empty when it is gone.
-    pub(crate) fn describe_client(&self, id: SessionId) -> String {
-        self.describe(id, None)
-    }
-
-    /// The same for a session whose command is known to run.
-    fn describe(&self, id: SessionId, running: Option<Args>) -> String {
-        let line = |session: &Session| line(id, session, self.acl.name(session.user), self.keyspace.now(), running);
-        self.session(id).map(line).unwrap_or_default()
-    }
-}
-
 pub(super) fn info(engine: &mut Engine, mut call: Call) -> Handled {
-    let line = engine.describe(call.session, Some(call.args)) + "\n";
+    let session = engine.session(call.session).expect("the caller is open");
+    let line =
+        session.describe(call.session, engine.acl.name(session.user), engine.keyspace.now(), Some(call.args)) + "\n";
     call.reply().verbatim("txt", line.as_bytes());
     Ok(Outcome::Done)
 }
@@ -156,7 +61,8 @@ pub(super) fn list(engine: &mut Engine, mut call: Call) -> Handled {
         return Err(Fault::Syntax);
     }
     let mut sessions: Vec<(SessionId, &Session)> = engine
-        .sessions()
+        .sessions
+        .iter()
         .filter(|(_, session)| {
             !session.killed
                 && wanted_type.is_none_or(|wanted| wanted == ClientType::of(session))
@@ -168,8 +74,9 @@ pub(super) fn list(engine: &mut Engine, mut call: Call) -> Handled {
         (asked_for, session.client_id)
     });
     let mut text = String::new();
-    for (id, _) in sessions {
-        text.push_str(&engine.describe(id, (id == call.session).then_some(args)));
+    for (id, session) in sessions {
+        let running = (id == call.session).then_some(args);
+        text.push_str(&session.describe(id, engine.acl.name(session.user), engine.keyspace.now(), running));
         text.push('\n');
     }
     call.reply().verbatim("txt", text.as_bytes());
@@ -240,7 +147,8 @@ pub(super) fn kill(engine: &mut Engine, mut call: Call) -> Handled {
     }
     let now = engine.keyspace.now();
     let fitting: Vec<SessionId> = engine
-        .sessions()
+        .sessions
+        .iter()
         .filter(|(id, session)| {
             let spared = session.killed || session.internal || (spare_caller && *id == call.session);
             !spared && filters.fit(session, now)

@@ -2,8 +2,8 @@
 //! held to (output, idleness, number), [`pause`](mod@pause) write pauses,
 //! [`list`] the lines of CLIENT LIST and the filters over them.
 
-pub(super) mod limits;
-pub(super) mod list;
+mod limits;
+mod list;
 pub(super) mod pause;
 
 use super::connection::{is_printable, BAD_CLIENT_NAME};
@@ -195,7 +195,10 @@ fn pause(engine: &mut Engine, call: Call) -> Handled {
         return Err(Fault::NegativeTimeout);
     }
     let until = engine.keyspace.now().checked_add(millis).ok_or(Fault::Text("ERR timeout is out of range"))?;
-    engine.pause_clients(until, all);
+    if all {
+        engine.pauses.include_reads();
+    }
+    engine.pauses.start(pause::PauseReason::Client, until, &mut engine.keyspace, &mut engine.sessions);
     ok(call)
 }
 
@@ -257,15 +260,11 @@ fn unblock(engine: &mut Engine, mut call: Call) -> Handled {
         _ => return Err(Fault::Text("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")),
     };
     let client = parse_i64(args.at(2)).ok_or(Fault::NotInteger)?;
-    let found = engine.sessions().find(|(_, session)| session.client_id == client && session.blocked.is_some());
+    let found = engine.sessions.iter().find(|(_, session)| session.client_id == client && session.blocked.is_some());
     let found = found.map(|(id, _)| id);
     if let Some(id) = found {
         if with_error {
-            engine.unblock(id);
-            engine.write_to(id, |reply| {
-                reply.error(&Fault::Text("UNBLOCKED client unblocked via CLIENT UNBLOCK"));
-            });
-            engine.resumable.push_back(id);
+            engine.unblock_with(id, |reply| reply.error(&Fault::Text("UNBLOCKED client unblocked via CLIENT UNBLOCK")));
         } else {
             engine.time_out(id);
         }

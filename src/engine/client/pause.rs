@@ -10,7 +10,8 @@
 //! | In-process client | Exempt | Writes wait, or fail with TRYAGAIN where the caller cannot wait |
 //! | Replica | Exempt, except for writes | Exempt, except for writes |
 
-use crate::engine::{Command, Engine, SessionId};
+use crate::engine::{Command, Engine, SessionId, Sessions};
+use crate::keyspace::Keyspace;
 use crate::resp::{Args, Fault};
 
 const WRITES_PAUSED: Fault =
@@ -31,11 +32,11 @@ pub(crate) struct Pauses {
     /// When the pause for each [`PauseReason`] ends, in milliseconds since 1970.
     deadlines: [Option<i64>; 4],
     /// An exclusive snapshot is running, even if its pause has timed out.
-    pub(crate) for_snapshot: bool,
+    for_snapshot: bool,
     /// CLIENT PAUSE ALL: reads wait too.
     includes_reads: bool,
     /// Whether any deadline is set. The fast path reads only this field.
-    pub(crate) is_active: bool,
+    is_active: bool,
 }
 
 impl Pauses {
@@ -52,46 +53,64 @@ impl Pauses {
     fn has(&self, reason: PauseReason) -> bool {
         self.deadlines[reason as usize].is_some()
     }
+
+    /// Whether any pause is in effect. Background changes, such as eviction, must then wait.
+    #[inline(always)]
+    pub(crate) fn is_active(&self) -> bool {
+        self.is_active
+    }
+
+    /// Pauses writes until a time in milliseconds since 1970. A running pause is extended but never shortened.
+    pub(crate) fn start(&mut self, reason: PauseReason, until: i64, keyspace: &mut Keyspace, sessions: &mut Sessions) {
+        let deadline = &mut self.deadlines[reason as usize];
+        *deadline = Some(until).max(*deadline);
+        self.changed(keyspace, sessions);
+    }
+
+    /// Extends CLIENT PAUSE to reads until it ends.
+    pub(super) fn include_reads(&mut self) {
+        self.includes_reads = true;
+    }
+
+    /// Records whether an exclusive snapshot is running, and returns the previous value.
+    pub(crate) fn set_for_snapshot(&mut self, is_running: bool) -> bool {
+        std::mem::replace(&mut self.for_snapshot, is_running)
+    }
+
+    /// Ends one pause. Returns false if it was not in effect.
+    fn end(&mut self, reason: PauseReason, keyspace: &mut Keyspace, sessions: &mut Sessions) -> bool {
+        if self.deadlines[reason as usize].take().is_none() {
+            return false;
+        }
+        self.includes_reads &= self.has(PauseReason::Client);
+        self.changed(keyspace, sessions);
+        true
+    }
+
+    fn changed(&mut self, keyspace: &mut Keyspace, sessions: &mut Sessions) {
+        self.is_active = self.deadlines.iter().any(Option::is_some);
+        keyspace.defers_expiry = self.is_active;
+        sessions.next_epoch();
+    }
 }
 
 impl Engine {
-    /// Pauses writes until a time in milliseconds since 1970. A running pause is extended but never shortened.
-    pub(crate) fn pause_writes(&mut self, reason: PauseReason, until: i64) {
-        let deadline = &mut self.pauses.deadlines[reason as usize];
-        *deadline = Some(until).max(*deadline);
-        self.pauses_changed();
-    }
-
-    /// CLIENT PAUSE. If it is already in effect, the stricter mode applies.
-    pub(super) fn pause_clients(&mut self, until: i64, includes_reads: bool) {
-        self.pauses.includes_reads |= includes_reads;
-        self.pause_writes(PauseReason::Client, until);
-    }
-
     /// Ends one pause. Waiting commands are checked again later, when the caller has completed any role change.
-    pub(crate) fn unpause(&mut self, reason: PauseReason) {
-        if self.pauses.deadlines[reason as usize].take().is_none() {
+    pub(in crate::engine) fn unpause(&mut self, reason: PauseReason) {
+        if !self.pauses.end(reason, &mut self.keyspace, &mut self.sessions) {
             return;
         }
-        self.pauses.includes_reads &= self.pauses.has(PauseReason::Client);
-        self.pauses_changed();
         self.waits.resume_deferred();
-        self.resume_paused();
+        self.sessions.resume_paused();
         // After a failover, one more byte in the stream would force this server into a full synchronization.
-        if !self.awaited.is_empty() && !matches!(reason, PauseReason::Failover) {
-            self.ask_followers();
+        if self.waits.has_ack_waits() && !matches!(reason, PauseReason::Failover) && !self.pauses.is_active {
+            self.replication.request_acks();
         }
-    }
-
-    fn pauses_changed(&mut self) {
-        self.pauses.is_active = self.pauses.deadlines.iter().any(Option::is_some);
-        self.keyspace.defers_expiry = self.pauses.is_active;
-        self.next_epoch();
     }
 
     /// Ends the pauses that have timed out.
     #[cold]
-    pub(crate) fn expire_pauses(&mut self) {
+    pub(in crate::engine) fn expire_pauses(&mut self) {
         for reason in [PauseReason::Client, PauseReason::Failover, PauseReason::Shutdown, PauseReason::Snapshot] {
             if self.pauses.deadlines[reason as usize].is_some_and(|deadline| deadline <= self.keyspace.now()) {
                 self.unpause(reason);
@@ -100,23 +119,8 @@ impl Engine {
         }
     }
 
-    /// Whether background changes, such as eviction, must wait.
-    pub(crate) fn is_paused(&self) -> bool {
-        self.pauses.is_active
-    }
-
-    /// Schedules every postponed command for another attempt, whatever postponed it.
-    pub(crate) fn resume_paused(&mut self) {
-        for (id, session) in self.sessions.iter_mut().enumerate() {
-            if let Some(session) = session.as_mut().filter(|session| session.paused) {
-                session.paused = false;
-                self.resumable.push_back(id as SessionId);
-            }
-        }
-    }
-
     /// Whether a pause prevents this request from running now.
-    pub(crate) fn is_paused_for(&self, id: SessionId, command: Command, args: Args) -> bool {
+    pub(in crate::engine) fn is_paused_for(&self, id: SessionId, command: Command, args: Args) -> bool {
         let Some(session) = self.session(id).filter(|_| self.pauses.is_active) else { return false };
         let may_write = self.request_flags(id, command, args).may_write();
         if !session.internal {
@@ -128,19 +132,9 @@ impl Engine {
         may_write && !only_queues && (session.is_request || applies_to_all)
     }
 
-    /// Postpones a request if a pause applies to it, and returns whether it did.
-    #[cold]
-    pub(crate) fn waits_for_pause(&mut self, id: SessionId, command: Command, args: Args) -> bool {
-        let waits = self.is_paused_for(id, command, args);
-        if let Some(session) = self.session_mut(id) {
-            session.paused |= waits;
-        }
-        waits
-    }
-
     /// Fails a postponed request whose caller needs an immediate reply. Returns false if a pause was not the cause.
     #[cold]
-    pub(crate) fn refuse_paused(&mut self, id: SessionId, args: Args, out: &mut Vec<u8>) -> bool {
+    pub(in crate::engine) fn refuse_paused(&mut self, id: SessionId, args: Args, out: &mut Vec<u8>) -> bool {
         let Some(command) = self.find(args).ok().filter(|&command| self.is_paused_for(id, command, args)) else {
             return false;
         };
@@ -149,7 +143,7 @@ impl Engine {
         if session.transaction.take().is_some() {
             self.unwatch_all(id);
         }
-        self.command_stats[command.index as usize].rejected += 1;
+        self.metrics.count_rejected(command);
         self.refuse(id, &WRITES_PAUSED, out);
         true
     }

@@ -21,8 +21,8 @@ fn replicated(commands: &[&str]) -> Net {
 }
 
 fn finish_script(engine: &mut Engine) {
-    assert!(engine.is_running_script());
-    while engine.is_running_script() {
+    assert!(engine.scripts.is_running());
+    while engine.scripts.is_running() {
         engine.tick();
     }
 }
@@ -154,7 +154,7 @@ fn a_running_script_finishes_before_a_pause_starts_or_a_blocked_client_is_served
 fn shutdown_waits_until_a_running_script_is_replicated() {
     let mut net = replicated(&[]);
     net.ask(0, LONG_SCRIPT);
-    net.servers[0].end_as("shutdown-on-sigterm");
+    net.servers[0].shutdown.request_by_signal(b"default");
     assert_eq!(net.servers[0].may_end(), Some(false));
     finish_script(&mut net.servers[0]);
     while net.servers[0].may_end() == Some(false) {

@@ -1,5 +1,5 @@
-use super::limits::OutputLimit;
 use crate::engine::tests::{ask, engine, text};
+use crate::engine::OutputLimit;
 
 #[test]
 fn a_line_names_the_fields_of_redis_in_order() {
@@ -103,7 +103,7 @@ fn replies_are_off_but_pushes_are_not() {
 fn a_listener_that_does_not_read_is_cut_off() {
     let mut engine = engine();
     let (a, b) = (engine.open(false), engine.open(false));
-    engine.limits.output[2] = OutputLimit { hard: 5000, soft: 1000, seconds: 2 };
+    engine.sessions.limits.output[2] = OutputLimit { hard: 5000, soft: 1000, seconds: 2 };
     ask(&mut engine, a, "SUBSCRIBE c");
     let message = format!("PUBLISH c {}", "x".repeat(1200));
     assert_eq!(ask(&mut engine, b, &message), ":1\r\n");
@@ -122,20 +122,19 @@ fn a_listener_that_does_not_read_is_cut_off() {
         ask(&mut engine, b, &message);
     }
     assert!(engine.is_to_close(a), "over the hard limit");
-    assert_eq!(engine.stats.output_limit_closed, 2);
+    assert_eq!(engine.metrics.stats.output_limit_closed, 2);
 }
 
 #[test]
 fn idle_sessions_and_those_too_many_are_closed() {
     let mut engine = engine();
     let (a, b) = (engine.open(false), engine.open(false));
-    engine.limits.clients = 2;
+    engine.sessions.limits.clients = 2;
     let c = engine.open(false);
     assert_eq!(text(&mut engine, c), "-ERR max number of clients reached\r\n");
     assert!(engine.is_to_close(c));
     engine.close(c);
-    engine.limits.idle = 10;
-    engine.next_walk = 0;
+    engine.configure("timeout", &[b"10"]).unwrap();
     ask(&mut engine, b, "SUBSCRIBE x");
     for _ in 0..12 {
         let wanted = engine.tick().unwrap();
@@ -151,7 +150,7 @@ fn idle_sessions_and_those_too_many_are_closed() {
 fn an_unread_request_is_bounded() {
     let mut engine = engine();
     let a = engine.open(false);
-    engine.limits.input = 1000;
+    engine.sessions.limits.input = 1000;
     engine.receive(a, b"*2\r\n$3\r\nGET\r\n$100000\r\n");
     assert!(!engine.is_to_close(a));
     engine.receive(a, &[b'x'; 2000]);
@@ -162,7 +161,7 @@ fn an_unread_request_is_bounded() {
 fn a_transaction_that_grows_without_end_is_bounded() {
     let mut engine = engine();
     let a = engine.open(false);
-    engine.limits.input = 10_000;
+    engine.sessions.limits.input = 10_000;
     ask(&mut engine, a, "MULTI");
     let command = format!("SET k {}", "x".repeat(1000));
     for _ in 0..9 {
@@ -170,7 +169,7 @@ fn a_transaction_that_grows_without_end_is_bounded() {
     }
     ask(&mut engine, a, &command);
     assert!(engine.is_to_close(a));
-    assert_eq!(engine.stats.input_limit_closed, 1);
+    assert_eq!(engine.metrics.stats.input_limit_closed, 1);
 }
 
 #[test]
@@ -192,7 +191,7 @@ fn no_touch_leaves_the_time_of_last_use_alone() {
 #[test]
 fn unprocessed_input_of_all_sessions_together_is_bounded() {
     let mut engine = engine();
-    engine.limits.all_input = 1 << 20;
+    engine.sessions.limits.all_input = 1 << 20;
     let part = vec![b'x'; 100_000];
     let ids: Vec<_> = (0..20).map(|_| engine.open(false)).collect();
     for _ in 0..3 {
@@ -202,7 +201,7 @@ fn unprocessed_input_of_all_sessions_together_is_bounded() {
             }
             engine.receive(id, &part);
         }
-        let held: usize = engine.sessions().map(|(_, session)| session.pending.len()).sum();
+        let held: usize = engine.sessions.iter().map(|(_, session)| session.pending.len()).sum();
         assert!(held <= 1 << 20);
     }
     assert!(ids.iter().all(|&id| !engine.is_to_close(id)), "what is passed over closes nobody");
@@ -213,7 +212,7 @@ fn unprocessed_input_of_all_sessions_together_is_bounded() {
 #[test]
 fn a_request_larger_than_what_all_may_hold_is_refused_by_an_answer_and_the_next_one_runs() {
     let mut engine = engine();
-    engine.limits.all_input = 1 << 20;
+    engine.sessions.limits.all_input = 1 << 20;
     let id = engine.open(false);
     let part = vec![b'x'; 400_000];
     engine.receive(id, b"*7\r\n$4\r\nMSET\r\n");
@@ -225,5 +224,5 @@ fn a_request_larger_than_what_all_may_hold_is_refused_by_an_answer_and_the_next_
     engine.receive(id, b"PING\r\n");
     let answer = String::from_utf8_lossy(engine.output(id)).into_owned();
     assert!(answer.starts_with("-OOM ") && answer.ends_with("\r\n+PONG\r\n"), "{answer}");
-    assert_eq!((engine.keyspace.database(0).len(), engine.stats.input_limit_closed), (0, 0));
+    assert_eq!((engine.keyspace.database(0).len(), engine.metrics.stats.input_limit_closed), (0, 0));
 }

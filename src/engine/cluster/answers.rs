@@ -22,7 +22,7 @@ pub(super) fn countkeysinslot(engine: &mut Engine, mut call: Call) -> Handled {
     require(engine)?;
     let slot = parse_i64(call.args.at(2)).ok_or(Fault::NotInteger)?;
     let slot = u16::try_from(slot).ok().filter(|&slot| slot < SLOTS).ok_or(Fault::Text("ERR Invalid slot"))?;
-    let count = engine.entries_of_slot(slot).count();
+    let count = engine.cluster.entries_of_slot(&engine.keyspace, slot).count();
     call.reply().count(count);
     Ok(Outcome::Done)
 }
@@ -33,7 +33,7 @@ pub(super) fn getkeysinslot(engine: &mut Engine, mut call: Call) -> Handled {
     let (slot, most) = slot.zip(most).ok_or(Fault::NotInteger)?;
     let slot = u16::try_from(slot).ok().filter(|&slot| slot < SLOTS).zip(usize::try_from(most).ok());
     let (slot, most) = slot.ok_or(Fault::Text("ERR Invalid slot or number of keys"))?;
-    let keys = engine.keys_of_slot(slot, most);
+    let keys = engine.cluster.keys_of_slot(&engine.keyspace, slot, most);
     let mut reply = call.reply();
     reply.array(keys.len());
     keys.iter().for_each(|key| reply.bulk(key));

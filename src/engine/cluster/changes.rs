@@ -86,11 +86,11 @@ pub(super) fn setslot(engine: &mut Engine, call: Call) -> Handled {
         return Err(Fault::Text("ERR Please use SETSLOT only with masters."));
     }
     let (slot, args) = (read_slot(call.args.at(2))?, call.args);
-    if engine.is_on_the_move(slot) {
+    if engine.cluster.is_on_the_move(slot) {
         return Err(Fault::made(format!("ERR Slot {slot} is being migrated. See CLUSTER GETSLOTMIGRATIONS")));
     }
     engine.inform_cluster();
-    let has_keys = engine.entries_of_slot(slot).next().is_some();
+    let has_keys = engine.cluster.entries_of_slot(&engine.keyspace, slot).next().is_some();
     let cluster = require_mut(engine)?;
     match args.len() {
         4 if args.is(3, "stable") => cluster.settle_slot(slot),
@@ -169,7 +169,7 @@ pub(super) fn failover(engine: &mut Engine, call: Call) -> Handled {
 
 pub(super) fn saveconfig(engine: &mut Engine, call: Call) -> Handled {
     require(engine)?;
-    if !engine.save_cluster() {
+    if !engine.cluster.save(&engine.config) {
         return Err(Fault::Text("ERR error saving the cluster node config"));
     }
     done(engine, call)

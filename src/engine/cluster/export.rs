@@ -27,10 +27,11 @@
 //! No client reaches any of this by a command.
 
 use super::key_commands::{KeyCursor, Words};
-use crate::bytes::{key_slot, SlotSet};
+use super::ClusterNode;
+use crate::bytes::SlotSet;
 use crate::cluster::{flag, SlotMap, ME};
-use crate::engine::{Command, Engine, SessionId};
-use crate::keyspace::{ExportId, Next, SEGMENTS};
+use crate::engine::{Engine, SessionId, Sessions};
+use crate::keyspace::{ExportId, Keyspace, Next, SEGMENTS};
 use crate::memory::{is_room_for, leaving, reserve_urgently};
 use crate::resp::{Args, Fault};
 
@@ -48,7 +49,7 @@ pub(super) const NO_CLUSTER: Fault = Fault::Text("ERR Cluster mode requires the 
 
 /// What is done about slots beside serving them.
 #[derive(Default)]
-pub(in crate::engine) struct Handover {
+pub(super) struct Handover {
     /// Commands with keys of these wait.
     held: Option<SlotSet>,
     /// The keys of these are being deleted, and the segment that is next.
@@ -57,8 +58,6 @@ pub(in crate::engine) struct Handover {
     exports: Vec<Export>,
     /// Of each import its slots, and how often databases had been emptied when it began.
     pub(super) imports: Vec<(u32, SlotSet, u32)>,
-    /// See `moves.rs`.
-    pub(super) moves: Vec<super::moves::Move>,
 }
 
 struct Export {
@@ -93,90 +92,30 @@ impl Handover {
             self.dropped.get_or_insert_default().set_all(slots, true);
         }
     }
+
+    /// Stops deleting keys, because a master is about to replace all data.
+    pub(super) fn cancel_dropping(&mut self) {
+        self.dropped = None;
+    }
 }
 
-impl Engine {
-    /// Takes the map of slots from the host. It makes this engine a node of a cluster without a bus.
-    pub fn set_slots(&mut self, map: &SlotMap) -> Result<(), Fault> {
-        if !super::IS_HERE {
-            return Err(NO_CLUSTER);
-        }
-        if self.cluster.is_none() {
-            if (1..self.keyspace.databases()).any(|db| !self.keyspace.database(db).is_empty()) {
-                return Err(Fault::Text("ERR Cluster mode supports only database 0, but other databases contain keys"));
-            }
-            // A store has its segments for all databases that there were.
-            self.make_node(true);
-            self.sessions.iter_mut().flatten().for_each(|session| session.db = 0);
-        }
-        let Some(cluster) = self.cluster.as_mut().filter(|cluster| cluster.is_hosted() || cluster.me().port == 0)
-        else {
-            return Err(Fault::Text("ERR Slots in this cluster are assigned by its nodes, not by the host"));
-        };
-        cluster.take_map(map)?;
-        cluster.take_changed();
-        self.keep_slots();
-        self.next_epoch();
-        self.redirect_waiting();
-        self.finish();
-        Ok(())
-    }
-
+impl ClusterNode {
     /// Begins to send the keys of some slots.
-    pub fn begin_export(&mut self, slots: SlotSet) -> Result<ExportId, Fault> {
+    pub fn begin_export(&mut self, keyspace: &mut Keyspace, slots: SlotSet) -> Result<ExportId, Fault> {
         if !super::IS_HERE {
             return Err(NO_CLUSTER);
         }
-        let id = self.keyspace.begin_export(slots);
+        let id = keyspace.begin_export(slots);
         self.handover.exports.push(Export { id, batches: 0, cursor: None });
         Ok(id)
     }
 
-    /// Appends about `most` bytes of commands to `out`, of which the other side has `arrived` batches; what is still to be sent then tells
-    /// [`Engine::left_to_export`].
-    pub fn export_keys(&mut self, id: ExportId, arrived: u32, most: usize, out: &mut Vec<u8>) -> Result<(), Fault> {
-        let index = self.handover.exports.iter().position(|export| super::IS_HERE && export.id == id).ok_or(GONE)?;
-        let made = self.handover.exports[index].batches;
-        if arrived != made && arrived.wrapping_add(1) != made || self.keyspace.exported_slots(id).is_none() {
-            return Err(GONE);
-        }
-        self.keyspace.end_batch(id, arrived == made);
-        self.handover.exports[index].batches = arrived;
-        // The target may end up as full as this node, and must then hold a batch and its copy in the log.
-        let most = self.memory_usage().map_or(most, |usage| most.min(usage.free() / 16).max(1));
-        let (start, mut budget, mut has_compacted) = (out.len(), LOOKS, false);
-        // What a script writes is whole when it ends.
-        while out.len() - start < most && !self.is_running_script() {
-            let key = match self.keyspace.next_to_export(id, &mut budget) {
-                None => break,
-                Some(Next::Emptied) => {
-                    out.extend_from_slice(b"*1\r\n$7\r\nFLUSHDB\r\n");
-                    continue;
-                }
-                Some(Next::Key(key)) => {
-                    self.handover.exports[index].cursor = None;
-                    key
-                }
-                Some(Next::Rest(key)) => key,
-            };
-            match self.write_key(index, &key, out) {
-                Ok(true) => self.keyspace.exported_key(id),
-                Ok(false) => {}
-                Err(_) if out.len() > start => break,
-                Err(needed) if !std::mem::replace(&mut has_compacted, true) && self.make_piece(needed) => {}
-                Err(_) => return Err(NO_MEMORY),
-            }
-        }
-        self.handover.exports[index].batches = arrived + 1;
-        Ok(())
-    }
-
     /// Appends a key's next command, and returns whether the key is complete. If memory is short, nothing changes and
     /// the error is the number of bytes needed.
-    fn write_key(&mut self, export: usize, key: &[u8], out: &mut Vec<u8>) -> Result<bool, usize> {
-        let (now, saved) = (self.keyspace.now(), &mut self.handover.exports[export].cursor);
+    fn write_key(&mut self, keyspace: &Keyspace, export: usize, key: &[u8], out: &mut Vec<u8>) -> Result<bool, usize> {
+        let (now, saved) = (keyspace.now(), &mut self.handover.exports[export].cursor);
         let delete = || vec![b"DEL".into(), key.into()];
-        let entry = self.keyspace.find(0, key).filter(|entry| entry.expire_at().is_none_or(|at| at > now));
+        let entry = keyspace.find(0, key).filter(|entry| entry.expire_at().is_none_or(|at| at > now));
         let Some(entry) = entry else { return append(out, &[delete()]).map(|()| true) };
         let Some(mut cursor) = saved.or_else(|| KeyCursor::begin(entry)) else {
             // The payload's buffer doubles as it grows.
@@ -192,27 +131,13 @@ impl Engine {
         Ok(false)
     }
 
-    /// About how many keys are to be sent, with the rest of a large key counting as many. It is 0 when the other side
-    /// has all, once the last batch is there.
-    pub fn left_to_export(&self, id: ExportId) -> usize {
-        let cursor = self.handover.exports.iter().find(|export| export.id == id).and_then(|export| export.cursor);
-        let rest = cursor.filter(|_| self.keyspace.is_inside_exported_key(id)).map_or(0, |cursor| cursor.weight());
-        (self.keyspace.left_to_export(id) + rest).max(self.is_running_script() as usize)
-    }
-
     /// Ends an export.
-    pub fn end_export(&mut self, id: ExportId) {
+    pub fn end_export(&mut self, keyspace: &mut Keyspace, id: ExportId) {
         self.handover.exports.retain(|export| export.id != id);
-        self.keyspace.end_export(id);
+        keyspace.end_export(id);
     }
 
-    /// Has commands with keys of these slots wait, or go on. So do writes that name no key, and scripts that may write.
-    pub fn hold_slots(&mut self, slots: &SlotSet, holds: bool) {
-        self.set_held(slots, holds);
-        self.finish();
-    }
-
-    pub(super) fn set_held(&mut self, slots: &SlotSet, holds: bool) {
+    pub(super) fn set_held(&mut self, sessions: &mut Sessions, slots: &SlotSet, holds: bool) {
         if !super::IS_HERE {
             return;
         }
@@ -221,49 +146,21 @@ impl Engine {
         if held.is_empty() {
             self.handover.held = None;
         }
-        self.refresh_guards();
-        self.next_epoch();
+        self.refresh_routing();
+        sessions.next_epoch();
         if !holds {
-            self.resume_paused();
+            sessions.resume_paused();
         }
     }
 
-    /// Whether some commands are to wait for keys that go elsewhere.
-    #[inline]
-    pub(in crate::engine) fn holds_keys(&self) -> bool {
-        self.handover.held.is_some() || !self.migrations.is_empty()
+    /// Whether commands on some slots must wait.
+    pub(in crate::engine) fn holds_slots(&self) -> bool {
+        self.handover.held.is_some()
     }
 
     /// Whether a key's slot is held.
-    pub(super) fn holds_slot(&self, slot: u16) -> bool {
+    pub(in crate::engine) fn holds_slot(&self, slot: u16) -> bool {
         self.handover.held.as_ref().is_some_and(|held| held.has(slot))
-    }
-
-    /// Whether a command waits because its slot is held.
-    pub(in crate::engine) fn waits_for_slots(&mut self, id: SessionId, command: Command, args: Args) -> bool {
-        let Some(held) = self.handover.held.as_ref().filter(|_| super::IS_HERE) else { return false };
-        let in_transaction = self.session(id).is_some_and(|session| session.transaction.is_some());
-        let runs_now = !in_transaction || command.spec.name == "exec";
-        let waits = runs_now && self.may_write_key(id, command, args, true, &|key| held.has(key_slot(key)));
-        if let Some(session) = self.session_mut(id) {
-            session.paused |= waits;
-        }
-        waits
-    }
-
-    /// Answers a client in this program, which cannot wait, that its command has to.
-    #[cold]
-    pub(in crate::engine) fn refuse_held(&mut self, id: SessionId, args: Args, out: &mut Vec<u8>) {
-        if self.handover.held.is_none() || self.is_running_script() {
-            return;
-        }
-        let Some(session) = self.session_mut(id).filter(|session| session.paused) else { return };
-        session.paused = false;
-        if args.is(0, "exec") {
-            session.transaction = None;
-            self.unwatch_all(id);
-        }
-        self.refuse(id, &HELD, out);
     }
 
     /// Deletes all keys of slots that are not this node's, a slice with each tick.
@@ -272,7 +169,7 @@ impl Engine {
             return Err(NO_CLUSTER);
         }
         let is_mine =
-            |slot| self.cluster.as_ref().is_none_or(|cluster| cluster.owner(slot).is_some_and(|node| node.key == ME));
+            |slot| self.state.as_ref().is_none_or(|cluster| cluster.owner(slot).is_some_and(|node| node.key == ME));
         if let Some(slot) = slots.iter().find(|&slot| is_mine(slot)) {
             return Err(Fault::made(format!("ERR Cannot drop the keys of slot {slot}: this node owns it")));
         }
@@ -284,7 +181,7 @@ impl Engine {
     pub(super) fn drop_foreign(&mut self, slots: &SlotSet) {
         // What a replica has is its master's.
         let is_master = |cluster: &&crate::cluster::Cluster| super::IS_HERE && cluster.me().is(flag::MASTER);
-        let Some(cluster) = self.cluster.as_deref().filter(is_master) else { return };
+        let Some(cluster) = self.state.as_deref().filter(is_master) else { return };
         let is_foreign =
             |slot: &u16| cluster.owner(*slot).is_some_and(|node| node.key != ME) && cluster.moves(*slot).1.is_none();
         let foreign: SlotSet = slots.iter().filter(is_foreign).map(|slot| (slot, slot)).collect();
@@ -296,18 +193,118 @@ impl Engine {
         self.handover.dropped.as_ref().is_some_and(|dropped| dropped.has(slot))
     }
 
+    /// Whether slots are there whose keys are being deleted.
+    pub fn is_dropping(&self) -> bool {
+        self.handover.dropped.is_some()
+    }
+}
+
+impl Engine {
+    /// Takes the map of slots from the host. It makes this engine a node of a cluster without a bus.
+    pub fn set_slots(&mut self, map: &SlotMap) -> Result<(), Fault> {
+        if !super::IS_HERE {
+            return Err(NO_CLUSTER);
+        }
+        if self.cluster.state.is_none() {
+            if (1..self.keyspace.databases()).any(|db| !self.keyspace.database(db).is_empty()) {
+                return Err(Fault::Text("ERR Cluster mode supports only database 0, but other databases contain keys"));
+            }
+            // A store has its segments for all databases that there were.
+            self.cluster.set_enabled(&mut self.keyspace, true, self.metrics.started_us());
+            self.sessions.iter_mut().for_each(|session| session.db = 0);
+        }
+        let Some(cluster) = self.cluster.state.as_mut().filter(|cluster| cluster.is_hosted() || cluster.me().port == 0)
+        else {
+            return Err(Fault::Text("ERR Slots in this cluster are assigned by its nodes, not by the host"));
+        };
+        cluster.take_map(map)?;
+        cluster.take_changed();
+        self.keep_slots();
+        self.sessions.next_epoch();
+        self.redirect_waiting();
+        self.finish();
+        Ok(())
+    }
+
+    /// Appends about `most` bytes of commands to `out`, of which the other side has `arrived` batches; what is still to be sent then tells
+    /// [`Engine::left_to_export`].
+    pub fn export_keys(&mut self, id: ExportId, arrived: u32, most: usize, out: &mut Vec<u8>) -> Result<(), Fault> {
+        let index =
+            self.cluster.handover.exports.iter().position(|export| super::IS_HERE && export.id == id).ok_or(GONE)?;
+        let made = self.cluster.handover.exports[index].batches;
+        if arrived != made && arrived.wrapping_add(1) != made || self.keyspace.exported_slots(id).is_none() {
+            return Err(GONE);
+        }
+        self.keyspace.end_batch(id, arrived == made);
+        self.cluster.handover.exports[index].batches = arrived;
+        // The target may end up as full as this node, and must then hold a batch and its copy in the log.
+        let most = self.memory.usage().map_or(most, |usage| most.min(usage.free() / 16).max(1));
+        let (start, mut budget, mut has_compacted) = (out.len(), LOOKS, false);
+        // What a script writes is whole when it ends.
+        while out.len() - start < most && !self.scripts.is_running() {
+            let key = match self.keyspace.next_to_export(id, &mut budget) {
+                None => break,
+                Some(Next::Emptied) => {
+                    out.extend_from_slice(b"*1\r\n$7\r\nFLUSHDB\r\n");
+                    continue;
+                }
+                Some(Next::Key(key)) => {
+                    self.cluster.handover.exports[index].cursor = None;
+                    key
+                }
+                Some(Next::Rest(key)) => key,
+            };
+            match self.cluster.write_key(&self.keyspace, index, &key, out) {
+                Ok(true) => self.keyspace.exported_key(id),
+                Ok(false) => {}
+                Err(_) if out.len() > start => break,
+                Err(needed) if !std::mem::replace(&mut has_compacted, true) && self.make_piece(needed) => {}
+                Err(_) => return Err(NO_MEMORY),
+            }
+        }
+        self.cluster.handover.exports[index].batches = arrived + 1;
+        Ok(())
+    }
+
+    /// About how many keys are to be sent, with the rest of a large key counting as many. It is 0 when the other side
+    /// has all, once the last batch is there.
+    pub fn left_to_export(&self, id: ExportId) -> usize {
+        let cursor =
+            self.cluster.handover.exports.iter().find(|export| export.id == id).and_then(|export| export.cursor);
+        let rest = cursor.filter(|_| self.keyspace.is_inside_exported_key(id)).map_or(0, |cursor| cursor.weight());
+        (self.keyspace.left_to_export(id) + rest).max(self.scripts.is_running() as usize)
+    }
+
+    /// Has commands with keys of these slots wait, or go on. So do writes that name no key, and scripts that may write.
+    pub fn hold_slots(&mut self, slots: &SlotSet, holds: bool) {
+        self.cluster.set_held(&mut self.sessions, slots, holds);
+        self.finish();
+    }
+
+    /// Answers a client in this program, which cannot wait, that its command has to.
+    #[cold]
+    pub(in crate::engine) fn refuse_held(&mut self, id: SessionId, args: Args, out: &mut Vec<u8>) {
+        if self.cluster.handover.held.is_none() || self.scripts.is_running() {
+            return;
+        }
+        let Some(session) = self.session_mut(id).filter(|session| session.paused) else { return };
+        session.paused = false;
+        if args.is(0, "exec") {
+            session.transaction = None;
+            self.unwatch_all(id);
+        }
+        self.refuse(id, &HELD, out);
+    }
+
     /// Deletes at once what is left in dropped slots that belong to this node again, or get keys.
     pub(super) fn keep_slots(&mut self) {
-        let Some((cluster, dropped)) = self.cluster.as_deref().zip(self.handover.dropped.as_ref()) else { return };
+        let Some((cluster, dropped)) = self.cluster.state.as_deref().zip(self.cluster.handover.dropped.as_ref()) else {
+            return;
+        };
         let is_back =
             |slot: &u16| cluster.owner(*slot).is_some_and(|node| node.key == ME) || cluster.moves(*slot).1.is_some();
         let back: Vec<u16> = dropped.iter().filter(is_back).collect();
         back.into_iter().for_each(|slot| self.take_slot_back(slot));
-    }
-
-    /// All data is another server's from now on.
-    pub(super) fn forget_dropping(&mut self) {
-        self.handover.dropped = None;
     }
 
     /// Deletes at once what is left in all dropped slots.
@@ -315,44 +312,32 @@ impl Engine {
         while self.drop_some() {}
     }
 
-    /// How many keys are in some slots. O(N) for the keys of their segments.
-    pub fn keys_in_slots(&self, slots: &SlotSet) -> usize {
-        let database = self.keyspace.database(0);
-        let segments = (0..SEGMENTS).filter(|&segment| slots.has_some(segment, SEGMENTS));
-        segments.map(|segment| database.segment(segment).filter(|entry| slots.has(key_slot(entry.key()))).count()).sum()
-    }
-
-    /// Whether slots are there whose keys are being deleted.
-    pub fn is_dropping(&self) -> bool {
-        self.handover.dropped.is_some()
-    }
-
     /// Deletes some keys of dropped slots; true while others are left.
     pub(in crate::engine) fn drop_some(&mut self) -> bool {
         let mut left = DELETED;
-        while let Some(dropped) = self.handover.dropped.as_ref().filter(|_| super::IS_HERE && left > 0) {
-            let segment = self.handover.next;
+        while let Some(dropped) = self.cluster.handover.dropped.as_ref().filter(|_| super::IS_HERE && left > 0) {
+            let segment = self.cluster.handover.next;
             if !dropped.has_some(segment, SEGMENTS) {
-                self.handover.next = (segment + 1) % SEGMENTS;
+                self.cluster.handover.next = (segment + 1) % SEGMENTS;
                 continue;
             }
             // To look at a key costs less than to delete it.
             let looked = self.keyspace.database(0).segment_len(segment) / 16;
             left -= (self.drop_from(segment, left) + looked + 1).min(left);
         }
-        self.is_dropping()
+        self.cluster.is_dropping()
     }
 
     /// Deletes up to `most` keys of dropped slots out of a segment; how many.
     fn drop_from(&mut self, segment: usize, most: usize) -> usize {
-        let Some(dropped) = &mut self.handover.dropped else { return 0 };
+        let Some(dropped) = &mut self.cluster.handover.dropped else { return 0 };
         let count = self.keyspace.delete_unheard(segment, dropped, most);
         if count < most {
             (segment..crate::bytes::crc16::SLOTS as usize)
                 .step_by(SEGMENTS)
                 .for_each(|slot| dropped.set(slot as u16, false));
             if dropped.is_empty() {
-                self.handover.dropped = None;
+                self.cluster.handover.dropped = None;
             }
         }
         if self.wants_effects() {
@@ -364,7 +349,7 @@ impl Engine {
 
     /// Sees to it that nothing old is left in a slot that gets keys again.
     pub(super) fn take_slot_back(&mut self, slot: u16) {
-        if self.drops_slot(slot) {
+        if self.cluster.drops_slot(slot) {
             self.drop_from(slot as usize % SEGMENTS, usize::MAX);
         }
     }

@@ -55,12 +55,12 @@ fn write(engine: &mut Engine, id: u32, rng: &mut Rng) {
 #[test]
 fn no_slots_leave_nothing_to_delete() {
     let ([mut here, mut there], mut batch) = (pair(), Vec::new());
-    let export = here.begin_export(SlotSet::default()).unwrap();
+    let export = here.cluster.begin_export(&mut here.keyspace, SlotSet::default()).unwrap();
     here.export_keys(export, 0, 100, &mut batch).unwrap();
-    let import = there.begin_import_of_slots(SlotSet::default()).unwrap();
+    let import = there.cluster.begin_import(&there.keyspace, SlotSet::default()).unwrap();
     there.import_keys(import, &batch).unwrap();
-    there.drop_slots(&SlotSet::default()).unwrap();
-    assert!(!there.is_dropping());
+    there.cluster.drop_slots(&SlotSet::default()).unwrap();
+    assert!(!there.cluster.is_dropping());
 }
 
 #[test]
@@ -70,8 +70,10 @@ fn keys_move_while_they_are_written() {
         let client = here.open(false);
         (0..rng.below(3000)).for_each(|_| write(&mut here, client, &mut rng));
         let moved = slots(MOVED);
-        let (export, import) =
-            (here.begin_export(moved.clone()).unwrap(), there.begin_import_of_slots(moved.clone()).unwrap());
+        let (export, import) = (
+            here.cluster.begin_export(&mut here.keyspace, moved.clone()).unwrap(),
+            there.cluster.begin_import(&there.keyspace, moved.clone()).unwrap(),
+        );
         let (mut arrived, mut rounds) = (0, 0);
         loop {
             let mut batch = Vec::new();
@@ -120,11 +122,14 @@ fn commands_wait_for_the_new_owner() {
     assert_eq!(ask(&mut here, other, "GET bar"), "$1\r\n1\r\n");
     assert_eq!(ask(&mut here, other, "FLUSHALL"), "");
     // Who cannot wait is told so.
-    let kept = crate::engine::blocking::KeptArgs::of([&b"GET"[..], b"foo"].into_iter());
+    let kept = crate::engine::session::KeptArgs::of([&b"GET"[..], b"foo"].into_iter());
     let mut out = Vec::new();
     here.call(own, kept.args(), &mut out);
     assert!(out.starts_with(b"-TRYAGAIN "));
-    assert_eq!(here.drop_slots(&held).unwrap_err().text(), "ERR Cannot drop the keys of slot 12182: this node owns it");
+    assert_eq!(
+        here.cluster.drop_slots(&held).unwrap_err().text(),
+        "ERR Cannot drop the keys of slot 12182: this node owns it"
+    );
     here.set_slots(&map(2, moved)).unwrap();
     here.hold_slots(&held, false);
     assert_eq!(text(&mut here, client), "-MOVED 12182 there\r\n");
@@ -167,12 +172,12 @@ fn dropped_keys_go_without_a_word_but_reach_replicas() {
     let listener = here.open(false);
     ask(&mut here, listener, "PSUBSCRIBE *");
     here.record_effects(true);
-    here.drop_slots(&moved).unwrap();
+    here.cluster.drop_slots(&moved).unwrap();
     let mut deleted = 0;
     while here.tick().is_some_and(|at| at <= here.keyspace.now() + 1) {
-        deleted += here.take_effects().iter().map(|unit| unit.effects.len()).sum::<usize>();
+        deleted += here.effects.take().iter().map(|unit| unit.effects.len()).sum::<usize>();
     }
-    deleted += here.take_effects().iter().map(|unit| unit.effects.len()).sum::<usize>();
+    deleted += here.effects.take().iter().map(|unit| unit.effects.len()).sum::<usize>();
     assert_eq!(contents(&here, &moved), []);
     assert_eq!(contents(&here, &kept), stay);
     assert_eq!(deleted, 3000 - stay.len());
@@ -184,7 +189,10 @@ fn a_move_that_lost_keys_begins_again() {
     let [mut here, mut there] = pair();
     let client = there.open(false);
     let moved = slots(MOVED);
-    let (export, import) = (here.begin_export(moved.clone()).unwrap(), there.begin_import_of_slots(moved).unwrap());
+    let (export, import) = (
+        here.cluster.begin_export(&mut here.keyspace, moved.clone()).unwrap(),
+        there.cluster.begin_import(&there.keyspace, moved).unwrap(),
+    );
     let mut batch = Vec::new();
     here.export_keys(export, 0, 100, &mut batch).unwrap();
     there.import_keys(import, &batch).unwrap();
@@ -198,7 +206,10 @@ fn a_move_that_lost_keys_begins_again() {
 }
 
 fn begin(here: &mut Engine, there: &mut Engine) -> (u32, u32) {
-    (here.begin_export(slots("0-16383")).unwrap(), there.begin_import_of_slots(slots("0-16383")).unwrap())
+    (
+        here.cluster.begin_export(&mut here.keyspace, slots("0-16383")).unwrap(),
+        there.cluster.begin_import(&there.keyspace, slots("0-16383")).unwrap(),
+    )
 }
 
 #[test]

@@ -1,9 +1,11 @@
 //! The gate of a cluster's node: a command whose keys are elsewhere is sent there.
 
+use super::ClusterNode;
 use crate::bytes::key_slot;
 use crate::cluster::{flag, Cluster, Node, ME};
 use crate::commands::spec::{flags, Spec};
-use crate::engine::{Command, Engine, Session, SessionId};
+use crate::engine::session::Said;
+use crate::engine::{Command, Engine, Session};
 use crate::keyspace::Keyspace;
 use crate::resp::{Args, Fault};
 
@@ -12,17 +14,6 @@ const TRY_AGAIN: Fault = Fault::Text("TRYAGAIN Multiple keys request during reha
 const UNSERVED: Fault = Fault::Text("CLUSTERDOWN Hash slot not served");
 const DOWN: Fault = Fault::Text("CLUSTERDOWN The cluster is down");
 const READS_ONLY: Fault = Fault::Text("CLUSTERDOWN The cluster is down and only accepts read commands");
-
-/// What a session has said about its next commands.
-#[derive(Clone, Copy, Debug, Default)]
-pub(in crate::engine) struct Said {
-    /// ASKING, just before.
-    pub asking: bool,
-    /// ASKING, before the command that runs: it holds for the commands of a script, too.
-    pub asked: bool,
-    /// READONLY.
-    pub read_only: bool,
-}
 
 /// What was found out about the keys of a request.
 #[derive(Default)]
@@ -127,12 +118,12 @@ fn route(
     }
 }
 
-impl Engine {
+impl ClusterNode {
     /// Whether a command on data is served here for certain, as nearly all are that a client of a cluster sends.
     #[inline(never)]
-    pub(in crate::engine) fn serves_plainly(&self, session: &Session, command: &Command, args: Args) -> bool {
-        let Some(cluster) = self.cluster.as_deref().filter(|_| super::IS_HERE) else { return false };
-        if session.said.asking || self.holds_keys() || !self.writes_alone() {
+    pub(in crate::engine) fn serves_locally(&self, session: &Session, command: &Command, args: Args) -> bool {
+        let Some(cluster) = self.state.as_deref().filter(|_| super::IS_HERE) else { return false };
+        if session.said.asking || self.holds_slots() || self.has_migrations() {
             return false;
         }
         let (mut first, mut is_one) = (None, true);
@@ -144,10 +135,16 @@ impl Engine {
     }
 
     /// Sends a command away whose keys are elsewhere.
-    pub(in crate::engine) fn check_slots(&mut self, id: SessionId, command: Command, args: Args) -> Result<(), Fault> {
-        let Some(cluster) = self.cluster.as_deref().filter(|_| super::IS_HERE) else { return Ok(()) };
-        let writes = self.request_flags(id, command, args).writes();
-        let Some(session) = self.sessions.get_mut(id as usize).and_then(Option::as_deref_mut) else { return Ok(()) };
+    pub(in crate::engine) fn check_slots(
+        &self,
+        keyspace: &mut Keyspace,
+        session: &mut Session,
+        command: Command,
+        args: Args,
+        writes: bool,
+    ) -> Result<(), Fault> {
+        let Some(cluster) = self.state.as_deref().filter(|_| super::IS_HERE) else { return Ok(()) };
+
         let said = session.said;
         let (is_exec, is_inside) = (command.spec.name == "exec", session.transaction.is_some());
         // It holds for the next command, or the next transaction.
@@ -157,32 +154,27 @@ impl Engine {
             Some(transaction) => {
                 let queue: Vec<_> =
                     transaction.queue.iter().map(|(command, args)| (command.spec, args.args())).collect();
-                route(cluster, &mut self.keyspace, &queue, said, writes)
+                route(cluster, keyspace, &queue, said, writes)
             }
-            None if command.spec.visits_keys() => {
-                route(cluster, &mut self.keyspace, &[(command.spec, args)], said, writes)
-            }
+            None if command.spec.visits_keys() => route(cluster, keyspace, &[(command.spec, args)], said, writes),
             None => Ok(None),
         }
         .map(|_| ())
     }
 
-    /// The same for a command of a script: `slot` is that of the keys before, where these may not differ.
-    pub(in crate::engine) fn check_script_slots(
-        &mut self,
-        id: SessionId,
+    /// Checks that a script's command can be served here, and returns the slot of its keys.
+    pub(in crate::engine) fn route_for_script(
+        &self,
+        keyspace: &mut Keyspace,
+        said: Said,
         spec: &'static Spec,
         args: Args,
-        slot: &mut Option<u16>,
-        crosses: bool,
         is_read_only: bool,
-    ) -> Result<(), Fault> {
-        let Some(cluster) = self.cluster.as_deref().filter(|_| super::IS_HERE) else { return Ok(()) };
-        let said =
-            self.sessions.get(id as usize).and_then(Option::as_deref).map_or(Said::default(), |session| session.said);
+    ) -> Result<Option<u16>, Fault> {
+        let Some(cluster) = self.state.as_deref().filter(|_| super::IS_HERE) else { return Ok(None) };
         let said = Said { asking: said.asked, ..said };
         let writes = spec.has(flags::WRITE);
-        let found = route(cluster, &mut self.keyspace, &[(spec, args)], said, writes).map_err(|fault| match fault {
+        let found = route(cluster, keyspace, &[(spec, args)], said, writes).map_err(|fault| match fault {
             CROSS_SLOT => {
                 let name = spec.name;
                 Fault::made(format!(
@@ -200,29 +192,25 @@ impl Engine {
         if is_read_only && found.is_some_and(|found| self.holds_slot(found)) {
             return Err(super::export::HELD);
         }
-        if let Some(found) = found.filter(|_| !crosses) {
-            if *slot.get_or_insert(found) != found {
-                return Err(Fault::Text("ERR Script attempted to access keys that do not hash to the same slot"));
-            }
-        }
-        Ok(())
+        Ok(found)
     }
+}
 
+impl Engine {
     /// Sends those away who wait for keys, or listen to shard channels, that are served elsewhere now.
     pub(super) fn redirect_waiting(&mut self) {
         let serves = |cluster: &Cluster, name: &[u8]| {
             let owner = cluster.owner(key_slot(name)).map(|node| node.key);
             owner == Some(ME) || owner.is_some() && owner == Some(cluster.me().master)
         };
-        let Some(cluster) = self.cluster.as_deref() else { return };
+        let Some(cluster) = self.cluster.state.as_deref() else { return };
         let left: Vec<Box<[u8]>> = self.subscriptions.shards().filter(|name| !serves(cluster, name)).cloned().collect();
         left.iter().for_each(|name| self.end_shard_channel(name));
-        let waiting = self
-            .sessions()
-            .filter(|(_, session)| session.blocked.as_ref().is_some_and(|blocked| !blocked.wait.keys.is_empty()));
-        for id in waiting.map(|(id, _)| id).collect::<Vec<_>>() {
-            let Some(cluster) = self.cluster.as_deref() else { return };
-            let Some(session) = self.sessions.get(id as usize).and_then(Option::as_deref) else { continue };
+        let waits_for_keys =
+            |session: &Session| session.blocked.as_ref().is_some_and(|blocked| !blocked.wait.keys.is_empty());
+        for id in self.sessions.select(&waits_for_keys) {
+            let Some(cluster) = self.cluster.state.as_deref() else { return };
+            let Some(session) = self.sessions.get(id) else { continue };
             let Some(blocked) = &session.blocked else { continue };
             let slot = key_slot(&blocked.wait.keys[0]);
             let (_, from) = cluster.moves(slot);
@@ -235,10 +223,8 @@ impl Engine {
                 }
                 Some(owner) => elsewhere(cluster, "MOVED", slot, owner),
             };
-            self.unblock(id);
-            self.count_error(fault.code());
-            self.write_to(id, |reply| reply.error(&fault));
-            self.resumable.push_back(id);
+            self.metrics.count_error(fault.code());
+            self.unblock_with(id, |reply| reply.error(&fault));
         }
     }
 }

@@ -2,11 +2,13 @@
 
 use super::export::{GONE, NO_CLUSTER};
 use super::gate::CROSS_SLOT;
+use super::ClusterNode;
 use crate::bytes::{key_slot, SlotSet};
 use crate::commands::spec::flags;
-use crate::engine::dispatch::OnWait;
+use crate::engine::call::OnWait;
 use crate::engine::table::Run;
 use crate::engine::{Command, Engine, SessionId};
+use crate::keyspace::Keyspace;
 use crate::resp::{Args, Fault, Parsed, Parser};
 
 const INVALID: Fault = Fault::Text("ERR Invalid slot migration batch");
@@ -22,21 +24,28 @@ struct Batch<'b> {
     has_only_imports: Option<bool>,
 }
 
-impl Engine {
+impl ClusterNode {
     /// Begins to take keys of slots that are still another's.
-    pub fn begin_import_of_slots(&mut self, slots: SlotSet) -> Result<u32, Fault> {
+    pub fn begin_import(&mut self, keyspace: &Keyspace, slots: SlotSet) -> Result<u32, Fault> {
         if !super::IS_HERE {
             return Err(NO_CLUSTER);
         }
         let imports = &mut self.handover.imports;
         let id = imports.last().map_or(1, |last| last.0 + 1);
-        imports.push((id, slots, self.keyspace.tracker.wholes));
+        imports.push((id, slots, keyspace.tracker.wholes));
         Ok(id)
     }
 
+    /// Ends an import: its keys stay.
+    pub fn end_import(&mut self, id: u32) {
+        self.handover.imports.retain(|import| import.0 != id);
+    }
+}
+
+impl Engine {
     /// Applies a batch. After an error, part of it may have been applied, so the migration must start again.
     pub fn import_keys(&mut self, id: u32, batch: &[u8]) -> Result<(), Fault> {
-        let import = self.handover.imports.iter().find(|import| super::IS_HERE && import.0 == id);
+        let import = self.cluster.handover.imports.iter().find(|import| super::IS_HERE && import.0 == id);
         // Who deleted all keys here deleted some that are not sent again.
         let is_whole = |import: &&(u32, SlotSet, u32)| import.2 == self.keyspace.tracker.wholes;
         let slots = import.filter(is_whole).ok_or(GONE)?.1.clone();
@@ -55,7 +64,7 @@ impl Engine {
             let Ok(Parsed::Request(taken)) = parser.next(bytes, usize::MAX, true) else { return Err(INVALID) };
             let args = parser.args(bytes);
             if args.is(0, "flushdb") {
-                self.handover.begin_dropping(batch.slots);
+                self.cluster.handover.begin_dropping(batch.slots);
             } else {
                 self.apply_command(&mut batch, args)?;
             }
@@ -81,7 +90,7 @@ impl Engine {
             // A snapshot can start again more cheaply than a migration, so its copies and buffers go first.
             Err(fault) if fault.bytes() == Fault::NO_MEMORY.bytes() => {
                 self.keyspace.give_up_cuts();
-                self.keep_snapshot(|persist, space| persist.restart_if_lost(space));
+                self.with_position(|persist, space| persist.restart_if_lost(space));
                 self.run_import_command(batch, command, args, key)
             }
             result => result,
@@ -115,15 +124,10 @@ impl Engine {
                 .ok_or(fault);
         }
         // The batch and its copy in the log are temporary.
-        let used = self.memory_usage().map_or(0, |usage| usage.used);
-        if self.memory.limit == 0 || used.saturating_sub(4 * batch.size) > self.memory.limit {
+        let used = self.memory.usage().map_or(0, |usage| usage.used);
+        if self.memory.limit() == 0 || used.saturating_sub(4 * batch.size) > self.memory.limit() {
             return Err(fault);
         }
         self.check_room(batch.session, command, args)
-    }
-
-    /// Ends an import: its keys stay.
-    pub fn end_import_of_slots(&mut self, id: u32) {
-        self.handover.imports.retain(|import| import.0 != id);
     }
 }

@@ -7,21 +7,23 @@
 //! Other clients are served meanwhile; who would write one of the keys waits. What this program's own clients write or delete,
 //! which cannot wait, is sent once more after the last reply.
 
+use super::ClusterNode;
 use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome, TimeoutReply, Wait};
-use crate::engine::blocking::KeptArgs;
-use crate::engine::dispatch::OnWait;
-use crate::engine::links::{Purpose, ASKED};
-use crate::engine::{Call, Command, Engine, SessionId};
+use crate::engine::call::OnWait;
+use crate::engine::session::KeptArgs;
+use crate::engine::session::{ClientRef, Purpose, ASKED};
+use crate::engine::{Call, Engine, SessionId};
+use crate::keyspace::Keyspace;
 use crate::resp::{Args, Ending, Fault, Reply};
 
 /// Milliseconds where none are given.
 const TIMEOUT: i64 = 1000;
 
 /// Keys on their way to another server.
-pub(in crate::engine) struct Migration {
-    /// Who asked, and that client's number: the session may be another's by now.
-    pub(in crate::engine) asker: (SessionId, i64),
+pub(super) struct Migration {
+    /// The session of the link to the target.
+    link: SessionId,
     db: usize,
     /// The key of each reply to come; none for those to AUTH and SELECT. With what tells whether it was written since.
     awaited: Vec<Option<(Box<[u8]>, u32)>>,
@@ -87,13 +89,14 @@ pub(super) fn migrate(engine: &mut Engine, mut call: Call) -> Handled {
         call.reply().simple("NOKEY");
         return Ok(Outcome::Done);
     }
-    if engine.is_scripted || engine.caller(&call).transaction.is_some() {
+    if engine.scripts.is_executing() || engine.caller(&call).transaction.is_some() {
         return Err(Fault::Text("ERR MIGRATE blocks, so it is not allowed in transactions or scripts"));
     }
     let Some(port) = port else { return Err(Fault::Text("IOERR error or timeout writing to target instance")) };
     let client = engine.caller(&call).client_id;
+    let link = engine.open_link(host, port, Purpose::Migration(ClientRef { session: call.session, client }));
     let mut migration = Migration {
-        asker: (call.session, client),
+        link,
         db: own_db,
         awaited: Vec::new(),
         read: 0,
@@ -111,14 +114,12 @@ pub(super) fn migrate(engine: &mut Engine, mut call: Call) -> Handled {
     write_command(&mut out, &[b"SELECT", db.to_string().as_bytes()]);
     migration.awaited.push(None);
     for key in keys {
-        engine.send_key(&mut migration, &mut out, key, options.replaces);
+        migration.send_key(&mut engine.keyspace, &mut out, key, options.replaces);
     }
-    let id = engine.open_link(host, port, Purpose::Migration(Box::new(migration)));
-    if let Some(session) = engine.session_mut(id) {
+    if let Some(session) = engine.session_mut(link) {
         session.out = out;
     }
-    engine.migrations.push(id);
-    engine.refresh_guards();
+    engine.cluster.add_migration(migration);
     let deadline = Some(now.saturating_add(timeout));
     Ok(Outcome::Wait(Wait::new(ASKED, Vec::new(), deadline, TimeoutReply::Unreachable)))
 }
@@ -129,73 +130,73 @@ pub(super) fn write_command(out: &mut Vec<u8>, words: &[&[u8]]) {
     words.iter().for_each(|word| reply.bulk(word));
 }
 
-impl Engine {
+impl Migration {
     /// Writes the command that makes a key at the other server; false where there is no such key.
-    fn send_key(&mut self, migration: &mut Migration, out: &mut Vec<u8>, key: &[u8], replaces: bool) -> bool {
-        let now = self.keyspace.now();
-        let is_clustered = self.cluster.is_some();
-        let mut keys = self.keyspace.keys(migration.db);
+    fn send_key(&mut self, keyspace: &mut Keyspace, out: &mut Vec<u8>, key: &[u8], replaces: bool) -> bool {
+        let now = keyspace.now();
+        let is_clustered = keyspace.is_clustered;
+        let mut keys = keyspace.keys(self.db);
         let Some(entry) = keys.peek(key) else { return false };
         let ttl = entry.expire_at().map_or(0, |at| (at - now).max(1)).to_string();
         let payload = crate::rdb::dump(entry.value());
         let name: &[u8] = if is_clustered { b"RESTORE-ASKING" } else { b"RESTORE" };
         let words = [name, key, ttl.as_bytes(), &payload, b"REPLACE"];
         write_command(out, &words[..if replaces { 5 } else { 4 }]);
-        migration.awaited.push(Some((key.into(), *self.keyspace.version(key))));
+        self.awaited.push(Some((key.into(), *keyspace.version(key))));
         true
     }
 
     /// Has the other server follow what became of keys here after they were sent.
-    fn send_changes(&mut self, migration: &mut Migration, out: &mut Vec<u8>) {
-        for (key, version) in std::mem::take(&mut migration.arrived) {
-            if *self.keyspace.version(&key) == version {
-                migration.arrived.push((key, version));
-            } else if !self.send_key(migration, out, &key, true) {
-                if self.cluster.is_some() {
+    fn send_changes(&mut self, keyspace: &mut Keyspace, out: &mut Vec<u8>) {
+        for (key, version) in std::mem::take(&mut self.arrived) {
+            if *keyspace.version(&key) == version {
+                self.arrived.push((key, version));
+            } else if !self.send_key(keyspace, out, &key, true) {
+                if keyspace.is_clustered {
                     write_command(out, &[b"ASKING"]);
-                    migration.awaited.push(None);
+                    self.awaited.push(None);
                 }
                 write_command(out, &[b"DEL", &key]);
-                let version = *self.keyspace.version(&key);
-                migration.awaited.push(Some((key, version)));
+                let version = *keyspace.version(&key);
+                self.awaited.push(Some((key, version)));
             }
         }
     }
+}
 
-    /// Whether a command would write a key that is on its way, and so waits.
-    pub(in crate::engine) fn waits_for_migration(&mut self, id: SessionId, command: Command, args: Args) -> bool {
-        let waits = !self.migrations.is_empty()
-            && self.session(id).is_some_and(|session| !session.internal)
-            && self.may_write_key(id, command, args, false, &|key| self.is_on_its_way(key));
-        if let Some(session) = self.session_mut(id) {
-            session.paused |= waits;
-        }
-        waits
+impl ClusterNode {
+    /// Whether any MIGRATE is in progress.
+    pub(in crate::engine) fn has_migrations(&self) -> bool {
+        !self.migrations.is_empty()
     }
 
-    fn is_on_its_way(&self, key: &[u8]) -> bool {
-        self.migrations
-            .iter()
-            .filter_map(|&id| self.migration(id))
-            .any(|migration| migration.awaited.iter().flatten().any(|(sent, _)| **sent == *key))
+    /// Whether a MIGRATE in progress has sent this key.
+    pub(in crate::engine) fn is_migrating(&self, key: &[u8]) -> bool {
+        self.migrations.iter().any(|migration| migration.awaited.iter().flatten().any(|(sent, _)| **sent == *key))
     }
 
-    fn migration(&self, id: SessionId) -> Option<&Migration> {
-        match &self.session(id)?.link.as_ref()?.purpose {
-            Purpose::Migration(migration) => Some(migration),
-            _ => None,
-        }
+    fn add_migration(&mut self, migration: Migration) {
+        self.migrations.push(migration);
+        self.refresh_routing();
     }
 
+    fn take_migration(&mut self, link: SessionId) -> Option<Migration> {
+        let at = self.migrations.iter().position(|migration| migration.link == link)?;
+        let migration = self.migrations.remove(at);
+        self.refresh_routing();
+        Some(migration)
+    }
+}
+
+impl Engine {
     /// Takes replies of the server that keys go to.
     pub(in crate::engine) fn receive_from_target(&mut self, id: SessionId) {
         if !super::IS_HERE {
             return;
         }
         let Some(session) = self.session_mut(id) else { return };
-        let Some(mut link) = session.link.take() else { return };
         let mut pending = std::mem::take(&mut session.pending);
-        let Purpose::Migration(migration) = &mut link.purpose else { return };
+        let Some(migration) = self.cluster.migrations.iter_mut().find(|migration| migration.link == id) else { return };
         let mut is_sound = true;
         while migration.read < migration.awaited.len() {
             let length = match migration.ending.find(&pending) {
@@ -220,16 +221,16 @@ impl Engine {
             }
             if migration.read == migration.awaited.len() && !migration.copies {
                 let mut out = Vec::new();
-                self.send_changes(migration, &mut out);
-                if let Some(session) = self.session_mut(id).filter(|_| !out.is_empty()) {
+                migration.send_changes(&mut self.keyspace, &mut out);
+                if let Some(session) = self.sessions.get_mut(id).filter(|_| !out.is_empty()) {
                     session.out.extend_from_slice(&out);
-                    self.list(id);
+                    self.sessions.list(id);
                 }
             }
         }
         let is_done = migration.read == migration.awaited.len();
         if let Some(session) = self.session_mut(id) {
-            (session.link, session.pending) = (Some(link), pending);
+            session.pending = pending;
         }
         if is_done || !is_sound {
             self.end_link(id, None);
@@ -238,17 +239,15 @@ impl Engine {
     }
 
     /// Deletes what has arrived at the other server, and answers who asked.
-    pub(in crate::engine) fn end_migration(&mut self, id: SessionId, migration: Migration) {
+    pub(in crate::engine) fn end_migration(&mut self, id: SessionId, client: ClientRef) {
         if !super::IS_HERE {
             return;
         }
+        let Some(migration) = self.cluster.take_migration(id) else { return };
         let mut arrived = migration.arrived;
         // Where the link ended early, the other server may not have the last of it.
         arrived.retain(|(key, version)| *self.keyspace.version(key) == *version);
-        self.migrations.retain(|&other| other != id);
-        self.refresh_guards();
-        let (asker, client) = migration.asker;
-        let waits = self.waits_for_link(asker, client);
+        let (asker, waits) = (client.session, self.sessions.waits_for_link(client));
         if !arrived.is_empty() && !migration.copies {
             let words = std::iter::once(&b"DEL"[..]).chain(arrived.iter().map(|(key, _)| &**key));
             let kept = KeptArgs::of(words.collect::<Vec<_>>().into_iter());
@@ -264,11 +263,10 @@ impl Engine {
                 self.close(own);
             }
         }
-        self.resume_paused();
+        self.sessions.resume_paused();
         if !waits {
             return;
         }
-        self.unblock(asker);
         let lost = match migration.read {
             0 => "IOERR error or timeout writing to target instance",
             _ => "IOERR error or timeout reading to target instance",
@@ -276,12 +274,11 @@ impl Engine {
         let is_whole = migration.read == migration.awaited.len();
         let fault = migration.fault.or((!is_whole).then_some(Fault::Text(lost)));
         if let Some(fault) = &fault {
-            self.count_error(fault.code());
+            self.metrics.count_error(fault.code());
         }
-        self.write_to(asker, |reply| match &fault {
+        self.unblock_with(asker, |reply| match &fault {
             Some(fault) => reply.error(fault),
             None => reply.ok(),
         });
-        self.resumable.push_back(asker);
     }
 }

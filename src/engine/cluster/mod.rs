@@ -11,16 +11,17 @@ mod key_commands;
 mod migrate;
 mod moves;
 
-pub(super) use export::Handover;
-pub(super) use gate::Said;
-pub(super) use migrate::Migration;
-
 use super::{Call, Engine, PowerHandler};
 use crate::bytes::crc16::SLOTS;
+use crate::bytes::hash_bytes;
 use crate::bytes::number::parse_i64;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Settings};
 use crate::commands::Handled;
+use crate::keyspace::Keyspace;
 use crate::resp::Fault;
+use export::Handover;
+use migrate::Migration;
+use moves::Move;
 
 /// Whether this build can be a node. Where it cannot, what follows from being one is never asked for, and so left out.
 const IS_HERE: bool = cfg!(feature = "cluster");
@@ -365,6 +366,57 @@ crate::commands! {
     }
 }
 
+/// This server's part in a cluster, and the keys that it is moving to or from other servers.
+#[derive(Default)]
+pub struct ClusterNode {
+    /// The state machine. `None` unless cluster mode is enabled.
+    state: Option<Box<Cluster>>,
+    /// The `cluster-*` parameters, which can be set before cluster mode is enabled.
+    settings: Settings,
+    /// Slots that are being exported, imported or dropped.
+    handover: Handover,
+    /// CLUSTER MIGRATESLOTS: the migrations in progress, and the latest finished ones.
+    moves: Vec<Move>,
+    /// MIGRATE commands in progress. They also work outside cluster mode.
+    migrations: Vec<Migration>,
+    /// Caches [`ClusterNode::routes_commands`], which every command reads.
+    routes_commands: bool,
+}
+
+impl ClusterNode {
+    /// Whether cluster mode is enabled.
+    pub(super) fn is_enabled(&self) -> bool {
+        IS_HERE && self.state.is_some()
+    }
+
+    /// Whether a command may be redirected to another node, or may have to wait for keys in transit.
+    #[inline(always)]
+    pub(super) fn routes_commands(&self) -> bool {
+        IS_HERE && self.routes_commands
+    }
+
+    /// Changes the settings, and passes them on to the state machine.
+    pub(super) fn configure(&mut self, change: impl FnOnce(&mut Settings)) {
+        change(&mut self.settings);
+        if let Some(cluster) = &mut self.state {
+            cluster.settings = self.settings.clone();
+        }
+    }
+
+    fn set_enabled(&mut self, keyspace: &mut Keyspace, is_enabled: bool, started_us: i64) {
+        self.state = is_enabled.then(|| {
+            let seed = hash_bytes(keyspace.seed ^ 0x636c_7573, &started_us.to_le_bytes());
+            Box::new(Cluster::new(seed, self.settings.clone()))
+        });
+        keyspace.is_clustered = is_enabled;
+        self.refresh_routing();
+    }
+
+    fn refresh_routing(&mut self) {
+        self.routes_commands = self.state.is_some() || self.holds_slots() || self.has_migrations();
+    }
+}
+
 fn help(engine: &mut Engine, call: Call) -> Handled {
     require(engine)?;
     super::help(engine, call)
@@ -372,12 +424,12 @@ fn help(engine: &mut Engine, call: Call) -> Handled {
 
 /// The cluster that this node is of, or the error that it is of none.
 fn require(engine: &Engine) -> Result<&Cluster, Fault> {
-    engine.cluster.as_deref().ok_or(DISABLED)
+    engine.cluster.state.as_deref().ok_or(DISABLED)
 }
 
 /// The same for who changes something about it.
 fn require_mut(engine: &mut Engine) -> Result<&mut Cluster, Fault> {
-    let cluster = engine.cluster.as_deref_mut().ok_or(DISABLED)?;
+    let cluster = engine.cluster.state.as_deref_mut().ok_or(DISABLED)?;
     if cluster.is_hosted() {
         return Err(Fault::Text("ERR This node's slots are managed by the host application"));
     }

@@ -19,13 +19,15 @@ mod commands;
 pub(super) use commands::{cancelslotmigrations, getslotmigrations, migrateslots};
 
 use super::migrate::write_command as tell;
-use super::{require, require_mut};
+use super::ClusterNode;
+use super::{require, require_mut, DISABLED};
 use crate::bytes::number::parse_i64;
 use crate::bytes::SlotSet;
 use crate::cluster::{flag, NodeId, ME};
 use crate::commands::{Handled, Outcome};
-use crate::engine::links::Purpose;
+use crate::engine::session::{ClientRef, Purpose};
 use crate::engine::{Call, Engine, SessionId};
+use crate::keyspace::Keyspace;
 use crate::resp::{lost, Ending, Fault};
 
 /// Bytes of a batch.
@@ -79,7 +81,7 @@ impl Stage {
 }
 
 /// A move of slots, as either side has it.
-pub(in crate::engine) struct Move {
+pub(super) struct Move {
     name: NodeId,
     is_export: bool,
     slots: SlotSet,
@@ -101,8 +103,8 @@ pub(in crate::engine) struct Move {
     stalled: u32,
     /// The next reply is that to AUTH.
     logs_in: bool,
-    /// Who asked for it, and that client's number, until it has begun.
-    asker: Option<(SessionId, i64)>,
+    /// The client that requested it, until it has started.
+    asker: Option<ClientRef>,
 }
 
 fn id_of(text: &[u8]) -> Option<NodeId> {
@@ -122,17 +124,19 @@ pub(super) fn syncslots(engine: &mut Engine, mut call: Call) -> Handled {
     require_mut(engine)?;
     let args = call.args;
     let name = args.get(3).and_then(id_of).ok_or(UNKNOWN)?;
-    let found = engine.handover.moves.iter().position(|one| !one.is_export && one.name == name);
+    let found = engine.cluster.moves.iter().position(|one| !one.is_export && one.name == name);
     let own = found.filter(|&at| {
-        let one = &engine.handover.moves[at];
+        let one = &engine.cluster.moves[at];
         one.stage == Stage::Receiving && one.link == Some(call.session)
     });
     match (args.len(), own) {
-        (6, None) if args.is(2, "begin") && found.is_none() => engine.begin_receiving(&call, name)?,
+        (6, None) if args.is(2, "begin") && found.is_none() => {
+            engine.cluster.begin_receiving(&engine.keyspace, &call, name)?
+        }
         (5, Some(at)) if args.is(2, "keys") => {
             let now = engine.keyspace.now();
-            let transfer = engine.handover.moves[at].transfer;
-            engine.handover.moves[at].heard = now;
+            let transfer = engine.cluster.moves[at].transfer;
+            engine.cluster.moves[at].heard = now;
             if let Err(fault) = engine.import_keys(transfer, args.at(4)) {
                 engine.end_move(at, Stage::Failed, &fault.text());
                 return Err(fault);
@@ -169,304 +173,15 @@ pub(super) fn syncslots(engine: &mut Engine, mut call: Call) -> Handled {
     Ok(Outcome::Done)
 }
 
-impl Engine {
-    /// Connects to the node that is to take the slots: to begin, or to find out how it ended.
-    fn call_target(&mut self, at: usize) {
-        let (login, mut out) = (self.replication_login(), Vec::new());
-        let one = &mut self.handover.moves[at];
-        let node = self.cluster.as_ref().and_then(|cluster| cluster.find(&one.target));
-        let Some((host, port)) = node.map(|node| (node.ip.clone(), node.port)) else {
-            return self.end_move(at, Stage::Failed, "The target is no longer in the cluster");
-        };
-        one.logs_in = !login.is_empty();
-        if one.logs_in {
-            let words: Vec<&[u8]> = std::iter::once(&b"AUTH"[..]).chain(login.iter().map(|word| &**word)).collect();
-            tell(&mut out, &words);
-        }
-        let word: &[u8] = if one.stage == Stage::Committing { b"STATE" } else { b"BEGIN" };
-        let slots = one.slots.to_string();
-        tell(&mut out, &[b"CLUSTER", b"SYNCSLOTS", word, &one.name, &one.source, slots.as_bytes()]);
-        one.updated = self.keyspace.now();
-        let id = self.open_link(host, port, Purpose::Slots(Ending::default()));
-        self.handover.moves[at].link = Some(id);
-        if let Some(session) = self.session_mut(id) {
-            session.out = out;
-        }
-    }
-
-    fn tell_target(&mut self, at: usize, words: &[&[u8]]) {
-        let one = &self.handover.moves[at];
-        let (Some(id), name) = (one.link, one.name) else { return };
-        let words = [&[&b"CLUSTER"[..], b"SYNCSLOTS", words[0], &name], &words[1..]].concat();
-        if let Some(session) = self.session_mut(id) {
-            tell(&mut session.out, &words);
-        }
-        if lost() {
-            return self.end_move(at, Stage::Failed, "Not enough memory to send a batch of keys");
-        }
-        self.list(id);
-    }
-
-    /// Takes replies of the node that takes slots.
-    pub(in crate::engine) fn receive_from_new_owner(&mut self, id: SessionId) {
-        if !super::IS_HERE {
-            return;
-        }
-        while let Some(session) = self.session_mut(id).filter(|session| !session.killed) {
-            let Some(link) = session.link.as_mut() else { return };
-            let Purpose::Slots(ending) = &mut link.purpose else { return };
-            let length = match ending.find(&session.pending) {
-                Ok(Some(length)) => length,
-                Ok(None) => return,
-                Err(_) => return self.kill(id),
-            };
-            *ending = Ending::default();
-            let reply: Vec<u8> = session.pending.drain(..length).collect();
-            let Some(at) = self.handover.moves.iter().position(|one| one.link == Some(id)) else {
-                return self.kill(id);
-            };
-            self.take_answer(at, reply.trim_ascii_end());
-        }
-    }
-
-    fn take_answer(&mut self, at: usize, reply: &[u8]) {
-        let now = self.keyspace.now();
-        let one = &mut self.handover.moves[at];
-        one.heard = now;
-        let (stage, logged_in) = (one.stage, std::mem::take(&mut one.logs_in));
-        if let Some(text) = reply.strip_prefix(b"-") {
-            let text = String::from_utf8_lossy(text).into_owned();
-            let is_told = [UNKNOWN, UNCOMMITTED].iter().any(|fault| fault.text().ends_with(&text));
-            if stage == Stage::Committing && !is_told {
-                // It cannot say yet: it loads its data, or its map changes.
-                let link = self.handover.moves[at].link;
-                return link.into_iter().for_each(|id| self.kill(id));
-            }
-            let text = match stage {
-                Stage::Connecting if text.contains("unknown subcommand") => {
-                    "The target is not a Cachelet node. Use redis-cli --cluster reshard to migrate key by key".into()
-                }
-                _ if logged_in => format!("Failed to AUTH to target node: {text}"),
-                _ => format!("The target replied: {text}"),
-            };
-            return self.end_move(at, Stage::Failed, &text);
-        }
-        if logged_in {
-            return;
-        }
-        match stage {
-            Stage::Connecting => {
-                let slots = self.handover.moves[at].slots.clone();
-                let Ok(transfer) = self.begin_export(slots) else { return };
-                let one = &mut self.handover.moves[at];
-                (one.transfer, one.stage, one.updated) = (transfer, Stage::Copying, now);
-                self.answer_asker(at);
-            }
-            Stage::Committing => {
-                let epoch = reply.strip_prefix(b":").and_then(parse_i64).and_then(|epoch| u64::try_from(epoch).ok());
-                return match epoch {
-                    Some(epoch) => self.give_slots(at, epoch),
-                    None => self.end_move(at, Stage::Failed, "Unexpected reply from the target"),
-                };
-            }
-            _ => self.handover.moves[at].arrived += 1,
-        }
-        self.send_batch(at);
-    }
-
-    /// Tells who asked for moves that they have begun, when all have.
-    fn answer_asker(&mut self, at: usize) {
-        let Some((asker, client)) = self.handover.moves[at].asker.take() else { return };
-        if self.handover.moves.iter().any(|one| one.asker == Some((asker, client))) {
-            return;
-        }
-        if self.waits_for_link(asker, client) {
-            self.unblock(asker);
-            self.write_to(asker, |reply| reply.ok());
-            self.resumable.push_back(asker);
-        }
-    }
-
-    /// Sends what is there to be sent; where that is nothing, asks the other node to take over.
-    fn send_batch(&mut self, at: usize) {
-        loop {
-            let one = &self.handover.moves[at];
-            let (transfer, arrived, stage) = (one.transfer, one.arrived, one.stage);
-            let left = self.left_to_export(transfer);
-            let one = &mut self.handover.moves[at];
-            one.stalled = if left < one.least { 0 } else { one.stalled + 1 };
-            one.least = one.least.min(left);
-            // Only the first batch shows whether the few keys are large.
-            if stage == Stage::Copying && (left <= FEW && arrived > 0 || one.stalled > PATIENCE) {
-                (one.stage, one.updated) = (Stage::Holding, self.keyspace.now());
-                let slots = one.slots.clone();
-                self.set_held(&slots, true);
-            }
-            let mut batch = Vec::new();
-            if let Err(fault) = self.export_keys(transfer, arrived, BATCH, &mut batch) {
-                return self.end_move(at, Stage::Failed, &fault.text());
-            }
-            if !batch.is_empty() {
-                return self.tell_target(at, &[b"KEYS", &batch]);
-            }
-            // An empty batch needs no journey.
-            self.handover.moves[at].arrived += 1;
-            if self.is_running_script() {
-                return;
-            }
-            if self.left_to_export(transfer) == 0 && self.handover.moves[at].stage == Stage::Holding {
-                break;
-            }
-        }
-        let epoch = self.cluster.as_ref().map_or(0, |cluster| cluster.epoch()).to_string();
-        let one = &mut self.handover.moves[at];
-        (one.stage, one.updated) = (Stage::Committing, self.keyspace.now());
-        self.tell_target(at, &[b"COMMIT", epoch.as_bytes()]);
-    }
-
-    /// The other node has the slots.
-    fn give_slots(&mut self, at: usize, epoch: u64) {
-        let one = &self.handover.moves[at];
-        let (target, slots) = (one.target, one.slots.clone());
-        self.inform_cluster();
-        if let Some(cluster) = &mut self.cluster {
-            cluster.lose_slots(&target, epoch, &slots);
-        }
-        self.settle_cluster();
-        self.end_move(at, Stage::Done, "");
-    }
-
-    /// Ends a move, on either side.
-    fn end_move(&mut self, at: usize, stage: Stage, message: &str) {
-        let now = self.keyspace.now();
-        let one = &mut self.handover.moves[at];
-        if !super::IS_HERE || one.stage.is_over() {
-            return;
-        }
-        (one.stage, one.updated, one.message) = (stage, now, message.into());
-        let (is_export, transfer, link, slots) = (one.is_export, one.transfer, one.link.take(), one.slots.clone());
-        let (asker, name) = (one.asker.take(), String::from_utf8_lossy(&one.name).into_owned());
-        self.log(2, format!("Slot migration {name}: {} {message}", stage.name()).trim_end().as_bytes());
-        if is_export {
-            self.end_export(transfer);
-            self.set_held(&slots, false);
-            if let Some(id) = link {
-                self.kill(id);
-            }
-        } else {
-            self.end_import_of_slots(transfer);
-            if stage != Stage::Done {
-                self.drop_foreign(&slots);
-            }
-        }
-        if let Some((asker, client)) = asker {
-            // Of moves that were asked for together none goes on alone.
-            while let Some(other) = self.handover.moves.iter().position(|one| one.asker == Some((asker, client))) {
-                self.handover.moves[other].asker = None;
-                self.end_move(other, Stage::Cancelled, "Another migration started by the same command failed");
-            }
-            if self.waits_for_link(asker, client) {
-                let fault = Fault::made(format!("ERR {message}"));
-                self.unblock(asker);
-                self.count_error(fault.code());
-                self.write_to(asker, |reply| reply.error(&fault));
-                self.resumable.push_back(asker);
-            }
-        }
-    }
-
-    /// The other side of a move is gone.
-    pub(in crate::engine) fn lose_move(&mut self, id: SessionId) {
-        let Some(at) = self.handover.moves.iter().position(|one| super::IS_HERE && one.link == Some(id)) else {
-            return;
-        };
-        let one = &mut self.handover.moves[at];
-        one.link = None;
-        match one.stage {
-            Stage::Committing => one.updated = self.keyspace.now(),
-            Stage::Connecting => self.end_move(at, Stage::Failed, "The target cannot be reached"),
-            _ => self.end_move(at, Stage::Failed, "The connection to the other node was lost"),
-        }
-    }
-
-    /// Ends the moves that were asked for by who does not wait for them any more.
-    pub(in crate::engine) fn forget_moves(&mut self, asker: SessionId) {
-        while let Some(at) = self.handover.moves.iter().position(|one| one.asker.is_some_and(|(id, _)| id == asker)) {
-            self.handover.moves[at].asker = None;
-            self.end_move(at, Stage::Cancelled, "The requesting client stopped waiting");
-        }
-    }
-
+impl ClusterNode {
     /// Whether a slot goes elsewhere, or comes here, with others.
     pub(super) fn is_on_the_move(&self, slot: u16) -> bool {
-        self.handover.moves.iter().any(|one| !one.stage.is_over() && one.slots.has(slot))
+        self.moves.iter().any(|one| !one.stage.is_over() && one.slots.has(slot))
     }
 
-    pub(in crate::engine) fn tick_moves(&mut self) {
-        if self.handover.moves.is_empty() || !super::IS_HERE {
-            return;
-        }
-        let (now, patience) = (self.keyspace.now(), self.replication.settings.timeout * 1000);
-        for at in 0..self.handover.moves.len() {
-            let one = &self.handover.moves[at];
-            let is_silent = now - one.heard > patience;
-            match one.stage {
-                Stage::Connecting | Stage::Copying | Stage::Receiving if is_silent => {
-                    self.end_move(at, Stage::Failed, "The other node timed out");
-                }
-                Stage::Holding if now - one.updated.max(one.heard) > HOLD => {
-                    let slots = one.slots.clone();
-                    let one = &mut self.handover.moves[at];
-                    (one.stage, one.updated, one.least, one.stalled) = (Stage::Copying, now, usize::MAX, 0);
-                    self.set_held(&slots, false);
-                }
-                Stage::Committing => match one.link {
-                    None if now - one.updated >= AGAIN => self.ask_for_outcome(at),
-                    Some(id) if now - one.heard.max(one.updated) > HOLD => self.kill(id),
-                    _ => {}
-                },
-                _ => {}
-            }
-        }
-        while self.handover.moves.len() > KEPT {
-            let Some(oldest) = self.handover.moves.iter().position(|one| one.stage.is_over()) else { break };
-            self.handover.moves.remove(oldest);
-        }
-    }
-
-    /// It is not known whether the other node has the slots.
-    fn ask_for_outcome(&mut self, at: usize) {
-        let target = self.handover.moves[at].target;
-        let Some(cluster) = &mut self.cluster else { return };
-        // Its replicas had their time to take its slots, these included.
-        if cluster.is_lost_for_good(&target) {
-            cluster.reclaim();
-            self.settle_cluster();
-            return self.end_move(at, Stage::Failed, "The target failed, so the slots remain on this node");
-        }
-        self.call_target(at);
-    }
-
-    /// Looks what a change of the map means for moves.
-    pub(super) fn review_moves(&mut self) {
-        for at in 0..self.handover.moves.len() {
-            let one = &self.handover.moves[at];
-            let Some(cluster) = self.cluster.as_deref().filter(|_| !one.stage.is_over()) else { continue };
-            let owner = |slot| cluster.owner(slot).map(|node| node.id);
-            if one.slots.iter().all(|slot| owner(slot) == Some(one.source)) {
-                continue;
-            }
-            let is_there = one.slots.iter().all(|slot| owner(slot) == Some(one.target));
-            match is_there && one.stage == Stage::Committing {
-                true => self.end_move(at, Stage::Done, ""),
-                false => self.end_move(at, Stage::Failed, "The slots have another owner now"),
-            }
-        }
-    }
-
-    fn begin_receiving(&mut self, call: &Call, name: NodeId) -> Result<(), Fault> {
+    fn begin_receiving(&mut self, keyspace: &Keyspace, call: &Call, name: NodeId) -> Result<(), Fault> {
         let slots = read_slots(call.args.at(5))?;
-        let cluster = require(self)?;
+        let cluster = self.state.as_deref().ok_or(DISABLED)?;
         if cluster.me().is(flag::REPLICA) {
             return Err(Fault::Text("ERR Slot migration can only be used on primary nodes."));
         }
@@ -476,12 +191,12 @@ impl Engine {
             return Err(Fault::made(format!("ERR The sender does not own slot {slot} according to this node")));
         }
         let is_busy = |one: &Move| !one.stage.is_over() && one.slots.meets(&slots);
-        if cluster.is_moving() || self.handover.moves.iter().any(is_busy) {
+        if cluster.is_moving() || self.moves.iter().any(is_busy) {
             return Err(Fault::Text("ERR Some of these slots are already being migrated"));
         }
-        let (source, target, now) = (source.id, cluster.me().id, self.keyspace.now());
-        let transfer = self.begin_import_of_slots(slots.clone())?;
-        self.handover.moves.push(Move {
+        let (source, target, now) = (source.id, cluster.me().id, keyspace.now());
+        let transfer = self.begin_import(keyspace, slots.clone())?;
+        self.moves.push(Move {
             name,
             is_export: false,
             slots,
@@ -502,10 +217,299 @@ impl Engine {
         });
         Ok(())
     }
+}
+
+impl Engine {
+    /// Connects to the node that is to take the slots: to begin, or to find out how it ended.
+    fn call_target(&mut self, at: usize) {
+        let (login, mut out) = (self.replication.login(), Vec::new());
+        let one = &mut self.cluster.moves[at];
+        let node = self.cluster.state.as_ref().and_then(|cluster| cluster.find(&one.target));
+        let Some((host, port)) = node.map(|node| (node.ip.clone(), node.port)) else {
+            return self.end_move(at, Stage::Failed, "The target is no longer in the cluster");
+        };
+        one.logs_in = !login.is_empty();
+        if one.logs_in {
+            let words: Vec<&[u8]> = std::iter::once(&b"AUTH"[..]).chain(login.iter().map(|word| &**word)).collect();
+            tell(&mut out, &words);
+        }
+        let word: &[u8] = if one.stage == Stage::Committing { b"STATE" } else { b"BEGIN" };
+        let slots = one.slots.to_string();
+        tell(&mut out, &[b"CLUSTER", b"SYNCSLOTS", word, &one.name, &one.source, slots.as_bytes()]);
+        one.updated = self.keyspace.now();
+        let id = self.open_link(host, port, Purpose::Slots(Ending::default()));
+        self.cluster.moves[at].link = Some(id);
+        if let Some(session) = self.session_mut(id) {
+            session.out = out;
+        }
+    }
+
+    fn tell_target(&mut self, at: usize, words: &[&[u8]]) {
+        let one = &self.cluster.moves[at];
+        let (Some(id), name) = (one.link, one.name) else { return };
+        let words = [&[&b"CLUSTER"[..], b"SYNCSLOTS", words[0], &name], &words[1..]].concat();
+        if let Some(session) = self.session_mut(id) {
+            tell(&mut session.out, &words);
+        }
+        if lost() {
+            return self.end_move(at, Stage::Failed, "Not enough memory to send a batch of keys");
+        }
+        self.sessions.list(id);
+    }
+
+    /// Takes replies of the node that takes slots.
+    pub(in crate::engine) fn receive_from_new_owner(&mut self, id: SessionId) {
+        if !super::IS_HERE {
+            return;
+        }
+        while let Some(session) = self.session_mut(id).filter(|session| !session.killed) {
+            let Some(link) = session.link.as_mut() else { return };
+            let Purpose::Slots(ending) = &mut link.purpose else { return };
+            let length = match ending.find(&session.pending) {
+                Ok(Some(length)) => length,
+                Ok(None) => return,
+                Err(_) => return self.kill(id),
+            };
+            *ending = Ending::default();
+            let reply: Vec<u8> = session.pending.drain(..length).collect();
+            let Some(at) = self.cluster.moves.iter().position(|one| one.link == Some(id)) else {
+                return self.kill(id);
+            };
+            self.take_answer(at, reply.trim_ascii_end());
+        }
+    }
+
+    fn take_answer(&mut self, at: usize, reply: &[u8]) {
+        let now = self.keyspace.now();
+        let one = &mut self.cluster.moves[at];
+        one.heard = now;
+        let (stage, logged_in) = (one.stage, std::mem::take(&mut one.logs_in));
+        if let Some(text) = reply.strip_prefix(b"-") {
+            let text = String::from_utf8_lossy(text).into_owned();
+            let is_told = [UNKNOWN, UNCOMMITTED].iter().any(|fault| fault.text().ends_with(&text));
+            if stage == Stage::Committing && !is_told {
+                // It cannot say yet: it loads its data, or its map changes.
+                let link = self.cluster.moves[at].link;
+                return link.into_iter().for_each(|id| self.kill(id));
+            }
+            let text = match stage {
+                Stage::Connecting if text.contains("unknown subcommand") => {
+                    "The target is not a Cachelet node. Use redis-cli --cluster reshard to migrate key by key".into()
+                }
+                _ if logged_in => format!("Failed to AUTH to target node: {text}"),
+                _ => format!("The target replied: {text}"),
+            };
+            return self.end_move(at, Stage::Failed, &text);
+        }
+        if logged_in {
+            return;
+        }
+        match stage {
+            Stage::Connecting => {
+                let slots = self.cluster.moves[at].slots.clone();
+                let Ok(transfer) = self.cluster.begin_export(&mut self.keyspace, slots) else { return };
+                let one = &mut self.cluster.moves[at];
+                (one.transfer, one.stage, one.updated) = (transfer, Stage::Copying, now);
+                self.answer_asker(at);
+            }
+            Stage::Committing => {
+                let epoch = reply.strip_prefix(b":").and_then(parse_i64).and_then(|epoch| u64::try_from(epoch).ok());
+                return match epoch {
+                    Some(epoch) => self.give_slots(at, epoch),
+                    None => self.end_move(at, Stage::Failed, "Unexpected reply from the target"),
+                };
+            }
+            _ => self.cluster.moves[at].arrived += 1,
+        }
+        self.send_batch(at);
+    }
+
+    /// Tells who asked for moves that they have begun, when all have.
+    fn answer_asker(&mut self, at: usize) {
+        let Some(asker) = self.cluster.moves[at].asker.take() else { return };
+        if self.cluster.moves.iter().any(|one| one.asker == Some(asker)) {
+            return;
+        }
+        if self.sessions.waits_for_link(asker) {
+            self.unblock_with(asker.session, |reply| reply.ok());
+        }
+    }
+
+    /// Sends what is there to be sent; where that is nothing, asks the other node to take over.
+    fn send_batch(&mut self, at: usize) {
+        loop {
+            let one = &self.cluster.moves[at];
+            let (transfer, arrived, stage) = (one.transfer, one.arrived, one.stage);
+            let left = self.left_to_export(transfer);
+            let one = &mut self.cluster.moves[at];
+            one.stalled = if left < one.least { 0 } else { one.stalled + 1 };
+            one.least = one.least.min(left);
+            // Only the first batch shows whether the few keys are large.
+            if stage == Stage::Copying && (left <= FEW && arrived > 0 || one.stalled > PATIENCE) {
+                (one.stage, one.updated) = (Stage::Holding, self.keyspace.now());
+                let slots = one.slots.clone();
+                self.cluster.set_held(&mut self.sessions, &slots, true);
+            }
+            let mut batch = Vec::new();
+            if let Err(fault) = self.export_keys(transfer, arrived, BATCH, &mut batch) {
+                return self.end_move(at, Stage::Failed, &fault.text());
+            }
+            if !batch.is_empty() {
+                return self.tell_target(at, &[b"KEYS", &batch]);
+            }
+            // An empty batch needs no journey.
+            self.cluster.moves[at].arrived += 1;
+            if self.scripts.is_running() {
+                return;
+            }
+            if self.left_to_export(transfer) == 0 && self.cluster.moves[at].stage == Stage::Holding {
+                break;
+            }
+        }
+        let epoch = self.cluster.state.as_ref().map_or(0, |cluster| cluster.epoch()).to_string();
+        let one = &mut self.cluster.moves[at];
+        (one.stage, one.updated) = (Stage::Committing, self.keyspace.now());
+        self.tell_target(at, &[b"COMMIT", epoch.as_bytes()]);
+    }
+
+    /// The other node has the slots.
+    fn give_slots(&mut self, at: usize, epoch: u64) {
+        let one = &self.cluster.moves[at];
+        let (target, slots) = (one.target, one.slots.clone());
+        self.inform_cluster();
+        if let Some(cluster) = &mut self.cluster.state {
+            cluster.lose_slots(&target, epoch, &slots);
+        }
+        self.settle_cluster();
+        self.end_move(at, Stage::Done, "");
+    }
+
+    /// Ends a move, on either side.
+    fn end_move(&mut self, at: usize, stage: Stage, message: &str) {
+        let now = self.keyspace.now();
+        let one = &mut self.cluster.moves[at];
+        if !super::IS_HERE || one.stage.is_over() {
+            return;
+        }
+        (one.stage, one.updated, one.message) = (stage, now, message.into());
+        let (is_export, transfer, link, slots) = (one.is_export, one.transfer, one.link.take(), one.slots.clone());
+        let (asker, name) = (one.asker.take(), String::from_utf8_lossy(&one.name).into_owned());
+        self.config.log(2, format!("Slot migration {name}: {} {message}", stage.name()).trim_end().as_bytes());
+        if is_export {
+            self.cluster.end_export(&mut self.keyspace, transfer);
+            self.cluster.set_held(&mut self.sessions, &slots, false);
+            if let Some(id) = link {
+                self.kill(id);
+            }
+        } else {
+            self.cluster.end_import(transfer);
+            if stage != Stage::Done {
+                self.cluster.drop_foreign(&slots);
+            }
+        }
+        if let Some(asker) = asker {
+            // Of moves that were asked for together none goes on alone.
+            while let Some(other) = self.cluster.moves.iter().position(|one| one.asker == Some(asker)) {
+                self.cluster.moves[other].asker = None;
+                self.end_move(other, Stage::Cancelled, "Another migration started by the same command failed");
+            }
+            if self.sessions.waits_for_link(asker) {
+                let fault = Fault::made(format!("ERR {message}"));
+                self.metrics.count_error(fault.code());
+                self.unblock_with(asker.session, |reply| reply.error(&fault));
+            }
+        }
+    }
+
+    /// The other side of a move is gone.
+    pub(in crate::engine) fn lose_move(&mut self, id: SessionId) {
+        let Some(at) = self.cluster.moves.iter().position(|one| super::IS_HERE && one.link == Some(id)) else {
+            return;
+        };
+        let one = &mut self.cluster.moves[at];
+        one.link = None;
+        match one.stage {
+            Stage::Committing => one.updated = self.keyspace.now(),
+            Stage::Connecting => self.end_move(at, Stage::Failed, "The target cannot be reached"),
+            _ => self.end_move(at, Stage::Failed, "The connection to the other node was lost"),
+        }
+    }
+
+    /// Ends the moves that were asked for by who does not wait for them any more.
+    pub(in crate::engine) fn forget_moves(&mut self, asker: SessionId) {
+        while let Some(at) =
+            self.cluster.moves.iter().position(|one| one.asker.is_some_and(|client| client.session == asker))
+        {
+            self.cluster.moves[at].asker = None;
+            self.end_move(at, Stage::Cancelled, "The requesting client stopped waiting");
+        }
+    }
+
+    pub(in crate::engine) fn tick_moves(&mut self) {
+        if self.cluster.moves.is_empty() || !super::IS_HERE {
+            return;
+        }
+        let (now, patience) = (self.keyspace.now(), self.replication.settings.timeout * 1000);
+        for at in 0..self.cluster.moves.len() {
+            let one = &self.cluster.moves[at];
+            let is_silent = now - one.heard > patience;
+            match one.stage {
+                Stage::Connecting | Stage::Copying | Stage::Receiving if is_silent => {
+                    self.end_move(at, Stage::Failed, "The other node timed out");
+                }
+                Stage::Holding if now - one.updated.max(one.heard) > HOLD => {
+                    let slots = one.slots.clone();
+                    let one = &mut self.cluster.moves[at];
+                    (one.stage, one.updated, one.least, one.stalled) = (Stage::Copying, now, usize::MAX, 0);
+                    self.cluster.set_held(&mut self.sessions, &slots, false);
+                }
+                Stage::Committing => match one.link {
+                    None if now - one.updated >= AGAIN => self.ask_for_outcome(at),
+                    Some(id) if now - one.heard.max(one.updated) > HOLD => self.kill(id),
+                    _ => {}
+                },
+                _ => {}
+            }
+        }
+        while self.cluster.moves.len() > KEPT {
+            let Some(oldest) = self.cluster.moves.iter().position(|one| one.stage.is_over()) else { break };
+            self.cluster.moves.remove(oldest);
+        }
+    }
+
+    /// It is not known whether the other node has the slots.
+    fn ask_for_outcome(&mut self, at: usize) {
+        let target = self.cluster.moves[at].target;
+        let Some(cluster) = &mut self.cluster.state else { return };
+        // Its replicas had their time to take its slots, these included.
+        if cluster.is_lost_for_good(&target) {
+            cluster.reclaim();
+            self.settle_cluster();
+            return self.end_move(at, Stage::Failed, "The target failed, so the slots remain on this node");
+        }
+        self.call_target(at);
+    }
+
+    /// Looks what a change of the map means for moves.
+    pub(super) fn review_moves(&mut self) {
+        for at in 0..self.cluster.moves.len() {
+            let one = &self.cluster.moves[at];
+            let Some(cluster) = self.cluster.state.as_deref().filter(|_| !one.stage.is_over()) else { continue };
+            let owner = |slot| cluster.owner(slot).map(|node| node.id);
+            if one.slots.iter().all(|slot| owner(slot) == Some(one.source)) {
+                continue;
+            }
+            let is_there = one.slots.iter().all(|slot| owner(slot) == Some(one.target));
+            match is_there && one.stage == Stage::Committing {
+                true => self.end_move(at, Stage::Done, ""),
+                false => self.end_move(at, Stage::Failed, "The slots have another owner now"),
+            }
+        }
+    }
 
     /// Takes the slots of a move in an epoch above that of their owner; which one.
     fn commit_move(&mut self, at: usize, above: u64) -> Result<u64, Fault> {
-        let one = &self.handover.moves[at];
+        let one = &self.cluster.moves[at];
         let (source, slots, transfer) = (one.source, one.slots.clone(), one.transfer);
         if self.keyspace.now() - one.heard > HOLD {
             // This node stood still. The owner may have taken the slots back.
@@ -523,11 +527,11 @@ impl Engine {
         cluster.win_slots(&slots, above);
         let epoch = cluster.me().epoch;
         cluster.take_unsaved();
-        if !self.save_cluster() {
+        if !self.cluster.save(&self.config) {
             let cluster = require_mut(self)?;
             cluster.return_slots(&slots, &source);
-            self.handover.moves[at].stage = Stage::Failed;
-            self.drop_foreign(&slots);
+            self.cluster.moves[at].stage = Stage::Failed;
+            self.cluster.drop_foreign(&slots);
             return Err(Fault::Text("ERR error saving the cluster node config"));
         }
         self.settle_cluster();

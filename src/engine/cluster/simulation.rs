@@ -109,10 +109,10 @@ impl World {
         self.starts += 1;
         let mut node = with_client(engine());
         node.begin(self.seed * 1000 + self.starts, self.now() * 1000);
-        node.set_host(Box::new(NodeHost { seed: self.seed, at, records: self.records.clone() }));
+        node.config.set_host(Box::new(NodeHost { seed: self.seed, at, records: self.records.clone() }));
         node.configure("cluster-enabled", &[b"yes"]).unwrap();
         node.configure("cluster-node-timeout", &[TIMEOUT.to_string().as_bytes()]).unwrap();
-        node.set_host_parameter("port", (PORT + at as u16).to_string().as_bytes());
+        node.config.set_host_parameter("port", (PORT + at as u16).to_string().as_bytes());
         node.join_cluster().unwrap();
         node
     }
@@ -158,7 +158,7 @@ impl World {
 
     /// Whose each slot is, as a node sees it.
     pub(super) fn owners(&self, at: usize) -> Vec<Option<crate::cluster::NodeId>> {
-        let cluster = self.servers[at].cluster.as_ref().expect("a node");
+        let cluster = self.servers[at].cluster.state.as_ref().expect("a node");
         (0..SLOTS).map(|slot| cluster.owner(slot).map(|node| node.id)).collect()
     }
 

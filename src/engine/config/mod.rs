@@ -1,14 +1,13 @@
 //! Configuration: the declared parameters with their values, CONFIG, and the same for a host that starts an engine.
 //!
 //! [`table`] has a row for every parameter that this engine honours, [`kept`] for the others of Redis. What belongs to the host alone (ports, files) it
-//! hands in by [`Engine::set_host_parameter`]: CONFIG GET shows it, CONFIG SET refuses it.
+//! hands in by [`Config::set_host_parameter`]: CONFIG GET shows it, CONFIG SET refuses it.
 
 mod kept;
 mod kinds;
 mod table;
 
 pub(crate) use kinds::parse_memory;
-pub(crate) use table::DebugAllowed;
 
 use super::host::{Host, HostError, NoHost, Setting};
 use super::{Call, Engine, PowerHandler};
@@ -19,7 +18,7 @@ use crate::structures::ordered::{OrderedMap, OrderedSet};
 use kinds::Value;
 use std::borrow::Cow;
 use std::cell::OnceCell;
-use table::{all, at, find, is_kept, Parameter};
+use table::{all, at, find, is_kept, DebugAllowed, Parameter};
 
 crate::commands! {
     /// The CONFIG commands.
@@ -75,12 +74,14 @@ crate::commands! {
 }
 
 /// The values of all parameters.
-pub(crate) struct Config {
+pub struct Config {
     /// How many there were at first.
     databases: usize,
     host: Box<dyn Host>,
     /// `loglevel`: what is less important is not told.
-    pub(crate) log_level: i64,
+    log_level: i64,
+    /// `enable-debug-command`.
+    debug_allowed: DebugAllowed,
     /// Made when somebody asks: most programs never do, and each default is a text to be read.
     values: OnceCell<Vec<Value>>,
     host_parameters: OrderedMap<String, Vec<u8>>,
@@ -93,6 +94,7 @@ impl Config {
             databases,
             host: Box::new(NoHost),
             log_level: 2,
+            debug_allowed: DebugAllowed::default(),
             values: OnceCell::new(),
             host_parameters: OrderedMap::new(),
         }
@@ -135,6 +137,76 @@ impl Config {
     fn value_mut(&mut self, index: usize) -> &mut Value {
         self.values();
         &mut self.values.get_mut().expect("just made")[index]
+    }
+
+    /// The value of a parameter as CONFIG GET shows it; `None` when there is none of this name.
+    pub fn parameter(&self, name: &str) -> Option<Vec<u8>> {
+        self.look(name.as_bytes()).map(|named| self.shown(named))
+    }
+
+    /// Whether a parameter is read and answered, and changes nothing.
+    pub fn is_parameter_idle(&self, name: &str) -> bool {
+        find(name.as_bytes()).is_some_and(|(index, _)| is_kept(index))
+    }
+
+    /// Sets the provider of the engine's files and log.
+    pub fn set_host(&mut self, host: Box<dyn Host>) {
+        self.host = host;
+    }
+
+    pub(super) fn host(&self) -> &dyn Host {
+        &*self.host
+    }
+
+    /// Shows a parameter that belongs to the host (a port, a file) in CONFIG GET. It cannot be changed by clients. A
+    /// parameter that the engine honours itself wins over one of the same name.
+    pub fn set_host_parameter(&mut self, name: &str, value: &[u8]) {
+        self.host_parameters.insert(name.to_ascii_lowercase(), value.to_vec());
+    }
+
+    /// Says that clients changed by a command of its own what is also a parameter.
+    pub(super) fn note_parameter(&mut self, name: &str, text: Vec<u8>) {
+        if let Some((index, _)) = find(name.as_bytes()) {
+            *self.value_mut(index) = Value::Text(text);
+        }
+    }
+
+    /// Writes a line to the log, unless `loglevel` filters it out.
+    pub(super) fn log(&self, level: u8, text: &[u8]) {
+        if level as i64 >= self.log_level {
+            self.host().log(level, text);
+        }
+    }
+
+    /// Logs a line at the notice level.
+    pub(super) fn notice(&self, text: &str) {
+        self.log(2, text.as_bytes());
+    }
+
+    /// Whether `enable-debug-command` lets a client use DEBUG.
+    pub(super) fn allows_debug(&self, is_local: bool) -> bool {
+        self.debug_allowed == DebugAllowed::Yes || self.debug_allowed == DebugAllowed::Local && is_local
+    }
+
+    /// Makes the host use the certificates that the configuration names now.
+    fn renew_tls(&self, is_required: bool) -> Result<(), String> {
+        let mut settings = Vec::new();
+        for ((_, parameter), value) in all().zip(self.values()) {
+            if parameter.name.starts_with("tls-") {
+                settings.push(setting(parameter, value));
+            }
+        }
+        match self.host().reload_tls(&settings) {
+            Err(HostError::Failed(why)) => Err(why),
+            Err(HostError::Unsupported) if is_required => Err("no TLS certificates are configured".into()),
+            _ => Ok(()),
+        }
+    }
+
+    /// The port to advertise to other servers, which connect the way this one does.
+    pub(super) fn advertised_port(&self, uses_tls: bool) -> Vec<u8> {
+        let secured = self.parameter("tls-port").filter(|port| uses_tls && port != b"0");
+        secured.or_else(|| self.parameter("port")).unwrap_or_else(|| b"0".to_vec())
     }
 }
 
@@ -184,15 +256,15 @@ impl Engine {
     /// Sets a parameter as a line of a configuration file or an option at the start does; `at_start` parameters
     /// included. Fails with Redis' text when there is no such parameter, or the value does not fit.
     pub fn configure(&mut self, name: &str, args: &[&[u8]]) -> Result<(), String> {
-        self.next_epoch();
+        self.sessions.next_epoch();
         if name.eq_ignore_ascii_case("user") {
             return self.configure_user(args);
         }
         if name.eq_ignore_ascii_case("sentinel") {
-            return self.configure_sentinel(args);
+            return self.sentinel.configure(args, self.keyspace.now());
         }
         if name.eq_ignore_ascii_case("rename-command") {
-            return self.rename_command(args);
+            return self.table.rename_command(args);
         }
         let (index, parameter) = find(name.as_bytes()).ok_or("Bad directive or wrong number of arguments")?;
         let text = match args {
@@ -210,65 +282,10 @@ impl Engine {
         Ok(())
     }
 
-    /// The value of a parameter as CONFIG GET shows it; `None` when there is none of this name.
-    pub fn parameter(&self, name: &str) -> Option<Vec<u8>> {
-        self.config.look(name.as_bytes()).map(|named| self.config.shown(named))
-    }
-
-    /// Whether a parameter is read and answered, and changes nothing.
-    pub fn is_parameter_idle(&self, name: &str) -> bool {
-        find(name.as_bytes()).is_some_and(|(index, _)| is_kept(index))
-    }
-
-    /// Sets the provider of the engine's files and log.
-    pub fn set_host(&mut self, host: Box<dyn Host>) {
-        self.config.host = host;
-    }
-
-    pub(super) fn host(&self) -> &dyn Host {
-        &*self.config.host
-    }
-
-    /// Makes the host use the certificates that the configuration names now.
-    fn renew_tls(&self) -> Result<(), String> {
-        let mut settings = Vec::new();
-        for ((_, parameter), value) in all().zip(self.config.values()) {
-            if parameter.name.starts_with("tls-") {
-                settings.push(setting(parameter, value));
-            }
-        }
-        match self.host().reload_tls(&settings) {
-            Err(HostError::Failed(why)) => Err(why),
-            Err(HostError::Unsupported) if self.replication.settings.is_secured => {
-                Err("no TLS certificates are configured".into())
-            }
-            _ => Ok(()),
-        }
-    }
-
-    pub(super) fn log(&self, level: u8, text: &[u8]) {
-        if level as i64 >= self.config.log_level {
-            self.host().log(level, text);
-        }
-    }
-
-    /// Shows a parameter that belongs to the host (a port, a file) in CONFIG GET. It cannot be changed by clients. A
-    /// parameter that the engine honours itself wins over one of the same name.
-    pub fn set_host_parameter(&mut self, name: &str, value: &[u8]) {
-        self.config.host_parameters.insert(name.to_ascii_lowercase(), value.to_vec());
-    }
-
-    /// Says that clients changed by a command of its own what is also a parameter.
-    pub(super) fn note_parameter(&mut self, name: &str, text: Vec<u8>) {
-        if let Some((index, _)) = find(name.as_bytes()) {
-            *self.config.value_mut(index) = Value::Text(text);
-        }
-    }
-
     /// Stores a value that was checked and makes it so.
     fn put(&mut self, index: usize, value: Value) {
         (at(index).apply)(self, &value);
-        self.note_limits();
+        self.memory.note_encoding_limits(&self.keyspace.limits);
         let held = self.config.value_mut(index);
         match (held, value) {
             // Classes that were not named keep their limits.
@@ -279,22 +296,6 @@ impl Engine {
             }
             (held, value) => *held = value,
         }
-    }
-
-    pub(super) fn set_databases(&mut self, count: usize) {
-        self.keyspace.databases.resize_with(count, Default::default);
-    }
-
-    pub(super) fn set_idle_limit(&mut self, seconds: i64) {
-        self.limits.idle = seconds;
-        if seconds > 0 {
-            self.next_walk = self.keyspace.now();
-        }
-    }
-
-    pub(super) fn set_expiry_effort(&mut self, effort: i64) {
-        // One step of effort is 500 entries on top of 1500 for each slice.
-        self.expiry_budget = 1500 + 500 * effort.clamp(1, 10) as usize;
     }
 }
 
@@ -384,9 +385,11 @@ fn set(engine: &mut Engine, mut call: Call) -> Handled {
     for (index, value) in values {
         engine.put(index, value);
     }
-    if let Some((name, why)) = secured.and_then(|name| Some((name, engine.renew_tls().err()?))) {
+    if let Some((name, why)) =
+        secured.and_then(|name| Some((name, engine.config.renew_tls(engine.replication.settings.is_secured).err()?)))
+    {
         before.into_iter().for_each(|(index, value)| engine.put(index, value));
-        engine.log(3, why.as_bytes());
+        engine.config.log(3, why.as_bytes());
         return Err(failed(name, "Unable to update TLS configuration. Check server logs."));
     }
     call.reply().ok();
@@ -417,10 +420,10 @@ pub(super) fn rewrite_all(engine: &Engine, defaults: bool) -> Result<(), Fault> 
         setting.is_default &= !defaults;
         settings.push(setting);
     }
-    for line in engine.user_lines() {
+    for line in engine.acl.user_lines() {
         settings.push(Setting { name: "user", value: line["user ".len()..].to_vec(), is_default: false });
     }
-    engine.host().rewrite_config(&settings).map_err(|error| match error {
+    engine.config.host().rewrite_config(&settings).map_err(|error| match error {
         HostError::Unsupported => Fault::Text("ERR The server is running without a config file"),
         HostError::Failed(why) => Fault::made(format!("ERR Rewriting config file: {why}")),
     })

@@ -6,6 +6,7 @@ use super::kinds::{Kind, Value};
 use crate::cluster::{is_address, is_hostname};
 use crate::engine::Engine;
 use crate::keyspace::{Order, Policy};
+use crate::persist::Fsync;
 
 /// One parameter.
 pub(crate) struct Parameter {
@@ -133,13 +134,17 @@ pub(super) static PARAMETERS: &[Parameter] = &[
         Kind::Choice(&["allchannels", "resetchannels"]),
         "resetchannels",
         |engine, value| {
-            engine.acl.all_channels = value.int() == 0;
+            engine.acl.set_all_channels(value.int() == 0);
         },
     ),
-    parameter("acllog-max-len", COUNT, "128", |engine, value| engine.acl.log.set_longest(value.size())),
-    parameter("active-expire-effort", Kind::Int(1, 10), "1", |engine, value| engine.set_expiry_effort(value.int())),
+    parameter("acllog-max-len", COUNT, "128", |engine, value| engine.acl.set_log_limit(value.size())),
+    parameter("active-expire-effort", Kind::Int(1, 10), "1", |engine, value| engine.expiry.set_effort(value.int())),
     parameter("appendfsync", Kind::Choice(&["everysec", "always", "no"]), "everysec", |engine, value| {
-        engine.set_fsync(value.int());
+        engine.persist.fsync = match value.int() {
+            0 => Fsync::Everysec,
+            1 => Fsync::Always,
+            _ => Fsync::No,
+        };
     }),
     parameter("appendonly", Kind::Flag, "no", |engine, value| engine.set_append_log(value.is_yes()))
         .check(|engine, value| needs_log_store(engine, value.is_yes())),
@@ -149,7 +154,7 @@ pub(super) static PARAMETERS: &[Parameter] = &[
     parameter("auto-aof-rewrite-percentage", Kind::Int(0, i32::MAX as i64), "100", |engine, value| {
         engine.persist.rewrite_percentage = value.size() as u64;
     }),
-    parameter("busy-reply-threshold", COUNT, "5000", |engine, value| engine.busy_threshold = value.int())
+    parameter("busy-reply-threshold", COUNT, "5000", |engine, value| engine.scripts.set_busy_threshold(value.int()))
         .alias("lua-time-limit"),
     parameter(
         "client-output-buffer-limit",
@@ -157,7 +162,7 @@ pub(super) static PARAMETERS: &[Parameter] = &[
         "normal 0 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60",
         |engine, value| {
             if let Value::OutputLimits(limits) = value {
-                for (held, given) in engine.limits.output.iter_mut().zip(limits) {
+                for (held, given) in engine.sessions.limits.output.iter_mut().zip(limits) {
                     *held = given.unwrap_or(*held);
                 }
             }
@@ -165,27 +170,22 @@ pub(super) static PARAMETERS: &[Parameter] = &[
     ),
     // Above 2 GB the places of arguments would not fit 32 bits.
     parameter("client-query-buffer-limit", Kind::Memory(MB, 2 * GB), "1073741824", |engine, value| {
-        engine.limits.input = value.size();
+        engine.sessions.limits.input = value.size();
     }),
     parameter("cluster-allow-pubsubshard-when-down", Kind::Flag, "yes", |engine, value| {
-        engine.cluster_settings.shard_channels_when_down = value.is_yes();
-        engine.refresh_cluster();
+        engine.cluster.configure(|settings| settings.shard_channels_when_down = value.is_yes());
     }),
     parameter("cluster-allow-reads-when-down", Kind::Flag, "no", |engine, value| {
-        engine.cluster_settings.reads_when_down = value.is_yes();
-        engine.refresh_cluster();
+        engine.cluster.configure(|settings| settings.reads_when_down = value.is_yes());
     }),
     parameter("cluster-allow-replica-migration", Kind::Flag, "yes", |engine, value| {
-        engine.cluster_settings.migrates = value.is_yes();
-        engine.refresh_cluster();
+        engine.cluster.configure(|settings| settings.migrates = value.is_yes());
     }),
     parameter("cluster-announce-bus-port", PORT, "0", |engine, value| {
-        engine.cluster_settings.bus = value.int() as u16;
-        engine.refresh_cluster();
+        engine.cluster.configure(|settings| settings.bus = value.int() as u16);
     }),
     parameter("cluster-announce-hostname", Kind::Text, "", |engine, value| {
-        engine.cluster_settings.hostname = value.bytes();
-        engine.refresh_cluster();
+        engine.cluster.configure(|settings| settings.hostname = value.bytes());
     })
     .check(|_, value| match value.bytes() {
         name if name.len() > 255 => Err("Hostnames must be less than 256 characters"),
@@ -193,24 +193,21 @@ pub(super) static PARAMETERS: &[Parameter] = &[
         _ => Ok(()),
     }),
     parameter("cluster-announce-human-nodename", Kind::Text, "", |engine, value| {
-        engine.cluster_settings.human_name = value.bytes();
-        engine.refresh_cluster();
+        engine.cluster.configure(|settings| settings.human_name = value.bytes());
     })
     .check(|_, value| match value.bytes().iter().any(|byte| b"!#$%&()*+:;<>?@[]^{|}~".contains(byte)) {
         true => Err("Announced human node name contained invalid character"),
         false => Ok(()),
     }),
     parameter("cluster-announce-ip", Kind::Text, "", |engine, value| {
-        engine.cluster_settings.ip = value.bytes();
-        engine.refresh_cluster();
+        engine.cluster.configure(|settings| settings.ip = value.bytes());
     })
     .check(|_, value| match is_address(&String::from_utf8_lossy(&value.bytes())) {
         true => Ok(()),
         false => Err("Addresses may not contain spaces, commas or control characters"),
     }),
     parameter("cluster-announce-port", PORT, "0", |engine, value| {
-        engine.cluster_settings.port = value.int() as u16;
-        engine.refresh_cluster();
+        engine.cluster.configure(|settings| settings.port = value.int() as u16);
     }),
     // The host listens there, and writes that file.
     parameter("cluster-config-file", Kind::Text, "nodes.conf", nothing).at_start(),
@@ -218,12 +215,10 @@ pub(super) static PARAMETERS: &[Parameter] = &[
         .check(|_, value| can_be_node(value.is_yes()))
         .at_start(),
     parameter("cluster-migration-barrier", COUNT31, "1", |engine, value| {
-        engine.cluster_settings.barrier = value.int();
-        engine.refresh_cluster();
+        engine.cluster.configure(|settings| settings.barrier = value.int());
     }),
     parameter("cluster-node-timeout", Kind::Int(0, i64::MAX), "15000", |engine, value| {
-        engine.cluster_settings.timeout = value.int().min(LONGEST);
-        engine.refresh_cluster();
+        engine.cluster.configure(|settings| settings.timeout = value.int().min(LONGEST));
     }),
     parameter("cluster-port", PORT, "0", nothing).at_start(),
     parameter(
@@ -231,28 +226,27 @@ pub(super) static PARAMETERS: &[Parameter] = &[
         Kind::Choice(&["ip", "hostname", "unknown-endpoint"]),
         "ip",
         |engine, value| {
-            engine.cluster_settings.endpoint = value.size();
-            engine.refresh_cluster();
+            engine.cluster.configure(|settings| settings.endpoint = value.size());
         },
     ),
     parameter("cluster-replica-no-failover", Kind::Flag, "no", |engine, value| {
-        engine.cluster_settings.no_failover = value.is_yes();
-        engine.refresh_cluster();
+        engine.cluster.configure(|settings| settings.no_failover = value.is_yes());
     })
     .alias("cluster-slave-no-failover"),
     parameter("cluster-replica-validity-factor", COUNT31, "10", |engine, value| {
-        engine.cluster_settings.validity = value.int();
-        engine.refresh_cluster();
+        engine.cluster.configure(|settings| settings.validity = value.int());
     })
     .alias("cluster-slave-validity-factor"),
     parameter("cluster-require-full-coverage", Kind::Flag, "yes", |engine, value| {
-        engine.cluster_settings.full_coverage = value.is_yes();
-        engine.refresh_cluster();
+        engine.cluster.configure(|settings| settings.full_coverage = value.is_yes());
     }),
     parameter("daemonize", Kind::Flag, "no", looked_up).at_start(),
-    parameter("databases", Kind::Int(1, 65536), "16", |engine, value| engine.set_databases(value.size())).at_start(),
+    parameter("databases", Kind::Int(1, 65536), "16", |engine, value| {
+        engine.keyspace.databases.resize_with(value.size(), Default::default)
+    })
+    .at_start(),
     parameter("enable-debug-command", Kind::Choice(&["no", "yes", "local"]), "no", |engine, value| {
-        engine.debug_allowed = match value.int() {
+        engine.config.debug_allowed = match value.int() {
             1 => DebugAllowed::Yes,
             2 => DebugAllowed::Local,
             _ => DebugAllowed::No,
@@ -270,14 +264,13 @@ pub(super) static PARAMETERS: &[Parameter] = &[
     parameter("hll-sparse-max-bytes", Kind::Memory(0, i64::MAX), "3000", |engine, value| {
         engine.keyspace.limits.sparse = value.size();
     }),
-    parameter("hz", Kind::Nearest(1, 500), "10", |engine, value| engine.expiry_interval = 1000 / value.int().max(1)),
+    parameter("hz", Kind::Nearest(1, 500), "10", |engine, value| engine.expiry.set_frequency(value.int())),
     parameter("latency-monitor-threshold", COUNT, "0", |engine, value| {
-        engine.latency.threshold = value.size() as u64;
-        engine.choose_timed();
+        engine.metrics.set_latency_threshold(value.size() as u64);
     }),
     // Commands of clients in this program are left out: to read the clock takes as long as many of them.
     parameter("latency-tracking", Kind::Flag, "yes", |engine, value| {
-        engine.latency.is_untracked = !value.is_yes();
+        engine.metrics.set_latency_tracking(value.is_yes());
     }),
     parameter("latency-tracking-info-percentiles", Kind::Words, "50 99 99.9", looked_up).check(are_shares),
     // Values that are large are always freed in slices here, whichever command or event removed them; only a flush
@@ -310,12 +303,12 @@ pub(super) static PARAMETERS: &[Parameter] = &[
     parameter("masterauth", Kind::Text, "", |engine, value| engine.replication.settings.password = value.bytes()),
     parameter("masteruser", Kind::Text, "", |engine, value| engine.replication.settings.user = value.bytes()),
     parameter("maxclients", Kind::Int(1, u32::MAX as i64), "10000", |engine, value| {
-        engine.limits.clients = value.size();
+        engine.sessions.limits.clients = value.size();
     }),
     parameter("maxmemory", Kind::Memory(0, i64::MAX), "0", |engine, value| engine.set_memory_limit(value.size())),
-    parameter("maxmemory-clients", Kind::Share, "0", |engine, value| engine.limits.all_memory = value.int()),
+    parameter("maxmemory-clients", Kind::Share, "0", |engine, value| engine.sessions.limits.all_memory = value.int()),
     parameter("maxmemory-eviction-tenacity", Kind::Int(0, 100), "10", |engine, value| {
-        engine.set_tenacity(value.size())
+        engine.memory.set_tenacity(value.size())
     }),
     parameter(
         "maxmemory-policy",
@@ -342,17 +335,15 @@ pub(super) static PARAMETERS: &[Parameter] = &[
     }),
     parameter("min-replicas-max-lag", COUNT31, "10", |engine, value| {
         engine.replication.settings.max_lag = value.int();
-        engine.refresh_guards();
     })
     .alias("min-slaves-max-lag"),
     parameter("min-replicas-to-write", COUNT31, "0", |engine, value| {
-        engine.replication.settings.min_replicas = value.int();
-        engine.refresh_guards();
+        engine.replication.set_min_replicas(value.int());
     })
     .alias("min-slaves-to-write"),
     parameter("notify-keyspace-events", Kind::Events, "", |engine, value| {
         if let Value::Events(flags) = value {
-            engine.notify = *flags;
+            engine.subscriptions.set_notify(*flags);
             engine.refresh_listeners();
         }
     }),
@@ -360,14 +351,14 @@ pub(super) static PARAMETERS: &[Parameter] = &[
         engine.keyspace.limits.bulk = value.size();
     }),
     parameter("repl-backlog-size", Kind::Memory(1, GB), "1048576", |engine, value| {
-        engine.set_backlog_size(value.size());
+        engine.replication.set_backlog_size(value.size());
     }),
     parameter("repl-backlog-ttl", COUNT, "3600", |engine, value| {
         engine.replication.settings.backlog_ttl = value.int().min(LONGEST / 1000);
     }),
     parameter("repl-ping-replica-period", Kind::Int(1, i32::MAX as i64), "10", |engine, value| {
         engine.replication.settings.ping_period = value.int();
-        engine.refresh_cluster();
+        engine.cluster.configure(|settings| settings.replica_ping = value.int() * 1000);
     })
     .alias("repl-ping-slave-period"),
     parameter("repl-timeout", Kind::Int(1, i32::MAX as i64), "60", |engine, value| {
@@ -401,7 +392,7 @@ pub(super) static PARAMETERS: &[Parameter] = &[
         .at_start(),
     parameter("requirepass", Kind::Text, "", |engine, value| {
         if let Value::Text(password) = value {
-            engine.set_default_password(password);
+            engine.acl.set_default_password(password);
         }
     }),
     parameter("save", Kind::SavePoints, "", |engine, value| {
@@ -419,10 +410,9 @@ pub(super) static PARAMETERS: &[Parameter] = &[
     parameter("shutdown-on-sigterm", ENDINGS, "default", looked_up).check(saves_or_not),
     parameter("shutdown-timeout", COUNT31, "10", looked_up),
     parameter("slowlog-log-slower-than", Kind::Int(-1, i64::MAX), "10000", |engine, value| {
-        engine.slowlog.threshold = value.int();
-        engine.choose_timed();
+        engine.metrics.set_slowlog_threshold(value.int());
     }),
-    parameter("slowlog-max-len", COUNT, "128", |engine, value| engine.slowlog.set_limit(value.size())),
+    parameter("slowlog-max-len", COUNT, "128", |engine, value| engine.metrics.set_slowlog_limit(value.size())),
     parameter("stop-writes-on-bgsave-error", Kind::Flag, "yes", |engine, value| {
         engine.persist.stop_writes = value.is_yes();
     }),
@@ -445,7 +435,9 @@ pub(super) static PARAMETERS: &[Parameter] = &[
     // More than Redis has: a thousand clients that connect at once would try again a second later.
     parameter("tcp-backlog", COUNT31, "4096", looked_up).at_start(),
     parameter("tcp-keepalive", COUNT31, "300", looked_up),
-    parameter("timeout", Kind::Int(0, i32::MAX as i64), "0", |engine, value| engine.set_idle_limit(value.int())),
+    parameter("timeout", Kind::Int(0, i32::MAX as i64), "0", |engine, value| {
+        engine.sessions.set_idle_limit(value.int(), engine.keyspace.now())
+    }),
     // The host is told when a client changes these.
     parameter("tls-auth-clients", Kind::Choice(&["no", "yes", "optional"]), "yes", looked_up),
     parameter("tls-ca-cert-dir", Kind::Text, "", looked_up),
@@ -463,7 +455,7 @@ pub(super) static PARAMETERS: &[Parameter] = &[
     parameter("tls-replication", Kind::Flag, "no", |engine, value| {
         engine.replication.settings.is_secured = value.is_yes();
     }),
-    parameter("tracking-table-max-keys", COUNT, "1000000", |engine, value| engine.tracking.limit = value.size()),
+    parameter("tracking-table-max-keys", COUNT, "1000000", |engine, value| engine.tracking.set_limit(value.size())),
     parameter("zset-max-listpack-entries", COUNT, "128", |engine, value| {
         engine.keyspace.limits.sorted_set.entries = value.size();
     })

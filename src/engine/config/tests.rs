@@ -19,14 +19,13 @@ fn every_default_is_read_and_shown_as_it_stands_and_is_what_a_new_engine_does() 
     }
     let figures = |engine: &Engine| {
         format!(
-            "{:?} {:?} {} {} {} {:?} {:?} {} {:?} {:?}",
+            "{:?} {:?} {} {:?} {:?} {:?} {} {:?} {:?}",
             engine.keyspace.limits,
-            engine.limits,
-            engine.notify,
-            engine.expiry_budget,
-            engine.expiry_interval,
-            (engine.acl.open, engine.acl.all_channels),
-            engine.debug_allowed,
+            engine.sessions.limits,
+            engine.subscriptions.notify(),
+            engine.expiry,
+            (engine.acl.needs_no_password(), engine.acl.all_channels()),
+            engine.config.debug_allowed,
             engine.keyspace.databases(),
             engine.memory,
             (&engine.keyspace.eviction, &engine.keyspace.access),
@@ -39,7 +38,7 @@ fn every_default_is_read_and_shown_as_it_stands_and_is_what_a_new_engine_does() 
 fn get_matches_names_and_patterns_once_each() {
     let mut engine = engine();
     let id = engine.open(false);
-    engine.set_host_parameter("Port", b"6380");
+    engine.config.set_host_parameter("Port", b"6380");
     assert_eq!(ask(&mut engine, id, "CONFIG GET HZ hz h[z]"), "*2\r\n$2\r\nHZ\r\n$2\r\n10\r\n");
     assert_eq!(ask(&mut engine, id, "CONFIG GET nothing"), "*0\r\n");
     assert_eq!(ask(&mut engine, id, "CONFIG GET po*"), "*2\r\n$4\r\nport\r\n$4\r\n6380\r\n");
@@ -51,7 +50,7 @@ fn get_matches_names_and_patterns_once_each() {
 fn set_changes_all_or_nothing_with_the_errors_of_redis() {
     let mut engine = engine();
     let id = engine.open(false);
-    engine.set_host_parameter("port", b"6380");
+    engine.config.set_host_parameter("port", b"6380");
     for (line, error) in [
         ("foo bar", "Unknown option or number of arguments for CONFIG SET - 'foo'"),
         ("hz 20 foo bar", "Unknown option or number of arguments for CONFIG SET - 'foo'"),
@@ -98,10 +97,10 @@ fn set_changes_all_or_nothing_with_the_errors_of_redis() {
     ] {
         assert_eq!(ask(&mut engine, id, &format!("CONFIG SET {line}")), format!("-ERR {error}\r\n"));
     }
-    assert_eq!(engine.parameter("hz").as_deref(), Some(&b"10"[..]));
+    assert_eq!(engine.config.parameter("hz").as_deref(), Some(&b"10"[..]));
     assert_eq!(ask(&mut engine, id, "CONFIG SET hz 50 maxmemory-policy ALLKEYS-LRU save \"\""), "+OK\r\n");
-    assert_eq!(engine.expiry_interval, 20);
-    assert_eq!(engine.parameter("maxmemory-policy").as_deref(), Some(&b"allkeys-lru"[..]));
+    assert_eq!(engine.expiry.interval(), 20);
+    assert_eq!(engine.config.parameter("maxmemory-policy").as_deref(), Some(&b"allkeys-lru"[..]));
 }
 
 #[test]
@@ -109,9 +108,9 @@ fn limits_on_output_change_class_by_class() {
     let mut engine = engine();
     let id = engine.open(false);
     ask(&mut engine, id, "CONFIG SET client-output-buffer-limit \"replica 100mb 2kb 3 pubsub 1k 1 1\"");
-    let shown = engine.parameter("client-output-buffer-limit").unwrap();
+    let shown = engine.config.parameter("client-output-buffer-limit").unwrap();
     assert_eq!(shown, b"normal 0 0 0 slave 104857600 2048 3 pubsub 1000 1 1");
-    assert_eq!(engine.limits.output[2].hard, 1000);
+    assert_eq!(engine.sessions.limits.output[2].hard, 1000);
 }
 
 #[test]
@@ -119,7 +118,7 @@ fn event_classes_are_shown_as_redis_shows_them() {
     let mut engine = engine();
     for (given, shown) in [("KEA", "AKE"), ("KElszhxetdmn", "lshzxetdnKEm"), ("g$lszhxetd", "A"), ("", "")] {
         engine.configure("notify-keyspace-events", &[given.as_bytes()]).unwrap();
-        assert_eq!(engine.parameter("notify-keyspace-events").unwrap(), shown.as_bytes());
+        assert_eq!(engine.config.parameter("notify-keyspace-events").unwrap(), shown.as_bytes());
     }
     assert!(engine.configure("notify-keyspace-events", &[b"q"]).unwrap_err().starts_with("Invalid event class"));
 }
@@ -150,7 +149,7 @@ fn a_host_starts_an_engine_from_a_file() {
     }
     assert_eq!(unknown, [("port", "Bad directive or wrong number of arguments".to_owned())]);
     assert_eq!(engine.keyspace.databases(), 4);
-    assert_eq!(engine.limits.output[2].seconds, 3);
+    assert_eq!(engine.sessions.limits.output[2].seconds, 3);
     assert!(read_directives(b"a\nb \"c\n").unwrap_err().starts_with("line 2:"));
     assert!(engine.configure("hz", &[b"1", b"2"]).is_err());
 }

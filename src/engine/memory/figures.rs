@@ -6,8 +6,7 @@
 
 use super::{Call, Engine};
 use crate::commands::{Handled, Outcome};
-use crate::engine::info::{human, Section};
-use crate::engine::Session;
+use crate::engine::metrics::{human, Section};
 use crate::memory::Usage;
 use std::fmt::Write;
 
@@ -37,24 +36,14 @@ enum Form {
 /// A figure: its name in INFO and in MEMORY STATS, empty where that does not have it.
 type Row = (&'static str, &'static str, Form, f64);
 
-impl Session {
-    /// Bytes that the session holds: itself, input that was not run, output that was not taken, commands that are queued or
-    /// wait.
-    pub(crate) fn bytes(&self) -> usize {
-        let waiting = self.blocked.as_ref().map_or(0, |blocked| blocked.args.size());
-        let queued = self.transaction.as_ref().map_or(0, |transaction| transaction.size());
-        size_of::<Session>() + self.pending.capacity() + self.out.capacity() + waiting + queued
-    }
-}
-
 fn figures(engine: &Engine) -> Figures {
     let databases = (0..engine.keyspace.databases()).map(|db| (db, engine.keyspace.database(db)));
     let held = databases.filter(|(_, database)| !database.is_empty());
     let keys = held.clone().map(|(_, database)| database.len()).sum();
     let tables: Vec<_> = held.map(|(db, database)| (db, database.table_bytes())).collect();
-    let clients: usize = engine.sessions().map(|(_, session)| session.bytes()).sum();
+    let clients: usize = engine.sessions.iter().map(|(_, session)| session.bytes()).sum();
     let overhead = engine.memory.startup + clients + tables.iter().map(|(_, bytes)| bytes).sum::<usize>();
-    Figures { usage: engine.memory_usage(), keys, clients, tables, overhead }
+    Figures { usage: engine.memory.usage(), keys, clients, tables, overhead }
 }
 
 /// All figures in INFO's order. Those of the allocator are left out where they are not known.
@@ -62,8 +51,9 @@ fn rows(engine: &Engine, figures: &Figures) -> Vec<Row> {
     use Form::*;
     let number = |value: usize| value as f64;
     let mut rows: Vec<Row> = Vec::new();
-    let (backlog, followers) = (engine.replication.backlog_len(), engine.follower_bytes());
-    let ((machine, _, texts), (_, _, codes)) = (engine.script_figures(), engine.function_figures());
+    let (backlog, followers) = (engine.replication.backlog_len(), engine.replication.follower_bytes(&engine.sessions));
+    let ((machine, _, texts), (_, _, codes)) =
+        (engine.scripts.script_figures(), engine.scripts.function_figures(&engine.keyspace));
     if let Some(Usage { used, peak, heap, total, limit, .. }) = figures.usage {
         let [used, peak, heap, total, limit] = [used, peak, heap, total, limit].map(number);
         let [startup, overhead] = [engine.memory.startup, figures.overhead].map(number);
@@ -130,12 +120,12 @@ pub(in crate::engine) fn info(engine: &Engine, text: &mut Section) {
             text.line(&format!("{name}_human"), human(value as u64));
         }
     }
-    let policy = engine.parameter("maxmemory-policy").unwrap_or_default();
-    let (machine, scripts, texts) = engine.script_figures();
+    let policy = engine.config.parameter("maxmemory-policy").unwrap_or_default();
+    let (machine, scripts, texts) = engine.scripts.script_figures();
     text.line("used_memory_vm_eval", machine);
     text.line("used_memory_scripts_eval", texts);
     text.line("number_of_cached_scripts", scripts);
-    let (libraries, functions, _) = engine.function_figures();
+    let (libraries, functions, _) = engine.scripts.function_figures(&engine.keyspace);
     text.line("number_of_functions", functions);
     text.line("number_of_libraries", libraries);
     text.line("maxmemory_policy", String::from_utf8_lossy(&policy));

@@ -38,12 +38,12 @@ const GARBAGE: usize = 64;
 
 /// Where figures of memory come from, and what the engine is held to.
 #[derive(Debug)]
-pub(crate) struct Memory {
-    pub(in crate::engine) source: Option<fn() -> Usage>,
+pub struct Memory {
+    source: Option<fn() -> Usage>,
     /// Bytes in use when the engine was new.
     pub(super) startup: usize,
     /// `maxmemory` in bytes; 0 for none.
-    pub(crate) limit: usize,
+    pub(super) limit: usize,
     /// Steps of one slice of eviction, from `maxmemory-eviction-tenacity`.
     slice: usize,
     /// A slice was not enough: ticks go on.
@@ -63,8 +63,7 @@ pub(crate) struct Memory {
     /// The most memory in use since the largest element was measured, and whether that element may be gone.
     pub(super) most_used: usize,
     pub(super) may_have_shrunk: bool,
-    /// The size that [`Engine::make_piece`] was last asked for.
-    pub(in crate::engine) last_missed: usize,
+    pub(super) last_missed: usize,
 }
 
 /// How it stands with memory.
@@ -141,6 +140,56 @@ impl Memory {
         let now = self.over_since.map_or(0, |since| now_us - since);
         (now / 1000, (now + self.over_before) / 1000)
     }
+
+    /// The allocator's figures.
+    #[inline]
+    pub fn usage(&self) -> Option<Usage> {
+        self.source.map(|source| source())
+    }
+
+    /// The function that reports the allocator's usage, if the host has provided one.
+    pub(crate) fn source(&self) -> Option<fn() -> Usage> {
+        self.source
+    }
+
+    /// Whether usage is known, and so limits can be enforced.
+    #[inline(always)]
+    pub(crate) fn is_metered(&self) -> bool {
+        self.source.is_some()
+    }
+
+    /// `maxmemory` in bytes, or 0 for no limit.
+    pub(crate) fn limit(&self) -> usize {
+        self.limit
+    }
+
+    /// The size that [`Engine::make_piece`] was last asked for.
+    pub(crate) fn last_missed(&self) -> usize {
+        self.last_missed
+    }
+
+    /// `maxmemory-eviction-tenacity`, 0 to 100. Redis makes a time of it, up to 10 in steps of 50 µs, then growing by 15 % with each;
+    /// here it is steps of about a microsecond, so that the same input evicts the same keys.
+    pub(crate) fn set_tenacity(&mut self, tenacity: usize) {
+        let mut steps = 50 * tenacity.min(10);
+        for _ in 10..tenacity {
+            steps += steps * 15 / 100;
+        }
+        self.slice = if tenacity >= 100 { usize::MAX } else { steps };
+    }
+
+    /// Whether a tick is wanted to go on with eviction.
+    pub(crate) fn is_evicting(&self) -> bool {
+        self.evicting
+    }
+
+    /// Lets memory stay above its limit for now by the size of a large command, if as much again stays free several times over.
+    fn lend(&mut self, size: usize) {
+        if self.free_bytes() > SPARE * size {
+            let lent = (self.left_over + size).min(self.limit / LENT);
+            self.left_over = lent.max(self.left_over);
+        }
+    }
 }
 
 impl Engine {
@@ -150,19 +199,13 @@ impl Engine {
         self.memory.source = source;
         self.keyspace.garbage_limit.source = source;
         self.persist.usage = source;
-        self.memory.startup = self.memory_usage().map_or(0, |usage| usage.used);
-    }
-
-    /// The allocator's figures.
-    #[inline]
-    pub fn memory_usage(&self) -> Option<Usage> {
-        self.memory.source.map(|source| source())
+        self.memory.startup = self.memory.usage().map_or(0, |usage| usage.used);
     }
 
     /// Bytes that do not count towards `maxmemory`, as evictions would make more of them: effects that the host has not taken,
     /// what is kept for snapshots, and what waits for replicas.
     pub(super) fn not_counted(&self) -> usize {
-        self.effects.bytes() + self.keyspace.tracker.held() + self.follower_bytes()
+        self.effects.bytes() + self.keyspace.tracker.held() + self.replication.follower_bytes(&self.sessions)
     }
 
     /// By how much memory is over its limit, and since when that is so.
@@ -187,20 +230,10 @@ impl Engine {
     }
 
     /// `maxmemory`, in bytes.
-    pub(crate) fn set_memory_limit(&mut self, bytes: usize) {
+    pub(in crate::engine) fn set_memory_limit(&mut self, bytes: usize) {
         self.memory.limit = bytes;
         self.memory.left_over = self.excess();
         self.memory.evicting = self.memory.left_over > 0;
-    }
-
-    /// `maxmemory-eviction-tenacity`, 0 to 100. Redis makes a time of it, up to 10 in steps of 50 µs, then growing by 15 % with each;
-    /// here it is steps of about a microsecond, so that the same input evicts the same keys.
-    pub(crate) fn set_tenacity(&mut self, tenacity: usize) {
-        let mut steps = 50 * tenacity.min(10);
-        for _ in 10..tenacity {
-            steps += steps * 15 / 100;
-        }
-        self.memory.slice = if tenacity >= 100 { usize::MAX } else { steps };
     }
 
     /// The gate: makes room as far as it can, and refuses what would grow where there is none.
@@ -219,9 +252,9 @@ impl Engine {
     }
 
     fn hold_to_limit(&mut self, id: SessionId, command: Command, args: Args, grows: bool) -> Result<(), Fault> {
-        let is_over = self.excess() > 0 && !self.is_recovering();
+        let is_over = self.excess() > 0 && !self.loading.is_recovering();
         if is_over && args.size() > MANY {
-            self.lend(args.size());
+            self.memory.lend(args.size());
         }
         let room = if is_over { self.make_room() } else { Room::Enough };
         let queue = self.session(id).and_then(|session| session.transaction.as_ref());
@@ -240,14 +273,6 @@ impl Engine {
         }
     }
 
-    /// Lets memory stay above its limit for now by the size of a large command, if as much again stays free several times over.
-    fn lend(&mut self, size: usize) {
-        if self.free_bytes() > SPARE * size {
-            let lent = (self.memory.left_over + size).min(self.memory.limit / LENT);
-            self.memory.left_over = lent.max(self.memory.left_over);
-        }
-    }
-
     /// Evicts until memory is within its limit, one slice at most while it is not far above it.
     #[cold]
     fn make_room(&mut self) -> Room {
@@ -256,7 +281,7 @@ impl Engine {
         let room = loop {
             excess = self.excess();
             // Nothing but clients may change what there is while those are paused.
-            if excess == 0 || self.is_paused() {
+            if excess == 0 || self.pauses.is_active() {
                 break Room::Enough;
             }
             let none_may_go = !self.may_evict();
@@ -301,15 +326,10 @@ impl Engine {
     }
 
     /// A slice of eviction, for a tick; whether more is to be done.
-    pub(crate) fn evict_some(&mut self) -> bool {
+    pub(in crate::engine) fn evict_some(&mut self) -> bool {
         if self.memory.evicting {
             self.make_room();
         }
-        self.memory.evicting
-    }
-
-    /// Whether a tick is wanted to go on with eviction.
-    pub(crate) fn is_evicting(&self) -> bool {
         self.memory.evicting
     }
 }

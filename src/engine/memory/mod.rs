@@ -7,8 +7,7 @@ mod piece;
 mod room;
 
 pub(super) use figures::info;
-pub(super) use limit::Memory;
-pub(super) use room::Needs;
+pub use limit::Memory;
 
 use super::{Call, Engine, PowerHandler};
 use crate::bytes::number::parse_i64;

@@ -4,9 +4,9 @@
 //! To find that place takes a walk over the heap and all keys, so more is cleared at once than was asked for. Where it
 //! failed it is not tried again before there is more room.
 
-use super::limit::MANY;
+use super::limit::{Memory, MANY};
 use crate::engine::Engine;
-use crate::keyspace::Entry;
+use crate::keyspace::{Entry, Keyspace};
 use crate::memory::{
     has_piece, largest_element, reset_largest_element, room_for, take_all, Ground, Map, Mover, Relocate, RESERVE,
 };
@@ -39,38 +39,89 @@ pub(in crate::engine) struct Moves {
     pub misses: u64,
 }
 
-impl Engine {
+impl Memory {
     /// Lends the engine the heap that its data is in, so that it can move what lies in the way of a large value.
     pub fn set_ground(&mut self, ground: &'static dyn Ground) {
-        self.memory.ground = Some(ground);
+        self.ground = Some(ground);
     }
 
     /// Bytes that are free in all, wherever they lie; the reserve is not among them.
     pub(super) fn free_bytes(&self) -> usize {
-        self.memory_usage().map_or(0, |usage| usage.free())
+        self.usage().map_or(0, |usage| usage.free())
     }
 
+    /// Moves what lies in some stretch, where all of it can be told by itself whose it is, as small strings can: that takes no walk over
+    /// the heap and all keys. Whether `bytes` can be had in one piece then.
+    fn clear_some_stretch(&mut self, keyspace: &mut Keyspace, ground: &'static dyn Ground, bytes: usize) -> bool {
+        for turn in 0..STRETCHES {
+            let some = (0..LOOKS).filter_map(|_| keyspace.some_stretch(ground, bytes + bytes / 8));
+            let Some(stretch) = some.min_by_key(|stretch| stretch.used) else { break };
+            if self.free_bytes() < stretch.window.len() + stretch.used / 4 {
+                break;
+            }
+            // A short stretch may well have no table in it, and to look through all tables takes longer than to try another.
+            let with_tables = turn > STRETCHES / 2 || stretch.window.len() > LONG;
+            let mut mover = Mover::new(ground, stretch.window.clone());
+            keyspace.clear_stretch(&stretch, &mut mover, with_tables);
+            self.moves.blocks += mover.moved;
+            drop(mover);
+            if has_piece(bytes) {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Moves what is in the way of `bytes` in one piece; whether they can be had then.
+    fn clear(&mut self, keyspace: &mut Keyspace, ground: &'static dyn Ground, bytes: usize) -> bool {
+        let usage = self.usage().unwrap_or_default();
+        take_all(usage.limit.saturating_sub(usage.total));
+        if has_piece(bytes) {
+            return true;
+        }
+        if self.clear_some_stretch(keyspace, ground, bytes) {
+            return true;
+        }
+        let Some(mut map) = Map::new(ground) else { return false };
+        for _ in 0..TRIES {
+            let window = map.window(bytes.max(usage.heap / SHARE)).or_else(|| map.window(bytes));
+            let Some(window) = window else { break };
+            let mut mover = Mover::new(ground, window.clone());
+            keyspace.relocate(&mut mover);
+            self.moves.blocks += mover.moved;
+            drop(mover);
+            if has_piece(bytes) {
+                return true;
+            }
+            map.look_again(ground, &window);
+        }
+        false
+    }
+}
+
+impl Engine {
     /// Has `bytes` free in one piece, if that is possible; whether it is. For who would else refuse.
     #[cold]
     pub fn make_piece(&mut self, bytes: usize) -> bool {
         self.memory.last_missed = bytes;
-        let (Some(ground), Some(usage)) = (self.memory.ground, self.memory_usage()) else { return false };
+        let (Some(ground), Some(usage)) = (self.memory.ground, self.memory.usage()) else { return false };
         let evicts = self.evicts();
         // Some of it is left when it is taken, see `leaving`.
         let bytes = bytes + RESERVE / 2;
-        let is_vain = |(free, least): (usize, usize)| bytes >= least && self.free_bytes() < free + free / 8 + RESERVE;
+        let is_vain =
+            |(free, least): (usize, usize)| bytes >= least && self.memory.free_bytes() < free + free / 8 + RESERVE;
         if !evicts && self.memory.in_vain.is_some_and(is_vain) {
             return false;
         }
         // What is moved out of the way goes into pieces, of which some are too small.
         let mut wanted = bytes + bytes / 8;
         while wanted < usage.limit && self.evict_until(wanted, evicts) {
-            if self.clear(ground, bytes) {
+            if self.memory.clear(&mut self.keyspace, ground, bytes) {
                 return true;
             }
             self.memory.moves.misses += 1;
             if !evicts {
-                self.memory.in_vain = Some((self.free_bytes(), bytes));
+                self.memory.in_vain = Some((self.memory.free_bytes(), bytes));
                 break;
             }
             wanted += wanted / 2;
@@ -95,12 +146,12 @@ impl Engine {
 
     /// Whether keys may go now. Recovery has its own, optional eviction.
     fn evicts(&self) -> bool {
-        self.may_evict() && !self.is_paused() && !self.is_recovering()
+        self.may_evict() && !self.pauses.is_active() && !self.loading.is_recovering()
     }
 
     /// Whether beside `bytes` there is what writes leave to others, and room to copy the largest element; evicts for it.
     pub(super) fn leaves_enough(&mut self, bytes: usize) -> bool {
-        let Some(usage) = self.memory_usage() else { return true };
+        let Some(usage) = self.memory.usage() else { return true };
         let margin = (usage.limit / 32).clamp(LEAST, MOST).min(usage.limit / 16);
         let free = |largest: usize| bytes + margin + if largest > margin / 4 { largest + largest / 8 } else { 0 };
         // The largest element is measured again only if it is in the way, and enough was freed for it to be gone.
@@ -118,7 +169,7 @@ impl Engine {
     /// Evicts until so many bytes are free, wherever they lie, or nothing may go; whether they are.
     fn evict_until(&mut self, free: usize, evicts: bool) -> bool {
         loop {
-            let lacks = free.saturating_sub(self.free_bytes());
+            let lacks = free.saturating_sub(self.memory.free_bytes());
             if lacks == 0 {
                 return true;
             }
@@ -138,53 +189,5 @@ impl Engine {
                 return false;
             }
         }
-    }
-
-    /// Moves what lies in some stretch, where all of it can be told by itself whose it is, as small strings can: that takes no walk over
-    /// the heap and all keys. Whether `bytes` can be had in one piece then.
-    fn clear_some_stretch(&mut self, ground: &'static dyn Ground, bytes: usize) -> bool {
-        for turn in 0..STRETCHES {
-            let some = (0..LOOKS).filter_map(|_| self.keyspace.some_stretch(ground, bytes + bytes / 8));
-            let Some(stretch) = some.min_by_key(|stretch| stretch.used) else { break };
-            if self.free_bytes() < stretch.window.len() + stretch.used / 4 {
-                break;
-            }
-            // A short stretch may well have no table in it, and to look through all tables takes longer than to try another.
-            let with_tables = turn > STRETCHES / 2 || stretch.window.len() > LONG;
-            let mut mover = Mover::new(ground, stretch.window.clone());
-            self.keyspace.clear_stretch(&stretch, &mut mover, with_tables);
-            self.memory.moves.blocks += mover.moved;
-            drop(mover);
-            if has_piece(bytes) {
-                return true;
-            }
-        }
-        false
-    }
-
-    /// Moves what is in the way of `bytes` in one piece; whether they can be had then.
-    fn clear(&mut self, ground: &'static dyn Ground, bytes: usize) -> bool {
-        let usage = self.memory_usage().unwrap_or_default();
-        take_all(usage.limit.saturating_sub(usage.total));
-        if has_piece(bytes) {
-            return true;
-        }
-        if self.clear_some_stretch(ground, bytes) {
-            return true;
-        }
-        let Some(mut map) = Map::new(ground) else { return false };
-        for _ in 0..TRIES {
-            let window = map.window(bytes.max(usage.heap / SHARE)).or_else(|| map.window(bytes));
-            let Some(window) = window else { break };
-            let mut mover = Mover::new(ground, window.clone());
-            self.keyspace.relocate(&mut mover);
-            self.memory.moves.blocks += mover.moved;
-            drop(mover);
-            if has_piece(bytes) {
-                return true;
-            }
-            map.look_again(ground, &window);
-        }
-        false
     }
 }

@@ -7,11 +7,12 @@
 //!
 //! Once the allocator's reserve is gone what would keep memory is refused, whatever Redis says of it; what removes is not.
 
+use super::Memory;
 use crate::bytes::number::parse_i64;
-use crate::commands::spec::{flags, marks, Spec};
-use crate::engine::table::Command;
-use crate::engine::{Engine, SessionId};
-use crate::keyspace::{EncodingLimits, Entry, ValueRef};
+use crate::commands::spec::{flags, Spec};
+use crate::engine::table::{Command, Needs};
+use crate::engine::{Engine, Session, SessionId};
+use crate::keyspace::{EncodingLimits, Entry, Keyspace, ValueRef};
 use crate::memory::{can_reserve, is_room_for, promise, Usage, RESERVE};
 use crate::resp::{Args, Fault};
 use crate::structures::list::NodeRef;
@@ -21,31 +22,6 @@ pub(super) const LARGE: usize = 16 << 10;
 
 /// Bytes that an element takes where it is gathered, compared or pending, beyond its own.
 const ELEMENT: usize = 64;
-
-/// What a command needs memory for beyond its reply.
-#[derive(Clone, Copy)]
-pub(in crate::engine) struct Needs {
-    /// For anything: what writes leaves effects at the least.
-    pub any: bool,
-    /// For what it keeps, so that it must not run where there is none.
-    pub keeps: bool,
-    /// For a part of what its keys hold, which it gathers.
-    gathers: bool,
-    /// For what its arguments are, and an index that doubles: nothing of a whole key, while compact forms are short.
-    pub is_bounded: bool,
-}
-
-impl Needs {
-    pub(in crate::engine) fn of(spec: &Spec) -> Self {
-        let gathers = spec.is_marked(marks::GATHERS);
-        let keeps = spec.has(flags::DENYOOM) || spec.is_marked(marks::KEEPS);
-        // What is read to be written elsewhere is declared as another use of keys.
-        let uses = spec.keys.as_slice();
-        let reads = uses.iter().any(|keys| keys.flags.starts_with("RO"));
-        let is_bounded = !reads && uses.len() <= 1 && !gathers;
-        Needs { any: keeps || gathers || spec.has(flags::WRITE), keeps, gathers, is_bounded }
-    }
-}
 
 /// Bytes up to which a compact form is short.
 const SHORT: usize = 1 << 20;
@@ -87,16 +63,29 @@ fn growth(entry: &Entry) -> usize {
     }
 }
 
-impl Engine {
-    /// Takes down whether compact forms may be long: what was made so stays.
-    pub(in crate::engine) fn note_limits(&mut self) {
-        self.memory.has_long_forms |= !are_short(&self.keyspace.limits);
+impl Memory {
+    /// Records whether the settings allow long compact encodings. Values that were created that way outlive the setting.
+    pub(in crate::engine) fn note_encoding_limits(&mut self, limits: &EncodingLimits) {
+        self.has_long_forms |= !are_short(limits);
     }
 
+    /// The memory for storing a command's arguments: a total for the small ones, and the size of each large one.
+    #[inline]
+    fn need_of_arguments(&self, command: Command, args: Args, queued: Option<usize>) -> (usize, Vec<usize>) {
+        let (size, mut pieces) = (args.size() + queued.unwrap_or(0), Vec::new());
+        if size > LARGE && queued.is_none() && !self.has_long_forms && keeps_apart(command.spec) {
+            pieces.extend(args.iter_from(1).map(<[u8]>::len).filter(|&length| length > LARGE));
+        }
+        // A copy where it is kept, another while a value takes another form, and what grows doubles.
+        (4 * (size - pieces.iter().sum::<usize>()) + ELEMENT * args.len(), pieces)
+    }
+}
+
+impl Engine {
     /// Refuses a command for which there is no memory. Whether it may grow data at all is not asked here.
     #[inline]
-    pub(crate) fn check_room(&mut self, id: SessionId, command: Command, args: Args) -> Result<(), Fault> {
-        match command.needs.any && self.memory_usage().is_some() && !self.is_room_for(id, command, args, None) {
+    pub(in crate::engine) fn check_room(&mut self, id: SessionId, command: Command, args: Args) -> Result<(), Fault> {
+        match command.needs.any && self.memory.usage().is_some() && !self.is_room_for(id, command, args, None) {
             true => Err(Fault::NO_MEMORY),
             false => Ok(()),
         }
@@ -105,7 +94,7 @@ impl Engine {
     /// Whether there is memory for a command; where it is queued, or runs what is, beside so many bytes in the queue. Makes room for it
     /// where that is possible.
     pub(super) fn is_room_for(&mut self, id: SessionId, command: Command, args: Args, queued: Option<usize>) -> bool {
-        let Some(usage) = self.memory_usage() else { return true };
+        let Some(usage) = self.memory.usage() else { return true };
         let (keeps, writes) = (command.needs.keeps || queued.is_some(), command.spec.has(flags::WRITE));
         if usage.exhausted && keeps {
             return false;
@@ -113,9 +102,9 @@ impl Engine {
         let (size, tight) = (args.size() + queued.unwrap_or(0), usage.is_tight());
         let stores_arguments = keeps || command.spec.flags & (flags::BLOCKING | flags::PUBSUB) != 0;
         let (mut need, mut pieces) =
-            if stores_arguments { self.need_of_arguments(command, args, queued) } else { (0, Vec::new()) };
+            if stores_arguments { self.memory.need_of_arguments(command, args, queued) } else { (0, Vec::new()) };
         if tight {
-            need += self.need_of_keys(id, command, args);
+            need += need_of_keys(&mut self.keyspace, self.sessions.get(id), command, args);
         }
         // A large write must not make the buffers for its effects double, even if memory is plentiful.
         let effects = 16 * args.len() + if tight { 2 * size + need / 4 } else { size + size / 16 };
@@ -135,17 +124,6 @@ impl Engine {
         }
     }
 
-    /// The memory for storing a command's arguments: a total for the small ones, and the size of each large one.
-    #[inline]
-    fn need_of_arguments(&self, command: Command, args: Args, queued: Option<usize>) -> (usize, Vec<usize>) {
-        let (size, mut pieces) = (args.size() + queued.unwrap_or(0), Vec::new());
-        if size > LARGE && queued.is_none() && !self.memory.has_long_forms && keeps_apart(command.spec) {
-            pieces.extend(args.iter_from(1).map(<[u8]>::len).filter(|&length| length > LARGE));
-        }
-        // A copy where it is kept, another while a value takes another form, and what grows doubles.
-        (4 * (size - pieces.iter().sum::<usize>()) + ELEMENT * args.len(), pieces)
-    }
-
     /// Checks that there is memory to replay a logged command. The error is the number of bytes needed.
     ///
     /// The command was accepted once, so this asks for less than [`Engine::is_room_for`]: it reserves nothing for
@@ -157,11 +135,11 @@ impl Engine {
         args: Args,
     ) -> Result<(), usize> {
         let may_end = |usage: Usage| usage.is_tight() || args.size() > LARGE;
-        if !command.needs.keeps && !command.needs.gathers || !self.memory_usage().is_some_and(may_end) {
+        if !command.needs.keeps && !command.needs.gathers || !self.memory.usage().is_some_and(may_end) {
             return Ok(());
         }
-        let (mut need, mut pieces) = self.need_of_arguments(command, args, None);
-        need += self.need_of_keys(id, command, args) / 3 + RESERVE / 8;
+        let (mut need, mut pieces) = self.memory.need_of_arguments(command, args, None);
+        need += need_of_keys(&mut self.keyspace, self.sessions.get(id), command, args) / 3 + RESERVE / 8;
         let all = need + pieces.iter().sum::<usize>();
         if pieces.is_empty() && can_reserve(need) || self.has_pieces(&mut pieces, need) {
             Ok(())
@@ -169,32 +147,32 @@ impl Engine {
             Err(all)
         }
     }
+}
 
-    /// What a command may need for the sake of the keys that it names.
-    #[cold]
-    fn need_of_keys(&mut self, id: SessionId, command: Command, args: Args) -> usize {
-        let db = self.session(id).map_or(0, |session| session.db);
-        let Needs { keeps, gathers, .. } = command.needs;
-        if !keeps && !gathers {
-            return 0;
-        }
-        let mut keys = self.keyspace.keys(db);
-        // SPOP says how many members it takes.
-        let most = match (command.spec.name, args.get(2)) {
-            ("spop", None) => 1,
-            ("spop", Some(count)) => parse_i64(count).map_or(1, |count| count.max(0) as usize),
-            _ => usize::MAX,
-        };
-        let mut need = 0;
-        command.spec.visit_keys(args, &mut |index, kind| {
-            let Some(entry) = args.get(index).and_then(|key| keys.peek(key)) else { return };
-            need += match kind.starts_with("RO") {
-                // What is dumped doubles as it is written.
-                true => 3 * entry.footprint(1) + ELEMENT * entry.value().len(),
-                false if gathers => ELEMENT * entry.value().len().min(most) + growth(entry),
-                false => growth(entry),
-            };
-        });
-        need
+/// What a command may need for the sake of the keys that it names.
+#[cold]
+fn need_of_keys(keyspace: &mut Keyspace, session: Option<&Session>, command: Command, args: Args) -> usize {
+    let db = session.map_or(0, |session| session.db);
+    let Needs { keeps, gathers, .. } = command.needs;
+    if !keeps && !gathers {
+        return 0;
     }
+    let mut keys = keyspace.keys(db);
+    // SPOP says how many members it takes.
+    let most = match (command.spec.name, args.get(2)) {
+        ("spop", None) => 1,
+        ("spop", Some(count)) => parse_i64(count).map_or(1, |count| count.max(0) as usize),
+        _ => usize::MAX,
+    };
+    let mut need = 0;
+    command.spec.visit_keys(args, &mut |index, kind| {
+        let Some(entry) = args.get(index).and_then(|key| keys.peek(key)) else { return };
+        need += match kind.starts_with("RO") {
+            // What is dumped doubles as it is written.
+            true => 3 * entry.footprint(1) + ELEMENT * entry.value().len(),
+            false if gathers => ELEMENT * entry.value().len().min(most) + growth(entry),
+            false => growth(entry),
+        };
+    });
+    need
 }

@@ -3,9 +3,9 @@
 //! Where there is a log, what came at once is one unit of it, which ends with the place in the stream: after a restart the replica
 //! goes on from there.
 
-use super::{Backlog, HistoryId, IS_HERE};
+use super::{Backlog, HistoryId, Replication, IS_HERE};
 use crate::bytes::number::parse_i64;
-use crate::engine::dispatch::OnWait;
+use crate::engine::call::OnWait;
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::Keyspace;
 use crate::memory::is_room_for;
@@ -26,6 +26,25 @@ fn words(text: &str) -> Option<[&str; 3]> {
     text.split(' ').collect::<Vec<_>>().try_into().ok()
 }
 
+impl Replication {
+    /// Restores the position in the stream from a REPLCONF entry of the log.
+    pub(super) fn restore_position(&mut self, args: Args, now: i64) {
+        let number = |at: usize| parse_i64(args.at(at)).and_then(|number| usize::try_from(number).ok()).unwrap_or(0);
+        self.take_position(args.at(2), number(3) as u64, number(4), now);
+    }
+
+    fn take_position(&mut self, history: &[u8], offset: u64, database: usize, now: i64) {
+        let history = HistoryId::try_from(history).ok().filter(|history| *history != NONE);
+        (self.id, self.before) = (history, None);
+        (self.offset, self.database) = (offset, database);
+        let size = self.settings.backlog_size;
+        self.backlog = history.map(|_| Backlog::new(size, self.offset));
+        if let Some(master) = self.master.as_mut().filter(|_| history.is_some()) {
+            master.told = Some(now);
+        }
+    }
+}
+
 impl Engine {
     /// Applies what is whole of the stream.
     pub(super) fn apply_stream(&mut self, id: SessionId, input: &[u8]) {
@@ -41,7 +60,7 @@ impl Engine {
         let (mut done, mut at, mut is_sound) = (0, scanned, true);
         let mut out = Vec::new();
         self.keyspace.holds_expiry = true;
-        self.begin_unit();
+        self.effects.begin_unit();
         while self.session(id).is_some_and(|session| !session.killed) {
             match parser.next(&pending[at..], LONGEST, true) {
                 Ok(Parsed::Incomplete) => break,
@@ -83,15 +102,15 @@ impl Engine {
         }
         self.replication.database = self.session(id).map_or(0, |session| session.db);
         if done > 0 {
-            self.log_position(self.history());
+            self.log_position(self.replication.history());
         }
-        self.end_unit();
+        self.effects.end_unit(&mut self.persist, &mut self.replication);
         if let Some(session) = self.session_mut(id).filter(|session| !session.killed) {
             (session.pending, session.parser) = (pending, Some(parser));
         }
         if !is_sound {
             self.kill(id);
-            self.lose_master(id);
+            self.replication.lose_master(&self.config, id, self.keyspace.now());
         }
         self.serve_waits();
     }
@@ -111,36 +130,14 @@ impl Engine {
         let (number, replication) = (self.persist.snapshot_number(), &mut self.replication);
         if replication.noted != number && replication.is_replica() && replication.backlog.is_some() {
             replication.noted = number;
-            self.log_position(self.history());
+            self.log_position(self.replication.history());
         }
     }
 
-    /// Takes a place in a stream out of the log; where that is read back later it is known.
-    pub(super) fn restore_position(&mut self, args: Args) {
-        if self.persist.is_attached() {
-            return;
-        }
-        let number = |at: usize| parse_i64(args.at(at)).and_then(|number| usize::try_from(number).ok()).unwrap_or(0);
-        self.take_position(args.at(2), number(3) as u64, number(4));
-    }
-
-    fn take_position(&mut self, history: &[u8], offset: u64, database: usize) {
-        let history = HistoryId::try_from(history).ok().filter(|history| *history != NONE);
-        let replication = &mut self.replication;
-        (replication.id, replication.before) = (history, None);
-        (replication.offset, replication.database) = (offset, database);
-        let size = replication.settings.backlog_size;
-        replication.backlog = history.map(|_| Backlog::new(size, replication.offset));
-        let now = self.keyspace.now();
-        if let Some(master) = self.replication.master.as_mut().filter(|_| history.is_some()) {
-            master.told = Some(now);
-        }
-    }
-
-    /// Does what may begin a snapshot for the store, which is told in which stream the data stands, and where: after a restart it goes on there.
-    pub(in crate::engine) fn keep_snapshot<T>(&mut self, act: impl FnOnce(&mut Persistence, &mut Keyspace) -> T) -> T {
+    /// Runs an action that may start a snapshot, which then records the position in the stream for use after a restart.
+    pub(in crate::engine) fn with_position<T>(&mut self, act: impl FnOnce(&mut Persistence, &mut Keyspace) -> T) -> T {
         if IS_HERE && self.replication.backlog.is_some() && self.persist.log.is_none() {
-            let (history, offset) = (self.history(), self.replication.written());
+            let (history, offset) = (self.replication.history(), self.replication.written());
             let text = format!("{} {offset} {}", String::from_utf8_lossy(&history), self.replication.database);
             self.persist.position = Some(text.into());
         }
@@ -155,13 +152,18 @@ impl Engine {
         let saved = self.persist.saved_position().map(|text| String::from_utf8_lossy(text).into_owned());
         if let Some([history, offset, database]) = saved.as_deref().and_then(|text| words(text)) {
             let number = |text: &str| text.parse().unwrap_or_default();
-            self.take_position(history.as_bytes(), number(offset), number(database) as usize);
+            self.replication.take_position(
+                history.as_bytes(),
+                number(offset),
+                number(database) as usize,
+                self.keyspace.now(),
+            );
         }
         if !is_complete {
             // Data was dropped while loading, so only a full synchronization can bring the two sides together.
             (self.replication.id, self.replication.backlog, self.replication.offset) = (None, None, 0);
         }
-        if self.is_to_join() {
+        if self.cluster.is_joining() {
             // Whom it follows is known when it has joined.
             self.replication.alone_since = self.keyspace.now();
         } else {
@@ -176,8 +178,9 @@ impl Engine {
         }
         if self.persist.saved_position().is_some() {
             // Who followed it this far goes on with it.
-            self.begin_history();
-            self.write_on();
+            self.replication.begin_history(self.keyspace.now_us());
+            self.replication.start_writer(self.keyspace.now());
+            self.refresh_listeners();
         } else {
             let replication = &mut self.replication;
             (replication.id, replication.backlog, replication.offset) = (None, None, 0);
@@ -189,7 +192,7 @@ impl Engine {
     /// Applies the commands from MULTI to EXEC as one unit.
     fn apply_transaction(&mut self, id: SessionId, bytes: &[u8], out: &mut Vec<u8>) {
         let (mut parser, mut at) = (Parser::default(), 0);
-        self.begin_unit();
+        self.effects.begin_unit();
         while let Ok(Parsed::Request(length) | Parsed::Nothing(length)) = parser.next(&bytes[at..], LONGEST, true) {
             let args = parser.args(&bytes[at..]);
             if args.len() > 0 && !args.is(0, "multi") && !args.is(0, "exec") {
@@ -197,14 +200,14 @@ impl Engine {
             }
             at += length;
         }
-        self.end_unit();
+        self.effects.end_unit(&mut self.persist, &mut self.replication);
     }
 
     /// Hangs up where there is no memory for what the master sends: it is asked again for the same.
     pub(super) fn refuse_stream(&mut self, id: SessionId) {
-        self.note("MASTER <-> REPLICA: out of memory for the replication stream");
+        self.config.notice("MASTER <-> REPLICA: out of memory for the replication stream");
         self.kill(id);
-        self.lose_master(id);
+        self.replication.lose_master(&self.config, id, self.keyspace.now());
     }
 
     /// Applies one command, whose reply is nobody's; false, and nothing done, where there is no memory for it.
@@ -214,19 +217,19 @@ impl Engine {
         }
         if args.is(0, "replconf") {
             if args.is(1, "getack") {
-                self.report();
+                self.replication.report(&mut self.sessions, &self.persist, self.keyspace.now());
             }
             return true;
         }
         let Ok(command) = self.find(args) else { return true };
         // Half a transaction is none: of that it was asked for all at once.
-        if !self.is_inside_unit() && self.check_room(id, command, args).is_err() {
+        if !self.effects.is_inside_unit() && self.check_room(id, command, args).is_err() {
             return false;
         }
         out.clear();
-        self.stats.commands += 1;
+        self.metrics.stats.commands += 1;
         self.run_inside(id, command, args, out, OnWait::Leave);
-        self.stats.unexpected_errors += (out.first() == Some(&b'-')) as u64;
+        self.metrics.stats.unexpected_errors += (out.first() == Some(&b'-')) as u64;
         true
     }
 }

@@ -4,9 +4,10 @@
 //! writes are held back -> a replica says that it has all -> PSYNC id offset FAILOVER to it -> +CONTINUE: this is its replica
 //! ```
 
+use super::Replication;
 use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome};
-use crate::engine::{Call, Engine, PauseReason};
+use crate::engine::{Call, Engine, PauseReason, Sessions};
 use crate::resp::Fault;
 
 /// Milliseconds between two looks at how far the replicas are.
@@ -66,7 +67,7 @@ fn read(call: &Call, now: i64) -> Result<Option<Failover>, Fault> {
 }
 
 pub(super) fn failover(engine: &mut Engine, mut call: Call) -> Handled {
-    if engine.cluster.is_some() {
+    if engine.cluster.is_enabled() {
         return Err(Fault::Text("ERR FAILOVER not allowed in cluster mode. Use CLUSTER FAILOVER command instead."));
     }
     let runs = engine.replication.failover.is_some();
@@ -75,37 +76,57 @@ pub(super) fn failover(engine: &mut Engine, mut call: Call) -> Handled {
         None => engine.abort_failover("Failover manually aborted"),
         Some(_) if runs => return Err(Fault::Text("ERR FAILOVER already in progress.")),
         Some(failover) => {
-            engine.check_failover(&failover)?;
+            engine.replication.check_failover(&engine.sessions, &failover)?;
             engine.replication.failover = Some(failover);
-            engine.pause_writes(PauseReason::Failover, i64::MAX);
+            engine.pauses.start(PauseReason::Failover, i64::MAX, &mut engine.keyspace, &mut engine.sessions);
         }
     }
     call.reply().ok();
     Ok(Outcome::Done)
 }
 
-impl Engine {
-    fn check_failover(&self, failover: &Failover) -> Result<(), Fault> {
-        if self.replication.is_replica() {
+impl Replication {
+    fn check_failover(&self, sessions: &Sessions, failover: &Failover) -> Result<(), Fault> {
+        if self.is_replica() {
             return Err(Fault::Text("ERR FAILOVER is not valid when server is a replica."));
         }
-        if self.followers().next().is_none() {
+        if self.followers(sessions).next().is_none() {
             return Err(Fault::Text("ERR FAILOVER requires connected replicas."));
         }
         if failover.by_force && (failover.until.is_none() || failover.target.is_none()) {
             return Err(Fault::Text("ERR FAILOVER with force option requires both a timeout and target HOST and IP."));
         }
         let Some(target) = &failover.target else { return Ok(()) };
-        match self.follower_addresses().find(|(address, ..)| address == target) {
+        match self.follower_addresses(sessions).find(|(address, ..)| address == target) {
             None => Err(Fault::Text("ERR FAILOVER target HOST and PORT is not a replica.")),
             Some((_, _, false)) => Err(Fault::Text("ERR FAILOVER target replica is not online.")),
             Some(_) => Ok(()),
         }
     }
 
+    /// When [`Engine::tick_failover`] is wanted.
+    pub(super) fn next_failover_tick(&self, now: i64) -> Option<i64> {
+        let waits = self.failover.as_ref().is_some_and(|failover| !failover.is_asked);
+        waits.then(|| now + LOOK)
+    }
+
+    /// Validates PSYNC FAILOVER, with which a master asks this replica to take over.
+    pub(super) fn check_promotion(&self, history: &[u8]) -> Result<(), Fault> {
+        if !self.is_replica() {
+            return Err(Fault::Text("ERR PSYNC FAILOVER can't be sent to a master."));
+        }
+        if history != self.history() {
+            return Err(Fault::Text("ERR PSYNC FAILOVER replid must match my replid."));
+        }
+
+        Ok(())
+    }
+}
+
+impl Engine {
     /// Gives a hand-over up: this server goes on as a master.
     pub(super) fn abort_failover(&mut self, why: &str) {
-        self.note(&format!("Aborting FAILOVER: {why}"));
+        self.config.notice(&format!("Aborting FAILOVER: {why}"));
         if self.replication.failover.take().is_some_and(|failover| failover.is_asked) {
             self.follow_nobody();
         }
@@ -123,7 +144,10 @@ impl Engine {
         }
         let offset = self.replication.offset;
         let is_wanted = |address: &(String, u16)| failover.target.as_ref().is_none_or(|target| target == address);
-        let ready = self.follower_addresses().find(|(address, applied, _)| is_wanted(address) && *applied == offset);
+        let ready = self
+            .replication
+            .follower_addresses(&self.sessions)
+            .find(|(address, applied, _)| is_wanted(address) && *applied == offset);
         let ready = ready.map(|(address, ..)| address);
         let Some((host, port)) = ready.or(failover.target.clone().filter(|_| is_late)) else { return };
         if let Some(failover) = &mut self.replication.failover {
@@ -132,28 +156,10 @@ impl Engine {
         self.follow(host.as_bytes(), port);
     }
 
-    /// When [`Engine::tick_failover`] is wanted.
-    pub(super) fn next_failover_tick(&self) -> Option<i64> {
-        let waits = self.replication.failover.as_ref().is_some_and(|failover| !failover.is_asked);
-        waits.then(|| self.keyspace.now() + LOOK)
-    }
-
     /// The replica that was asked goes on with the stream: it is the master now.
     pub(super) fn end_failover(&mut self) {
         if self.replication.failover.take().is_some() {
             self.unpause(PauseReason::Failover);
         }
-    }
-
-    /// A master asks this replica of its to take over its part, and will follow it.
-    pub(super) fn take_part(&mut self, history: &[u8]) -> Result<(), Fault> {
-        if !self.replication.is_replica() {
-            return Err(Fault::Text("ERR PSYNC FAILOVER can't be sent to a master."));
-        }
-        if history != self.history() {
-            return Err(Fault::Text("ERR PSYNC FAILOVER replid must match my replid."));
-        }
-        self.follow_nobody();
-        Ok(())
     }
 }

@@ -2,8 +2,59 @@
 
 use super::replica::Stage;
 use super::HistoryId;
+use super::Replication;
 use crate::bytes::number::parse_i64;
-use crate::engine::{Engine, SessionId};
+use crate::engine::{Config, Engine, SessionId, Sessions};
+
+impl Replication {
+    /// Says who this is, all at once.
+    pub(super) fn introduce(&mut self, sessions: &mut Sessions, config: &Config, id: SessionId) {
+        let settings = &self.settings;
+        let is_fed = self.master.as_ref().is_some_and(|master| master.is_fed);
+        let (user, password) = (settings.user.clone(), settings.password.clone());
+        // Who calls is no stranger.
+        let password = if is_fed { Vec::new() } else { password };
+        let (host, port) = settings.announced.clone();
+        let own = config.advertised_port(settings.is_secured);
+        let port = if port > 0 { port.to_string().into_bytes() } else { own };
+        let mut count = 2;
+        if !password.is_empty() {
+            match user.is_empty() {
+                true => sessions.send_command(id, &[b"AUTH", &password]),
+                false => sessions.send_command(id, &[b"AUTH", &user, &password]),
+            }
+            count += 1;
+        }
+        sessions.send_command(id, &[b"REPLCONF", b"listening-port", &port]);
+        if !host.is_empty() {
+            sessions.send_command(id, &[b"REPLCONF", b"ip-address", &host]);
+            count += 1;
+        }
+        if self.pause > 0 {
+            sessions.send_command(id, &[b"INFO", b"replication"]);
+            count += 1;
+        }
+        sessions.send_command(id, &[b"REPLCONF", b"capa", b"eof", b"capa", b"psync2"]);
+        if let Some(master) = &mut self.master {
+            master.stage = Stage::Introducing { left: count, to_password: !password.is_empty() };
+        }
+    }
+
+    fn ask_to_continue(&mut self, sessions: &mut Sessions, id: SessionId) {
+        let (history, offset) = (self.history(), (self.offset + 1).to_string());
+        // Without a backlog nothing was counted.
+        let counts = self.backlog.is_some();
+        let hands_over = self.failover.is_some();
+        match counts {
+            true if hands_over => sessions.send_command(id, &[b"PSYNC", &history, offset.as_bytes(), b"FAILOVER"]),
+            true => sessions.send_command(id, &[b"PSYNC", &history, offset.as_bytes()]),
+            false => sessions.send_command(id, &[b"PSYNC", b"?", b"-1"]),
+        }
+        if let Some(master) = &mut self.master {
+            (master.stage, master.is_old) = (Stage::Asking, false);
+        }
+    }
+}
 
 impl Engine {
     /// Takes a line of the greeting; false when that is the end of it.
@@ -20,73 +71,25 @@ impl Engine {
             Stage::Greeting => {
                 let is_greeted = [&b"+"[..], b"-NOAUTH", b"-NOPERM"].iter().any(|start| line.starts_with(start));
                 if is_greeted {
-                    self.introduce(id);
+                    self.replication.introduce(&mut self.sessions, &self.config, id);
                 }
                 is_greeted
             }
             Stage::Introducing { left, to_password } => {
                 if std::mem::take(to_password) && line.starts_with(b"-") {
-                    self.note(&format!("Unable to AUTH to MASTER: {}", String::from_utf8_lossy(line)));
+                    self.config.notice(&format!("Unable to AUTH to MASTER: {}", String::from_utf8_lossy(line)));
                     return false;
                 }
                 // What it does not know of the rest it need not.
                 *left -= 1;
                 if *left == 0 {
-                    self.ask_to_continue(id);
+                    self.replication.ask_to_continue(&mut self.sessions, id);
                 }
                 true
             }
             Stage::Asking => self.read_answer(id, line),
-            Stage::Sizing => self.begin_loading(line),
+            Stage::Sizing => self.replication.begin_loading(&self.keyspace, line),
             _ => false,
-        }
-    }
-
-    /// Says who this is, all at once.
-    pub(super) fn introduce(&mut self, id: SessionId) {
-        let settings = &self.replication.settings;
-        let is_fed = self.replication.master.as_ref().is_some_and(|master| master.is_fed);
-        let (user, password) = (settings.user.clone(), settings.password.clone());
-        // Who calls is no stranger.
-        let password = if is_fed { Vec::new() } else { password };
-        let (host, port) = settings.announced.clone();
-        let own = self.told_port();
-        let port = if port > 0 { port.to_string().into_bytes() } else { own };
-        let mut count = 2;
-        if !password.is_empty() {
-            match user.is_empty() {
-                true => self.tell_link(id, &[b"AUTH", &password]),
-                false => self.tell_link(id, &[b"AUTH", &user, &password]),
-            }
-            count += 1;
-        }
-        self.tell_link(id, &[b"REPLCONF", b"listening-port", &port]);
-        if !host.is_empty() {
-            self.tell_link(id, &[b"REPLCONF", b"ip-address", &host]);
-            count += 1;
-        }
-        if self.replication.pause > 0 {
-            self.tell_link(id, &[b"INFO", b"replication"]);
-            count += 1;
-        }
-        self.tell_link(id, &[b"REPLCONF", b"capa", b"eof", b"capa", b"psync2"]);
-        if let Some(master) = &mut self.replication.master {
-            master.stage = Stage::Introducing { left: count, to_password: !password.is_empty() };
-        }
-    }
-
-    fn ask_to_continue(&mut self, id: SessionId) {
-        let (history, offset) = (self.history(), (self.replication.offset + 1).to_string());
-        // Without a backlog nothing was counted.
-        let counts = self.replication.backlog.is_some();
-        let hands_over = self.replication.failover.is_some();
-        match counts {
-            true if hands_over => self.tell_link(id, &[b"PSYNC", &history, offset.as_bytes(), b"FAILOVER"]),
-            true => self.tell_link(id, &[b"PSYNC", &history, offset.as_bytes()]),
-            false => self.tell_link(id, &[b"PSYNC", b"?", b"-1"]),
-        }
-        if let Some(master) = &mut self.replication.master {
-            (master.stage, master.is_old) = (Stage::Asking, false);
         }
     }
 
@@ -103,21 +106,25 @@ impl Engine {
             self.end_failover();
             let offset = words.get(2).and_then(|word| parse_i64(word)).and_then(|offset| u64::try_from(offset).ok());
             let Some(promised) = history.zip(offset) else { return false };
-            self.note(&format!("Full resync from master: {}:{}", String::from_utf8_lossy(&promised.0), promised.1));
+            self.config.notice(&format!(
+                "Full resync from master: {}:{}",
+                String::from_utf8_lossy(&promised.0),
+                promised.1
+            ));
             if let Some(master) = &mut self.replication.master {
                 (master.promised, master.stage) = (Some(promised), Stage::Sizing);
             }
             return true;
         }
         if words[0] == b"+CONTINUE" {
-            if let Some(history) = history.filter(|&history| history != self.history()) {
-                let before = (self.history(), self.replication.offset + 1);
+            if let Some(history) = history.filter(|&history| history != self.replication.history()) {
+                let before = (self.replication.history(), self.replication.offset + 1);
                 (self.replication.before, self.replication.id) = (Some(before), Some(history));
                 // Own followers learn of the new name when they come back.
                 self.cut_followers();
             }
-            self.note("Successful partial resynchronization with master");
-            self.begin_stream();
+            self.config.notice("Successful partial resynchronization with master");
+            self.replication.begin_stream(&mut self.sessions, &self.config, &self.keyspace, &self.persist);
             self.end_failover();
             return true;
         }
@@ -125,7 +132,7 @@ impl Engine {
             return false;
         }
         // It knows no PSYNC.
-        self.tell_link(id, &[b"SYNC"]);
+        self.sessions.send_command(id, &[b"SYNC"]);
         if let Some(master) = &mut self.replication.master {
             (master.promised, master.stage, master.is_old) = (None, Stage::Sizing, true);
         }

@@ -1,20 +1,22 @@
 //! What is told of replication: INFO's section, ROLE.
 
 use super::replica::Stage;
-use super::{master, HistoryId};
+use super::HistoryId;
+use super::Replication;
 use crate::commands::{Handled, Outcome};
-use crate::engine::info::Section;
-use crate::engine::{Call, Engine};
+use crate::engine::metrics::Section;
+use crate::engine::session::FollowerStage;
+use crate::engine::{Call, Engine, Sessions};
 
 fn text(id: &HistoryId) -> String {
     id.iter().map(|&digit| digit as char).collect()
 }
 
-fn stage_name(stage: master::Stage) -> &'static str {
+fn stage_name(stage: FollowerStage) -> &'static str {
     match stage {
-        master::Stage::Greeting | master::Stage::Waiting => "wait_bgsave",
-        master::Stage::Snapshot | master::Stage::Confirming => "send_bulk",
-        master::Stage::Online => "online",
+        FollowerStage::Greeting | FollowerStage::Waiting => "wait_bgsave",
+        FollowerStage::Snapshot | FollowerStage::Confirming => "send_bulk",
+        FollowerStage::Online => "online",
     }
 }
 
@@ -51,9 +53,9 @@ pub(in crate::engine) fn info(engine: &Engine, out: &mut Section) {
         out.line("slave_read_only", settings.is_read_only as u8);
         out.line("replica_announced", 1);
     }
-    out.line("connected_slaves", engine.followers().count());
+    out.line("connected_slaves", engine.replication.followers(&engine.sessions).count());
     if settings.min_replicas > 0 {
-        out.line("min_slaves_good_slaves", engine.good_followers());
+        out.line("min_slaves_good_slaves", engine.replication.good_followers(&engine.sessions, engine.keyspace.now()));
     }
     for (number, id) in replication.followers.iter().enumerate() {
         let Some(session) = engine.session(*id).filter(|session| !session.killed) else { continue };
@@ -64,7 +66,7 @@ pub(in crate::engine) fn info(engine: &Engine, out: &mut Section) {
         out.line(&format!("slave{number}"), format!("ip={host},port={port},state={state},offset={offset},lag={lag}"));
     }
     out.line("master_failover_state", replication.failover.as_ref().map_or("no-failover", |failover| failover.state()));
-    out.line("master_replid", text(&engine.history()));
+    out.line("master_replid", text(&engine.replication.history()));
     out.line("master_replid2", replication.before.map_or("0".repeat(40), |(id, _)| text(&id)));
     out.line("master_repl_offset", replication.offset);
     out.line("second_repl_offset", replication.before.map_or(-1, |(_, end)| end as i64));
@@ -73,18 +75,6 @@ pub(in crate::engine) fn info(engine: &Engine, out: &mut Section) {
     out.line("repl_backlog_size", backlog.map_or(settings.backlog_size, |backlog| backlog.size()));
     out.line("repl_backlog_first_byte_offset", backlog.map_or(0, |backlog| backlog.first()));
     out.line("repl_backlog_histlen", backlog.map_or(0, |backlog| backlog.held()));
-}
-
-impl Engine {
-    /// Where each follower serves clients itself, what it has applied, and whether it gets the stream.
-    pub(super) fn follower_addresses(&self) -> impl Iterator<Item = ((String, u16), u64, bool)> + '_ {
-        let sessions = self.replication.followers.iter().filter_map(|&id| self.session(id));
-        sessions.filter(|session| !session.killed).filter_map(|session| {
-            let follower = session.follower.as_ref()?;
-            let host = follower.host.as_deref().unwrap_or(host(&session.address)).to_owned();
-            Some(((host, follower.port as u16), follower.applied, follower.stage == master::Stage::Online))
-        })
-    }
 }
 
 /// An address without its port.
@@ -119,7 +109,7 @@ pub(super) fn role(engine: &mut Engine, mut call: Call) -> Handled {
     let sessions = replication.followers.iter().filter_map(|&id| engine.session(id));
     let online =
         sessions.filter(|session| !session.killed).filter_map(|session| Some((session, session.follower.as_ref()?)));
-    let online: Vec<_> = online.filter(|(_, follower)| follower.stage == master::Stage::Online).collect();
+    let online: Vec<_> = online.filter(|(_, follower)| follower.stage == FollowerStage::Online).collect();
     reply.array(online.len());
     for (session, follower) in online {
         reply.array(3);
@@ -128,4 +118,19 @@ pub(super) fn role(engine: &mut Engine, mut call: Call) -> Handled {
         reply.bulk_int(follower.applied as i64);
     }
     Ok(Outcome::Done)
+}
+
+impl Replication {
+    /// Where each follower serves clients itself, what it has applied, and whether it gets the stream.
+    pub(super) fn follower_addresses<'a>(
+        &'a self,
+        sessions: &'a Sessions,
+    ) -> impl Iterator<Item = ((String, u16), u64, bool)> + 'a {
+        let sessions = self.followers.iter().filter_map(|&id| sessions.get(id));
+        sessions.filter(|session| !session.killed).filter_map(|session| {
+            let follower = session.follower.as_ref()?;
+            let host = follower.host.as_deref().unwrap_or(host(&session.address)).to_owned();
+            Some(((host, follower.port as u16), follower.applied, follower.stage == FollowerStage::Online))
+        })
+    }
 }

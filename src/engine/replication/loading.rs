@@ -2,6 +2,7 @@
 
 use super::apply::NONE;
 use super::replica::Stage;
+use super::Replication;
 use super::{Backlog, HistoryId};
 use crate::bytes::number::parse_i64;
 use crate::engine::Engine;
@@ -26,8 +27,8 @@ pub(super) struct Loading {
     offset: u64,
 }
 
-impl Engine {
-    pub(super) fn begin_loading(&mut self, line: &[u8]) -> bool {
+impl Replication {
+    pub(super) fn begin_loading(&mut self, keyspace: &Keyspace, line: &[u8]) -> bool {
         let Some(size) = line.strip_prefix(b"$") else { return false };
         let length = match size.strip_prefix(b"EOF:") {
             Some(mark) if mark.len() == MARK => None,
@@ -37,8 +38,8 @@ impl Engine {
                 None => return false,
             },
         };
-        let space = self.keyspace.beside();
-        let Some(master) = &mut self.replication.master else { return false };
+        let space = keyspace.beside();
+        let Some(master) = &mut self.master else { return false };
         let (history, offset) = master.promised.take().map_or((None, 0), |(id, offset)| (Some(id), offset));
         let reader = FileReader::for_replicas();
         master.stage =
@@ -47,17 +48,19 @@ impl Engine {
     }
 
     fn loading(&mut self) -> Option<&mut Loading> {
-        match &mut self.replication.master.as_mut()?.stage {
+        match &mut self.master.as_mut()?.stage {
             Stage::Snapshot(loading) => Some(loading),
             _ => None,
         }
     }
+}
 
+impl Engine {
     /// Runs a step of loading. If memory runs out, the old data is dropped and the step is repeated.
     fn load_step<T>(&mut self, step: impl Fn(&mut Loading) -> Result<T, Damage>) -> Option<T> {
         let mut has_compacted = false;
         loop {
-            let loading = self.loading()?;
+            let loading = self.replication.loading()?;
             let (damage, needed) = match step(loading) {
                 Ok(result) => return Some(result),
                 Err(damage) => (damage, loading.reader.needed()),
@@ -65,7 +68,7 @@ impl Engine {
             let can_retry = damage.kind == Kind::NoMemory
                 && (self.drop_old_data() || !std::mem::replace(&mut has_compacted, true) && self.make_piece(needed));
             if !can_retry {
-                self.note(&format!("MASTER <-> REPLICA sync: Cannot load the snapshot: {damage}"));
+                self.config.notice(&format!("MASTER <-> REPLICA sync: Cannot load the snapshot: {damage}"));
                 return None;
             }
         }
@@ -78,7 +81,7 @@ impl Engine {
         if had_garbage || (0..self.keyspace.databases()).all(|db| self.keyspace.database(db).is_empty()) {
             return had_garbage;
         }
-        self.note("MASTER <-> REPLICA sync: Flushing old data to make room for the new data");
+        self.config.notice("MASTER <-> REPLICA sync: Flushing old data to make room for the new data");
         for db in 0..self.keyspace.databases() {
             self.keyspace.flush(db, false);
         }
@@ -91,7 +94,7 @@ impl Engine {
 
     /// Continues to load the snapshot. Returns the input that follows it, or `None` if it cannot be loaded.
     pub(super) fn load_snapshot(&mut self, input: &[u8]) -> Option<Vec<u8>> {
-        let loading = self.loading()?;
+        let loading = self.replication.loading()?;
         let mut rest = Vec::new();
         if loading.mark.is_none() {
             let left = loading.length.map_or(u64::MAX, |length| length - loading.read);
@@ -100,7 +103,7 @@ impl Engine {
             let is_last = loading.length == Some(loading.read);
             self.load_step(|loading| loading.reader.push(&input[..own]))?;
             let behind = self.load_step(|loading| loading.reader.parse(is_last, &mut loading.space))?;
-            let loading = self.loading()?;
+            let loading = self.replication.loading()?;
             loading.space.changes = Changes::default();
             let Some(behind) = behind else { return Some(rest) };
             rest = [&behind, &input[own..]].concat();
@@ -108,7 +111,7 @@ impl Engine {
         } else {
             rest.extend_from_slice(input);
         }
-        let loading = self.loading()?;
+        let loading = self.replication.loading()?;
         let mark = loading.mark.as_mut()?;
         let skipped = (*mark).min(rest.len());
         *mark -= skipped;
@@ -123,12 +126,12 @@ impl Engine {
     fn take_over(&mut self) {
         let Some(master) = &mut self.replication.master else { return };
         let Stage::Snapshot(loading) = std::mem::replace(&mut master.stage, Stage::Sizing) else { return };
-        self.note("MASTER <-> REPLICA sync: Loading DB in memory");
+        self.config.notice("MASTER <-> REPLICA sync: Loading DB in memory");
         self.keyspace.adopt(loading.space);
         self.persist.changes += loading.reader.report.keys + loading.reader.report.functions;
         self.keyspace.libraries = loading.reader.libraries.iter().map(|code| code[..].into()).collect();
-        self.scripts = None;
-        self.ready_functions();
+        self.scripts.detach();
+        self.scripts.ready_functions(&mut self.keyspace, &self.memory);
         // A log tells what changed, and this no command did: it begins anew, with a snapshot.
         if self.persist.log.is_some() {
             self.set_append_log(false);
@@ -141,7 +144,7 @@ impl Engine {
         (replication.before, replication.offset) = (None, loading.offset);
         replication.database = loading.reader.report.stream_database.unwrap_or(0);
         replication.backlog = Some(Backlog::new(replication.settings.backlog_size, loading.offset));
-        self.note("MASTER <-> REPLICA sync: Finished with success");
-        self.begin_stream();
+        self.config.notice("MASTER <-> REPLICA sync: Finished with success");
+        self.replication.begin_stream(&mut self.sessions, &self.config, &self.keyspace, &self.persist);
     }
 }

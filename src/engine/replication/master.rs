@@ -1,72 +1,25 @@
 //! The master's side: who follows, what they get, and what they have said that they have.
 
 use super::apply::POSITION;
-use super::snapshot::Sending;
-use super::{Backlog, IS_HERE};
+use super::snapshot::confirm_snapshot;
+use super::{Backlog, Replication, IS_HERE};
 use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome};
-use crate::engine::{Call, Engine, SessionId};
+use crate::engine::session::{Follower, FollowerStage as Stage};
+use crate::engine::{Call, Config, Engine, SessionId, Sessions};
 use crate::memory::leaving;
 use crate::resp::{Fault, Reply};
-
-/// What a follower gets next.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Stage {
-    /// Nothing yet: it introduces itself.
-    #[default]
-    Greeting,
-    /// A snapshot, when its turn comes.
-    Waiting,
-    /// A snapshot.
-    Snapshot,
-    /// Nothing, until it says that it has read the snapshot: only then it knows where that ended.
-    Confirming,
-    /// The stream.
-    Online,
-}
-
-/// A session whose client is a replica.
-#[derive(Default)]
-pub(crate) struct Follower {
-    pub(super) stage: Stage,
-    /// Where it serves clients itself.
-    pub(super) port: i64,
-    pub(super) host: Option<String>,
-    /// It asked by SYNC, and says nothing from then on.
-    pub(super) is_silent: bool,
-    /// It reads `+CONTINUE` with an id.
-    takes_ids: bool,
-    /// It reads snapshots whose length is not known beforehand.
-    pub(super) takes_marks: bool,
-    pub(super) snapshot: Option<Sending>,
-    /// The stream behind the snapshot.
-    pub(super) waiting: Vec<u8>,
-    /// Offsets of what it has applied, and of what is durable in its log.
-    pub(super) applied: u64,
-    pub(super) durable: u64,
-    /// When it last said so, in milliseconds since 1970.
-    pub(super) heard: i64,
-}
-
-impl Follower {
-    /// Whether it gets what happens here; before that it only said that it may.
-    pub(crate) fn is_served(&self) -> bool {
-        self.stage != Stage::Greeting
-    }
-
-    /// Bytes that wait for it beside its session's output.
-    pub(crate) fn waiting(&self) -> usize {
-        self.waiting.len()
-    }
-}
 
 pub(super) fn replconf(engine: &mut Engine, mut call: Call) -> Handled {
     let args = call.args;
     if args.len() % 2 == 0 {
         return Err(Fault::Syntax);
     }
-    if args.len() == 5 && args.at(1) == POSITION && engine.replayer == Some(call.session) {
-        engine.restore_position(args);
+    if args.len() == 5 && args.at(1) == POSITION && engine.loading.is_replayer(call.session) {
+        // DEBUG LOADAOF reads the log of an attached store, whose position is already known.
+        if !engine.persist.is_attached() {
+            engine.replication.restore_position(args, engine.keyspace.now());
+        }
         return Ok(Outcome::Done);
     }
     if args.is(1, "feed") {
@@ -83,7 +36,7 @@ pub(super) fn replconf(engine: &mut Engine, mut call: Call) -> Handled {
             *place = (*place).max(offset.unwrap_or(0));
             follower.heard = now;
             if at + 2 >= args.len() {
-                engine.confirm_snapshot(call.session);
+                confirm_snapshot(&mut engine.sessions, call.session);
                 engine.serve_acknowledged(None);
                 return Ok(Outcome::Done);
             }
@@ -112,9 +65,9 @@ pub(super) fn sync(engine: &mut Engine, call: Call) -> Handled {
     if engine.caller(&call).follower.as_ref().is_some_and(|follower| follower.stage != Stage::Greeting) {
         return Ok(Outcome::Done);
     }
-    engine.check_source()?;
+    engine.replication.check_source(engine.cluster.is_joining())?;
     engine.caller(&call).follower.get_or_insert_default().is_silent = true;
-    engine.add_follower(call.session, Stage::Waiting);
+    engine.replication.add_follower(&mut engine.sessions, call.session, Stage::Waiting, engine.keyspace.now());
     engine.begin_snapshots();
     Ok(Outcome::Done)
 }
@@ -125,47 +78,55 @@ pub(super) fn psync(engine: &mut Engine, mut call: Call) -> Handled {
         return Ok(Outcome::Done);
     }
     if args.is(3, "failover") {
-        engine.take_part(args.at(1))?;
+        engine.replication.check_promotion(args.at(1))?;
+        engine.follow_nobody();
     }
-    engine.check_source()?;
+    engine.replication.check_source(engine.cluster.is_joining())?;
     let offset = parse_i64(args.at(2)).ok_or(Fault::NotInteger)?;
     engine.feed_followers();
-    if engine.continue_stream(&mut call, offset) {
+    let now = engine.keyspace.now();
+    if engine.replication.continue_stream(&mut engine.sessions, &engine.config, &mut call, offset, now) {
         return Ok(Outcome::Done);
     }
     if args.at(1) != b"?" {
         engine.replication.syncs[2] += 1;
     }
-    engine.add_follower(call.session, Stage::Waiting);
+    engine.replication.add_follower(&mut engine.sessions, call.session, Stage::Waiting, engine.keyspace.now());
     engine.begin_snapshots();
     Ok(Outcome::Done)
 }
 
 const NO_MASTER_LINK: Fault = Fault::Text("NOMASTERLINK Can't SYNC while not connected with my master");
 
-impl Engine {
-    /// Refuses followers while there is nothing sure to be followed.
-    pub(super) fn check_source(&self) -> Result<(), Fault> {
-        match &self.replication.master {
+impl Replication {
+    /// Refuses replicas while this server has lost its own master, or has yet to join its cluster.
+    pub(super) fn check_source(&self, is_joining: bool) -> Result<(), Fault> {
+        match &self.master {
             Some(master) if !master.is_connected() => Err(NO_MASTER_LINK),
-            _ if self.is_to_join() => Err(NO_MASTER_LINK),
+            _ if is_joining => Err(NO_MASTER_LINK),
             _ => Ok(()),
         }
     }
 
     /// Goes on with the stream from `offset`, where its history is known and the bytes are there.
-    fn continue_stream(&mut self, call: &mut Call, offset: i64) -> bool {
+    fn continue_stream(
+        &mut self,
+        sessions: &mut Sessions,
+        config: &Config,
+        call: &mut Call,
+        offset: i64,
+        now: i64,
+    ) -> bool {
         let (asked, current) = (call.args.at(1), self.history());
-        let replication = &self.replication;
         let Ok(offset) = u64::try_from(offset) else { return false };
         let before = |(id, end): (super::HistoryId, u64)| asked == id && offset <= end;
-        if asked != current && !replication.before.is_some_and(before) {
+        if asked != current && !self.before.is_some_and(before) {
             return false;
         }
-        let Some((first, second)) = replication.backlog.as_ref().and_then(|backlog| backlog.since(offset)) else {
+        let Some((first, second)) = self.backlog.as_ref().and_then(|backlog| backlog.since(offset)) else {
             return false;
         };
-        let takes_ids = self.session(call.session).and_then(|session| session.follower.as_ref());
+        let takes_ids = sessions.get(call.session).and_then(|session| session.follower.as_ref());
         let takes_ids = takes_ids.is_some_and(|follower| follower.takes_ids);
         let mut reply = Reply::new(call.out, false);
         match takes_ids {
@@ -174,18 +135,135 @@ impl Engine {
         }
         reply.raw(first);
         reply.raw(second);
-        self.replication.syncs[1] += 1;
-        self.note("Partial resynchronization request from a replica accepted");
-        self.add_follower(call.session, Stage::Online);
+        self.syncs[1] += 1;
+        config.notice("Partial resynchronization request from a replica accepted");
+        self.add_follower(sessions, call.session, Stage::Online, now);
         true
     }
 
+    fn add_follower(&mut self, sessions: &mut Sessions, id: SessionId, stage: Stage, now: i64) {
+        let Some(session) = sessions.get_mut(id) else { return };
+        let follower = session.follower.get_or_insert_default();
+        (follower.stage, follower.heard, follower.applied) = (stage, now, 0);
+        if !self.followers.contains(&id) {
+            self.followers.push(id);
+        }
+        if self.next_ping <= now {
+            self.next_ping = now + self.settings.ping_period * 1000;
+        }
+    }
+
+    /// Forgets a session that is closing. Returns whether there were replicas, one of which may be waiting for a snapshot.
+    pub(in crate::engine) fn remove_follower(&mut self, id: SessionId, now: i64) -> bool {
+        let had_followers = !self.followers.is_empty();
+        self.followers.retain(|&follower| follower != id);
+        if had_followers && self.followers.is_empty() {
+            self.alone_since = now;
+        }
+        had_followers
+    }
+
+    /// Asks all replicas for their offsets. This moves the offset, so it must wait for the end of a pause.
+    pub(in crate::engine) fn request_acks(&mut self) {
+        if !self.followers.is_empty() {
+            self.tell_followers(&[b"REPLCONF", b"GETACK", b"*"]);
+        }
+    }
+
+    pub(in crate::engine) fn is_master_with_followers(&self) -> bool {
+        IS_HERE && !self.followers.is_empty() && !self.is_replica()
+    }
+
+    /// Whether a replica has yet to acknowledge the whole stream. One that used SYNC never reports its offset.
+    pub(in crate::engine) fn has_lagging_follower(&self, sessions: &Sessions) -> bool {
+        self.followers(sessions).any(|follower| !follower.is_silent && follower.applied < self.offset)
+    }
+
+    /// Logs how far behind each replica is at shutdown.
+    pub(in crate::engine) fn log_final_offsets(&self, sessions: &Sessions, config: &Config) {
+        let (mut all, mut in_sync) = (0, 0);
+        for ((host, port), applied, _) in self.follower_addresses(sessions) {
+            all += 1;
+            in_sync += (applied >= self.offset) as u32;
+            if applied < self.offset {
+                let behind = self.offset - applied;
+                config.notice(&format!(
+                    "Lagging replica {host}:{port} reported offset {applied}, {behind} behind master"
+                ));
+            }
+        }
+        config.notice(&format!("{in_sync} of {all} replicas are in sync when shutting down."));
+    }
+
+    /// Writes a command into the stream that is no effect.
+    pub(in crate::engine) fn tell_followers(&mut self, words: &[&[u8]]) {
+        if let Some(writer) = self.writer() {
+            writer.say(words);
+        }
+    }
+
+    /// How many followers have what stands before `offset`; in their logs where that is asked for.
+    pub(in crate::engine) fn count_acknowledged(&self, sessions: &Sessions, offset: u64, in_logs: bool) -> i64 {
+        let has = |follower: &Follower| {
+            let place = if in_logs { follower.durable } else { follower.applied };
+            follower.stage == Stage::Online && place >= offset
+        };
+        self.followers(sessions).filter(|follower| has(follower)).count() as i64
+    }
+
+    /// All who follow and are not closed.
+    pub(super) fn followers<'a>(&'a self, sessions: &'a Sessions) -> impl Iterator<Item = &'a Follower> {
+        let sessions = self.followers.iter().filter_map(|&id| sessions.get(id));
+        sessions.filter(|session| !session.killed).filter_map(|session| session.follower.as_deref())
+    }
+
+    /// Memory for what followers have not taken, and for what is not sent to them yet.
+    pub(in crate::engine) fn follower_bytes(&self, sessions: &Sessions) -> usize {
+        let sessions = self.followers.iter().filter_map(|&id| sessions.get(id));
+        let waiting = sessions.map(|session| {
+            session.out.capacity() + session.follower.as_ref().map_or(0, |follower| follower.waiting.capacity())
+        });
+        waiting.sum::<usize>() + self.writer.as_ref().map_or(0, |writer| writer.capacity())
+    }
+
+    /// Followers that were heard of lately enough for `min-replicas-to-write`.
+    pub(super) fn good_followers(&self, sessions: &Sessions, now: i64) -> i64 {
+        let most = self.settings.max_lag;
+        let good = |follower: &&Follower| follower.stage == Stage::Online && (now - follower.heard) / 1000 <= most;
+        self.followers(sessions).filter(good).count() as i64
+    }
+
+    pub(super) fn next_master_tick(&self) -> Option<i64> {
+        self.backlog.as_ref()?;
+        let ttl = self.settings.backlog_ttl * 1000;
+        match self.followers.is_empty() {
+            true => (ttl > 0 && self.master.is_none()).then_some(self.alone_since + ttl),
+            false => Some(self.next_ping),
+        }
+    }
+
+    /// Nobody follows any more: what comes next is not counted, so it is another history.
+    fn drop_backlog(&mut self, now_us: i64) {
+        let id = self.draw_history(now_us);
+        (self.backlog, self.writer) = (None, None);
+        (self.id, self.before) = (Some(id), None);
+    }
+
+    pub(in crate::engine) fn set_backlog_size(&mut self, size: usize) {
+        self.settings.backlog_size = size;
+        if let Some(backlog) = &mut self.backlog {
+            backlog.resize(size);
+        }
+    }
+}
+
+impl Engine {
     /// Has what follows written for a follower.
     pub(super) fn begin_writing(&mut self) {
         if self.replication.backlog.is_none() {
             let replication = &mut self.replication;
             replication.backlog = Some(Backlog::new(replication.settings.backlog_size, replication.offset));
-            self.replication.id = Some(self.history());
+            self.replication.id = Some(self.replication.history());
         }
         if self.replication.master.is_none() {
             self.replication.writer.get_or_insert_default();
@@ -194,33 +272,6 @@ impl Engine {
         self.feed_followers();
         if let Some(writer) = self.replication.writer() {
             writer.forget_database();
-        }
-    }
-
-    fn add_follower(&mut self, id: SessionId, stage: Stage) {
-        let now = self.keyspace.now();
-        let Some(session) = self.session_mut(id) else { return };
-        let follower = session.follower.get_or_insert_default();
-        (follower.stage, follower.heard, follower.applied) = (stage, now, 0);
-        let replication = &mut self.replication;
-        if !replication.followers.contains(&id) {
-            replication.followers.push(id);
-        }
-        if replication.next_ping <= now {
-            replication.next_ping = now + replication.settings.ping_period * 1000;
-        }
-    }
-
-    /// Forgets a follower whose session ends.
-    pub(in crate::engine) fn forget_follower(&mut self, id: SessionId) {
-        let replication = &mut self.replication;
-        let before = replication.followers.len();
-        replication.followers.retain(|&follower| follower != id);
-        if before > 0 && replication.followers.is_empty() {
-            replication.alone_since = self.keyspace.now();
-        }
-        if before > 0 {
-            self.begin_snapshots();
         }
     }
 
@@ -257,55 +308,17 @@ impl Engine {
             let buffer = if is_online { &mut session.out } else { &mut follower.waiting };
             let fits = buffer.capacity() - buffer.len() >= bytes.len();
             if !fits && leaving(buffer.len() + bytes.len(), || buffer.try_reserve(bytes.len()).ok()).is_none() {
-                self.note("Disconnecting a replica: out of memory for its output buffer");
+                self.config.notice("Disconnecting a replica: out of memory for its output buffer");
                 self.replication.lost_snapshots = self.replication.lost_snapshots.saturating_add(!is_online as u8);
                 self.kill(id);
                 continue;
             }
             buffer.extend_from_slice(bytes);
             if is_online {
-                self.list(id);
+                self.sessions.list(id);
             }
             self.check_output_limit(id);
         }
-    }
-
-    /// Writes a command into the stream that is no effect.
-    pub(in crate::engine) fn tell_followers(&mut self, words: &[&[u8]]) {
-        if let Some(writer) = self.replication.writer() {
-            writer.say(words);
-        }
-    }
-
-    /// How many followers have what stands before `offset`; in their logs where that is asked for.
-    pub(in crate::engine) fn count_acknowledged(&self, offset: u64, in_logs: bool) -> i64 {
-        let has = |follower: &Follower| {
-            let place = if in_logs { follower.durable } else { follower.applied };
-            follower.stage == Stage::Online && place >= offset
-        };
-        self.followers().filter(|follower| has(follower)).count() as i64
-    }
-
-    /// All who follow and are not closed.
-    pub(super) fn followers(&self) -> impl Iterator<Item = &Follower> {
-        let sessions = self.replication.followers.iter().filter_map(|&id| self.session(id));
-        sessions.filter(|session| !session.killed).filter_map(|session| session.follower.as_deref())
-    }
-
-    /// Memory for what followers have not taken, and for what is not sent to them yet.
-    pub(in crate::engine) fn follower_bytes(&self) -> usize {
-        let sessions = self.replication.followers.iter().filter_map(|&id| self.session(id));
-        let waiting = sessions.map(|session| {
-            session.out.capacity() + session.follower.as_ref().map_or(0, |follower| follower.waiting.capacity())
-        });
-        waiting.sum::<usize>() + self.replication.writer.as_ref().map_or(0, |writer| writer.capacity())
-    }
-
-    /// Followers that were heard of lately enough for `min-replicas-to-write`.
-    pub(super) fn good_followers(&self) -> i64 {
-        let (now, most) = (self.keyspace.now(), self.replication.settings.max_lag);
-        let good = |follower: &&Follower| follower.stage == Stage::Online && (now - follower.heard) / 1000 <= most;
-        self.followers().filter(good).count() as i64
     }
 
     pub(super) fn tick_master(&mut self) {
@@ -315,7 +328,9 @@ impl Engine {
         if self.replication.followers.is_empty() {
             let ttl = settings.backlog_ttl * 1000;
             if ttl > 0 && self.replication.master.is_none() && now - self.replication.alone_since >= ttl {
-                self.drop_backlog();
+                self.feed_followers();
+                self.replication.drop_backlog(self.keyspace.now_us());
+                self.refresh_listeners();
             }
             return;
         }
@@ -323,7 +338,7 @@ impl Engine {
             self.replication.next_ping = now + period;
             // While it hands over its part, or ends, nothing new is to be caught up with.
             if !self.pauses.is_stepping_down() {
-                self.tell_followers(&[b"PING"]);
+                self.replication.tell_followers(&[b"PING"]);
             }
             let late = |follower: &Follower| {
                 follower.stage == Stage::Online && !follower.is_silent && now - follower.heard > timeout
@@ -332,43 +347,9 @@ impl Engine {
                 .filter(|&id| self.session(id).and_then(|session| session.follower.as_deref()).is_some_and(late))
                 .collect();
             for id in late {
-                self.note("Disconnecting timedout replica (streaming sync)");
+                self.config.notice("Disconnecting timedout replica (streaming sync)");
                 self.kill(id);
             }
-        }
-    }
-
-    pub(super) fn next_master_tick(&self) -> Option<i64> {
-        let replication = &self.replication;
-        replication.backlog.as_ref()?;
-        let ttl = replication.settings.backlog_ttl * 1000;
-        match replication.followers.is_empty() {
-            true => (ttl > 0 && replication.master.is_none()).then_some(replication.alone_since + ttl),
-            false => Some(replication.next_ping),
-        }
-    }
-
-    /// Nobody follows any more: what comes next is not counted, so it is another history.
-    fn drop_backlog(&mut self) {
-        self.feed_followers();
-        let id = self.draw_history(self.keyspace.now_us());
-        let replication = &mut self.replication;
-        (replication.backlog, replication.writer) = (None, None);
-        (replication.id, replication.before) = (Some(id), None);
-        self.refresh_listeners();
-    }
-
-    pub(in crate::engine) fn set_backlog_size(&mut self, size: usize) {
-        self.replication.settings.backlog_size = size;
-        if let Some(backlog) = &mut self.replication.backlog {
-            backlog.resize(size);
-        }
-    }
-
-    /// Asks all followers how far they are. This moves the offset, so during a pause it is left to [`Engine::unpause`].
-    pub(in crate::engine) fn ask_followers(&mut self) {
-        if !self.replication.followers.is_empty() && !self.is_paused() {
-            self.tell_followers(&[b"REPLCONF", b"GETACK", b"*"]);
         }
     }
 }

@@ -12,7 +12,6 @@
 
 mod apply;
 mod backlog;
-mod ending;
 mod failover;
 mod feed;
 mod greeting;
@@ -25,10 +24,10 @@ mod stream;
 mod turns;
 
 pub(super) use info::info;
-pub(crate) use master::Follower;
 
 use super::may_write::RequestFlags;
-use super::{Call, Engine, PowerHandler, SessionId};
+use super::session::{Purpose, Session};
+use super::{Call, Engine, PowerHandler, SessionId, Sessions};
 use crate::bytes::{hash_bytes, Rng};
 use crate::cluster::Facts;
 use crate::commands::{Handled, Outcome};
@@ -102,7 +101,7 @@ pub(super) type HistoryId = [u8; 40];
 
 /// What CONFIG says of replication.
 pub(crate) struct Settings {
-    pub(crate) backlog_size: usize,
+    backlog_size: usize,
     pub(crate) backlog_ttl: i64,
     pub(crate) ping_period: i64,
     pub(crate) timeout: i64,
@@ -114,7 +113,7 @@ pub(crate) struct Settings {
     /// A replica has no `maxmemory`, and evicts nothing by itself.
     pub(crate) ignores_limit: bool,
     pub(crate) priority: i64,
-    pub(crate) min_replicas: i64,
+    min_replicas: i64,
     pub(crate) max_lag: i64,
     /// Masters, and what a sentinel watches, are spoken to by TLS.
     pub(crate) is_secured: bool,
@@ -146,7 +145,7 @@ const IS_HERE: bool = cfg!(feature = "replication");
 
 /// Where a server stands in replication.
 #[derive(Default)]
-pub(crate) struct Replication {
+pub struct Replication {
     pub(crate) settings: Settings,
     /// The history that the data follows; drawn when it is first asked for.
     id: Option<HistoryId>,
@@ -172,15 +171,24 @@ pub(crate) struct Replication {
     lost_snapshots: u8,
     next_ping: i64,
     failover: Option<failover::Failover>,
-    /// Until when the end waits for followers, which it does not before it is asked for.
-    ends_by: Option<i64>,
     /// When the last follower left, in milliseconds since 1970.
     alone_since: i64,
-    /// Commands have to pass [`Engine::check_slots`] and [`Engine::check_role`].
-    pub(crate) guards: bool,
+    /// Caches [`Replication::restricts_writes`], which every command reads.
+    restricts_writes: bool,
+    /// The engine's seed and start time, from which history IDs are derived.
+    origin: (u64, i64),
 }
 
 impl Replication {
+    pub(super) fn new(seed: u64, started_us: i64) -> Self {
+        Replication { origin: (seed, started_us), ..Replication::default() }
+    }
+
+    /// Sets the seed and the start time of an engine that was created without them.
+    pub(super) fn reseed(&mut self, seed: u64, started_us: i64) {
+        self.origin = (seed, started_us);
+    }
+
     /// The stream's writer, where effects are written for followers.
     pub(super) fn writer(&mut self) -> Option<&mut StreamWriter> {
         self.writer.as_mut().filter(|_| IS_HERE)
@@ -228,11 +236,117 @@ impl Replication {
             backlog.push(bytes);
         }
     }
+
+    /// Whether writes may be refused: this is a replica, or `min-replicas-to-write` is set.
+    #[inline(always)]
+    pub(super) fn restricts_writes(&self) -> bool {
+        self.restricts_writes
+    }
+
+    /// Sets `min-replicas-to-write`.
+    pub(super) fn set_min_replicas(&mut self, count: i64) {
+        self.settings.min_replicas = count;
+        self.restricts_writes = self.is_replica() || count > 0;
+    }
+
+    /// Makes this server the replica of `master`, or a master.
+    fn set_master(&mut self, master: Option<Master>) {
+        self.master = master.map(Box::new);
+        self.set_min_replicas(self.settings.min_replicas);
+    }
+
+    /// What a cluster has to know of the data.
+    pub(super) fn facts(&self, now: i64) -> Facts {
+        let offset = self.offset;
+        let Some(master) = &self.master else { return Facts { now, offset, ..Facts::default() } };
+        let is_connected = master.is_connected();
+        // Who has never had the master's data is as far behind as can be.
+        let silence = match (master.told, is_connected) {
+            (None, _) => i64::MAX / 2,
+            (_, true) => now - master.heard,
+            _ => now - master.down_since,
+        };
+        Facts { now, offset, silence, follows: true, is_connected }
+    }
+
+    /// A new name for a history, which no other server draws.
+    fn draw_history(&self, salt: i64) -> HistoryId {
+        let (seed, started_us) = self.origin;
+        let times = [started_us.to_le_bytes(), salt.to_le_bytes()].concat();
+        let mut rng = Rng::new(hash_bytes(seed ^ 0x7265_706c, &times));
+        std::array::from_fn(|_| b"0123456789abcdef"[rng.below(16)])
+    }
+
+    /// The history that the data follows.
+    fn history(&self) -> HistoryId {
+        self.id.unwrap_or_else(|| self.draw_history(0))
+    }
+
+    /// Begins a history of its own from here on; who followed the old one this far may go on with the new one.
+    fn begin_history(&mut self, now_us: i64) {
+        let before = Some((self.history(), self.offset + 1));
+        let id = self.draw_history(now_us.max(1));
+        (self.id, self.before) = (Some(id), before);
+    }
+
+    /// Begins a new history that nobody who followed the old one can go on with.
+    pub(super) fn renew_history(&mut self, now_us: i64) {
+        self.begin_history(now_us);
+        self.before = None;
+    }
+
+    /// What this server says behind AUTH where it calls another: nothing where it has no password for that.
+    pub(super) fn login(&self) -> Vec<Vec<u8>> {
+        let Settings { user, password, .. } = &self.settings;
+        let words = [user, password].into_iter().filter(|word| !word.is_empty() && !password.is_empty());
+        words.cloned().collect()
+    }
+
+    /// Rejects writes on a read-only replica or on a master with too few replicas, and reads of stale data.
+    pub(super) fn check_role(&self, sessions: &Sessions, request: RequestFlags, now: i64) -> Result<(), Fault> {
+        let writes = request.writes();
+        if !self.is_replica() {
+            let lacks = writes && self.good_followers(sessions, now) < self.settings.min_replicas;
+            return if lacks { Err(Fault::Text("NOREPLICAS Not enough good replicas to write.")) } else { Ok(()) };
+        }
+        if writes && self.settings.is_read_only {
+            return Err(Fault::Text("READONLY You can't write against a read only replica."));
+        }
+        if request.allows_stale() {
+            return Ok(());
+        }
+        self.check_stale()
+    }
+
+    /// Fails on a replica that has lost its master and is configured not to serve stale data.
+    pub(super) fn check_stale(&self) -> Result<(), Fault> {
+        let Replication { master, settings, .. } = self;
+        if !settings.serves_stale && master.as_ref().is_some_and(|master| !master.is_connected()) {
+            return Err(Fault::Text(
+                "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.",
+            ));
+        }
+        Ok(())
+    }
+
+    /// When [`Engine::tick_replication`] is wanted.
+    pub(super) fn next_tick(&self, now: i64) -> Option<i64> {
+        if !IS_HERE {
+            return None;
+        }
+        let master = self.master.as_ref().and_then(|master| master.next_tick());
+        master.into_iter().chain(self.next_master_tick()).chain(self.next_failover_tick(now)).min()
+    }
+
+    /// Whether the host must use TLS for a link, according to `tls-replication`.
+    pub fn uses_tls(&self, link: &Session) -> bool {
+        self.settings.is_secured && matches!(link.purpose(), Some(Purpose::Master | Purpose::Sentinel(..)))
+    }
 }
 
 fn replicaof(engine: &mut Engine, mut call: Call) -> Handled {
     let args = call.args;
-    if engine.cluster.is_some() {
+    if engine.cluster.is_enabled() {
         return Err(Fault::Text("ERR REPLICAOF not allowed in cluster mode."));
     }
     if engine.replication.failover.is_some() {
@@ -253,93 +367,6 @@ fn replicaof(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 impl Engine {
-    /// What a cluster has to know of the data.
-    pub(super) fn facts(&self) -> Facts {
-        let (now, offset) = (self.keyspace.now(), self.replication.offset);
-        let Some(master) = &self.replication.master else { return Facts { now, offset, ..Facts::default() } };
-        let is_connected = master.is_connected();
-        // Who has never had the master's data is as far behind as can be.
-        let silence = match (master.told, is_connected) {
-            (None, _) => i64::MAX / 2,
-            (_, true) => now - master.heard,
-            _ => now - master.down_since,
-        };
-        Facts { now, offset, silence, follows: true, is_connected }
-    }
-
-    /// A new name for a history, which no other server draws.
-    fn draw_history(&self, salt: i64) -> HistoryId {
-        let seed = [self.started_us.to_le_bytes(), salt.to_le_bytes()].concat();
-        let mut rng = Rng::new(hash_bytes(self.keyspace.seed ^ 0x7265_706c, &seed));
-        std::array::from_fn(|_| b"0123456789abcdef"[rng.below(16)])
-    }
-
-    /// The history that the data follows.
-    fn history(&self) -> HistoryId {
-        self.replication.id.unwrap_or_else(|| self.draw_history(0))
-    }
-
-    /// Begins a history of its own from here on; who followed the old one this far may go on with the new one.
-    fn begin_history(&mut self) {
-        let replication = &self.replication;
-        let before = Some((self.history(), replication.offset + 1));
-        let id = self.draw_history(self.keyspace.now_us().max(1));
-        (self.replication.id, self.replication.before) = (Some(id), before);
-    }
-
-    /// Begins a new history that nobody who followed the old one can go on with.
-    pub(super) fn renew_history(&mut self) {
-        self.begin_history();
-        self.replication.before = None;
-    }
-
-    /// Whether it takes writes, whoever follows.
-    pub(super) fn writes_alone(&self) -> bool {
-        self.replication.master.is_none() && self.replication.settings.min_replicas == 0
-    }
-
-    /// Keeps `guards` true to what it says.
-    pub(super) fn refresh_guards(&mut self) {
-        let slots = self.cluster.is_some() || self.holds_keys();
-        let replication = &mut self.replication;
-        replication.guards = slots || replication.master.is_some() || replication.settings.min_replicas > 0;
-    }
-
-    /// What this server says behind AUTH where it calls another: nothing where it has no password for that.
-    pub(super) fn replication_login(&self) -> Vec<Vec<u8>> {
-        let Settings { user, password, .. } = &self.replication.settings;
-        let words = [user, password].into_iter().filter(|word| !word.is_empty() && !password.is_empty());
-        words.cloned().collect()
-    }
-
-    /// The gate of a server that may not write, or not alone.
-    pub(super) fn check_role(&self, request: RequestFlags) -> Result<(), Fault> {
-        let replication = &self.replication;
-        let writes = request.writes();
-        if !replication.is_replica() {
-            let lacks = writes && self.good_followers() < replication.settings.min_replicas;
-            return if lacks { Err(Fault::Text("NOREPLICAS Not enough good replicas to write.")) } else { Ok(()) };
-        }
-        if writes && replication.settings.is_read_only {
-            return Err(Fault::Text("READONLY You can't write against a read only replica."));
-        }
-        if request.allows_stale() {
-            return Ok(());
-        }
-        self.check_stale()
-    }
-
-    /// Fails on a replica that has lost its master and is configured not to serve stale data.
-    pub(super) fn check_stale(&self) -> Result<(), Fault> {
-        let Replication { master, settings, .. } = &self.replication;
-        if !settings.serves_stale && master.as_ref().is_some_and(|master| !master.is_connected()) {
-            return Err(Fault::Text(
-                "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.",
-            ));
-        }
-        Ok(())
-    }
-
     /// Does what time asks of replication.
     pub(super) fn tick_replication(&mut self) {
         if !IS_HERE {
@@ -354,15 +381,6 @@ impl Engine {
         if self.replication.failover.is_some() {
             self.tick_failover();
         }
-    }
-
-    /// When [`Engine::tick_replication`] is wanted.
-    pub(super) fn next_replication(&self) -> Option<i64> {
-        if !IS_HERE {
-            return None;
-        }
-        let master = self.replication.master.as_ref().and_then(|master| master.next_tick());
-        master.into_iter().chain(self.next_master_tick()).chain(self.next_failover_tick()).min()
     }
 }
 

@@ -9,11 +9,13 @@
 
 use super::apply::NONE;
 use super::loading::Loading;
-use super::{stream, HistoryId, StreamWriter, IS_HERE};
+use super::{HistoryId, Replication, StreamWriter, IS_HERE};
 use crate::bytes::number::parse_i64;
-use crate::engine::links::Purpose;
-use crate::engine::{Engine, SessionId};
+use crate::engine::session::Purpose;
+use crate::engine::{Config, Engine, SessionId, Sessions};
+use crate::keyspace::Keyspace;
 use crate::memory::is_room_for;
+use crate::persist::Persistence;
 
 /// Milliseconds until a master that could not be reached is called again.
 const RETRY: i64 = 1000;
@@ -145,6 +147,80 @@ fn line(input: &mut Vec<u8>) -> Option<Vec<u8>> {
     Some(line)
 }
 
+impl Replication {
+    /// Milliseconds since the master's stream was last heard; 0 for who follows nobody, none before there was any.
+    pub fn lag(&self, now: i64) -> Option<i64> {
+        let Some(master) = &self.master else { return Some(0) };
+        master.told.map(|told| (now - told).max(0))
+    }
+
+    /// Starts writing the stream, so that replicas which reconnect can resynchronize partially.
+    pub(super) fn start_writer(&mut self, now: i64) {
+        self.writer = Some(StreamWriter::default());
+        self.alone_since = now;
+    }
+
+    /// The link to the master ended.
+    pub(in crate::engine) fn lose_master(&mut self, config: &Config, id: SessionId, now: i64) {
+        let Some(master) = self.master.as_mut().filter(|master| master.link == Some(id)) else { return };
+        let was_connected = master.is_connected();
+        if was_connected {
+            master.down_since = now;
+        }
+        let pause = self.pause;
+        master.leave(match was_connected {
+            _ if master.calls => i64::MAX,
+            _ if pause > 0 && now >= master.wanted_until => now + pause,
+            // One that was there is called at once.
+            true => now + 1,
+            false => now + RETRY,
+        });
+        if was_connected {
+            config.notice("Connection with master lost");
+        }
+    }
+
+    /// Tells the master what was applied, and what is durable where there is a log.
+    pub(super) fn report(&mut self, sessions: &mut Sessions, persist: &Persistence, now: i64) {
+        let offset = self.offset.to_string();
+        let is_durable = persist.log.is_some() && persist.durable() >= persist.sequence();
+        let Some(master) = &mut self.master else { return };
+        master.next_report = now + REPORT;
+        let Some(id) = master.link.filter(|_| !master.is_old) else { return };
+        let mut words: Vec<&[u8]> = vec![b"REPLCONF", b"ACK", offset.as_bytes()];
+        if is_durable {
+            words.extend([&b"FACK"[..], offset.as_bytes()]);
+        }
+        sessions.send_command(id, &words);
+    }
+
+    pub(super) fn begin_stream(
+        &mut self,
+        sessions: &mut Sessions,
+        config: &Config,
+        keyspace: &Keyspace,
+        persist: &Persistence,
+    ) {
+        let now = keyspace.now();
+        if let Some(master) = &mut self.master {
+            (master.stage, master.scanned, master.told) = (Stage::Stream, 0, Some(now));
+        }
+        // As in Redis: a database that is not here is not selected.
+        if self.database >= keyspace.databases() {
+            config.notice(&format!(
+                "The master writes to database {}, which is out of range. Increase 'databases'",
+                self.database
+            ));
+            self.database = 0;
+        }
+        let (database, link) = (self.database, self.master.as_ref().and_then(|master| master.link));
+        if let Some(session) = link.and_then(|id| sessions.get_mut(id)) {
+            session.db = database;
+        }
+        self.report(sessions, persist, now);
+    }
+}
+
 impl Engine {
     /// Follows another server from now on; false when it did already.
     pub(in crate::engine) fn follow(&mut self, host: &[u8], port: u16) -> bool {
@@ -158,7 +234,7 @@ impl Engine {
         self.feed_followers();
         self.cut_followers();
         self.hang_up();
-        self.replication.master = Some(Box::new(Master::new(host, port, now)));
+        self.replication.set_master(Some(Master::new(host, port, now)));
         // What this server writes is no part of the master's stream.
         if let Some(writer) = self.replication.writer.take() {
             self.replication.database = writer.database().unwrap_or(0);
@@ -184,20 +260,13 @@ impl Engine {
         }
         self.cut_followers();
         self.hang_up();
-        self.replication.master = None;
+        self.replication.set_master(None);
         self.log_position(NONE);
-        self.begin_history();
+        self.replication.begin_history(self.keyspace.now_us());
         if self.replication.backlog.is_some() {
-            self.write_on();
+            self.replication.start_writer(self.keyspace.now());
         }
         self.change_role();
-    }
-
-    /// Writes the stream from here on, for those who come back.
-    pub(super) fn write_on(&mut self) {
-        self.replication.writer = Some(StreamWriter::default());
-        self.replication.alone_since = self.keyspace.now();
-        self.refresh_listeners();
     }
 
     /// What follows from being another's replica, or from being nobody's any more.
@@ -206,12 +275,11 @@ impl Engine {
         let address = master.map_or(String::new(), |master| format!("{} {}", master.host, master.port));
         // Whom a cluster's node follows stands in a file of its own.
         if !self.keyspace.is_clustered {
-            self.note_parameter("replicaof", address.into());
+            self.config.note_parameter("replicaof", address.into());
         }
         self.keyspace.hides_expired = self.replication.master.is_some();
-        self.refresh_guards();
         self.refresh_listeners();
-        self.next_epoch();
+        self.sessions.next_epoch();
         if self.replication.master.is_some() {
             self.send_waiting_away();
         }
@@ -224,32 +292,6 @@ impl Engine {
         }
     }
 
-    /// The link to the master ended.
-    pub(in crate::engine) fn lose_master(&mut self, id: SessionId) {
-        let now = self.keyspace.now();
-        let Some(master) = self.replication.master.as_mut().filter(|master| master.link == Some(id)) else { return };
-        let was_connected = master.is_connected();
-        if was_connected {
-            master.down_since = now;
-        }
-        let pause = self.replication.pause;
-        master.leave(match was_connected {
-            _ if master.calls => i64::MAX,
-            _ if pause > 0 && now >= master.wanted_until => now + pause,
-            // One that was there is called at once.
-            true => now + 1,
-            false => now + RETRY,
-        });
-        if was_connected {
-            self.note("Connection with master lost");
-        }
-    }
-
-    /// Writes a line into the server's log, in the words that tools look for.
-    pub(super) fn note(&self, text: &str) {
-        self.log(2, text.as_bytes());
-    }
-
     pub(super) fn tick_replica(&mut self) {
         let now = self.keyspace.now();
         let timeout = self.replication.settings.timeout * 1000;
@@ -260,73 +302,50 @@ impl Engine {
                 master.heard = now;
                 master.stage = Stage::Greeting;
                 let (host, port) = (master.host.clone(), master.port);
-                self.note(&format!("Connecting to MASTER {host}:{port}"));
+                self.config.notice(&format!("Connecting to MASTER {host}:{port}"));
                 let id = self.open_link(host, port, Purpose::Master);
                 if let Some(master) = &mut self.replication.master {
                     (master.link, master.goal) = (Some(id), None);
                 }
                 match self.replication.pause {
-                    0 => self.tell_link(id, &[b"PING"]),
+                    0 => self.sessions.send_command(id, &[b"PING"]),
                     // What PING would tell is not worth the time that its reply takes.
-                    _ => self.introduce(id),
+                    _ => self.replication.introduce(&mut self.sessions, &self.config, id),
                 }
             }
             (Some(_), Stage::Stream) if master.is_fed => {}
             (Some(id), _) if now - master.heard > timeout => {
-                self.note("Timeout connecting to the MASTER, or no data nor PING received");
+                self.config.notice("Timeout connecting to the MASTER, or no data nor PING received");
                 self.kill(id);
-                self.lose_master(id);
+                self.replication.lose_master(&self.config, id, self.keyspace.now());
             }
-            (Some(_), Stage::Stream) if now >= master.next_report => self.report(),
+            (Some(_), Stage::Stream) if now >= master.next_report => {
+                self.replication.report(&mut self.sessions, &self.persist, self.keyspace.now())
+            }
             // Keeps the master from taking a long snapshot for silence.
             (Some(id), Stage::Snapshot(_)) => {
                 if let Some(session) = self.session_mut(id).filter(|session| session.out.is_empty()) {
                     session.out.push(b'\n');
                 }
-                self.list(id);
+                self.sessions.list(id);
             }
             _ => {}
         }
-        self.rest();
-    }
-
-    /// Milliseconds since the master's stream was last heard; 0 for who follows nobody, none before there was any.
-    pub fn lag(&self) -> Option<i64> {
-        let Some(master) = &self.replication.master else { return Some(0) };
-        master.told.map(|told| (self.keyspace.now() - told).max(0))
-    }
-
-    /// Sends a command to another server.
-    pub(super) fn tell_link(&mut self, id: SessionId, words: &[&[u8]]) {
-        if let Some(session) = self.session_mut(id) {
-            stream::command(&mut session.out, words.iter().copied());
+        if let Some(link) = self.replication.end_turn(self.keyspace.now()) {
+            self.kill(link);
         }
-        self.list(id);
-    }
-
-    /// Tells the master what was applied, and what is durable where there is a log.
-    pub(super) fn report(&mut self) {
-        let now = self.keyspace.now();
-        let offset = self.replication.offset.to_string();
-        let is_durable = self.persist.log.is_some() && self.persist.durable() >= self.persist.sequence();
-        let Some(master) = &mut self.replication.master else { return };
-        master.next_report = now + REPORT;
-        let Some(id) = master.link.filter(|_| !master.is_old) else { return };
-        let mut words: Vec<&[u8]> = vec![b"REPLCONF", b"ACK", offset.as_bytes()];
-        if is_durable {
-            words.extend([&b"FACK"[..], offset.as_bytes()]);
-        }
-        self.tell_link(id, &words);
     }
 
     /// Takes what the master sent.
     pub(in crate::engine) fn receive_from_master(&mut self, id: SessionId, input: &[u8]) {
         self.read_from_master(id, input);
-        self.rest();
+        if let Some(link) = self.replication.end_turn(self.keyspace.now()) {
+            self.kill(link);
+        }
     }
 
     fn read_from_master(&mut self, id: SessionId, mut input: &[u8]) {
-        if self.is_running_script() {
+        if self.scripts.is_running() {
             return self.hold_back(id, input);
         }
         let now = self.keyspace.now();
@@ -339,7 +358,7 @@ impl Engine {
                     Some(rest) if rest.is_empty() => return,
                     Some(rest) => return self.apply_stream(id, &rest),
                     None => {
-                        self.note("MASTER <-> REPLICA sync: Internal error in RDB, or out of memory");
+                        self.config.notice("MASTER <-> REPLICA sync: Internal error in RDB, or out of memory");
                         return self.give_up_link(id);
                     }
                 },
@@ -402,27 +421,6 @@ impl Engine {
                 master.stage = Stage::Greeting;
             }
         }
-        self.lose_master(id);
-    }
-
-    pub(super) fn begin_stream(&mut self) {
-        let now = self.keyspace.now();
-        if let Some(master) = &mut self.replication.master {
-            (master.stage, master.scanned, master.told) = (Stage::Stream, 0, Some(now));
-        }
-        // As in Redis: a database that is not here is not selected.
-        if self.replication.database >= self.keyspace.databases() {
-            self.note(&format!(
-                "The master writes to database {}, which is out of range. Increase 'databases'",
-                self.replication.database
-            ));
-            self.replication.database = 0;
-        }
-        let (database, link) =
-            (self.replication.database, self.replication.master.as_ref().and_then(|master| master.link));
-        if let Some(session) = link.and_then(|id| self.session_mut(id)) {
-            session.db = database;
-        }
-        self.report();
+        self.replication.lose_master(&self.config, id, self.keyspace.now());
     }
 }

@@ -6,10 +6,11 @@
 //! +FULLRESYNC id offset | \n ... | $length | RDB      for who does not know the first form: written once before, to be measured
 //! ```
 
-use super::master::Stage;
-use super::{Follower, IS_HERE};
-use crate::engine::{Engine, SessionId};
-use crate::keyspace::{Cut, Lost};
+use super::Replication;
+use super::IS_HERE;
+use crate::engine::session::{End, Follower, FollowerStage as Stage, Sending};
+use crate::engine::{Engine, SessionId, Sessions};
+use crate::keyspace::Lost;
 use crate::rdb::file::FileWriter;
 
 /// Bytes of a snapshot that are read at once, and that a session is given at once.
@@ -18,30 +19,27 @@ const PIECE: usize = 32 << 10;
 /// After this many snapshots in a row were lost for lack of memory, the next one pauses writes.
 const SHARED_ATTEMPTS: u8 = 2;
 
-/// A snapshot on its way.
-pub(super) struct Sending {
-    cut: Cut,
-    writer: Box<FileWriter>,
-    end: End,
-    /// Writes are paused until it has been sent.
-    is_exclusive: bool,
-}
+impl Replication {
+    /// Whether a replica is receiving a snapshot that needs writes to be paused.
+    pub(in crate::engine) fn sends_exclusive_snapshot(&self, sessions: &Sessions) -> bool {
+        IS_HERE
+            && self.followers(sessions).any(|follower| follower.snapshot.as_ref().is_some_and(|one| one.is_exclusive))
+    }
 
-/// How a follower knows where its snapshot ends.
-enum End {
-    /// By this mark.
-    Mark([u8; 40]),
-    /// By the length, which it will be told.
-    Unmeasured,
-    /// By the length.
-    Length,
+    /// The database that readers of the stream have selected at its end; -1 when the next command says.
+    fn stream_database(&self) -> i64 {
+        match &self.writer {
+            Some(writer) => writer.database().map_or(-1, |db| db as i64),
+            None => self.database as i64,
+        }
+    }
 }
 
 impl Engine {
     /// Begins the snapshots of followers that wait for one, as far as there may be more at a time.
-    pub(super) fn begin_snapshots(&mut self) {
+    pub(in crate::engine) fn begin_snapshots(&mut self) {
         // Half of what a script does is no state to begin with: they begin when it has ended.
-        if !IS_HERE || self.is_running_script() {
+        if !IS_HERE || self.scripts.is_running() {
             return;
         }
         let is_waiting = |engine: &Engine, id: SessionId| {
@@ -60,11 +58,11 @@ impl Engine {
         let Some(follower) = self.session(id).and_then(|session| session.follower.as_ref()) else { return true };
         let (takes_marks, is_silent) = (follower.takes_marks, follower.is_silent);
         self.begin_writing();
-        let database = self.stream_database();
+        let database = self.replication.stream_database();
         let Some(cut) = self.keyspace.cut() else { return false };
         let (size, writer, end) = match takes_marks {
             true => {
-                let mark = self.draw_history(self.keyspace.now_us() ^ (id as i64 + 1) << 40);
+                let mark = self.replication.draw_history(self.keyspace.now_us() ^ (id as i64 + 1) << 40);
                 let size = format!("$EOF:{}\r\n", String::from_utf8_lossy(&mark));
                 (size, FileWriter::of_cut(cut, database), End::Mark(mark))
             }
@@ -87,8 +85,8 @@ impl Engine {
             // A replica that keeps failing must not keep writes paused.
             self.replication.lost_snapshots = 0;
         }
-        self.note("Starting a snapshot for SYNC with a replica");
-        let (history, offset) = (self.history(), self.replication.offset);
+        self.config.notice("Starting a snapshot for SYNC with a replica");
+        let (history, offset) = (self.replication.history(), self.replication.offset);
         let Some(session) = self.session_mut(id) else { return true };
         if !is_silent {
             let line = format!("+FULLRESYNC {} {offset}\r\n", String::from_utf8_lossy(&history));
@@ -100,22 +98,9 @@ impl Engine {
             (follower.stage, follower.snapshot) = (Stage::Snapshot, Some(sending));
             follower.waiting.clear();
         }
-        self.list(id);
+        self.sessions.list(id);
         self.update_snapshot_pause();
         true
-    }
-
-    /// Whether a replica is receiving a snapshot that needs writes to be paused.
-    pub(in crate::engine) fn sends_exclusive_snapshot(&self) -> bool {
-        IS_HERE && self.followers().any(|follower| follower.snapshot.as_ref().is_some_and(|one| one.is_exclusive))
-    }
-
-    /// The database that readers of the stream have selected at its end; -1 when the next command says.
-    fn stream_database(&self) -> i64 {
-        match &self.replication.writer {
-            Some(writer) => writer.database().map_or(-1, |db| db as i64),
-            None => self.replication.database as i64,
-        }
     }
 
     /// Gives a follower the next piece of its snapshot when it has taken the last, and the stream behind it.
@@ -124,7 +109,7 @@ impl Engine {
         if self.session(id).and_then(|session| session.follower.as_deref()).is_some_and(is_sending) {
             self.make_snapshot_room();
         }
-        let session = self.sessions.get_mut(id as usize).and_then(Option::as_deref_mut);
+        let session = self.sessions.get_mut(id);
         let Some(session) = session.filter(|_| IS_HERE) else { return };
         let Some(Follower { snapshot, stage, waiting, .. }) = session.follower.as_deref_mut() else { return };
         if !session.out.is_empty() || session.killed {
@@ -135,7 +120,7 @@ impl Engine {
         // It is not of one instant any more: the replica asks again.
         if let Some(lost) = self.keyspace.tracker.lost(cut) {
             if lost == Lost::Memory {
-                self.note("Disconnecting a replica: out of memory for the keys written during its snapshot");
+                self.config.notice("Disconnecting a replica: out of memory for the keys written during its snapshot");
                 self.replication.lost_snapshots = self.replication.lost_snapshots.saturating_add(1);
             }
             return self.kill(id);
@@ -145,7 +130,7 @@ impl Engine {
             _ => writer.next_of_cut(&mut self.keyspace, PIECE),
         };
         let Some(piece) = piece else {
-            self.note("Disconnecting a replica: out of memory for its snapshot, or the data was flushed");
+            self.config.notice("Disconnecting a replica: out of memory for its snapshot, or the data was flushed");
             return self.kill(id);
         };
         let is_read = piece.is_empty();
@@ -173,16 +158,7 @@ impl Engine {
             self.update_snapshot_pause();
             self.begin_snapshots();
         }
-        self.list(id);
-    }
-
-    /// A follower has read its snapshot: the stream goes on.
-    pub(super) fn confirm_snapshot(&mut self, id: SessionId) {
-        let Some(session) = self.session_mut(id) else { return };
-        let Some(follower) = session.follower.as_mut().filter(|one| one.stage == Stage::Confirming) else { return };
-        follower.stage = Stage::Online;
-        session.out.append(&mut follower.waiting);
-        self.list(id);
+        self.sessions.list(id);
     }
 
     /// Ends the snapshot of a follower that is gone.
@@ -193,4 +169,13 @@ impl Engine {
             self.update_snapshot_pause();
         }
     }
+}
+
+/// A follower has read its snapshot: the stream goes on.
+pub(super) fn confirm_snapshot(sessions: &mut Sessions, id: SessionId) {
+    let Some(session) = sessions.get_mut(id) else { return };
+    let Some(follower) = session.follower.as_mut().filter(|one| one.stage == Stage::Confirming) else { return };
+    follower.stage = Stage::Online;
+    session.out.append(&mut follower.waiting);
+    sessions.list(id);
 }

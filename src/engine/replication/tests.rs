@@ -263,7 +263,7 @@ fn a_master_that_talks_nonsense_is_left_and_called_again() {
 /// Begins a script that takes several slices, and is none of the writes.
 fn begin_long(net: &mut Net, server: usize, script: &str) {
     assert_eq!(net.ask(server, &format!("{script} for i = 1, 9000000 do end return 'done'\" 0")), "");
-    assert!(net.servers[server].is_running_script());
+    assert!(net.servers[server].scripts.is_running());
 }
 
 #[test]
@@ -282,7 +282,7 @@ fn what_a_master_sends_waits_for_the_script_that_runs() {
         net.ask(0, "SET a 2");
         net.ask(0, "FUNCTION LOAD \"#!lua name=f\\nredis.register_function('f', function() return 1 end)\"");
         assert_eq!(net.ask(1, "GET a"), "");
-        while net.servers[1].is_running_script() {
+        while net.servers[1].scripts.is_running() {
             net.pass(1);
         }
         let value = if is_connected { "$1\r\n2\r\n" } else { "$-1\r\n" };
@@ -292,7 +292,7 @@ fn what_a_master_sends_waits_for_the_script_that_runs() {
         assert_eq!(net.ask(1, "FCALL f 0"), ":1\r\n");
         net.servers[1].record_effects(true);
         net.ask(1, "SET b 1");
-        assert_eq!(net.servers[1].take_effects().len(), 1, "no unit is open");
+        assert_eq!(net.servers[1].effects.take().len(), 1, "no unit is open");
     }
 }
 
@@ -304,10 +304,10 @@ fn a_snapshot_waits_for_the_script_that_runs() {
     begin_long(&mut net, 0, "EVAL \"redis.call('INCR', 'a')");
     let follower = net.servers[0].replication.followers[0];
     net.servers[0].session_mut(follower).and_then(|session| session.follower.as_mut()).unwrap().stage =
-        super::master::Stage::Waiting;
+        crate::engine::session::FollowerStage::Waiting;
     net.servers[0].begin_snapshots();
     assert_eq!(net.servers[0].replication.syncs[0], 1);
-    while net.servers[0].is_running_script() {
+    while net.servers[0].scripts.is_running() {
         net.servers[0].tick();
     }
     assert_eq!(net.servers[0].replication.syncs[0], 2);
@@ -377,7 +377,7 @@ fn a_silent_master_is_looked_after_once_a_second() {
     for _ in 0..5 {
         server.tick();
         let now = server.keyspace.now();
-        assert_eq!(server.next_replication(), Some(now + 1000));
+        assert_eq!(server.replication.next_tick(server.keyspace.now()), Some(now + 1000));
         server.set_clock((now + 1000) * 1000);
     }
 }
@@ -409,7 +409,7 @@ fn a_script_says_whether_the_log_or_replicas_are_told() {
          redis.call('set','replicas',1) redis.set_repl(redis.REPL_NONE) redis.call('set','none',1)";
     net.ask(0, &format!("EVAL \"{script}\" 0"));
     net.ask(0, "SET all 1");
-    let units = net.servers[0].take_effects();
+    let units = net.servers[0].effects.take();
     let told = |at: usize| String::from_utf8_lossy(&units[at].effects[0].argv[1]).into_owned();
     assert_eq!((units.len(), units[0].effects.len(), told(0), told(1)), (2, 1, "log".into(), "all".into()));
     assert_eq!(units[1].first, units[0].first + 1, "numbers have no gap");

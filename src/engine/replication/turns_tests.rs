@@ -7,7 +7,7 @@ use crate::engine::tests::{ask, text};
 fn a_replica_in_turns_takes_what_is_new_and_hangs_up() {
     let mut net = Net::new(2, 1);
     net.ask(0, "SET a 1");
-    net.servers[1].follow_in_turns(5000);
+    net.servers[1].replication.follow_in_turns(5000);
     net.ask(1, "REPLICAOF host 0");
     net.pass(1);
     net.collect();
@@ -21,7 +21,8 @@ fn a_replica_in_turns_takes_what_is_new_and_hangs_up() {
     assert_eq!(net.servers[0].replication.syncs, [1, 1, 0]);
     // Who waits for something has it called at once, and keeps it there.
     net.ask(0, "SET a 3");
-    net.servers[1].keep_link(1500);
+    let now = net.servers[1].keyspace.now();
+    net.servers[1].replication.keep_link(1500, now);
     net.pass(1);
     net.ask(0, "SET a 4");
     assert_eq!((net.connection_count(), net.ask(1, "GET a")), (1, "$1\r\n4\r\n".into()));
@@ -36,7 +37,7 @@ fn a_master_that_does_not_say_how_far_it_is_is_left_when_it_is_silent() {
     let mut net = Net::new(2, 1);
     net.ask(0, "SET a 1");
     net.ask(0, "ACL SETUSER default -info");
-    net.servers[1].follow_in_turns(5000);
+    net.servers[1].replication.follow_in_turns(5000);
     net.ask(1, "REPLICAOF host 0");
     net.pass(1);
     assert_eq!((net.connection_count(), net.ask(1, "GET a")), (1, "$1\r\n1\r\n".into()));
@@ -67,7 +68,7 @@ fn a_master_that_calls_is_followed_and_its_replica_may_sleep() {
     let session = feed(&mut net);
     net.ask(0, "SET b 1");
     assert_eq!(net.digest(0), net.digest(1));
-    assert_eq!(net.servers[1].next_replication(), None, "time wakes nobody");
+    assert_eq!(net.servers[1].replication.next_tick(net.servers[1].keyspace.now()), None, "time wakes nobody");
     let kept = net.servers[1].remember(session).unwrap();
     // Half a command is nothing that can be kept.
     net.servers[1].receive(session, b"*1\r\n$4\r\n");

@@ -1,12 +1,11 @@
 //! Translates the flags that a script or function declares into command flags, without compiling or running it.
 
 use super::cache::shebang;
-use super::Script;
+use super::{Script, Scripts};
 use crate::commands::spec::{flags, marks, Spec};
-use crate::engine::Engine;
 use crate::resp::Args;
 
-impl Engine {
+impl Scripts {
     /// Returns a command's flags, adjusted for the script that it runs, if any.
     pub(in crate::engine) fn command_flags(&self, spec: &Spec, args: Args) -> u32 {
         // An unknown script keeps MAY_REPLICATE: an earlier command of the same transaction might load it.
@@ -36,9 +35,9 @@ impl Engine {
             // Accept the options of REST clients here. For other clients, the command itself rejects them.
             shebang(script, true).ok().map(|(flags, _)| flags)
         } else if spec.is_marked(marks::RUNS_SHA) {
-            self.scripts.as_ref()?.cache.flags(script)
+            self.interpreter.as_ref()?.cache.flags(script)
         } else {
-            self.scripts.as_ref()?.functions.find(script).map(|function| function.flags)
+            self.interpreter.as_ref()?.functions.find(script).map(|function| function.flags)
         }
     }
 }

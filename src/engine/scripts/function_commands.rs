@@ -2,7 +2,7 @@
 
 use super::cache::FLAGS;
 use super::functions::{Function, Functions};
-use super::Scripts;
+use super::Interpreter;
 use crate::bytes::glob;
 use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome};
@@ -117,12 +117,12 @@ impl Engine {
     fn with_functions<T>(
         &mut self,
         changes: bool,
-        act: impl FnOnce(&mut Scripts) -> Result<T, Fault>,
+        act: impl FnOnce(&mut Interpreter) -> Result<T, Fault>,
     ) -> Result<T, Fault> {
-        let mut scripts = self.take_scripts();
+        let mut scripts = self.scripts.take(&mut self.keyspace, &self.memory);
         let done = act(&mut scripts);
         for (level, text) in std::mem::take(&mut scripts.functions.lines) {
-            self.log(level, &text);
+            self.config.log(level, &text);
         }
         if changes && done.is_ok() {
             let libraries = scripts.functions.libraries.iter();
@@ -131,7 +131,7 @@ impl Engine {
             scripts.machine.collect_garbage();
             scripts.functions.baseline = scripts.machine.used();
         }
-        self.put_scripts(scripts);
+        self.scripts.put(scripts);
         done
     }
 
@@ -141,10 +141,6 @@ impl Engine {
         self.keyspace.changes.effect(0, &[b"FUNCTION", b"LOAD", b"REPLACE", code]);
         Ok(())
     }
-}
-
-fn call(engine: &mut Engine, call: Call) -> Handled {
-    engine.run_function(call)
 }
 
 fn load(engine: &mut Engine, mut call: Call) -> Handled {
@@ -183,7 +179,7 @@ fn flush(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn kill(engine: &mut Engine, mut call: Call) -> Handled {
-    engine.kill_script(true)?;
+    engine.scripts.kill(true)?;
     call.reply().ok();
     Ok(Outcome::Done)
 }
@@ -275,8 +271,8 @@ fn describe(function: &Function, reply: &mut Reply) {
 }
 
 fn stats(engine: &mut Engine, mut call: Call) -> Handled {
-    let running = engine.running_function()?;
-    let figures = engine.function_figures();
+    let running = engine.scripts.running_function(&engine.sessions, engine.keyspace.now_us())?;
+    let figures = engine.scripts.function_figures(&engine.keyspace);
     let mut reply = call.reply();
     reply.map(2);
     reply.bulk(b"running_script");
@@ -304,20 +300,18 @@ fn stats(engine: &mut Engine, mut call: Call) -> Handled {
     Ok(Outcome::Done)
 }
 
-impl Engine {
-    /// FCALL and FCALL_RO.
-    fn run_function(&mut self, mut call: Call) -> Handled {
-        let args = call.args;
-        let mut scripts = self.take_scripts();
-        let found = scripts.functions.find(args.at(1)).map(Ok).unwrap_or_else(|| {
-            scripts.functions.reload_failed(&mut scripts.machine, scripts.environment)?;
-            scripts.functions.find(args.at(1)).ok_or(Fault::Text("ERR Function not found"))
-        });
-        let handled = found.and_then(|script| {
-            parse_i64(args.at(2)).ok_or(Fault::Text("ERR Bad number of keys provided"))?;
-            self.begin_script(&mut scripts, &mut call, script, super::count_keys(args)?)
-        });
-        self.put_scripts(scripts);
-        handled
-    }
+/// FCALL and FCALL_RO.
+fn call(engine: &mut Engine, mut call: Call) -> Handled {
+    let args = call.args;
+    let mut scripts = engine.scripts.take(&mut engine.keyspace, &engine.memory);
+    let found = scripts.functions.find(args.at(1)).map(Ok).unwrap_or_else(|| {
+        scripts.functions.reload_failed(&mut scripts.machine, scripts.environment)?;
+        scripts.functions.find(args.at(1)).ok_or(Fault::Text("ERR Function not found"))
+    });
+    let handled = found.and_then(|script| {
+        parse_i64(args.at(2)).ok_or(Fault::Text("ERR Bad number of keys provided"))?;
+        engine.begin_script(&mut scripts, &mut call, script, super::count_keys(args)?)
+    });
+    engine.scripts.put(scripts);
+    handled
 }

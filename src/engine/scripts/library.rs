@@ -5,10 +5,10 @@ use super::{Run, Script};
 use crate::bytes::number::{push_f64, push_i64};
 use crate::bytes::sha1_hex;
 use crate::commands::spec::flags;
-use crate::engine::dispatch::OnWait;
+use crate::engine::call::OnWait;
 use crate::engine::effects::{LOG, REPLICAS};
 use crate::engine::may_write::RequestFlags;
-use crate::engine::table::{Command, Run as Runs};
+use crate::engine::table::{Command, Run as Runs, Table};
 use crate::engine::Engine;
 use crate::lua::{excerpt, Machine, Value};
 use crate::resp::{Args, Fault, Span};
@@ -107,7 +107,7 @@ pub(super) fn log_line(machine: &Machine) -> Result<Line, &'static str> {
     Ok((level as u8, line))
 }
 
-/// Raised after [`Machine::require`] fails. Scripts never see it, because the machine stops first.
+/// Raised after [`Machine::require`] fails. Interpreter never see it, because the machine stops first.
 pub(super) const NO_MEMORY: &str = "ERR not enough memory";
 
 /// Bytes that each buffer of [`Words`] may retain between calls.
@@ -131,7 +131,7 @@ impl Engine {
         let answer: Raised = match name {
             "call" | "pcall" => {
                 let answer = match gather(machine, words) {
-                    Ok(()) => self.call_from_script(machine, run, words),
+                    Ok(()) => self.call_from_script(run, words),
                     Err(text) => Err(Fault::Text(text)),
                 };
                 let (value, failed) = match answer {
@@ -172,7 +172,7 @@ impl Engine {
                 Ok(machine.string(&hash))
             }
             "log" => log_line(machine).map(|(level, text)| {
-                self.log(level, &text);
+                self.config.log(level, &text);
                 Value::NIL
             }),
             "register_function" => Err("ERR redis.register_function can only be called on FUNCTION LOAD command"),
@@ -195,9 +195,11 @@ impl Engine {
             "replicate_commands" => Ok(Value::TRUE),
             "acl_check_cmd" => match gather(machine, words) {
                 Err(text) => Err(text),
-                Ok(()) => match self.find_for_script(words.args()) {
+                Ok(()) => match find_command(&self.table, words.args()) {
                     Err(_) => Err("ERR Invalid command passed to redis.acl_check_cmd()"),
-                    Ok(command) => Ok(Value::boolean(self.is_permitted(run.session, command, words.args()))),
+                    Ok(command) => {
+                        Ok(Value::boolean(self.acl.is_permitted(&self.sessions, run.session, command, words.args())))
+                    }
                 },
             },
             "breakpoint" => Ok(Value::FALSE),
@@ -214,26 +216,11 @@ impl Engine {
         }
     }
 
-    /// The command that a script names. Its arity is checked by who runs it.
-    fn find_for_script(&self, args: Args) -> Result<Command, Fault> {
-        const UNKNOWN: Fault = Fault::Text("ERR Unknown Redis command called from script");
-        let command = self
-            .table()
-            .find_name(&self.real_name(excerpt(args.at(0))))
-            .filter(|command| !command.spec.name.contains('|'));
-        let command = command.ok_or(UNKNOWN)?;
-        match args.get(1) {
-            Some(sub) if command.has_subcommands => self.table().find_sub(command.spec, sub).ok_or(UNKNOWN),
-            _ => Ok(command),
-        }
-    }
-
     /// Runs a command for a script: gates, reply, and all that it sets off for others.
-    fn call_from_script(&mut self, machine: &Machine, run: &mut Run, words: &mut Words) -> Result<(), Fault> {
-        let _ = machine;
+    fn call_from_script(&mut self, run: &mut Run, words: &mut Words) -> Result<(), Fault> {
         words.reply.clear();
         let args = Args::new(&words.bytes, &words.spans);
-        let command = self.find_for_script(args)?;
+        let command = find_command(&self.table, args)?;
         let (spec, id) = (command.spec, run.session);
         if !spec.takes(args.len()) || matches!(command.run, Runs::Container) {
             return Err(Fault::Text("ERR Wrong number of args calling Redis command from script"));
@@ -241,11 +228,11 @@ impl Engine {
         if spec.has(flags::NOSCRIPT) {
             return Err(Fault::Text("ERR This Redis command is not allowed from script"));
         }
-        if !spec.has(flags::STALE) && !run.has_written && self.check_stale().is_err() {
+        if !spec.has(flags::STALE) && !run.has_written && self.replication.check_stale().is_err() {
             return Err(Fault::Text("ERR Can not execute the command on a stale replica"));
         }
         if self.session(id).is_some_and(|session| !session.unrestricted) {
-            self.check_permission(id, command, args).map_err(|fault| {
+            self.acl.check_permission(&mut self.sessions, id, command, args, self.keyspace.now()).map_err(|fault| {
                 let text = fault.bytes();
                 Fault::made([b"ERR ACL failure in script: ", text.strip_prefix(b"NOPERM ").unwrap_or(&text)].concat())
             })?;
@@ -257,28 +244,32 @@ impl Engine {
         // What was begun goes on to its end.
         if !run.has_written {
             if self.persist.refuses() && request.writes() {
-                self.check_store(spec, request)?;
+                self.persist.refusal().map_or(Ok(()), Err)?;
             }
-            if self.replication.guards {
-                self.check_role(request)?;
+            if self.replication.restricts_writes() {
+                self.replication.check_role(&self.sessions, request, self.keyspace.now())?;
             }
             if spec.has(flags::DENYOOM) && run.lacks_memory && !run.has(Script::ALLOW_OOM) {
                 return Err(Fault::NO_MEMORY);
             }
         }
-        if self.is_clustered() && spec.visits_keys() {
+        if self.cluster.is_enabled() && spec.visits_keys() {
             let crosses = !run.has(Script::DECLARED) || run.has(Script::ALLOW_CROSS_SLOT);
             let is_read_only = run.has(Script::NO_WRITES);
-            self.check_script_slots(id, spec, args, &mut run.slot, crosses, is_read_only)?;
+            let said = self.session(id).map(|session| session.said).unwrap_or_default();
+            let found = self.cluster.route_for_script(&mut self.keyspace, said, spec, args, is_read_only)?;
+            if found.is_some_and(|found| !crosses && *run.slot.get_or_insert(found) != found) {
+                return Err(Fault::Text("ERR Script attempted to access keys that do not hash to the same slot"));
+            }
         }
         self.check_room(id, command, args)?;
         run.has_written |= request.writes();
         if let Some(session) = self.session_mut(id) {
             session.resp3 = run.resp3;
         }
-        self.effects.deaf = run.deaf;
+        self.effects.mute(run.deaf);
         self.run_inside(id, command, args, &mut words.reply, OnWait::Refuse);
-        self.effects.deaf = 0;
+        self.effects.mute(0);
         Ok(())
     }
 }
@@ -328,4 +319,16 @@ fn gather(machine: &mut Machine, words: &mut Words) -> Result<(), &'static str> 
         words.spans.push(Span { start: start as u32, len: (words.bytes.len() - start) as u32 });
     }
     Ok(())
+}
+
+/// The command that a script names. Its arity is checked by who runs it.
+fn find_command(table: &Table, args: Args) -> Result<Command, Fault> {
+    const UNKNOWN: Fault = Fault::Text("ERR Unknown Redis command called from script");
+    let command =
+        table.find_name(&table.real_name(excerpt(args.at(0)))).filter(|command| !command.spec.name.contains('|'));
+    let command = command.ok_or(UNKNOWN)?;
+    match args.get(1) {
+        Some(sub) if command.has_subcommands => table.find_sub(command.spec, sub).ok_or(UNKNOWN),
+        _ => Ok(command),
+    }
 }

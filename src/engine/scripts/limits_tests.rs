@@ -9,7 +9,7 @@ fn assert_constant_memory(count: usize, command: impl Fn(usize) -> String) {
     for index in 0..count {
         let reply = ask(&mut engine, id, &command(index));
         assert!(!reply.starts_with('-'), "{reply}");
-        assert!(engine.script_figures().0 < 600 << 10, "after {index} commands");
+        assert!(engine.scripts.script_figures().0 < 600 << 10, "after {index} commands");
     }
 }
 
@@ -49,7 +49,7 @@ fn a_script_that_reaches_a_limit_fails_alone_and_returns_its_memory() {
     ] {
         let reply = ask(&mut engine, id, &format!("EVAL \"{script}\" 0"));
         assert!(reply.starts_with("-ERR") && reply.contains(message), "{reply}");
-        assert!(engine.script_figures().0 < 200 << 10, "{script}");
+        assert!(engine.scripts.script_figures().0 < 200 << 10, "{script}");
         assert_eq!(ask(&mut engine, id, "EVAL \"return 1\" 0"), ":1\r\n");
     }
 }

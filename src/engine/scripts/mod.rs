@@ -10,11 +10,11 @@ mod library;
 mod outcome;
 mod slices;
 
-use super::monitor::Shown;
-use super::{Call, Engine, PowerHandler, SessionId};
+use super::{Call, Engine, Memory, PowerHandler, SessionId};
 use crate::bytes::number::parse_i64;
 use crate::commands::spec::Spec;
 use crate::commands::{Handled, Outcome};
+use crate::keyspace::Keyspace;
 use crate::lua::{self, Machine};
 use crate::resp::{Args, Fault};
 use cache::Cache;
@@ -122,7 +122,7 @@ crate::commands! {
 const MEMORY: usize = 32 << 20;
 
 /// Steps of the machine that a script may take where nobody could end it, unless the host says otherwise.
-pub(super) const STEPS: u64 = 500_000_000;
+const STEPS: u64 = 500_000_000;
 
 /// Steps that a command counts for.
 const COMMAND: usize = 100;
@@ -133,8 +133,100 @@ const SLICE: u64 = 2_000_000;
 /// The error of a script that reached the Lua limit or the memory limit of the instance.
 const OUT_OF_MEMORY: Fault = Fault::Text("ERR the script exceeded its memory limit");
 
-/// The machine, and the scripts and functions that it has.
-pub(crate) struct Scripts {
+/// The scripting state of an engine.
+pub struct Scripts {
+    /// `None` before the first script, and while a script is executing.
+    interpreter: Option<Box<Interpreter>>,
+    is_executing: bool,
+    step_limit: u64,
+    /// `busy-reply-threshold`, in milliseconds.
+    busy_threshold: i64,
+}
+
+impl Default for Scripts {
+    fn default() -> Self {
+        Scripts { interpreter: None, is_executing: false, step_limit: STEPS, busy_threshold: 5000 }
+    }
+}
+
+impl Scripts {
+    /// Limits the steps of scripts that cannot be killed: those of in-process clients, and those in a transaction.
+    pub fn set_step_limit(&mut self, steps: u64) {
+        self.step_limit = steps;
+    }
+
+    /// Sets `busy-reply-threshold`.
+    pub(super) fn set_busy_threshold(&mut self, millis: i64) {
+        self.busy_threshold = millis;
+    }
+
+    /// Whether the command that is executing was called by a script.
+    pub(super) fn is_executing(&self) -> bool {
+        self.is_executing
+    }
+
+    /// Bytes of the machine, how many scripts there are, and the bytes of their texts.
+    pub(super) fn script_figures(&self) -> (usize, usize, usize) {
+        self.interpreter.as_ref().map_or((0, 0, 0), |scripts| {
+            let (count, bytes) = scripts.cache.size();
+            (scripts.machine.used(), count, bytes)
+        })
+    }
+
+    /// How many libraries of functions there are, how many functions, and the bytes of their texts.
+    pub(super) fn function_figures(&self, keyspace: &Keyspace) -> (usize, usize, usize) {
+        let libraries = &keyspace.libraries;
+        let functions = self.interpreter.as_ref().map_or(0, |scripts| scripts.functions.count());
+        (libraries.len(), functions, libraries.iter().map(|code| code.len()).sum())
+    }
+
+    /// Takes the interpreter out, so that a script can run commands on the engine. Creates it on first use.
+    fn take(&mut self, keyspace: &mut Keyspace, memory: &Memory) -> Box<Interpreter> {
+        self.interpreter.take().unwrap_or_else(|| {
+            let mut interpreter = Box::new(Interpreter::new(keyspace.rng.next_u64() as i32));
+            interpreter.machine.set_memory_source(memory.source());
+            interpreter.load_all(&keyspace.libraries);
+            interpreter
+        })
+    }
+
+    /// Puts the interpreter back after [`Scripts::take`], and releases the data of a finished script.
+    fn put(&mut self, mut interpreter: Box<Interpreter>) {
+        if interpreter.paused.is_none() {
+            convert::set_argument_globals(&mut interpreter.machine, [lua::Value::NIL; 2]);
+            interpreter.machine.clean_up();
+        }
+        self.interpreter = Some(interpreter);
+    }
+
+    /// Removes the interpreter with its cached scripts. The next script creates a new one.
+    pub(super) fn detach(&mut self) -> Option<Box<Interpreter>> {
+        self.interpreter.take()
+    }
+
+    /// Undoes [`Scripts::detach`].
+    pub(super) fn attach(&mut self, interpreter: Option<Box<Interpreter>>) {
+        self.interpreter = interpreter;
+    }
+
+    /// Loads all libraries again, which resets their variables.
+    pub(super) fn reload_functions(&mut self, keyspace: &Keyspace) {
+        if let Some(interpreter) = self.interpreter.as_mut().filter(|_| cfg!(feature = "scripts")) {
+            interpreter.functions.clear(&mut interpreter.machine);
+            interpreter.load_all(&keyspace.libraries);
+        }
+    }
+
+    /// Compiles the libraries that were loaded with the keyspace.
+    pub(super) fn ready_functions(&mut self, keyspace: &mut Keyspace, memory: &Memory) {
+        if cfg!(feature = "scripts") && !keyspace.libraries.is_empty() {
+            self.interpreter = Some(self.take(keyspace, memory));
+        }
+    }
+}
+
+/// The Lua machine, with its scripts and functions.
+pub(crate) struct Interpreter {
     machine: Machine,
     cache: Cache,
     functions: Functions,
@@ -155,7 +247,7 @@ struct Run {
     resp3: bool,
     /// It has changed data, or may have.
     has_written: bool,
-    /// Who is not told of what it changes, by its choice: see [`crate::engine::effects::EffectStream::deaf`].
+    /// Who is not told of what it changes, by its choice: see [`crate::engine::effects::EffectStream::mute`].
     deaf: u8,
     /// Memory was over its limit when it began.
     lacks_memory: bool,
@@ -172,14 +264,14 @@ impl Run {
     }
 }
 
-impl Scripts {
+impl Interpreter {
     fn new(seed: i32) -> Self {
         let mut machine = Machine::new(MEMORY);
         machine.seed(seed);
         library::open(&mut machine);
         let environment = Environment::new(&mut machine);
         let (cache, functions) = (Cache::default(), Functions::default());
-        Scripts { machine, cache, functions, environment, words: Words::default(), paused: None }
+        Interpreter { machine, cache, functions, environment, words: Words::default(), paused: None }
     }
 
     /// Loads libraries that were loaded before.
@@ -196,18 +288,34 @@ impl Scripts {
 }
 
 fn eval(engine: &mut Engine, call: Call) -> Handled {
-    engine.run_script(call, false)
+    run_script(engine, call, false)
 }
 
 fn evalsha(engine: &mut Engine, call: Call) -> Handled {
-    engine.run_script(call, true)
+    run_script(engine, call, true)
+}
+
+/// EVAL and EVALSHA.
+fn run_script(engine: &mut Engine, mut call: Call, by_sha: bool) -> Handled {
+    let args = call.args;
+    let keys = count_keys(args)?;
+    let is_request = engine.caller(&call).is_request;
+    let mut scripts = engine.scripts.take(&mut engine.keyspace, &engine.memory);
+    let found = match by_sha {
+        true => scripts.cache.find(args.at(1)),
+        false => scripts.cache.load(&mut scripts.machine, args.at(1), true, is_request),
+    };
+    engine.metrics.stats.evicted_scripts += std::mem::take(&mut scripts.cache.evicted);
+    let handled = found.and_then(|script| engine.begin_script(&mut scripts, &mut call, script, keys));
+    engine.scripts.put(scripts);
+    handled
 }
 
 fn load(engine: &mut Engine, mut call: Call) -> Handled {
     let is_request = engine.caller(&call).is_request;
-    let mut scripts = engine.take_scripts();
+    let mut scripts = engine.scripts.take(&mut engine.keyspace, &engine.memory);
     let loaded = scripts.cache.load(&mut scripts.machine, call.args.at(2), false, is_request);
-    engine.put_scripts(scripts);
+    engine.scripts.put(scripts);
     call.reply().bulk(&loaded?.name);
     Ok(Outcome::Done)
 }
@@ -216,7 +324,7 @@ fn exists(engine: &mut Engine, mut call: Call) -> Handled {
     let count = call.args.len() - 2;
     call.reply().array(count);
     for sha in call.args.iter_from(2) {
-        let is_there = engine.scripts.as_ref().is_some_and(|scripts| scripts.cache.has(sha));
+        let is_there = engine.scripts.interpreter.as_ref().is_some_and(|scripts| scripts.cache.has(sha));
         call.reply().flag(is_there);
     }
     Ok(Outcome::Done)
@@ -226,10 +334,10 @@ fn flush(engine: &mut Engine, mut call: Call) -> Handled {
     if call.args.len() > 3 || call.args.len() == 3 && !call.args.is(2, "sync") && !call.args.is(2, "async") {
         return Err(Fault::Text("ERR SCRIPT FLUSH only support SYNC|ASYNC option"));
     }
-    match &mut engine.scripts {
+    match &mut engine.scripts.interpreter {
         Some(scripts) if scripts.functions.count() > 0 => scripts.cache.clear(&mut scripts.machine),
         // The machine is made anew when it is wanted.
-        _ => engine.scripts = None,
+        _ => engine.scripts.interpreter = None,
     }
     call.reply().ok();
     Ok(Outcome::Done)
@@ -245,7 +353,7 @@ fn debug(_: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn kill(engine: &mut Engine, mut call: Call) -> Handled {
-    engine.kill_script(false)?;
+    engine.scripts.kill(false)?;
     call.reply().ok();
     Ok(Outcome::Done)
 }
@@ -260,84 +368,7 @@ fn count_keys(args: Args) -> Result<usize, Fault> {
 }
 
 impl Engine {
-    /// Bounds the steps of scripts that nobody could end: those of clients in this program, and those in a transaction.
-    pub fn set_script_steps(&mut self, steps: u64) {
-        self.script_steps = steps;
-    }
-
-    /// Says that a session is a request over HTTP: its scripts may have the flag that only Upstash's servers know.
-    pub fn allow_key_locking(&mut self, id: SessionId) {
-        if let Some(session) = self.session_mut(id) {
-            session.is_request = true;
-        }
-    }
-
-    /// Bytes of the machine, how many scripts there are, and the bytes of their texts.
-    pub(super) fn script_figures(&self) -> (usize, usize, usize) {
-        self.scripts.as_ref().map_or((0, 0, 0), |scripts| {
-            let (count, bytes) = scripts.cache.size();
-            (scripts.machine.used(), count, bytes)
-        })
-    }
-
-    /// How many libraries of functions there are, how many functions, and the bytes of their texts.
-    pub(super) fn function_figures(&self) -> (usize, usize, usize) {
-        let libraries = &self.keyspace.libraries;
-        let functions = self.scripts.as_ref().map_or(0, |scripts| scripts.functions.count());
-        (libraries.len(), functions, libraries.iter().map(|code| code.len()).sum())
-    }
-
-    fn take_scripts(&mut self) -> Box<Scripts> {
-        let scripts = self.scripts.take();
-        scripts.unwrap_or_else(|| {
-            let mut scripts = Box::new(Scripts::new(self.keyspace.rng.next_u64() as i32));
-            scripts.machine.set_memory_source(self.memory.source);
-            scripts.load_all(&self.keyspace.libraries);
-            scripts
-        })
-    }
-
-    /// Puts the interpreter back after [`Engine::take_scripts`], and releases the data of a finished script.
-    fn put_scripts(&mut self, mut scripts: Box<Scripts>) {
-        if scripts.paused.is_none() {
-            convert::set_argument_globals(&mut scripts.machine, [lua::Value::NIL; 2]);
-            scripts.machine.clean_up();
-        }
-        self.scripts = Some(scripts);
-    }
-
-    /// Loads all libraries anew: what functions have kept for themselves is forgotten.
-    pub(super) fn reload_functions(&mut self) {
-        if let Some(scripts) = self.scripts.as_mut().filter(|_| cfg!(feature = "scripts")) {
-            scripts.functions.clear(&mut scripts.machine);
-            scripts.load_all(&self.keyspace.libraries);
-        }
-    }
-
-    /// Makes functions of the libraries that were read out of a store.
-    pub(super) fn ready_functions(&mut self) {
-        if cfg!(feature = "scripts") && !self.keyspace.libraries.is_empty() {
-            self.scripts = Some(self.take_scripts());
-        }
-    }
-
-    /// EVAL and EVALSHA.
-    fn run_script(&mut self, mut call: Call, by_sha: bool) -> Handled {
-        let args = call.args;
-        let keys = count_keys(args)?;
-        let is_request = self.caller(&call).is_request;
-        let mut scripts = self.take_scripts();
-        let found = match by_sha {
-            true => scripts.cache.find(args.at(1)),
-            false => scripts.cache.load(&mut scripts.machine, args.at(1), true, is_request),
-        };
-        self.stats.evicted_scripts += std::mem::take(&mut scripts.cache.evicted);
-        let handled = found.and_then(|script| self.begin_script(&mut scripts, &mut call, script, keys));
-        self.put_scripts(scripts);
-        handled
-    }
-
-    fn begin_script(&mut self, scripts: &mut Scripts, call: &mut Call, script: Script, keys: usize) -> Handled {
+    fn begin_script(&mut self, scripts: &mut Interpreter, call: &mut Call, script: Script, keys: usize) -> Handled {
         let id = call.session;
         let is_read_only = call.spec.name.ends_with("_ro");
         let flags = script.flags | if is_read_only { Script::NO_WRITES } else { 0 };
@@ -345,7 +376,7 @@ impl Engine {
         let Some(session) = self.session(id) else { return Ok(Outcome::Done) };
         let (db, can_wait) = (session.db, !session.internal && session.transaction.is_none());
         if flags & Script::ALLOW_STALE == 0 {
-            self.check_stale()?;
+            self.replication.check_stale()?;
         }
         // Without a first line that says so nothing is known of a script before it runs.
         if script.flags & Script::DECLARED != 0 && script.flags & Script::NO_WRITES == 0 {
@@ -361,46 +392,48 @@ impl Engine {
         }
         let (resp3, has_written, deaf, spec) = (false, false, 0, call.spec);
         let (function, is_function) = (script.function, script.flags & Script::FUNCTION != 0);
-        if self.is_clustered() && script.flags & Script::NO_CLUSTER != 0 {
+        if self.cluster.is_enabled() && script.flags & Script::NO_CLUSTER != 0 {
             return Err(Fault::Text("ERR Can not run script on cluster, 'no-cluster' flag is set."));
         }
         let slot = (keys > 0).then(|| crate::bytes::key_slot(call.args.at(3)));
         let mut run =
             Run { script, spec, session: id, flags, resp3, has_written, deaf, lacks_memory, slot, db, callers_db: db };
-        self.show_monitors(id, call.spec, call.args, Shown::Client);
+        self.show_monitors(id, call.spec, call.args, false);
         let machine = &mut scripts.machine;
         let given = machine.build(|machine| convert::create_arguments(machine, call.args, keys, is_function));
         if machine.is_full() {
             machine.collect_garbage();
             return Err(OUT_OF_MEMORY);
         }
-        machine.set_clock((self.keyspace.now_us() - self.started_us) as f64 / 1e6);
+        machine.set_clock((self.keyspace.now_us() - self.metrics.started_us()) as f64 / 1e6);
         machine.start(machine.pinned(function), if is_function { &given } else { &[] });
 
-        self.begin_unit();
-        let mut left = self.script_steps;
+        self.effects.begin_unit();
+        let mut left = self.scripts.step_limit;
         loop {
             let ended = self.run_slice(scripts, &mut run);
             // A slice runs over by the length of its last operation.
             left = left.saturating_sub(SLICE + scripts.machine.steps_left().min(0).unsigned_abs());
             match ended {
-                lua::Outcome::OutOfSteps if can_wait => return Ok(self.pause_script(scripts, run)),
+                lua::Outcome::OutOfSteps if can_wait => {
+                    return Ok(scripts.suspend(run, self.keyspace.now_us(), self.metrics.start_stopwatch()));
+                }
                 lua::Outcome::OutOfSteps if left > 0 => {}
                 ended => {
-                    self.end_unit();
-                    return self.answer_script(scripts, &run, ended, &mut call.reply());
+                    self.effects.end_unit(&mut self.persist, &mut self.replication);
+                    return scripts.answer(&self.table, &mut self.metrics, &run, ended, &mut call.reply());
                 }
             }
         }
     }
 
     /// Runs the machine for a slice. Meanwhile the caller's session is the script's.
-    fn run_slice(&mut self, scripts: &mut Scripts, run: &mut Run) -> lua::Outcome {
+    fn run_slice(&mut self, scripts: &mut Interpreter, run: &mut Run) -> lua::Outcome {
         let resp3 = self.session(run.session).is_some_and(|session| session.resp3);
         if let Some(session) = self.session_mut(run.session) {
             session.db = run.db;
         }
-        self.is_scripted = true;
+        self.scripts.is_executing = true;
         let mut left = SLICE;
         let ended = loop {
             match scripts.machine.run(left) {
@@ -415,7 +448,7 @@ impl Engine {
                 ended => break ended,
             }
         };
-        self.is_scripted = false;
+        self.scripts.is_executing = false;
         if let Some(session) = self.session_mut(run.session) {
             run.db = std::mem::replace(&mut session.db, run.callers_db);
             session.resp3 = resp3;

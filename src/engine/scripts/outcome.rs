@@ -1,61 +1,43 @@
 //! Turns the outcome of a script into a reply.
 
-use super::{convert, Run, Script, Scripts, OUT_OF_MEMORY};
+use super::{convert, Interpreter, Run, Script, OUT_OF_MEMORY};
 use crate::commands::{Handled, Outcome};
-use crate::engine::Engine;
+use crate::engine::{Metrics, Table};
 use crate::lua::{self, excerpt, Machine, Value};
 use crate::resp::{Fault, Reply};
 
-impl Engine {
+impl Interpreter {
     /// Writes the result or the error of a script that has ended.
-    pub(super) fn answer_script(
+    pub(super) fn answer(
         &mut self,
-        scripts: &mut Scripts,
+        table: &Table,
+        metrics: &mut Metrics,
         run: &Run,
         ended: lua::Outcome,
         reply: &mut Reply,
     ) -> Handled {
-        let machine = &mut scripts.machine;
+        let machine = &mut self.machine;
         match ended {
             lua::Outcome::Done => {
                 let value = machine.results().first().copied().unwrap_or(Value::NIL);
                 convert::write(machine, value, reply, run.resp3)?;
                 let error = machine.field(value, b"err");
                 if error.is_string() && !is_counted(machine, value) {
-                    self.count_error(Fault::made(excerpt(machine.bytes(error))).code());
+                    metrics.count_error(Fault::made(excerpt(machine.bytes(error))).code());
                 }
                 Ok(Outcome::Done)
             }
-            lua::Outcome::Failed(failure) => self.answer_failure(machine, run, failure, reply),
+            lua::Outcome::Failed(failure) => answer_failure(table, metrics, machine, run, failure, reply),
             lua::Outcome::OutOfMemory => {
                 convert::set_argument_globals(machine, [Value::NIL; 2]);
                 machine.collect_garbage();
                 if run.has(Script::FUNCTION) {
-                    scripts.functions.release_state(machine, scripts.environment, &run.script.name);
+                    self.functions.release_state(machine, self.environment, &run.script.name);
                 }
                 Err(OUT_OF_MEMORY)
             }
             _ => Err(Fault::Text("ERR the script exceeded its step limit and was stopped")),
         }
-    }
-
-    fn answer_failure(&mut self, machine: &Machine, run: &Run, failure: lua::Failure, reply: &mut Reply) -> Handled {
-        let (head, tail) = failure_text(machine, failure.error);
-        let location = failure.place.map_or(Vec::new(), |(chunk, line)| {
-            [b" script: ", excerpt(&run.script.name), b", on ", &chunk, format!(":{line}.").as_bytes()].concat()
-        });
-        if !is_counted(machine, failure.error) {
-            let fault = Fault::made([&head[..], &location].concat());
-            if tail.is_empty() {
-                return Err(fault);
-            }
-            self.count_error(fault.code());
-        }
-        if let Some(command) = self.table.find_name(run.spec.name.as_bytes()) {
-            self.command_stats[command.index as usize].failed += 1;
-        }
-        convert::line(reply, b'-', &[&head, tail, &location]);
-        Ok(Outcome::Done)
     }
 }
 
@@ -74,4 +56,30 @@ pub(super) fn failure_text(machine: &Machine, error: Value) -> (Vec<u8>, &[u8]) 
     };
     let (head, tail) = message.split_at(excerpt(message).len());
     ([prefix, head].concat(), tail)
+}
+
+fn answer_failure(
+    table: &Table,
+    metrics: &mut Metrics,
+    machine: &Machine,
+    run: &Run,
+    failure: lua::Failure,
+    reply: &mut Reply,
+) -> Handled {
+    let (head, tail) = failure_text(machine, failure.error);
+    let location = failure.place.map_or(Vec::new(), |(chunk, line)| {
+        [b" script: ", excerpt(&run.script.name), b", on ", &chunk, format!(":{line}.").as_bytes()].concat()
+    });
+    if !is_counted(machine, failure.error) {
+        let fault = Fault::made([&head[..], &location].concat());
+        if tail.is_empty() {
+            return Err(fault);
+        }
+        metrics.count_error(fault.code());
+    }
+    if let Some(command) = table.find_name(run.spec.name.as_bytes()) {
+        metrics.count_failed(command);
+    }
+    convert::line(reply, b'-', &[&head, tail, &location]);
+    Ok(Outcome::Done)
 }

@@ -3,13 +3,10 @@
 //! script, and its effects are one unit all the same.
 
 use super::convert::error;
-use super::{Run, Script, Scripts};
-use crate::commands::spec::flags;
+use super::{Interpreter, Run, Script, Scripts};
 use crate::commands::{Outcome, TimeoutReply, Wait};
-use crate::engine::blocking::Blocked;
-use crate::engine::slowlog::Stopwatch;
-use crate::engine::table::Command;
-use crate::engine::{Engine, SessionId};
+use crate::engine::session::Blocked;
+use crate::engine::{Engine, SessionId, Sessions, Stopwatch};
 use crate::lua;
 use crate::resp::{join, lost, Fault, Reply};
 use std::rc::Rc;
@@ -40,18 +37,38 @@ pub(super) struct Paused {
     is_alone: bool,
 }
 
-impl Engine {
-    /// Lets the host be heard before a script goes on; its client waits.
-    pub(super) fn pause_script(&mut self, scripts: &mut Scripts, run: Run) -> Outcome {
-        let now_us = self.keyspace.now_us();
-        let begun = self.stopwatch().map(|stopwatch| (stopwatch, stopwatch()));
-        scripts.paused = Some(Paused { run, now_us, begun, is_killed: false, is_alone: false });
-        self.is_held = true;
+impl Interpreter {
+    /// Suspends a script after a slice. Its client blocks until the script ends.
+    pub(super) fn suspend(&mut self, run: Run, now_us: i64, begun: Option<(Stopwatch, u64)>) -> Outcome {
+        self.paused = Some(Paused { run, now_us, begun, is_killed: false, is_alone: false });
         Outcome::Wait(Wait::new(SCRIPT, Vec::new(), None, TimeoutReply::Null))
     }
+}
 
-    /// The refusal of those who have to wait for the script that runs.
-    pub(in crate::engine) fn busy(&self) -> Fault {
+impl Scripts {
+    /// The suspended script. Constant without the `scripts` feature, so that the linker drops the interpreter.
+    #[inline(always)]
+    fn paused(&self) -> Option<&Paused> {
+        self.interpreter.as_ref().filter(|_| cfg!(feature = "scripts"))?.paused.as_ref()
+    }
+
+    fn paused_mut(&mut self) -> Option<&mut Paused> {
+        self.interpreter.as_mut()?.paused.as_mut()
+    }
+
+    /// Whether a script is between two slices.
+    #[inline(always)]
+    pub(in crate::engine) fn is_running(&self) -> bool {
+        self.paused().is_some()
+    }
+
+    /// Whether a script has run for longer than `busy-reply-threshold`.
+    pub(in crate::engine) fn is_overdue(&self, now_us: i64) -> bool {
+        self.paused().is_some_and(|paused| now_us - paused.now_us >= self.busy_threshold * 1000)
+    }
+
+    /// The BUSY error for the script or function that is running.
+    pub(in crate::engine) fn busy_error(&self) -> Fault {
         let [script, function] = BUSY;
         match self.paused().is_some_and(|paused| paused.run.has(Script::FUNCTION)) {
             true => function,
@@ -60,55 +77,21 @@ impl Engine {
     }
 
     /// The function that runs: its name, the command that called it, and for how many milliseconds. An error while it is a script.
-    pub(super) fn running_function(&self) -> Result<Option<Running>, Fault> {
+    pub(super) fn running_function(&self, sessions: &Sessions, now_us: i64) -> Result<Option<Running>, Fault> {
         let Some(paused) = self.paused() else { return Ok(None) };
         if !paused.run.has(Script::FUNCTION) {
-            return Err(self.busy());
+            return Err(self.busy_error());
         }
-        let blocked = self.session(paused.run.session).and_then(|session| session.blocked.as_ref());
+        let blocked = sessions.get(paused.run.session).and_then(|session| session.blocked.as_ref());
         let command = blocked.map(|blocked| blocked.args.args().iter_from(0).map(Into::into).collect());
-        let took = (self.keyspace.now_us() - paused.now_us) / 1000;
+        let took = (now_us - paused.now_us) / 1000;
         Ok(Some((paused.run.script.name.clone(), command.unwrap_or_default(), took)))
     }
 
-    /// None in a build without scripts: so their machine is left out.
-    fn paused(&self) -> Option<&Paused> {
-        self.scripts.as_ref().filter(|_| cfg!(feature = "scripts"))?.paused.as_ref()
-    }
-
-    /// Whether a script is between two slices.
-    pub(in crate::engine) fn is_running_script(&self) -> bool {
-        self.is_held && self.paused().is_some()
-    }
-
-    /// Whether a script has run for so long that others are told.
-    fn is_busy(&self) -> bool {
-        self.paused().is_some_and(|paused| self.keyspace.now_us() - paused.now_us >= self.busy_threshold * 1000)
-    }
-
-    /// The gate: who asks while a script runs is refused when it has taken long, or when nothing can be sent later.
-    pub(in crate::engine) fn check_busy(&self, id: SessionId, command: Command) -> Result<(), Fault> {
-        let cannot_wait = self.session(id).is_some_and(|session| session.internal);
-        match !command.spec.has(flags::ALLOW_BUSY) && self.is_running_script() && (cannot_wait || self.is_busy()) {
-            true => Err(self.busy()),
-            false => Ok(()),
-        }
-    }
-
-    /// Whether a command waits for the end of a slice.
-    pub(in crate::engine) fn waits_for_script(&mut self, id: SessionId, command: Command) -> bool {
-        let waits = !command.spec.has(flags::ALLOW_BUSY) && self.is_running_script();
-        if let Some(session) = self.session_mut(id).filter(|_| waits) {
-            session.paused = true;
-        }
-        waits
-    }
-
     /// SCRIPT KILL, and FUNCTION KILL where it is to be a function.
-    pub(super) fn kill_script(&mut self, is_function: bool) -> Result<(), Fault> {
-        let busy = self.busy();
-        let paused = self.scripts.as_mut().and_then(|scripts| scripts.paused.as_mut());
-        let paused = paused.ok_or(Fault::Text("NOTBUSY No scripts in execution right now."))?;
+    pub(super) fn kill(&mut self, is_function: bool) -> Result<(), Fault> {
+        let busy = self.busy_error();
+        let paused = self.paused_mut().ok_or(Fault::Text("NOTBUSY No scripts in execution right now."))?;
         if paused.run.has_written {
             return Err(Fault::Text(
                 "UNKILLABLE Sorry the script already executed write commands against the dataset. You can either wait the \
@@ -121,10 +104,12 @@ impl Engine {
         paused.is_killed = true;
         Ok(())
     }
+}
 
+impl Engine {
     /// Gives a script a session of its own when its client goes: what it has begun it ends.
     pub(in crate::engine) fn leave_script(&mut self, id: SessionId, blocked: &Blocked) {
-        if blocked.wait.kind != SCRIPT || self.paused().is_none_or(|paused| paused.run.session != id) {
+        if blocked.wait.kind != SCRIPT || self.scripts.paused().is_none_or(|paused| paused.run.session != id) {
             return;
         }
         let own = self.open(true);
@@ -133,16 +118,16 @@ impl Engine {
         if let Some(session) = self.session_mut(own) {
             (session.user, session.unrestricted) = (user, unrestricted);
         }
-        if let Some(paused) = self.scripts.as_mut().and_then(|scripts| scripts.paused.as_mut()) {
+        if let Some(paused) = self.scripts.paused_mut() {
             (paused.run.session, paused.is_alone) = (own, true);
         }
     }
 
     /// Goes on with a script for a slice. Its client is answered when it has ended.
     pub(in crate::engine) fn go_on_with_script(&mut self) {
-        let Some(mut scripts) = self.scripts.take().filter(|_| cfg!(feature = "scripts")) else { return };
+        let Some(mut scripts) = self.scripts.interpreter.take().filter(|_| cfg!(feature = "scripts")) else { return };
         let Some(mut paused) = scripts.paused.take() else {
-            self.scripts = Some(scripts);
+            self.scripts.interpreter = Some(scripts);
             return;
         };
         let now_us = self.keyspace.now_us();
@@ -153,20 +138,21 @@ impl Engine {
         }
         if matches!(ended, lua::Outcome::OutOfSteps) && !paused.is_killed {
             scripts.paused = Some(paused);
-            self.scripts = Some(scripts);
+            self.scripts.interpreter = Some(scripts);
             self.keyspace.set_clock(now_us);
-            if self.is_busy() {
-                self.resume_paused();
+            if self.scripts.is_overdue(now_us) {
+                self.sessions.resume_paused();
             }
             return;
         }
-        self.end_unit();
+        self.effects.end_unit(&mut self.persist, &mut self.replication);
         let id = paused.run.session;
         let resp3 = self.session(id).is_some_and(|session| session.resp3);
         let mut out = Vec::new();
-        let handled = self.answer_script(&mut scripts, &paused.run, ended, &mut Reply::new(&mut out, resp3));
-        self.put_scripts(scripts);
-        self.is_held = false;
+        let handled =
+            scripts.answer(&self.table, &mut self.metrics, &paused.run, ended, &mut Reply::new(&mut out, resp3));
+        self.scripts.put(scripts);
+
         if let Err(fault) = if lost() { Err(Fault::REPLY_LOST) } else { handled } {
             out = Vec::new();
             self.refuse(id, &fault, &mut out);
@@ -174,8 +160,14 @@ impl Engine {
         self.keyspace.set_clock(now_us);
         let blocked = self.unblock(id);
         if let Some((blocked, begun)) = blocked.zip(paused.begun) {
-            self.end_timing(id, blocked.command, blocked.args.args(), begun);
-            self.command_stats[blocked.command.index as usize].calls += 1;
+            self.metrics.end_timing(
+                self.sessions.get(id),
+                blocked.command,
+                blocked.args.args(),
+                begun,
+                self.keyspace.now(),
+            );
+            self.metrics.count_calls(blocked.command, 1);
         }
         if paused.is_alone {
             self.close(id);
@@ -183,11 +175,11 @@ impl Engine {
             // What others had for it meanwhile follows.
             join(&mut out, &mut session.out);
             session.out = out;
-            self.list(id);
-            self.resumable.push_back(id);
+            self.sessions.list(id);
+            self.sessions.resume(id);
         }
-        self.resume_paused();
-        self.next_epoch();
+        self.sessions.resume_paused();
+        self.sessions.next_epoch();
         self.serve_waits();
         self.go_on_with_replication();
     }

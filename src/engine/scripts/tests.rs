@@ -11,7 +11,7 @@ const COUNTS: &str = "for i = 1, 9000000 do end";
 
 fn finish(engine: &mut Engine) -> usize {
     let mut ticks = 0;
-    while engine.is_running_script() {
+    while engine.scripts.is_running() {
         engine.tick();
         ticks += 1;
         assert!(ticks < 100, "it ends");
@@ -27,12 +27,12 @@ fn a_long_script_is_one_unit_at_one_instant_and_others_wait_for_it() {
     engine.set_clock(7_000_000);
     begin_long(&mut engine, a, COUNTS);
     assert_eq!(ask(&mut engine, b, "GET b\r\nSET c 1"), "");
-    assert!(engine.take_effects().is_empty());
+    assert!(engine.effects.take().is_empty());
     engine.set_clock(9_000_000);
     assert!(finish(&mut engine) > 1);
     assert_eq!(text(&mut engine, a), "$4\r\ndone\r\n");
     assert_eq!(text(&mut engine, b), "$1\r\n7\r\n+OK\r\n");
-    let sizes: Vec<usize> = engine.take_effects().iter().map(|unit| unit.effects.len()).collect();
+    let sizes: Vec<usize> = engine.effects.take().iter().map(|unit| unit.effects.len()).collect();
     assert_eq!(sizes, [2, 1]);
 }
 
@@ -61,16 +61,16 @@ fn what_has_written_cannot_be_ended_and_goes_on_when_its_client_is_gone() {
     begin_long(&mut engine, a, COUNTS);
     assert!(ask(&mut engine, b, "SCRIPT KILL").starts_with("-UNKILLABLE "));
     engine.close(a);
-    let sessions = engine.sessions().count();
+    let sessions = engine.sessions.iter().count();
     finish(&mut engine);
-    assert_eq!(engine.sessions().count(), sessions - 1);
+    assert_eq!(engine.sessions.iter().count(), sessions - 1);
     assert_eq!(ask(&mut engine, b, "EXISTS a b"), ":2\r\n");
 }
 
 #[test]
 fn an_endless_script_in_a_transaction_ends_with_an_error_that_it_cannot_catch() {
     let mut engine = engine();
-    engine.set_script_steps(3_000_000);
+    engine.scripts.set_step_limit(3_000_000);
     let a = engine.open(true);
     let reply = ask(
         &mut engine,
@@ -133,7 +133,7 @@ fn a_reload_keeps_data_and_libraries_and_forgets_what_functions_kept() {
 fn what_upstash_has_in_a_first_line_is_for_its_protocol_alone() {
     let mut engine = engine();
     let (rest, other) = (engine.open(true), engine.open(false));
-    engine.allow_key_locking(rest);
+    engine.sessions.allow_key_locking(rest);
     let script = "EVAL \"#!lua flags=allow-key-locking\\nreturn 1\" 0";
     let refused = "-ERR Unexpected flag in script shebang: allow-key-locking\r\n";
     assert_eq!(ask(&mut engine, other, script), refused);
@@ -153,7 +153,7 @@ fn what_a_script_changes_without_replication_is_in_memory_alone() {
         "redis.set_repl(redis.REPL_NONE) redis.call('set','a',1) redis.set_repl(redis.REPL_ALL) redis.call('incr','a')";
     ask(&mut engine, a, &format!("EVAL \"{script}\" 0"));
     ask(&mut engine, a, "EVAL \"redis.call('incr','b')\" 0");
-    let units = engine.take_effects();
+    let units = engine.effects.take();
     let names: Vec<&[u8]> =
         units.iter().flat_map(|unit| &unit.effects).map(|effect| &*effect.argv[effect.argv.len() - 1]).collect();
     assert_eq!(names, [b"a", b"b"]);
@@ -175,7 +175,7 @@ impl crate::engine::Host for Recorder {
 #[test]
 fn scripts_and_libraries_write_to_the_log_what_is_important_enough() {
     let mut engine = engine();
-    engine.set_host(Box::new(Recorder));
+    engine.config.set_host(Box::new(Recorder));
     let a = engine.open(false);
     ask(&mut engine, a, "EVAL \"redis.log(redis.LOG_VERBOSE, 'a') redis.log(redis.LOG_WARNING, 'b', 5, {}, 'c')\" 0");
     ask(&mut engine, a, "CONFIG SET loglevel debug");

@@ -72,7 +72,7 @@ crate::commands! {
     /// Lists the subcommands.
     "sentinel|help" {
         since "6.2.0", cost "O(1)", flags [LOADING STALE], args "", reply "[simple]",
-        run crate::engine::server::help,
+        run crate::engine::help,
     }
     /// Returns the last INFO replies of masters and their replicas.
     "sentinel|info-cache" {
@@ -169,7 +169,7 @@ fn change(
     call: &mut Call,
     run: impl FnOnce(&mut Sentinel, &mut Reply) -> Result<(), Fault>,
 ) -> Handled {
-    let Some(sentinel) = engine.sentinel() else { return Err(Fault::Syntax) };
+    let Some(sentinel) = engine.sentinel.at(engine.keyspace.now()) else { return Err(Fault::Syntax) };
     let result = run(sentinel, &mut call.reply());
     // What is to be on the disk before the reply leaves is.
     engine.serve_sentinel();
@@ -199,7 +199,7 @@ fn info(engine: &mut Engine, mut call: Call) -> Handled {
         if !text.is_empty() {
             text.push_str("\r\n");
         }
-        text.push_str(&engine.sentinel_info());
+        text.push_str(&engine.sentinel.info(engine.config.host(), engine.keyspace.now()));
     }
     call.reply().verbatim("txt", text.as_bytes());
     Ok(Outcome::Done)
@@ -253,7 +253,7 @@ fn config(engine: &mut Engine, mut call: Call) -> Handled {
             "ERR Only SENTINEL CONFIG GET <param> [<param> <param> ...] / SET <param> <value> [<param> <value> ...] are supported.",
         ));
     }
-    let mut level = String::from_utf8_lossy(&engine.parameter("loglevel").unwrap_or_default()).into_owned();
+    let mut level = String::from_utf8_lossy(&engine.config.parameter("loglevel").unwrap_or_default()).into_owned();
     if is_get {
         return change(engine, &mut call, |sentinel, reply| {
             let mut found: Vec<(&str, String)> = Vec::new();
@@ -346,7 +346,7 @@ fn failover(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn flushconfig(engine: &mut Engine, mut call: Call) -> Handled {
-    if let Err(why) = engine.save_sentinel() {
+    if let Err(why) = engine.sentinel.save(engine.config.host(), engine.keyspace.now()) {
         return Err(Fault::made(format!("ERR Failed to save config file: {why}")));
     }
     call.reply().ok();
@@ -466,7 +466,7 @@ fn myid(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn pending_scripts(engine: &mut Engine, mut call: Call) -> Handled {
-    let scripts = engine.host().pending_scripts();
+    let scripts = engine.config.host().pending_scripts();
     let mut reply = call.reply();
     reply.array(scripts.len());
     for script in scripts {

@@ -5,8 +5,8 @@ mod shown;
 
 pub use commands::TABLE;
 
-use super::links::Purpose;
-use super::{Engine, HostError, SessionId, Table};
+use super::session::Purpose;
+use super::{Engine, Host, HostError, SessionId, Table};
 use crate::resp::{Ending, Reply};
 use crate::sentinel::{Request, Sentinel};
 
@@ -31,19 +31,16 @@ const SHARED: [&str; 11] = [
     "unsubscribe",
 ];
 
-/// The watching part of an engine that is a sentinel.
-pub(crate) struct Watch {
+/// The Sentinel state machine of an engine that runs in Sentinel mode, and nothing otherwise.
+pub(super) struct SentinelMode {
+    watch: Option<Box<Watch>>,
+}
+
+/// The state machine and its links.
+struct Watch {
     sentinel: Sentinel,
     /// Its links by their numbers there, and as sessions here.
     links: Vec<(u32, SessionId)>,
-}
-
-impl Watch {
-    /// What an engine with these commands has: nothing where it is no sentinel.
-    pub(super) fn of(table: &Table, seed: u64, now_us: i64) -> Option<Box<Watch>> {
-        let is_one = IS_HERE && table.find_name(b"sentinel").is_some();
-        is_one.then(|| Box::new(Watch { sentinel: Sentinel::new(seed, now_us.div_euclid(1000)), links: Vec::new() }))
-    }
 }
 
 /// Whether a sentinel has a command that others have.
@@ -55,50 +52,86 @@ pub fn has(name: &str) -> bool {
     SHARED.contains(&name)
 }
 
-impl Engine {
-    /// Whether this is a sentinel.
-    pub(super) fn is_sentinel(&self) -> bool {
+impl SentinelMode {
+    /// An engine is a Sentinel if its table has the SENTINEL command.
+    pub(super) fn new(table: &Table, seed: u64, now_us: i64) -> Self {
+        let is_enabled = IS_HERE && table.find_name(b"sentinel").is_some();
+        let watch = || Box::new(Watch { sentinel: Sentinel::new(seed, now_us.div_euclid(1000)), links: Vec::new() });
+        SentinelMode { watch: is_enabled.then(watch) }
+    }
+
+    pub(super) fn is_enabled(&self) -> bool {
         IS_HERE && self.watch.is_some()
     }
 
-    /// What clients are told that this is.
-    pub(super) fn mode(&self) -> &'static str {
-        match (self.is_sentinel(), self.is_clustered()) {
-            (true, _) => "sentinel",
-            (_, true) => "cluster",
-            _ => "standalone",
-        }
-    }
-
-    /// The sentinel at this instant.
-    fn sentinel(&mut self) -> Option<&mut Sentinel> {
-        let now = self.keyspace.now();
+    /// The state machine, with its clock set to `now`.
+    fn at(&mut self, now: i64) -> Option<&mut Sentinel> {
         let watch = self.watch.as_mut().filter(|_| IS_HERE)?;
         watch.sentinel.core.now = now;
         Some(&mut watch.sentinel)
     }
 
     /// Takes a line of the configuration file that begins with `sentinel`.
-    pub(super) fn configure_sentinel(&mut self, args: &[&[u8]]) -> Result<(), String> {
+    pub(super) fn configure(&mut self, args: &[&[u8]], now: i64) -> Result<(), String> {
         let words: Vec<_> = args.iter().map(|word| String::from_utf8_lossy(word)).collect();
         let words: Vec<&str> = words.iter().map(|word| &word[..]).collect();
-        let sentinel = self.sentinel().ok_or("sentinel directive while not in sentinel mode")?;
+        let sentinel = self.at(now).ok_or("sentinel directive while not in sentinel mode")?;
         sentinel.configure(&words)
     }
 
-    /// When the sentinel wants to look at its watch.
-    pub(super) fn next_look(&self) -> Option<i64> {
+    /// When the state machine needs its next tick.
+    pub(super) fn next_tick(&self) -> Option<i64> {
         self.watch.as_ref().filter(|_| IS_HERE).map(|watch| watch.sentinel.next_tick())
     }
 
+    /// Has the host write the configuration file; fine where there is none.
+    fn save(&mut self, host: &dyn Host, now: i64) -> Result<(), String> {
+        let lines = self.at(now).map(|sentinel| sentinel.lines()).unwrap_or_default();
+        match host.save_sentinel(&lines) {
+            Err(HostError::Failed(why)) => Err(why),
+            _ => Ok(()),
+        }
+    }
+
+    /// One of the sentinel's links ended.
+    pub(super) fn link_closed(&mut self, link: u32, now: i64) {
+        if let Some(watch) = &mut self.watch {
+            watch.links.retain(|(number, _)| *number != link);
+        }
+        if let Some(sentinel) = self.at(now) {
+            sentinel.closed(link);
+        }
+    }
+
+    /// The section of INFO.
+    fn info(&mut self, host: &dyn Host, now: i64) -> String {
+        let scripts = host.pending_scripts();
+        let running = scripts.iter().filter(|script| script.is_running).count();
+        self.at(now).map_or(String::new(), |sentinel| shown::info(sentinel, running, scripts.len()))
+    }
+}
+
+impl Engine {
+    /// What clients are told that this is.
+    pub(super) fn mode(&self) -> &'static str {
+        match (self.sentinel.is_enabled(), self.cluster.is_enabled()) {
+            (true, _) => "sentinel",
+            (_, true) => "cluster",
+            _ => "standalone",
+        }
+    }
+
     pub(super) fn tick_sentinel(&mut self) {
-        if !self.is_sentinel() {
+        if !self.sentinel.is_enabled() {
             return;
         }
         let text = |bytes: Vec<u8>| String::from_utf8(bytes).unwrap_or_default();
-        let (port, password) = (text(self.told_port()), text(self.parameter("requirepass").unwrap_or_default()));
+        let (port, password) = (
+            text(self.config.advertised_port(self.replication.settings.is_secured)),
+            text(self.config.parameter("requirepass").unwrap_or_default()),
+        );
         let now = self.keyspace.now();
-        let Some(sentinel) = self.sentinel() else { return };
+        let Some(sentinel) = self.sentinel.at(self.keyspace.now()) else { return };
         sentinel.core.settings.port = port.parse().unwrap_or_default();
         sentinel.core.settings.own_password = password;
         sentinel.tick(now);
@@ -108,14 +141,14 @@ impl Engine {
     /// Does what the sentinel wants done.
     fn serve_sentinel(&mut self) {
         loop {
-            let requests = self.sentinel().map(Sentinel::requests).unwrap_or_default();
+            let requests = self.sentinel.at(self.keyspace.now()).map(Sentinel::requests).unwrap_or_default();
             if requests.is_empty() {
                 return;
             }
             // Once, and before anybody is told: there is nothing older to write.
             if requests.contains(&Request::Save) {
-                if let Err(why) = self.save_sentinel() {
-                    self.log(3, format!("Cannot save the Sentinel configuration: {why}").as_bytes());
+                if let Err(why) = self.sentinel.save(self.config.host(), self.keyspace.now()) {
+                    self.config.log(3, format!("Cannot save the Sentinel configuration: {why}").as_bytes());
                 }
             }
             requests.into_iter().for_each(|request| self.serve_request(request));
@@ -123,12 +156,12 @@ impl Engine {
     }
 
     fn serve_request(&mut self, request: Request) {
-        let Some(watch) = &mut self.watch else { return };
+        let Some(watch) = &mut self.sentinel.watch else { return };
         let session = |link: u32| watch.links.iter().find(|(number, _)| *number == link).map(|&(_, id)| id);
         match request {
             Request::Dial { link, host, port } => {
                 let id = self.open_link(host, port, Purpose::Sentinel(link, Ending::default()));
-                self.watch.iter_mut().for_each(|watch| watch.links.push((link, id)));
+                self.sentinel.watch.iter_mut().for_each(|watch| watch.links.push((link, id)));
             }
             Request::Send { link, words } => {
                 let Some(id) = session(link) else { return };
@@ -142,34 +175,25 @@ impl Engine {
                 watch.links.retain(|(number, _)| *number != link);
                 self.kill(id);
             }
-            Request::Event { level, name: "", text } => self.log(level, text.as_bytes()),
+            Request::Event { level, name: "", text } => self.config.log(level, text.as_bytes()),
             Request::Event { level, name, text } => {
-                self.log(level, format!("{name} {text}").as_bytes());
+                self.config.log(level, format!("{name} {text}").as_bytes());
                 self.publish(name.as_bytes(), text.as_bytes());
             }
             Request::Script(words) => {
                 let [timeout_ms, retry_ms] = watch.sentinel.core.script_times();
-                self.host().run_script(&words, timeout_ms, retry_ms);
+                self.config.host().run_script(&words, timeout_ms, retry_ms);
             }
             Request::Save => {}
-            Request::Crash => self.host().crash(),
+            Request::Crash => self.config.host().crash(),
         }
     }
 
     /// Takes what the host saw happen, as to a script: it is logged, and published unless it is of level 0.
     pub fn tell_event(&mut self, level: u8, name: &str, text: &str) {
-        self.log(level, format!("{name} {text}").as_bytes());
+        self.config.log(level, format!("{name} {text}").as_bytes());
         if level > 0 {
             self.publish(name.as_bytes(), text.as_bytes());
-        }
-    }
-
-    /// Has the host write the configuration file; fine where there is none.
-    fn save_sentinel(&mut self) -> Result<(), String> {
-        let lines = self.sentinel().map(|sentinel| sentinel.lines()).unwrap_or_default();
-        match self.host().save_sentinel(&lines) {
-            Err(HostError::Failed(why)) => Err(why),
-            _ => Ok(()),
         }
     }
 
@@ -191,29 +215,12 @@ impl Engine {
                 _ => return self.kill(id),
             };
             *ending = Ending::default();
-            if let Some(sentinel) = self.sentinel() {
+            if let Some(sentinel) = self.sentinel.at(self.keyspace.now()) {
                 sentinel.connected(link, &own, &other);
                 sentinel.reply(link, &reply);
             }
             self.serve_sentinel();
         }
-    }
-
-    /// One of the sentinel's links ended.
-    pub(super) fn lose_watched(&mut self, link: u32) {
-        if let Some(watch) = &mut self.watch {
-            watch.links.retain(|(number, _)| *number != link);
-        }
-        if let Some(sentinel) = self.sentinel() {
-            sentinel.closed(link);
-        }
-    }
-
-    /// The section of INFO.
-    fn sentinel_info(&mut self) -> String {
-        let scripts = self.host().pending_scripts();
-        let running = scripts.iter().filter(|script| script.is_running).count();
-        self.sentinel().map_or(String::new(), |sentinel| shown::info(sentinel, running, scripts.len()))
     }
 }
 

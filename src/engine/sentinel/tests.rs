@@ -19,7 +19,7 @@ impl Host for Recorder {
 /// A sentinel that watches a master, and its client.
 fn watching() -> (Engine, SessionId) {
     let mut engine = Engine::new(crate::catalog::table_of(true), Setup { now_us: 1_000_000_000, ..Setup::default() });
-    engine.set_host(Box::new(Recorder));
+    engine.config.set_host(Box::new(Recorder));
     for line in ["monitor m 10.0.0.1 6379 2", "down-after-milliseconds m 1000", "known-replica m 10.0.0.2 6379"] {
         engine.configure("sentinel", &line.split(' ').map(str::as_bytes).collect::<Vec<_>>()).unwrap();
     }
@@ -82,7 +82,7 @@ fn what_it_writes_it_reads_again() {
     for line in saved.lines() {
         again.configure("sentinel", &line.split(' ').map(str::as_bytes).collect::<Vec<_>>()).expect(line);
     }
-    let lines = again.sentinel().unwrap().lines();
+    let lines = again.sentinel.at(again.keyspace.now()).unwrap().lines();
     assert_eq!(lines.iter().map(|words| words.join(" ")).collect::<Vec<_>>().join("\n"), saved);
 }
 

@@ -42,7 +42,7 @@ impl Net {
             let mut server = engine();
             server.begin(seed * 100 + at as u64, net.now() * 1000);
             server.configure("enable-debug-command", &[b"yes"]).unwrap();
-            server.set_host_parameter("port", at.to_string().as_bytes());
+            server.config.set_host_parameter("port", at.to_string().as_bytes());
             net.add(LOOPBACK, at as u16, with_client(server));
         }
         net

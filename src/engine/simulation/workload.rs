@@ -3,7 +3,7 @@
 //! Every write appends a unique number to one list. Afterwards the list must hold exactly the acknowledged numbers.
 
 use crate::bytes::{sha1_hex, Rng};
-use crate::engine::blocking::KeptArgs;
+use crate::engine::session::KeptArgs;
 use crate::engine::tests::{ask, text};
 use crate::engine::{Engine, SessionId};
 

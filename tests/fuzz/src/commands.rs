@@ -245,7 +245,7 @@ pub fn run(data: &[u8]) {
         }
     }
     super::serves_the_next(&mut engine);
-    assert_eq!(engine.sessions().count(), 0);
+    assert_eq!(engine.sessions.iter().count(), 0);
 }
 
 /// A few commands each; the fuzzer finds the others.

@@ -94,7 +94,7 @@ fn start(network: &mut Network, is_sentinel: bool, config: &[(&str, &str)]) {
     let at = network.servers.len();
     let setup = Setup { seed: at as u64 + 1, now_us: START_MS * 1000, ..Setup::default() };
     let mut engine = Engine::new(catalog::table_of(is_sentinel), setup);
-    engine.set_host_parameter("port", PORT.to_string().as_bytes());
+    engine.config.set_host_parameter("port", PORT.to_string().as_bytes());
     for (name, value) in config {
         engine.configure(name, &[value.as_bytes()]).expect("a parameter");
     }

@@ -6,7 +6,7 @@ use crate::bytes::{sha1_hex, SlotSet};
 use crate::cluster::{flag, NodeId, ME};
 use crate::commands::{Handled, Outcome, TimeoutReply, Wait};
 use crate::engine::cluster::{read_slot, require, require_mut};
-use crate::engine::links::ASKED;
+use crate::engine::session::ASKED;
 use crate::engine::{Call, Engine};
 use crate::resp::{Fault, Reply};
 
@@ -34,8 +34,7 @@ fn read_moves(engine: &Engine, call: &Call) -> Result<Vec<(SlotSet, NodeId)>, Fa
                 if owner.key != ME {
                     return Err(Fault::Text("ERR Slots are not served by this node."));
                 }
-                if engine.handover.moves.iter().any(|one| one.is_export && !one.stage.is_over() && one.slots.has(slot))
-                {
+                if engine.cluster.moves.iter().any(|one| one.is_export && !one.stage.is_over() && one.slots.has(slot)) {
                     return Err(Fault::made(format!("ERR I am already migrating slot {slot}.")));
                 }
                 if all.has(slot) {
@@ -78,15 +77,14 @@ pub(in crate::engine::cluster) fn migrateslots(engine: &mut Engine, call: Call) 
         return Err(Fault::Text("ERR Slots are being manually migrated"));
     }
     let moves = read_moves(engine, &call)?;
-    if engine.is_scripted || engine.caller(&call).transaction.is_some() {
+    if engine.scripts.is_executing() || engine.caller(&call).transaction.is_some() {
         return Err(Fault::Text("ERR This command blocks, so it is not allowed in transactions or scripts"));
     }
-    let client = engine.caller(&call).client_id;
     let source = require(engine)?.me().id;
     for (slots, target) in moves {
         let now = engine.keyspace.now();
         let seed = [&source[..], &target, &engine.keyspace.rng.next_u64().to_le_bytes()].concat();
-        engine.handover.moves.push(Move {
+        engine.cluster.moves.push(Move {
             name: sha1_hex(&seed),
             is_export: true,
             slots,
@@ -103,9 +101,9 @@ pub(in crate::engine::cluster) fn migrateslots(engine: &mut Engine, call: Call) 
             least: usize::MAX,
             stalled: 0,
             logs_in: false,
-            asker: Some((call.session, client)),
+            asker: engine.sessions.client(call.session),
         });
-        let at = engine.handover.moves.len() - 1;
+        let at = engine.cluster.moves.len() - 1;
         engine.call_target(at);
     }
     let deadline = Some(engine.keyspace.now() + HOLD);
@@ -115,12 +113,12 @@ pub(in crate::engine::cluster) fn migrateslots(engine: &mut Engine, call: Call) 
 pub(in crate::engine::cluster) fn cancelslotmigrations(engine: &mut Engine, mut call: Call) -> Handled {
     require(engine)?;
     let is_open = |one: &Move| one.is_export && !one.stage.is_over();
-    if !engine.handover.moves.iter().any(is_open) {
+    if !engine.cluster.moves.iter().any(is_open) {
         return Err(Fault::Text("ERR No migrations ongoing"));
     }
-    for at in 0..engine.handover.moves.len() {
+    for at in 0..engine.cluster.moves.len() {
         // One that may be committed is over in a moment, one way or the other.
-        if is_open(&engine.handover.moves[at]) && engine.handover.moves[at].stage != Stage::Committing {
+        if is_open(&engine.cluster.moves[at]) && engine.cluster.moves[at].stage != Stage::Committing {
             engine.end_move(at, Stage::Cancelled, "");
         }
     }
@@ -130,7 +128,7 @@ pub(in crate::engine::cluster) fn cancelslotmigrations(engine: &mut Engine, mut 
 
 pub(in crate::engine::cluster) fn getslotmigrations(engine: &mut Engine, call: Call) -> Handled {
     require(engine)?;
-    let moves = &engine.handover.moves;
+    let moves = &engine.cluster.moves;
     let mut reply = Reply::new(call.out, call.resp3);
     reply.array(moves.len());
     for one in moves.iter().rev() {

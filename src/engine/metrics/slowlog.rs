@@ -1,18 +1,19 @@
 //! How long commands take: the stopwatch, SLOWLOG, and who is timed at all.
 //!
 //! The engine has no clock of its own while a command runs. A host that has one lends it
-//! ([`Engine::set_stopwatch`]); reading it costs some ten nanoseconds, so it is read only around commands whose time
+//! ([`Metrics::set_stopwatch`]); reading it costs some ten nanoseconds, so it is read only around commands whose time
 //! somebody asks for. Of those that are declared FAST or O(1) none can reach `slowlog-log-slower-than` while that is
 //! some milliseconds: they are timed only when it is lower, or LATENCY wants them.
 //!
 //! For `latency-tracking` those of a pipeline that follow each other share the time between two readings.
 
-use super::monitor::REDACTED;
-use super::table::Command;
-use super::{Call, Engine, PowerHandler, SessionId};
+use super::Metrics;
 use crate::bytes::number::parse_i64;
 use crate::commands::spec::flags;
 use crate::commands::{Handled, Outcome};
+use crate::engine::monitor::REDACTED;
+use crate::engine::session::{address, Session};
+use crate::engine::{Call, Command, Engine, PowerHandler};
 use crate::resp::{Args, Fault};
 use std::collections::VecDeque;
 
@@ -41,7 +42,7 @@ crate::commands! {
         args "",
         reply "[simple]",
         marks [REPEATS],
-        run super::help,
+        run crate::engine::help,
     }
     /// Counts the entries of the slow log.
     "slowlog|len" {
@@ -98,11 +99,11 @@ enum Timed {
 }
 
 /// The log of slow commands.
-pub(crate) struct Slowlog {
+pub(super) struct Slowlog {
     stopwatch: Option<Stopwatch>,
     timed: Timed,
     /// `slowlog-log-slower-than`, in microseconds; negative for no log.
-    pub(crate) threshold: i64,
+    threshold: i64,
     /// `slowlog-max-len`.
     limit: usize,
     next: i64,
@@ -159,15 +160,7 @@ impl Default for Slowlog {
     }
 }
 
-impl Slowlog {
-    /// `slowlog-max-len`.
-    pub(crate) fn set_limit(&mut self, limit: usize) {
-        self.limit = limit;
-        self.entries.truncate(limit);
-    }
-}
-
-impl Engine {
+impl Metrics {
     /// Lends the engine a clock to time commands with, or takes it away. Without one SLOWLOG and LATENCY stay empty and
     /// INFO's times zero.
     pub fn set_stopwatch(&mut self, stopwatch: Option<Stopwatch>) {
@@ -175,12 +168,25 @@ impl Engine {
         self.choose_timed();
     }
 
-    pub(crate) fn stopwatch(&self) -> Option<Stopwatch> {
-        self.slowlog.stopwatch
+    /// Starts a measurement, if the host has provided a clock.
+    pub(crate) fn start_stopwatch(&self) -> Option<(Stopwatch, u64)> {
+        self.slowlog.stopwatch.map(|stopwatch| (stopwatch, stopwatch()))
+    }
+
+    /// Sets `slowlog-log-slower-than`.
+    pub(crate) fn set_slowlog_threshold(&mut self, micros: i64) {
+        self.slowlog.threshold = micros;
+        self.choose_timed();
+    }
+
+    /// Sets `slowlog-max-len`.
+    pub(crate) fn set_slowlog_limit(&mut self, limit: usize) {
+        self.slowlog.limit = limit;
+        self.slowlog.entries.truncate(limit);
     }
 
     /// Decides anew who is timed.
-    pub(crate) fn choose_timed(&mut self) {
+    pub(super) fn choose_timed(&mut self) {
         let threshold = self.slowlog.threshold;
         self.slowlog.timed = if self.slowlog.stopwatch.is_none() {
             Timed::Nobody
@@ -248,7 +254,14 @@ impl Engine {
 
     /// Notes how long a command took that was begun with a reading of the clock. One that only began to wait is not noted:
     /// it will be when it is served.
-    pub(crate) fn end_timing(&mut self, id: SessionId, command: Command, args: Args, begun: (Stopwatch, u64)) {
+    pub(crate) fn end_timing(
+        &mut self,
+        session: Option<&Session>,
+        command: Command,
+        args: Args,
+        begun: (Stopwatch, u64),
+        now: i64,
+    ) {
         let (stopwatch, at) = begun;
         let ended = stopwatch();
         if self.slowlog.carries {
@@ -257,17 +270,18 @@ impl Engine {
         let nanos = ended.saturating_sub(at);
         let micros = nanos / 1000;
         self.command_stats[command.index as usize].nanos += nanos;
-        self.latency.note_command(command, nanos, self.keyspace.now());
+        self.latency.note_command(command, nanos, now);
         let threshold = self.slowlog.threshold;
         let slow = threshold >= 0 && micros >= threshold as u64;
         if slow && self.slowlog.limit > 0 && !command.spec.has(flags::SKIP_SLOWLOG) {
-            self.log_slow(id, command, args, micros);
+            if let Some(session) = session {
+                self.log_slow(session, command, args, micros, now);
+            }
         }
     }
 
     #[cold]
-    fn log_slow(&mut self, id: SessionId, command: Command, args: Args, micros: u64) {
-        let Some(session) = self.session(id) else { return };
+    fn log_slow(&mut self, session: &Session, command: Command, args: Args, micros: u64, now: i64) {
         let shown = args.len().min(MAX_ARGS);
         let mut kept: Vec<Vec<u8>> = Vec::with_capacity(shown);
         for (at, arg) in args.iter_from(0).take(shown).enumerate() {
@@ -281,9 +295,9 @@ impl Engine {
                 arg.into()
             });
         }
-        let address = super::client::list::address(&session.address).to_owned();
+        let address = address(&session.address).to_owned();
         let name = session.name.clone();
-        let time = self.keyspace.now().div_euclid(1000);
+        let time = now.div_euclid(1000);
         let log = &mut self.slowlog;
         log.entries.push_front(Entry { id: log.next, time, micros, args: kept, address, name });
         log.next += 1;
@@ -301,7 +315,7 @@ fn get(engine: &mut Engine, mut call: Call) -> Handled {
             .filter(|&count| count >= -1)
             .ok_or(Fault::Text("ERR count should be greater than or equal to -1"))?,
     };
-    let entries = &engine.slowlog.entries;
+    let entries = &engine.metrics.slowlog.entries;
     let count = usize::try_from(count).unwrap_or(usize::MAX).min(entries.len());
     let mut reply = call.reply();
     reply.array(count);
@@ -319,12 +333,12 @@ fn get(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn len(engine: &mut Engine, mut call: Call) -> Handled {
-    call.reply().count(engine.slowlog.entries.len());
+    call.reply().count(engine.metrics.slowlog.entries.len());
     Ok(Outcome::Done)
 }
 
 fn reset(engine: &mut Engine, mut call: Call) -> Handled {
-    engine.slowlog.entries.clear();
+    engine.metrics.slowlog.entries.clear();
     call.reply().ok();
     Ok(Outcome::Done)
 }

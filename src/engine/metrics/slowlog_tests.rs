@@ -16,7 +16,7 @@ fn stopwatch() -> u64 {
 /// Lets every command take so many microseconds.
 pub(crate) fn take(engine: &mut crate::engine::Engine, micros: u64) {
     CLOCK.set((0, micros * 1000));
-    engine.set_stopwatch(Some(stopwatch));
+    engine.metrics.set_stopwatch(Some(stopwatch));
 }
 
 #[test]
@@ -100,7 +100,7 @@ fn a_transaction_is_logged_by_its_commands() {
     }
     take(&mut engine, 1);
     ask(&mut engine, id, "EXEC");
-    engine.set_stopwatch(None);
+    engine.metrics.set_stopwatch(None);
     assert_eq!(ask(&mut engine, id, "SLOWLOG LEN"), ":2\r\n");
 }
 

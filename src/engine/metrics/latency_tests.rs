@@ -1,4 +1,4 @@
-use crate::engine::slowlog::tests::take;
+use crate::engine::metrics::slowlog::tests::take;
 use crate::engine::tests::{ask, engine};
 
 #[test]
@@ -10,7 +10,7 @@ fn the_longest_of_a_second_is_kept() {
         engine.set_clock(second * 1_000_000);
         take(&mut engine, micros);
         ask(&mut engine, id, "KEYS *");
-        engine.set_stopwatch(None);
+        engine.metrics.set_stopwatch(None);
     }
     assert_eq!(ask(&mut engine, id, "LATENCY HISTORY command"), "*2\r\n*2\r\n:1\r\n:9\r\n*2\r\n:3\r\n:5\r\n");
     assert_eq!(ask(&mut engine, id, "LATENCY LATEST"), "*1\r\n*4\r\n$7\r\ncommand\r\n:3\r\n:5\r\n:9\r\n");
@@ -30,7 +30,7 @@ fn histograms_have_the_bounds_of_redis() {
         take(&mut engine, micros);
         ask(&mut engine, id, "CLIENT ID");
     }
-    engine.set_stopwatch(None);
+    engine.metrics.set_stopwatch(None);
     let expected = "*2\r\n$9\r\nclient|id\r\n*4\r\n$5\r\ncalls\r\n:7\r\n$14\r\nhistogram_usec\r\n*10\r\n\
                     :1\r\n:2\r\n:2\r\n:3\r\n:16\r\n:4\r\n:33\r\n:5\r\n";
     for name in ["client", "client|id", ""] {

@@ -1,10 +1,10 @@
 //! LATENCY: when something took long, and how the times of each command are spread. Fed by the stopwatch of
 //! [`super::slowlog`]; empty without one.
 
-use super::table::Command;
-use super::{Call, Engine, PowerHandler};
+use super::{Metrics, Section};
 use crate::commands::spec::flags;
 use crate::commands::{Handled, Outcome};
+use crate::engine::{Call, Command, Engine, PowerHandler};
 use crate::resp::Fault;
 use crate::structures::ordered::OrderedMap;
 use std::collections::VecDeque;
@@ -44,7 +44,7 @@ crate::commands! {
         args "",
         reply "[simple]",
         marks [REPEATS],
-        run super::help,
+        run crate::engine::help,
     }
     /// Returns the latency distribution of the given commands, or of all commands.
     "latency|histogram" {
@@ -100,11 +100,11 @@ struct Event {
 
 /// What is known of times.
 #[derive(Default)]
-pub(crate) struct Latency {
+pub(super) struct Latency {
     /// `latency-monitor-threshold` in milliseconds; 0 for no monitor.
-    pub(crate) threshold: u64,
+    threshold: u64,
     /// No histograms are kept: `latency-tracking no`.
-    pub(crate) is_untracked: bool,
+    pub(super) is_untracked: bool,
     events: OrderedMap<&'static str, Event>,
     /// By index in the command table.
     histograms: OrderedMap<u16, [u64; BUCKETS]>,
@@ -165,23 +165,8 @@ impl Latency {
     }
 }
 
-impl Engine {
-    /// One slice of active expiry.
-    pub(crate) fn expire_some(&mut self) -> bool {
-        let begun = self.stopwatch().map(|stopwatch| (stopwatch, stopwatch()));
-        let more = self.keyspace.expire_some(self.expiry_budget);
-        self.stats.capped_expiries += more as u64;
-        if let Some((stopwatch, at)) = begun {
-            let nanos = stopwatch().saturating_sub(at);
-            self.stats.expiry_nanos += nanos;
-            self.latency.note("expire-cycle", nanos / 1_000_000, self.keyspace.now());
-        }
-        more
-    }
-}
-
 fn latest(engine: &mut Engine, mut call: Call) -> Handled {
-    let events = &engine.latency.events;
+    let events = &engine.metrics.latency.events;
     let mut reply = call.reply();
     reply.array(events.len());
     for (name, event) in events.iter() {
@@ -196,7 +181,7 @@ fn latest(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn history(engine: &mut Engine, mut call: Call) -> Handled {
-    let event = engine.latency.event(call.args.at(2));
+    let event = engine.metrics.latency.event(call.args.at(2));
     let mut reply = call.reply();
     reply.array(event.map_or(0, |(_, event)| event.samples.len()));
     for (second, millis) in event.into_iter().flat_map(|(_, event)| &event.samples) {
@@ -208,7 +193,7 @@ fn history(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn reset(engine: &mut Engine, mut call: Call) -> Handled {
-    let events = &mut engine.latency.events;
+    let events = &mut engine.metrics.latency.events;
     let before = events.len();
     if call.args.len() == 2 {
         events.clear();
@@ -227,7 +212,7 @@ const COLUMNS: usize = 80;
 
 fn graph(engine: &mut Engine, mut call: Call) -> Handled {
     let asked = call.args.at(2);
-    let Some((name, event)) = engine.latency.event(asked) else {
+    let Some((name, event)) = engine.metrics.latency.event(asked) else {
         return Err(Fault::made([b"ERR No samples available for event '", asked, b"'"].concat()));
     };
     let shown: Vec<(i64, u64)> =
@@ -269,7 +254,7 @@ fn age(seconds: i64) -> String {
 }
 
 fn doctor(engine: &mut Engine, mut call: Call) -> Handled {
-    let latency = &engine.latency;
+    let latency = &engine.metrics.latency;
     let mut text = String::new();
     if latency.threshold == 0 && latency.events.is_empty() {
         text.push_str(
@@ -306,10 +291,10 @@ fn doctor(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 /// INFO's section: how long commands take, for the shares that `latency-tracking-info-percentiles` names.
-pub(super) fn info(engine: &Engine, text: &mut super::info::Section) {
-    let shares = engine.parameter("latency-tracking-info-percentiles").unwrap_or_default();
+pub(in crate::engine) fn info(engine: &Engine, text: &mut Section) {
+    let shares = engine.config.parameter("latency-tracking-info-percentiles").unwrap_or_default();
     let shares = String::from_utf8_lossy(&shares);
-    for (&index, counts) in engine.latency.histograms.iter() {
+    for (&index, counts) in engine.metrics.latency.histograms.iter() {
         let calls: u64 = counts.iter().sum();
         let within = |share: f64| {
             let wanted = (calls as f64 * share / 100.0).ceil().max(1.0) as u64;
@@ -330,13 +315,13 @@ fn histogram(engine: &mut Engine, mut call: Call) -> Handled {
     let args = call.args;
     let mut shown: Vec<u16> = Vec::new();
     if args.len() == 2 {
-        shown.extend(engine.latency.histograms.keys());
+        shown.extend(engine.metrics.latency.histograms.keys());
     }
     for name in args.iter_from(2) {
         let Some(command) = engine.table().find_name(name) else { continue };
         let own = std::iter::once(command).chain(engine.table().subcommands(command.spec));
         for command in own {
-            if engine.latency.histograms.contains_key(&command.index) && !shown.contains(&command.index) {
+            if engine.metrics.latency.histograms.contains_key(&command.index) && !shown.contains(&command.index) {
                 shown.push(command.index);
             }
         }
@@ -345,7 +330,7 @@ fn histogram(engine: &mut Engine, mut call: Call) -> Handled {
     reply.map(shown.len());
     for index in shown {
         let name = engine.table().get(index as usize).map_or("", |command| command.spec.name);
-        let counts = engine.latency.histograms.get(&index).copied().unwrap_or_default();
+        let counts = engine.metrics.latency.histograms.get(&index).copied().unwrap_or_default();
         reply.bulk(name.as_bytes());
         reply.map(2);
         reply.bulk(b"calls");
@@ -360,6 +345,25 @@ fn histogram(engine: &mut Engine, mut call: Call) -> Handled {
         }
     }
     Ok(Outcome::Done)
+}
+
+impl Metrics {
+    /// Sets `latency-monitor-threshold`.
+    pub(crate) fn set_latency_threshold(&mut self, millis: u64) {
+        self.latency.threshold = millis;
+        self.choose_timed();
+    }
+
+    /// Sets `latency-tracking`.
+    pub(crate) fn set_latency_tracking(&mut self, is_enabled: bool) {
+        self.latency.is_untracked = !is_enabled;
+    }
+
+    /// Records the duration of one slice of active expiration.
+    pub(crate) fn record_expiry_cycle(&mut self, nanos: u64, now: i64) {
+        self.stats.expiry_nanos += nanos;
+        self.latency.note("expire-cycle", nanos / 1_000_000, now);
+    }
 }
 
 #[cfg(test)]

@@ -1,9 +1,9 @@
 //! Loads a store into the engine: runs the effects that `persist::Recovery` reads from the log.
 
-use super::dispatch::OnWait;
-use super::effects::{LOG, REPLICAS};
-use super::{Engine, SessionId};
 use crate::commands::left_out;
+use crate::engine::call::OnWait;
+use crate::engine::effects::{LOG, REPLICAS};
+use crate::engine::{Engine, SessionId};
 use crate::keyspace::Keyspace;
 use crate::memory::Usage;
 use crate::persist::{Damaged, Failure, Mode, Recovery, Report, Store, Target};
@@ -15,8 +15,8 @@ impl Engine {
     /// Begins to read a keyspace back. The host fetches what the recovery wants and hands it to [`Recovery::feed`].
     pub fn begin_recovery(&mut self, store: Store, listed: Vec<String>, mode: Mode) -> Recovery {
         crate::persist::track(&mut self.keyspace);
-        self.loader = Some(self.replayer());
-        self.is_held = true;
+        self.loading.loader = Some(self.replayer());
+
         Recovery::new(store, listed, mode)
     }
 
@@ -41,12 +41,12 @@ impl Engine {
 
     /// Ends a recovery: from here on what happens is kept in the store.
     pub fn end_recovery(&mut self, recovery: Recovery, now_us: i64) -> Report {
-        self.loader = None;
-        self.is_held = false;
+        self.loading.loader = None;
+
         self.set_clock(now_us);
         let report = recovery.finish(&mut self.persist, &mut self.keyspace);
-        self.continue_numbers();
-        self.ready_functions();
+        self.effects.continue_from(self.persist.sequence());
+        self.scripts.ready_functions(&mut self.keyspace, &self.memory);
         self.reset_stats();
         self.refresh_listeners();
         self.settle_position(report.lost.is_empty());
@@ -54,45 +54,46 @@ impl Engine {
     }
 
     /// Reads back all that the store has, in the place of what is in memory; that stays where something is damaged.
-    pub(super) fn read_back(&mut self) -> Result<(), Fault> {
-        let listed = self.host().list_objects();
+    pub(in crate::engine) fn read_back(&mut self) -> Result<(), Fault> {
+        let listed = self.config.host().list_objects();
         let Some((store, listed)) = self.persist.store().zip(listed).filter(|_| self.persist.log.is_some()) else {
             return Err(UNREAD);
         };
         if !self.persist.is_durable() {
             return Err(UNREAD);
         }
-        if !crate::memory::is_room_for(self.memory_usage().map_or(0, |usage| usage.used)) {
+        if !crate::memory::is_room_for(self.memory.usage().map_or(0, |usage| usage.used)) {
             return Err(Fault::NO_MEMORY);
         }
         let mut recovery = Recovery::new(store, listed, Mode::Refuse);
         // Nobody is told of what happens again, nor is it counted.
         let beside = self.keyspace.beside();
         let own = std::mem::replace(&mut self.keyspace, beside);
-        let counted = (self.stats, self.command_stats.clone(), self.error_stats.clone(), self.persist.changes);
-        let deaf = std::mem::replace(&mut self.effects.deaf, LOG | REPLICAS);
-        let (scripts, loader, held) = (self.scripts.take(), self.loader, self.is_held);
-        (self.loader, self.is_held) = (Some(self.replayer()), true);
-        let mut get = |engine: &mut Engine, name: &str| engine.host().read_object(name);
+        let (counted, changes) = (self.metrics.checkpoint(), self.persist.changes);
+        let deaf = self.effects.mute(LOG | REPLICAS);
+        let (scripts, loader) = (self.scripts.detach(), self.loading.loader);
+        self.loading.loader = Some(self.replayer());
+        let mut get = |engine: &mut Engine, name: &str| engine.config.host().read_object(name);
         let read = self.recover_from(&mut recovery, &mut get);
         let beside = std::mem::replace(&mut self.keyspace, own);
-        (self.stats, self.command_stats, self.error_stats, self.persist.changes) = counted;
-        self.effects.deaf = deaf;
-        (self.scripts, self.loader, self.is_held) = (scripts, loader, held);
+        self.metrics.restore(counted);
+        self.effects.mute(deaf);
+        self.scripts.attach(scripts);
+        (self.persist.changes, self.loading.loader) = (changes, loader);
         if let Err(damaged) = read {
-            self.log(3, damaged.to_string().as_bytes());
+            self.config.log(3, damaged.to_string().as_bytes());
             return Err(UNREAD);
         }
         self.keyspace.libraries.clone_from(&beside.libraries);
         self.keyspace.adopt(beside);
-        self.reload_functions();
-        self.log(2, b"Append Only File loaded by DEBUG LOADAOF");
+        self.scripts.reload_functions(&self.keyspace);
+        self.config.log(2, b"Append Only File loaded by DEBUG LOADAOF");
         Ok(())
     }
 
     fn replayer(&mut self) -> SessionId {
-        let id = self.replayer.unwrap_or_else(|| self.open(true));
-        self.replayer = Some(id);
+        let id = self.loading.replayer.unwrap_or_else(|| self.open(true));
+        self.loading.replayer = Some(id);
         id
     }
 
@@ -118,7 +119,7 @@ impl Engine {
         }
         // Other errors are expected: a command that failed halfway, as PFADD does on a corrupt value, fails again.
         if out.strip_prefix(b"-").is_some_and(|error| error.starts_with(&Fault::NO_MEMORY.bytes())) {
-            return Err(Failure::NoMemory(args.size().max(self.memory.last_missed)));
+            return Err(Failure::NoMemory(args.size().max(self.memory.last_missed())));
         }
         Ok(())
     }
@@ -151,11 +152,11 @@ impl Target for Engine {
     }
 
     fn usage(&self) -> Usage {
-        self.memory_usage().unwrap_or_default()
+        self.memory.usage().unwrap_or_default()
     }
 
     fn maxmemory(&self) -> Option<usize> {
-        Some(self.memory.limit).filter(|&limit| limit > 0)
+        Some(self.memory.limit()).filter(|&limit| limit > 0)
     }
 
     fn compact(&mut self, bytes: usize) -> bool {

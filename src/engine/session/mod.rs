@@ -1,19 +1,37 @@
-//! One session: a connection, or a client in the same program.
+//! Sessions: network connections, in-process clients and links to other servers.
+//!
+//! This module only holds state. It knows nothing of the commands and subsystems that act on a session.
 
-use super::acl::{UserId, DEFAULT};
-use super::blocking::Blocked;
-use super::cluster::Said;
-use super::links::Link;
-use super::replication::Follower;
+mod describe;
+mod follower;
+mod limits;
+mod link;
+mod registry;
+mod state;
+
+pub(super) use describe::address;
+pub(super) use follower::{End, Follower, FollowerStage, Sending};
+pub use limits::{OutputLimit, SessionLimits};
+pub(super) use link::{Link, Purpose, ASKED};
+pub use registry::Sessions;
+pub(super) use state::{Blocked, ClientRef, KeptArgs, Said, Tracks, Transaction};
+
 use super::table::Command;
-use super::tracking::Tracks;
-use super::transactions::Transaction;
 use crate::commands::spec::flags::LOADING;
 use crate::resp::Parser;
 use crate::structures::ordered::OrderedSet;
 
 /// Names a session inside one engine. Reused after the session is closed.
 pub type SessionId = u32;
+
+/// A user's place. Taken again when the user is gone and nobody is it any more.
+pub(crate) type UserId = u32;
+
+/// The user that everybody is before they authenticate.
+pub(crate) const DEFAULT: UserId = 0;
+
+/// What sessions in this program are: no user at all, bound by nothing.
+pub(crate) const NOBODY: UserId = UserId::MAX;
 
 /// Whether replies are written.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -186,18 +204,6 @@ impl Session {
         }
     }
 
-    /// Whether nothing about it stands between a command on data and its run: its user may do everything, `open` says
-    /// whether everybody is in without a password, nothing is queued, replies are written.
-    #[inline(always)]
-    pub(crate) fn is_plain(&self, open: bool) -> bool {
-        self.unrestricted
-            && (self.authenticated || open)
-            && self.transaction.is_none()
-            && !self.only_listens()
-            && !self.monitor
-            && self.reply_mode == ReplyMode::On
-    }
-
     /// Whether its client follows this server.
     pub(crate) fn is_replica(&self) -> bool {
         self.follower.as_ref().is_some_and(|follower| follower.is_served())
@@ -242,5 +248,23 @@ impl Session {
     #[inline]
     pub(crate) fn holds_input(&self) -> bool {
         self.blocked.is_some() || self.closing || self.killed || self.paused || self.yields
+    }
+
+    /// Bytes that the session holds: itself, input that was not run, output that was not taken, commands that are queued or
+    /// wait.
+    pub(crate) fn bytes(&self) -> usize {
+        let waiting = self.blocked.as_ref().map_or(0, |blocked| blocked.args.size());
+        let queued = self.transaction.as_ref().map_or(0, |transaction| transaction.size());
+        size_of::<Session>() + self.pending.capacity() + self.out.capacity() + waiting + queued
+    }
+
+    /// Whether it is the session of a client that waits for this kind of event.
+    pub(super) fn is_blocked_on(&self, kind: &str) -> bool {
+        self.blocked.as_ref().is_some_and(|blocked| blocked.wait.kind == kind)
+    }
+
+    /// What it is for, if it is a link to another server.
+    pub(super) fn purpose(&self) -> Option<&Purpose> {
+        self.link.as_ref().map(|link| &link.purpose)
     }
 }

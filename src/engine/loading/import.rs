@@ -3,29 +3,24 @@
 //! session's commands, has the deletion of what expired where it happened, and what came before was meant for the key as it
 //! was.
 
-use super::{Engine, SessionId};
+use super::Import;
+use crate::engine::{Engine, SessionId};
 use crate::rdb::file::FileReader;
 use crate::rdb::{Damage, Kind};
-
-/// An import that is under way.
-pub(crate) struct Import {
-    replaces: bool,
-    reader: FileReader,
-}
 
 impl Engine {
     /// Begins an import, or its next file, in `session`. Keys that are there already are replaced when `replaces`, else a
     /// file that has them is refused. The keyspace is handed back by [`Engine::end_import`].
     pub fn begin_import(&mut self, session: SessionId, replaces: bool) {
         self.keyspace.holds_expiry = true;
-        self.is_held = true;
-        self.loader = Some(session);
-        self.import = Some(Box::new(Import { replaces, reader: FileReader::new(replaces) }));
+
+        self.loading.loader = Some(session);
+        self.loading.import = Some(Box::new(Import { replaces, reader: FileReader::new(replaces) }));
     }
 
     /// Hands in the next bytes of an RDB file; see [`FileReader::feed`].
     pub fn import(&mut self, bytes: &[u8], last: bool) -> Result<Option<Vec<u8>>, Damage> {
-        let Some(import) = &mut self.import else { return Ok(None) };
+        let Some(import) = &mut self.loading.import else { return Ok(None) };
         let read = import.reader.feed(bytes, last, &mut self.keyspace);
         let (offset, replaces) = (import.reader.offset(), import.replaces);
         for code in std::mem::take(&mut import.reader.libraries) {
@@ -45,19 +40,14 @@ impl Engine {
         read
     }
 
-    /// The reader of the RDB file that is being imported.
-    pub fn importing(&self) -> Option<&FileReader> {
-        self.import.as_ref().map(|import| &import.reader)
-    }
-
     /// Ends the import, and with it what is due by now. Nothing happens when none is under way.
     pub fn end_import(&mut self) {
-        self.import = None;
-        self.loader = None;
-        self.is_held = false;
+        self.loading.import = None;
+        self.loading.loader = None;
+
         self.keyspace.holds_expiry = false;
         // Whoever repeats the effects sees commands on keys that were due, and now their deletion.
-        while self.expire_some() {}
+        while self.expiry.run_slice(&mut self.keyspace, &mut self.metrics) {}
         self.settle_changes();
         self.serve_waits();
         self.finish();

@@ -1,0 +1,219 @@
+//! The rules that decide whether a client's command runs, waits or is rejected.
+//!
+//! [`Rule::applies`] states once when each rule is in force. Both paths of a command derive from it:
+//!
+//! - The fast path, [`Engine::is_exempt`], takes a data command to which no rule applies.
+//! - The general path evaluates the rules that apply, in [`Engine::admit`].
+
+use super::session::{ReplyMode, Session, SessionId};
+use super::table::Command;
+use super::Engine;
+use crate::bytes::key_slot;
+use crate::commands::spec::{flags, marks};
+use crate::resp::{Args, Fault};
+
+/// Declares [`Rule`], and walks over it that are unrolled even in a build that is optimized for size.
+macro_rules! rules {
+    ($($(#[$doc:meta])* $rule:ident,)*) => {
+        /// A reason not to run a command right away, in the order in which Redis checks them.
+        #[derive(Clone, Copy)]
+        enum Rule {
+            $($(#[$doc])* $rule,)*
+        }
+
+        impl Rule {
+            /// Whether `test` holds for every rule. Stops at the first for which it does not.
+            #[inline(always)]
+            fn all(mut test: impl FnMut(Rule) -> bool) -> bool {
+                $(test(Rule::$rule))&&*
+            }
+
+            /// Checks the rules that apply in order, and then asks them whether the command must wait.
+            #[inline(always)]
+            fn evaluate(engine: &mut Engine, id: SessionId, command: Command, args: Args) -> Result<Admission, Fault> {
+                let mut session = caller(engine, id);
+                $(if Rule::$rule.applies(engine, session) {
+                    Rule::$rule.check(engine, id, command, args)?;
+                    session = caller(engine, id);
+                })*
+                $(if Rule::$rule.applies(engine, session) && Rule::$rule.postpones(engine, id, session, command, args) {
+                    return Ok(Admission::Postpone);
+                })*
+                Ok(Admission::Run)
+            }
+        }
+    };
+}
+
+rules! {
+    /// The client must authenticate first.
+    Authentication,
+    /// The client is inside MULTI.
+    Transaction,
+    /// The client's user is restricted.
+    Permissions,
+    /// Keys may belong to another node, or be in transit.
+    Routing,
+    /// Memory is metered.
+    Memory,
+    /// The store is failing.
+    Store,
+    /// This server is a replica, or needs replicas to accept writes.
+    Role,
+    /// The client is a RESP2 subscriber.
+    Subscriber,
+    /// An import or a recovery has the keyspace to itself.
+    Loading,
+    /// A script is between two slices.
+    Script,
+    /// The client runs MONITOR.
+    Monitor,
+    /// Clients are paused.
+    Pause,
+}
+
+impl Rule {
+    /// Whether the rule is in force for a session. Every command evaluates this, so it only reads a few fields.
+    #[inline(always)]
+    fn applies(self, engine: &Engine, session: &Session) -> bool {
+        match self {
+            Rule::Authentication => !session.authenticated && !engine.acl.needs_no_password(),
+            Rule::Transaction => session.transaction.is_some(),
+            Rule::Permissions => !session.unrestricted,
+            Rule::Routing => engine.cluster.routes_commands(),
+            Rule::Memory => engine.memory.is_metered(),
+            Rule::Store => engine.persist.refuses(),
+            Rule::Role => engine.replication.restricts_writes(),
+            Rule::Subscriber => session.only_listens(),
+            Rule::Loading => engine.loading.is_active(),
+            Rule::Script => engine.scripts.is_running(),
+            Rule::Monitor => session.monitor,
+            Rule::Pause => engine.pauses.is_active(),
+        }
+    }
+
+    /// Whether a rule that applies is certain to accept a data command. These are the rules that apply all the time
+    /// on a healthy server, which would otherwise never take the fast path.
+    #[inline(always)]
+    fn clearly_accepts(self, engine: &Engine, session: &Session, command: &Command, args: Args) -> bool {
+        match self {
+            Rule::Routing => engine.cluster.serves_locally(session, command, args),
+            Rule::Memory => engine.memory.suffices(command, args),
+            _ => false,
+        }
+    }
+
+    /// Returns the error with which a rule that applies rejects a command, if it does.
+    #[inline(always)]
+    fn check(self, engine: &mut Engine, id: SessionId, command: Command, args: Args) -> Result<(), Fault> {
+        let (spec, session) = (command.spec, || caller(engine, id));
+        let request = || engine.request_flags(id, command, args);
+        match self {
+            Rule::Authentication if !spec.has(flags::NO_AUTH) => Err(Fault::Text("NOAUTH Authentication required.")),
+            Rule::Transaction if spec.has(flags::NO_MULTI) => {
+                Err(Fault::Text("ERR Command not allowed inside a transaction"))
+            }
+            Rule::Permissions => engine.acl.check_permission(&mut engine.sessions, id, command, args, engine.keyspace.now()),
+            Rule::Routing => {
+                let writes = request().writes();
+                let session = engine.sessions.get_mut(id).expect("the caller is open");
+                engine.cluster.check_slots(&mut engine.keyspace, session, command, args, writes)
+            }
+            Rule::Memory => engine.check_memory(id, command, args),
+            Rule::Store if request().writes() || spec.name == "ping" => engine.persist.refusal().map_or(Ok(()), Err),
+            Rule::Role => engine.replication.check_role(&engine.sessions, request(), engine.keyspace.now()),
+            Rule::Subscriber if !spec.is_marked(marks::LISTENS) => Err(Fault::made(format!(
+                "ERR Can't execute '{}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context",
+                spec.name
+            ))),
+            Rule::Loading if !engine.loading.is_loader(id) && !session().loads(command) => {
+                Err(Fault::Text("LOADING Redis is loading the dataset in memory"))
+            }
+            // An in-process client cannot wait for the script to end.
+            Rule::Script
+                if !spec.has(flags::ALLOW_BUSY) && (session().internal || engine.scripts.is_overdue(engine.keyspace.now_us())) =>
+            {
+                Err(engine.scripts.busy_error())
+            }
+            Rule::Monitor if spec.has(flags::READONLY) || request().may_write() => {
+                Err(Fault::Text("ERR Replica can't interact with the keyspace"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Whether a rule that applies makes an admitted command wait.
+    #[inline(always)]
+    fn postpones(self, engine: &Engine, id: SessionId, session: &Session, command: Command, args: Args) -> bool {
+        match self {
+            Rule::Routing => {
+                let (cluster, runs_now) =
+                    (&engine.cluster, session.transaction.is_none() || command.spec.name == "exec");
+                // MIGRATE blocks network clients' writes to its keys. A slot migration blocks all access to its slots.
+                let writes_migrating_key =
+                    || engine.may_write_key(id, command, args, false, &|key| cluster.is_migrating(key));
+                let uses_held_slot =
+                    || engine.may_write_key(id, command, args, true, &|key| cluster.holds_slot(key_slot(key)));
+                cluster.has_migrations() && !session.internal && writes_migrating_key()
+                    || cluster.holds_slots() && runs_now && uses_held_slot()
+            }
+            Rule::Script => !command.spec.has(flags::ALLOW_BUSY),
+            Rule::Pause => engine.is_paused_for(id, command, args),
+            _ => false,
+        }
+    }
+}
+
+/// What happens to a command that no rule rejects.
+#[derive(Clone, Copy)]
+pub(super) enum Admission {
+    Run,
+    /// It must wait for a migration, a script or a pause.
+    Postpone,
+}
+
+#[inline(always)]
+fn caller(engine: &Engine, id: SessionId) -> &Session {
+    engine.sessions.get(id).expect("the caller is open")
+}
+
+/// Whether a command needs nothing from the general path apart from admission: no renamed commands, no suppressed
+/// replies, and no monitors or tracking clients to notify.
+#[inline(always)]
+fn is_unobserved(engine: &Engine, session: &Session) -> bool {
+    session.reply_mode == ReplyMode::On
+        && engine.monitors.is_empty()
+        && !engine.tracking.is_active()
+        && !engine.table.has_renames()
+}
+
+impl Engine {
+    /// Whether a command can take the fast path, as nearly all do.
+    #[inline(always)]
+    pub(super) fn is_exempt(&self, session: &Session, command: &Command, args: Args) -> bool {
+        command.is_plain
+            && command.spec.takes(args.len())
+            && is_unobserved(self, session)
+            && Rule::all(
+                #[inline(always)]
+                |rule| !rule.applies(self, session) || rule.clearly_accepts(self, session, command, args),
+            )
+    }
+
+    /// Whether a GET that has succeeded for a session would succeed again, with nobody to observe it.
+    pub(super) fn admits_repeated_reads(&self, session: &Session) -> bool {
+        // These rules accepted the first read, and do not treat a second one differently.
+        let is_settled = |rule| matches!(rule, Rule::Routing | Rule::Memory | Rule::Store | Rule::Role);
+        is_unobserved(self, session)
+            && Rule::all(
+                #[inline(always)]
+                |rule| is_settled(rule) || !rule.applies(self, session),
+            )
+    }
+
+    /// Decides whether a command runs or waits, or returns the error of the first rule that rejects it.
+    #[inline]
+    pub(super) fn admit(&mut self, id: SessionId, command: Command, args: Args) -> Result<Admission, Fault> {
+        Rule::evaluate(self, id, command, args)
+    }
+}

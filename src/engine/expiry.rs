@@ -1,0 +1,111 @@
+//! Active expiration, which keeps up with the writes that create expiring keys.
+//!
+//! One slice per tick is not enough when ticks are rare, as in a loop that never yields to timers. While expiration is
+//! behind, each tick therefore adds work in proportion to the expiring keys created since the previous tick.
+
+use super::metrics::Metrics;
+use super::Engine;
+use crate::keyspace::Keyspace;
+
+/// Extra entries to visit for each new expiring key. More than one, because most visited entries may still be alive.
+const VISITS_PER_NEW_KEY: usize = 8;
+
+/// The settings and progress of active expiration.
+#[derive(Debug)]
+pub(super) struct ActiveExpiry {
+    /// DEBUG SET-ACTIVE-EXPIRE.
+    is_enabled: bool,
+    /// Entries that one slice visits.
+    budget: usize,
+    /// Milliseconds between two slices.
+    interval: i64,
+    /// The number of expiring keys after the previous tick, if that tick left work undone.
+    behind: Option<usize>,
+}
+
+impl Default for ActiveExpiry {
+    fn default() -> Self {
+        ActiveExpiry { is_enabled: true, budget: 2000, interval: 100, behind: None }
+    }
+}
+
+impl ActiveExpiry {
+    pub(super) fn set_enabled(&mut self, is_enabled: bool) {
+        self.is_enabled = is_enabled;
+    }
+
+    /// Sets `active-expire-effort`.
+    pub(super) fn set_effort(&mut self, effort: i64) {
+        self.budget = 1500 + 500 * effort.clamp(1, 10) as usize;
+    }
+
+    /// Sets `hz`.
+    pub(super) fn set_frequency(&mut self, hz: i64) {
+        self.interval = 1000 / hz.max(1);
+    }
+
+    /// Milliseconds between two slices while expiration is not behind.
+    pub(super) fn interval(&self) -> i64 {
+        self.interval
+    }
+
+    /// Milliseconds until active expiration should run again.
+    pub(super) fn delay(&self) -> i64 {
+        self.behind.map_or(self.interval, |_| 1)
+    }
+
+    /// Runs one slice. Returns whether more keys may be due.
+    pub(super) fn run_slice(&self, keyspace: &mut Keyspace, metrics: &mut Metrics) -> bool {
+        let begun = metrics.start_stopwatch();
+        let more = keyspace.expire_some(self.budget);
+        metrics.stats.capped_expiries += more as u64;
+        if let Some((stopwatch, at)) = begun {
+            metrics.record_expiry_cycle(stopwatch().saturating_sub(at), keyspace.now());
+        }
+        more
+    }
+}
+
+fn expiring_keys(keyspace: &Keyspace) -> usize {
+    (0..keyspace.databases()).map(|db| keyspace.database(db).expiring()).sum()
+}
+
+impl Engine {
+    /// Runs the active expiration of one tick. Returns whether more keys may be due.
+    pub(super) fn expire_for_tick(&mut self) -> bool {
+        let behind = self.expiry.behind.take();
+        if !self.expiry.is_enabled {
+            return false;
+        }
+        let created = behind.map_or(0, |before| expiring_keys(&self.keyspace).saturating_sub(before));
+        for _ in 0..=created.saturating_mul(VISITS_PER_NEW_KEY) / self.expiry.budget {
+            if !self.expiry.run_slice(&mut self.keyspace, &mut self.metrics) {
+                return false;
+            }
+            self.settle_changes();
+        }
+        self.expiry.behind = Some(expiring_keys(&self.keyspace));
+        true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::engine::tests::{ask, engine};
+
+    #[test]
+    fn expiration_keeps_up_with_writes_between_rare_ticks() {
+        const PER_TICK: usize = 5000;
+        let mut engine = engine();
+        let client = engine.open(false);
+        for round in 0..8 {
+            for key in 0..PER_TICK {
+                ask(&mut engine, client, &format!("SET {round}:{key} 1 PX 10"));
+            }
+            engine.set_clock((engine.keyspace.now() + 100) * 1000);
+            // A host with a store asks for the time of the next tick again after it has written the log.
+            assert_eq!(engine.tick(), engine.next_tick());
+            assert!(engine.keyspace.database(0).len() < PER_TICK, "round {round}");
+        }
+    }
+}

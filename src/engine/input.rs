@@ -1,0 +1,230 @@
+//! Turns a session's input into commands, and buffers the input that cannot run yet.
+
+use super::output::STALL_BYTES;
+use super::{Engine, SessionId};
+use crate::memory::leaving;
+use crate::resp::{join, Args, Fault, Parsed, Reply};
+
+/// Bytes of buffered input that one session may process before the others get their turn.
+const TURN_BYTES: usize = 256 << 10;
+
+impl Engine {
+    /// Hands in bytes that a session's client sent. Whole requests are run, the rest is kept.
+    pub fn receive(&mut self, id: SessionId, input: &[u8]) {
+        let now = self.keyspace.now();
+        self.metrics.stats.turns[0] += 1;
+        let Some(session) = self.session_mut(id) else { return };
+        session.active = now;
+        session.traffic.0 += input.len() as u64;
+        if session.closing || session.killed {
+            return;
+        }
+        if session.link.is_some() {
+            self.receive_from_link(id, input);
+            return self.finish();
+        }
+        if session.pending.is_empty() && !session.holds_input() && !session.stalled {
+            self.take_in(id, input);
+        } else if self.keep(id, input) {
+            self.go_on(id);
+        }
+        self.metrics.stats.bytes_in += input.len() as u64;
+        self.finish();
+    }
+
+    /// Runs what is whole of `input`, before which nothing is kept, and keeps the rest.
+    fn take_in(&mut self, id: SessionId, input: &[u8]) {
+        let taken = self.process(id, input, usize::MAX);
+        self.keep(id, &input[taken..]);
+    }
+
+    /// Keeps input for later; false when there is nothing to go on with: it is too much and the session is closed for it, or there is no
+    /// room for a request, which is passed over.
+    pub(super) fn keep(&mut self, id: SessionId, rest: &[u8]) -> bool {
+        let limit = self.sessions.limits.input;
+        let Some(session) = self.session_mut(id) else { return false };
+        if rest.is_empty() || session.closing || session.killed {
+            return true;
+        }
+        let (whole, needed) = session.parser.as_ref().map_or((0, 0), |parser| parser.progress());
+        let length = session.unprocessed() + rest.len();
+        if length - whole.min(length) > limit {
+            self.metrics.stats.input_limit_closed += 1;
+            self.kill(id);
+            return false;
+        }
+        let held = session.pending.len();
+        // It doubles, but not beyond what is coming.
+        let coming = if needed > 0 { needed.saturating_sub(session.unprocessed()) } else { held };
+        let more = rest.len().max(coming.min(held));
+        let grow = |engine: &mut Self| {
+            let pending = engine.session_mut(id).map(|session| &mut session.pending);
+            pending.is_some_and(|pending| {
+                pending.capacity() - held >= rest.len()
+                    || leaving(held + more, || pending.try_reserve_exact(more).ok()).is_some()
+                    || leaving(held + rest.len(), || pending.try_reserve_exact(rest.len()).ok()).is_some()
+            })
+        };
+        if !(grow(self) || self.make_piece(held + more) && grow(self)) {
+            return self.pass_over(id, rest);
+        }
+        let Some(session) = self.session_mut(id) else { return false };
+        session.pending.extend_from_slice(rest);
+        if session.unprocessed() > 64 << 10 {
+            self.bound_sessions();
+        }
+        self.session(id).is_some_and(|session| !session.killed)
+    }
+
+    /// Lets go of a request for which memory has no room, and of what is still to come of it: it is answered as one that is refused.
+    /// Closes a session of which anything else should be kept.
+    #[cold]
+    pub(super) fn pass_over(&mut self, id: SessionId, rest: &[u8]) -> bool {
+        let Some(session) = self.session_mut(id) else { return false };
+        // A link's other side is told nothing: it has to send all of it again.
+        let waits = session.link.is_some() || session.holds_input() || session.stalled;
+        let held = session.unprocessed();
+        if !waits && session.parser.as_mut().is_some_and(|parser| parser.refuse(held)) {
+            (session.pending, session.processed) = (Vec::new(), 0);
+            self.take_in(id, rest);
+        } else {
+            self.metrics.stats.input_limit_closed += 1;
+            self.kill(id);
+        }
+        false
+    }
+
+    /// Goes on with a session's kept input.
+    pub(super) fn go_on(&mut self, id: SessionId) {
+        let Some(session) = self.session_mut(id) else { return };
+        if session.pending.is_empty() || session.holds_input() || session.stalled {
+            return;
+        }
+        let mut pending = std::mem::take(&mut session.pending);
+        let start = std::mem::take(&mut session.processed);
+        let done = start + self.process(id, &pending[start..], TURN_BYTES);
+        if let Some(session) = self.session_mut(id) {
+            if done == pending.len() {
+                // Keep a modest buffer: the next request will want it.
+                if pending.capacity() <= 64 << 10 {
+                    pending.clear();
+                    session.pending = pending;
+                }
+            } else {
+                // What is left moves to the front only when it is the smaller part: a client that takes its replies
+                // in small pieces would else have all of its input moved for each.
+                if done > pending.len() / 2 {
+                    pending.drain(..done);
+                } else {
+                    session.processed = done;
+                }
+                session.pending = pending;
+            }
+        }
+    }
+
+    /// Runs the whole requests at the start of `bytes`, up to the one with which they are `most` bytes; how many bytes they took.
+    fn process(&mut self, id: SessionId, bytes: &[u8], most: usize) -> usize {
+        let limits = self.keyspace.limits.bulk;
+        let Some(session) = self.session_mut(id) else { return bytes.len() };
+        let Some(mut parser) = session.parser.take() else { return bytes.len() };
+        let mut out = session.take_output();
+        let mut at = 0;
+        self.metrics.carry(true);
+        while let Some(session) = self.sessions.get_mut(id) {
+            if session.holds_input() {
+                break;
+            }
+            // What a replica says concerns what it was sent.
+            if out.len() > STALL_BYTES && session.follower.is_none() {
+                session.stalled = true;
+                break;
+            }
+            if at >= most && at < bytes.len() {
+                self.sessions.yield_turn(id);
+                break;
+            }
+            let trusted = session.authenticated || self.acl.needs_no_password();
+            match parser.next(&bytes[at..], limits, trusted) {
+                Ok(Parsed::Incomplete) => break,
+                Ok(Parsed::Nothing(taken)) => {
+                    at += taken;
+                    if parser.has_refused() {
+                        self.refuse_unread(id, &mut out);
+                    }
+                }
+                Ok(Parsed::Request(taken)) => {
+                    let args = parser.args(&bytes[at..]);
+                    if !self.run(id, args, &mut out) {
+                        break;
+                    }
+                    at += taken;
+                    // Pushes that arrived while the command ran follow its reply.
+                    if let Some(session) = self.session_mut(id).filter(|session| !session.out.is_empty()) {
+                        join(&mut out, &mut session.out);
+                    }
+                }
+                Err(text) => {
+                    session.closing = true;
+                    self.metrics.count_error("ERR".into());
+                    Reply::new(&mut out, false).error(&Fault::made(text));
+                    at = bytes.len();
+                    break;
+                }
+            }
+        }
+        self.metrics.carry(false);
+        let Some(session) = self.session_mut(id) else { return bytes.len() };
+        if session.killed {
+            out.clear();
+        }
+        session.out = out;
+        parser.trim();
+        session.parser = Some(parser);
+        if session.unsent() > 0 || session.closing || session.killed {
+            self.sessions.list(id);
+            self.check_output_limit(id);
+            self.check_client_memory(id);
+        }
+        self.check_lost(id);
+        at
+    }
+
+    /// Answers a request for which there was no memory to read it in.
+    #[cold]
+    fn refuse_unread(&mut self, id: SessionId, out: &mut Vec<u8>) {
+        if let Some(transaction) = self.session_mut(id).and_then(|session| session.transaction.as_mut()) {
+            transaction.spoiled = true;
+        }
+        self.refuse(id, &Fault::NO_MEMORY, out);
+    }
+
+    /// Runs one whole command for a session and appends its reply to `out`. This is the in-process door: no RESP
+    /// is parsed.
+    #[inline]
+    pub fn call(&mut self, id: SessionId, args: Args, out: &mut Vec<u8>) {
+        if args.len() > 0 && self.session(id).is_some_and(|session| !session.holds_input()) {
+            if !self.run(id, args, out) && !self.refuse_paused(id, args, out) {
+                self.refuse_held(id, args, out);
+            }
+            if let Some(session) = self.session_mut(id) {
+                if session.unsent() > 0 || session.killed || session.closing {
+                    self.sessions.list(id);
+                }
+            }
+        }
+        self.finish();
+    }
+
+    /// What follows the commands of one input: sessions whose waits ended go on with their own input.
+    #[inline]
+    pub(super) fn finish(&mut self) {
+        while let Some(id) = self.sessions.next_resumable() {
+            self.go_on(id);
+        }
+        if self.tracking.is_active() {
+            self.broadcast_changes();
+        }
+        self.feed_followers();
+    }
+}

@@ -1,0 +1,63 @@
+//! Opens and closes sessions, and releases what other parts of the engine hold for them.
+
+use super::{Engine, SessionId};
+
+impl Engine {
+    /// Opens a session. An `internal` one is an in-process client: it need not authenticate, and it uses RESP3.
+    pub fn open(&mut self, internal: bool) -> SessionId {
+        let (id, session) = self.sessions.insert(internal, self.keyspace.now());
+        self.acl.assign_initial_user(session);
+        self.metrics.stats.sessions += 1;
+        if session.refused {
+            self.metrics.stats.rejected += 1;
+            self.write_to(id, |reply| reply.raw(b"-ERR max number of clients reached\r\n"));
+            if let Some(session) = self.session_mut(id) {
+                session.closing = true;
+            }
+        }
+        id
+    }
+
+    /// Closes a session and drops its unsent output.
+    pub fn close(&mut self, id: SessionId) {
+        if self.session(id).is_none() {
+            return;
+        }
+        self.end_link(id, None);
+        self.lose_move(id);
+        self.drop_snapshot(id);
+        if self.replication.remove_follower(id, self.keyspace.now()) {
+            self.begin_snapshots();
+        }
+        self.unblock(id);
+        self.stop_listening(id);
+        self.sessions.remove(id);
+        // Clients that were waiting for this link can continue.
+        self.finish();
+    }
+
+    /// Asks the host to close a session immediately. Nothing reaches the session from now on.
+    pub(super) fn kill(&mut self, id: SessionId) {
+        self.sessions.next_epoch();
+        self.unblock(id);
+        self.stop_listening(id);
+        self.drop_snapshot(id);
+        if let Some(session) = self.session_mut(id) {
+            session.killed = true;
+            session.pending = Vec::new();
+            session.processed = 0;
+            session.transaction = None;
+        }
+        self.sessions.list(id);
+    }
+
+    /// Ends a session's WATCH, subscriptions, tracking and MONITOR.
+    pub(super) fn stop_listening(&mut self, id: SessionId) {
+        let Some(session) = self.sessions.get_mut(id) else { return };
+        self.watches.remove_session(id, session);
+        self.subscriptions.remove_session(id, session);
+        self.tracking.remove_session(id, session);
+        self.monitors.remove_session(id, session);
+        self.refresh_listeners();
+    }
+}

@@ -1,0 +1,49 @@
+//! Loads data in bulk: an import of a Redis file, or a recovery from the store. Other clients get LOADING meanwhile.
+
+mod import;
+mod recovery;
+
+use super::session::SessionId;
+use crate::rdb::file::FileReader;
+
+/// An import in progress.
+struct Import {
+    /// Whether imported keys and libraries replace existing ones.
+    replaces: bool,
+    reader: FileReader,
+}
+
+/// Which session, if any, has the keyspace to itself in order to load data.
+#[derive(Default)]
+pub struct Loading {
+    loader: Option<SessionId>,
+    /// `None` during a recovery.
+    import: Option<Box<Import>>,
+    /// The session that replays the log. It is opened on first use and never closed.
+    replayer: Option<SessionId>,
+}
+
+impl Loading {
+    /// The reader of the RDB file that is being imported.
+    pub fn reader(&self) -> Option<&FileReader> {
+        self.import.as_ref().map(|import| &import.reader)
+    }
+
+    #[inline(always)]
+    pub(super) fn is_active(&self) -> bool {
+        self.loader.is_some()
+    }
+
+    /// Whether the store is being read. Nothing expires, is evicted or is written to the store meanwhile.
+    pub(super) fn is_recovering(&self) -> bool {
+        self.is_active() && self.import.is_none()
+    }
+
+    pub(super) fn is_loader(&self, id: SessionId) -> bool {
+        self.loader == Some(id)
+    }
+
+    pub(super) fn is_replayer(&self, id: SessionId) -> bool {
+        self.replayer == Some(id)
+    }
+}

@@ -1,0 +1,191 @@
+//! Counters and timings for INFO, SLOWLOG and LATENCY.
+
+pub(super) mod latency;
+pub(super) mod slowlog;
+
+pub use slowlog::Stopwatch;
+
+use super::table::Command;
+use crate::structures::ordered::OrderedMap;
+use latency::Latency;
+use slowlog::Slowlog;
+use std::cell::Cell;
+use std::fmt::{Display, Write};
+
+/// Most kinds of errors that are counted: the first words come from clients when commands like DEBUG ERROR run.
+const MAX_ERROR_KINDS: usize = 128;
+
+/// Counters for INFO that are not the keyspace's.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Stats {
+    /// Sessions ever opened.
+    pub sessions: u64,
+    /// Commands run.
+    pub commands: u64,
+    /// Bytes received.
+    pub bytes_in: u64,
+    /// Bytes handed to the host.
+    pub bytes_out: u64,
+    /// The same of what replicas are sent, and their masters.
+    pub(crate) replicated: [u64; 2],
+    /// How often bytes came, and went.
+    pub(crate) turns: [u64; 2],
+    /// Errors answered.
+    pub errors: u64,
+    /// Sessions closed because their output grew past its limit.
+    pub output_limit_closed: u64,
+    /// Sessions closed because their input grew past its limit.
+    pub input_limit_closed: u64,
+    /// Scripts of EVAL that made way for others.
+    pub(crate) evicted_scripts: u64,
+    /// Errors that a master's commands, or those of a log, came to here.
+    pub(crate) unexpected_errors: u64,
+    /// Slices of expiry that left something for the next, and the nanoseconds of all.
+    pub(crate) capped_expiries: u64,
+    pub(crate) expiry_nanos: u64,
+    /// Sessions closed because all of them together held too much memory.
+    pub evicted_sessions: u64,
+    /// Sessions turned away because there were too many.
+    pub rejected: u64,
+}
+
+/// What happened to one command.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct CommandStats {
+    /// How often it ran.
+    pub calls: u64,
+    /// How often a gate stopped it.
+    pub rejected: u64,
+    /// How often it answered with an error.
+    pub failed: u64,
+    /// How long it took in all, in nanoseconds, as far as it was timed: see [`Metrics::set_stopwatch`].
+    pub nanos: u64,
+}
+
+/// A time in microseconds, and the totals at that time: commands, bytes in and out, replication bytes in and out.
+type Sample = (i64, [u64; 5]);
+
+/// The counters at one moment. See [`Metrics::restore`].
+pub(super) struct Checkpoint(Stats, Vec<CommandStats>, OrderedMap<String, u64>);
+
+/// What the engine has done since it started, or since CONFIG RESETSTAT.
+pub struct Metrics {
+    /// Independent counters, which any part of the engine increments.
+    pub stats: Stats,
+    started_us: i64,
+    /// The two latest samples from which INFO computes rates. Reading the rates renews them.
+    samples: Cell<[Sample; 2]>,
+    /// Indexed like the command table.
+    command_stats: Vec<CommandStats>,
+    /// Error replies by their first word.
+    error_stats: OrderedMap<String, u64>,
+    slowlog: Slowlog,
+    latency: Latency,
+}
+
+impl Metrics {
+    pub(super) fn new(commands: usize, now_us: i64) -> Self {
+        Metrics {
+            stats: Stats::default(),
+            started_us: now_us,
+            samples: Cell::new([(now_us, [0; 5]); 2]),
+            command_stats: vec![CommandStats::default(); commands],
+            error_stats: OrderedMap::new(),
+            slowlog: Slowlog::default(),
+            latency: Latency::default(),
+        }
+    }
+
+    /// Sets the start time of an engine that was created without a clock.
+    pub(super) fn start_at(&mut self, now_us: i64) {
+        self.started_us = now_us;
+        self.samples.set([(now_us, [0; 5]); 2]);
+    }
+
+    /// When the engine started, in microseconds since 1970.
+    pub fn started_us(&self) -> i64 {
+        self.started_us
+    }
+
+    /// The statistics of each command, indexed like the command table.
+    pub fn commands(&self) -> &[CommandStats] {
+        &self.command_stats
+    }
+
+    /// The number of error replies, by their first word.
+    pub fn errors(&self) -> &OrderedMap<String, u64> {
+        &self.error_stats
+    }
+
+    #[inline(always)]
+    pub(super) fn count_calls(&mut self, command: Command, calls: u64) {
+        self.command_stats[command.index as usize].calls += calls;
+    }
+
+    pub(super) fn count_rejected(&mut self, command: Command) {
+        self.command_stats[command.index as usize].rejected += 1;
+    }
+
+    pub(super) fn count_failed(&mut self, command: Command) {
+        self.command_stats[command.index as usize].failed += 1;
+    }
+
+    /// Counts an error that is answered.
+    pub(crate) fn count_error(&mut self, kind: String) {
+        self.stats.errors += 1;
+        if self.error_stats.len() < MAX_ERROR_KINDS || self.error_stats.contains_key(&kind) {
+            *self.error_stats.or_default(kind) += 1;
+        }
+    }
+
+    /// Resets the counters and histograms. The slow log and the latency events have their own reset commands.
+    pub(super) fn reset(&mut self, now_us: i64) {
+        self.stats = Stats::default();
+        self.samples.set([(now_us, [0; 5]); 2]);
+        self.command_stats.fill(CommandStats::default());
+        self.error_stats.clear();
+        self.latency.reset_histograms();
+    }
+
+    pub(super) fn checkpoint(&self) -> Checkpoint {
+        Checkpoint(self.stats, self.command_stats.clone(), self.error_stats.clone())
+    }
+
+    /// Forgets what was counted since a checkpoint.
+    pub(super) fn restore(&mut self, checkpoint: Checkpoint) {
+        Checkpoint(self.stats, self.command_stats, self.error_stats) = checkpoint;
+    }
+
+    /// The totals of a [`Sample`] per second, measured over at least the last second. `now` is in microseconds.
+    pub(super) fn rates(&self, now: i64) -> [f64; 5] {
+        let stats = &self.stats;
+        let [input, output] = stats.replicated;
+        let counts = [stats.commands, stats.bytes_in, stats.bytes_out, input, output];
+        let [mut before, mut last] = self.samples.get();
+        if now - last.0 >= 1_000_000 {
+            (before, last) = (last, (now, counts));
+            self.samples.set([before, last]);
+        }
+        let seconds = (now - before.0).max(1) as f64 / 1e6;
+        std::array::from_fn(|at| counts[at].saturating_sub(before.1[at]) as f64 / seconds)
+    }
+}
+
+/// The text of INFO while it is written.
+pub(super) struct Section(pub String);
+
+impl Section {
+    pub(super) fn line(&mut self, name: &str, value: impl Display) {
+        let _ = write!(self.0, "{name}:{value}\r\n");
+    }
+}
+
+/// Bytes as people read them.
+pub(super) fn human(bytes: u64) -> String {
+    let units = ["K", "M", "G", "T", "P"];
+    let power = (1..=units.len()).take_while(|&power| bytes >= 1 << (10 * power)).last();
+    match power {
+        None => format!("{bytes}B"),
+        Some(power) => format!("{:.2}{}", bytes as f64 / (1u64 << (10 * power)) as f64, units[power - 1]),
+    }
+}

@@ -1,0 +1,84 @@
+//! Writes to sessions outside their own commands, and hands output to the host.
+
+use super::{Engine, SessionId};
+use crate::resp::{lost, Reply};
+
+/// A session with more unsent output than this runs no further command until the host has taken some. A client that
+/// never reads therefore costs at most this much plus one reply.
+pub(super) const STALL_BYTES: usize = 1 << 20;
+
+impl Engine {
+    /// Writes a reply or push to a session from outside its own commands.
+    pub(super) fn write_to(&mut self, id: SessionId, write: impl FnOnce(&mut Reply)) {
+        let Some(session) = self.session_mut(id) else { return };
+        if session.killed || session.closing {
+            return;
+        }
+        let resp3 = session.resp3;
+        write(&mut Reply::new(&mut session.out, resp3));
+        self.sessions.list(id);
+        self.check_lost(id);
+        self.check_output_limit(id);
+        self.check_client_memory(id);
+    }
+
+    /// Closes a session whose output lacks something for want of memory: what follows would be taken for it.
+    #[inline]
+    pub(super) fn check_lost(&mut self, id: SessionId) {
+        if lost() {
+            self.metrics.stats.output_limit_closed += 1;
+            self.kill(id);
+        }
+    }
+
+    /// The next session that has output or must be closed. The host calls this until it returns `None`.
+    pub fn next_listed(&mut self) -> Option<SessionId> {
+        self.sessions.next_listed()
+    }
+
+    /// A session's unsent output; nothing for one that is to be closed at once.
+    pub fn output(&self, id: SessionId) -> &[u8] {
+        self.session(id).filter(|session| !session.killed).map_or(&[], |session| &session.out[session.out_sent..])
+    }
+
+    /// Says that the host took `count` bytes of a session's output. A session that stood still goes on.
+    pub fn sent(&mut self, id: SessionId, count: usize) {
+        let now = self.keyspace.now();
+        let Some(session) = self.session_mut(id) else { return };
+        let count = count.min(session.unsent());
+        session.active = session.active.max(now);
+        session.out_sent += count;
+        session.traffic.1 += count as u64;
+        if session.out_sent == session.out.len() {
+            if session.out.capacity() > 64 << 10 {
+                session.out = Vec::new();
+            } else {
+                session.out.clear();
+            }
+            session.out_sent = 0;
+        }
+        let resume = session.stalled && session.unsent() <= STALL_BYTES / 2;
+        let (follows, is_replica) = (session.follower.is_some(), session.is_replica());
+        if resume {
+            session.stalled = false;
+        }
+        self.metrics.stats.turns[1] += 1;
+        match is_replica {
+            true => self.metrics.stats.replicated[1] += count as u64,
+            false => self.metrics.stats.bytes_out += count as u64,
+        }
+        self.check_output_limit(id);
+        if follows {
+            self.feed_snapshot(id);
+        }
+        if resume {
+            self.go_on(id);
+            self.finish();
+        }
+    }
+
+    /// Whether the host is to close a session: at once when killed, else when its output is sent.
+    pub fn is_to_close(&self, id: SessionId) -> bool {
+        self.session(id).is_some_and(|session| session.killed || (session.closing && session.unsent() == 0))
+    }
+}

@@ -1,0 +1,91 @@
+//! Formats a session for CLIENT LIST, the ACL log and the slow log.
+
+use super::{Session, SessionId};
+use crate::bytes::c_text;
+use crate::resp::Args;
+use std::fmt::Write;
+
+/// Where a session's client is; Redis' form for an address that is not known when it is in this program.
+pub(in crate::engine) fn address(address: &str) -> &str {
+    if address.is_empty() {
+        "?:0"
+    } else {
+        address
+    }
+}
+
+impl Session {
+    /// The session's line in CLIENT LIST, without the line ending. `running` is the command that it is executing.
+    pub(crate) fn describe(&self, id: SessionId, user: &[u8], now: i64, running: Option<Args>) -> String {
+        let mut flags = String::new();
+        let tracks = self.tracks.as_deref();
+        for (flag, set) in [
+            ('O', self.monitor),
+            ('S', self.is_replica()),
+            ('M', self.link.is_some()),
+            ('P', self.subscriptions() > 0),
+            ('x', self.transaction.is_some()),
+            ('b', self.blocked.is_some() || self.paused),
+            ('t', tracks.is_some()),
+            ('R', tracks.is_some_and(|tracks| tracks.broken)),
+            ('B', tracks.is_some_and(|tracks| tracks.bcast)),
+            ('d', self.watch_broken),
+            ('c', self.closing),
+            ('A', self.killed),
+            ('e', self.no_evict),
+            ('T', self.no_touch),
+        ] {
+            if set {
+                flags.push(flag);
+            }
+        }
+        if flags.is_empty() {
+            flags.push('N');
+        }
+        let queued = self.transaction.as_ref();
+        let waiting = self.blocked.as_ref().map_or(0, |blocked| blocked.args.size());
+        let argv = running.map_or(waiting, |args| args.iter_from(0).map(<[u8]>::len).sum());
+        // What runs stood in the buffer, each argument behind its length.
+        let digits = |number: usize| number.checked_ilog10().unwrap_or(0) as usize + 1;
+        let framed = |args: Args| {
+            args.iter_from(0).map(|arg| digits(arg.len()) + arg.len() + 5).sum::<usize>() + digits(args.len()) + 3
+        };
+        let unprocessed = self.unprocessed() + running.map_or(0, framed);
+        let queue = queued.map_or(0, |transaction| transaction.size());
+        let mut line = format!("id={} addr={}", self.client_id, address(&self.address));
+        let text = |bytes: &[u8]| String::from_utf8_lossy(c_text(bytes)).into_owned();
+        let mut field = |name: &str, value: &dyn std::fmt::Display| {
+            let _ = write!(line, " {name}={value}");
+        };
+        field("laddr", &address(&self.local_address));
+        field("fd", &id);
+        field("name", &text(&self.name));
+        field("age", &((now - self.created) / 1000));
+        field("idle", &((now - self.active) / 1000));
+        field("flags", &flags);
+        field("db", &self.db);
+        field("sub", &self.channels.len());
+        field("psub", &self.patterns.len());
+        field("ssub", &self.shard_channels.len());
+        field("multi", &queued.map_or(-1, |transaction| (transaction.queue.len() + transaction.running) as i64));
+        field("watch", &self.watched.len());
+        field("qbuf", &unprocessed);
+        field("qbuf-free", &(self.pending.capacity() - self.unprocessed()));
+        field("argv-mem", &argv);
+        field("multi-mem", &queue);
+        field("rbs", &self.out.capacity());
+        field("rbp", &self.out.len());
+        field("obl", &self.unsent());
+        field("oll", &0);
+        field("omem", &0);
+        field("tot-mem", &self.bytes());
+        field("events", &if self.unsent() > 0 { "rw" } else { "r" });
+        field("cmd", &self.last_command);
+        field("user", &text(user));
+        field("redir", &tracks.map_or(-1, |tracks| tracks.redirect()));
+        field("resp", &if self.resp3 { 3 } else { 2 });
+        field("lib-name", &text(&self.library.0));
+        field("lib-ver", &text(&self.library.1));
+        line
+    }
+}

@@ -1,0 +1,37 @@
+//! The state of a session that connects this server to another one.
+
+use super::ClientRef;
+use crate::resp::Ending;
+
+/// The `kind` of a blocking command that waits for a link.
+pub(crate) const ASKED: &str = "link";
+
+/// Marks a session whose input comes from another server, and is not a client's commands.
+pub(crate) struct Link {
+    /// The host and port to connect to, until the host has taken them.
+    pub(super) address: Option<(String, u16)>,
+    pub(crate) purpose: Purpose,
+}
+
+impl Link {
+    /// A link that the other server opened.
+    pub(crate) fn accepted(purpose: Purpose) -> Self {
+        Link { address: None, purpose }
+    }
+}
+
+/// What a link is for. An [`Ending`] finds the end of the reply that is arriving.
+pub(crate) enum Purpose {
+    /// One command, sent on behalf of this client.
+    Question(ClientRef, Ending),
+    /// The master of this server.
+    Master,
+    /// Another node of the cluster.
+    Bus,
+    /// The target of this client's MIGRATE.
+    Migration(ClientRef),
+    /// The target of a slot migration.
+    Slots(Ending),
+    /// An instance that Sentinel monitors, with Sentinel's number for the link.
+    Sentinel(u32, Ending),
+}

@@ -1,0 +1,319 @@
+//! All open sessions, and the queues that decide which of them is served next.
+
+use super::{ClientRef, Link, Purpose, Session, SessionId, SessionLimits, ASKED, NOBODY};
+use crate::resp::Reply;
+use std::collections::VecDeque;
+
+/// Milliseconds between two sweeps for idle sessions and exceeded soft limits.
+const SWEEP_INTERVAL_MS: i64 = 1000;
+
+/// The open sessions. A session that is removed also leaves every queue, because its ID will be reused.
+pub struct Sessions {
+    /// The limits that CONFIG sets. Use [`Sessions::set_idle_limit`] for the idle time.
+    pub(crate) limits: SessionLimits,
+    slots: Vec<Option<Box<Session>>>,
+    free: Vec<SessionId>,
+    next_client_id: i64,
+    /// Sessions that count towards `maxclients`.
+    connections: usize,
+    /// Sessions that were unblocked, whose buffered input runs before control returns to the host.
+    resumable: VecDeque<SessionId>,
+    /// Sessions that used up their turn, whose buffered input runs at the next tick.
+    yielded: VecDeque<SessionId>,
+    /// Sessions that the host must write to, connect or close.
+    listed: VecDeque<SessionId>,
+    /// When the next sweep is due, in milliseconds since 1970. `i64::MAX` if none is needed.
+    next_sweep: i64,
+    /// The client whose command is executing.
+    current: Option<ClientRef>,
+    epoch: u32,
+}
+
+impl Sessions {
+    pub(in crate::engine) fn new() -> Self {
+        Sessions {
+            limits: SessionLimits::default(),
+            slots: Vec::new(),
+            free: Vec::new(),
+            next_client_id: 1,
+            connections: 0,
+            resumable: VecDeque::new(),
+            yielded: VecDeque::new(),
+            listed: VecDeque::new(),
+            next_sweep: i64::MAX,
+            current: None,
+            epoch: 0,
+        }
+    }
+
+    /// Returns a session, unless it is closed.
+    #[inline(always)]
+    pub fn get(&self, id: SessionId) -> Option<&Session> {
+        self.slots.get(id as usize)?.as_deref()
+    }
+
+    /// Returns a session for modification, unless it is closed.
+    #[inline(always)]
+    pub fn get_mut(&mut self, id: SessionId) -> Option<&mut Session> {
+        self.slots.get_mut(id as usize)?.as_deref_mut()
+    }
+
+    /// All open sessions, ordered by ID.
+    pub fn iter(&self) -> impl Iterator<Item = (SessionId, &Session)> {
+        self.slots.iter().enumerate().filter_map(|(id, session)| Some((id as SessionId, session.as_deref()?)))
+    }
+
+    pub(in crate::engine) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Session> {
+        self.slots.iter_mut().filter_map(Option::as_deref_mut)
+    }
+
+    /// The IDs of the matching sessions, for callers that change sessions while they iterate.
+    pub(in crate::engine) fn select(&self, matches: &dyn Fn(&Session) -> bool) -> Vec<SessionId> {
+        self.iter().filter(|(_, session)| matches(session)).map(|(id, _)| id).collect()
+    }
+
+    /// Every ID in use is below this one.
+    pub(in crate::engine) fn id_limit(&self) -> SessionId {
+        self.slots.len() as SessionId
+    }
+
+    /// Adds a session. A network session beyond `maxclients` is marked as `refused`.
+    pub(in crate::engine) fn insert(&mut self, internal: bool, now: i64) -> (SessionId, &mut Session) {
+        let mut session = Session::new(self.next_client_id, now);
+        session.internal = internal;
+        session.resp3 = internal;
+        session.refused = !internal && self.connections >= self.limits.clients;
+        self.connections += !(internal || session.refused) as usize;
+        self.next_client_id += 1;
+        self.next_epoch();
+        let id = self.free.pop().unwrap_or_else(|| {
+            self.slots.push(None);
+            self.id_limit() - 1
+        });
+        (id, self.slots[id as usize].insert(Box::new(session)))
+    }
+
+    /// Removes a session and frees its ID.
+    pub(in crate::engine) fn remove(&mut self, id: SessionId) {
+        let Some(session) = self.slots.get_mut(id as usize).and_then(Option::take) else { return };
+        self.connections -= !(session.internal || session.refused) as usize;
+        for queue in [&mut self.resumable, &mut self.yielded, &mut self.listed] {
+            queue.retain(|&other| other != id);
+        }
+        self.free.push(id);
+        self.next_epoch();
+    }
+
+    /// Identifies the client that has a session now.
+    pub(in crate::engine) fn client(&self, id: SessionId) -> Option<ClientRef> {
+        self.get(id).map(|session| ClientRef { session: id, client: session.client_id })
+    }
+
+    /// Returns a client's session, unless that client has disconnected.
+    pub(in crate::engine) fn of_client(&self, client: ClientRef) -> Option<&Session> {
+        self.get(client.session).filter(|session| session.client_id == client.client)
+    }
+
+    /// The client whose command is executing.
+    pub(in crate::engine) fn current(&self) -> Option<ClientRef> {
+        self.current
+    }
+
+    /// Sets the client whose command is executing, and returns the previous one.
+    #[inline(always)]
+    pub(in crate::engine) fn set_current(&mut self, client: Option<ClientRef>) -> Option<ClientRef> {
+        std::mem::replace(&mut self.current, client)
+    }
+
+    /// A counter that changes whenever a session, a setting or an observer may have changed, but not with a plain data
+    /// command. The host's read cache watches it by its address.
+    #[inline]
+    pub fn epoch(&self) -> &u32 {
+        &self.epoch
+    }
+
+    /// Invalidates the host's read cache.
+    #[inline]
+    pub(in crate::engine) fn next_epoch(&mut self) {
+        self.epoch = self.epoch.wrapping_add(1);
+    }
+
+    /// Queues a session for the host, at most once.
+    pub(in crate::engine) fn list(&mut self, id: SessionId) {
+        if self.get_mut(id).is_some_and(|session| !std::mem::replace(&mut session.listed, true)) {
+            self.listed.push_back(id);
+        }
+    }
+
+    /// Takes the next session that the host must attend to.
+    pub(in crate::engine) fn next_listed(&mut self) -> Option<SessionId> {
+        let id = self.listed.pop_front()?;
+        if let Some(session) = self.get_mut(id) {
+            session.listed = false;
+        }
+        Some(id)
+    }
+
+    /// Schedules the buffered input of a session that is no longer blocked.
+    pub(in crate::engine) fn resume(&mut self, id: SessionId) {
+        self.resumable.push_back(id);
+    }
+
+    #[inline(always)]
+    pub(in crate::engine) fn next_resumable(&mut self) -> Option<SessionId> {
+        self.resumable.pop_front()
+    }
+
+    /// Schedules every postponed command for another attempt, whatever postponed it.
+    pub(in crate::engine) fn resume_paused(&mut self) {
+        for (id, session) in self.slots.iter_mut().enumerate() {
+            if let Some(session) = session.as_mut().filter(|session| session.paused) {
+                session.paused = false;
+                self.resumable.push_back(id as SessionId);
+            }
+        }
+    }
+
+    /// Holds a session's remaining input until the next tick, so that others are served first.
+    pub(in crate::engine) fn yield_turn(&mut self, id: SessionId) {
+        if let Some(session) = self.get_mut(id) {
+            session.yields = true;
+            self.yielded.push_back(id);
+        }
+    }
+
+    /// The number of sessions that wait for their next turn.
+    pub(in crate::engine) fn yielded(&self) -> usize {
+        self.yielded.len()
+    }
+
+    /// Takes the session whose turn is next.
+    pub(in crate::engine) fn next_turn(&mut self) -> Option<SessionId> {
+        let id = self.yielded.pop_front()?;
+        if let Some(session) = self.get_mut(id) {
+            session.yields = false;
+        }
+        Some(id)
+    }
+
+    /// Exempts a session from authentication and ACLs, because the host has authenticated its client.
+    pub fn trust(&mut self, id: SessionId) {
+        self.next_epoch();
+        if let Some(session) = self.get_mut(id) {
+            (session.user, session.unrestricted, session.authenticated) = (NOBODY, true, true);
+        }
+    }
+
+    /// Serves a session's blocking commands only when its host polls with [`Engine::ask_again`]. A host that can vanish
+    /// without notice needs this, or an element could be popped for a client that is gone.
+    ///
+    /// [`Engine::ask_again`]: crate::engine::Engine::ask_again
+    pub fn set_asking(&mut self, id: SessionId) {
+        if let Some(session) = self.get_mut(id) {
+            session.asks = true;
+        }
+    }
+
+    /// Marks a session as a REST request, whose scripts may use Upstash's `allow-key-locking` flag.
+    pub fn allow_key_locking(&mut self, id: SessionId) {
+        if let Some(session) = self.get_mut(id) {
+            session.is_request = true;
+        }
+    }
+
+    /// Turns a new session into a link, and asks the host to connect it.
+    pub(in crate::engine) fn dial(&mut self, id: SessionId, host: String, port: u16, purpose: Purpose) {
+        if let Some(session) = self.get_mut(id) {
+            session.resp3 = false;
+            session.link = Some(Box::new(Link { address: Some((host, port)), purpose }));
+        }
+        self.list(id);
+    }
+
+    /// Takes the address that a link must be connected to.
+    pub(in crate::engine) fn take_address(&mut self, id: SessionId) -> Option<(String, u16)> {
+        self.get_mut(id)?.link.as_mut()?.address.take()
+    }
+
+    /// Sends a command over a link.
+    pub(in crate::engine) fn send_command(&mut self, id: SessionId, words: &[&[u8]]) {
+        if let Some(session) = self.get_mut(id) {
+            let mut reply = Reply::new(&mut session.out, false);
+            reply.array(words.len());
+            words.iter().for_each(|word| reply.bulk(word));
+        }
+        self.list(id);
+    }
+
+    /// Sends bytes over a link, unless it is being closed.
+    pub(in crate::engine) fn send_bytes(&mut self, id: SessionId, bytes: &[u8]) {
+        if let Some(session) = self.get_mut(id).filter(|session| !session.killed) {
+            session.out.extend_from_slice(bytes);
+            self.list(id);
+        }
+    }
+
+    /// Whether a client is still blocked on a request to another server.
+    pub(in crate::engine) fn waits_for_link(&self, client: ClientRef) -> bool {
+        self.of_client(client).is_some_and(|session| session.is_blocked_on(ASKED))
+    }
+
+    /// Returns the session with the largest `size` if the total exceeds `limit`.
+    pub(in crate::engine) fn largest(&self, limit: usize, size: impl Fn(&Session) -> usize) -> Option<SessionId> {
+        let sizes = self.iter().filter(|(_, session)| !session.killed).map(|(id, session)| (size(session), id));
+        let (total, largest) = sizes.fold((0, (0, 0)), |(total, most), one| (total + one.0, one.max(most)));
+        (total > limit && largest.0 > 0).then_some(largest.1)
+    }
+
+    /// Whether a session must be closed for its unsent output. Starts or stops the timer of the soft limit.
+    pub(in crate::engine) fn exceeds_output_limit(&mut self, id: SessionId, now: i64) -> bool {
+        let Some(session) = self.slots.get_mut(id as usize).and_then(Option::as_deref_mut) else { return false };
+        let limit = self.limits.output_of(session);
+        if limit.hard == 0 && limit.soft == 0 || session.internal || session.killed {
+            session.over_soft_limit_since = None;
+            return false;
+        }
+        let unsent = (session.unsent() + session.follower.as_ref().map_or(0, |follower| follower.waiting())) as u64;
+        let mut over = limit.hard > 0 && unsent >= limit.hard;
+        if limit.soft > 0 && unsent >= limit.soft {
+            let since = *session.over_soft_limit_since.get_or_insert(now);
+            over |= now - since > (limit.seconds as i64).saturating_mul(1000);
+            self.next_sweep = self.next_sweep.min(now + SWEEP_INTERVAL_MS);
+        } else {
+            session.over_soft_limit_since = None;
+        }
+        over
+    }
+
+    /// Sets `timeout`, in seconds.
+    pub(in crate::engine) fn set_idle_limit(&mut self, seconds: i64, now: i64) {
+        self.limits.idle = seconds;
+        if seconds > 0 {
+            self.next_sweep = now;
+        }
+    }
+
+    /// If a sweep is due, returns the sessions that have been idle for too long and those above their soft limit.
+    pub(in crate::engine) fn sweep(&mut self, now: i64) -> Option<(Vec<SessionId>, Vec<SessionId>)> {
+        if now < self.next_sweep {
+            return None;
+        }
+        self.next_sweep = if self.limits.idle > 0 { now + SWEEP_INTERVAL_MS } else { i64::MAX };
+        let longest = self.limits.idle.saturating_mul(1000);
+        let (mut idle, mut over) = (Vec::new(), Vec::new());
+        for (id, session) in self.iter() {
+            let waits = session.blocked.is_some() || session.paused || session.subscriptions() > 0;
+            if longest > 0 && !session.internal && !waits && now - session.active > longest {
+                idle.push(id);
+            } else if session.over_soft_limit_since.is_some() {
+                over.push(id);
+            }
+        }
+        Some((idle, over))
+    }
+
+    /// When [`Sessions::sweep`] is due.
+    pub(in crate::engine) fn next_sweep(&self) -> Option<i64> {
+        (self.next_sweep != i64::MAX).then_some(self.next_sweep)
+    }
+}

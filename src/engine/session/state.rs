@@ -1,0 +1,116 @@
+//! The parts of a session that outlive one command.
+
+use super::SessionId;
+use crate::commands::Wait;
+use crate::engine::table::Command;
+use crate::resp::{Args, Span};
+use crate::structures::ordered::OrderedSet;
+
+/// Identifies a client even after its session ID has been reused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct ClientRef {
+    pub(crate) session: SessionId,
+    /// CLIENT ID, which is never reused.
+    pub(crate) client: i64,
+}
+
+/// A command with its arguments, kept beyond the input it came from.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct KeptArgs {
+    bytes: Vec<u8>,
+    spans: Vec<Span>,
+}
+
+impl KeptArgs {
+    pub(crate) fn new(args: Args) -> Self {
+        Self::of(args.iter_from(0))
+    }
+
+    pub(crate) fn of<'a>(args: impl ExactSizeIterator<Item = &'a [u8]>) -> Self {
+        let mut kept = KeptArgs { bytes: Vec::new(), spans: Vec::with_capacity(args.len()) };
+        for arg in args {
+            kept.spans.push(Span { start: kept.bytes.len() as u32, len: arg.len() as u32 });
+            kept.bytes.extend_from_slice(arg);
+        }
+        kept
+    }
+
+    pub(crate) fn args(&self) -> Args<'_> {
+        Args::new(&self.bytes, &self.spans)
+    }
+
+    pub(crate) fn size(&self) -> usize {
+        self.bytes.len()
+    }
+}
+
+/// A session's waiting command.
+pub(crate) struct Blocked {
+    pub(crate) command: Command,
+    pub(crate) args: KeptArgs,
+    pub(crate) wait: Box<Wait>,
+    pub(crate) db: usize,
+}
+
+/// Commands queued since MULTI.
+#[derive(Default)]
+pub(crate) struct Transaction {
+    pub(crate) queue: Vec<(Command, KeptArgs)>,
+    bytes: usize,
+    /// A command could not be queued: EXEC will refuse.
+    pub(crate) spoiled: bool,
+    /// How many commands EXEC is running: they see the transaction as still open.
+    pub(crate) running: usize,
+}
+
+impl Transaction {
+    /// The empty transaction that a session has while EXEC runs this many commands.
+    pub(crate) fn executing(running: usize) -> Self {
+        Transaction { running, ..Transaction::default() }
+    }
+
+    /// Puts a command at the end of the queue.
+    pub(crate) fn push(&mut self, command: Command, args: KeptArgs) {
+        self.bytes += args.size();
+        self.queue.push((command, args));
+    }
+
+    /// Bytes of the queued arguments.
+    pub(crate) fn size(&self) -> usize {
+        self.bytes
+    }
+}
+
+/// What a session has said about its next commands.
+#[derive(Clone, Copy, Debug, Default)]
+pub(in crate::engine) struct Said {
+    /// ASKING, just before.
+    pub asking: bool,
+    /// ASKING, before the command that runs: it holds for the commands of a script, too.
+    pub asked: bool,
+    /// READONLY.
+    pub read_only: bool,
+}
+
+/// How a session tracks.
+#[derive(Default)]
+pub(crate) struct Tracks {
+    /// Who gets the messages instead.
+    pub(crate) redirect: Option<ClientRef>,
+    /// It is known that `redirect` is gone.
+    pub(crate) broken: bool,
+    pub(crate) bcast: bool,
+    pub(crate) optin: bool,
+    pub(crate) optout: bool,
+    pub(crate) noloop: bool,
+    /// CLIENT CACHING was given for the command to come.
+    pub(crate) caching: bool,
+    pub(crate) prefixes: OrderedSet<Box<[u8]>>,
+}
+
+impl Tracks {
+    /// The client that gets the messages; 0 for the session's own.
+    pub(crate) fn redirect(&self) -> i64 {
+        self.redirect.map_or(0, |target| target.client)
+    }
+}

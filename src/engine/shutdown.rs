@@ -1,0 +1,194 @@
+//! SHUTDOWN. The engine only records the request: the host polls it, saves, and exits.
+//!
+//! A master first waits for its replicas to catch up, for at most `shutdown-timeout`.
+
+use super::session::ClientRef;
+use super::{Call, Engine, PauseReason};
+use crate::bytes::number::parse_i64;
+use crate::commands::{Handled, Outcome};
+use crate::persist::Persistence;
+use crate::resp::Fault;
+
+/// The options of a shutdown request.
+#[derive(Clone, Copy)]
+struct Request {
+    /// `None` for a signal.
+    client: Option<ClientRef>,
+    /// SAVE or NOSAVE. Without either, the save points decide.
+    saves: Option<bool>,
+    /// FORCE: exit even if saving fails.
+    is_forced: bool,
+    /// NOW: do not wait for replicas.
+    is_immediate: bool,
+}
+
+/// The state of a shutdown, from the request until the host exits or the request is withdrawn.
+#[derive(Default)]
+pub struct Shutdown {
+    request: Option<Request>,
+    /// When the wait for replicas ends, once it has started.
+    deadline: Option<i64>,
+}
+
+impl Shutdown {
+    /// Whether a shutdown is pending. SHUTDOWN ABORT can withdraw it until the host has exited.
+    pub fn is_requested(&self) -> bool {
+        self.request.is_some()
+    }
+
+    /// Requests a shutdown for a signal. `options` is the value of a parameter such as `shutdown-on-sigterm`.
+    pub fn request_by_signal(&mut self, options: &[u8]) {
+        self.request(&|option| options.split(|&byte| byte == b' ').any(|word| word == option.as_bytes()), None);
+    }
+
+    /// Whether the host must write a snapshot before it exits.
+    pub fn needs_snapshot(&self, persist: &Persistence) -> bool {
+        persist.is_attached() && self.saves().unwrap_or(!persist.save_points.is_empty())
+    }
+
+    /// Whether the request said SAVE or NOSAVE.
+    pub(super) fn saves(&self) -> Option<bool> {
+        self.request?.saves
+    }
+
+    fn request(&mut self, given: &dyn Fn(&str) -> bool, client: Option<ClientRef>) {
+        let saves = (given("save") || given("nosave")).then(|| given("save"));
+        self.request = Some(Request { client, saves, is_forced: given("force"), is_immediate: given("now") });
+    }
+}
+
+pub(super) fn shutdown(engine: &mut Engine, mut call: Call) -> Handled {
+    let args = call.args;
+    let given = |word: &str| (1..args.len()).any(|at| args.is(at, word));
+    let words = ["nosave", "save", "now", "force", "abort"];
+    let known = (1..args.len()).all(|at| words.iter().any(|word| args.is(at, word)));
+    let abort = given("abort");
+    if !known || (abort && args.iter_from(1).any(|word| !word.eq_ignore_ascii_case(b"abort"))) {
+        return Err(Fault::Syntax);
+    }
+    if given("nosave") && given("save") {
+        return Err(Fault::Syntax);
+    }
+    if abort {
+        if engine.shutdown.request.take().is_none() {
+            return Err(Fault::Text("ERR No shutdown in progress."));
+        }
+
+        call.reply().ok();
+        return Ok(Outcome::Done);
+    }
+    if engine.scripts.is_running() && !given("nosave") {
+        return Err(engine.scripts.busy_error());
+    }
+    if given("save") && !given("force") && !engine.persist.is_attached() {
+        return Err(Fault::Text("ERR Errors trying to SHUTDOWN: cannot save because persistence is disabled"));
+    }
+
+    // Nothing is answered: the connection ends with the server.
+    engine.shutdown.request(&given, engine.sessions.client(call.session));
+    Ok(Outcome::Done)
+}
+
+impl Engine {
+    /// Whether the host may exit now, or `None` if the shutdown was aborted. If there are replicas, this pauses writes.
+    pub fn may_end(&mut self) -> Option<bool> {
+        let Some(request) = self.shutdown.request else {
+            self.config.notice("Shutdown manually aborted");
+            self.resume_after_shutdown();
+            return None;
+        };
+        if request.is_immediate || !self.replication.is_master_with_followers() {
+            return Some(true);
+        }
+        // Pause even if no replica lags: the host keeps serving clients while it finishes writing to storage.
+        self.pauses.start(PauseReason::Shutdown, i64::MAX, &mut self.keyspace, &mut self.sessions);
+        self.feed_followers();
+        // A running script's writes reach the stream only when it ends. NOSAVE is the way to abandon a script.
+        let awaits_script = self.scripts.is_running() && request.saves != Some(false);
+        let lags = awaits_script || self.replication.has_lagging_follower(&self.sessions);
+        let now = self.keyspace.now();
+        let deadline = *self.shutdown.deadline.get_or_insert_with(|| {
+            let seconds = self.config.parameter("shutdown-timeout").and_then(|text| parse_i64(&text)).unwrap_or(0);
+            if lags && seconds > 0 {
+                self.config.notice("Waiting for replicas before shutting down.");
+            }
+            now + seconds * 1000
+        });
+        if lags && now < deadline {
+            return Some(false);
+        }
+        self.replication.log_final_offsets(&self.sessions, &self.config);
+        Some(true)
+    }
+
+    /// Reports that saving before the shutdown failed. Withdraws the request, tells its client and returns true, unless
+    /// the request said FORCE.
+    pub fn refuse_shutdown(&mut self) -> bool {
+        if self.shutdown.request.is_some_and(|request| request.is_forced) {
+            return false;
+        }
+        if let Some(client) = self.shutdown.request.take().and_then(|request| request.client) {
+            if self.sessions.of_client(client).is_some_and(|session| !session.internal) {
+                let fault = Fault::Text("ERR Errors trying to SHUTDOWN. Check logs.");
+                self.write_to(client.session, |reply| reply.error(&fault));
+            }
+        }
+        self.resume_after_shutdown();
+        true
+    }
+
+    /// Lets clients write again after a shutdown was withdrawn.
+    fn resume_after_shutdown(&mut self) {
+        self.shutdown.deadline = None;
+        self.unpause(PauseReason::Shutdown);
+        self.serve_waits();
+        self.finish();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::engine::simulation::Net;
+
+    /// A master, its replica that has not said yet that it has the last write, and SHUTDOWN.
+    fn ending(net: &mut Net, line: &str) {
+        net.tell(1, "REPLICAOF host 0");
+        net.pass(1);
+        net.pass(1000);
+        assert_eq!(net.tell(0, "SET a 1"), "+OK\r\n");
+        assert_eq!(net.tell(0, line), "");
+    }
+
+    #[test]
+    fn the_end_comes_when_replicas_have_what_was_written() {
+        let mut net = Net::new(2, 1);
+        ending(&mut net, "SHUTDOWN");
+        assert_eq!(net.servers[0].may_end(), Some(false));
+        assert_eq!(net.tell(0, "SET a 2"), "", "nobody writes any more");
+        net.settle();
+        net.pass(1000);
+        assert_eq!(net.servers[0].may_end(), Some(true));
+    }
+
+    #[test]
+    fn it_waits_for_so_long_at_most_and_not_where_it_is_to_come_now() {
+        let mut net = Net::new(2, 2);
+        ending(&mut net, "SHUTDOWN");
+        assert_eq!(net.servers[0].may_end(), Some(false));
+        net.wait(0, 10_000);
+        assert_eq!(net.servers[0].may_end(), Some(true));
+        let mut net = Net::new(2, 3);
+        ending(&mut net, "SHUTDOWN NOW");
+        assert_eq!(net.servers[0].may_end(), Some(true));
+    }
+
+    #[test]
+    fn a_wait_that_is_called_off_lets_clients_write_again() {
+        let mut net = Net::new(2, 4);
+        ending(&mut net, "SHUTDOWN");
+        assert_eq!(net.servers[0].may_end(), Some(false));
+        assert_eq!(net.tell(0, "SHUTDOWN ABORT"), "+OK\r\n");
+        assert_eq!(net.servers[0].may_end(), None);
+        assert_eq!(net.tell(0, "SET a 2"), "+OK\r\n");
+    }
+}

@@ -1,0 +1,67 @@
+//! Time-driven work. The host calls [`Engine::tick`] at the time that [`Engine::next_tick`] returns.
+
+use super::Engine;
+
+impl Engine {
+    /// Does what time asks for: ends waits, removes expired keys, frees unlinked values; one slice of each. Returns
+    /// when it is wanted again, in milliseconds since 1970.
+    pub fn tick(&mut self) -> Option<i64> {
+        if self.loading.is_recovering() {
+            self.finish();
+            return Some(self.keyspace.now() + self.expiry.interval());
+        }
+        if self.scripts.is_running() {
+            self.go_on_with_script();
+            self.finish();
+            return self.next_tick();
+        }
+        for _ in 0..self.sessions.yielded() {
+            let Some(id) = self.sessions.next_turn() else { break };
+            self.go_on(id);
+        }
+        self.expire_pauses();
+        self.sweep_sessions();
+        self.time_out_waits();
+        let mut more = self.expire_for_tick();
+        more |= self.evict_some();
+        self.settle_changes();
+        self.serve_waits();
+        more |= !self.pauses.is_stepping_down() && self.drop_some();
+        more |= self.keyspace.free_some(2000);
+        let commands = self.metrics.stats.commands;
+        self.advance_snapshot(|persist, space| persist.tick(space, commands));
+        self.serve_store_waits(None);
+        self.tick_replication();
+        self.tick_cluster();
+        self.tick_moves();
+        self.tick_sentinel();
+        // An abandoned failover releases the blocked clients that its pause had deferred.
+        self.serve_waits();
+        self.finish();
+        if more && self.sessions.yielded() == 0 {
+            return Some(self.keyspace.now() + 1);
+        }
+        self.next_tick()
+    }
+
+    /// When [`Engine::tick`] is wanted, in milliseconds since 1970; `None` while nothing waits for time.
+    pub fn next_tick(&self) -> Option<i64> {
+        let now = self.keyspace.now();
+        if self.scripts.is_running() || self.sessions.yielded() > 0 {
+            return Some(now);
+        }
+        // Active expiry need not be punctual: nobody sees an expired key. `hz` rounds a second bound its cost.
+        let expiry = self.keyspace.next_expiry().map(|at| at.max(now + self.expiry.delay()));
+        let garbage =
+            (self.keyspace.has_garbage() || self.memory.is_evicting() || self.cluster.is_dropping()).then_some(now + 1);
+        let others = [
+            self.sessions.next_sweep(),
+            self.pauses.next_deadline(),
+            self.persist.next_tick(now),
+            self.replication.next_tick(self.keyspace.now()),
+            self.cluster.next_tick(),
+            self.sentinel.next_tick(),
+        ];
+        [expiry, garbage, self.waits.next_deadline()].into_iter().chain(others).flatten().min()
+    }
+}
