@@ -10,7 +10,8 @@ import { GATHERED, PLACES } from "../generated/routes.js";
 import { encode } from "../resp/text.js";
 import { isBytes } from "../resp/bytes.js";
 import type { Arg, Reply } from "../resp/codec.js";
-import { ReplyError } from "../errors/index.js";
+import { ClosedError, InterruptedError, ReplyError } from "../errors/index.js";
+import { isRepeatable } from "./core/traits.js";
 import { isMarked, word } from "./marks.js";
 
 type Args = readonly Arg[];
@@ -275,7 +276,12 @@ export class Scatter<N> {
             if (await this.isRedirect(part.reply, node, part.slot)) again.push(part);
           }
         }),
-      );
+      ).catch((error: unknown) => {
+        // One node was unreachable, but the others may have run their parts.
+        const write = parts.find(({ args }) => !isRepeatable(args));
+        const isPartial = error instanceof ClosedError && error.cause !== undefined && (batches.size > 1 || tries > 1);
+        throw write && isPartial ? new InterruptedError(word(write.args[0]).toUpperCase(), error) : error;
+      });
       left = again;
     }
   }

@@ -7,7 +7,9 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import { before, test } from "node:test";
 import { promisify } from "node:util";
+import { Scatter } from "../../dist/client/scatter.js";
 import { cacheletClient } from "../../dist/cloudflare/client.js";
+import { ClosedError } from "../../dist/errors/index.js";
 import { open } from "../../dist/platform/node.js";
 import { connect } from "../../dist/remote/index.js";
 import { serve } from "../../dist/server/index.js";
@@ -252,6 +254,21 @@ test("Durable Objects: nothing else is retried, and the next command uses a new 
     assert.equal(namespace.calls, 1);
     assert.equal(await command(db), 1);
   }
+});
+
+test("a write that spans nodes is interrupted if one of them is unreachable", async () => {
+  const unreachable = new ClosedError("the connection", new Error("timed out"));
+  const scatter = new Scatter({
+    owner: (slot) => slot >> 13,
+    all: () => [0, 1],
+    send: async (node, commands) => (node === 0 ? Promise.reject(unreachable) : commands.map(() => "OK")),
+  });
+  await assert.rejects(scatter.run([["MSET", "a", 1, "b", 2]], false), {
+    name: "InterruptedError",
+    cause: unreachable,
+  });
+  await assert.rejects(scatter.run([["MGET", "a", "b"]], false), unreachable);
+  await assert.rejects(scatter.run([["SET", "b", 1]], false), unreachable);
 });
 
 test("closing a client closes all of its connections", async () => {
