@@ -10,11 +10,14 @@ export const word = (arg: Arg | undefined): string =>
 
 /** Creates a test for a space-separated list of commands, in which a subcommand is written as `client|reply`. */
 export function membersOf(list: string): (args: readonly Arg[]) => boolean {
-  let names: Set<string> | undefined;
+  let names: Map<string, boolean> | undefined;
   return (args) => {
-    // A container is entered as `client|`, so that other commands need no look at their second argument.
-    names ??= new Set(list.split(" ").flatMap((name) => [name, name.replace(/\|.*/, "|")]));
+    // A container maps to false, so that other commands need no look at their second argument.
+    names ??= new Map([
+      ...list.split(" ").map((name) => [name.split("|")[0]!, false] as const),
+      ...list.split(" ").map((name) => [name, true] as const),
+    ]);
     const name = word(args[0]);
-    return names.has(name) || (names.has(`${name}|`) && names.has(`${name}|${word(args[1]) || " "}`));
+    return names.get(name) === false ? names.has(`${name}|${word(args[1])}`) : names.has(name);
   };
 }

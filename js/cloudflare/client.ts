@@ -33,7 +33,7 @@ export function cacheletClient(target: unknown, name?: unknown, options?: Object
   if (renews) checkOptions<ObjectClientOptions>("cacheletClient", options, { commandTimeout: 1, locationHint: 1 });
   const { commandTimeout, locationHint } = (renews && options) || {};
   const stub = renews ? stubFactory(target as ObjectNamespace, name, locationHint) : () => target as CacheletStub;
-  return new AsyncClient(new SessionExecutor(new Pool(objectEndpoint({ stub, renews, commandTimeout }))));
+  return new AsyncClient(new SessionExecutor(new Pool(objectEndpoint({ stub, renews, commandTimeout, reusesSessions: true }))));
 }
 
 function stubFactory(namespace: ObjectNamespace, name: unknown, locationHint: string | undefined): () => CacheletStub {

@@ -30,12 +30,16 @@ export interface ObjectAccess<S extends CacheletStub = CacheletStub> {
   readonly renews: boolean;
   readonly commandTimeout?: number | undefined;
   readonly resp2?: boolean;
+  /** Whether consecutive blocking commands share a session. */
+  readonly reusesSessions?: boolean;
   /** Called for each error reply. `commands` is the array that was passed to `execute`, if it was used. */
   onError?(error: ReplyError, stub: S, commands?: readonly Args[]): void;
 }
 
 /** Cloudflare itself resets an object that blocks for 30 seconds. */
 const COMMAND_TIMEOUT_MS = 30_000;
+
+const IDLE_TIMEOUT_MS = 1_000;
 
 export const commandTimeoutOf = (given = COMMAND_TIMEOUT_MS): number => timeoutOption("commandTimeout", given);
 
@@ -46,7 +50,7 @@ export function objectEndpoint<S extends CacheletStub>(access: ObjectAccess<S>):
     commandTimeout,
     connectTimeout: commandTimeout,
     // An open session keeps the object awake, and belongs to the request that opened it.
-    maxIdle: 0,
+    idleTimeout: (role) => (role === "blocking" && access.reusesSessions ? IDLE_TIMEOUT_MS : 0),
     open: (events, role) => new ObjectConnection(access, events, role),
     durable: () => access.stub().durable(),
   };
@@ -69,6 +73,9 @@ const isRefusal = (error: StubError) =>
     error.remote ||
     error.name === "DataCloneError" ||
     String(error.message).startsWith("Serialized RPC"));
+
+const needsSession = (args: Args) => isMarked(args, "state");
+const isSelect = (args: Args) => args.length === 2 && word(args[0]) === "select";
 
 /**
  * Runs each exchange as one `execute` call, which leaves nothing behind in the object. From the first command that needs
@@ -96,10 +103,8 @@ class ObjectConnection<S extends CacheletStub> implements Connection {
   }
 
   send(exchange: Exchange): void {
-    const { commands, atomic } = exchange;
-    const isStateful = (args: Args) => isMarked(args, "state");
-    if (!this.#session && !this.#needsSession && (atomic || !commands.some(isStateful)))
-      return void this.#execute(exchange);
+    const isStateless = exchange.atomic || exchange.isStateful === false || !exchange.commands.some(needsSession);
+    if (isStateless && !this.#session && !this.#needsSession) return void this.#execute(exchange);
     const { connection, stub } = (this.#session ??= this.#attach());
     connection.send({ ...exchange, resolve: (replies) => exchange.resolve(this.#observed(replies, stub)) });
   }
@@ -111,7 +116,7 @@ class ObjectConnection<S extends CacheletStub> implements Connection {
   async #execute(exchange: Exchange): Promise<void> {
     const { commands, binary } = exchange;
     const database = this.#database;
-    const selectAt = commands.map((args) => args.length === 2 && word(args[0]) === "select").lastIndexOf(true);
+    const selectAt = exchange.isStateful === false ? -1 : commands.map(isSelect).lastIndexOf(true);
     if (selectAt >= 0) this.#database = Number(word(commands[selectAt]![1]));
     let replies: Reply[] | undefined;
     this.#calls++;
@@ -126,8 +131,10 @@ class ObjectConnection<S extends CacheletStub> implements Connection {
       else this.#events.lost(this.#lossOf(error as StubError));
     }
     if (--this.#calls === 0) this.#stub = undefined;
-    const outcome = exchange.atomic ? (replies?.at(-1) as Reply[] | null)?.[selectAt - 1] : replies?.[selectAt];
-    if (selectAt >= 0 && outcome !== "OK" && outcome !== "QUEUED") this.#database = database;
+    if (selectAt >= 0) {
+      const outcome = exchange.atomic ? (replies?.at(-1) as Reply[] | null)?.[selectAt - 1] : replies?.[selectAt];
+      if (outcome !== "OK") this.#database = database;
+    }
     if (replies) exchange.resolve(replies);
   }
 

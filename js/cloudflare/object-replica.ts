@@ -63,7 +63,7 @@ export class Following {
     this.#arrivals = new Arrivals(instance, true);
     if (!master) return;
     // Idle connections would keep the object awake.
-    const pool = new Pool({ ...serverEndpoint(instance.dial!, master, {}), maxIdle: 0 });
+    const pool = new Pool({ ...serverEndpoint(instance.dial!, master, {}), idleTimeout: () => 0 });
     this.#another = () => new ReplicaExecutor(instance, new SessionExecutor(pool), this.#arrivals);
     executors.set(instance, this.#another);
     this.#executor = this.#another();

@@ -16,6 +16,8 @@ export interface Exchange {
   /** Whether the commands are one whole transaction, from MULTI to EXEC. */
   readonly atomic: boolean;
   readonly binary: boolean;
+  /** False if no command concerns the state of the connection, which lets a transport skip looking. */
+  readonly isStateful?: boolean;
   /** Takes one reply for each command, errors included. */
   resolve(replies: Reply[]): void;
   /** Fails this exchange alone. The connection stays usable. */
@@ -66,8 +68,8 @@ export interface Endpoint {
   readonly commandTimeout?: number;
   /** Limit on the connections that blocking commands and transactions use at once. Default: no limit. */
   readonly maxConnections?: number;
-  /** How many of those connections stay open for reuse. Default: 8. */
-  readonly maxIdle?: number;
+  /** How long an unused pooled connection with this role stays open for reuse, in milliseconds. Default: no limit. */
+  idleTimeout?(role: Role): number;
   /** Whether this is a server at a network address, which may lead to another server after a failover. */
   readonly isServer?: boolean;
   /** Maintained by the core: the last attempts to connect failed. Commands then fail with their first attempt. */

@@ -5,7 +5,7 @@ import { Session } from "./session.js";
 import { SessionState } from "./state.js";
 import { after, timeoutError } from "./watchdog.js";
 
-const DEFAULT_MAX_IDLE = 8;
+const MAX_IDLE = 8;
 
 export class Pool {
   readonly endpoint: Endpoint;
@@ -14,6 +14,7 @@ export class Pool {
   #lent = 0;
   readonly #waiters = new Set<() => void>();
   #clients = 0;
+  #cancelSweep: (() => void) | undefined;
   #prober: Session | undefined;
 
   constructor(endpoint: Endpoint) {
@@ -25,7 +26,7 @@ export class Pool {
     this.#clients++;
     return () => {
       if (--this.#clients > 0) return;
-      for (const session of this.#idle.splice(0)) session.close();
+      this.#closeIdle();
       this.#prober?.close();
       this.#prober = undefined;
     };
@@ -54,14 +55,21 @@ export class Pool {
 
   /** Takes a session back. One with outstanding requests is closed. */
   release(session: Session): void {
-    const { maxIdle = DEFAULT_MAX_IDLE } = this.endpoint;
-    if (maxIdle > 0 && this.#clients > 0 && session.isIdle && !session.isClosed && !session.state.queued) {
+    const idleTimeout = this.endpoint.idleTimeout?.(session.role) ?? Infinity;
+    if (idleTimeout > 0 && this.#clients > 0 && session.isIdle && !session.isClosed && !session.state.queued) {
       session.unwatch();
-      if (this.#idle.push(session) > maxIdle) this.#idle.shift()!.close();
+      if (this.#idle.push(session) > MAX_IDLE) this.#idle.shift()!.close();
+      if (idleTimeout !== Infinity) this.#cancelSweep ??= after(idleTimeout, () => this.#closeIdle());
     } else session.close();
     const [next] = this.#waiters;
     if (next) next();
     else this.#lent--;
+  }
+
+  #closeIdle(): void {
+    this.#cancelSweep?.();
+    this.#cancelSweep = undefined;
+    for (const session of this.#idle.splice(0)) session.close();
   }
 
   #take(role: Role, state: SessionState): Session {

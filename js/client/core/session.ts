@@ -47,8 +47,8 @@ interface Request {
 const READ_ONLY_PAUSE_MS = 1_000;
 
 /** A request may be sent later or twice, and the caller is free to reuse its buffers. */
-const snapshot = (args: Args): Args =>
-  args.some(isBytes) ? args.map((arg) => (isBytes(arg) ? new Uint8Array(arg) : arg)) : args;
+const snapshot = (args: Args): Args => args.map((arg) => (isBytes(arg) ? new Uint8Array(arg) : arg));
+const hasBytes = (args: Args): boolean => args.some((arg) => typeof arg === "object");
 
 export class Session {
   readonly role: Role;
@@ -110,7 +110,7 @@ export class Session {
     return new Promise((resolve, reject) => {
       if (this.#isClosed) throw new ClosedError("this client");
       if (commands.length === 0 && !atomic) return resolve([]);
-      const copies = commands.map(snapshot);
+      const copies = commands.some(hasBytes) ? commands.map(snapshot) : commands;
       const request: Request = {
         commands: atomic ? [["MULTI"], ...copies, ["EXEC"]] : copies,
         atomic,
@@ -210,6 +210,7 @@ export class Session {
       commands: request.commands,
       atomic: request.atomic,
       binary: request.binary,
+      isStateful: request.isStateful,
       resolve: (replies) => void (this.#inFlight.delete(exchange) && this.#answered(exchange, request, replies)),
       reject: (error) => {
         if (!this.#inFlight.delete(exchange)) return;

@@ -1,7 +1,7 @@
 // What the core must know about a command in order to time it out or resend it.
 import { BLOCKING, REPEATABLE, WRITES } from "../../generated/traits.js";
-import { isMarked, word } from "../marks.js";
-import { membersOf } from "../names.js";
+import { MARKS } from "../../generated/marks.js";
+import { membersOf, word } from "../names.js";
 import type { Args } from "./endpoint.js";
 
 /** Whether a command writes keys directly. Scripts and PUBLISH do not count, because they can have other effects. */
@@ -11,7 +11,7 @@ export const isWrite = membersOf(WRITES);
 export const isRepeatable = membersOf(REPEATABLE);
 
 /** Whether a command reads or changes the state of its connection. */
-export const isStateful = (args: Args): boolean => isMarked(args, "state") || isMarked(args, "session");
+export const isStateful = membersOf(`${MARKS.state} ${MARKS.session}`);
 
 /** Whether a command has a blocking form. */
 export const mayBlock = (args: Args): boolean => Object.hasOwn(BLOCKING, word(args[0]));

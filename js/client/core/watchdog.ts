@@ -13,27 +13,43 @@ export function after(milliseconds: number, work: () => void): () => void {
 
 const TICKS_PER_TIMEOUT = 8;
 
+/** Setting a timer is expensive in Workers, so requests that follow each other within this time share one. */
+const GRACE_MS = 50;
+
 /**
  * Measures silence in timer ticks rather than by a clock. If this thread is suspended or busy for a long time, that
  * counts as one tick, so replies that arrived meanwhile are read before the timeout can expire.
  */
 export class Watchdog {
-  readonly #timeout: number;
+  readonly #tick: number;
   readonly #onSilence: (timeouts: number) => void;
+  #isRunning = false;
   #ticks = 0;
-  #cancel: (() => void) | undefined;
+  #cancelTick: (() => void) | undefined;
+  /** When the grace period ends, or 0 outside of one. Its timer is never cancelled. */
+  #graceEnd = 0;
 
   /** Once the silence has lasted for `timeout`, `onSilence` is called on every tick with its length, in timeouts. */
   constructor(timeout: number, onSilence: (timeouts: number) => void) {
-    this.#timeout = timeout;
+    this.#tick = timeout / TICKS_PER_TIMEOUT;
     this.#onSilence = onSilence;
   }
 
-  /** Starts measuring, unless it already is. */
+  /** Starts measuring, unless it already is. Ticks begin after a grace period. */
   start(): void {
-    if (this.#cancel || this.#timeout === Infinity) return;
-    this.#ticks = 0;
-    this.#schedule();
+    if (this.#isRunning || this.#tick === Infinity) return;
+    this.#isRunning = true;
+    const now = Date.now();
+    // The timer of an earlier period may never fire: in Workers, it ends with its request.
+    if (now < this.#graceEnd) return;
+    const grace = Math.min(GRACE_MS, this.#tick);
+    this.#graceEnd = now + grace;
+    after(grace, () => {
+      this.#graceEnd = 0;
+      if (!this.#isRunning || this.#cancelTick) return;
+      this.#ticks = 0;
+      this.#schedule();
+    });
   }
 
   /** Notes that the peer is alive. The tick in progress is partly over, so it does not count. */
@@ -42,12 +58,13 @@ export class Watchdog {
   }
 
   stop(): void {
-    this.#cancel?.();
-    this.#cancel = undefined;
+    this.#isRunning = false;
+    this.#cancelTick?.();
+    this.#cancelTick = undefined;
   }
 
   #schedule(): void {
-    this.#cancel = after(this.#timeout / TICKS_PER_TIMEOUT, () => {
+    this.#cancelTick = after(this.#tick, () => {
       this.#schedule();
       if (++this.#ticks >= TICKS_PER_TIMEOUT) this.#onSilence(this.#ticks / TICKS_PER_TIMEOUT);
     });
