@@ -13,6 +13,7 @@ import { transact } from "./chain.js";
 import { onlyReply, SessionExecutor } from "./core/executor.js";
 import { Pool } from "./core/pool.js";
 import { type ConnectionOptions, serverEndpoint } from "./core/tcp.js";
+import { isRepeatable } from "./core/traits.js";
 import { word } from "./marks.js";
 
 /** How long opening waits for a master, in milliseconds. */
@@ -159,6 +160,11 @@ export class ReplicaExecutor extends LocalExecutor {
   readonly #instance: Instance;
   readonly #master: SessionExecutor;
   readonly #arrivals: Arrivals;
+  /** Set when WATCH is sent rather than answered, because reads may follow it at once. */
+  #watches = false;
+  /** The database that the master's session will be in once all requests so far have run, or -1 if unknown. */
+  #selected: number | undefined;
+  #selecting: Promise<unknown> | undefined;
   #cancelDisconnect = () => {};
   readonly #closeMaster = () => void this.#master.close();
 
@@ -171,7 +177,8 @@ export class ReplicaExecutor extends LocalExecutor {
   }
 
   override run(args: readonly Arg[], binary: boolean): Promise<Reply> {
-    const forward = () => this.pass([args], binary).then(onlyReply);
+    const { database } = this;
+    const forward = () => this.pass([args], binary, false, database).then(onlyReply);
     if (this.#needsMaster([args])) return forward();
     return super.run(args, binary).catch((error: unknown) => (isRefused(error) ? forward() : Promise.reject(error)));
   }
@@ -199,9 +206,6 @@ export class ReplicaExecutor extends LocalExecutor {
   #needsMaster(commands: readonly (readonly Arg[])[]): boolean {
     return this.#watches || concernsMaster(commands);
   }
-
-  /** Set when WATCH is sent rather than answered, because reads may follow it at once. */
-  #watches = false;
 
   /** A blocking command runs on the master, on a pooled connection. */
   async wait(args: readonly Arg[], binary: boolean, signal?: AbortSignal): Promise<Reply> {
@@ -238,10 +242,6 @@ export class ReplicaExecutor extends LocalExecutor {
     }
   }
 
-  /** The database that the master's session will be in once all requests so far have run, if that is known. */
-  #selected: number | undefined;
-  #selecting: Promise<unknown> | undefined;
-
   /** Returns a promise while a SELECT is outstanding. Writes wait for it, so that a failure cannot misdirect them. */
   #select(database: number, commands: readonly (readonly Arg[])[] = []): Promise<unknown> | undefined {
     if ((this.#selected ?? this.#master.database) !== database) {
@@ -261,15 +261,15 @@ export class ReplicaExecutor extends LocalExecutor {
   /** Waits until this replica has reached the master's offset, which is asked for right behind `commands`. */
   async #replicated(commands: readonly (readonly Arg[])[], sent?: Promise<unknown>): Promise<void> {
     const { commandTimeout } = this.#master.pool.endpoint;
-    const askRole = () => this.#master.request([["ROLE"]], false, false);
     try {
-      const [[role]] = await Promise.all([askRole(), sent]);
+      const [[role]] = await Promise.all([this.#master.request([["ROLE"]], false, false), sent]);
       if (!Array.isArray(role)) return;
       const offset = Number(role[0] === "master" ? role[1] : role[4]);
       await this.#arrivals.reached(offset, commandTimeout === Infinity ? undefined : commandTimeout);
     } catch (cause) {
       if (this.#instance.closed) throw cause;
-      throw new InterruptedError(word(commands[0]?.[0]).toUpperCase(), cause);
+      if (commands.every(isRepeatable)) throw new ClosedError("the connection to the master", cause);
+      throw new InterruptedError(word(commands[0]![0]).toUpperCase(), cause);
     }
   }
 
