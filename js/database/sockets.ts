@@ -1,5 +1,6 @@
 // A socket of Node as streams of the web.
 import type { Duplex } from "node:stream";
+import { useNodeReader } from "../resp/text.js";
 import type { ByteStream, DialOptions } from "./links.js";
 
 /** TCP keepalive detects a dead connection that is blocked, and so cannot be pinged. */
@@ -8,6 +9,9 @@ const KEEPALIVE_MS = 15_000;
 /** Connects with Node's sockets, which Deno and Workers with `nodejs_compat` have too. */
 export async function dialNode(host: string, port: number, { tls, signal }: DialOptions = {}): Promise<ByteStream> {
   const [net, { Duplex }] = await Promise.all([import("node:net"), import("node:stream")]);
+  // Node has no navigator before version 21. Other runtimes only emulate Buffer.
+  if (globalThis.navigator?.userAgent.startsWith("Node.js") ?? true)
+    useNodeReader((await import("node:buffer")).Buffer);
   const secure = tls ? await import("node:tls") : undefined;
   signal?.throwIfAborted();
   const socket = secure

@@ -8,13 +8,11 @@ import { openStored, openWith } from "../client/open.js";
 import type { Cachelet, OpenOptions } from "../index.js";
 import { setDial } from "../database/links.js";
 import { endingOf, settledAtExit } from "./exit.js";
-import { setReader } from "../resp/text.js";
+import { useNodeReader } from "../resp/text.js";
 
 export * from "../index.js";
 
-// Half of what TextDecoder takes.
-const { latin1Slice } = Buffer.prototype as unknown as { latin1Slice(this: Uint8Array, start: number, end: number): string };
-setReader((bytes, start, end) => latin1Slice.call(bytes, start, end));
+useNodeReader(Buffer);
 
 // To load `crypto` takes two milliseconds, a quarter of what a first reply did. The kernel's randomness is a file, on most systems.
 setSource(() => {

@@ -69,10 +69,15 @@ export function printRaw(node: Node): Uint8Array {
 
 const encoder = new TextEncoder();
 const BLANK = Uint8Array.of(0x20);
-const LINE = Uint8Array.of(0x0a);
 
 function joined(lines: Uint8Array[]): Uint8Array {
-  return concat(lines.flatMap((line, i) => (i === 0 ? [line] : [LINE, line])));
+  const text = new Uint8Array(Math.max(lines.reduce((sum, line) => sum + line.length + 1, -1), 0)).fill(0x0a);
+  let at = 0;
+  for (const line of lines) {
+    text.set(line, at);
+    at += line.length + 1;
+  }
+  return text;
 }
 
 /** Lines with numbers in front, aligned; the first goes where the caller stands. */
@@ -84,6 +89,7 @@ function numbered(count: number, mark: string, indent: string, line: (index: num
 
 /** Bytes as a quoted string with redis-cli's escapes. */
 export function quote(bytes: Uint8Array): string {
+  if (bytes.every((byte) => byte >= 32 && byte < 127 && byte !== 0x22 && byte !== 0x5c)) return `"${decoder.decode(bytes)}"`;
   let text = '"';
   for (const byte of bytes) {
     if (byte === 0x22 || byte === 0x5c) text += `\\${String.fromCharCode(byte)}`;

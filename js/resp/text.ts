@@ -18,9 +18,10 @@ const READ = 24;
 type Reader = (bytes: Uint8Array, start: number, end: number) => string;
 let readLong: Reader = (bytes, start, end) => decoder.decode(bytes.subarray(start, end));
 
-/** Has long ASCII texts read by `reader`. */
-export function setReader(reader: Reader): void {
-  readLong = reader;
+/** Reads long ASCII strings with Node's `Buffer`, which takes half the time of TextDecoder. */
+export function useNodeReader(buffer: { prototype: unknown }): void {
+  const { latin1Slice } = buffer.prototype as { latin1Slice(this: Uint8Array, start: number, end: number): string };
+  readLong = (bytes, start, end) => latin1Slice.call(bytes, start, end);
 }
 
 /** The text at `start..end`, which is ASCII. */
