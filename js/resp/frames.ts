@@ -1,12 +1,12 @@
 // Splits a stream of RESP bytes into frames, each of which is one complete top-level value.
 import { concat } from "./codec.js";
 
-/** First bytes of the RESP types. A length follows those of strings and aggregates. */
+/** First bytes of the RESP types. A number follows those of integers, strings and aggregates. */
 const STRINGS = "$=!";
 const AGGREGATES = "*~>%";
-const LINES = "+-:_,#(";
+const LINES = "+-_,#(";
 
-const malformedLength = () => new Error("invalid RESP reply: malformed length");
+const malformedNumber = () => new Error("invalid RESP reply: malformed number");
 
 /**
  * Finds the end of each frame. It can stop and resume at any byte and buffers nothing, so the time for a frame is
@@ -19,9 +19,9 @@ export class FrameScanner {
   #skip = 0;
   /** The type of the line being read, or "" between lines. */
   #type = "";
-  #hasLength = false;
-  /** The digits of the length read so far, or -1 before the first character. */
-  #length = -1;
+  #hasNumber = false;
+  /** The digits of the number read so far, or -1 before the first character. */
+  #number = -1;
   #isNegative = false;
 
   /** Returns the position after the current frame, or -1 if it continues beyond `bytes`. Throws if they are not RESP. */
@@ -37,21 +37,21 @@ export class FrameScanner {
       if (this.#type === "") this.#beginLine(String.fromCharCode(bytes[at++]!));
       for (let byte; (byte = bytes[at++]) !== 0x0d;) {
         if (byte === undefined) return -1;
-        if (!this.#hasLength) continue;
-        if (byte >= 0x30 && byte <= 0x39) this.#length = Math.max(this.#length, 0) * 10 + byte - 0x30;
-        else if (byte === 0x2d && this.#length < 0 && !this.#isNegative) this.#isNegative = true;
-        else throw malformedLength();
+        if (!this.#hasNumber) continue;
+        if (byte >= 0x30 && byte <= 0x39) this.#number = Math.max(this.#number, 0) * 10 + byte - 0x30;
+        else if (byte === 0x2d && this.#number < 0 && !this.#isNegative) this.#isNegative = true;
+        else throw malformedNumber();
       }
       this.#endLine();
     }
   }
 
   #beginLine(type: string): void {
-    this.#hasLength = STRINGS.includes(type) || AGGREGATES.includes(type);
-    if (!this.#hasLength && !LINES.includes(type))
+    this.#hasNumber = type === ":" || STRINGS.includes(type) || AGGREGATES.includes(type);
+    if (!this.#hasNumber && !LINES.includes(type))
       throw new Error(`invalid RESP reply: unexpected first byte ${JSON.stringify(type)}`);
     this.#type = type;
-    this.#length = -1;
+    this.#number = -1;
     this.#isNegative = false;
   }
 
@@ -60,11 +60,12 @@ export class FrameScanner {
     this.#type = "";
     this.#missing--;
     this.#skip = 1;
+    if (type === ":" && this.#number >= 0) return;
     // RESP2 has two nulls.
-    if (!this.#hasLength || (this.#isNegative && this.#length === 1 && "$*".includes(type))) return;
-    if (this.#isNegative || this.#length < 0) throw malformedLength();
-    if (STRINGS.includes(type)) this.#skip += this.#length + 2;
-    else this.#missing += type === "%" ? 2 * this.#length : this.#length;
+    if (!this.#hasNumber || (this.#isNegative && this.#number === 1 && "$*".includes(type))) return;
+    if (this.#isNegative || this.#number < 0) throw malformedNumber();
+    if (STRINGS.includes(type)) this.#skip += this.#number + 2;
+    else this.#missing += type === "%" ? 2 * this.#number : this.#number;
   }
 }
 

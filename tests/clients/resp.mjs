@@ -110,6 +110,11 @@ test("a corrupt stream is decoded or rejected as invalid RESP", () => {
   assert.ok(rejected > ROUNDS);
 });
 
+test("a malformed number is rejected rather than misread", () => {
+  for (const text of [":12x", ":", ":-", ":1-", "$-2", "%-1", "*"])
+    assert.throws(() => new FrameScanner().scan(bytesOf(`${text}\r\n`), 0), /malformed number/, text);
+});
+
 test("the scanner reads each byte of a large reply at most once", () => {
   const reply = bytesOf(`*20000\r\n${"$5\r\nhello\r\n".repeat(20_000)}`);
   const scanner = new FrameScanner();
