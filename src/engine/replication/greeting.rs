@@ -124,7 +124,7 @@ impl Engine {
                 self.cut_followers();
             }
             self.config.notice("Successful partial resynchronization with master");
-            self.replication.begin_stream(&mut self.sessions, &self.config, &self.keyspace, &self.persist);
+            self.replication.begin_stream(&mut self.sessions, &self.config, &self.keyspace, &self.persist, false);
             self.end_failover();
             return true;
         }

@@ -145,6 +145,6 @@ impl Engine {
         replication.database = loading.reader.report.stream_database.unwrap_or(0);
         replication.backlog = Some(Backlog::new(replication.settings.backlog_size, loading.offset));
         self.config.notice("MASTER <-> REPLICA sync: Finished with success");
-        self.replication.begin_stream(&mut self.sessions, &self.config, &self.keyspace, &self.persist);
+        self.replication.begin_stream(&mut self.sessions, &self.config, &self.keyspace, &self.persist, true);
     }
 }

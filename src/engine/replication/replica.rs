@@ -23,6 +23,9 @@ const RETRY: i64 = 1000;
 /// Milliseconds between two reports of what was applied.
 pub(super) const REPORT: i64 = 1000;
 
+/// Milliseconds until the second report after a full synchronization. The interval then doubles up to [`REPORT`].
+const FIRST_REPORT_INTERVAL: i64 = 10;
+
 /// Host and port of a master that is not called: it calls, see [`Engine::take_feed`].
 const FEED: (&str, u16) = ("feed", 0);
 
@@ -53,6 +56,7 @@ pub(super) struct Master {
     /// When it is called next, while there is no link.
     pub(super) retry_at: i64,
     next_report: i64,
+    report_interval: i64,
     /// When it is next looked whether it is silent, before its stream is there.
     next_look: i64,
     /// When something last came from it.
@@ -89,6 +93,7 @@ impl Master {
             stage: Stage::Away,
             retry_at: if calls { i64::MAX } else { now },
             next_report: i64::MAX,
+            report_interval: REPORT,
             next_look: now,
             heard: now,
             down_since: now,
@@ -185,7 +190,8 @@ impl Replication {
         let offset = self.offset.to_string();
         let is_durable = persist.log.is_some() && persist.durable() >= persist.sequence();
         let Some(master) = &mut self.master else { return };
-        master.next_report = now + REPORT;
+        master.next_report = now + master.report_interval;
+        master.report_interval = (2 * master.report_interval).min(REPORT);
         let Some(id) = master.link.filter(|_| !master.is_old) else { return };
         let mut words: Vec<&[u8]> = vec![b"REPLCONF", b"ACK", offset.as_bytes()];
         if is_durable {
@@ -200,9 +206,13 @@ impl Replication {
         config: &Config,
         keyspace: &Keyspace,
         persist: &Persistence,
+        is_after_snapshot: bool,
     ) {
         let now = keyspace.now();
         if let Some(master) = &mut self.master {
+            // After a diskless snapshot, Redis starts the stream at the first report that arrives once its child
+            // process has exited. The report below is often too early.
+            master.report_interval = if is_after_snapshot { FIRST_REPORT_INTERVAL } else { REPORT };
             (master.stage, master.scanned, master.told) = (Stage::Stream, 0, Some(now));
         }
         // As in Redis: a database that is not here is not selected.

@@ -1,7 +1,7 @@
 //! Replication between engines on the simulated network.
 
 use crate::engine::simulation::{Net, CLIENT};
-use crate::engine::tests::{ask, engine};
+use crate::engine::tests::{ask, engine, text};
 use crate::engine::Engine;
 
 #[test]
@@ -213,6 +213,29 @@ fn what_a_redis_server_did_by_its_own_rules_is_done_again() {
     net.servers[0].receive(link.expect("the master is called"), &whole);
     assert_eq!(net.tell(0, "LRANGE l 0 -1"), "*2\r\n$1\r\nc\r\n$1\r\nb\r\n");
     assert_eq!(net.tell(0, "XLEN x"), ":1\r\n");
+}
+
+#[test]
+fn a_replica_repeats_its_first_report_soon_after_a_snapshot() {
+    let mut replica = engine();
+    replica.follow(b"host", 1);
+    replica.tick();
+    let link = replica.replication.master.as_ref().and_then(|master| master.link).expect("the master is called");
+    let file =
+        crate::rdb::file::FileWriter::for_replicas(0).next(&engine().keyspace, usize::MAX).expect("there is room");
+    let mark = "b".repeat(40);
+    let head = format!("+PONG\r\n+OK\r\n+OK\r\n+FULLRESYNC {} 0\r\n$EOF:{mark}\r\n", "a".repeat(40));
+    replica.receive(link, &[head.as_bytes(), &file, mark.as_bytes()].concat());
+    let start = replica.keyspace.now();
+    let mut reports = Vec::new();
+    for elapsed in 0..3_500 {
+        replica.set_clock((start + elapsed) * 1000);
+        replica.tick();
+        if text(&mut replica, link).contains("ACK") {
+            reports.push(elapsed);
+        }
+    }
+    assert_eq!(reports, [0, 10, 30, 70, 150, 310, 630, 1_270, 2_270, 3_270]);
 }
 
 #[test]
