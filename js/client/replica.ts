@@ -9,8 +9,7 @@ import type { Arg } from "../engine/types.js";
 import { ClosedError, InterruptedError, ReplyError } from "../errors/index.js";
 import type { Cachelet } from "./client.js";
 import { type Executor, executors, LocalExecutor } from "./portable.js";
-import { transact } from "./chain.js";
-import { onlyReply, SessionExecutor } from "./core/executor.js";
+import { onlyReply, SessionExecutor, transactionReplies } from "./core/executor.js";
 import { Pool } from "./core/pool.js";
 import { type ConnectionOptions, serverEndpoint } from "./core/tcp.js";
 import { isRepeatable } from "./core/traits.js";
@@ -198,8 +197,7 @@ export class ReplicaExecutor extends LocalExecutor {
       }
     }
     const replies = await this.pass(commands, binary, atomic, database);
-    let at = 0;
-    return atomic ? transact(() => replies[at++]!, commands) : replies;
+    return atomic ? transactionReplies(replies, commands) : replies;
   }
 
   /** While keys are watched on the master, reads must go there too. */

@@ -17,6 +17,12 @@ export function onlyReply(replies: readonly Reply[] | null): Reply {
   return reply;
 }
 
+/** Turns the replies to MULTI, `commands` and EXEC into the result of the transaction. */
+export function transactionReplies(replies: readonly Reply[], commands: readonly Args[]): Reply[] | null {
+  let at = 0;
+  return transact(() => replies[at++]!, commands);
+}
+
 /** Runs `work`, and calls `abort` if the signal fires before it has settled. */
 export async function abortable<T>(
   signal: AbortSignal | undefined,
@@ -70,11 +76,7 @@ export class SessionExecutor implements Backend {
 
   batch(commands: readonly Args[], atomic: boolean, binary: boolean): Promise<Reply[] | null> {
     const sent = this.request(commands, atomic, binary);
-    if (!atomic) return sent;
-    return sent.then((replies) => {
-      let at = 0;
-      return transact(() => replies[at++]!, commands);
-    });
+    return atomic ? sent.then((replies) => transactionReplies(replies, commands)) : sent;
   }
 
   /** Returns the reply of every command as it was sent, including MULTI and EXEC. */
