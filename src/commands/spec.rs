@@ -184,7 +184,7 @@ impl Spec {
         self.marks & (marks::RUNS_SOURCE | marks::RUNS_SHA | marks::RUNS_FUNCTION) != 0
     }
 
-    /// Whether the argument at `at` must never be shown or kept. js/secrets.ts reads the same declaration.
+    /// Whether the argument at `at` must never be shown or kept. js/client/marks.ts reads the same declaration.
     pub fn hides(&self, args: Args, at: usize) -> bool {
         let first = 1 + self.name.contains('|') as usize;
         if self.secret == "*" {
