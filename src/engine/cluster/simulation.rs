@@ -251,7 +251,7 @@ fn an_epoch_has_one_winner_and_a_slot_one_owner() {
 
 #[test]
 fn a_cluster_settles_after_an_old_master_and_its_successor_both_voted() {
-    let records = run(3693).records;
+    let records = run(3216).records;
     assert!(records.borrow().voters.values().any(|voters| voters.len() > MASTERS), "find another seed");
 }
 
