@@ -36,6 +36,8 @@ export interface CacheOptions extends EntryOptions {
   lockTtl?: Duration;
   /** A load that takes longer fails, and another may begin; 30 seconds by default. */
   loadTimeout?: Duration;
+  /** How long to wait for the database before `wrap` calls the loader instead. Default: 2 seconds. 0 disables it. */
+  timeout?: Duration;
   /** Told of errors that callers do not see: of the database, without which values are loaded each time, and of loads in the background. */
   onError?: (error: unknown, key: string) => void;
   /** Takes loads in the background, where a program ends before them: `ctx.waitUntil` of a Worker's handler. */
@@ -51,6 +53,7 @@ const CACHE_OPTIONS: OptionNames<CacheOptions> = {
   deserialize: 1,
   lockTtl: 1,
   loadTimeout: 1,
+  timeout: 1,
   onError: 1,
   waitUntil: 1,
 };

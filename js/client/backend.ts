@@ -1,8 +1,27 @@
 // The interface between AsyncClient and the code that runs its commands.
 import type { Arg, Reply } from "../resp/codec.js";
 
+/** Facts about a client that let layers such as `cachelet/cache` choose their commands. */
+export interface ClientTraits {
+  /** Identifies the database, if applications create many short-lived clients for it. */
+  readonly identity?: string | object | undefined;
+  /** Whether writes go to a server that may not be Cachelet. */
+  readonly isServer?: boolean;
+  /** Where reads are answered, if that costs less than a round trip to the database that takes the writes. */
+  readonly reads?: "in-process" | "nearby" | undefined;
+  /** Whether GET of a key is answered from the client-side cache. Only commands that are sent singly are cached. */
+  isCached?(key: string): boolean;
+}
+
+/** A registered symbol, because an application may load both the ES module and the CommonJS copy of the package. */
+export const TRAITS: unique symbol = Symbol.for("cachelet.traits");
+
+export const traitsOf = (client: object): ClientTraits => (client as { [TRAITS]?(): ClientTraits })[TRAITS]?.() ?? {};
+
 /** Runs commands on one session. */
 export interface CommandRunner {
+  /** @internal */
+  readonly traits?: ClientTraits | undefined;
   /** The selected database. */
   readonly database: number;
   /** Whether `script()` always sends EVAL, and so never has to interpret a NOSCRIPT error. */

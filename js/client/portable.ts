@@ -9,7 +9,7 @@ import { encodeCommand, type Reply } from "../resp/codec.js";
 import { promisedScan, promisedScanPairs, scoreOf } from "./scan.js";
 import { isUnknown, type PromisedScript, type ScriptOptions } from "./script.js";
 import { soon } from "../engine/timers.js";
-import type { Backend, CommandRunner, ScanPage } from "./backend.js";
+import { type Backend, type ClientTraits, type CommandRunner, type ScanPage, TRAITS } from "./backend.js";
 import { inbox, type Listener, type Sessions, sessionsOf, type SubscribeOptions, Subscription } from "./subscription.js";
 
 /** Runs an async client's commands, and opens further sessions for blocking commands and subscriptions. */
@@ -37,6 +37,7 @@ export class LocalExecutor implements Executor {
   readonly whyEnded: Sessions["whyEnded"];
   readonly attend: Sessions["attend"];
   readonly isForRequests: boolean;
+  readonly traits: ClientTraits = { reads: "in-process" };
   database = 0;
 
   constructor(instance: Instance) {
@@ -181,6 +182,11 @@ export class AsyncClient<B = string> {
   /** Runs any command; rejects with a {@link ReplyError} where Redis answers an error. */
   call(...args: Arg[]): Promise<Reply> {
     return this.#run(() => checkArgs(args), isWaiting.has(String(args[0]).toUpperCase()));
+  }
+
+  /** @internal */
+  [TRAITS](): ClientTraits | undefined {
+    return this.#executor.traits;
   }
 
   /** @internal */

@@ -7,6 +7,7 @@ import type { Reply } from "../resp/codec.js";
 import { timer } from "../engine/timers.js";
 import type { Arg } from "../engine/types.js";
 import { ClosedError, InterruptedError, ReplyError } from "../errors/index.js";
+import type { ClientTraits } from "./backend.js";
 import type { Cachelet } from "./client.js";
 import { type Executor, executors, LocalExecutor } from "./portable.js";
 import { onlyReply, SessionExecutor, transactionReplies } from "./core/executor.js";
@@ -156,6 +157,7 @@ export const concernsMaster = (commands: readonly (readonly Arg[])[]) =>
 
 /** Runs reads on the local replica, and everything else on the master. */
 export class ReplicaExecutor extends LocalExecutor {
+  override readonly traits: ClientTraits = { reads: "in-process", isServer: true };
   readonly #instance: Instance;
   readonly #master: SessionExecutor;
   readonly #arrivals: Arrivals;

@@ -32,13 +32,16 @@ export function cacheletClient(target: unknown, name?: unknown, options?: Object
   const renews = typeof name === "string" || (typeof name === "object" && name !== null);
   if (renews) checkOptions<ObjectClientOptions>("cacheletClient", options, { commandTimeout: 1, locationHint: 1 });
   const { commandTimeout, locationHint } = (renews && options) || {};
-  const stub = renews ? stubFactory(target as ObjectNamespace, name, locationHint) : () => target as CacheletStub;
-  return new AsyncClient(new SessionExecutor(new Pool(objectEndpoint({ stub, renews, commandTimeout, reusesSessions: true }))));
+  const id = renews ? idOf(target as ObjectNamespace, name) : (target as { id?: unknown } | undefined)?.id;
+  const stubOptions = locationHint === undefined ? {} : { locationHint };
+  const stub = () => (renews ? (target as ObjectNamespace).get(id, stubOptions) : target) as CacheletStub;
+  const endpoint = objectEndpoint({ stub, renews, commandTimeout, reusesSessions: true });
+  const traits = { get identity() { return id ? `object ${id}` : undefined; } };
+  return new AsyncClient(new SessionExecutor(new Pool({ ...endpoint, traits })));
 }
 
-function stubFactory(namespace: ObjectNamespace, name: unknown, locationHint: string | undefined): () => CacheletStub {
+function idOf(namespace: ObjectNamespace, name: unknown): unknown {
   if (typeof namespace?.idFromName !== "function")
     throw new TypeError("cacheletClient(namespace, name) requires a Durable Object namespace binding, such as env.CACHE");
-  const id = typeof name === "string" ? namespace.idFromName(name) : name;
-  return () => namespace.get(id, locationHint === undefined ? {} : { locationHint }) as CacheletStub;
+  return typeof name === "string" ? namespace.idFromName(name) : name;
 }

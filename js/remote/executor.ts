@@ -1,5 +1,5 @@
 // Client-side caching on top of the client core. The server reports changed keys through CLIENT TRACKING.
-import type { Backend, ScanPage, Subscriber, SubscriptionHandle } from "../client/backend.js";
+import type { Backend, ClientTraits, ScanPage, Subscriber, SubscriptionHandle } from "../client/backend.js";
 import type { Args } from "../client/core/endpoint.js";
 import { onlyReply, SessionExecutor } from "../client/core/executor.js";
 import type { Pool } from "../client/core/pool.js";
@@ -140,6 +140,10 @@ function trackedSession(pool: Pool, database: number, cache: ReplyCache, trackin
 }
 
 export class RemoteExecutor extends InvalidatingExecutor {
+  readonly traits: ClientTraits = {
+    isServer: true,
+    isCached: (key) => this.#tracking.isOn && this.#cached(question(["GET", key], false)!) !== undefined,
+  };
   readonly #tracking: Tracking;
   readonly #maxSilence: number;
 
@@ -154,7 +158,7 @@ export class RemoteExecutor extends InvalidatingExecutor {
     const { cache, executor } = this;
     const asked = this.#tracking.isOn && executor.session.isSettled ? question(args, binary) : undefined;
     if (asked === undefined) return super.run(args, binary);
-    let reply = Date.now() - this.#tracking.heardAt < this.#maxSilence ? cache.find(asked) : undefined;
+    let reply = this.#cached(asked);
     if (!reply) {
       const key = String(args[1]);
       const replies = this.#heard(executor.request([args, ["PTTL", key]], false, binary));
@@ -175,6 +179,10 @@ export class RemoteExecutor extends InvalidatingExecutor {
     if (commands.some(([name]) => /^(?:select|auth)$/.test(word(name)))) this.cache.clear();
     else this.invalidate(commands);
     return this.#heard(this.executor.batch(commands, atomic, binary));
+  }
+
+  #cached(asked: string): Promise<Reply> | undefined {
+    return Date.now() - this.#tracking.heardAt < this.#maxSilence ? this.cache.find(asked) : undefined;
   }
 
   #heard<T>(request: Promise<T>): Promise<T> {

@@ -1,6 +1,7 @@
 // The contract between the client core and a transport. A transport moves commands and replies, and reports when it
 // has lost a connection. The core decides everything else.
 import type { Arg, Reply } from "../../resp/codec.js";
+import type { ClientTraits } from "../backend.js";
 
 export type Args = readonly Arg[];
 
@@ -58,6 +59,8 @@ export interface Connection {
 export interface Endpoint {
   /** Names it in errors, as in "the server". */
   readonly name: string;
+  /** Passed on to the clients of this endpoint. */
+  readonly traits?: ClientTraits;
   /** Opens a connection that speaks RESP3 after the handshake. No event is reported before this returns. */
   open(events: ConnectionEvents, role: Role): Connection;
   /** Commands that must succeed on each new connection before any other is sent. */

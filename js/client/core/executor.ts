@@ -1,7 +1,7 @@
 // The backend of an async client for one endpoint: a main session, plus pooled ones for commands that would hold it up.
 import { ClosedError, ReplyError } from "../../errors/index.js";
 import type { Reply } from "../../resp/codec.js";
-import type { Backend, Subscriber, SubscriptionHandle } from "../backend.js";
+import type { Backend, ClientTraits, Subscriber, SubscriptionHandle } from "../backend.js";
 import { transact } from "../chain.js";
 import { word } from "../marks.js";
 import type { Args } from "./endpoint.js";
@@ -68,6 +68,10 @@ export class SessionExecutor implements Backend {
 
   get database(): number {
     return this.session.state.database;
+  }
+
+  get traits(): ClientTraits | undefined {
+    return this.pool.endpoint.traits;
   }
 
   run(args: Args, binary: boolean): Promise<Reply> {

@@ -1,4 +1,5 @@
 // Runs an async client's commands on the shards and read replicas of a cluster of Durable Objects.
+import type { ClientTraits } from "../../client/backend.js";
 import type { Args } from "../../client/core/endpoint.js";
 import { SessionExecutor } from "../../client/core/executor.js";
 import { Pool } from "../../client/core/pool.js";
@@ -37,6 +38,10 @@ export class ClusterExecutor extends ShardedExecutor<number> {
     });
     this.#view = view;
     this.#resp2 = resp2;
+  }
+
+  get traits(): ClientTraits {
+    return { identity: this.#view.known, reads: this.#view.replicas && "nearby" };
   }
 
   protected override send(
