@@ -2,7 +2,9 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { CLIENTS, EVENTS, expectation, FEATURES } from "./expectations.mjs";
+import { CLIENTS, EVENTS, expectation, unsupported } from "./expectations.mjs";
+import "./features/node.mjs";
+import { FEATURES } from "./registry.mjs";
 
 const PAGE = new URL("../../docs/client-support.md", import.meta.url);
 const START = "<!-- Generated from tests/contract/expectations.mjs -->\n";
@@ -12,13 +14,21 @@ const row = (cells) => `| ${cells.join(" | ")} |`;
 
 function section([name, client]) {
   const events = EVENTS.filter((event) => typeof client[event] !== "string");
-  const features = Object.keys(FEATURES).filter((feature) => !client.lacks[feature]);
+  const features = Object.keys(FEATURES).filter((feature) => !unsupported(name, feature));
   const cell = (feature, event) =>
     expectation(name, feature, event)
       .errors.map((error) => `\`${error}\``)
       .join(", ") || "Works";
+  // Features with the same outcomes share a row.
+  const rows = new Map();
+  for (const feature of features) {
+    const cells = events.map((event) => cell(feature, event)).join(" | ");
+    rows.set(cells, [...(rows.get(cells) ?? []), FEATURES[feature].title]);
+  }
   const reasons = [
-    ...Object.entries(client.lacks).map(([feature, reason]) => [FEATURES[feature], reason]),
+    ...Object.keys(FEATURES)
+      .filter((feature) => !features.includes(feature))
+      .map((feature) => [FEATURES[feature].title, unsupported(name, feature)]),
     ...EVENTS.filter((event) => !events.includes(event)).map((event) => [capitalize(event), client[event]]),
   ];
   return [
@@ -26,7 +36,7 @@ function section([name, client]) {
     "",
     row([client.api, ...events.map((event) => (event === "none" ? "No event" : capitalize(event)))]),
     row(["---", ...events.map(() => "---")]),
-    ...features.map((feature) => row([FEATURES[feature], ...events.map((event) => cell(feature, event))])),
+    ...[...rows].map(([cells, titles]) => row([titles.join(", "), cells])),
     "",
     "Not applicable:",
     "",

@@ -1,17 +1,7 @@
-// The expected outcome of every cell of the matrix: client × feature × event.
+// The expected outcome of every cell of the matrix: client × feature × event. The tables cover the basic features.
+// Features that are built on them derive their errors in their own files.
 // docs/client-support.md is generated from this file: `node tests/contract/docs.test.mjs --write`.
-
-export const FEATURES = {
-  commands: "Commands",
-  pipelines: "Pipelines",
-  transactions: "Transactions",
-  scripts: "Scripts",
-  blocking: "Blocking commands",
-  pubsub: "Pub/sub",
-  scans: "Scans",
-  database: "Whole-database commands",
-  caching: "Client-side caching",
-};
+import { FEATURES } from "./registry.mjs";
 
 export const EVENTS = ["none", "disconnect", "silence", "restart", "failover", "reshard"];
 
@@ -35,7 +25,7 @@ const LOST_REPLY = {
 
 /** No request gets a reply before its timeout. */
 const TIMEOUT = {
-  ...Object.fromEntries(Object.keys(FEATURES).map((feature) => [feature, [INTERRUPTED, CLOSED]])),
+  ...Object.fromEntries(Object.keys(LOST_REPLY).map((feature) => [feature, [INTERRUPTED, CLOSED]])),
   scans: [CLOSED],
 };
 
@@ -43,6 +33,7 @@ const TIMEOUT = {
 const NEW_MASTER = { ...LOST_REPLY, scripts: [INTERRUPTED, "READONLY"], blocking: [INTERRUPTED, "UNBLOCKED"] };
 
 const NO_CACHE = { caching: "only the remote client has a client-side cache" };
+const NEEDS_NODE = "it needs Node.js";
 const NO_SHARDS = "the database has no shards";
 
 /**
@@ -53,6 +44,7 @@ export const CLIENTS = {
   "in-process": {
     title: "In-process",
     api: "`db.portable()`",
+    runtime: "node",
     lacks: NO_CACHE,
     none: WORKS,
     disconnect: "there is no connection",
@@ -64,6 +56,7 @@ export const CLIENTS = {
   threads: {
     title: "Worker threads",
     api: "`openCluster()`",
+    runtime: "node",
     lacks: NO_CACHE,
     none: WORKS,
     disconnect: { blocking: [INTERRUPTED] },
@@ -75,6 +68,7 @@ export const CLIENTS = {
   tabs: {
     title: "Tabs",
     api: "`openShared()`",
+    runtime: "browser",
     lacks: NO_CACHE,
     none: WORKS,
     disconnect: { blocking: [INTERRUPTED] },
@@ -86,6 +80,7 @@ export const CLIENTS = {
   remote: {
     title: "Remote server",
     api: "`connect()`",
+    runtime: "node",
     lacks: {},
     none: WORKS,
     disconnect: LOST_REPLY,
@@ -97,6 +92,7 @@ export const CLIENTS = {
   replica: {
     title: "In-process replica",
     api: "`db.portable()` with `replicaOf`",
+    runtime: "node",
     lacks: NO_CACHE,
     none: WORKS,
     disconnect: LOST_REPLY,
@@ -108,6 +104,7 @@ export const CLIENTS = {
   object: {
     title: "Durable Object",
     api: "`cacheletClient(namespace, name)`",
+    runtime: "workerd",
     lacks: NO_CACHE,
     none: WORKS,
     disconnect: "a lost connection breaks the stub, so see Restart",
@@ -119,6 +116,7 @@ export const CLIENTS = {
   "object-cluster": {
     title: "Durable Object cluster",
     api: "`cluster()`",
+    runtime: "workerd",
     lacks: NO_CACHE,
     none: WORKS,
     disconnect: "a lost connection breaks the stub, so see Restart",
@@ -131,7 +129,16 @@ export const CLIENTS = {
 
 /** @returns {{ reason: string } | { errors: string[] }} why a cell does not apply, or the errors that it may report */
 export function expectation(client, feature, event) {
-  const { lacks, [event]: outcomes } = CLIENTS[client];
+  const outcomes = CLIENTS[client][event];
   if (typeof outcomes === "string") return { reason: outcomes };
-  return lacks[feature] ? { reason: lacks[feature] } : { errors: outcomes[feature] ?? [] };
+  const reason = unsupported(client, feature);
+  if (reason) return { reason };
+  const errorsOf = (basic) => outcomes[basic] ?? [];
+  return { errors: FEATURES[feature].errors?.({ client, event, errorsOf }) ?? errorsOf(feature) };
+}
+
+/** @returns {string | undefined} why a client cannot run a feature */
+export function unsupported(client, feature) {
+  const { lacks, runtime } = CLIENTS[client];
+  return FEATURES[feature].isNodeOnly && runtime !== "node" ? NEEDS_NODE : lacks[feature];
 }

@@ -2,7 +2,9 @@
 // Words on the command line select scenarios: `node tests/contract/node.test.mjs remote scans restart`.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { EVENTS, expectation, FEATURES } from "./expectations.mjs";
+import { EVENTS, expectation } from "./expectations.mjs";
+import "./features/node.mjs";
+import { FEATURES } from "./registry.mjs";
 
 const words = process.argv.slice(2);
 

@@ -1,4 +1,4 @@
-// Runs the scenarios of features.mjs on one client. This file runs in Node, workerd and browsers.
+// Runs the scenarios of features/ on one client. This file runs in Node, workerd and browsers.
 //
 // A file in clients/ exports a fixture:
 //
@@ -18,7 +18,8 @@
 //   isBusy(deployment)  Whether the event is still in progress. Some scenarios repeat their request meanwhile.
 import { sleep, until } from "../support/wait.mjs";
 import { CLIENTS, EVENTS, expectation } from "./expectations.mjs";
-import { check, same, SCENARIOS } from "./features.mjs";
+import "./features/index.mjs";
+import { check, same, SCENARIOS } from "./registry.mjs";
 
 /** A step that takes longer is considered hung. */
 const HANG_TIMEOUT_MS = 25_000;

@@ -2,7 +2,7 @@
 import { env } from "cloudflare:workers";
 import { cluster } from "cachelet/durable-object";
 import { until } from "../../support/wait.mjs";
-import { same } from "../features.mjs";
+import { same } from "../registry.mjs";
 import { controlObjects, OBJECT_EVENTS, timeoutsFor } from "../objects.mjs";
 import { callOnce } from "../sessions.mjs";
 

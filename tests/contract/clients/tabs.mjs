@@ -2,7 +2,7 @@
 import { indexedDB } from "cachelet/storage/indexeddb";
 import { openShared } from "cachelet/tabs";
 import { until } from "../../support/wait.mjs";
-import { check } from "../features.mjs";
+import { check } from "../registry.mjs";
 import { started } from "../scenario.mjs";
 import { callOnce, KILL_SESSIONS } from "../sessions.mjs";
 

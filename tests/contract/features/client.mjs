@@ -1,25 +1,15 @@
-// The scenarios of the contract suite. Each uses one feature, injects the event in the middle, and checks the data
-// afterwards. They run unchanged on every client, so they use only the async client's API and scenario.mjs' context.
+// The basic features of the async client. expectations.mjs lists their errors.
+import { check, feature, oneOf, range, same, scenario } from "../registry.mjs";
 
-/** @type {{ feature: string, name: string, requires?: string, run: (context: any) => Promise<void> }[]} */
-export const SCENARIOS = [];
-
-const scenario = (feature, name, run, requires) => SCENARIOS.push({ feature, name, run, requires });
-
-export function check(condition, expected) {
-  if (!condition) throw new Error(`Expected that ${expected}`);
-}
-
-export function same(actual, expected, what) {
-  oneOf(actual, [expected], what);
-}
-
-function oneOf(actual, choices, what) {
-  const [text, ...texts] = [actual, ...choices].map((value) => String(JSON.stringify(value)));
-  check(texts.includes(text), `${what} is ${texts.join(" or ").slice(0, 200)}, got ${text.slice(0, 200)}`);
-}
-
-const range = (length) => Array.from({ length }, (_, index) => index);
+feature("commands", { title: "Commands" });
+feature("pipelines", { title: "Pipelines" });
+feature("transactions", { title: "Transactions" });
+feature("scripts", { title: "Scripts" });
+feature("blocking", { title: "Blocking commands" });
+feature("pubsub", { title: "Pub/sub" });
+feature("scans", { title: "Scans" });
+feature("database", { title: "Whole-database commands" });
+feature("caching", { title: "Client-side caching" });
 
 /** Stores `count` keys in many slots, each with its own name as the value. */
 async function fill(client, count) {

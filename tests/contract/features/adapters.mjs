@@ -1,0 +1,3 @@
+// The Keyv and unstorage adapters.
+// Declare them with feature() and scenario() from ../registry.mjs.
+export {};

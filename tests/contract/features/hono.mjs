@@ -1,0 +1,3 @@
+// The response cache and the sessions of cachelet/hono.
+// Declare them with feature() and scenario() from ../registry.mjs.
+export {};

@@ -1,0 +1,3 @@
+// The recipes in examples/recipes.
+// Declare them with feature() and scenario() from ../registry.mjs.
+export {};
