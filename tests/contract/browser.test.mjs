@@ -20,6 +20,8 @@ const { outputFiles } = await build({
   format: "iife",
   target: "es2022",
   conditions: ["browser"],
+  // Otherwise `sideEffects` in package.json makes esbuild drop the imports that declare the features.
+  ignoreAnnotations: true,
   logLevel: "error",
 });
 const FILES = {

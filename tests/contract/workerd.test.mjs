@@ -7,6 +7,8 @@ import { isSelected, testMatrix } from "./matrix.mjs";
 
 const bundle = await bundleWorker('export * from "./worker.mjs"; export { default } from "./worker.mjs";', {
   directory: import.meta.dirname,
+  // Otherwise `sideEffects` in package.json makes esbuild drop the imports that declare the features.
+  ignoreAnnotations: true,
   wasm: readFileSync(new URL(import.meta.resolve("cachelet/engine.wasm"))),
 });
 const worker = startWorker(bundle, { durableObjects: { CACHE: "Cache", WAITER: "Waiter" } });

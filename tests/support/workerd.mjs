@@ -17,8 +17,9 @@ export const WAIT_MODULE = JSON.stringify(join(import.meta.dirname, "wait.mjs"))
  * @param {object} [options]
  * @param {string} [options.directory] Where imports are resolved. By default, `cachelet` is the packed package.
  * @param {Uint8Array} [options.wasm] The engine. By default, that of the packed package.
+ * @param {boolean} [options.ignoreAnnotations] The esbuild option, which keeps modules that are marked side-effect free.
  */
-export async function bundleWorker(source, { directory = installed(), wasm = packedEngine() } = {}) {
+export async function bundleWorker(source, { directory = installed(), wasm = packedEngine(), ignoreAnnotations } = {}) {
   const { outputFiles } = await build({
     stdin: { contents: source, resolveDir: directory },
     bundle: true,
@@ -27,6 +28,7 @@ export async function bundleWorker(source, { directory = installed(), wasm = pac
     target: "es2022",
     conditions: ["workerd"],
     external: ["*.wasm", "cloudflare:*", "node:*"],
+    ignoreAnnotations,
     logLevel: "error",
   });
   return {
