@@ -149,7 +149,7 @@ function facadeInputs(wasmOutputs) {
   const { typescript, copied } = facadeSources();
   const files = [...typescript, ...copied].map((file) => `js/${file}`);
   const types = wasmOutputs.filter((path) => path.endsWith(".d.ts"));
-  return fingerprint([], ["tsconfig.json", "package-lock.json", "scripts/build.mjs", ...types, ...files]);
+  return fingerprint([], ["tsconfig.json", "package-lock.json", "scripts/build.mjs", "scripts/vendor.mjs", ...types, ...files]);
 }
 
 function siteInputs() {
@@ -170,6 +170,7 @@ async function buildFacade() {
     say("compiling TypeScript");
     const tsc = join(root, "node_modules/typescript/bin/tsc");
     if (!(await run(process.execPath, [tsc, "--project", root]))) throw new Advice("the TypeScript code did not compile; see the compiler's message above.");
+    await (await import("./vendor.mjs")).vendor(join(dist, "serializer/devalue.js"), "devalue");
     for (const file of typescript) {
       const base = join(dist, file.slice(0, -".ts".length));
       outputs.push(`${base}.js`, `${base}.d.ts`);

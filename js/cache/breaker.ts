@@ -31,6 +31,11 @@ export const timeoutOf = (timeout: Duration = "2s"): number => milliseconds(time
 
 export const timeoutError = (message: string): Error => new DOMException(message, "TimeoutError");
 
+/** The errors of requests that were not run because the circuit was open. */
+const skipped = new WeakSet<object>();
+
+export const wasSkipped = (error: unknown): boolean => skipped.has(error as object);
+
 /** Settles like `work`, or rejects with the result of `onTimeout` after `ms`. */
 export function withTimeout<T>(work: Promise<T>, ms: number, onTimeout: () => Error): Promise<T> {
   if (ms > MAX_DELAY_MS) return work;
@@ -66,8 +71,11 @@ export class Breaker {
     if (circuit && circuit.timeouts >= TIMEOUTS_TO_OPEN) {
       const wait = circuit.retryAt - Date.now();
       // A longer wait means that the clock was set back.
-      if (wait > 0 && wait <= 2 * this.#timeout)
-        return Promise.reject(timeoutError(`the database is skipped because ${circuit.timeouts} requests timed out`));
+      if (wait > 0 && wait <= 2 * this.#timeout) {
+        const error = timeoutError(`the database is skipped because ${circuit.timeouts} requests timed out`);
+        skipped.add(error);
+        return Promise.reject(error);
+      }
       circuit.retryAt = Date.now() + 2 * this.#timeout;
     }
     return this.force(request);

@@ -1,97 +1,53 @@
-// `cachelet/cache`: get or compute. What is slow is done once for all who ask, in this program and wherever else the database is shared.
-//
-// Three kinds of keys, below one prefix:
-//   k:KEY    a value: a line of JSON with how long it may be stale, and its tags with their stamps; then the value's text
-//   l:KEY    the lock of who loads the value now
-//   t:TAG    a tag's stamp. A value whose tag has another stamp by now, or none, is over: so all values of a tag end at once
-import { checkOptions, type OptionNames } from "../errors/options.js";
+// `cachelet/cache`: caches expensive results, with stampede protection, stale-while-revalidate and tags.
+import { traitsOf } from "../client/backend.js";
 import { border } from "../database/requests.js";
-import type { Cachelet, AsyncClient } from "../index.js";
-import { literally, portableOf, remove } from "./below.js";
+import { checkOptions } from "../errors/options.js";
+import type { AsyncClient, Cachelet } from "../index.js";
+import { deserialize, serialize } from "../serializer/index.js";
+import { acquire, type Acquired, type Hit } from "./acquire.js";
+import { portableOf } from "./below.js";
+import { MAX_DELAY_MS, timeoutError, timeoutOf, wasSkipped, withTimeout } from "./breaker.js";
 import { type Duration, milliseconds } from "./duration.js";
+import { CACHE_OPTIONS, type CacheOptions, checkEntryOptions, ENTRY_OPTIONS, type EntryOptions } from "./options.js";
+import { encodeOutcome, type Outcome } from "./outcome.js";
+import { encode, type Stamps } from "./record.js";
+import { type Contents, type Entry, type Lease, Store, type Tagging } from "./store.js";
 
 export type { Duration } from "./duration.js";
+export type { CacheOptions, EntryOptions } from "./options.js";
 
-/** How a value is kept. */
-export interface EntryOptions<T = unknown> {
-  /** How long a value is good; by default until it is deleted or evicted. May depend on the value; 0 keeps nothing. */
-  ttl?: Duration | ((value: T) => Duration);
-  /** How long after that it is still given out, while it is loaded anew. */
-  stale?: Duration;
-  /** Shortens each `ttl` by chance, by up to this part of it: with 0.1, values that came together end within a tenth of it. */
-  jitter?: number;
-  /** What `deleteByTag` finds it by. */
-  tags?: readonly string[];
-}
-
-/** What a cache is made with. The options of values are those that a single call leaves out. */
-export interface CacheOptions extends EntryOptions {
-  /** What its keys begin with; `cache:` by default. */
-  prefix?: string;
-  /** Makes a text of a value; `JSON.stringify` by default. */
-  serialize?: (value: unknown) => string;
-  /** Makes the value again; `JSON.parse` by default. */
-  deserialize?: (text: string) => unknown;
-  /** After so long another may load what a program that died was loading; 10 seconds by default. */
-  lockTtl?: Duration;
-  /** A load that takes longer fails, and another may begin; 30 seconds by default. */
-  loadTimeout?: Duration;
-  /** How long to wait for the database before `wrap` calls the loader instead. Default: 2 seconds. 0 disables it. */
-  timeout?: Duration;
-  /** Told of errors that callers do not see: of the database, without which values are loaded each time, and of loads in the background. */
-  onError?: (error: unknown, key: string) => void;
-  /** Takes loads in the background, where a program ends before them: `ctx.waitUntil` of a Worker's handler. */
-  waitUntil?: (load: Promise<unknown>) => void;
-}
-
-const ENTRY_OPTIONS: OptionNames<EntryOptions> = { ttl: 1, stale: 1, jitter: 1, tags: 1 };
-
-const CACHE_OPTIONS: OptionNames<CacheOptions> = {
-  ...ENTRY_OPTIONS,
-  prefix: 1,
-  serialize: 1,
-  deserialize: 1,
-  lockTtl: 1,
-  loadTimeout: 1,
-  timeout: 1,
-  onError: 1,
-  waitUntil: 1,
-};
-
-/** What came of the calls of `wrap`. */
+/** Counts of what happened in the calls of `wrap()`. */
 export interface CacheStats {
-  /** Calls that found a good value. */
+  /** Calls that found a fresh value. */
   hits: number;
-  /** Calls that were given a stale one. */
+  /** Calls that returned a stale value. */
   stale: number;
   /** Calls that had to wait for a load. */
   misses: number;
-  /** Loads that were begun here. */
+  /** Calls of a loader. */
   loads: number;
-  /** Loads that failed, and errors of the database. */
+  /** Errors that were not thrown to a caller. See `onError`. */
   errors: number;
 }
 
-/** A value that was found. */
-interface Found {
-  value: unknown;
-  isFresh: boolean;
-}
+type Result = [value: unknown, kind: "hits" | "stale" | "misses"];
 
-type Kind = "hits" | "stale" | "misses";
-
-/** A call of `wrap` that others join: where they may wait for it, which requests of a Worker can do only for their own. */
+/** A running call of `wrap()`. In a Worker, only calls of the same request can join it. */
 interface Call {
-  outcome: Promise<[value: unknown, kind: Kind]>;
+  result: Promise<Result>;
   isHere: () => boolean;
 }
 
-/** The longest that a timer waits, in milliseconds. */
-const LONGEST = 0x7fffffff;
+/** A lease with the ID of its lock. */
+type Load = Lease & { id: string };
+
+/** For each database, the prefixes of the caches that have warned about a failure. */
+const warned = new WeakMap<object, Set<string>>();
 
 /** A cache in a database. */
 export class Cache {
-  readonly #db: AsyncClient;
+  readonly #client: AsyncClient;
+  readonly #store: Store;
   readonly #options: CacheOptions;
   readonly #prefix: string;
   readonly #lockTtl: number;
@@ -99,37 +55,38 @@ export class Cache {
   readonly #calls = new Map<string, Call>();
   readonly #stats: CacheStats = { hits: 0, stale: 0, misses: 0, loads: 0, errors: 0 };
 
-  /** Caches are made by {@link createCache}. */
+  /** Use {@link createCache}. */
   constructor(db: Cachelet | AsyncClient, options: CacheOptions) {
-    this.#db = portableOf(db);
+    this.#client = portableOf(db);
     this.#options = options;
     this.#prefix = options.prefix ?? "cache:";
-    this.#lockTtl = Math.min(milliseconds(options.lockTtl ?? "10s", "lockTtl"), LONGEST);
-    this.#loadTimeout = Math.min(milliseconds(options.loadTimeout ?? "30s", "loadTimeout"), LONGEST);
-    check(options);
+    this.#lockTtl = Math.min(milliseconds(options.lockTtl ?? "10s", "lockTtl"), MAX_DELAY_MS);
+    this.#loadTimeout = Math.min(milliseconds(options.loadTimeout ?? "30s", "loadTimeout"), MAX_DELAY_MS);
+    this.#store = new Store(this.#client, this.#prefix, this.#lockTtl, timeoutOf(options.timeout));
+    checkEntryOptions(options);
   }
 
-  /** What came of all calls of `wrap` so far, in this program. */
+  /** The counts of this cache object so far. */
   get stats(): CacheStats {
     return { ...this.#stats };
   }
 
   /**
-   * The value of a key; where there is none, what `load` gives, which is kept. All who ask meanwhile wait for that one load, also in other
-   * programs that share the database. An error goes to those who wait, and is not kept; neither is `undefined`. Callers of one load are
-   * given the same object.
+   * Returns the cached value, or calls `load` and caches its result. Concurrent callers share one load, also across
+   * processes that use the same database. Errors and `undefined` are shared but not cached. If the database fails,
+   * `load` is called and nothing is cached.
    */
   async wrap<T>(key: string, load: () => T | Promise<T>, options: EntryOptions<T> | Duration = {}): Promise<T> {
     let call = this.#calls.get(key);
     if (!call?.isHere()) {
-      const given = this.#given("wrap", options as EntryOptions | Duration);
-      const own: Call = { outcome: this.#wrap(key, load, given), isHere: border() };
+      const given = this.#merge("wrap", options as EntryOptions | Duration);
+      const own: Call = { result: this.#wrap(key, load, given), isHere: border() };
       const end = () => void (this.#calls.get(key) === own && this.#calls.delete(key));
-      own.outcome.then(end, end);
+      own.result.then(end, end);
       this.#calls.set(key, (call = own));
     }
     try {
-      const [value, kind] = await call.outcome;
+      const [value, kind] = await call.result;
       this.#stats[kind]++;
       return value as T;
     } catch (error) {
@@ -138,302 +95,239 @@ export class Cache {
     }
   }
 
-  /** The value of a key, also a stale one; `undefined` where there is none. */
+  /** Returns the cached value, even if it is stale, or `undefined`. */
   async get<T = unknown>(key: string): Promise<T | undefined> {
-    return (await this.#read(key, []))?.value as T | undefined;
+    const contents = await this.#store.read(key, { tags: this.#options.tags, ignoresAge: true });
+    return this.#toHit(key, contents)?.value as T | undefined;
   }
 
-  /** Keeps a value, in the place of what is being loaded for the key, too. */
+  /** Caches a value. A load that is running for the key is not cached. */
   async set<T>(key: string, value: T, options: EntryOptions<T> | Duration = {}): Promise<void> {
-    const given = settled(this.#given("set", options as EntryOptions | Duration), value);
-    await this.#write(key, value, given, await this.#stamps(given));
-  }
-
-  /**
-   * `set` for a value that is made from now on: answers what keeps it, once it is there. A tag that is ended meanwhile ends it, too, so that
-   * nothing is kept that was read before a change.
-   */
-  async begin<T>(key: string, options: EntryOptions<T> | Duration = {}): Promise<(value: T) => Promise<void>> {
-    const given = this.#given("begin", options as EntryOptions | Duration);
-    const stamps = await this.#stamps(given);
-    return async (value) => {
-      const known = settled(given, value);
-      // Now it is known how long the tags have to last.
-      if (known !== given) await this.#stamps(known);
-      await this.#write(key, value, known, stamps);
-    };
-  }
-
-  async #write(key: string, value: unknown, options: Settled, stamps: Stamps): Promise<void> {
-    const text = this.#text(value, options, stamps);
-    const writing = this.#db.multi().del(`${this.#prefix}l:${key}`);
-    await (
-      text ? writing.set(`${this.#prefix}k:${key}`, text.text, text.expiry) : writing.del(`${this.#prefix}k:${key}`)
-    ).exec();
-    // Whoever asks from now on is not to be given what was asked for before.
+    const given = resolveTtl(this.#merge("set", options as EntryOptions | Duration), value);
+    const stamps = await this.#store.stamp(this.#tagging(given), true);
+    await this.#store.write(key, this.#toEntry(value, given, stamps));
     this.#calls.delete(key);
   }
 
-  /** Removes values; what is being loaded for these keys is not kept either. */
+  /**
+   * Call this before loading a value yourself. It returns a function that caches the value, unless one of its tags was
+   * invalidated in between.
+   */
+  async begin<T>(key: string, options: EntryOptions<T> | Duration = {}): Promise<(value: T) => Promise<void>> {
+    const given = this.#merge("begin", options as EntryOptions | Duration);
+    const stamps = await this.#store.stamp(this.#tagging(given));
+    return async (value) => {
+      const known = resolveTtl(given, value);
+      await this.#store.write(
+        key,
+        this.#toEntry(value, known, stamps),
+        known === given ? undefined : this.#tagging(known),
+      );
+      this.#calls.delete(key);
+    };
+  }
+
+  /** Deletes entries. Loads that are running for them are not cached. */
   async delete(...keys: string[]): Promise<void> {
-    if (keys.length > 0)
-      await this.#db.del(keys.flatMap((key) => [`${this.#prefix}k:${key}`, `${this.#prefix}l:${key}`]));
+    await this.#store.delete(keys);
     for (const key of keys) this.#calls.delete(key);
   }
 
-  /** Ends all values that have one of these tags, however many there are, and what is being loaded with them. */
+  /** Invalidates the entries and running loads that have one of these tags, in constant time. */
   async deleteByTag(...tags: string[]): Promise<void> {
     if (tags.length === 0) return;
-    await this.#db.del(tags.map((tag) => `${this.#prefix}t:${tag}`));
+    await this.#store.deleteTags(tags);
     this.#calls.clear();
   }
 
-  /** Removes all values of this cache: it looks at every key of the database. */
+  /** Deletes all entries of this cache. It scans the whole database. */
   async clear(): Promise<void> {
-    // Locks first: a load without its lock keeps nothing.
-    await remove(this.#db, `${literally(this.#prefix)}l:*`);
-    await remove(this.#db, `${literally(this.#prefix)}[kt]:*`);
+    await this.#store.clear();
     this.#calls.clear();
   }
 
-  /** The options of a call, which may give a ttl alone, with those of the cache. */
-  #given(caller: string, options: EntryOptions | Duration): EntryOptions {
+  /** Combines the options of a call, which may be a bare TTL, with those of the cache. */
+  #merge(caller: string, options: EntryOptions | Duration): EntryOptions {
     const own = typeof options === "object" ? options : { ttl: options };
     checkOptions(caller, own, ENTRY_OPTIONS);
     const given = { ...this.#options, ...own };
     if (own.ttl === undefined && this.#options.ttl !== undefined) given.ttl = this.#options.ttl;
-    check(given);
+    checkEntryOptions(given);
     return given;
   }
 
-  async #wrap(key: string, load: () => unknown, options: EntryOptions): Promise<[unknown, Kind]> {
-    let found: Found | undefined;
+  async #wrap(key: string, load: () => unknown, options: EntryOptions): Promise<Result> {
+    const store = this.#store;
+    let lease: Load | undefined;
+    let found: Acquired | undefined;
     try {
-      found = await this.#read(key, options.tags ?? [], options.stale !== undefined);
-      if (found) {
-        if (!found.isFresh) this.#reload(key, load, options);
+      const previous = store.readsFirst(key, options) ? await store.read(key, options) : undefined;
+      found = previous && this.#toHit(key, previous);
+      if (!found) {
+        lease = this.#newLease(key);
+        found = await acquire(store, {
+          lease,
+          hints: options,
+          tagging: this.#tagging(options),
+          loadTimeout: this.#loadTimeout,
+          previous,
+          toHit: (contents) => this.#toHit(key, contents),
+        });
+      }
+    } catch (error) {
+      if (lease) await this.#giveUp(lease, error);
+      else this.#report(error, key);
+    }
+    switch (found?.kind) {
+      case "hit":
+        if (found.hasWaited) return [found.value, "misses"];
+        if (!found.isFresh) this.#inBackground(this.#refresh(this.#newLease(key, found.text), load, options));
         return [found.value, found.isFresh ? "hits" : "stale"];
-      }
-    } catch (error) {
-      this.#failed(error, key);
+      case "locked":
+        return [await this.#loadAndStore(lease!, load, options, found.stamps), "misses"];
+      case "failed":
+        throw found.error;
+      case "undefined":
+        return [undefined, "misses"];
+      default:
+        return [await this.#load(key, load), "misses"];
     }
-    return [await this.#load(key, load, options), "misses"];
   }
 
-  /** Loads a stale value in the background, unless somebody does. */
-  #reload(key: string, load: () => unknown, options: EntryOptions): void {
-    const reload = this.#load(key, load, options, true).catch((error: unknown) => this.#failed(error, key));
-    this.#options.waitUntil?.(reload);
+  #newLease(key: string, stale?: string): Load {
+    const id = crypto.randomUUID();
+    return { key, id, stale, lock: encode({ kind: "lock", body: String(this.#loadTimeout), id }) };
   }
 
-  /** Loads a value and keeps it, or waits for who does that already. With `isSpare` that one is left to it. */
-  async #load(key: string, load: () => unknown, options: EntryOptions, isSpare = false): Promise<unknown> {
-    const lock = `${this.#prefix}l:${key}`;
-    const token = crypto.randomUUID();
-    let stamps: Stamps | undefined;
+  /** Reloads a stale value, unless another caller does. */
+  async #refresh(lease: Load, load: () => unknown, options: EntryOptions): Promise<void> {
+    const stamps = await this.#store
+      .beginRefresh(lease, this.#tagging(options))
+      .catch((error: unknown) => this.#giveUp(lease, error));
+    if (!stamps) return;
+    await this.#loadAndStore(lease, load, options, stamps).catch((error: unknown) => this.#report(error, lease.key));
+  }
+
+  /** Runs the loader while holding its lock. Rejects only with the loader's error. */
+  async #loadAndStore(lease: Load, load: () => unknown, options: EntryOptions, stamps: Stamps): Promise<unknown> {
+    const release = (outcome: Outcome) =>
+      this.#store
+        .release(lease, encodeOutcome(outcome, lease.id, stamps))
+        .catch((error: unknown) => this.#report(error, lease.key));
+    const renewal = setInterval(() => this.#store.renew(lease), this.#lockTtl / 3);
+    let value: unknown;
     try {
-      for (
-        let pause = 2;
-        (await this.#db.set(lock, token, { nx: true, px: this.#lockTtl })) === null;
-        pause = Math.min(2 * pause, 100)
-      ) {
-        if (isSpare) return undefined;
-        await new Promise((wake) => setTimeout(wake, pause));
-        const found = await this.#read(key, options.tags ?? [], false, true);
-        if (found) return found.value;
-      }
-      // Another may have been done since this one looked.
-      const found = await this.#read(key, options.tags ?? [], options.stale !== undefined, true);
-      if (found?.isFresh) {
-        await this.#free(lock, token);
-        return found.value;
-      }
-      // Before the load: what a tag ends meanwhile is over when it comes.
-      stamps = await this.#stamps(options);
+      value = await this.#load(lease.key, load).finally(() => clearInterval(renewal));
     } catch (error) {
-      // Without its database a cache keeps nothing, and goes on.
-      this.#failed(error, key);
-      await this.#free(lock, token);
-    }
-    const beat =
-      stamps &&
-      setInterval(
-        () => void this.#owned(lock, token, (multi) => multi.pexpire(lock, this.#lockTtl)).catch(() => {}),
-        this.#lockTtl / 3,
-      );
-    try {
-      this.#stats.loads++;
-      const value = await this.#inTime(key, load);
-      clearInterval(beat);
-      if (stamps) await this.#keep(key, lock, token, value, options, stamps);
-      return value;
-    } catch (error) {
-      clearInterval(beat);
-      if (stamps) await this.#free(lock, token);
+      await release({ kind: "failed", error });
       throw error;
     }
-  }
-
-  /** What a load gives, or an error when it takes too long. */
-  async #inTime(key: string, load: () => unknown): Promise<unknown> {
-    let timer: ReturnType<typeof setTimeout> | undefined;
-    const late = new Promise((_, fail) => {
-      const error = () =>
-        new DOMException(
-          `loading ${JSON.stringify(key)} exceeded loadTimeout (${this.#loadTimeout} ms)`,
-          "TimeoutError",
-        );
-      timer = setTimeout(() => fail(error()), this.#loadTimeout);
-    });
+    const outcome: Outcome = { kind: value === undefined ? "undefined" : "uncacheable" };
     try {
-      return await Promise.race([load(), late]);
-    } finally {
-      clearTimeout(timer);
-    }
-  }
-
-  /** Keeps what was loaded, unless the key was written or deleted meanwhile; frees the lock. */
-  async #keep(
-    key: string,
-    lock: string,
-    token: string,
-    value: unknown,
-    options: EntryOptions,
-    stamps: Stamps,
-  ): Promise<void> {
-    try {
-      const name = `${this.#prefix}k:${key}`;
-      const known = settled(options, value);
-      const text = this.#text(value, known, stamps);
-      // Now it is known how long the tags have to last.
-      if (text && known !== options) await this.#stamps(known);
-      // Where nothing is to be kept, a stale value is over, too.
-      await this.#owned(lock, token, (multi) =>
-        (text ? multi.set(name, text.text, text.expiry) : multi.del(name)).del(lock),
-      );
+      const known = resolveTtl(options, value);
+      const entry = this.#toEntry(value, known, stamps);
+      // A stale value is deleted if nothing replaces it.
+      if (!entry && lease.stale === undefined) await release(outcome);
+      else await this.#store.commit(lease, entry, entry && known !== options ? this.#tagging(known) : undefined);
     } catch (error) {
-      this.#failed(error, key);
-      await this.#free(lock, token);
+      await this.#giveUp(lease, error, encodeOutcome(outcome, lease.id, stamps));
     }
+    return value;
   }
 
-  /** Frees a lock if it is ours; without the database it ends by itself. */
-  async #free(lock: string, token: string): Promise<void> {
-    await this.#owned(lock, token, (multi) => multi.del(lock)).catch(() => {});
-  }
-
-  /** Does something while a lock is ours. */
-  async #owned(
-    lock: string,
-    token: string,
-    write: (multi: ReturnType<AsyncClient["multi"]>) => { exec(): Promise<unknown> },
-  ): Promise<void> {
-    await this.#db.transaction(lock, async (client, multi) =>
-      (await client.get(lock)) === token ? write(multi as ReturnType<AsyncClient["multi"]>) : null,
+  async #load(key: string, load: () => unknown): Promise<unknown> {
+    this.#stats.loads++;
+    return withTimeout(Promise.resolve(load()), this.#loadTimeout, () =>
+      timeoutError(`loading ${JSON.stringify(key)} exceeded loadTimeout (${this.#loadTimeout} ms)`),
     );
   }
 
-  /** The value of a key, unless one of its tags has ended. `tags` are those that it is expected to have: they are read in the same trip. */
-  async #read(key: string, tags: readonly string[], mayBeStale = false, isAgain = false): Promise<Found | undefined> {
-    const name = `${this.#prefix}k:${key}`;
-    const stampsOf = (tags: readonly string[]) => tags.map((tag) => `${this.#prefix}t:${tag}`);
-    const [left, [entry, ...stamps]] = await Promise.all([
-      mayBeStale ? this.#db.pttl(name) : undefined,
-      tags.length > 0 ? this.#db.mget(name, ...stampsOf(tags)) : this.#db.get(name).then((value) => [value]),
-    ]);
-    if (typeof entry !== "string") return undefined;
-    const end = entry.indexOf("\n");
-    let value: unknown;
-    let stale: number;
-    let own: Stamps;
-    let names: string[];
+  /**
+   * Reports an error, and releases the lock so that others need not wait for it to expire. Before there is an
+   * `outcome`, it is not known whether the lock was taken.
+   */
+  async #giveUp(lease: Lease, error: unknown, outcome?: string): Promise<undefined> {
+    // A request that timed out may still take the lock, but waiting for the release would double the delay.
+    if ((error as Error | undefined)?.name !== "TimeoutError")
+      await this.#store.release(lease, outcome).catch(() => {});
+    else if (outcome !== undefined || !wasSkipped(error)) this.#inBackground(this.#store.abandon(lease));
+    this.#report(error, lease.key);
+  }
+
+  #inBackground(work: Promise<void>): void {
+    this.#options.waitUntil?.(work);
+  }
+
+  /** An entry that cannot be read counts as a miss. */
+  #toHit(key: string, { text, record, isFresh, corruption }: Contents): Hit | undefined {
     try {
-      value = (this.#options.deserialize ?? JSON.parse)(entry.slice(end + 1));
-      if (end === 0) return { value, isFresh: true };
-      [stale, own] = JSON.parse(entry.slice(0, end)) as [number, Stamps];
-      names = Object.keys(own);
+      if (corruption) throw corruption;
+      if (!record || record.kind === "lock" || record.kind === "outcome") return undefined;
+      const { kind, body } = record;
+      const custom = kind === "devalue" ? undefined : this.#options.deserialize;
+      const value = custom ? custom(body) : deserialize(kind === "plain" ? "json" : kind, body);
+      return { kind: "hit", value, isFresh: isFresh!, text: text! };
     } catch (error) {
-      // What cannot be read is as good as none: it is loaded anew.
-      if (!isAgain) this.#failed(error, key);
+      this.#report(error, key);
       return undefined;
     }
-    const isExpected = names.every((tag) => tags.includes(tag));
-    const now = isExpected ? names.map((tag) => stamps[tags.indexOf(tag)]) : await this.#db.mget(stampsOf(names));
-    const remaining = stale === 0 ? 1 : (left ?? (await this.#db.pttl(name)));
-    if (names.some((tag, at) => own[tag] !== now[at])) return undefined;
-    return { value, isFresh: remaining < 0 || remaining > stale };
   }
 
-  /** The stamps of a value's tags, which begin where there are none. They last for as long as the value. */
-  async #stamps({ tags = [], ttl, stale = 0 }: EntryOptions): Promise<Stamps> {
-    if (tags.length === 0) return {};
-    const fresh = crypto.randomUUID().slice(0, 13);
-    // What depends on the value is not known yet: until then they last for as long as the load may.
-    const good = typeof ttl === "function" ? this.#loadTimeout : milliseconds(ttl ?? Infinity, "ttl");
-    const life = good + milliseconds(stale, "stale");
-    // A moment longer, so that no value is over a little too early.
-    const px = life === Infinity ? undefined : life + 2 * this.#lockTtl;
-    const pipeline = this.#db.pipeline();
-    for (const tag of tags) {
-      const name = `${this.#prefix}t:${tag}`;
-      pipeline.call("SET", name, fresh, "NX", "GET", ...(px === undefined ? [] : ["PX", px]));
-      if (px === undefined) pipeline.call("PERSIST", name);
-      else pipeline.call("PEXPIRE", name, px, "GT");
-    }
-    const replies = (await pipeline.exec()) as unknown[];
-    return Object.fromEntries(tags.map((tag, at) => [tag, (replies[2 * at] as string | null) ?? fresh]));
+  /** Returns undefined for a value that is not to be cached. */
+  #toEntry(value: unknown, { ttl, stale = 0, jitter = 0 }: Resolved, stamps: Stamps): Entry | undefined {
+    const fresh = milliseconds(ttl ?? Infinity, "ttl");
+    if (value === undefined || fresh === 0) return undefined;
+    const custom = this.#options.serialize ?? (this.#options.deserialize && JSON.stringify);
+    const serialized = custom
+      ? { format: "plain" as const, text: custom(value) as string | undefined }
+      : serialize(value);
+    if (serialized?.text === undefined) return undefined;
+    const extra = fresh === Infinity ? 0 : milliseconds(stale, "stale");
+    // A refresh replaces the entry only if it is unchanged, so an equal value that was set meanwhile must differ.
+    const id = extra > 0 ? Math.random().toString(36).slice(2, 10) : undefined;
+    return {
+      text: encode({ kind: serialized.format, body: serialized.text, stale: extra, stamps, id }),
+      px: finite(Math.max(Math.round(fresh * (1 - jitter * Math.random())), 1) + extra),
+    };
   }
 
-  /** What is kept of a value, and for how long; nothing for what is not to be kept. */
-  #text(
-    value: unknown,
-    { ttl, stale = 0, jitter = 0 }: Settled,
-    stamps: Stamps,
-  ): { text: string; expiry: { px?: number } } | undefined {
-    const good = milliseconds(ttl ?? Infinity, "ttl");
-    if (value === undefined || good === 0) return undefined;
-    const extra = good === Infinity ? 0 : milliseconds(stale, "stale");
-    const life = Math.max(Math.round(good * (1 - jitter * Math.random())), 1) + extra;
-    const kept = (this.#options.serialize ?? JSON.stringify)(value) as string | undefined;
-    // JSON has no functions.
-    if (kept === undefined) return undefined;
-    const head = extra === 0 && Object.keys(stamps).length === 0 ? "" : JSON.stringify([extra, stamps]);
-    return { text: `${head}\n${kept}`, expiry: life < Number.MAX_SAFE_INTEGER / 4 ? { px: life } : {} };
+  /** Tags outlast their entries. While the TTL depends on an unknown value, they outlast the load. */
+  #tagging({ tags = [], ttl, stale = 0 }: EntryOptions | Resolved): Tagging {
+    const fresh = typeof ttl === "function" ? this.#loadTimeout : milliseconds(ttl ?? Infinity, "ttl");
+    return { tags, px: finite(fresh + milliseconds(stale, "stale") + 2 * this.#lockTtl) };
   }
 
-  #failed(error: unknown, key: string): void {
+  #report(error: unknown, key: string): void {
     this.#stats.errors++;
-    this.#options.onError?.(error, key);
+    if (this.#options.onError) return void this.#options.onError(error, key);
+    const { identity = this.#client } = traitsOf(this.#client);
+    // Durable Objects are identified by strings, and there may be one for each user.
+    const database = typeof identity === "object" ? identity : Cache;
+    const prefixes = warned.get(database) ?? new Set();
+    if (prefixes.has(this.#prefix)) return;
+    warned.set(database, prefixes.add(this.#prefix));
+    const reason = error instanceof Error ? error.message : String(error);
+    console.warn(`cachelet: the cache "${this.#prefix}" failed: ${reason}. Pass onError to see further errors`);
   }
 }
 
-/** Tags with their stamps. */
-type Stamps = Record<string, string>;
+/** Options whose TTL is a duration. */
+type Resolved = Omit<EntryOptions, "ttl"> & { ttl?: Duration | undefined };
 
-/** Options whose ttl is known. */
-type Settled = Omit<EntryOptions, "ttl"> & { ttl?: Duration | undefined };
-
-/** The options for a value, of which its ttl may depend; the same object where it does not. */
-function settled(options: EntryOptions, value: unknown): Settled {
-  return typeof options.ttl === "function" ? { ...options, ttl: options.ttl(value) } : (options as Settled);
+/** Returns the same object unless the TTL is a function. */
+function resolveTtl(options: EntryOptions, value: unknown): Resolved {
+  return typeof options.ttl === "function" ? { ...options, ttl: options.ttl(value) } : (options as Resolved);
 }
 
-/** Throws for options that mean nothing, before anything is done with them. */
-function check({ ttl, stale, jitter }: EntryOptions): void {
-  if (ttl !== undefined && typeof ttl !== "function") milliseconds(ttl, "ttl");
-  if (stale !== undefined && milliseconds(stale, "stale") === Infinity)
-    throw new RangeError("stale must be finite. Omit ttl to cache forever");
-  if (jitter !== undefined && !(jitter >= 0 && jitter <= 1))
-    throw new RangeError(`jitter must be a fraction of ttl between 0 and 1, got ${jitter}`);
-}
+/** Returns undefined for a time to live that is too long to matter. */
+const finite = (ms: number): number | undefined => (ms < Number.MAX_SAFE_INTEGER / 4 ? ms : undefined);
 
 /**
- * Makes a cache in a database: one of this program, or a client of one elsewhere. Caches of the same prefix share their values.
+ * Creates a cache on any client. Caches with the same database and prefix share their entries.
  *
- * ```js
+ * @example
  * const cache = createCache(db, { ttl: "5m", stale: "1h" });
  * const user = await cache.wrap(`user:${id}`, () => fetchUser(id), { tags: ["users"] });
- * ```
  */
 export function createCache(db: Cachelet | AsyncClient, options: CacheOptions = {}): Cache {
   checkOptions("createCache", options, CACHE_OPTIONS);

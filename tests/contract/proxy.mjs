@@ -6,6 +6,10 @@ export class Proxy {
   port;
   /** The port that new connections lead to. */
   target;
+  /** How many connections clients have opened. */
+  connections = 0;
+  /** How often a client has begun to send after hearing from the server. */
+  roundTrips = 0;
   #server = createServer({ noDelay: true }, (socket) => this.#accept(socket));
   #links = new Set();
   /** The deliveries that wait while the proxy is frozen. */
@@ -23,13 +27,15 @@ export class Proxy {
 
   #accept(client) {
     const server = connect({ port: this.target, host: "127.0.0.1", noDelay: true });
-    const link = { client, server, isDead: false, onReply: undefined };
+    const link = { client, server, isDead: false, onReply: undefined, hasReplied: true };
+    this.connections++;
     const deliver = (step) => (this.#held ? this.#held.push(step) : link.isDead || step());
     this.#links.add(link);
     client.on("error", () => {});
     server.on("error", () => {});
     client.on("data", (bytes) => deliver(() => this.#forwardRequest(link, bytes)));
     server.on("data", (bytes) => deliver(() => (link.onReply ? link.onReply(bytes) : client.write(bytes))));
+    server.on("data", () => (link.hasReplied = true));
     server.on("close", () => deliver(() => client.end()));
     client.on("close", () => {
       this.#links.delete(link);
@@ -41,6 +47,8 @@ export class Proxy {
     const trap = this.#trap;
     const text = bytes.toString("latin1").toUpperCase();
     this.#requests += text;
+    if (link.hasReplied) this.roundTrips++;
+    link.hasReplied = false;
     if (trap && text.includes(`\r\n${trap.command}`)) {
       this.#trap = undefined;
       const spring = () => {

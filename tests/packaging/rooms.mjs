@@ -7,6 +7,7 @@ import { filesBelow, root } from "../../scripts/shell.mjs";
 const ROOMS = [
   "errors",
   "resp",
+  "serializer",
   "storage",
   "generated/numbers.ts",
   "engine",

@@ -17,6 +17,26 @@ export default (test) => {
     return Object.assign(load, { count: 0 });
   }
 
+  /** Leaves the lock of a process that crashed while it was loading. */
+  async function abandonLoad(db, key, options) {
+    const name = `cache:k:${key}`;
+    let lock;
+    await createCache(db, options).wrap(key, () => void (lock = [db.get(name), { px: db.pttl(name) }]));
+    db.set(name, ...lock);
+  }
+
+  /** Calls wrap() on 20 cache objects. The first load ends with `finish` once the other callers are waiting. */
+  async function crowd(t, db, finish, options) {
+    let loads = 0;
+    const load = async () => {
+      if (++loads === 1) await t.until(() => db.keys("cache:o:*").length > 0);
+      return finish(loads);
+    };
+    const calls = Array.from({ length: 20 }, () => createCache(db, options).wrap("a", load));
+    const results = await Promise.allSettled(calls);
+    return { loads, results: results.map(({ value, reason }) => reason ?? value) };
+  }
+
   test("one load for all who ask, in this program and in others", async (t) => {
     const { db, cache } = await made(t, { ttl: "1m" });
     const others = [createCache(db.portable()), createCache(db.client())];
@@ -153,16 +173,21 @@ export default (test) => {
   test("what fails after a load frees the key; what cannot be read is replaced", async (t) => {
     const errors = [];
     const { db, cache } = await made(t, { onError: (error, key) => errors.push(key) });
-    t.equal(await cache.wrap("big", () => 1n), 1n);
+    const unserializable = { toJSON: () => JSON.parse("{") };
+    t.equal(await cache.wrap("json", () => unserializable), unserializable);
     t.equal(await cache.wrap("ttl", () => 1, { ttl: () => "soon" }), 1);
-    t.equal([errors, db.keys("*")], [["big", "ttl"], []]);
+    t.equal([errors, db.keys("*")], [["json", "ttl"], []]);
     errors.length = 0;
-    for (const broken of ["\n{", "[1\n1", "5\n1"]) {
+    for (const broken of ["\n{", "[1\n1", "5\n1", "[0,[9]]\n1", "[0,[2]]\n[]", "no header"]) {
       db.set("cache:k:a", broken);
       t.equal(await cache.get("a"), undefined);
       t.equal([await cache.wrap("a", () => 2), await cache.get("a")], [2, 2]);
       t.equal(errors.splice(0), ["a", "a"]);
     }
+    db.set("cache:k:a", Uint8Array.of(0xff, 0xfe));
+    t.equal([await cache.wrap("a", () => 3), await cache.get("a")], [3, 3]);
+    db.sadd("cache:k:set", "member");
+    t.equal([await cache.wrap("set", () => 4), errors.at(-1)], [4, "set"]);
   });
 
   test("a load that hangs is an error for who waits, and frees the key", async (t) => {
@@ -212,7 +237,7 @@ export default (test) => {
 
   test("a load whose program died is begun by another, when its lock ends", async (t) => {
     const { clock, db, cache } = await made(t, { lockTtl: "5s" });
-    db.set("cache:l:a", "of the dead", { px: 5000 });
+    await abandonLoad(db, "a", { lockTtl: "5s" });
     const call = cache.wrap("a", () => 1);
     await t.pause(5);
     t.equal(cache.stats.loads, 0);
@@ -220,8 +245,148 @@ export default (test) => {
     t.equal(await call, 1);
   });
 
-  test("without its database a cache loads each time", async (t) => {
+  test("callers with their own cache objects share an error or undefined, and the next call loads again", async (t) => {
+    const failure = new (class NotFoundError extends Error {})("no such user");
+    for (const outcome of [failure, undefined]) {
+      const { db, cache } = await made(t);
+      const { loads, results } = await crowd(t, db, () => outcome && Promise.reject(outcome));
+      t.equal([loads, results.filter((result) => result === outcome).length], [1, 20]);
+      t.equal(await cache.wrap("a", () => 1), 1);
+      t.equal(db.keys("*"), ["cache:k:a"]);
+    }
+  });
+
+  test("callers with their own cache objects share a timeout", async (t) => {
+    const { db } = await made(t);
+    const { loads, results } = await crowd(t, db, () => new Promise(() => {}), { loadTimeout: 100 });
+    t.equal([loads, new Set(results.map(({ name }) => name))], [1, new Set(["TimeoutError"])]);
+  });
+
+  test("if a value is not to be cached, the waiters load their own concurrently", async (t) => {
+    const { db } = await made(t);
+    let running = 0;
+    const finish = async (count) => {
+      if (count === 1) return count;
+      running++;
+      await t.until(() => running === 19);
+      return count;
+    };
+    const { loads, results } = await crowd(t, db, finish, { ttl: 0 });
+    t.equal([loads, new Set(results).size], [20, 20]);
+  });
+
+  test("a waiter does not share an outcome whose tag was invalidated", async (t) => {
+    const { db, cache } = await made(t, { tags: ["users"] });
+    let finish;
+    const early = cache.wrap("a", () => new Promise((resolve) => (finish = resolve)));
+    await t.until(() => finish);
+    await cache.deleteByTag("users");
+    const late = createCache(db, { tags: ["users"] }).wrap("a", () => "created");
+    await t.until(() => db.keys("cache:o:*").length > 0);
+    finish(undefined);
+    t.equal([await early, await late], [undefined, "created"]);
+  });
+
+  test("a waiter takes over an overdue load, and gives up on one that may take longer than it can wait", async (t) => {
+    const { db, cache } = await made(t, { loadTimeout: 50 });
+    await abandonLoad(db, "overdue", { loadTimeout: 1 });
+    await abandonLoad(db, "slow", { loadTimeout: "1h" });
+    const [value] = await Promise.all([
+      createCache(db).wrap("overdue", () => 1),
+      t.rejects(
+        cache.wrap("slow", () => 1),
+        { name: "TimeoutError" },
+      ),
+    ]);
+    t.equal([value, cache.stats.loads], [1, 0]);
+  });
+
+  test("a load that outlasts lockTtl keeps its lock", async (t) => {
+    const { clock, db, cache } = await made(t, { lockTtl: 30 });
+    await cache.wrap("a", async () => {
+      for (let step = 0; step < 3; step++) {
+        clock.now += 20;
+        await t.until(() => db.pttl("cache:k:a") === 30);
+      }
+      return 1;
+    });
+    t.equal([await cache.get("a"), db.pttl("cache:k:a")], [1, -1]);
+  });
+
+  test("a refresh does not overwrite a value that was set meanwhile, even an equal one", async (t) => {
+    const refreshes = [];
+    const { clock, cache } = await made(t, { ttl: "1s", stale: "1h", waitUntil: (work) => refreshes.push(work) });
+    await cache.set("a", "same");
+    clock.now += 1000;
+    let finish;
+    await cache.wrap("a", () => new Promise((resolve) => (finish = resolve)));
+    await t.until(() => finish);
+    await cache.set("a", "same");
+    finish("outdated");
+    await Promise.all(refreshes);
+    t.equal(await cache.get("a"), "same");
+  });
+
+  test("a hit equals the loaded value for Dates, bytes, Maps, Sets and bigints", async (t) => {
+    const { cache } = await made(t);
+    const cyclic = { at: new Date(1) };
+    cyclic.self = cyclic;
+    for (const value of [
+      new Date(5),
+      2n ** 70n,
+      Uint8Array.of(0, 255),
+      new Float64Array([1.5, 2.5]).subarray(1),
+      new ArrayBuffer(2),
+      new Map([[{ id: 1n }, new Set([new Date(7)])]]),
+      { missing: undefined, numbers: [NaN, -0, Infinity, undefined], pattern: /a/g, text: "\ud800\n" },
+      cyclic,
+    ]) {
+      await cache.set("a", value);
+      t.equal(await cache.get("a"), value);
+    }
+    await cache.set("a", new URL("https://example.com/?a"));
+    t.equal((await cache.get("a")).search, "?a");
+  });
+
+  test("other values follow the rules of JSON, with or without a Date beside them", async (t) => {
+    const { cache } = await made(t);
+    class User {
+      name = "Ada";
+      greet = () => {};
+    }
+    for (const value of [
+      new User(),
+      { toJSON: () => ({ amount: "1.50" }) },
+      { key: { toJSON: (key) => key } },
+      [() => {}, Symbol("a"), new Error("lost"), Promise.resolve()],
+      { [Symbol("a")]: 1, constructor: 2, symbol: Symbol("b") },
+      JSON.parse('{"__proto__":{"isAdmin":true}}'),
+      Object.assign(Object.create(null), { a: 1 }),
+    ]) {
+      for (const extra of [[], [new Date(0)]]) {
+        await cache.set("a", [value, ...extra]);
+        const [found, ...rest] = await cache.get("a");
+        t.equal([JSON.stringify(found), found.isAdmin, rest], [JSON.stringify(value), undefined, extra]);
+      }
+    }
+    await cache.set("a", () => {});
+    t.equal(await cache.get("a"), undefined);
+  });
+
+  test("custom serializers store what they did in 05911d7, and other entries carry a header that it rejects", async (t) => {
     const { db, cache } = await made(t);
+    await createCache(db, { serialize: String, deserialize: BigInt }).set("both", 5n);
+    await createCache(db, { deserialize: JSON.parse }).set("one", new Date(0));
+    await cache.set("default", 5);
+    t.equal(db.mget("cache:k:both", "cache:k:one", "cache:k:default"), [
+      "\n5",
+      '\n"1970-01-01T00:00:00.000Z"',
+      "[0,[1]]\n5",
+    ]);
+  });
+
+  test("without its database a cache loads each time", async (t) => {
+    const { db, cache } = await made(t, { onError() {} });
     await db.close();
     t.equal([await cache.wrap("a", () => 1), await cache.wrap("a", () => 2)], [1, 2]);
     t.ok(cache.stats.errors > 0);

@@ -1,0 +1,58 @@
+// The options of a cache and of its entries.
+import type { OptionNames } from "../errors/options.js";
+import { type Duration, milliseconds } from "./duration.js";
+
+/** How a value is cached. */
+export interface EntryOptions<T = unknown> {
+  /** How long the value is fresh, or a function of the value. Default: until it is deleted or evicted. 0 caches nothing. */
+  ttl?: Duration | ((value: T) => Duration);
+  /** How long after the TTL the value is still returned while it is refreshed in the background. */
+  stale?: Duration;
+  /** Shortens each TTL by a random fraction up to this one, so that entries written together do not expire together. */
+  jitter?: number;
+  /** Tags for `deleteByTag()`. */
+  tags?: readonly string[];
+}
+
+/** Options of a cache. Its entry options are the defaults for each call. */
+export interface CacheOptions extends EntryOptions {
+  /** Prefix of the cache's keys. Default: `cache:`. */
+  prefix?: string;
+  /** Converts a value to a string. If only `deserialize` is given, the default is `JSON.stringify`. */
+  serialize?: (value: unknown) => string;
+  /** Converts the string back. If only `serialize` is given, the default is `JSON.parse`. */
+  deserialize?: (text: string) => unknown;
+  /** How soon another caller takes over the load of a process that has crashed. Default: 10 seconds. */
+  lockTtl?: Duration;
+  /** How long a load may take, and how long a caller waits for another's load. Default: 30 seconds. */
+  loadTimeout?: Duration;
+  /** How long to wait for the database. After that, `wrap()` calls the loader. Default: 2 seconds. 0 disables it. */
+  timeout?: Duration;
+  /** Receives the errors that `wrap()` does not throw: those of the database, the serializer and background refreshes. */
+  onError?: (error: unknown, key: string) => void;
+  /** Receives background work that must outlive the request. In a Worker, pass it on to `ctx.waitUntil()`. */
+  waitUntil?: (load: Promise<unknown>) => void;
+}
+
+export const ENTRY_OPTIONS: OptionNames<EntryOptions> = { ttl: 1, stale: 1, jitter: 1, tags: 1 };
+
+export const CACHE_OPTIONS: OptionNames<CacheOptions> = {
+  ...ENTRY_OPTIONS,
+  prefix: 1,
+  serialize: 1,
+  deserialize: 1,
+  lockTtl: 1,
+  loadTimeout: 1,
+  timeout: 1,
+  onError: 1,
+  waitUntil: 1,
+};
+
+/** Throws for an invalid entry option. */
+export function checkEntryOptions({ ttl, stale, jitter }: EntryOptions): void {
+  if (ttl !== undefined && typeof ttl !== "function") milliseconds(ttl, "ttl");
+  if (stale !== undefined && milliseconds(stale, "stale") === Infinity)
+    throw new RangeError("stale must be finite. Omit ttl to cache forever");
+  if (jitter !== undefined && !(jitter >= 0 && jitter <= 1))
+    throw new RangeError(`jitter must be a fraction of ttl between 0 and 1, got ${jitter}`);
+}

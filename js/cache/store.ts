@@ -1,0 +1,279 @@
+// The keys of a cache, and the requests that read and write them. record.ts describes their contents.
+//
+//   k:KEY   the value, or the lock of the caller that is loading it. Sharing one key lets a single round trip either
+//           read the value or take the lock, and makes every write or deletion revoke the lock
+//   l:KEY   the lock of the caller that is refreshing a stale value
+//   o:…     created by callers that wait for a load, to receive its outcome if it stores no value
+//   t:TAG   a tag's stamp. Deleting it invalidates every record that carries the stamp
+import type { AsyncClient } from "../index.js";
+import type { Reply } from "../resp/codec.js";
+import { literally } from "./below.js";
+import { type CacheRecord, decode, type Stamps } from "./record.js";
+import { checked, type Command, expiry, isErrorReply, Requests, type Step } from "./requests.js";
+
+/** Keys per request of `clear()`. */
+const PAGE_SIZE = 1000;
+
+/** Clients whose last attempt to take a lock was refused, as by a read-only replica. They read before they try again. */
+const refused = new WeakSet<AsyncClient>();
+
+/** What a caller expects of an entry. If it is right, one round trip suffices. */
+export interface Hints {
+  tags?: readonly string[] | undefined;
+  stale?: unknown;
+  /** Whether a stale value is as good as a fresh one. */
+  ignoresAge?: boolean;
+}
+
+/** An encoded value with its time to live. */
+export interface Entry {
+  text: string;
+  px: number | undefined;
+}
+
+/** Tags, and how long they must last in milliseconds. */
+export interface Tagging {
+  tags: readonly string[];
+  px: number | undefined;
+}
+
+/** The right to replace the contents of a key. */
+export interface Lease {
+  key: string;
+  /** The lock's contents. */
+  lock: string;
+  /** When refreshing, the stale entry. Otherwise the key holds the lock. */
+  stale?: string | undefined;
+}
+
+/** Work that is added to a read. */
+export interface Extras {
+  /** Takes the lock if the key holds `expected`, or is missing if that is null. */
+  claim?: { lock: string; expected: string | null } | undefined;
+  tagging?: Tagging | undefined;
+  /** Asks the next load to leave its outcome, for so many milliseconds. */
+  awaitsOutcome?: number | undefined;
+  readsOutcome?: boolean;
+}
+
+/** What a key holds. */
+export interface Contents {
+  text: string | null;
+  /** Missing if the key is empty, invalidated or corrupt. */
+  record?: CacheRecord | undefined;
+  isFresh?: boolean;
+  /** Why `text` cannot be decoded. */
+  corruption?: unknown;
+  /** The error of a write among the extras, as from a full or read-only database. */
+  refusal?: Error | undefined;
+  stamps?: Stamps | undefined;
+  outcome?: CacheRecord | undefined;
+}
+
+export class Store {
+  readonly #requests: Requests;
+  readonly #prefix: string;
+  readonly #lockTtl: number;
+
+  constructor(client: AsyncClient, prefix: string, lockTtlMs: number, timeoutMs: number) {
+    this.#requests = new Requests(client, timeoutMs);
+    this.#prefix = prefix;
+    this.#lockTtl = lockTtlMs;
+  }
+
+  #entryKey(key: string): string {
+    return `${this.#prefix}k:${key}`;
+  }
+
+  #lockKey({ key, stale }: Lease): string {
+    return stale === undefined ? this.#entryKey(key) : `${this.#prefix}l:${key}`;
+  }
+
+  /** In the entry's hash slot where possible, so that a waiter cannot see the lock gone and the outcome missing. */
+  #outcomeKey(key: string): string {
+    const entryKey = this.#entryKey(key);
+    return `${this.#prefix}o:${/[{}]/.test(entryKey) ? key : `{${entryKey}}`}`;
+  }
+
+  #tagKeys(tags: readonly string[]): string[] {
+    return tags.map((tag) => `${this.#prefix}t:${tag}`);
+  }
+
+  /** Whether a plain read should be tried before a request that also takes the lock. */
+  readsFirst(key: string, { tags }: Hints): boolean {
+    const { client, traits } = this.#requests;
+    if (traits.reads !== undefined || refused.has(client)) return true;
+    return !tags?.length && traits.isCached?.(this.#entryKey(key)) === true;
+  }
+
+  async read(key: string, hints: Hints, extras?: Extras): Promise<Contents> {
+    const requests = this.#requests;
+    const name = this.#entryKey(key);
+    // The time to live of a key that never expires.
+    const assumedTtl = hints.ignoresAge ? -1 : undefined;
+    if (!extras && requests.traits.reads === "in-process") {
+      const text = await requests.client.get(name);
+      return text === null ? { text } : this.#examine(name, text, undefined, assumedTtl);
+    }
+    const { tags = [] } = hints;
+    const { claim, tagging, awaitsOutcome, readsOutcome } = extras ?? {};
+    const outcomeKey = readsOutcome ? this.#outcomeKey(key) : "";
+    const writes: Step[] = tagging ? this.#stampCommands(tagging) : [];
+    if (claim?.expected === null) writes.push(["SET", name, claim.lock, "NX", "PX", this.#lockTtl]);
+    else if (claim) writes.push({ key: name, expected: claim.expected, value: claim.lock, px: this.#lockTtl });
+    if (awaitsOutcome)
+      writes.push(["SET", outcomeKey, "", "NX", "PX", awaitsOutcome], ["PEXPIRE", outcomeKey, awaitsOutcome]);
+    // PTTL comes first, because it removes the key from the client-side cache.
+    const readsTtl = extras !== undefined || hints.stale !== undefined;
+    const reads: Command[] = readsTtl ? [["PTTL", name]] : [];
+    reads.push(["GET", name]);
+    if (readsOutcome) reads.push(["GET", outcomeKey]);
+    if (tags.length > 0) reads.push(["MGET", ...this.#tagKeys(tags)]);
+
+    const isCacheable = tags.length === 0 && !readsOutcome && !claim?.expected;
+    const replies = await requests.send([...writes, ...reads], { isCacheable });
+    const results = checked(replies.splice(writes.length));
+    const pttl = readsTtl ? (results.shift() as number) : assumedTtl;
+    const text = results.shift() as string | null;
+    const outcome = (readsOutcome && results.shift()) as string | null | false;
+    const found = (tags.length > 0 ? results.shift() : []) as Reply[];
+    const known = new Map(tags.map((tag, at) => [tag, found[at]!]));
+    const contents = text === null ? { text } : await this.#examine(name, text, known, pttl);
+    contents.refusal = replies.find(isErrorReply);
+    if (contents.refusal) refused.add(requests.client);
+    else if (claim) refused.delete(requests.client);
+    if (tagging && !contents.refusal) contents.stamps = stampsFrom(tagging, writes, replies);
+    if (outcome) contents.outcome = (await this.#examine(outcomeKey, outcome, known)).record;
+    return contents;
+  }
+
+  /** Decodes and validates a record. Its tags and its time to live are fetched if they are not known. */
+  async #examine(name: string, text: string, known?: Map<string, Reply>, pttl?: number): Promise<Contents> {
+    let record: CacheRecord;
+    try {
+      record = decode(text);
+    } catch (corruption) {
+      return { text, corruption };
+    }
+    const { stale = 0, stamps } = record;
+    if (!stamps && stale === 0) return { text, record, isFresh: true };
+    const tags = Object.keys(stamps ?? {});
+    let current = tags.map((tag) => known?.get(tag));
+    if (current.includes(undefined) || (stale > 0 && pttl === undefined)) {
+      const { client, traits } = this.#requests;
+      const commands: Command[] = tags.length > 0 ? [["MGET", ...this.#tagKeys(tags)]] : [];
+      if (stale > 0) commands.push(["PTTL", name]);
+      const replies = await (traits.reads === "in-process"
+        ? Promise.all(commands.map((command) => client.call(...command)))
+        : this.#requests.send(commands).then(checked));
+      if (tags.length > 0) current = replies.shift() as Reply[];
+      pttl = replies.shift() as number;
+    }
+    if (tags.some((tag, at) => stamps![tag] !== current[at])) return { text };
+    return { text, record, isFresh: stale === 0 || pttl === -1 || pttl! > stale };
+  }
+
+  /** Creates the stamps that are missing, extends their lifetime, and returns them all. */
+  async stamp(tagging: Tagging, isRequired = false): Promise<Stamps> {
+    if (tagging.tags.length === 0) return {};
+    const commands = this.#stampCommands(tagging);
+    return stampsFrom(tagging, commands, checked(await this.#requests.send(commands, { isRequired })));
+  }
+
+  #stampCommands(tagging: Tagging): Command[] {
+    if (tagging.tags.length === 0) return [];
+    const stamp = crypto.randomUUID().slice(0, 13);
+    const create = (name: string): Command => ["SET", name, stamp, "NX", "GET", ...expiry(tagging.px)];
+    return [...this.#tagKeys(tagging.tags).map(create), ...this.#extendCommands(tagging)];
+  }
+
+  #extendCommands(tagging: Tagging | undefined): Command[] {
+    if (!tagging) return [];
+    const { tags, px } = tagging;
+    return this.#tagKeys(tags).map((name) => (px === undefined ? ["PERSIST", name] : ["PEXPIRE", name, px, "GT"]));
+  }
+
+  /** Takes the lock for refreshing a stale entry. Returns the stamps, or undefined if no refresh is needed. */
+  async beginRefresh(lease: Lease, tagging: Tagging): Promise<Stamps | undefined> {
+    const name = this.#lockKey(lease);
+    const take: Command = ["SET", name, lease.lock, "NX", "PX", this.#lockTtl];
+    const [, holder] = checked(await this.#requests.send([take, ["GET", name]]));
+    if (holder !== lease.lock) return undefined;
+    const commands = [...this.#stampCommands(tagging), ["GET", this.#entryKey(lease.key)] as const];
+    const replies = checked(await this.#requests.send(commands));
+    if (replies.at(-1) === lease.stale) return stampsFrom(tagging, commands, replies);
+    await this.release(lease);
+    return undefined;
+  }
+
+  /** Keeps a lock from expiring. If this fails, the loaded value is not stored. */
+  renew(lease: Lease): void {
+    const swap = { key: this.#lockKey(lease), expected: lease.lock, value: lease.lock, px: this.#lockTtl };
+    this.#requests.unguarded([swap]).catch(() => {});
+  }
+
+  /** Stores a loaded value unless the key has changed, and releases the lock. Without `entry`, it deletes the key. */
+  async commit(lease: Lease, entry: Entry | undefined, tagging: Tagging | undefined): Promise<void> {
+    const { key, lock, stale } = lease;
+    const write = { key: this.#entryKey(key), expected: stale ?? lock, value: entry?.text, px: entry?.px };
+    const cleanUp = stale === undefined ? [["DEL", this.#outcomeKey(key)] as const] : this.#releaseSteps(lease);
+    checked(await this.#requests.send([...this.#extendCommands(tagging), write, ...cleanUp]));
+  }
+
+  /** Releases a lock without storing a value. `outcome` is written only if a caller is waiting for it. */
+  async release(lease: Lease, outcome?: string): Promise<void> {
+    checked((await this.#requests.send(this.#releaseSteps(lease, outcome), { isRequired: true })).slice(-1));
+  }
+
+  /** The same for a caller that does not wait, because the database has just timed out. Never rejects. */
+  async abandon(lease: Lease): Promise<void> {
+    await this.#requests.unguarded(this.#releaseSteps(lease)).catch(() => {});
+  }
+
+  #releaseSteps(lease: Lease, outcome?: string): Step[] {
+    const release = { key: this.#lockKey(lease), expected: lease.lock };
+    if (outcome === undefined || lease.stale !== undefined) return [release];
+    return [["SET", this.#outcomeKey(lease.key), outcome, "XX", "KEEPTTL"], release];
+  }
+
+  /** Replaces or deletes an entry unconditionally. */
+  async write(key: string, entry: Entry | undefined, tagging?: Tagging): Promise<void> {
+    const name = this.#entryKey(key);
+    const steps: Command[] = [
+      ...this.#extendCommands(tagging),
+      ["DEL", `${this.#prefix}l:${key}`],
+      entry ? ["SET", name, entry.text, ...expiry(entry.px)] : ["DEL", name],
+    ];
+    checked(await this.#requests.send(steps, { isRequired: true, isOnce: true }));
+  }
+
+  delete(keys: readonly string[]): Promise<void> {
+    return this.#remove(keys.flatMap((key) => [`${this.#prefix}l:${key}`, this.#entryKey(key)]));
+  }
+
+  deleteTags(tags: readonly string[]): Promise<void> {
+    return this.#remove(this.#tagKeys(tags));
+  }
+
+  async #remove(names: readonly string[]): Promise<void> {
+    const commands: Command[] = [];
+    for (let at = 0; at < names.length; at += PAGE_SIZE) commands.push(["DEL", ...names.slice(at, at + PAGE_SIZE)]);
+    if (commands.length > 0) checked(await this.#requests.send(commands, { isRequired: true }));
+  }
+
+  async clear(): Promise<void> {
+    const match = `${literally(this.#prefix)}[klot]:*`;
+    let names: string[] = [];
+    for await (const name of this.#requests.client.scanIterator({ match, count: PAGE_SIZE })) {
+      if (names.push(name) < PAGE_SIZE) continue;
+      await this.#remove(names);
+      names = [];
+    }
+    await this.#remove(names);
+  }
+}
+
+/** Reads the stamps from a request that begins with the tags' SET commands. */
+function stampsFrom({ tags }: Tagging, steps: readonly Step[], replies: readonly Reply[]): Stamps {
+  return Object.fromEntries(tags.map((tag, at) => [tag, (replies[at] ?? (steps[at] as Command)[2]) as string]));
+}
