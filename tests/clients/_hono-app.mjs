@@ -1,16 +1,23 @@
 // A site as Hono's users write it, which tests/clients/hono.mjs asks in Node and in a Worker.
 
 /** Its routes. `db` is a database, or what finds it for a request. */
-export function appOf({ Hono, cache, session, createCache }, db) {
+export function appOf({ Hono, stream, cache, session, createCache }, db) {
   const app = new Hono();
   const database = (c) => (typeof db === "function" ? db(c) : db);
+  const timeout = "1m";
   let made = 0;
   /** A text that is another one each time that it is made. */
   const page = (c, headers) => c.text(`${c.req.path} ${++made}`, 200, headers);
 
   app.use(
     "/kept/*",
-    cache(db, { ttl: "1h", vary: "Accept-Language", tags: (c) => [c.req.query("tag") ?? "none"], maxBytes: 10_000 }),
+    cache(db, {
+      ttl: "1h",
+      timeout,
+      vary: "Accept-Language",
+      tags: (c) => [c.req.query("tag") ?? "none"],
+      maxBytes: 10_000,
+    }),
   );
   app.all("/kept/plain", (c) => page(c));
   app.get("/kept/headers", (c) => page(c, { "Cache-Control": "max-age=100", ETag: '"a"' }));
@@ -26,14 +33,23 @@ export function appOf({ Hono, cache, session, createCache }, db) {
     "/kept/bytes",
     () => new Response(Uint8Array.of(0, 255, 254, ++made % 256), { headers: { "Content-Type": "image/png" } }),
   );
-  app.get("/kept/for-me", session(db), (c) => page(c, { "X-Name": String(c.var.session.get("name")) }));
-  app.get("/kept/for-all", session(db), (c) => page(c));
+  app.get("/kept/for-me", session(db, { timeout }), (c) => page(c, { "X-Name": String(c.var.session.get("name")) }));
+  app.get("/kept/for-all", session(db, { timeout }), (c) => page(c));
+  app.get("/kept/stream", session(db, { timeout }), (c) =>
+    stream(c, async (body) => {
+      await body.write("hello ");
+      await body.sleep(30);
+      const name = c.var.session.get("name");
+      if (name) c.var.session.set("views", 1);
+      await body.write(name ?? "guest");
+    }),
+  );
   app.post("/purge/:tag", async (c) => {
     await createCache(database(c), { prefix: "hono:cache:" }).deleteByTag(c.req.param("tag"));
     return c.text("done");
   });
 
-  app.use("/me/*", session(db, { ttl: "1h" }));
+  app.use("/me/*", session(db, { ttl: "1h", timeout }));
   app.get("/me/all", (c) =>
     c.json(Object.fromEntries(["name", "cart", "views"].map((name) => [name, c.var.session.get(name)]))),
   );

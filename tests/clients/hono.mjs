@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 import { Hono } from "hono";
+import { stream } from "hono/streaming";
 import { createCache } from "../../dist/cache/index.js";
 import { cache, session } from "../../dist/frameworks/hono.js";
 import { open } from "../../dist/platform/node.js";
@@ -17,7 +18,7 @@ const places = {};
 
 /** Asks an app of this process, and waits for what it does in the background. */
 const asking = (db) => {
-  const app = appOf({ Hono, cache, session, createCache }, db);
+  const app = appOf({ Hono, stream, cache, session, createCache }, db);
   return async (path, init) => {
     const works = [];
     const response = await app.request(
@@ -34,12 +35,13 @@ const asking = (db) => {
 
 const worker = `
 import { Hono } from "hono";
+import { stream } from "hono/streaming";
 import { createCache } from "cachelet/cache";
 import { cacheletClient, CacheletObject } from "cachelet/durable-object";
 import { cache, session } from "cachelet/hono";
 ${readFileSync(new URL("_hono-app.mjs", import.meta.url), "utf8")}
 export class Cache extends CacheletObject {}
-const app = appOf({ Hono, cache, session, createCache }, (c) => cacheletClient(c.env.CACHE.getByName("site")));
+const app = appOf({ Hono, stream, cache, session, createCache }, (c) => cacheletClient(c.env.CACHE.getByName("site")));
 export default {
   async fetch(request, env) {
     const works = [];
@@ -89,9 +91,11 @@ for (const place of ["a database of the process", "a server", "a Durable Object"
     const swiss = await text("/kept/plain", { headers: { "accept-language": "de-CH" } });
     assert.notEqual(swiss, first);
     assert.equal(await text("/kept/plain", { headers: { "accept-language": "de-CH" } }), swiss);
-    for (const init of [{ method: "POST" }, { headers: { authorization: "Bearer a" } }])
-      assert.notEqual(await text("/kept/plain", init), first);
+    assert.notEqual(await text("/kept/plain", { headers: { authorization: "Bearer a" } }), first);
     assert.equal(await text("/kept/plain"), first);
+    await post("/kept/plain");
+    assert.notEqual(await text("/kept/plain"), first);
+    assert.notEqual(await text("/kept/plain", { headers: { "accept-language": "de-CH" } }), swiss);
     await text("/kept/headers");
     const { headers } = await ask("/kept/headers");
     assert.deepEqual(
@@ -124,6 +128,13 @@ for (const place of ["a database of the process", "a server", "a Durable Object"
     }
     // Nobody looked at the session.
     assert.equal(await text("/kept/for-all"), await text("/kept/for-all"));
+  });
+
+  test(`${place}: a stream that uses the session is not cached, and its changes are saved`, async () => {
+    const cookie = cookieOf(await post("/me/sign-in/ada"));
+    assert.equal(await text("/kept/stream", { headers: { cookie } }), "hello ada");
+    assert.equal(await text("/kept/stream"), "hello guest");
+    assert.deepEqual(await all(cookie), { name: "ada", views: 1 });
   });
 
   test(`${place}: a tag ends its responses`, async () => {
@@ -186,7 +197,7 @@ test("without its database a site answers all the same, and says so; sessions fa
   const errors = [];
   const app = new Hono();
   app.get("/", cache(db, { onError: (error) => errors.push(error.name) }), (c) => c.text("here"));
-  app.get("/me", session(db), (c) => c.text("here"));
+  app.get("/me", session(db), (c) => c.text(c.var.session.get("name") ?? "guest"));
   app.onError((error, c) => c.text(error.name, 500));
   await db.close();
   assert.equal(await (await app.request("/")).text(), "here");

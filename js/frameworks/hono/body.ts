@@ -1,0 +1,70 @@
+// Observes the body of a response without consuming it.
+import type { Context } from "hono";
+import { replaceResponse } from "./context.js";
+
+/** A body that ends within both of these limits counts as complete when the handler returns. */
+const PROBE_MS = 10;
+const PROBE_BYTES = 1 << 20;
+
+/** Reads a copy of the body. Resolves to undefined if the body fails or exceeds a limit. */
+export async function copyBody(c: Context, maxBytes: number, maxMs: number): Promise<Uint8Array[] | undefined> {
+  const { body } = c.res;
+  if (!body) return [];
+  if (body.locked || c.res.bodyUsed) return undefined;
+  const [original, copy] = body.tee();
+  replaceResponse(c, new Response(original, c.res));
+
+  const reader = copy.getReader();
+  let isCancelled = false;
+  const cancel = () => {
+    isCancelled = true;
+    reader.cancel().catch(() => {});
+  };
+  const timer = setTimeout(cancel, maxMs);
+  const chunks: Uint8Array[] = [];
+  let size = 0;
+  try {
+    for (let part = await reader.read(); !part.done; part = await reader.read()) {
+      size += part.value.byteLength;
+      if (size > maxBytes || !ArrayBuffer.isView(part.value)) cancel();
+      else chunks.push(part.value);
+    }
+    return isCancelled ? undefined : chunks;
+  } catch {
+    // The client's branch of the stream reports the same error.
+    return undefined;
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/** Whether the handler may still be producing the body, and so may use the session after the headers are sent. */
+export async function isStreaming(c: Context): Promise<boolean> {
+  const { headers } = c.res;
+  if (headers.has("Transfer-Encoding")) return true;
+  return !headers.has("Content-Length") && !(await copyBody(c, PROBE_BYTES, PROBE_MS));
+}
+
+/** Runs `action` when the body ends or is cancelled. The client sees the end only after the action has succeeded. */
+export function beforeBodyEnds(c: Context, action: () => Promise<void>): void {
+  if (!c.res.body || c.res.body.locked) return;
+  const reader = c.res.body.getReader();
+  let isCancelled = false;
+  const body = new ReadableStream<Uint8Array>({
+    async pull(controller) {
+      const part = await reader.read().catch(async (error: unknown) => {
+        await action();
+        throw error;
+      });
+      if (part.done) await action();
+      if (isCancelled) return;
+      if (part.done) controller.close();
+      else controller.enqueue(part.value);
+    },
+    async cancel(reason) {
+      isCancelled = true;
+      await Promise.allSettled([reader.cancel(reason), action()]);
+    },
+  });
+  replaceResponse(c, new Response(body, c.res));
+}

@@ -1,0 +1,187 @@
+// Stores sessions. Each is a hash with a TTL, whose fields hold JSON. Every request to the database involves one key and
+// needs neither WATCH nor, except on Redis 6, Lua. So it works on clusters and the slim engine, and opens no connection.
+//
+// Fields whose names start with a NUL character are bookkeeping:
+//   \0moved      The session has a new ID. This hash remains briefly, but cannot be loaded.
+//   \0link:ID    The previous or next ID of the session. A sign-out follows these, so it wins a race with a regeneration.
+import { Breaker, timeoutError } from "../../cache/breaker.js";
+import { traitsOf } from "../../client/backend.js";
+import type { AsyncClient } from "../../index.js";
+
+/** The JSON of each value. */
+export type Fields = ReadonlyMap<string, string>;
+
+/** New JSON for each changed value, or undefined to delete it. */
+export type Changes = ReadonlyMap<string, string | undefined>;
+
+type Hash = Record<string, string>;
+type Command = [name: string, ...args: string[]];
+
+export const RESERVED = "\0";
+const MOVED = `${RESERVED}moved`;
+const LINK = `${RESERVED}link:`;
+
+/** How long a request that began with the previous ID can still regenerate or destroy the session. */
+const MOVED_TTL_MS = 60_000;
+
+/** Replaces the transaction on Redis 6, which lacks `PEXPIRE … NX` and can send invalidations inside the reply of EXEC. */
+const IF_EXISTS = `local previous = redis.call('HGETALL', KEYS[1])
+if #previous > 0 then
+  for _, command in ipairs(cjson.decode(ARGV[1])) do redis.call(unpack(command)) end
+end
+return previous`;
+const redis6Clients = new WeakSet<AsyncClient>();
+
+const valuesIn = (hash: Hash): Fields => new Map(Object.entries(hash).filter(([name]) => !name.startsWith(RESERVED)));
+
+const exists = (hash: Hash): boolean => Object.keys(hash).length > 0;
+
+const isLive = (hash: Hash): boolean => exists(hash) && !(MOVED in hash);
+
+/** The message of an error and of its cause. An aborted transaction has the reason in its cause. */
+const reasonOf = (error: unknown): string => `${(error as Error).message} ${(error as Error).cause}`;
+
+export function changesBetween(before: Fields, after: Fields): Changes {
+  const names = [...new Set([...before.keys(), ...after.keys()])];
+  return new Map(names.filter((name) => before.get(name) !== after.get(name)).map((name) => [name, after.get(name)]));
+}
+
+export class SessionStore {
+  readonly #client: AsyncClient;
+  readonly #prefix: string;
+  readonly #ttl: number;
+  readonly #breaker: Breaker;
+
+  constructor(client: AsyncClient, prefix: string, ttlMs: number, timeoutMs: number) {
+    this.#client = client;
+    this.#prefix = prefix;
+    this.#ttl = ttlMs;
+    this.#breaker = new Breaker(client, timeoutMs);
+  }
+
+  /** Returns a session's values and its remaining lifetime in milliseconds, or undefined if there is none. */
+  load(id: string): Promise<{ fields: Fields; ttl: number } | undefined> {
+    const key = this.#prefix + id;
+    const read = () => this.#client.pipeline().hgetall(key).pttl(key);
+    return this.#guard("load", "run", async () => {
+      let [hash, ttl] = await read().exec();
+      // A replica may not have a new session yet. A write that changes nothing sends the pipeline to the master.
+      const { reads, isServer } = traitsOf(this.#client);
+      if (!exists(hash) && reads && isServer) [hash, ttl] = await read().hdel(key, RESERVED).exec();
+      // 05911d7 lost the TTL when one request replaced all values. #atomically() depends on it.
+      if (ttl === -1) await this.#client.pexpire(key, this.#ttl);
+      return isLive(hash) ? { fields: valuesIn(hash), ttl } : undefined;
+    });
+  }
+
+  create(id: string, fields: Fields): Promise<void> {
+    const key = this.#prefix + id;
+    return this.#guard("save", "force", async () => {
+      await this.#client
+        .multi()
+        .call("HSET", key, ...[...fields].flat())
+        .pexpire(key, this.#ttl)
+        .exec();
+    });
+  }
+
+  /** Changes a session and optionally renews its TTL. Returns false if the session has ended or has a new ID. */
+  async update(id: string, changes: Changes, renew: boolean): Promise<boolean> {
+    return isLive(await this.#change(id, changes, renew ? this.#ttl : undefined));
+  }
+
+  /**
+   * Gives a session a new ID and the values `after`. Values that this request neither assigned nor changed in place
+   * keep the changes of concurrent requests. Returns false if the session has ended.
+   */
+  async move(from: string, to: string, before: Fields, after: Fields, assigned: ReadonlySet<string>): Promise<boolean> {
+    // The new hash comes first, so that a failure loses nothing and a sign-out that follows the link finds it.
+    await this.create(to, new Map([...after, [LINK + from, "1"]]));
+    const tombstone = new Map([...changesBetween(before, new Map()), [MOVED, "1"], [LINK + to, "1"]]);
+    const previous = await this.#change(from, tombstone, Math.min(MOVED_TTL_MS, this.#ttl));
+    if (!exists(previous)) {
+      await this.#guard("save", "force", () => this.#client.del(this.#prefix + to));
+      return false;
+    }
+    // After a concurrent regeneration both IDs are valid, because the browser may keep either cookie.
+    if (MOVED in previous) return true;
+    const concurrent = [...changesBetween(before, valuesIn(previous))];
+    const missed = concurrent.filter(([name]) => !assigned.has(name) && before.get(name) === after.get(name));
+    if (missed.length > 0) await this.#change(to, new Map(missed));
+    return true;
+  }
+
+  /** Deletes a session under all its linked IDs. Returns false if it had already ended. */
+  async destroy(id: string): Promise<boolean> {
+    const ids = new Set([id]);
+    let existed = false;
+    for (const each of ids) {
+      const names = Object.keys(await this.#guard("destroy", "force", () => this.#take(this.#prefix + each)));
+      existed ||= names.length > 0;
+      for (const name of names) if (name.startsWith(LINK)) ids.add(name.slice(LINK.length));
+    }
+    return existed;
+  }
+
+  /** Deletes a hash and returns its contents. */
+  #take(key: string): Promise<Hash> {
+    return this.#atomically(key, [["DEL", key]]).catch((error: unknown) => {
+      // A full database refuses transactions. It also refuses regenerations, so there is no race to guard against.
+      if (!/\bOOM\b/.test(reasonOf(error))) throw error;
+      return this.#pipelined(key, [["DEL", key]]);
+    });
+  }
+
+  /** Changes a hash only if it exists, and returns its previous contents. */
+  #change(id: string, changes: Changes, ttl?: number): Promise<Hash> {
+    const key = this.#prefix + id;
+    const written = [...changes].filter((field): field is [string, string] => field[1] !== undefined);
+    const deleted = [...changes.keys()].filter((name) => changes.get(name) === undefined);
+    const commands: Command[] = [];
+    if (written.length > 0) commands.push(["HSET", key, ...written.flat()]);
+    if (deleted.length > 0) commands.push(["HDEL", key, ...deleted]);
+    if (ttl !== undefined) commands.push(["PEXPIRE", key, String(ttl)]);
+    return this.#guard("save", "force", () =>
+      written.length > 0 ? this.#atomically(key, commands) : this.#pipelined(key, commands),
+    );
+  }
+
+  /** Reads a hash, and then runs commands that cannot create it. */
+  async #pipelined(key: string, commands: Command[]): Promise<Hash> {
+    const pipeline = this.#client.pipeline().hgetall(key);
+    for (const command of commands) pipeline.call(...command);
+    return (await pipeline.exec())[0];
+  }
+
+  /** Reads a hash and, if it exists, runs commands on it in the same step. Only the first command may create it. */
+  async #atomically(key: string, commands: Command[]): Promise<Hash> {
+    const client = this.#client;
+    if (!redis6Clients.has(client)) {
+      // Every session has a TTL. A hash without one was just created by the first command, and is deleted again.
+      const multi = client
+        .multi()
+        .hgetall(key)
+        .call(...commands[0]!)
+        .call("PEXPIRE", key, 0, "NX");
+      for (const command of commands.slice(1)) multi.call(...command);
+      try {
+        return (await multi.exec())![0];
+      } catch (error) {
+        if (!reasonOf(error).includes("wrong number of arguments for 'pexpire'")) throw error;
+        redis6Clients.add(client);
+      }
+    }
+    const flat = (await client.call("EVAL", IF_EXISTS, 1, key, JSON.stringify(commands))) as string[];
+    return Object.fromEntries(flat.flatMap((name, at) => (at % 2 === 0 ? [[name, flat[at + 1]!]] : [])));
+  }
+
+  async #guard<T>(action: string, mode: "run" | "force", request: () => Promise<T>): Promise<T> {
+    try {
+      return await this.#breaker[mode](request);
+    } catch (error) {
+      const { name, message } = error as Error;
+      if (name !== "TimeoutError") throw error;
+      throw Object.assign(timeoutError(`cannot ${action} the session: ${message}`), { cause: error });
+    }
+  }
+}

@@ -1,0 +1,66 @@
+// The form in which a response is stored, and the responses that are built from it.
+import { toBase64 } from "../../resp/bytes.js";
+import { endToEnd, isNotModified, makePrivate } from "./http-caching.js";
+
+export interface StoredResponse {
+  status: number;
+  headers: [name: string, value: string][];
+  /** Text, or bytes in base64. */
+  body: string;
+  isBytes: boolean;
+  /** The time at which its age was zero. */
+  at: number;
+  /** The names of the request headers whose values are in the key. Entries of 05911d7 lack this. */
+  vary?: readonly string[];
+}
+
+/** Headers that describe the body, which a 304 response omits. */
+const BODY_HEADERS = ["Content-Encoding", "Content-Language", "Content-Length", "Content-Type"];
+
+/** Returns undefined if the body is not as long as its headers declare. */
+export function encodeBody(
+  chunks: readonly Uint8Array[],
+  headers: Headers,
+): Pick<StoredResponse, "body" | "isBytes"> | undefined {
+  const bytes = new Uint8Array(chunks.reduce((size, chunk) => size + chunk.length, 0));
+  let offset = 0;
+  for (const chunk of chunks) {
+    bytes.set(chunk, offset);
+    offset += chunk.length;
+  }
+  // fetch() decompresses a body but leaves its headers as they were.
+  const declared = headers.has("Content-Encoding") ? null : headers.get("Content-Length");
+  if (declared !== null && Number(declared) !== bytes.length) return undefined;
+  try {
+    return { body: new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes), isBytes: false };
+  } catch {
+    return { body: toBase64(bytes), isBytes: true };
+  }
+}
+
+/** Answers a request from the cache. `outer` has the headers that earlier middleware set for this request. */
+export function responseFrom(stored: StoredResponse, request: Headers, outer: Headers): Response {
+  const { status, body, isBytes, at } = stored;
+  const headers = endToEnd(stored.headers);
+  const storedNames = new Set(headers.keys());
+  for (const [name, value] of outer) {
+    // Entries of 05911d7 include the headers that earlier middleware set for another request.
+    if (!stored.vary && storedNames.delete(name)) headers.delete(name);
+    if (name === "vary" || !storedNames.has(name)) headers.append(name, value);
+  }
+  if (headers.has("Set-Cookie")) makePrivate(headers);
+  if (!headers.has("Date")) headers.set("Date", new Date(at).toUTCString());
+  headers.set("Age", String(Math.max(Math.floor((Date.now() - at) / 1000), 0)));
+  if (status >= 200 && status < 300 && isNotModified(request, headers)) {
+    for (const name of BODY_HEADERS) headers.delete(name);
+    return new Response(null, { status: 304, headers });
+  }
+  if (body === "") return new Response(null, { status, headers });
+  if (isBytes)
+    return new Response(
+      Uint8Array.from(atob(body), (char) => char.charCodeAt(0)),
+      { status, headers },
+    );
+  // A string would add a Content-Type that the original response did not have.
+  return new Response(headers.has("Content-Type") ? body : new TextEncoder().encode(body), { status, headers });
+}
