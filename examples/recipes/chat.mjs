@@ -1,5 +1,7 @@
-// A chat room: who comes late reads the last messages, and nobody misses one between reading and listening.
-// Not for messages that must be kept for good: the room forgets the oldest. And where a message may be missed, publish and subscribe cost less.
+// A chat room on a stream. A new listener gets the latest messages, and misses none that follow, even after a disconnect.
+// The room drops its oldest messages, so it is not an archive. If messages may be lost, pub/sub costs less.
+// Needs streams.
+import { retryUntilAborted } from "./retry.mjs";
 
 /**
  * @param {import("cachelet").AsyncClient} db
@@ -9,26 +11,24 @@
  */
 export function chatRoom(db, name = "lobby", { kept = 1000, maxLength = kept } = {}) {
   const key = `chat:${name}`;
-  const read = (/** @type {[string, string[]][]} */ entries) =>
+  const parse = (/** @type {[string, string[]][]} */ entries) =>
     entries.map(([id, [, from, , text]]) => ({ id, from, text, at: new Date(Number(id.split("-")[0])) }));
   return {
-    /** Says something; answers the message's id. */
+    /** Posts a message and returns its ID. After an InterruptedError, the message may have been posted. */
     say: (/** @type {string} */ from, /** @type {string} */ text) =>
       db.call("XADD", key, "MAXLEN", "~", maxLength, "*", "from", from, "text", text),
-    /** The last messages, oldest first, and then each that comes, until the signal is given. */
+    /** Yields the `last` messages, oldest first, and then each new one until `signal` aborts. */
     async *listen(/** @type {AbortSignal} */ signal, last = 20) {
-      let after = "0";
-      let entries = ((await db.xrevrange(key, "+", "-", { count: last })) ?? []).reverse();
-      while (true) {
-        for (const message of read(entries)) {
+      // Even without history, the newest message marks where to continue.
+      const history = (await retryUntilAborted(() => db.xrevrange(key, "+", "-", { count: last || 1 }), signal)) ?? [];
+      let after = history[0]?.[0] ?? "0";
+      yield* parse(history.slice(0, last).reverse());
+      while (!signal.aborted) {
+        const reply = await retryUntilAborted(() => db.xread({ [key]: after }, { block: 5000, signal }), signal);
+        for (const message of parse(reply?.[key] ?? [])) {
           after = message.id;
           yield message;
         }
-        if (signal.aborted) return;
-        const news = await db.xread({ [key]: after }, { block: 5000, signal }).catch((error) => {
-          if (!signal.aborted) throw error;
-        });
-        entries = news?.[key] ?? [];
       }
     },
   };

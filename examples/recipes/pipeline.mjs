@@ -1,9 +1,8 @@
-// Many commands in one trip to the database: as fast as one, where the database is in another thread, another tab or a Durable Object.
-// Not for what must happen together: others may come in between. `multi()` is the same with that promise. And not with `open()`'s own
-// client, whose commands cost no trip.
+// Many commands in one round trip, for a database in another thread, tab, server or Durable Object.
+// Commands of other clients may run in between. Use `multi()` if they must not.
 
 /**
- * Reads the hashes of many keys, `batch` in a trip, so that no single one holds up everybody else; null for those that are not there.
+ * Reads many hashes, and returns null for missing ones. Batches keep one large pipeline from delaying other clients.
  * @param {import("cachelet").AsyncClient} db
  * @param {string[]} keys
  */

@@ -1,6 +1,8 @@
-// A lock that holds while more than half of several databases answer, with a number that only grows: whoever is written to keeps the
-// highest that it has seen, and refuses lower ones. That is what keeps out a holder who paused and lost the lock.
-// Not for a single database: the simple lock does that. Not on databases that forget when they restart: they would grant it twice.
+// A lock that works while a majority of several independent databases responds. Each holder gets a higher fencing token
+// than the last. A receiver that rejects lower tokens keeps out a holder that paused and lost the lock.
+// For a single database, use the simple lock.
+// Needs Lua, and databases that persist their data and do not evict keys. Otherwise a lock or token can be issued twice.
+import { isTemporary } from "./retry.mjs";
 
 const TAKE =
   "if not redis.call('SET', KEYS[1], ARGV[1], 'NX', 'PX', ARGV[2]) then return 0 end return redis.call('INCR', KEYS[2])";
@@ -9,37 +11,50 @@ const RAISE =
 const RELEASE = "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end return redis.call('DEL', KEYS[1])";
 
 /**
- * @param {import("cachelet").AsyncClient[]} databases an odd number of them, each on a machine of its own. Each answer may take `timeout` ms.
+ * @param {import("cachelet").AsyncClient[]} databases An odd number of databases, each on its own machine.
  * @param {{ ttl?: number, prefix?: string, timeout?: number, patience?: number }} [options]
- *   `patience` is a deprecated alias of `timeout`.
+ *   `timeout` limits the wait for each reply, in milliseconds. `patience` is its deprecated alias.
  */
 export function redlock(databases, { ttl = 10_000, prefix = "redlock:", patience = 500, timeout = patience } = {}) {
-  const most = Math.floor(databases.length / 2) + 1;
+  const majority = Math.floor(databases.length / 2) + 1;
   const [take, raise, release] = [TAKE, RAISE, RELEASE].map((text) =>
     databases.map((db) => db.script(text, { keys: 2 })),
   );
-  /** Runs a script on all; one that is gone, or does not answer in time, counts as a no. */
+  /** Runs a script on every database. One that fails or does not respond in time counts as 0. */
   const ask = async (/** @type {typeof take} */ scripts, /** @type {(string | number)[]} */ ...args) => {
     /** @type {ReturnType<typeof setTimeout> | undefined} */
     let timer;
+    /** @type {Error[]} */
+    const refusals = [];
+    const fail = (/** @type {Error} */ error) => {
+      if (error.name === "ReplyError" && !isTemporary(error)) refusals.push(error);
+      return 0;
+    };
     const late = new Promise((done) => (timer = setTimeout(() => done(0), timeout)));
-    const answers = await Promise.all(
-      scripts.map((run) => Promise.race([Promise.resolve(run(...args)).then(Number, () => 0), late])),
+    const replies = await Promise.all(
+      scripts.map((run) => Promise.race([Promise.resolve(run(...args)).then(Number, fail), late])),
     );
     clearTimeout(timer);
-    return answers;
+    // Errors such as missing Lua support or permissions must not look like a lock that is always taken.
+    if (refusals.length > 0 && databases.length - refusals.length < majority) throw refusals[0];
+    return replies;
   };
-  /** Takes the lock; null when others have it. `until` is when it ends, by this machine's clock. */
+  /** Acquires a lock, or returns null if no majority grants it. `until` is its expiration time on the local clock. */
   return async (/** @type {string} */ name) => {
-    const [token, keys, begun] = [crypto.randomUUID(), [`${prefix}{${name}}`, `${prefix}{${name}}:fence`], Date.now()];
+    const [token, keys, start] = [crypto.randomUUID(), [`${prefix}{${name}}`, `${prefix}{${name}}:fence`], Date.now()];
     const free = () => ask(release, ...keys, token);
-    const grants = await ask(take, ...keys, token, ttl);
-    const fence = Math.max(...grants);
-    // The number is known to more than half before it is used: whoever comes next gets a higher one.
-    const known = grants.filter((grant) => grant > 0).length >= most ? await ask(raise, ...keys, token, fence) : [];
-    const until = begun + ttl * 0.99 - 2;
-    if (known.filter((yes) => yes === 1).length >= most && Date.now() < until) return { fence, until, release: free };
-    await free();
-    return null;
+    let isHeld = false;
+    try {
+      const grants = await ask(take, ...keys, token, ttl);
+      if (grants.filter((grant) => grant > 0).length < majority) return null;
+      // A majority stores the token before it is used, so the next holder gets a higher one.
+      const fence = Math.max(...grants);
+      const stored = await ask(raise, ...keys, token, fence);
+      const until = start + ttl * 0.99 - 2;
+      isHeld = stored.filter((reply) => reply === 1).length >= majority && Date.now() < until;
+      return isHeld ? { fence, until, release: free } : null;
+    } finally {
+      if (!isHeld) await free();
+    }
   };
 }

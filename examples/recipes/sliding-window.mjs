@@ -1,5 +1,6 @@
-// At most so many requests in any stretch of time, to the millisecond.
-// Not for limits of many thousands: every allowed request is remembered until its time is over. Use a token bucket for those.
+// An exact rate limiter: at most `limit` requests in any period of `seconds`.
+// It stores every allowed request for that period, so use the token bucket for limits of many thousands.
+// Needs Lua.
 
 /** @param {import("cachelet").AsyncClient} db */
 export function slidingWindow(db, { limit = 100, seconds = 60, prefix = "sliding:" } = {}) {
@@ -13,11 +14,11 @@ export function slidingWindow(db, { limit = 100, seconds = 60, prefix = "sliding
        return { 0, 0, math.ceil((first + ARGV[2] * 1000000 - now) / 1000) }
      end
      redis.call('ZADD', KEYS[1], now, ARGV[3])
-     redis.call('EXPIRE', KEYS[1], ARGV[2])
+     redis.call('PEXPIRE', KEYS[1], math.ceil(ARGV[2] * 1000))
      return { 1, ARGV[1] - made - 1, 0 }`,
     { keys: 1 },
   );
-  /** Asks for a request of somebody; a refused one does not count. */
+  /** Counts a request of the client `who`, unless it is rejected. */
   return async (/** @type {string} */ who) => {
     const [allowed, remaining, wait] = /** @type {number[]} */ (
       await take(prefix + who, limit, seconds, crypto.randomUUID())

@@ -1,5 +1,6 @@
-// So many requests a second on average, and bursts up to the size of the bucket; two numbers for each client, whatever the limit.
-// Not where "a hundred an hour" is a promise: a full bucket and what flows into it come to more in the first hour.
+// A rate limiter that allows `perSecond` requests on average, and bursts of `size`. It stores two numbers per client.
+// It does not enforce a strict quota: a full bucket and its refill together exceed the average rate.
+// Needs Lua.
 
 /** @param {import("cachelet").AsyncClient} db */
 export function tokenBucket(db, { size = 20, perSecond = 5, prefix = "bucket:" } = {}) {
@@ -16,7 +17,7 @@ export function tokenBucket(db, { size = 20, perSecond = 5, prefix = "bucket:" }
      return { allowed and 1 or 0, math.floor(tokens), allowed and 0 or math.ceil((cost - tokens) / rate * 1000) }`,
     { keys: 1 },
   );
-  /** Takes tokens for somebody's request; one that costs more than the bucket holds is never allowed. */
+  /** Takes `cost` tokens for the client `who`. A request that costs more than `size` is never allowed. */
   return async (/** @type {string} */ who, cost = 1) => {
     const [allowed, remaining, wait] = /** @type {number[]} */ (await take(prefix + who, size, perSecond, cost));
     return { allowed: allowed === 1, remaining, retryAfter: wait / 1000 };

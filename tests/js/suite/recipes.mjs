@@ -10,6 +10,22 @@ import { slidingWindow } from "../../recipes/sliding-window.mjs";
 import { tokenBucket } from "../../recipes/token-bucket.mjs";
 import { workQueue } from "../../recipes/work-queue.mjs";
 
+/** Returns a client on which the first call of `method` that `isTarget` accepts runs, but loses its reply. */
+function losingReply(db, method, isTarget = () => true) {
+  let isLost = false;
+  const lose = (reply) => {
+    if (isLost || !isTarget(reply)) return reply;
+    isLost = true;
+    throw Object.assign(new Error("the reply was lost"), { name: "InterruptedError" });
+  };
+  return new Proxy(db, {
+    get:
+      (_, name) =>
+      (...args) =>
+        name === method ? db[name](...args).then(lose) : db[name](...args),
+  });
+}
+
 export default (test) => {
   /** A database whose clock the test moves, in milliseconds. */
   async function timed(t) {
@@ -110,6 +126,29 @@ export default (test) => {
     t.ok((await lock("report")) !== null);
   });
 
+  test("lock: after a lost reply, the caller holds the lock unless another does", async (t) => {
+    const { db } = await timed(t);
+    const held = await locks(losingReply(db, "set"))("report");
+    t.equal([await locks(losingReply(db, "set"))("report"), await held.release()], [null, true]);
+  });
+
+  test("rate limits: a window may be a fraction of a second", async (t) => {
+    const { clock, db } = await timed(t);
+    for (const create of [fixedWindow, slidingWindow]) {
+      const allow = create(db, { limit: 1, seconds: 0.5 });
+      t.equal([(await allow("ada")).allowed, (await allow("ada")).allowed], [true, false]);
+      clock.now += 501;
+      t.equal((await allow("ada")).allowed, true);
+    }
+  });
+
+  test("redlock: a permanent error of the majority is thrown", async (t) => {
+    const db = (await t.open()).portable();
+    await db.set("redlock:{report}:fence", "not a number");
+    const error = await redlock([db], { timeout: 600_000 })("report").catch((error) => error);
+    t.equal([error.name, await db.exists("redlock:{report}")], ["ReplyError", 0]);
+  });
+
   test("redlock: more than half decide, and every holder has a higher number than all before", async (t) => {
     const databases = await Promise.all([1, 2, 3].map(async () => (await t.open()).portable()));
     const lock = redlock(databases, { ttl: 600_000, patience: 600_000 });
@@ -188,6 +227,31 @@ export default (test) => {
     await working;
     console.error = error;
     t.equal(await db.xlen("jobs"), 10);
+  });
+
+  test("work queue: a worker survives a lost delivery and a flush, and stops when its client closes", async (t) => {
+    const db = (await t.open()).portable();
+    const client = db.client();
+    const jobs = workQueue(losingReply(client, "xreadgroup", Boolean), { visibilityTimeout: 20 });
+    const seen = [];
+    const working = jobs.work((job) => seen.push(job), new AbortController().signal).catch((error) => error.name);
+    for (const job of ["lost", "after the flush"]) {
+      await workQueue(db).add(job);
+      await t.until(async () => seen.includes(job) && (await db.xlen("jobs")) === 0);
+      await db.flushdb();
+    }
+    await client.close();
+    t.equal([await working, seen], ["ClosedError", ["lost", "after the flush"]]);
+  });
+
+  test("chat: a listener without history gets only new messages, even after a lost reply", async (t) => {
+    const db = (await t.open()).portable();
+    const room = chatRoom(losingReply(db, "xread"));
+    await room.say("ada", "old");
+    const first = room.listen(new AbortController().signal, 0).next();
+    await t.until(async () => (await db.info("clients")).includes("blocked_clients:1"));
+    await room.say("ada", "new");
+    t.equal((await first).value.text, "new");
   });
 
   test("chat: the last messages, then those that come", async (t) => {
