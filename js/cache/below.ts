@@ -1,16 +1,16 @@
-// All keys below a prefix, for what keeps its own beside others'.
+// Finds and deletes the keys with a given prefix, for layers that share a database with other data.
 import type { Cachelet, AsyncClient } from "../index.js";
 
-/** Keys that are read or removed in one trip. */
+/** Keys per round trip. */
 const BATCH = 1000;
 
-/** The client that promises, of either. */
+/** Returns the async client of a database, or the given async client. */
 export const portableOf = (db: Cachelet | AsyncClient): AsyncClient => ("portable" in db ? db.portable() : db);
 
-/** A pattern that a text fits, and nothing else. */
+/** Escapes a string for use in a glob pattern. */
 export const literally = (text: string): string => text.replace(/[\\*?[\]]/g, "\\$&");
 
-/** The keys that fit a pattern, some at a time. */
+/** Yields the keys that match a pattern, in batches. Like SCAN, it may repeat keys. */
 export async function* matching(db: AsyncClient, match: string): AsyncGenerator<string[], void, undefined> {
   let keys: string[] = [];
   for await (const key of db.scanIterator({ match, count: BATCH })) {
@@ -21,7 +21,13 @@ export async function* matching(db: AsyncClient, match: string): AsyncGenerator<
   if (keys.length > 0) yield keys;
 }
 
-/** Removes the keys that fit a pattern. */
+/** Like {@link matching}, but yields each key once. It holds all of them in memory. */
+export async function* distinct(db: AsyncClient, match: string): AsyncGenerator<string[], void, undefined> {
+  const seen = new Set<string>();
+  for await (const keys of matching(db, match)) yield keys.filter((key) => !seen.has(key) && seen.add(key));
+}
+
+/** Deletes the keys that match a pattern. */
 export async function remove(db: AsyncClient, match: string): Promise<void> {
   for await (const keys of matching(db, match)) await db.unlink(keys);
 }

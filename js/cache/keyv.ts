@@ -1,109 +1,195 @@
-// `cachelet/keyv`: a store for Keyv, and so for all that is built on Keyv, as cache-manager and cacheable are.
-import { checkOptions } from "../errors/options.js";
+// `cachelet/keyv`: a store for Keyv 5 and 6, and for the libraries built on them, such as cache-manager and cacheable.
+//
+// An entry is the string key `<prefix><namespace>:<key>`. The two versions reach that name differently:
+//
+//                          Keyv 5                               Keyv 6
+//   Keys and iterator()    With the namespace, by default       Without the namespace
+//   deleteMany()           One boolean                          One boolean per key
+//   A failed get()         Ignored, unless the store emits it   Emitted by Keyv
+import { checkOptions, warnOnce } from "../errors/options.js";
 import type { Cachelet, AsyncClient } from "../index.js";
-import { literally, matching, portableOf, remove } from "./below.js";
+import { isBytes } from "../resp/bytes.js";
+import { deserialize, type Format, serialize } from "../serializer/index.js";
+import { distinct, literally, portableOf, remove } from "./below.js";
+import { batchesOf, expiryOf, forEachKey, readMany, writeMany } from "./bulk.js";
 
-/** One of the values that `setMany` is given. */
+/** An argument of `setMany`. */
 interface Entry {
   key: string;
-  value: string;
+  value: unknown;
   ttl?: number;
 }
 
-/** What a store is made with. */
+/** Options of {@link keyvStore}. */
 export interface KeyvStoreOptions {
-  /** What its keys begin with, before Keyv's namespace; `keyv/` by default. */
+  /** Key prefix, before Keyv's namespace. Default: `keyv/`. */
   prefix?: string;
+  /** Set it to false if you pass `useKeyPrefix: false` to Keyv 5, which does not tell its store. */
+  useKeyPrefix?: boolean;
 }
 
-/** A store for Keyv in a database. */
+/** Keyv never removes its listener, and an application may create a Keyv instance for each request. */
+const MAX_LISTENERS = 10;
+
+/** With serialization off, Keyv passes objects. They are stored as `<OBJECT_MARKER><format>:<text>`. */
+const OBJECT_MARKER = "\0cachelet:";
+
+function encode(value: unknown): string | Uint8Array {
+  if (isBytes(value)) return value;
+  if (typeof value === "number" || typeof value === "bigint") return String(value);
+  if (typeof value === "string" && !value.startsWith(OBJECT_MARKER)) return value;
+  const serialized = serialize(value);
+  if (!serialized) throw new TypeError(`Cannot store a value of type ${typeof value}`);
+  return `${OBJECT_MARKER}${serialized.format}:${serialized.text}`;
+}
+
+function decode<Value>(stored: string | null): Value | undefined {
+  if (!stored?.startsWith(OBJECT_MARKER)) return (stored ?? undefined) as Value | undefined;
+  const colon = stored.indexOf(":", OBJECT_MARKER.length);
+  return deserialize(stored.slice(OBJECT_MARKER.length, colon) as Format, stored.slice(colon + 1)) as Value;
+}
+
+/** A Keyv store. Keyv sets the namespace on its store, so each namespace needs its own. */
 export class KeyvStore {
-  /** Keyv iterates over the stores whose dialect it knows. */
+  /** Keyv 5 offers `iterator()` only for dialects that it knows. */
   readonly opts: Record<string, unknown> = { dialect: "redis", url: "" };
-  /** Set by Keyv, whose keys begin with it. */
+  /** Set by Keyv. */
   namespace: string | undefined;
   readonly #db: AsyncClient;
   readonly #prefix: string;
+  readonly #useKeyPrefix: boolean;
+  #wasAskedForCapabilities = false;
+  #isKeyv6 = false;
+  /** Whether Keyv 5 has passed a key without its namespace, although `useKeyPrefix` says otherwise. */
+  #hasSeenBareKey = false;
+  #listeners: ((error: unknown) => void)[] = [];
 
-  /** Stores are made by {@link keyvStore}. */
-  constructor(db: Cachelet | AsyncClient, { prefix = "keyv/" }: KeyvStoreOptions) {
+  /** Use {@link keyvStore}. */
+  constructor(db: Cachelet | AsyncClient, { prefix = "keyv/", useKeyPrefix = true }: KeyvStoreOptions) {
     this.#db = portableOf(db);
     this.#prefix = prefix;
+    this.#useKeyPrefix = useKeyPrefix;
   }
 
-  /** The name of a key in the database. Without `useKeyPrefix` Keyv leaves the namespace to its store. */
-  #name(key: string): string {
-    const namespace = this.namespace ? `${this.namespace}:` : "";
-    return this.#prefix + (key.startsWith(namespace) ? "" : namespace) + key;
+  /**
+   * Keyv 6 reads this property when it receives a store, and Keyv 5 never does. That is the only difference that a store
+   * can observe. Because the store declares no capabilities, both versions pass it a TTL rather than a timestamp.
+   */
+  get capabilities(): undefined {
+    this.#wasAskedForCapabilities = true;
+    return undefined;
   }
 
-  async get(key: string): Promise<string | undefined> {
-    return (await this.#db.get(this.#name(key))) ?? undefined;
+  async get<Value = string>(key: string): Promise<Value | undefined> {
+    try {
+      return decode(await this.#db.get(this.#nameOf(key)));
+    } catch (error) {
+      if (!this.#isKeyv6) for (const listener of this.#listeners) listener(error);
+      throw error;
+    }
   }
 
-  async getMany(keys: string[]): Promise<(string | undefined)[]> {
-    if (keys.length === 0) return [];
-    return (await this.#db.mget(keys.map((key) => this.#name(key)))).map((value) => value ?? undefined);
+  async getMany<Value = string>(keys: string[]): Promise<(Value | undefined)[]> {
+    return (await readMany(this.#db, this.#namesOf(keys))).map(decode<Value>);
   }
 
-  async set(key: string, value: string, ttl?: number): Promise<boolean> {
-    await this.setMany([{ key, value, ...(ttl === undefined ? {} : { ttl }) }]);
+  /** `ttl` is in milliseconds. */
+  async set(key: string, value: unknown, ttl?: number): Promise<boolean> {
+    await this.#db.set(this.#nameOf(key), encode(value), expiryOf(ttl));
     return true;
   }
 
-  async setMany(entries: Entry[]): Promise<boolean[]> {
-    const pipeline = this.#db.pipeline();
-    for (const { key, value, ttl } of entries)
-      pipeline.set(this.#name(key), value, ttl ? { px: Math.max(Math.ceil(ttl), 1) } : {});
-    if (entries.length > 0) await pipeline.exec();
+  setMany(entries: Entry[]): Promise<boolean[]>;
+  /** The types of Keyv 5 require this signature, although it returns the booleans to its caller. */
+  setMany(entries: Entry[]): Promise<void>;
+  // ReturnType<> uses the last signature.
+  setMany(entries: Entry[]): Promise<boolean[]>;
+  async setMany(entries: Entry[]): Promise<boolean[] | void> {
+    const writes = entries.map(({ key, value, ttl }) => ({ key: this.#nameOf(key), value: encode(value), ttlMs: ttl }));
+    await writeMany(this.#db, writes);
     return entries.map(() => true);
   }
 
   async has(key: string): Promise<boolean> {
-    return (await this.#db.exists(this.#name(key))) === 1;
+    return (await this.#db.exists(this.#nameOf(key))) === 1;
   }
 
   async hasMany(keys: string[]): Promise<boolean[]> {
-    return Promise.all(keys.map((key) => this.has(key)));
+    return forEachKey(this.#db, "exists", this.#namesOf(keys));
   }
 
   async delete(key: string): Promise<boolean> {
-    return this.deleteMany([key]);
+    return (await this.#db.unlink(this.#nameOf(key))) === 1;
   }
 
-  /** Whether any of them was there. */
-  async deleteMany(keys: string[]): Promise<boolean> {
-    return keys.length > 0 && (await this.#db.unlink(keys.map((key) => this.#name(key)))) > 0;
+  /** Returns whether any of the keys existed. Keyv 6 receives one result per key instead. */
+  deleteMany(keys: string[]): Promise<boolean>;
+  async deleteMany(keys: string[]): Promise<boolean | boolean[]> {
+    const existed = await forEachKey(this.#db, "unlink", this.#namesOf(keys));
+    return this.#isKeyv6 ? existed : existed.includes(true);
   }
 
-  /** Removes the values of the namespace; without one, all of this store. */
+  /** Deletes the entries of the namespace. Without a namespace, deletes all entries with the store's prefix. */
   async clear(): Promise<void> {
-    await remove(this.#db, this.#match(this.namespace));
+    await remove(this.#db, `${literally(this.#prefix + scopeOf(this.namespace))}*`);
   }
 
-  async *iterator(namespace?: string): AsyncGenerator<[key: string, value: string], void, undefined> {
-    for await (const keys of matching(this.#db, this.#match(namespace))) {
-      const values = await this.#db.mget(keys);
-      for (const [at, value] of values.entries())
-        if (value !== null) yield [keys[at]!.slice(this.#prefix.length), value];
+  async *iterator<Value = string>(
+    namespace?: string,
+  ): AsyncGenerator<[key: string, value: Awaited<Value>], void, undefined> {
+    const start = this.#prefix + scopeOf(namespace);
+    // Several listeners mean that several namespaces share the store, which also explains a bare key.
+    const yieldsBareKeys = this.#expectsBareKeys || (this.#hasSeenBareKey && this.#listeners.length === 1);
+    const cut = yieldsBareKeys ? start.length : this.#prefix.length;
+    for await (const found of distinct(this.#db, `${literally(start)}*`)) {
+      for (const names of batchesOf(found)) {
+        for (const [index, stored] of (await this.#db.mget(names)).entries())
+          if (stored !== null) yield [names[index]!.slice(cut), decode<Awaited<Value>>(stored)!];
+      }
     }
   }
 
-  /** The database stays open: it was not opened here. */
+  /** Leaves the database open, because the caller owns it. */
   async disconnect(): Promise<void> {}
 
-  /** Nothing is told: errors are thrown. */
-  on(): this {
+  /** Listens for the `error` event, which reports a failed `get()` to Keyv 5. Every method also rejects on failure. */
+  on(event?: string, listener?: (error: unknown) => void): this {
+    // Both versions call this when they receive the store. Later reads of `capabilities` must not rename its keys.
+    this.#isKeyv6 = this.#wasAskedForCapabilities;
+    if (event === "error" && listener) this.#listeners = [...this.#listeners, listener].slice(-MAX_LISTENERS);
     return this;
   }
 
-  #match(namespace: string | undefined): string {
-    return `${literally(this.#prefix + (namespace ? `${namespace}:` : ""))}*`;
+  get #expectsBareKeys(): boolean {
+    return this.#isKeyv6 || !this.#useKeyPrefix;
+  }
+
+  #nameOf(key: string): string {
+    const scope = scopeOf(this.namespace);
+    if (this.#expectsBareKeys) return this.#prefix + scope + key;
+    if (key.startsWith(scope)) return this.#prefix + key;
+    this.#hasSeenBareKey = true;
+    warnOnce(
+      "keyvStore() received a key without its namespace. Use one store per namespace, " +
+        "and if Keyv has useKeyPrefix: false, pass that option to keyvStore() too",
+    );
+    return this.#prefix + scope + key;
+  }
+
+  #namesOf(keys: string[]): string[] {
+    return keys.map((key) => this.#nameOf(key));
   }
 }
 
-/** A store for Keyv in a database that this program has open, or a client of one elsewhere: `new Keyv({ store: keyvStore(db) })`. */
+const scopeOf = (namespace: string | undefined): string => (namespace ? `${namespace}:` : "");
+
+/**
+ * Creates a Keyv store for a database or any async client.
+ *
+ * @example
+ * const users = new Keyv({ store: keyvStore(db), namespace: "users" });
+ */
 export function keyvStore(db: Cachelet | AsyncClient, options: KeyvStoreOptions = {}): KeyvStore {
-  checkOptions("keyvStore", options, { prefix: 1 });
+  checkOptions("keyvStore", options, { prefix: 1, useKeyPrefix: 1 });
   return new KeyvStore(db, options);
 }

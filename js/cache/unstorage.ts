@@ -1,33 +1,54 @@
-// `cachelet/unstorage`: a driver for unstorage, and so for Nitro and Nuxt. Bytes are kept as they are.
+// `cachelet/unstorage`: a driver for unstorage, which Nitro and Nuxt use. Each item is one string key.
 import { checkOptions } from "../errors/options.js";
 import type { Cachelet, AsyncClient } from "../index.js";
-import { literally, matching, portableOf, remove } from "./below.js";
+import { distinct, literally, portableOf, remove } from "./below.js";
+import { expiryOf, readMany, writeMany } from "./bulk.js";
 
-/** What a driver is made with. */
+/** Options of {@link unstorageDriver}. */
 export interface UnstorageOptions {
-  /** What its keys begin with; `storage:` by default. */
+  /** Key prefix. Default: `storage:`. */
   base?: string;
-  /** Seconds after which items end, where a call does not say; by default never. */
+  /** Time to live in seconds, for calls that specify none. By default, items do not expire. */
   ttl?: number;
 }
 
-/** Options of single calls, as far as they are used. */
+/** The options of a single call that this driver uses. */
 interface CallOptions {
   ttl?: number;
 }
 
-/** A driver in a database that this program has open, or a client of one elsewhere: `createStorage({ driver: unstorageDriver(db) })`. */
+const withColon = (base: string): string => (base.endsWith(":") ? base : `${base}:`);
+
+/** Converts the argument of `setItemRaw`. Binary data is stored as it is, and plain data as JSON. */
+function rawValueOf(value: unknown): string | Uint8Array | Promise<Uint8Array> {
+  if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
+  if (["string", "number", "bigint", "boolean"].includes(typeof value)) return String(value);
+  // Unlike `instanceof`, this recognizes objects of other realms, such as Jest's sandbox.
+  const type = Object.prototype.toString.call(value).slice("[object ".length, -1);
+  if (type === "ArrayBuffer") return new Uint8Array(value as ArrayBuffer);
+  if (type === "Blob" || type === "File" || type === "ReadableStream")
+    return new Response(value as Blob).arrayBuffer().then((buffer) => new Uint8Array(buffer));
+  const isPlain = type === "Object" && !(Symbol.asyncIterator in (value as object));
+  if (isPlain || type === "Array" || type === "Date" || value === null) return JSON.stringify(value);
+  throw new TypeError(
+    `setItemRaw() expects bytes, a Blob, a ReadableStream or JSON data, got ${type === "Object" ? "an async iterable" : type}`,
+  );
+}
+
+/**
+ * Creates an unstorage driver for a database or any async client.
+ *
+ * @example
+ * const storage = createStorage({ driver: unstorageDriver(db, { ttl: 3600 }) });
+ */
 export function unstorageDriver(db: Cachelet | AsyncClient, options: UnstorageOptions = {}) {
   checkOptions("unstorageDriver", options, { base: 1, ttl: 1 });
   const client = portableOf(db);
-  const base = `${(options.base ?? "storage").replace(/:$/, "")}:`;
-  const match = (below = "") => `${literally(base + below)}*`;
-  const set = async (
-    key: string,
-    value: string | Uint8Array,
-    { ttl = options.ttl }: CallOptions = {},
-  ): Promise<void> => {
-    await client.set(base + key, value, ttl ? { px: Math.max(Math.ceil(ttl * 1000), 1) } : {});
+  const base = withColon(options.base ?? "storage");
+  const patternOf = (folder?: string) => `${literally(base + (folder ? withColon(folder) : ""))}*`;
+  const ttlMsOf = (call?: CallOptions) => (call?.ttl ?? options.ttl ?? 0) * 1000;
+  const setItem = async (key: string, value: string | Uint8Array, call?: CallOptions): Promise<void> => {
+    await client.set(base + key, value, expiryOf(ttlMsOf(call)));
   };
   return {
     name: "cachelet",
@@ -37,25 +58,35 @@ export function unstorageDriver(db: Cachelet | AsyncClient, options: UnstorageOp
     hasItem: async (key: string): Promise<boolean> => (await client.exists(base + key)) === 1,
     getItem: (key: string): Promise<string | null> => client.get(base + key),
     getItems: async (items: { key: string }[]): Promise<{ key: string; value: string | null }[]> => {
-      const values = items.length > 0 ? await client.mget(items.map(({ key }) => base + key)) : [];
-      return items.map(({ key }, at) => ({ key, value: values[at] ?? null }));
+      const keys = items.map(({ key }) => base + key);
+      const values = await readMany(client, keys);
+      return items.map(({ key }, index) => ({ key, value: values[index] ?? null }));
     },
     getItemRaw: (key: string): Promise<Uint8Array | null> => client.binary().get(base + key),
-    setItem: set,
-    setItemRaw: (key: string, value: unknown, call?: CallOptions): Promise<void> =>
-      set(key, value instanceof ArrayBuffer ? new Uint8Array(value) : (value as Uint8Array), call),
+    setItem,
+    setItems: (items: { key: string; value: string; options?: CallOptions }[], common?: CallOptions): Promise<void> =>
+      writeMany(
+        client,
+        items.map((item) => ({ key: base + item.key, value: item.value, ttlMs: ttlMsOf(item.options ?? common) })),
+      ),
+    setItemRaw: async (key: string, value: unknown, call?: CallOptions): Promise<void> => {
+      const raw = rawValueOf(value);
+      // Without a pause, the write stays ahead of later calls.
+      await setItem(key, raw instanceof Promise ? await raw : raw, call);
+    },
     removeItem: async (key: string): Promise<void> => void (await client.unlink(base + key)),
     getMeta: async (key: string): Promise<{ ttl?: number } | null> => {
-      const left = await client.pttl(base + key);
-      return left === -2 ? null : left < 0 ? {} : { ttl: Math.ceil(left / 1000) };
+      const remainingMs = await client.pttl(base + key);
+      return remainingMs === -2 ? null : remainingMs < 0 ? {} : { ttl: Math.ceil(remainingMs / 1000) };
     },
-    getKeys: async (below: string): Promise<string[]> => {
+    getKeys: async (folder?: string): Promise<string[]> => {
       const found: string[] = [];
-      for await (const keys of matching(client, match(below))) found.push(...keys.map((key) => key.slice(base.length)));
+      for await (const keys of distinct(client, patternOf(folder)))
+        for (const key of keys) found.push(key.slice(base.length));
       return found;
     },
-    clear: (below: string): Promise<void> => remove(client, match(below)),
-    /** The database stays open: it was not opened here. */
+    clear: (folder?: string): Promise<void> => remove(client, patternOf(folder)),
+    /** Leaves the database open, because the caller owns it. */
     dispose: (): void => {},
   };
 }

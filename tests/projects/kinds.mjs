@@ -3,6 +3,7 @@
 // `packages` are installed beside cachelet; `files` are written; `build` is run; then either `run` prints "PONG 1", or a page does as its
 // title: one of the folder `site`, or one that the command `serve` has on the port of CACHELET_PORT; or `check` tries the project in a
 // way of its own. `says` is an error in its place that names the cure.
+import { adapterProjects } from "./adapters.mjs";
 import * as nextCache from "./next-cache.mjs";
 
 const answer = `.then((db) => (db.set("a", 1), db.ping() + " " + db.get("a")))`;
@@ -161,22 +162,7 @@ test("counts", () => {
     },
     run: "jest --verbose=false",
   },
-  "keyv's own suite": {
-    packages: { keyv: "5.6.0", "@keyv/test-suite": "2.1.2", vitest: "4.1.12" },
-    files: {
-      "store.test.js": `import Keyv from "keyv";
-import suite, { keyvIteratorTests } from "@keyv/test-suite";
-import * as test from "vitest";
-import { open } from "cachelet";
-import { keyvStore } from "cachelet/keyv";
-const db = await open();
-suite(test, Keyv, () => keyvStore(db));
-keyvIteratorTests(test, Keyv, () => keyvStore(db));
-test.it("is through", () => console.log("PONG 1"));
-`,
-    },
-    run: "vitest run",
-  },
+  ...adapterProjects,
   "hono 5": {
     packages: { hono: "5.0.3" },
     files: {
