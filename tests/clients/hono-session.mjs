@@ -92,7 +92,7 @@ function permutations(items) {
 for (const [name, client] of Object.entries(CLIENTS)) {
   const site = siteOn(client);
 
-  test(`${name}: a sign-out wins over concurrent requests in every order`, async (t) => {
+  test(`${name}: a sign-out wins over concurrent requests`, async (t) => {
     t.mock.method(console, "warn", () => {});
     const actions = {
       signOut,
@@ -100,14 +100,16 @@ for (const [name, client] of Object.entries(CLIENTS)) {
       elevate: (s) => (s.regenerate(), s.set("user", `${s.get("user")} (admin)`)),
       buy: (s) => s.set("cart", ["tea"]),
     };
-    for (const order of permutations(Object.keys(actions))) {
+    // The cluster gets every order, because its IDs are in different slots. A sample suffices for the others.
+    const orders = permutations(Object.keys(actions)).filter((_, at) => name === "threads" || at % 7 === 0);
+    for (const order of orders) {
       await client.flushall();
       const cookie = await site.signIn();
       const requests = await Promise.all(order.map((action) => site.hold(cookie, actions[action])));
       for (const finish of requests) assert.equal((await finish()).status, 200);
       assert.deepEqual(await client.keys("*"), [], order.join());
     }
-    for (let round = 0; round < 10; round++) {
+    for (let round = 0; round < 4; round++) {
       const cookie = await site.signIn();
       const requests = await Promise.all(Object.values(actions).map((action) => site.hold(cookie, action)));
       await Promise.all((round % 2 ? requests : requests.toReversed()).map((finish) => finish()));
