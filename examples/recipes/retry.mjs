@@ -45,7 +45,7 @@ export async function retryUntilAborted(request, signal) {
       if (signal.aborted) return undefined;
       if (!isTemporary(error)) throw error;
       // A single failure is usually a reconnection, after which the next attempt succeeds.
-      if (attempt === 2) console.error("the database is unavailable, retrying", error);
+      if (attempt === 2) console.error(`the database is unavailable, retrying: ${error}`);
       if (attempt > 1) await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
     }
     if (signal.aborted) return undefined;

@@ -50,7 +50,8 @@ function assertCompiles(page, examples) {
       files.push(`${basename(page)}-${line}.${language}`);
       writeFileSync(join(work, files.at(-1)), code);
       // Below node_modules, TypeScript reads an imported JavaScript file only if it is listed.
-      files.push(...(code.match(/(?<="\.\/)recipes\/[^"]+/g) ?? []));
+      const recipes = code.match(/(?<="\.\/)recipes\/[^"]+/g);
+      if (recipes) files.push(...recipes, "recipes/retry.mjs");
     }
     if (files.length === 0) continue;
     const compilerOptions = {

@@ -9,7 +9,7 @@ import { sessions } from "../../../examples/recipes/sessions.mjs";
 import { slidingWindow } from "../../../examples/recipes/sliding-window.mjs";
 import { tokenBucket } from "../../../examples/recipes/token-bucket.mjs";
 import { workQueue } from "../../../examples/recipes/work-queue.mjs";
-import { check, feature, oneOf, same, scenario } from "../registry.mjs";
+import { check, feature, same, scenario } from "../registry.mjs";
 
 feature("retrying-recipes", {
   title: "Session and lock recipes",
@@ -17,9 +17,26 @@ feature("retrying-recipes", {
   errors: ({ errorsOf }) => (errorsOf("commands").includes("ClosedError") ? errorsOf("commands") : []),
 });
 feature("stream-recipes", { title: "Queue workers and chat listeners" });
-feature("counting-recipes", { title: "Rate limit recipes", errors: ({ errorsOf }) => errorsOf("scripts") });
 
 const HOUR_MS = 3_600_000;
+
+/**
+ * Uses the recipes that only send one script or command, for the `count`th time. In flight they behave like the basic
+ * features, so it is enough to call this before and after the event.
+ */
+async function checkSimpleRecipes({ client, key }, count) {
+  for (const allow of [
+    fixedWindow(client, { limit: 10, seconds: 3600 }),
+    slidingWindow(client, { limit: 10, seconds: 3600 }),
+    tokenBucket(client, { size: 10, perSecond: 0.001 }),
+  ])
+    same((await allow(key("ada"))).remaining, 10 - count, "the number of remaining requests");
+  const board = leaderboard(client, key("board"));
+  await board.add("ada", 1);
+  same(await board.around("ada"), [{ place: 1, player: "ada", score: count }], "the leaderboard");
+  await client.hincrby(key("hash"), "n", 1);
+  same(await readAll(client, ["{b}absent", key("hash"), "{c}absent"]), [null, { n: `${count}` }, null], "the hashes");
+}
 
 scenario("retrying-recipes", "a lock whose reply is lost has one holder, and a session survives", async (context) => {
   const { client, peer, key, disruptWrite } = context;
@@ -27,6 +44,7 @@ scenario("retrying-recipes", "a lock whose reply is lost has one holder, and a s
   const store = sessions(client, { prefix: key("session:") });
   const id = await store.begin({ user: "ada" });
   const earlier = await acquire(key("earlier"));
+  await checkSimpleRecipes(context, 1);
 
   // All three are in flight when the connection fails.
   const { value, error } = await disruptWrite("SET", async () => {
@@ -44,6 +62,7 @@ scenario("retrying-recipes", "a lock whose reply is lost has one holder, and a s
   same(await earlier.release(), true, "the result of release()");
   same([await store.write(id, { user: "bob" }), await store.read(id)], [true, { user: "bob" }], "the changed session");
   same([await store.end(id), await store.read(id)], [1, null], "the ended session");
+  await checkSimpleRecipes(context, 2);
 
   const acquireFenced = redlock([client], { ttl: HOUR_MS, timeout: HOUR_MS });
   for (const name of ["report", "{a}b}"]) {
@@ -93,28 +112,4 @@ scenario("stream-recipes", "a worker loses no job, and a listener no message", a
     await running;
   }
   if (failure) throw failure;
-});
-
-scenario("counting-recipes", "a request is counted at most once", async (context) => {
-  const { client, key, disruptWrite } = context;
-  const limiters = [
-    fixedWindow(client, { limit: 10, seconds: 3600 }),
-    slidingWindow(client, { limit: 10, seconds: 3600 }),
-    tokenBucket(client, { size: 10, perSecond: 0.001 }),
-  ];
-  const request = async () => {
-    const requests = limiters.map(async (allow) => (await allow(key("ada"))).remaining);
-    await Promise.allSettled(requests);
-    return Promise.all(requests);
-  };
-  const board = leaderboard(client, key("board"));
-  await board.add("ada", 2);
-  await client.hset(key("hash"), { n: 1 });
-  same(await request(), [9, 9, 9], "the remaining requests");
-
-  const { error } = await disruptWrite("EVAL", request);
-  for (const remaining of await request()) oneOf(remaining, error ? [7, 8] : [7], "the remaining requests");
-  await board.add("bob", 1);
-  same((await board.around("bob"))[0], { place: 1, player: "ada", score: 2 }, "the leader");
-  same(await readAll(client, ["{b}absent", key("hash"), "{c}absent"]), [null, { n: "1" }, null], "the hashes");
 });
