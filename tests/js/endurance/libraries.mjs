@@ -7,14 +7,19 @@ import { createCache } from "cachelet/cache";
 
 const WRAP = { short: 2_000, long: 1_000_000, manualClock: true };
 
+/** Compaction is paced by the database's clock, so a manual clock must keep moving. */
+const pace = (/** @type {(ms: number) => void} */ advance, /** @type {number} */ index) =>
+  index % 100 === 0 && advance(10);
+
 /** @type {Record<string, import("./node.mjs").Workload>} */
 export const libraries = {
   "wrap-tags": {
     ...WRAP,
     profiles: ["node", "worker"],
-    start({ db, keys }) {
+    start({ db, keys, advance }) {
       const cache = createCache(db, { ttl: "1h" });
       return async (index) => {
+        pace(advance, index);
         const pass = Math.floor(index / keys);
         if (index % (5 * keys) === 0) await cache.deleteByTag("all");
         const value = await cache.wrap(`key:${index % keys}`, () => 1000 + pass, {
@@ -33,6 +38,7 @@ export const libraries = {
       const cache = createCache(db, { ttl: "1m", stale: "1h", waitUntil: (load) => (reload = load) });
       return async (index) => {
         const pass = Math.floor(index / keys);
+        pace(advance, index);
         if (index % (5 * keys) === 0) advance(61_000);
         const loadedIn = Math.max(pass - (pass % 5 || 5), 0);
         assert.equal(await cache.wrap(`key:${index % keys}`, () => 1000 + pass), 1000 + loadedIn);
@@ -43,7 +49,7 @@ export const libraries = {
   },
   "wrap-failing": {
     ...WRAP,
-    start({ db, keys }) {
+    start({ db, keys, advance }) {
       const cache = createCache(db, { ttl: "1m" });
       const failure = new Error("the origin is down");
       const load = async () => {
@@ -52,6 +58,7 @@ export const libraries = {
         throw failure;
       };
       return async (index) => {
+        pace(advance, index);
         const call = () => cache.wrap(`key:${index % keys}`, load).catch((error) => error);
         for (const result of await Promise.all([call(), call()])) assert.equal(result, failure);
         assert.equal(cache.stats.loads, index + 1);
