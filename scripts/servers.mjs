@@ -13,6 +13,8 @@ export const SERVERS = {
   redis8: { program: "redis-server", version: "8.8.0" },
   /** The oldest version that replication is tested with. */
   redis70: { program: "redis-server", version: "7.0.12" },
+  /** The oldest version that `cachelet/remote` is tested with. */
+  redis6: { program: "redis-server", version: "6.2.6" },
   valkey: { program: "valkey-server", version: "9.1.0" },
 };
 

@@ -117,26 +117,36 @@ interface Tracking {
   heardAt: number;
 }
 
+/** Servers before Redis 7, which can send an invalidation in the middle of a reply and so corrupt it. */
+const untrackable = new WeakSet<Pool>();
+
 function trackedSession(pool: Pool, database: number, cache: ReplyCache, tracking: Tracking): Session {
-  const hooks = {
-    setup: ["CLIENT", "TRACKING", "ON"],
+  const session: Session = new Session(pool.endpoint, "shared", new SessionState(database), {
+    probe: pool.probe,
+    get setup() {
+      return cache.limit > 0 && !untrackable.has(pool) ? ["CLIENT", "TRACKING", "ON"] : undefined;
+    },
     // A server or user without tracking is usable, without a cache.
-    acceptSetup: (reply: Reply) => ((tracking.isOn = reply === "OK"), true),
+    acceptSetup(reply, hello) {
+      if (Number.parseInt(textOf((hello as { version?: Reply } | null)?.version)) < 7) {
+        untrackable.add(pool);
+        session.request([["CLIENT", "TRACKING", "OFF"]], false, false).catch(() => {});
+      }
+      tracking.isOn = reply === "OK" && !untrackable.has(pool);
+      return true;
+    },
     disconnected() {
       tracking.isOn = false;
       cache.clear();
     },
-    push([kind, keys]: Reply[]) {
+    push([kind, keys]) {
       tracking.heardAt = Date.now();
       if (textOf(kind) !== "invalidate") return;
       if (Array.isArray(keys)) for (const key of keys) cache.forget(textOf(key));
       else cache.clear();
     },
-  };
-  return new Session(pool.endpoint, "shared", new SessionState(database), {
-    ...(cache.limit > 0 ? hooks : {}),
-    probe: pool.probe,
   });
+  return session;
 }
 
 export class RemoteExecutor extends InvalidatingExecutor {

@@ -29,7 +29,10 @@ export const startRedis = (dir, ...options) => startProgram(program, dir, ...opt
 /** Starts a program that takes the options of redis-server. */
 async function startProgram(server, dir = folder(), ...options) {
   const port = await freePort();
-  const child = spawn(server, ["--port", port, "--bind", "127.0.0.1", "--save", "", "--dir", dir, "--enable-debug-command", "yes", "--loglevel", "warning", ...options].map(String), { stdio: ["ignore", "pipe", "inherit"] });
+  // Redis 6 always allows DEBUG, and rejects the option.
+  const isRedis6 = server !== program && / v=6\./.test(spawnSync(server, ["--version"], { encoding: "utf8" }).stdout);
+  const debug = isRedis6 ? [] : ["--enable-debug-command", "yes"];
+  const child = spawn(server, ["--port", port, "--bind", "127.0.0.1", "--save", "", "--dir", dir, ...debug, "--loglevel", "warning", ...options].map(String), { stdio: ["ignore", "pipe", "inherit"] });
   let output = "";
   child.stdout.setEncoding("utf8").on("data", (text) => (output += text));
   const gone = once(child, "exit");

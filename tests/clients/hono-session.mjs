@@ -1,5 +1,5 @@
 // The sessions of cachelet/hono: concurrent requests, late changes, cookies and database failures.
-// needs: redis-server
+// needs: redis-server, redis6-server
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { open } from "cachelet";
@@ -12,6 +12,8 @@ import { stream } from "hono/streaming";
 import { startRedis, stopServers } from "../contract/redis.mjs";
 import { until } from "../support/wait.mjs";
 import { createGate, send, start } from "./_hono-requests.mjs";
+import { referenceServer } from "../../scripts/servers.mjs";
+import { servedRedis } from "./_redis.mjs";
 
 const cleanUps = [];
 const closeLater = (client) => (cleanUps.unshift(() => client.close()), client);
@@ -23,19 +25,9 @@ after(async () => {
 const db = closeLater(await open());
 const redis = await startRedis("silence", (cleanUp) => cleanUps.unshift(cleanUp));
 const remote = closeLater(await connect(redis.url));
-/** Rejects `PEXPIRE … NX` in a transaction as Redis 6 does, by sending it with too few arguments. */
-function likeRedis6(client) {
-  const multi = client.multi.bind(client);
-  client.multi = () => {
-    const chain = multi();
-    const call = chain.call.bind(chain);
-    chain.call = (...args) => (args[0] === "PEXPIRE" && args[3] === "NX" ? call("PEXPIRE") : call(...args));
-    return chain;
-  };
-  return client;
-}
+const redis6 = await servedRedis(await referenceServer("redis6")).redis();
 const CLIENTS = {
-  "without PEXPIRE NX": likeRedis6(closeLater(await open()).portable()),
+  "Redis 6": closeLater(await connect(`redis://127.0.0.1:${redis6.port}`)),
   "in-process": db,
   slim: closeLater(await openSlim()),
   threads: closeLater(await openCluster({ workers: 2 })),

@@ -14,9 +14,9 @@ import { timeoutError, Watchdog } from "./watchdog.js";
 /** Optional behavior that a session's user adds. */
 export interface SessionHooks {
   /** The last command of each connection's handshake, such as SUBSCRIBE or CLIENT TRACKING. */
-  readonly setup?: Args;
-  /** Takes its reply. Returns false if the connection is useless because of an error. */
-  acceptSetup?(reply: Reply): boolean;
+  readonly setup?: Args | undefined;
+  /** Takes its reply and the handshake's first. Returns false if the connection is useless because of an error. */
+  acceptSetup?(reply: Reply, hello: Reply): boolean;
   /** Whether to stay connected, with heartbeats, even when there are no requests. */
   readonly staysConnected?: boolean;
   /** Whether pushes are decoded as bytes. */
@@ -181,8 +181,8 @@ export class Session {
     if (setup) commands.push(setup);
     if (queued) commands.push(["MULTI"]);
     const required = commands.length;
-    const isRefusal = (reply: Reply, at: number) =>
-      commands[at] === setup ? !acceptSetup!(reply) : reply instanceof ReplyError;
+    const isRefusal = (reply: Reply, at: number, [hello]: Reply[]) =>
+      commands[at] === setup ? !acceptSetup!(reply, hello!) : reply instanceof ReplyError;
     return {
       commands: commands.concat(queued ?? []),
       binary,

@@ -24,7 +24,7 @@ const LINK = `${RESERVED}link:`;
 /** How long a request that began with the previous ID can still regenerate or destroy the session. */
 const MOVED_TTL_MS = 60_000;
 
-/** Replaces the transaction on Redis 6, which lacks `PEXPIRE … NX` and can send invalidations inside the reply of EXEC. */
+/** Replaces the transaction on Redis 6, which lacks `PEXPIRE … NX`. */
 const IF_EXISTS = `local previous = redis.call('HGETALL', KEYS[1])
 if #previous > 0 then
   for _, command in ipairs(cjson.decode(ARGV[1])) do redis.call(unpack(command)) end
