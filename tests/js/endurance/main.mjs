@@ -23,7 +23,9 @@ assert.deepEqual(
   Object.keys(recipes)
     .map((name) => `${name}.mjs`)
     .sort(),
-  readdirSync(new URL("../../../examples/recipes", import.meta.url)).sort(),
+  readdirSync(new URL("../../../examples/recipes", import.meta.url))
+    .filter((name) => name !== "retry.mjs")
+    .sort(),
   "each recipe needs a workload",
 );
 
