@@ -45,13 +45,16 @@ async function required(source, original) {
 }
 
 /**
- * Modules that stand in the place of the libraries that they import. Jest gives whoever requires a replaced library the replacement, them too:
- * they ask it for the library itself. And ioredis is its class where it is required.
+ * Adapts a driver, which replaces the library that it imports. Under `jest.mock()` it has to ask Jest for the real library.
+ * Its default export carries all other exports, and becomes `module.exports` because `require("ioredis")` is a class.
  */
 function replacing(source, code) {
-  const library = /^export \* from "(\w+)";/m.exec(source)?.[1];
+  const library = /^export \* from ("(?:io)?redis\/[^"]+");/m.exec(source)?.[1];
   if (library === undefined) return code;
-  const actual = code.replaceAll(new RegExp(`(?<!\\.\\.\\.)require\\("${library}"\\)`, "g"), `actual("${library}")`);
   const before = `const actual = typeof jest === "object" && jest.requireActual ? jest.requireActual : require;\n`;
-  return before + actual + (/^export default /m.test(source) ? "module.exports = module.exports.default;\n" : "");
+  const actual = code
+    .replaceAll(`require(${library})`, `actual(${library})`)
+    // Node finds the names that an ES module can import by searching for this expression.
+    .replaceAll(`...actual(${library})`, `...require(${library})`);
+  return `${before}${actual}module.exports = module.exports.default;\n`;
 }

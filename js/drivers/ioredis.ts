@@ -1,106 +1,82 @@
-// `cachelet/ioredis`: ioredis with an engine in the process in the place of a server. It is the user's own ioredis, with all that it has:
-// only its `Connector` is ours.
-import { Cluster as ClusterClient, Redis as Client } from "ioredis";
+// `cachelet/ioredis`: the project's own ioredis, connected to in-process servers.
+//
+// The library is imported by file name, because test runners map the name "ioredis" to this module.
+import * as library from "ioredis/built/index.js";
+import type { Cluster as ClusterClient, Redis as Client, RedisOptions } from "ioredis";
 import type { Cachelet } from "../index.js";
-import { addressOf, serverAt } from "./server.js";
-import { EngineSocket } from "./stream.js";
+import { clusterClass } from "./ioredis-cluster.js";
+import { type Connector, connector, isInProcess, type Options, redirectArguments } from "./ioredis-connector.js";
+import type { MockOptions } from "./ioredis-mock.js";
+import { unsupported, wrapMethod } from "./patch.js";
+import { serverAt } from "./server.js";
+import { extendVitestMock } from "./vitest.js";
 
-export * from "ioredis";
+export * from "ioredis/built/index.js";
 export { type LocalServer, serverAt } from "./server.js";
 
-/** What of ioredis' options matters here. */
-interface Options {
-  host?: string;
-  port?: number | string;
-  path?: string;
-  username?: string;
-  password?: string;
-  tls?: unknown;
-  sentinels?: unknown;
-  name?: string;
-}
-
-/** ioredis' own type for it names a class that differs between its versions; every one takes this. */
-type Connector = new (options: unknown) => never;
-
-/** A class that ioredis gets its connections from; `reach` tells whose they are, by a client's options. */
-function connector(reach: (options: Options) => Cachelet): Connector {
-  class EngineConnector {
-    #socket: EngineSocket | undefined;
-    readonly #options: Options;
-
-    constructor(options: unknown) {
-      this.#options = options as Options;
-      // A password without a name is sent in a way that servers without one refuse.
-      if (this.#options.password) this.#options.username ||= "default";
-    }
-
-    check(): boolean {
-      return true;
-    }
-
-    async connect(): Promise<EngineSocket> {
-      return (this.#socket = new EngineSocket(
-        reach(this.#options).instance,
-        this.#options.tls ? "secureConnect" : "connect",
-      ));
-    }
-
-    disconnect(): void {
-      this.#socket?.end();
-    }
-  }
-  return EngineConnector as unknown as Connector;
-}
-
-/** Reaches the server in the process that has the address of a client. */
-const ByAddress = connector((options) => {
-  const server = serverAt(options.path ?? (options.sentinels ? options.name : addressOf(options.host, options.port)));
-  server.admit(options.username, options.password);
-  return server.db;
-});
+/** The library's `module.exports` is the class, with the other exports as its properties. */
+const RealRedis = library.default as unknown as typeof Client;
 
 /**
- * Options that have any ioredis client reach a database that this program has open, in the place of an address:
- * `new Redis(connectionTo(db))`, or `new Queue("mail", { connection: connectionTo(db) })`.
+ * Returns options that connect any ioredis client to an open database.
+ *
+ * @example
+ * const queue = new Queue("mail", { connection: connectionTo(db) });
  */
 export function connectionTo(db: Cachelet): { Connector: Connector } {
   return { Connector: connector(() => db) };
 }
 
-/** The arguments of a client, with a connector among them. */
-function located(given: unknown[]): unknown[] {
-  const args = given.filter((arg) => arg !== undefined && arg !== null);
-  const at = args.findIndex((arg) => typeof arg === "object");
-  const options = { Connector: ByAddress, ...(args[at] as object | undefined) };
-  return at < 0 ? [...args, options] : args.map((arg, place) => (place === at ? options : arg));
+// A function that shares the real prototype, so that `instanceof` and spies also apply to duplicates, which ioredis creates
+// from the real class. A Proxy would expose the real exports to the import helpers of Babel and TypeScript.
+function InProcessRedis(...args: unknown[]): Client {
+  return Reflect.construct(RealRedis, redirectArguments(args), new.target ?? InProcessRedis);
+}
+InProcessRedis.prototype = RealRedis.prototype;
+Object.setPrototypeOf(InProcessRedis, RealRedis);
+Object.defineProperty(InProcessRedis, "name", { value: "Redis" });
+
+type WithMockOptions = RedisOptions & MockOptions & ({ data: object } | { notifyKeyspaceEvents: string });
+
+/** Overloads for the options of ioredis-mock. They require one of them, so that other calls keep the library's types. */
+interface MockConstructor {
+  new (options: WithMockOptions): Client;
+  new (address: string | number, options: WithMockOptions): Client;
+  new (port: number, host: string, options: WithMockOptions): Client;
 }
 
-/**
- * The `Redis` of ioredis, whose clients reach a server inside this process. Those that are given the same address share its keys; see
- * {@link serverAt}.
- */
-export const Redis: typeof Client = new Proxy(Client, {
-  construct: (client, args, target) => Reflect.construct(client, located(args), target) as object,
-  // The class is its module, too, where that is required.
-  get: (client, name) => (Object.hasOwn(own, name) ? own[name as keyof typeof own] : Reflect.get(client, name)),
-});
+/** The `Redis` class of ioredis. Clients with the same address share an in-process server: see {@link serverAt}. */
+export const Redis = InProcessRedis as unknown as MockConstructor & typeof Client;
 export type Redis = Client;
 export default Redis;
 
-/** Refuses: a server in the process is no cluster, and the addresses of a real one are not for tests. */
-export const Cluster: typeof ClusterClient = new Proxy(ClusterClient, {
-  construct() {
-    throw new TypeError("in-process servers do not support Cluster. Use Redis from cachelet/ioredis instead");
-  },
-});
+/** Replaces the `Cluster` class of ioredis. The in-process server of the first startup node holds all keys. */
+export const Cluster: typeof ClusterClient = clusterClass(Redis);
 export type Cluster = ClusterClient;
 
-const own = {
-  Redis,
-  default: Redis,
-  Cluster,
-  createClient: (...args: []) => new Redis(...args),
-  connectionTo,
-  serverAt,
+/** @internal Hides the library's export at run time. Its type stays that of the library. */
+export const SentinelConnector: unknown = unsupported("SentinelConnector", "Pass the `sentinels` option to Redis");
+
+// require("cachelet/ioredis") returns the class, so it carries all exports.
+const statics = {
+  ...Object.getOwnPropertyDescriptors(RealRedis),
+  ...Object.getOwnPropertyDescriptors({
+    default: Redis,
+    Redis,
+    Cluster,
+    SentinelConnector,
+    createClient: (...args: []) => new Redis(...args),
+    connectionTo,
+    serverAt,
+  }),
 };
+for (const [name, descriptor] of Object.entries(statics))
+  if (!Object.hasOwn(Redis, name)) Object.defineProperty(Redis, name, descriptor);
+
+// The duplicate of an in-process client stays in process. Other clients are not affected.
+wrapMethod(RealRedis.prototype, "duplicate", (client: { options: Options }, duplicate, [override]: [Options?]) => {
+  const { Connector } = client.options;
+  return duplicate(isInProcess(Connector) && !isInProcess(override?.Connector) ? { ...override, Connector } : override);
+});
+
+extendVitestMock("ioredis");

@@ -1,67 +1,108 @@
-// `cachelet/node-redis`: node-redis with an engine in the process in the place of a server. It is the user's own node-redis, with all that
-// it has. It takes no connections but those of the system, so it gets one to a Unix socket, or to a named pipe on Windows.
-import * as redis from "redis";
+// `cachelet/node-redis`: the project's own node-redis, connected to in-process servers.
+//
+// The library is imported by file name, because test runners map the name "redis" to this module.
+import * as library from "redis/dist/index.js";
+import type * as redis from "redis";
 import type { Cachelet } from "../index.js";
-import { parseRedisUrl } from "../resp/url.js";
-import { addressOf, serverAt } from "./server.js";
-import { isOurs, socketOf } from "./socket.js";
+import { forClient, forCluster, guardDuplicates, type Redirect, refuseSentinel } from "./node-redis-options.js";
+import { type Callable, unsupported } from "./patch.js";
+import { serverAt } from "./server.js";
+import { socketOf } from "./socket.js";
+import { extendVitestMock } from "./vitest.js";
 
-export * from "redis";
+export * from "redis/dist/index.js";
 export { type LocalServer, serverAt } from "./server.js";
 
-/** What of node-redis' options matters here. */
-interface Options {
-  url?: string;
-  username?: string;
-  password?: string;
-  socket?: { host?: string; port?: number; path?: string };
-}
+/** The library's exports. Which of them exist depends on its version. */
+const real = library as unknown as Record<string, Callable | undefined>;
 
 /**
- * Options that have any client of node-redis reach a database that this program has open, in the place of an address:
- * `createClient(connectionTo(db))`.
+ * Returns options that connect any node-redis client to an open database.
+ *
+ * @example
+ * const client = await createClient(connectionTo(db)).connect();
  */
 export function connectionTo(db: Cachelet): { socket: { path: string; tls: false } } {
   return { socket: { path: socketOf(db.instance), tls: false } };
 }
 
-/** The options of a client, with the socket of the server in this process that has its address. */
-function located(given: unknown): object {
-  const { url, ...options } = (given ?? {}) as Options;
-  const { host, port, path } = options.socket ?? {};
-  // One that is made again from its own options has its socket.
-  if (path !== undefined && isOurs(path)) return options;
-  const from = url === undefined ? undefined : parseRedisUrl(url);
-  const server = serverAt(url ?? path ?? addressOf(host, port));
-  const password = from?.password || options.password;
-  // A password without a name is sent in a way that servers without one refuse.
-  const username = from?.user || options.username || (password ? "default" : undefined);
-  server.admit(username, password);
-  const database = from?.database;
-  const { host: _, port: __, tls, ...socket } = { tls: undefined, ...options.socket };
-  return {
-    ...options,
-    ...(database === undefined ? {} : { database }),
-    ...(username ? { username, password } : {}),
-    socket: { ...socket, path: socketOf(server.db.instance) },
-  };
+/** Wraps the constructor and the static factories of an exported class, if this version of the library has it. */
+function redirectClass(name: string, redirect: Redirect): unknown {
+  const Class = real[name] as (Callable & { create: Callable; factory?: (config: unknown) => Callable }) | undefined;
+  if (!Class) return undefined;
+  const statics: Record<PropertyKey, unknown> = { create: redirect(Class.create) };
+  if (Class.factory) statics.factory = (config: unknown) => redirect(Class.factory!(config));
+  return new Proxy(Class, {
+    construct: (_, args, target) => redirect((...all) => Reflect.construct(Class, all, target))(...args) as object,
+    get: (_, key) => (Object.hasOwn(statics, key) ? statics[key] : Reflect.get(Class, key)),
+  });
 }
 
-const refuse = (): never => {
-  throw new TypeError(
-    "in-process servers do not support Cluster or Sentinel. Use createClient from cachelet/node-redis instead",
-  );
+/** `createClient` of node-redis. Clients with the same address share an in-process server: see {@link serverAt}. */
+export const createClient = forClient(real.createClient!) as typeof redis.createClient;
+
+/** `createClientPool` of node-redis, for in-process servers. Undefined if the installed version has no pools. */
+export const createClientPool = (real.createClientPool &&
+  forClient(real.createClientPool)) as typeof redis.createClientPool;
+
+/** `createCluster` of node-redis. The in-process server of the first root node holds all keys. */
+export const createCluster = forCluster(real.createCluster!) as typeof redis.createCluster;
+
+/** Throws, because in-process servers have no sentinels. */
+export const createSentinel = refuseSentinel as typeof redis.createSentinel;
+
+// The following exports hide those of the library at run time. They are left out of the declarations, which therefore
+// describe the installed version.
+
+/** @internal */
+export const RedisClient = redirectClass("RedisClient", forClient);
+/** @internal */
+export const RedisClientPool = redirectClass("RedisClientPool", forClient);
+/** @internal */
+export const RedisCluster = redirectClass("RedisCluster", forCluster);
+/** @internal */
+export const RedisSentinel = refuseSentinel;
+
+const refuseMultiDb = unsupported("multi-database clients", "Use createClient()");
+/** @internal */
+export const createMultiDbClient = refuseMultiDb;
+/** @internal */
+export const createMultiDbClientPool = refuseMultiDb;
+/** @internal */
+export const createMultiDbCluster = refuseMultiDb;
+/** @internal */
+export const createMultiDbSentinel = refuseMultiDb;
+
+const exported: Record<string, unknown> = {
+  ...real,
+  createClient,
+  createClientPool,
+  createCluster,
+  createSentinel,
+  RedisClient,
+  RedisClientPool,
+  RedisCluster,
+  RedisSentinel,
+  createMultiDbClient,
+  createMultiDbClientPool,
+  createMultiDbCluster,
+  createMultiDbSentinel,
+  connectionTo,
+  serverAt,
 };
+// Node adds this name to the namespace of a CommonJS module.
+delete exported["module.exports"];
+exported.default = exported;
 
-/** `createClient` of node-redis, whose clients reach a server inside this process; see {@link serverAt}. */
-export const createClient = ((options) => redis.createClient(located(options))) as typeof redis.createClient;
+/** All exports, for `import redis from "redis"`. */
+export default exported as unknown as typeof redis;
 
-/** `createClientPool` of node-redis, likewise. */
-export const createClientPool = ((options, pool) =>
-  redis.createClientPool(located(options), pool)) as typeof redis.createClientPool;
+/** The prototype that all clients share. Older versions do not export its class. */
+function clientPrototype(): object {
+  let prototype = real.RedisClient?.prototype ?? real.createClient!();
+  while (!Object.hasOwn(prototype, "duplicate")) prototype = Object.getPrototypeOf(prototype);
+  return prototype;
+}
 
-/** Refuses: the addresses of a real cluster are not for tests. */
-export const createCluster = refuse as typeof redis.createCluster;
-
-/** Refuses, likewise. */
-export const createSentinel = refuse as typeof redis.createSentinel;
+guardDuplicates(clientPrototype());
+extendVitestMock("redis");

@@ -12,12 +12,11 @@ import { throwLater } from "../server/tcp.js";
 
 const paths = new WeakMap<Instance, string>();
 
-/** All paths that were made here, by whichever copy of the package. */
-const KEY = Symbol.for("cachelet.sockets");
-const made = ((globalThis as { [KEY]?: Set<string> })[KEY] ??= new Set<string>());
+/** Matches the paths that `place` returns. */
+const OUR_PATH = /(?:\/cachelet-\d+(?:-\w{6})?\/[\da-f]{8}-[\da-f]{4}|^\\\\\.\\pipe\\cachelet-[\da-f-]{36})$/;
 
-/** Whether a path is one of ours. */
-export const isOurs = (path: string): boolean => made.has(path);
+/** Whether a path belongs to an in-process database, even one that has been closed. */
+export const isOurs = (path: string | undefined): path is string => path !== undefined && OUR_PATH.test(path);
 
 /** Where a database can be reached; clients may connect at once. */
 export function socketOf(instance: Instance): string {
@@ -61,7 +60,7 @@ function tidy(folder: string): void {
 function place(): string {
   if (process.platform === "win32") return `\\\\.\\pipe\\cachelet-${randomUUID()}`;
   const here = folder();
-  if (made.size === 0) tidy(here);
+  if (own.size === 0) tidy(here);
   return join(here, randomUUID().slice(0, 13));
 }
 
@@ -77,7 +76,6 @@ function listen(instance: Instance): string {
   // Bound before this returns, also in a worker of node:cluster.
   server.listen({ path, exclusive: true });
   server.unref();
-  made.add(path);
   // One listener for all: Node warns of more than ten.
   if (own.size === 0) process.on("exit", removeAll);
   own.add(path);
@@ -87,7 +85,6 @@ function listen(instance: Instance): string {
     removeSocket(path);
     own.delete(path);
     if (own.size === 0) process.off("exit", removeAll);
-    made.delete(path);
   });
   return path;
 }

@@ -139,8 +139,13 @@ test("the key includes the origin, and distinguishes generated keys and request 
 test("an entry of 05911d7 is served only where no session can have influenced it", async () => {
   const entry = { status: 200, headers: [], body: "old", isBytes: false, at: Date.now() };
   const handler = (c) => c.text("new");
+  // Hono 5 does not list the matched routes, so no old entry can be validated there.
+  const listsRoutes = await textOf(
+    new Hono().get("/", (c) => c.text(c.req.matchedRoutes ? "yes" : "")),
+    "/",
+  );
   const cases = [
-    ["old", [cache(db), handler]],
+    [listsRoutes ? "old" : "new", [cache(db), handler]],
     ["new", [session(db), cache(db), handler]],
     ["new", [cache(db), session(db), handler]],
     ["new", [cache(db, { keyGenerator: (c) => c.req.url }), handler]],

@@ -210,16 +210,6 @@ test("passwords that a program has are taken; a wrong one is refused", async (co
   wrong.disconnect();
 });
 
-test("clusters are refused: their addresses may be real", () => {
-  for (const refused of [
-    () => new ioredis.Cluster(["cache"]),
-    () => nodeRedis.createCluster({ rootNodes: [] }),
-    () => nodeRedis.createSentinel({ name: "a", sentinelRootNodes: [] }),
-  ]) {
-    assert.throws(refused, /in-process servers do not support Cluster/);
-  }
-});
-
 const programs = {
   "an idle client of ioredis keeps no program": [
     `import { Redis } from "cachelet/ioredis"; console.log(await new Redis().ping());`,

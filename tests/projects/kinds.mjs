@@ -5,6 +5,7 @@
 // way of its own. `says` is an error in its place that names the cure.
 import { adapterProjects } from "./adapters.mjs";
 import * as nextCache from "./next-cache.mjs";
+import * as testRunners from "./test-runners.mjs";
 
 const answer = `.then((db) => (db.set("a", 1), db.ping() + " " + db.get("a")))`;
 const page = (entry) =>
@@ -116,34 +117,10 @@ test("counts", () => {
     },
     run: "jest --verbose=false",
   },
-  "jest with replaced clients": {
-    packages: { jest: "30.5.2", ioredis: "6.0.0", redis: "6.3.1" },
-    files: {
-      "program.js": `const Redis = require("ioredis");
-const { createClient } = require("redis");
-const redis = new Redis("redis://cache.internal");
-exports.first = () => redis.incr("n");
-exports.second = async () => {
-  const client = await createClient({ url: "redis://cache.internal" }).connect();
-  const n = await client.incr("n");
-  await client.close();
-  return n;
-};
-`,
-      "program.test.js": `jest.mock("ioredis", () => require("cachelet/ioredis"));
-jest.mock("redis", () => require("cachelet/node-redis"));
-const { serverAt } = require("cachelet/ioredis");
-const { first, second } = require("./program.js");
-beforeEach(() => serverAt("cache.internal").reset());
-test.each([1, 2])("the program's clients share the keys of a test, run %d", async () => {
-  expect(await first()).toBe(1);
-  expect(await second()).toBe(2);
-});
-test("PONG", () => console.log("PONG 1"));
-`,
-    },
-    run: "jest --verbose=false",
-  },
+  "drivers in jest 30": testRunners.jest("30.5.2"),
+  "drivers in jest 29": testRunners.jest("29.7.0"),
+  "drivers in vitest 4": testRunners.vitest("4.1.12", "6.4.1"),
+  "drivers in vitest 3": testRunners.vitest("3.0.1", "6.4.1"),
   "jest with jsdom": {
     packages: { jest: "30.5.2", "jest-environment-jsdom": "30.5.2" },
     files: {
