@@ -1,70 +1,23 @@
-// `cachelet/next`: cache handlers for Next.js, so that all instances of a site share what one has rendered, and its tags.
-//
-// Keys, below one prefix:
-//   BUILD:KEY   a rendered page or route, which belongs to the build whose scripts it names
-//   data:KEY    what outlives a build: fetched data, images, and results of "use cache", whose keys have the build in them
-//   tag:TAG     a hash with when the tag was last revalidated: `dead` at once, `stale` with a last use until `until`
-import { deserialize, serialize } from "node:v8";
-import { checkOptions, type OptionNames } from "../errors/options.js";
-import { portableOf } from "../cache/below.js";
-import { type Duration, milliseconds } from "../cache/duration.js";
-import type { Cachelet, AsyncClient } from "../index.js";
+// `cachelet/next`: cache handlers for Next.js, with which all instances of a site share rendered pages, data and tags.
+import { isDeepStrictEqual } from "node:util";
+import { checkOptions } from "../errors/options.js";
+import type { AsyncClient } from "../index.js";
+import { Build, buildIdOf, type Context, type Found, isBuilding, type Site, tagsIn, type Value } from "./next-build.js";
+import { type Durations, Entries, type Start } from "./next-entries.js";
+import { type Database, NEXT_OPTIONS, type NextCacheOptions, Store } from "./next-store.js";
 
 export type { Duration } from "../cache/duration.js";
+export type { Database, NextCacheOptions } from "./next-store.js";
 
-/** A database, or what opens it when it is first needed: `next build` loads handlers, too. */
-export type Database = Cachelet | AsyncClient | (() => Cachelet | AsyncClient | Promise<Cachelet | AsyncClient>);
-
-/** How a site's cache is kept. */
-export interface NextCacheOptions {
-  /** What its keys begin with; `next:` by default. Sites that share a database have one each. */
-  prefix?: string;
-  /** After so long goes what says nothing shorter; 30 days by default. */
-  ttl?: Duration;
-  /** After so long without an answer the database is left alone, and the page is rendered; 2 seconds by default. */
-  timeout?: Duration;
-  /** Told of errors of the database, without which pages are rendered each time. */
-  onError?: (error: unknown) => void;
+/** The interface through which Next caches responses, fetched data and images. */
+export interface ResponseHandler {
+  get(key: string, context?: Context): Promise<Found | null>;
+  set(key: string, value: Value | null, context?: Context): Promise<void>;
+  revalidateTag(tags: string | string[], durations?: Durations): Promise<void>;
+  resetRequestCache(): void;
 }
 
-const NEXT_OPTIONS: OptionNames<NextCacheOptions> = { prefix: 1, ttl: 1, timeout: 1, onError: 1 };
-
-/** How long a response is good, in seconds. */
-interface CacheControl {
-  revalidate: number | false;
-  expire?: number | undefined;
-}
-
-/** What of Next's values matters here. */
-interface Value {
-  kind: string;
-  headers?: Record<string, unknown>;
-  tags?: string[];
-}
-
-/** What Next says beside a value, or asks one by. */
-interface About {
-  kind?: string;
-  fetchCache?: boolean;
-  tags?: string[];
-  softTags?: string[];
-  cacheControl?: CacheControl;
-}
-
-/** A value as it is kept, and as Next is given it. */
-interface Found {
-  lastModified: number;
-  value: Value | null;
-  cacheControl?: CacheControl | undefined;
-}
-
-/** What Next makes an instance with, for each request. */
-interface Site {
-  fs?: { readFileSync(path: string, encoding: "utf8"): string };
-  serverDistDir?: string;
-}
-
-/** An entry of "use cache"; times are in seconds, but for when it was made. */
+/** A "use cache" result. `timestamp` is in milliseconds, and the durations are in seconds. */
 interface Entry {
   value: ReadableStream<Uint8Array>;
   tags: string[];
@@ -74,251 +27,240 @@ interface Entry {
   revalidate: number;
 }
 
-/** What `revalidateTag` has a second argument for: values stay in use while they are made anew. */
-interface Durations {
-  expire?: number;
+/** A call of `get`, which Next may follow with a render and a call of `set`. */
+interface Lookup {
+  /** Undefined if the database was unreachable. Revalidations during the render cannot be detected then. */
+  start: Start | undefined;
+  /** The path tags of the page that asked. */
+  softTags: readonly string[];
 }
 
-/** What Next asks for responses, fetched data and images. */
-export interface ResponseHandler {
-  get(key: string, about?: About): Promise<Found | null>;
-  set(key: string, value: Value | null, about?: About): Promise<void>;
-  revalidateTag(tags: string | string[], durations?: Durations): Promise<void>;
-  resetRequestCache(): void;
-}
-
-/** The database with what is common to both handlers. */
-class Store {
-  readonly #database: Database;
-  readonly #options: NextCacheOptions;
-  readonly #prefix: string;
-  readonly #ttl: number;
-  readonly #timeout: number;
-  #opened: Promise<AsyncClient> | undefined;
-
-  constructor(database: Database, options: NextCacheOptions) {
-    this.#database = database;
-    this.#options = options;
-    this.#prefix = options.prefix ?? "next:";
-    this.#ttl = milliseconds(options.ttl ?? "30d", "ttl");
-    this.#timeout = milliseconds(options.timeout ?? "2s", "timeout");
-    if (this.#ttl === Infinity || this.#ttl === 0)
-      throw new RangeError(`ttl must be finite and greater than 0 so that unused entries expire, got ${this.#ttl}`);
-  }
-
-  #open(): Promise<AsyncClient> {
-    if (this.#opened) return this.#opened;
-    const opening = (async () =>
-      portableOf(await (typeof this.#database === "function" ? this.#database() : this.#database)))();
-    this.#opened = opening;
-    // The next one tries again.
-    opening.catch(() => (this.#opened = undefined));
-    return opening;
-  }
-
-  /** Does something with the database, if it answers in time. */
-  async ask<T>(work: (db: AsyncClient) => Promise<T>): Promise<T> {
-    let timer: ReturnType<typeof setTimeout> | undefined;
-    const late = new Promise<never>((_, fail) => {
-      timer = setTimeout(
-        () => fail(new DOMException(`the database did not respond within ${this.#timeout} ms`, "TimeoutError")),
-        Math.min(this.#timeout, 0x7fffffff),
-      );
-    });
-    try {
-      return await Promise.race([this.#open().then(work), late]);
-    } finally {
-      clearTimeout(timer);
-    }
-  }
-
-  /** The same, where a site goes on without. */
-  async try<T>(work: (db: AsyncClient) => Promise<T>): Promise<T | undefined> {
-    try {
-      return await this.ask(work);
-    } catch (error) {
-      this.#options.onError?.(error);
-      return undefined;
-    }
-  }
-
-  read<T>(key: string): Promise<T | undefined> {
-    return this.try(async (db) => {
-      const bytes = await db.binary().get(this.#prefix + key);
-      return bytes ? (deserialize(bytes) as T) : undefined;
-    });
-  }
-
-  async write(key: string, value: unknown, seconds = Infinity): Promise<void> {
-    const px = Math.max(Math.min(seconds * 1000, this.#ttl), 1);
-    await this.try((db) => db.set(this.#prefix + key, serialize(value), { px: Math.ceil(px) }));
-  }
-
-  /** Whether what was made at a time may be used, as far as its tags go; `stale`: while it is made anew. */
-  async fitness(tags: readonly string[], at: number): Promise<"good" | "stale" | "dead"> {
-    const names = [...new Set(tags)];
-    // One by one, so that a client that keeps what it read need not ask.
-    const found = await this.try((db) =>
-      Promise.all(names.map((tag) => db.hmget(`${this.#prefix}tag:${tag}`, ["dead", "stale", "until"]))),
-    );
-    if (!found) return "dead";
-    const isStale = found.filter(([, stale]) => Number(stale) > at);
-    if (
-      found.some(([dead]) => Number(dead) > at) ||
-      isStale.some(([, , until]) => until !== null && Number(until) <= Date.now())
-    )
-      return "dead";
-    return isStale.length > 0 ? "stale" : "good";
-  }
-
-  /** Notes for all instances that values with these tags are over. A failure is for who asked for it to see. */
-  async revalidate(tags: readonly string[], durations?: Durations): Promise<void> {
-    const now = Date.now();
-    const fields: Record<string, number> = durations
-      ? { stale: now, ...(durations.expire === undefined ? {} : { until: Math.ceil(now + durations.expire * 1000) }) }
-      : { dead: now };
-    await this.ask(async (db) => {
-      const multi = db.multi();
-      // A little longer than all that was made before.
-      for (const tag of tags)
-        multi.hset(`${this.#prefix}tag:${tag}`, fields).pexpire(`${this.#prefix}tag:${tag}`, this.#ttl + 60_000);
-      if (tags.length > 0) await multi.exec();
-    });
-  }
-}
-
-const TAGS = "x-next-cache-tags";
-
-/** Long ago, also for what is good for ever. */
+/** A `lastModified` that makes fetched data stale, whatever its lifetime. */
 const LONG_AGO = -1e15;
 
+/** The `lastModified` with which Next renders before it responds, and stores the given value if rendering fails. */
+const MUST_RENDER = -1;
+
+/** Limits on lookups that are never followed by `set`, for example because rendering failed. */
+const MAX_KEYS = 10_000;
+const MAX_LOOKUPS_PER_KEY = 16;
+
+const startAt = (position: string | undefined): Start => (position ? { position } : { time: Date.now() });
+
+function remember<T>(lookups: Map<string, T>, key: string, value: T): void {
+  lookups.delete(key);
+  lookups.set(key, value);
+  if (lookups.size > MAX_KEYS) lookups.delete(lookups.keys().next().value!);
+}
+
+function tagsOf(value: Value | null, context: Context): string[] {
+  if (value?.kind !== "FETCH") return tagsIn(value?.headers);
+  return [...(value.tags ?? []), ...(context.tags ?? []), ...(context.softTags ?? [])];
+}
+
+/** A handler cannot report that a value is stale, so it reports an age at which Next regenerates the value. */
+function asStale({ value, lastModified, cacheControl }: Found): Found {
+  if (value?.kind === "FETCH") return { value, lastModified: LONG_AGO };
+  return {
+    value,
+    lastModified: Math.min(lastModified, Date.now() - 2000),
+    cacheControl: { ...cacheControl, revalidate: 1 },
+  };
+}
+
+/** Converts a value to the form in which Next's own cache would read it back. */
+function storable(value: Value | null, context: Context): Value | null {
+  if (value?.kind === "FETCH") return { ...value, tags: context.tags ?? value.tags ?? [] };
+  // Props may have `toJSON` methods, which structured cloning would lose.
+  for (const field of ["pageData", "props"]) {
+    const props = (value as Record<string, unknown> | null)?.[field];
+    if (props) return { ...value!, [field]: JSON.parse(JSON.stringify(props)) };
+  }
+  return value;
+}
+
+async function revalidate(entries: Entries, tags: readonly string[], durations?: Durations): Promise<void> {
+  if (tags.length > 0) await entries.store.force((db) => entries.revalidate(db, tags, durations));
+}
+
 /**
- * What the file exports that `cacheHandler` in `next.config.js` names: it keeps pages, routes, fetched data and images.
+ * Creates the default export of the file that `cacheHandler` in `next.config.js` names. It caches pages, routes, fetched
+ * data and images, and serves the output of `next build` until that is revalidated.
  *
- * ```js
+ * @example
  * export default cacheHandler(() => connect(process.env.REDIS_URL));
- * ```
  */
 export function cacheHandler(database: Database, options: NextCacheOptions = {}): new (site?: Site) => ResponseHandler {
   checkOptions("cacheHandler", options, NEXT_OPTIONS);
   const store = new Store(database, options);
-  let build: string | undefined;
+  const entries = new Entries(store);
+  let build: Build | undefined;
+
+  const nameOf = (key: string, kind: string | undefined) =>
+    kind === "FETCH" || kind === "IMAGE" ? `data:${key}` : `${build?.id ?? "development"}:${key}`;
+
+  /** Returns the build output for a key that has no valid entry, in the form that Next should see. */
+  async function fromBuild(key: string, context: Context, isReachable: boolean): Promise<Found | null> {
+    const output = await build?.read(key, context);
+    if (!build || !output) return null;
+    // A fallback page of the Pages Router has no data, and Next cannot render it at run time.
+    if (context.kind === "PAGES" && context.isFallback) return output;
+    if (isBuilding()) return isReachable ? null : output;
+    const tags = tagsOf(output.value, context);
+    const freshness =
+      (isReachable ? await store.attempt((db) => build!.judge(db, key, tags)) : undefined) ??
+      ((await build.isOutdated(key, tags)) ? "expired" : "stale");
+    // On a miss, Next itself falls back to a `notFound` result of the build.
+    if (!output.value) return freshness === "fresh" ? null : { ...output, lastModified: MUST_RENDER };
+    if (freshness === "fresh") return output;
+    if (freshness === "stale") return asStale(output);
+    return freshness === "unknown" && context.kind !== "FETCH" ? { ...output, lastModified: MUST_RENDER } : null;
+  }
 
   return class CacheHandler implements ResponseHandler {
     readonly #site: Site;
+    readonly #lookups = new Map<string, Lookup>();
 
     constructor(site: Site = {}) {
       this.#site = site;
+      const id = build ? undefined : buildIdOf(site);
+      if (id) build = new Build(id, site, entries);
     }
 
-    /** Where a value stands. */
-    #name(key: string, isPage: boolean): string {
-      if (!isPage) return `data:${key}`;
-      const { fs, serverDistDir } = this.#site;
-      try {
-        build ??= fs?.readFileSync(`${serverDistDir}/../BUILD_ID`, "utf8").trim();
-      } catch {
-        // The development server has none.
-      }
-      return `${build ?? "development"}:${key}`;
+    async get(key: string, context: Context = {}): Promise<Found | null> {
+      const describe = ({ value, lastModified }: Found) => ({ tags: tagsOf(value, context), time: lastModified });
+      const result = await store.attempt(async (db) => {
+        const result = await entries.get(db, nameOf(key, context.kind), describe);
+        if (result.position) await build?.register(db);
+        return result;
+      });
+      // The handler for images lives as long as the process, and images have no tags.
+      if (context.kind !== "IMAGE")
+        remember(this.#lookups, key, { start: result && startAt(result.position), softTags: context.softTags ?? [] });
+      if (result?.entry) return result.isStale ? asStale(result.entry) : result.entry;
+      return fromBuild(key, context, result !== undefined).catch((error) => (store.report(error), null));
     }
 
-    async get(key: string, about: About = {}): Promise<Found | null> {
-      const isData = about.kind === "FETCH";
-      const found = await store.read<Found>(this.#name(key, !isData && about.kind !== "IMAGE"));
-      if (!found) return null;
-      const { value, lastModified, cacheControl } = found;
-      const named = value?.headers?.[TAGS];
-      const tags = isData
-        ? [...(value?.tags ?? []), ...(about.tags ?? []), ...(about.softTags ?? [])]
-        : typeof named === "string"
-          ? named.split(",")
-          : [];
-      const fitness = await store.fitness(tags, lastModified);
-      if (fitness === "dead") return null;
-      if (fitness === "good") return found;
-      // Next has no word for what is stale by its tags: it is given an age at which it is made anew.
-      if (isData) return { value, lastModified: LONG_AGO };
-      return {
-        value,
-        lastModified: Math.min(lastModified, Date.now() - 2000),
-        cacheControl: { ...cacheControl, revalidate: 1 },
+    async set(key: string, given: Value | null, context: Context = {}): Promise<void> {
+      const value = storable(given, context);
+      const kind = context.fetchCache ? "FETCH" : (context.kind ?? value?.kind);
+      const isOnDemand = (await build?.isOnDemand(this.#site)) ?? false;
+      // During `res.revalidate()`, Next fetches without a lookup. The lookup of the page precedes those fetches.
+      const lookup = this.#lookups.get(key) ?? (isOnDemand ? this.#lookups.values().next().value : undefined);
+      this.#lookups.delete(key);
+      if (kind === "FETCH" && isBuilding()) await build?.writeFetch(key, value, context);
+      const output = isBuilding() ? undefined : await build?.read(key, { ...context, ...(kind && { kind }) });
+      // After a failed render, Next stores the previous value again.
+      const replacesOutput = output !== undefined && !isDeepStrictEqual(output.value, value);
+      if (replacesOutput) build!.markOutdated(key);
+      const isForced = isOnDemand && kind !== "FETCH";
+      const start = lookup?.start ?? (lookup && !isForced ? undefined : { time: Date.now() });
+      if (!start) return;
+
+      const write = async (db: AsyncClient) => {
+        const own = build && kind !== "IMAGE" ? [build.ownTag(key)] : [];
+        const tags = tagsOf(value, { softTags: [...(lookup?.softTags ?? [])] });
+        // The page's own tag keeps a slow render from overwriting the result of `res.revalidate()`.
+        const stamp = tags.length + own.length > 0 ? await entries.stamp(db, start, tags, isForced ? [] : own) : {};
+        if (isForced || (stamp && replacesOutput && !build!.isReplaced(key))) await entries.revalidate(db, own);
+        if (!stamp) return isForced ? entries.delete(db, nameOf(key, kind)) : undefined;
+        const { cacheControl } = context;
+        const entry = { lastModified: Date.now(), value, ...(cacheControl && { cacheControl }), ...stamp };
+        await entries.set(db, nameOf(key, kind), entry, cacheControl?.expire);
       };
+      await (isForced ? store.force(write).catch((error) => store.report(error)) : store.attempt(write));
     }
 
-    async set(key: string, value: Value | null, about: About = {}): Promise<void> {
-      const isPage = !about.fetchCache && value?.kind !== "FETCH" && value?.kind !== "IMAGE";
-      const kept = value?.kind === "FETCH" ? { ...value, tags: about.tags ?? value.tags ?? [] } : value;
-      const { cacheControl } = about;
-      await store.write(
-        this.#name(key, isPage),
-        { lastModified: Date.now(), value: kept, ...(cacheControl && { cacheControl }) } satisfies Found,
-        cacheControl?.expire,
-      );
+    revalidateTag(tags: string | string[], durations?: Durations): Promise<void> {
+      return revalidate(entries, [tags].flat(), durations);
     }
 
-    async revalidateTag(tags: string | string[], durations?: Durations): Promise<void> {
-      await store.revalidate([tags].flat(), durations);
-    }
-
-    /** Nothing is kept for a single request. */
+    /** No values are cached for a single request. */
     resetRequestCache(): void {}
   };
 }
 
 /**
- * What a file exports that `cacheHandlers` in `next.config.js` names, as `default` or `remote`: it keeps what `"use cache"` stands in.
+ * Creates the default export of a file that `cacheHandlers` in `next.config.js` names, as `default` or `remote`. It
+ * caches the results of `"use cache"`.
  *
- * ```js
+ * @example
  * export default directiveHandler(() => connect(process.env.REDIS_URL));
- * ```
  */
 export function directiveHandler(database: Database, options: NextCacheOptions = {}) {
   checkOptions("directiveHandler", options, NEXT_OPTIONS);
   const store = new Store(database, options);
-  /** What is being written. */
-  const pending = new Map<string, Promise<void>>();
+  const entries = new Entries(store);
+  const writes = new Map<string, Promise<void>>();
+  /** All requests share this handler, so a key can have several lookups. `time` is on the clock of `Entry.timestamp`. */
+  const lookups = new Map<string, (Lookup & { time: number })[]>();
+  const now = () => performance.timeOrigin + performance.now();
 
-  async function write(key: string, entry: Promise<Entry>): Promise<void> {
+  /** Removes and returns the last lookup that ended before a render began. */
+  function takeLookup(key: string, timestamp: number): Lookup | undefined {
+    const all = lookups.get(key) ?? [];
+    const count = all.filter(({ time }) => time <= timestamp).length;
+    const lookup = count > 0 ? all.splice(count - 1, 1)[0] : undefined;
+    if (all.length === 0) lookups.delete(key);
+    return lookup;
+  }
+
+  async function write(key: string, pending: Promise<Entry>): Promise<void> {
+    let entry;
     try {
-      const { value, ...rest } = await entry;
-      const bytes = new Uint8Array(await new Response(value).arrayBuffer());
-      if (rest.expire > 0) await store.write(`data:${key}`, { ...rest, value: bytes }, rest.expire);
+      const { value, ...rest } = await pending;
+      entry = { ...rest, value: new Uint8Array(await new Response(value).arrayBuffer()) };
     } catch (error) {
-      // Half a value is none.
-      options.onError?.(error);
+      // The render failed, not the cache. Next logs the error itself, so there is no warning.
+      return options.onError && store.report(error);
     }
+    const lookup = takeLookup(key, entry.timestamp);
+    const start = lookup ? lookup.start : { time: entry.timestamp };
+    if (!start || !(entry.expire > 0)) return;
+    await store.attempt(async (db) => {
+      const stamp = await entries.stamp(db, start, [...entry.tags, ...(lookup?.softTags ?? [])]);
+      if (stamp) await entries.set(db, `data:${key}`, { ...entry, ...stamp }, entry.expire);
+    });
   }
 
   return {
     async get(key: string, softTags: string[] = []): Promise<Entry | undefined> {
-      await pending.get(key);
-      const found = await store.read<Omit<Entry, "value"> & { value: Uint8Array }>(`data:${key}`);
-      if (!found) return undefined;
-      const fitness = await store.fitness([...found.tags, ...softTags], found.timestamp);
-      if (fitness === "dead") return undefined;
+      await writes.get(key);
+      const result = await store.attempt((db) =>
+        entries.get<Omit<Entry, "value"> & { value: Uint8Array }>(db, `data:${key}`, ({ tags, timestamp }) => ({
+          tags: [...tags, ...softTags],
+          time: timestamp,
+        })),
+      );
+      const { entry, isStale } = result ?? {};
+      const time = now();
+      if (!entry || isStale || time > entry.timestamp + Math.min(entry.revalidate, entry.expire) * 1000) {
+        const lookup = { start: result && startAt(result.position), softTags, time };
+        remember(lookups, key, [...(lookups.get(key) ?? []), lookup].slice(-MAX_LOOKUPS_PER_KEY));
+      }
+      if (!entry) return undefined;
       const value = new ReadableStream<Uint8Array>({
         start(controller) {
-          controller.enqueue(found.value);
+          controller.enqueue(entry.value);
           controller.close();
         },
       });
-      return { ...found, value, ...(fitness === "stale" && { revalidate: -1 }) };
+      return { ...entry, value, ...(isStale && { revalidate: -1 }) };
     },
 
     async set(key: string, entry: Promise<Entry>): Promise<void> {
       const writing = write(key, entry);
-      pending.set(key, writing);
+      writes.set(key, writing);
       await writing;
-      if (pending.get(key) === writing) pending.delete(key);
+      if (writes.get(key) === writing) writes.delete(key);
     },
 
-    /** Tags are looked up with what has them. */
+    /** Tags are checked in `get`. */
     async refreshTags(): Promise<void> {},
 
-    /** Has Next hand the tags of a path to `get`. */
+    /** Infinity makes Next pass a page's path tags to `get`. */
     getExpiration: async (): Promise<number> => Infinity,
 
-    updateTags: (tags: string[], durations?: Durations): Promise<void> => store.revalidate(tags, durations),
+    updateTags: (tags: string[], durations?: Durations): Promise<void> => revalidate(entries, tags, durations),
   };
 }

@@ -232,9 +232,12 @@ export function Shown({ from }) {
     serve: "next start -H 127.0.0.1 -p $CACHELET_PORT",
   },
   "next.js 16, its cache shared": {
-    packages: { next: "16.5.2", react: "19.3.1", "react-dom": "19.3.1" },
-    files: nextCache.files,
-    check: nextCache.check,
+    packages: { next: "16.5.3", react: "19.3.1", "react-dom": "19.3.1" },
+    ...nextCache.site({ cacheComponents: false }),
+  },
+  "next.js 16, cache components": {
+    packages: { next: "16.5.3", react: "19.3.1", "react-dom": "19.3.1" },
+    ...nextCache.site({ cacheComponents: true }),
   },
   "cloudflare's vite plugin": {
     packages: { vite: "7.3.8", "@cloudflare/vite-plugin": "1.70.2", wrangler: "4.173.1" },
