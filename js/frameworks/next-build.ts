@@ -70,6 +70,7 @@ interface Manifest {
 }
 
 interface Files {
+  isOldNext: boolean;
   directory: string;
   /** When prerendering began. */
   time: number;
@@ -135,6 +136,14 @@ export class Build {
   /** The tag that is revalidated when the output for `key` is replaced. */
   ownTag(key: string): string {
     return `${this.id}:${pathnameOf(key)}`;
+  }
+
+  /**
+   * Whether Next predates 16.5. Version 16.0 ignores the lifetime that a handler returns, and serves an expired value
+   * before it renders. Only a miss makes it render first.
+   */
+  async isOldNext(): Promise<boolean> {
+    return (await this.#files)?.isOldNext ?? false;
   }
 
   /** Whether a request comes from `res.revalidate()`. */
@@ -290,7 +299,9 @@ async function openFiles(site: Site): Promise<Files | undefined> {
   const load = createRequire(resolve(/* turbopackIgnore: true */ serverDistDir, "index.js"));
   const Cache: new (site: object) => FileSystemCache = load(FILE_SYSTEM_CACHE).default;
   const options = { ...site, revalidatedTags: [] };
+  const [major, minor] = String(load("next/package.json").version).split(".").map(Number) as [number, number];
   return {
+    isOldNext: major < 16 || (major === 16 && minor < 5),
     directory: serverDistDir,
     time: mtime.getTime(),
     manifest,

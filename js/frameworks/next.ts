@@ -99,6 +99,9 @@ export function cacheHandler(database: Database, options: NextCacheOptions = {})
   const nameOf = (key: string, kind: string | undefined) =>
     kind === "FETCH" || kind === "IMAGE" ? `data:${key}` : `${build?.id ?? "development"}:${key}`;
 
+  /** Whether only a miss makes Next regenerate a value. */
+  const needsMiss = async ({ kind }: Context) => kind !== "FETCH" && (await build?.isOldNext());
+
   /** Returns the build output for a key that has no valid entry, in the form that Next should see. */
   async function fromBuild(key: string, context: Context, isReachable: boolean): Promise<Found | null> {
     const output = await build?.read(key, context);
@@ -107,12 +110,12 @@ export function cacheHandler(database: Database, options: NextCacheOptions = {})
     if (context.kind === "PAGES" && context.isFallback) return output;
     if (isBuilding()) return isReachable ? null : output;
     const tags = tagsOf(output.value, context);
-    const freshness =
-      (isReachable ? await store.attempt((db) => build!.judge(db, key, tags)) : undefined) ??
-      ((await build.isOutdated(key, tags)) ? "expired" : "stale");
+    const judged = isReachable ? await store.attempt((db) => build!.judge(db, key, tags)) : undefined;
+    const freshness = judged ?? ((await build.isOutdated(key, tags)) ? "expired" : "stale");
     // On a miss, Next itself falls back to a `notFound` result of the build.
     if (!output.value) return freshness === "fresh" ? null : { ...output, lastModified: MUST_RENDER };
     if (freshness === "fresh") return output;
+    if (judged && (await needsMiss(context))) return null;
     if (freshness === "stale") return asStale(output);
     return freshness === "unknown" && context.kind !== "FETCH" ? { ...output, lastModified: MUST_RENDER } : null;
   }
@@ -137,6 +140,7 @@ export function cacheHandler(database: Database, options: NextCacheOptions = {})
       // The handler for images lives as long as the process, and images have no tags.
       if (context.kind !== "IMAGE")
         remember(this.#lookups, key, { start: result && startAt(result.position), softTags: context.softTags ?? [] });
+      if (result?.isStale && (await needsMiss(context))) return null;
       if (result?.entry) return result.isStale ? asStale(result.entry) : result.entry;
       return fromBuild(key, context, result !== undefined).catch((error) => (store.report(error), null));
     }

@@ -29,6 +29,12 @@ exports.default = class {
 };`,
 );
 
+write(join(root, "node_modules/next/package.json"), { version: "16.5.3" });
+
+/** Gives a build its own version of Next.js. */
+export const useVersion = ({ serverDistDir }, version) =>
+  write(join(serverDistDir, "node_modules/next/package.json"), { version });
+
 export const DAY = 86_400_000;
 export const PAGE = { kind: "APP_PAGE", isFallback: false };
 export const ON_DEMAND = { "x-prerender-revalidate": "secret" };

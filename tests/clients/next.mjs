@@ -9,7 +9,7 @@ import { connect } from "../../dist/remote/index.js";
 import { serve } from "../../dist/server/index.js";
 import { open as openSlim } from "cachelet/slim";
 import { until } from "../support/wait.mjs";
-import { build, DAY, describe, entry, fetched, instance, ON_DEMAND, PAGE, page, textOf } from "./_next.mjs";
+import { build, DAY, describe, entry, fetched, instance, ON_DEMAND, PAGE, page, textOf, useVersion } from "./_next.mjs";
 
 async function database(t, options, opener = open) {
   const db = await opener(options);
@@ -239,6 +239,20 @@ test("after the whole database is lost, only running instances remember revalida
   await rendering.set("/c", page("c"), PAGE);
   assert.deepEqual([await running.show("/a"), await running.show("/b")], ["a", "miss"]);
   assert.equal(await instance(db, site, strict(t)).show("/b"), "b");
+});
+
+test("Next.js before 16.5 gets a miss for a page that it must render", async (t) => {
+  const db = await database(t);
+  const files = build({ "/a": page("a"), "/b": page("b", ["b"]) });
+  useVersion(files, "16.0.11");
+  const site = instance(db, files, strict(t));
+  await site.render("/p", page("p"));
+  await site.revalidate("a", { expire: 60 });
+  assert.deepEqual([await site.show("/a"), await site.show("/p"), await site.show("/b")], ["miss", "miss", "b"]);
+  await recordsCreated(db);
+  evict(db, "journal");
+  evict(db, "tag:b");
+  assert.equal(await site.show("/b"), "miss");
 });
 
 test("a notFound result of the build does not return after eviction", async (t) => {
