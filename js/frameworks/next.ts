@@ -2,12 +2,12 @@
 import { isDeepStrictEqual } from "node:util";
 import { checkOptions } from "../errors/options.js";
 import type { AsyncClient } from "../index.js";
-import { Build, buildIdOf, type Context, type Found, isBuilding, type Site, tagsIn, type Value } from "./next-build.js";
-import { type Durations, Entries, type Start } from "./next-entries.js";
-import { type Database, NEXT_OPTIONS, type NextCacheOptions, Store } from "./next-store.js";
+import { Build, buildIdOf, type Context, type Found, isBuilding, type Site, tagsIn, type Value } from "./next/build.js";
+import { type Durations, Entries, type Start } from "./next/entries.js";
+import { type Database, NEXT_OPTIONS, type NextCacheOptions, Store } from "./next/store.js";
 
 export type { Duration } from "../cache/duration.js";
-export type { Database, NextCacheOptions } from "./next-store.js";
+export type { Database, NextCacheOptions } from "./next/store.js";
 
 /** The interface through which Next caches responses, fetched data and images. */
 export interface ResponseHandler {

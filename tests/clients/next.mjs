@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { serialize } from "node:v8";
 import { cacheHandler, directiveHandler } from "../../dist/frameworks/next.js";
-import { MAX_EVENTS } from "../../dist/frameworks/next-journal.js";
+import { MAX_EVENTS } from "../../dist/frameworks/next/journal.js";
 import { open } from "../../dist/platform/node.js";
 import { connect } from "../../dist/remote/index.js";
 import { serve } from "../../dist/server/index.js";

@@ -1,11 +1,11 @@
 // Database access for the Next.js cache handlers: opening, timeouts, error reporting and batching.
-import { portableOf } from "../cache/below.js";
-import { Breaker, timeoutOf } from "../cache/breaker.js";
-import { type Duration, milliseconds } from "../cache/duration.js";
-import { traitsOf } from "../client/backend.js";
-import { type OptionNames, warnOnce } from "../errors/options.js";
-import type { AsyncClient, Cachelet } from "../index.js";
-import type { Arg, Reply } from "../resp/codec.js";
+import { portableOf } from "../../cache/below.js";
+import { Breaker, timeoutOf } from "../../cache/breaker.js";
+import { type Duration, milliseconds } from "../../cache/duration.js";
+import { traitsOf } from "../../client/backend.js";
+import { type OptionNames, warnOnce } from "../../errors/options.js";
+import type { AsyncClient, Cachelet } from "../../index.js";
+import type { Arg, Reply } from "../../resp/codec.js";
 
 /** A database, or a function that opens it on first use. `next build` also loads the handlers. */
 export type Database = Cachelet | AsyncClient | (() => Cachelet | AsyncClient | Promise<Cachelet | AsyncClient>);

@@ -5,18 +5,18 @@
 //   data:KEY     fetched data, images and "use cache" results, whose keys include the build where necessary
 //   tag:TAG      a tag record: a hash with a random `id` that every revalidation replaces, and the times `dead`,
 //                `stale` and `until`, which release 05911d7 also reads and writes
-//   journal      the most recent revalidations: see next-journal.ts
-//   build:BUILD  the tag versions of the build output: see next-build.ts
+//   journal      the most recent revalidations: see journal.ts
+//   build:BUILD  the tag versions of the build output: see build.ts
 //
 // An entry stores the version of each of its tag records. It is valid while they are unchanged, so a record that was
 // evicted, or evicted and created again, invalidates it. No clock takes part in this comparison.
 import { deserialize, serialize } from "node:v8";
-import { literally } from "../cache/below.js";
-import { ReplyError } from "../errors/index.js";
-import type { AsyncClient } from "../index.js";
-import type { Reply } from "../resp/codec.js";
-import { type Freshness, Journal, randomId, worst } from "./next-journal.js";
-import { type Command, read, send, type Store, text } from "./next-store.js";
+import { literally } from "../../cache/below.js";
+import { ReplyError } from "../../errors/index.js";
+import type { AsyncClient } from "../../index.js";
+import type { Reply } from "../../resp/codec.js";
+import { type Freshness, Journal, randomId, worst } from "./journal.js";
+import { type Command, read, send, type Store, text } from "./store.js";
 
 /** The second argument of `revalidateTag()`: for how many seconds entries may still be served stale. */
 export interface Durations {

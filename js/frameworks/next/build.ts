@@ -9,11 +9,11 @@
 import { readdir, readFile } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
-import type { AsyncClient } from "../index.js";
-import type { Reply } from "../resp/codec.js";
-import { byClock, type Entries, recordOf, type TagRecord } from "./next-entries.js";
-import { type Freshness, worst } from "./next-journal.js";
-import { read, send, text } from "./next-store.js";
+import type { AsyncClient } from "../../index.js";
+import type { Reply } from "../../resp/codec.js";
+import { byClock, type Entries, recordOf, type TagRecord } from "./entries.js";
+import { type Freshness, worst } from "./journal.js";
+import { read, send, text } from "./store.js";
 
 /** The lifetime of a response, in seconds. */
 export interface CacheControl {

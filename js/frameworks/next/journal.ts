@@ -4,10 +4,10 @@
 // nobody could look beforehand: the tags of a page that is still rendering, the path tags of other pages that share a
 // fetch, and build output. It orders events without clocks. It is a single key, so eviction cannot remove a part of it.
 // It is a list rather than a stream because cachelet/slim has no streams.
-import { traitsOf } from "../client/backend.js";
-import type { AsyncClient } from "../index.js";
-import type { Reply } from "../resp/codec.js";
-import { type Command, send, text } from "./next-store.js";
+import { traitsOf } from "../../client/backend.js";
+import type { AsyncClient } from "../../index.js";
+import type { Reply } from "../../resp/codec.js";
+import { type Command, send, text } from "./store.js";
 
 /** A stale value may be served while it is regenerated. An expired one may not. */
 export type Freshness = "fresh" | "stale" | "expired";
