@@ -8,11 +8,15 @@ const KEEPALIVE_MS = 15_000;
 
 /** Connects with Node's sockets, which Deno and Workers with `nodejs_compat` have too. */
 export async function dialNode(host: string, port: number, { tls, signal }: DialOptions = {}): Promise<ByteStream> {
-  const [net, { Duplex }] = await Promise.all([import("node:net"), import("node:stream")]);
+  // Next.js also bundles this module for its Edge runtime, where webpack rejects these imports.
+  const [net, { Duplex }] = await Promise.all([
+    import(/* webpackIgnore: true */ "node:net"),
+    import(/* webpackIgnore: true */ "node:stream"),
+  ]);
   // Node has no navigator before version 21. Other runtimes only emulate Buffer.
   if (globalThis.navigator?.userAgent.startsWith("Node.js") ?? true)
-    useNodeReader((await import("node:buffer")).Buffer);
-  const secure = tls ? await import("node:tls") : undefined;
+    useNodeReader((await import(/* webpackIgnore: true */ "node:buffer")).Buffer);
+  const secure = tls ? await import(/* webpackIgnore: true */ "node:tls") : undefined;
   signal?.throwIfAborted();
   const socket = secure
     ? secure.connect({ host, port, ...(net.isIP(host) ? {} : { servername: host }) })

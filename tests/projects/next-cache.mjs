@@ -45,6 +45,13 @@ export default {
 `,
     "cache-handler.mjs": handler("cacheHandler"),
     "directive-handler.mjs": handler("directiveHandler"),
+    "middleware.js": `export const config = { matcher: "/middleware" };
+export const middleware = () => new Response("value:edge");
+`,
+    // Cache components do not allow edge routes.
+    "app/edge/route.js": `${cacheComponents ? "" : 'export const runtime = "edge";'}
+export const GET = () => new Response("value:edge");
+`,
     "app/layout.js": "export default ({ children }) => <html><body>{children}</body></html>;\n",
     "app/page.js": app(`export default async () => <p>{await tagged("front")}</p>;`),
     "app/source/page.js": app(`export default () => <p>{${SOURCE}}</p>;`),
@@ -128,6 +135,11 @@ const STEPS = {
     }
     // The standalone output has no fetch cache, so only `next start` reuses the data that the build fetched.
     assert.equal(await valueAt(one, "/data"), "data 1");
+  },
+
+  async "code in the Edge runtime runs"({ one, other }) {
+    for (const port of [one, other])
+      for (const path of ["/middleware", "/edge"]) assert.equal(await valueAt(port, path), "edge", path);
   },
 
   async "revalidations reach every instance"({ agree, revalidate }) {
