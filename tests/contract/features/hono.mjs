@@ -42,7 +42,8 @@ scenario("hono-cache", "responses are cached and invalidated, and requests never
     version = "old";
     await get(path);
     version = "new";
-    return (await get(path)) === `old ${path}`;
+    // If the first request timed out, this one must not store its response, or no later attempt could succeed.
+    return (await send(app, path, { headers: { "x-theme": "{dark}", "cache-control": "no-store" } })) === `old ${path}`;
   };
   await eventually("a response is cached", () => isCached("/kept"));
 

@@ -10,17 +10,18 @@ function caches({ client, injection }) {
   // Timeouts are short only where they are meant to expire. A silent server can lose the release of a lock.
   const limits = injection.timesOut ? { timeout: 700, lockTtl: 1_000 } : { timeout: 60_000, lockTtl: 60_000 };
   const create = () => createCache(client, { ...limits, ttl: "1h", onError: (error) => errors.push(String(error)) });
-  return { create, errors };
+  // Steps outside the event must not time out on a busy machine.
+  return { create, errors, admin: createCache(client, { ttl: "1h", timeout: 60_000 }) };
 }
 
 const isCached = async (cache, key, options) => (await cache.wrap(key, () => undefined, options)) !== undefined;
 
 scenario("wrap", "hits, shared loads and invalidations work for any key", async (context) => {
   const { injection, disruptWrite, repeat, eventually } = context;
-  const { create, errors } = caches(context);
+  const { create, errors, admin } = caches(context);
   const options = { tags: ["a", "{b}", "c}{"] };
   const keys = ["plain", context.key("tagged"), "{}", "}{", '{"id":1}'];
-  for (const key of keys) await create().set(key, new Date(0), options);
+  for (const key of keys) await admin.set(key, new Date(0), options);
 
   let round = 0;
   await disruptWrite("SET", () =>
@@ -42,26 +43,25 @@ scenario("wrap", "hits, shared loads and invalidations work for any key", async 
     }),
   );
 
-  const cache = create();
-  await eventually("the circuit has closed", () => isCached(cache, "plain", options));
-  await cache.delete(keys[0], keys[2]);
-  same(await Promise.all(keys.map((key) => isCached(cache, key))), [false, true, false, true, true], "what is cached");
-  await cache.deleteByTag("other", "{b}");
-  for (const key of keys) same(await cache.wrap(key, () => "new", options), "new", "the value of an invalidated key");
-  for (const key of keys) same(await cache.get(key), "new", "the reloaded value");
-  await cache.clear();
-  for (const key of keys) same(await cache.get(key), undefined, "the value after clear()");
+  await eventually("the circuit has closed", () => isCached(create(), "plain", options));
+  await admin.delete(keys[0], keys[2]);
+  same(await Promise.all(keys.map((key) => isCached(admin, key))), [false, true, false, true, true], "what is cached");
+  await admin.deleteByTag("other", "{b}");
+  for (const key of keys) same(await admin.wrap(key, () => "new", options), "new", "the value of an invalidated key");
+  for (const key of keys) same(await admin.get(key), "new", "the reloaded value");
+  await admin.clear();
+  for (const key of keys) same(await admin.get(key), undefined, "the value after clear()");
 });
 
 scenario("wrap", "a load that spans the event is cached unless its key was changed", async (context) => {
   const { injection, disruptWrite, eventually } = context;
-  const { create, errors } = caches(context);
+  const { create, errors, admin } = caches(context);
   const keys = ["kept", "deleted", "replaced"].map(context.key);
   const finish = [];
   const calls = keys.map((key) => create().wrap(key, () => new Promise((resolve) => finish.push(resolve))));
   await eventually("the loaders are running", () => finish.length === keys.length);
-  await create().delete(keys[1]);
-  await create().set(keys[2], "newer");
+  await admin.delete(keys[1]);
+  await admin.set(keys[2], "newer");
 
   const { value } = await disruptWrite("DEL", () => {
     for (const resolve of finish) resolve("older");
@@ -69,7 +69,7 @@ scenario("wrap", "a load that spans the event is cached unless its key was chang
   });
   same(value, ["older", "older", "older"], "the results");
   await eventually("the circuit has closed", () => isCached(create(), keys[2]));
-  const [kept, ...changed] = await Promise.all(keys.map((key) => create().get(key)));
+  const [kept, ...changed] = await Promise.all(keys.map((key) => admin.get(key)));
   same(changed, [undefined, "newer"], "the changed keys");
   oneOf(kept, injection.timesOut ? ["older", undefined] : ["older"], "the unchanged key");
   check(injection.timesOut || errors.length === 0, `no error was swallowed, got ${errors}`);
