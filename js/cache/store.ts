@@ -7,11 +7,11 @@
 //   t:TAG   a tag's stamp. Deleting it invalidates every record that carries the stamp
 import type { AsyncClient } from "../index.js";
 import type { Reply } from "../resp/codec.js";
-import { literally } from "./below.js";
+import { literally, matching } from "./below.js";
 import { type CacheRecord, decode, type Stamps } from "./record.js";
 import { checked, type Command, expiry, isErrorReply, Requests, type Step } from "./requests.js";
 
-/** Keys per request of `clear()`. */
+/** Keys per DEL command. */
 const PAGE_SIZE = 1000;
 
 /** Clients whose last attempt to take a lock was refused, as by a read-only replica. They read before they try again. */
@@ -263,13 +263,7 @@ export class Store {
 
   async clear(): Promise<void> {
     const match = `${literally(this.#prefix)}[klot]:*`;
-    let names: string[] = [];
-    for await (const name of this.#requests.client.scanIterator({ match, count: PAGE_SIZE })) {
-      if (names.push(name) < PAGE_SIZE) continue;
-      await this.#remove(names);
-      names = [];
-    }
-    await this.#remove(names);
+    for await (const names of matching(this.#requests.client, match)) await this.#remove(names);
   }
 }
 

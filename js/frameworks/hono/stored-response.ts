@@ -1,5 +1,6 @@
 // The form in which a response is stored, and the responses that are built from it.
 import { toBase64 } from "../../resp/bytes.js";
+import { concat } from "../../resp/codec.js";
 import { endToEnd, isNotModified, makePrivate } from "./http-caching.js";
 
 export interface StoredResponse {
@@ -22,12 +23,7 @@ export function encodeBody(
   chunks: readonly Uint8Array[],
   headers: Headers,
 ): Pick<StoredResponse, "body" | "isBytes"> | undefined {
-  const bytes = new Uint8Array(chunks.reduce((size, chunk) => size + chunk.length, 0));
-  let offset = 0;
-  for (const chunk of chunks) {
-    bytes.set(chunk, offset);
-    offset += chunk.length;
-  }
+  const bytes = concat(chunks);
   // fetch() decompresses a body but leaves its headers as they were.
   const declared = headers.has("Content-Encoding") ? null : headers.get("Content-Length");
   if (declared !== null && Number(declared) !== bytes.length) return undefined;
