@@ -56,6 +56,7 @@ const TIERS = {
  */
 const MOSTLY_WAITING = [
   "js/run-storage-browser.mjs",
+  "js/run-tabs.mjs",
   "js/run-oracle.mjs",
   "clients/workers.mjs",
   "clients/cluster.mjs",
