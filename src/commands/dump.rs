@@ -3,6 +3,7 @@
 
 use super::{int, Context, DataHandler, Handled, Options, Outcome};
 use crate::keyspace::Class;
+use crate::memory::has_piece;
 use crate::rdb;
 use crate::resp::{Args, Fault};
 
@@ -94,7 +95,8 @@ fn restore(ctx: &mut Context, args: Args) -> Handled {
         return Err(Fault::Text("ERR Invalid TTL value, must be >= 0"));
     }
     let body = rdb::open(payload).ok_or(Fault::Text("ERR DUMP payload version or checksum are wrong"))?;
-    let value = rdb::restore(body, &ctx.keys.space().limits).map_err(|damage| match &damage.kind {
+    let version = rdb::version_of(payload);
+    let value = rdb::restore_version(body, version, &ctx.keys.space().limits).map_err(|damage| match &damage.kind {
         kind if kind.is_unsupported() => Fault::made(format!("ERR Bad data format: {kind}")),
         rdb::Kind::NoMemory => Fault::NO_MEMORY,
         _ => Fault::Text("ERR Bad data format"),
@@ -109,19 +111,25 @@ fn restore(ctx: &mut Context, args: Args) -> Handled {
         ctx.reply.ok();
         return Ok(Outcome::Done);
     }
+    // Replicas and earlier releases may not know a later version, which most values do not need.
+    let is_rewritten = version > rdb::WRITTEN_FIELDS && ctx.keys.space().changes.record_effects;
+    if is_rewritten && !has_piece(3 * payload.len()) {
+        return Err(Fault::NO_MEMORY);
+    }
+    let rewritten = is_rewritten.then(|| rdb::dump(value.view()));
     if !ctx.keys.put(key, value) {
         // Redis deletes what was there and so makes the key anew.
         ctx.keys.notify(key, Class::NEW, "new");
     }
-    if let Some(at) = expire_at {
+    if expire_at.is_some() {
         ctx.keys.set_expiry(key, expire_at);
-        if !options.absolute {
-            let at = at.to_string();
-            let mut argv: Vec<&[u8]> = vec![b"RESTORE", key, at.as_bytes(), payload];
-            argv.extend(args.iter_from(4));
-            argv.push(b"ABSTTL");
-            ctx.keys.effect(&argv);
-        }
+    }
+    if is_rewritten || expire_at.is_some() && !options.absolute {
+        let at = expire_at.unwrap_or(0).to_string();
+        let mut argv: Vec<&[u8]> = vec![b"RESTORE", key, at.as_bytes(), rewritten.as_deref().unwrap_or(payload)];
+        argv.extend(args.iter_from(4));
+        argv.push(b"ABSTTL");
+        ctx.keys.effect(&argv);
     }
     ctx.keys.set_use(key, options.idle.map(|idle| idle as u64), options.frequency.map(|counter| counter as u8));
     ctx.keys.modified(key, Class::GENERIC, "restore");

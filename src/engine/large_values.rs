@@ -90,7 +90,7 @@ pub(crate) fn contents(engine: &mut Engine) -> Vec<String> {
             let names: Vec<_> = group.consumers().map(|consumer| consumer.name()).collect();
             all.push(format!("{:?}", (entry.key(), group.name(), group.last, group.entries_read, names)));
             for (id, delivery) in group.pending_from(Default::default()) {
-                let consumer = group.consumer(delivery.consumer()).name();
+                let consumer = group.owner(delivery);
                 all.push(format!("{:?}", (entry.key(), group.name(), id, delivery.time, delivery.count, consumer)));
             }
         }

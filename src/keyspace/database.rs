@@ -13,7 +13,7 @@ pub(super) struct Segment {
     pub(super) entries: Dict<Entry>,
     /// Entries that have an expiry.
     pub(super) volatile: usize,
-    /// Hashes whose fields may expire.
+    /// Hashes whose fields may expire, and extended streams.
     timed: usize,
     /// No entry and no field expires before this; a lower bound, made exact by a whole walk.
     pub(super) soonest: i64,
@@ -63,6 +63,8 @@ pub struct Database {
     pub(super) len: usize,
     pub(super) volatile: usize,
     timed: usize,
+    /// The part of `timed` that is streams, see `streams.rs`.
+    pub(super) extended_streams: usize,
     /// The keys that are still in the store.
     pub(super) unloaded: Summary,
     /// The most keys, and the most volatile keys, that a segment was seen to have when keys were sampled.
@@ -114,7 +116,13 @@ impl Database {
 
     /// How many hashes have fields that may expire.
     pub fn timed(&self) -> usize {
-        self.timed
+        self.timed - self.extended_streams
+    }
+
+    /// The entries of the segments that may hold an extended stream.
+    pub fn near_extended_streams(&self) -> impl Iterator<Item = &Entry> {
+        let segments = self.segments.iter().filter(|segment| self.extended_streams > 0 && segment.timed > 0);
+        segments.flat_map(|segment| segment.entries.iter())
     }
 
     /// All entries, in no particular order.
@@ -191,6 +199,7 @@ impl Database {
         if entry.value().is_timed() {
             segment.timed -= 1;
             self.timed -= 1;
+            self.extended_streams -= usize::from(entry.value().is_extended_stream());
         }
         segment.relax();
         Some(entry)
@@ -330,6 +339,9 @@ impl Database {
         self.len -= segment.entries.len();
         self.volatile -= std::mem::take(&mut segment.volatile);
         self.timed -= std::mem::take(&mut segment.timed);
+        if cfg!(feature = "streams") && self.extended_streams > 0 {
+            self.extended_streams -= segment.entries.iter().filter(|entry| entry.value().is_extended_stream()).count();
+        }
         (segment.soonest, segment.walk) = (NEVER, (0, NEVER));
         segment.entries.clear();
     }

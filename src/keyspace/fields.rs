@@ -91,6 +91,9 @@ impl Keys<'_> {
     /// Removes fields that are due, about `budget` of a large hash, and says so to everybody; how many.
     pub(super) fn expire_fields(&mut self, place: Place, key: &[u8], budget: usize) -> usize {
         self.will_write(place, key);
+        if let Some(count) = self.expire_records(place, key, budget) {
+            return count;
+        }
         let space = &mut *self.space;
         let recorded = space.changes.record_effects;
         let database = &mut space.databases[self.db];
@@ -152,6 +155,11 @@ impl Keys<'_> {
     #[cold]
     pub(super) fn retime(&mut self, key: &[u8], was: bool, is: bool, soonest: i64) {
         let place = self.place(key);
-        self.space.databases[self.db].retime(place, was, is, soonest);
+        let database = &mut self.space.databases[self.db];
+        database.retime(place, was, is, soonest);
+        if cfg!(feature = "streams") && is && !was {
+            let is_stream = database.find(place, key).is_some_and(|entry| entry.value().is_extended_stream());
+            database.extended_streams += usize::from(is_stream);
+        }
     }
 }

@@ -27,6 +27,7 @@ pub enum Expiry {
 fn timing(value: &Value) -> Option<i64> {
     match value {
         Value::Hash(hash) if hash.is_timed() => Some(hash.soonest().unwrap_or(NEVER)),
+        Value::Stream(_) if value.view().is_extended_stream() => Some(value.view().soonest()),
         _ => None,
     }
 }
@@ -298,6 +299,7 @@ impl Keys<'_> {
         if let Some(old) = old {
             if old.view().is_timed() {
                 self.retime(key, true, false, NEVER);
+                self.space.databases[self.db].extended_streams -= usize::from(old.view().is_extended_stream());
             }
             if old.view().is_large() {
                 self.space.free_later(old);

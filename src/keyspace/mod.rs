@@ -12,6 +12,7 @@ mod fields;
 mod footprint;
 mod keys;
 mod lazy_free;
+mod streams;
 mod tracker;
 mod unloaded;
 mod value;

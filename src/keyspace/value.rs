@@ -184,17 +184,24 @@ impl ValueRef<'_> {
         }
     }
 
-    /// Whether it is a hash in which some field was ever to expire.
+    /// Whether it is a hash in which some field was ever to expire, or an extended stream.
     #[inline]
     pub(crate) fn is_timed(self) -> bool {
-        matches!(self, ValueRef::Hash(hash) if hash.is_timed())
+        matches!(self, ValueRef::Hash(hash) if hash.is_timed()) || self.is_extended_stream()
     }
 
-    /// When the first field of a hash expires, [`NEVER`] where none does.
+    /// Whether it is a stream that has ever had idempotency state or released entries.
+    #[inline]
+    pub(crate) fn is_extended_stream(self) -> bool {
+        cfg!(feature = "streams") && matches!(self, ValueRef::Stream(stream) if stream.is_extended)
+    }
+
+    /// When the first field of a hash or idempotency record of a stream expires, [`NEVER`] where none does.
     #[inline]
     pub(crate) fn soonest(self) -> i64 {
         match self {
             ValueRef::Hash(hash) => hash.soonest().unwrap_or(NEVER),
+            ValueRef::Stream(stream) if cfg!(feature = "streams") => stream.next_expiry().unwrap_or(NEVER),
             _ => NEVER,
         }
     }

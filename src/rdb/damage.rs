@@ -1,6 +1,6 @@
 //! What was wrong with bytes that were to be read.
 
-use super::NEWEST;
+use super::{NEWEST, VALKEY};
 use std::fmt;
 use std::ops::Deref;
 
@@ -58,6 +58,8 @@ pub enum Kind {
     Type(u8),
     /// A type whose values are the private matter of a module.
     Module(Box<str>),
+    /// An array, a type of Redis 8.8.
+    Array,
     /// A type of a family that this build leaves out.
     Lacks(&'static str),
     /// An expiry that no field can have.
@@ -88,7 +90,7 @@ impl Kind {
 
     /// Whether the bytes may well be sound, but hold what is not supported here.
     pub fn is_unsupported(&self) -> bool {
-        matches!(self, Kind::Module(_) | Kind::Lacks(_))
+        matches!(self, Kind::Module(_) | Kind::Array | Kind::Lacks(_))
     }
 }
 
@@ -106,11 +108,12 @@ impl fmt::Display for Kind {
             Kind::TooLarge => out.write_str("value too large"),
             Kind::Type(number) => write!(out, "type {number} does not exist"),
             Kind::Module(name) => write!(out, "unsupported module type '{name}'"),
+            Kind::Array => out.write_str("unsupported type 'array'"),
             Kind::Lacks(family) => write!(out, "{family}, which require the full build of Cachelet,"),
             Kind::Expiry => out.write_str("invalid field expiration time"),
             Kind::Magic => out.write_str("invalid RDB header"),
             Kind::Version(version) => {
-                write!(out, "unsupported RDB version {version} (expected 1 to {NEWEST})")
+                write!(out, "unsupported RDB version {version} (expected 1 to {NEWEST}, or Valkey's {VALKEY})")
             }
             Kind::Operation(number) => write!(out, "operation {number} does not exist"),
             Kind::Database(number) => write!(out, "database {number} is out of range"),

@@ -115,6 +115,7 @@ impl Decoder {
                 reader.index_bytes = hash.len();
                 let expiry = base.map_or(Ok(None), |base| field_expiry(reader, base))?;
                 let (field, value) = (reader.string()?, reader.string()?);
+                let expiry = if reader.is_valkey && self.kind != types::HASH { valkey_expiry(reader)? } else { expiry };
                 let (field, value) = (field.bytes(&mut one), value.bytes(&mut other));
                 reader.reserve(field.len() + value.len())?;
                 hash.set_if_absent(field, value, limits.hash) && (expiry.is_none() || hash.set_expiry(field, expiry))
@@ -131,6 +132,8 @@ impl Decoder {
     fn begin(&mut self, reader: &mut Reader, limits: &EncodingLimits) -> Read<Option<Value>> {
         let at = reader.position();
         (self.left, self.partial) = match self.kind {
+            kind if reader.is_valkey && kind > types::VALKEY_HASH_2 => return reader.damage(Kind::Type(kind)),
+            types::ARRAY => return reader.damage(Kind::Array),
             types::STRING => match large_string(reader)? {
                 Some(begun) => begun,
                 None => return small_string(reader).map(Some),
@@ -154,16 +157,20 @@ impl Decoder {
                 let base = match self.kind {
                     types::HASH => None,
                     types::HASH_METADATA => Some(u64::from_le_bytes(reader.fixed()?)),
-                    _ => Some(1),
+                    _ => (!reader.is_valkey).then_some(1),
                 };
                 let (count, mut hash) = (reader.count(2 + base.is_some() as usize)?, Hash::new());
                 hash.make_room(count, limits.hash);
-                if base.is_some() {
+                if self.kind != types::HASH {
                     hash.make_timed();
                 }
                 (count, Partial::Hash { hash, base })
             }
-            types::STREAM_LISTPACKS | types::STREAM_LISTPACKS_2 | types::STREAM_LISTPACKS_3 => {
+            types::STREAM_LISTPACKS
+            | types::STREAM_LISTPACKS_2
+            | types::STREAM_LISTPACKS_3
+            | types::STREAM_LISTPACKS_4
+            | types::STREAM_LISTPACKS_5 => {
                 if cfg!(not(feature = "streams")) {
                     return reader.damage(Kind::Lacks("streams"));
                 }
@@ -264,6 +271,17 @@ fn field_expiry(reader: &mut Reader, base: u64) -> Read<Option<i64>> {
     }
     match after.checked_add(base).and_then(|sum| i64::try_from(sum - 1).ok()) {
         Some(expiry @ 1..=LATEST) => Ok(Some(expiry)),
+        _ => reader.damage_at(at, Kind::Expiry),
+    }
+}
+
+/// Reads the time that Valkey writes after a hash field's value, which is -1 for none.
+fn valkey_expiry(reader: &mut Reader) -> Read<Option<i64>> {
+    let at = reader.position();
+    match i64::from_le_bytes(reader.fixed()?) {
+        -1 => Ok(None),
+        // Valkey accepts later times than Redis, whose latest is in the year 4199.
+        expiry @ 0.. => Ok(Some(expiry.clamp(1, LATEST))),
         _ => reader.damage_at(at, Kind::Expiry),
     }
 }

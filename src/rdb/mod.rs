@@ -5,9 +5,9 @@
 //! ```
 //!
 //! Every type has a number, and with each better encoding it got another one. [`Reader`] takes all that Redis has
-//! ever written; [`Writer`] writes what version 10 (Redis 7.0) reads, so that a payload of ours can go to any
-//! server that is not older; only a hash whose fields expire asks for version 12 (7.4). Both work on slices and know nothing of footers and files: those are made of their parts,
-//! files in [`mod@file`].
+//! written up to version 14 (8.8), and Valkey's version 80. [`Writer`] writes the oldest version that can hold a value,
+//! and at least 10 (Redis 7.0): see [`version_for`]. Both work on slices and know nothing of footers and files: those
+//! are made of their parts, files in [`mod@file`].
 //!
 //! What comes from outside is checked whole before it becomes a value. A stated length is never allocated until the
 //! data, or for a large string a fixed fraction of it, has arrived.
@@ -23,6 +23,7 @@ mod lzf;
 mod old;
 mod read;
 mod segment;
+mod skip;
 mod stream;
 mod text;
 mod write;
@@ -73,6 +74,11 @@ pub mod types {
     pub const HASH_LISTPACK_EX_PRE_GA: u8 = 23;
     pub const HASH_METADATA: u8 = 24;
     pub const HASH_LISTPACK_EX: u8 = 25;
+    pub const STREAM_LISTPACKS_4: u8 = 26;
+    pub const STREAM_LISTPACKS_5: u8 = 27;
+    pub const ARRAY: u8 = 28;
+    /// Valkey's hash with field TTLs. From this number on, Valkey and Redis number their types independently.
+    pub const VALKEY_HASH_2: u8 = 22;
 }
 
 /// The version that is written: Redis 7.0's.
@@ -81,8 +87,21 @@ pub const WRITTEN: u16 = 10;
 /// The version that is written around a hash whose fields expire: Redis 7.4's.
 pub const WRITTEN_FIELDS: u16 = 12;
 
-/// The latest version that is read: Redis 7.4's.
-pub const NEWEST: u16 = 12;
+/// The latest version of Redis that is read: that of 8.8.
+pub const NEWEST: u16 = 14;
+
+/// The version of Valkey 9.
+pub const VALKEY: u16 = 80;
+
+/// The version that is written around a value of this type.
+pub fn version_for(kind: u8) -> u16 {
+    match kind {
+        ..types::SET_LISTPACK => WRITTEN,
+        types::STREAM_LISTPACKS_4 => 13,
+        types::STREAM_LISTPACKS_5 => 14,
+        _ => WRITTEN_FIELDS,
+    }
+}
 
 const FOOTER: usize = 10;
 
@@ -104,7 +123,7 @@ pub fn dump(value: ValueRef) -> Vec<u8> {
 
 /// Makes a payload of a type and a value: puts the footer behind them. O(bytes).
 fn seal(payload: &mut Vec<u8>) {
-    seal_as(payload, if payload[0] >= types::SET_LISTPACK { WRITTEN_FIELDS } else { WRITTEN });
+    seal_as(payload, version_for(payload[0]));
 }
 
 fn seal_as(payload: &mut Vec<u8>, version: u16) {
@@ -113,17 +132,38 @@ fn seal_as(payload: &mut Vec<u8>, version: u16) {
     payload.extend_from_slice(&sum.to_le_bytes());
 }
 
-/// Takes the footer off a payload; `None` if it is cut, of a version past [`NEWEST`] or has another checksum. O(bytes).
+/// Takes the footer off a payload; `None` if it is cut, of an unknown version or has another checksum. O(bytes).
 pub fn open(payload: &[u8]) -> Option<&[u8]> {
     let (body, footer) = payload.split_at(payload.len().checked_sub(FOOTER)?);
     let version = u16::from_le_bytes([footer[0], footer[1]]);
     let sum = u64::from_le_bytes(footer[2..].try_into().expect("eight bytes"));
-    (version <= NEWEST && (crc64(crc64(0, body), &footer[..2]) == sum)).then_some(body)
+    ((version <= NEWEST || version == VALKEY) && (crc64(crc64(0, body), &footer[..2]) == sum)).then_some(body)
 }
 
-/// Reads the body of a payload: type and value. O(bytes of the value).
+/// The version of a payload that [`open`] accepts.
+pub fn version_of(payload: &[u8]) -> u16 {
+    u16::from_le_bytes([payload[payload.len() - FOOTER], payload[payload.len() - FOOTER + 1]])
+}
+
+/// Reads the body of a payload of Redis: type and value. O(bytes of the value).
 pub fn restore(body: &[u8], limits: &EncodingLimits) -> Result<Value, Damage> {
+    restore_version(body, NEWEST, limits)
+}
+
+/// Like [`restore`], for a payload of any version.
+pub fn restore_version(body: &[u8], version: u16, limits: &EncodingLimits) -> Result<Value, Damage> {
     let mut reader = Reader::new(body);
-    let kind = reader.byte()?;
+    reader.is_valkey = version == VALKEY;
+    let mut kind = reader.byte()?;
+    if kind == file::ops::KEY_METADATA && (13..=NEWEST).contains(&version) {
+        // Like Redis, drop the metadata of a missing module only if the module allows that.
+        for _ in 0..reader.length()? {
+            match skip::metadata_class(&mut reader)? {
+                (_, true) => { skip::Skipper::MODULE_DATA }.resume(&mut reader)?,
+                (name, false) => return reader.damage(Kind::Module(name)),
+            }
+        }
+        kind = reader.byte()?;
+    }
     reader.value(kind, limits)
 }

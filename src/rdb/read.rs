@@ -27,6 +27,8 @@ pub struct Reader<'b> {
     wanted: u64,
     /// More input may follow `bytes`.
     pub(super) is_partial: bool,
+    /// Type numbers are those of Valkey 9.
+    pub(super) is_valkey: bool,
     /// The largest index that the current value may allocate as it grows.
     pub(super) index_bytes: usize,
     /// An estimate of the bytes allocated so far, and its value at the next check of free memory.
@@ -44,7 +46,18 @@ impl<'b> Reader<'b> {
 
     /// A reader for one piece of a longer input. Errors count from `base`, the offset of the piece.
     pub fn within(bytes: &'b [u8], base: u64) -> Self {
-        Reader { bytes, at: 0, base, wanted: 0, is_partial: true, index_bytes: 0, cost: 0, next_check: 0, needed: 0 }
+        Reader {
+            bytes,
+            at: 0,
+            base,
+            wanted: 0,
+            is_partial: true,
+            is_valkey: false,
+            index_bytes: 0,
+            cost: 0,
+            next_check: 0,
+            needed: 0,
+        }
     }
 
     /// The position in the whole input.

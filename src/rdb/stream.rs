@@ -5,10 +5,13 @@
 //! length | last ms | last seq
 //! first ms | first seq | deleted ms | deleted seq | added                   from the second edition on
 //! count | group×
+//! duration | size | count | producer× | added | duplicates                  from the fourth edition on
 //! group:    name | last ms | last seq | entries read, from the second edition on
 //!           count | (id 16 bytes, time i64 LE, count)×                      what is pending
 //!           count | consumer×
-//! consumer: name | seen i64 LE | active i64 LE, in the third edition | count | (id 16 bytes)×
+//!           count | (id 16 bytes)×                                          released by XNACK, in the fifth edition
+//! consumer: name | seen i64 LE | active i64 LE, from the third edition on | count | (id 16 bytes)×
+//! producer: name | count | (idempotency ID, ms, seq)×
 //! ```
 
 use super::damage::{Damage, Kind};
@@ -18,20 +21,33 @@ use super::types;
 use crate::bytes::number::I64_TEXT;
 use crate::keyspace::Value;
 use crate::structures::listpack::{Item, Listpack};
-use crate::structures::stream::{ConsumerId, Group, Stream, StreamId, HUGE_NODE};
+use crate::structures::stream::{ConsumerId, Group, Idempotency, Retention, Stream, StreamId, HUGE_NODE};
 
-/// The stages of encoding. Those from `GROUP` on repeat for each consumer group.
+/// The stages of encoding. Those from `GROUP` to `RELEASED` repeat for each consumer group.
 const NODE_COUNT: u8 = 0;
 const NODES: u8 = 1;
 const GROUP: u8 = 2;
 const DELIVERIES: u8 = 3;
 const CONSUMER: u8 = 4;
 const CONSUMER_IDS: u8 = 5;
+const RELEASED: u8 = 6;
+const PRODUCER: u8 = 7;
+
+/// The oldest type that can hold a stream. O(groups).
+pub(super) fn kind_of(stream: &Stream) -> u8 {
+    if stream.is_extended && stream.groups.iter().any(|group| group.released() > 0) {
+        types::STREAM_LISTPACKS_5
+    } else if stream.idempotency.as_ref().is_some_and(|idempotency| !idempotency.is_default()) {
+        types::STREAM_LISTPACKS_4
+    } else {
+        types::STREAM_LISTPACKS_2
+    }
+}
 
 impl Encoder<'_> {
-    /// Writes the second edition, which Redis 7.0 reads. It omits when consumers were last active.
+    /// Writes the type that [`kind_of`] names. The second edition omits when consumers were last active.
     pub(super) fn stream(&mut self, stream: &Stream) -> Encoded {
-        let log = &stream.log;
+        let (log, kind) = (&stream.log, kind_of(stream));
         self.stage(NODE_COUNT, &[Part::Length(log.node_count() as u64)])?;
         if self.progress.stage == NODES {
             for (id, pack) in log.nodes_from(self.progress.id) {
@@ -44,14 +60,36 @@ impl Encoder<'_> {
             self.end_stage(&counters.map(Part::Length), GROUP);
         }
         for group in stream.groups.iter().skip(self.progress.group) {
-            self.group(group)?;
+            self.group(group, kind)?;
             (self.progress.stage, self.progress.index) = (GROUP, 0);
             self.progress.group += 1;
+        }
+        if kind != types::STREAM_LISTPACKS_2 {
+            self.idempotency(stream.idempotency.as_deref().unwrap_or(&Idempotency::new(Retention::DEFAULT)))?;
         }
         Ok(())
     }
 
-    fn group(&mut self, group: &Group) -> Encoded {
+    fn idempotency(&mut self, state: &Idempotency) -> Encoded {
+        if self.progress.stage < PRODUCER {
+            let Retention { duration, size } = state.retention();
+            self.end_stage(&[duration.into(), size.into(), state.producer_count() as u64].map(Part::Length), PRODUCER);
+        }
+        for (position, producer) in state.producers_from(self.progress.id) {
+            self.progress.id = position;
+            let records = producer.records();
+            self.stage(PRODUCER, &[Part::Text(Item::Bytes(producer.name())), Part::Length(records.len() as u64)])?;
+            for (name, id) in records.range(self.progress.index..) {
+                self.unit(&[Part::Text(Item::Bytes(name)), Part::Length(id.ms), Part::Length(id.seq)])?;
+                self.progress.index += 1;
+            }
+            (self.progress.stage, self.progress.index) = (PRODUCER, 0);
+        }
+        self.end_stage(&[state.added, state.duplicates].map(Part::Length), PRODUCER);
+        Ok(())
+    }
+
+    fn group(&mut self, group: &Group, kind: u8) -> Encoded {
         let numbers = [group.last.ms, group.last.seq, group.entries_read.unwrap_or(-1) as u64, group.pending() as u64];
         let [ms, seq, read, pending] = numbers.map(Part::Length);
         self.stage(GROUP, &[Part::Text(Item::Bytes(group.name())), ms, seq, read, pending])?;
@@ -65,7 +103,12 @@ impl Encoder<'_> {
         }
         for consumer in group.consumers().skip(self.progress.index) {
             let (name, seen) = (Item::Bytes(consumer.name()), consumer.seen.to_le_bytes());
-            self.stage(CONSUMER, &[Part::Text(name), Part::Raw(&seen), Part::Length(consumer.pending() as u64)])?;
+            let active = consumer.active.to_le_bytes();
+            let active = Part::Raw(if kind == types::STREAM_LISTPACKS_2 { &[] } else { &active });
+            self.stage(
+                CONSUMER,
+                &[Part::Text(name), Part::Raw(&seen), active, Part::Length(consumer.pending() as u64)],
+            )?;
             debug_assert_eq!(self.progress.stage, CONSUMER_IDS);
             for id in consumer.pending_from(self.progress.id) {
                 self.progress.id = id;
@@ -73,6 +116,16 @@ impl Encoder<'_> {
             }
             self.end_stage(&[], CONSUMER);
             self.progress.index += 1;
+        }
+        if kind == types::STREAM_LISTPACKS_5 {
+            if self.progress.stage != RELEASED {
+                self.end_stage(&[Part::Length(group.released() as u64)], RELEASED);
+            }
+            for (position, id, _) in group.released_from(self.progress.id) {
+                self.progress.id = position;
+                self.unit(&[Part::Raw(&id.to_key())])?;
+            }
+            self.end_stage(&[], GROUP);
         }
         Ok(())
     }
@@ -92,9 +145,14 @@ pub(super) struct StreamDecoder {
     consumers: Option<u64>,
     deliveries: u64,
     consumer_ids: u64,
-    /// The current group and consumer.
+    producers: Option<u64>,
+    records: u64,
+    producer: Box<[u8]>,
+    /// The current group and consumer. The released IDs are read like those of a consumer that is `None`.
     group: Option<Box<[u8]>>,
     consumer: Option<ConsumerId>,
+    /// The count of the current group's released IDs has yet to be read.
+    has_released: bool,
     /// Deliveries of the current group that no consumer has claimed.
     unassigned: u64,
 }
@@ -126,7 +184,10 @@ impl StreamDecoder {
             }
             (_, None) => self.counters(reader)?,
             (_, Some(0)) if self.group.is_none() => {
-                return Ok(Some(Value::Stream(Box::new(std::mem::take(&mut self.stream)))));
+                if self.kind < types::STREAM_LISTPACKS_4 {
+                    return Ok(Some(Value::Stream(Box::new(std::mem::take(&mut self.stream)))));
+                }
+                self.idempotency(reader)?
             }
             (_, Some(left)) => {
                 let is_valid =
@@ -143,6 +204,37 @@ impl StreamDecoder {
         } else {
             Err(Damage::new(self.start, Kind::Nested("stream")))
         }
+    }
+
+    /// Reads an item of the idempotency state. After the last one, the rest is as in the third edition.
+    fn idempotency(&mut self, reader: &mut Reader) -> Read<bool> {
+        let (Some(state), Some(producers)) = (&mut self.stream.idempotency, self.producers) else {
+            let (duration, size) = (reader.length()?, reader.length()?);
+            self.producers = Some(reader.length()?);
+            let retention = Retention { duration: duration as u32, size: size as u32 };
+            self.stream.idempotency = Some(Box::new(Idempotency::new(retention)));
+            let most = Retention::MAX;
+            return Ok((1..=most.duration.into()).contains(&duration) && (1..=most.size.into()).contains(&size));
+        };
+        if self.records > 0 {
+            let (name, id) = (reader.element()?.into_boxed(), read_id(reader)?);
+            reader.index_bytes = state.producer_count() + 64 * state.record_count().min(Retention::MAX.size as usize);
+            reader.reserve(self.producer.len() + 256)?;
+            self.records -= 1;
+            let is_valid = !name.is_empty() && !self.producer.is_empty() && state.get(&self.producer, &name).is_none();
+            state.insert(&self.producer, &name, id);
+            return Ok(is_valid);
+        }
+        if producers > 0 {
+            (self.producer, self.records) = (reader.element()?.into_boxed(), reader.length()?);
+            self.producers = Some(producers - 1);
+            return Ok(true);
+        }
+        (state.added, state.duplicates) = (reader.length()?, reader.length()?);
+        self.stream.idempotency.take_if(|state| state.is_default() && state.added == 0);
+        self.stream.is_extended |= self.stream.idempotency.is_some();
+        self.kind = types::STREAM_LISTPACKS_3;
+        Ok(true)
     }
 
     fn node(&mut self, reader: &mut Reader) -> Read<bool> {
@@ -194,14 +286,20 @@ impl StreamDecoder {
             self.deliveries -= 1;
             return Ok(group.add_unassigned(id, time, count as i64));
         }
-        if let Some(consumer) = self.consumer.filter(|_| self.consumer_ids > 0) {
+        if self.consumer_ids > 0 {
             let id = StreamId::from_key(reader.fixed()?);
             reader.reserve(0)?;
             (self.consumer_ids, self.unassigned) = (self.consumer_ids - 1, self.unassigned.wrapping_sub(1));
-            return Ok(group.assign(id, consumer));
+            return Ok(group.assign(id, self.consumer));
         }
         match self.consumers {
-            None => self.consumers = Some(reader.length()?),
+            None => {
+                (self.consumers, self.has_released) = (Some(reader.length()?), self.kind == types::STREAM_LISTPACKS_5)
+            }
+            Some(0) if self.has_released => {
+                (self.consumer_ids, self.consumer, self.has_released) = (reader.length()?, None, false);
+                self.stream.is_extended |= self.consumer_ids > 0;
+            }
             Some(0) => {
                 self.group = None;
                 return Ok(self.unassigned == 0);
@@ -209,7 +307,7 @@ impl StreamDecoder {
             Some(left) => {
                 let (name, seen) = (reader.element()?, read_time(reader)?);
                 // Older editions record only when a consumer was last seen.
-                let active = if self.kind == types::STREAM_LISTPACKS_3 { read_time(reader)? } else { seen };
+                let active = if self.kind >= types::STREAM_LISTPACKS_3 { read_time(reader)? } else { seen };
                 (self.consumer_ids, self.consumers) = (reader.length()?, Some(left - 1));
                 self.consumer = group.add_consumer(name.bytes(&mut [0; I64_TEXT]), seen);
                 let Some(consumer) = self.consumer else { return Ok(false) };

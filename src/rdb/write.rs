@@ -169,7 +169,7 @@ impl Writer {
             ValueRef::Hash(hash) if hash.timed_listpack().is_some() => types::HASH_LISTPACK_EX,
             ValueRef::Hash(hash) if hash.soonest().is_some() => types::HASH_METADATA,
             ValueRef::Hash(_) => types::HASH,
-            ValueRef::Stream(_) => types::STREAM_LISTPACKS_2,
+            ValueRef::Stream(stream) => super::stream::kind_of(stream.if_built()),
         });
     }
 }

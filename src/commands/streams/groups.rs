@@ -146,7 +146,7 @@ fn open<'c>(ctx: &'c mut Context, args: Args) -> Result<&'c mut Stream, Fault> {
 pub(super) fn xgroup_setid(ctx: &mut Context, args: Args) -> Handled {
     let options = options(args, false)?;
     let (key, name) = (args.at(2), args.at(3));
-    let Stream { log, groups } = open(ctx, args)?;
+    let Stream { log, groups, .. } = open(ctx, args)?;
     let group = groups.get_mut(name).ok_or_else(|| no_group_in(key, name))?;
     if args.len() > 7 {
         return Err(Fault::bad_subcommand(args));

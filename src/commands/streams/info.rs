@@ -138,7 +138,7 @@ fn write_full(reply: &mut Reply, stream: &Stream, most: usize) {
         for (id, delivery) in group.pending_from(StreamId::MIN).take(most) {
             reply.array(4);
             write_id(reply, id);
-            reply.bulk(group.consumer(delivery.consumer()).name());
+            reply.bulk(group.owner(delivery));
             reply.int(delivery.time);
             reply.int(delivery.count);
         }

@@ -72,13 +72,12 @@ fn write_window(reply: &mut Reply, group: &Group, window: &Window, now: i64) {
     // Answers whether more are wanted: what lies behind the last one is not looked at.
     let mut write = |id: StreamId| {
         let Some(delivery) = group.delivery(id) else { return true };
-        let idle = now.saturating_sub(delivery.time);
-        if window.min_idle == 0 || idle >= window.min_idle {
+        if delivery.is_idle(window.min_idle, now) {
             count += 1;
             reply.array(4);
             write_id(reply, id);
-            reply.bulk(group.consumer(delivery.consumer()).name());
-            reply.int(idle.max(0));
+            reply.bulk(group.owner(delivery));
+            reply.int(delivery.consumer().map_or(-1, |_| now.saturating_sub(delivery.time).max(0)));
             reply.int(delivery.count);
         }
         count < window.most
@@ -159,7 +158,7 @@ pub(super) fn xclaim(ctx: &mut Context, args: Args) -> Handled {
     let claim = Claim::read(args, now)?;
     let recording = ctx.keys.space().changes.record_effects;
     let reply = &mut ctx.reply;
-    let Some(Stream { log, groups }) = ctx.keys.stream_mut(key)? else { return Err(no_group(key, name)) };
+    let Some(Stream { log, groups, .. }) = ctx.keys.stream_mut(key)? else { return Err(no_group(key, name)) };
     let Some(group) = groups.get_mut(name) else { return Err(no_group(key, name)) };
     let advanced = claim.last > group.last;
     if advanced {
@@ -180,11 +179,11 @@ pub(super) fn xclaim(ctx: &mut Context, args: Args) -> Handled {
         };
         let times = match group.delivery(id) {
             None if !claim.force => continue,
-            Some(delivery) if least > 0 && now.saturating_sub(delivery.time) < least => continue,
+            Some(delivery) if !delivery.is_idle(least, now) => continue,
             Some(delivery) => delivery.count,
             None => 1,
         };
-        let times = claim.count.unwrap_or(times.wrapping_add(i64::from(!claim.just_id)));
+        let times = claim.count.unwrap_or(times.saturating_add(i64::from(!claim.just_id)));
         group.deliver(id, consumer, claim.time, times);
         group.consumer_mut(consumer).active = now;
         effects.claimed(id, claim.time, times);
@@ -231,7 +230,7 @@ pub(super) fn xautoclaim(ctx: &mut Context, args: Args) -> Handled {
     ctx.keys.read_stream(key)?;
     let recording = ctx.keys.space().changes.record_effects;
     let reply = &mut ctx.reply;
-    let Some(Stream { log, groups }) = ctx.keys.stream_mut(key)? else { return Err(no_group(key, name)) };
+    let Some(Stream { log, groups, .. }) = ctx.keys.stream_mut(key)? else { return Err(no_group(key, name)) };
     let Some(group) = groups.get_mut(name) else { return Err(no_group(key, name)) };
     let (consumer, created) = member(group, member_name, now);
     group.consumer_mut(consumer).seen = now;
@@ -251,10 +250,10 @@ pub(super) fn xautoclaim(ctx: &mut Context, args: Args) -> Handled {
             continue;
         }
         let Some(delivery) = group.delivery(id) else { continue };
-        if least > 0 && now.saturating_sub(delivery.time) < least {
+        if !delivery.is_idle(least, now) {
             continue;
         }
-        let times = delivery.count.wrapping_add(i64::from(!just_id));
+        let times = delivery.count.saturating_add(i64::from(!just_id));
         group.deliver(id, consumer, now, times);
         group.consumer_mut(consumer).active = now;
         effects.claimed(id, now, times);

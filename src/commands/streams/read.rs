@@ -246,7 +246,7 @@ pub(super) fn xreadgroup(ctx: &mut Context, args: Args) -> Handled {
         ctx.keys.read_stream(key)?;
         let recording = ctx.keys.space().changes.record_effects;
         let reply = &mut ctx.reply;
-        let Some(Stream { log, groups }) = ctx.keys.stream_mut(key)? else { continue };
+        let Some(Stream { log, groups, .. }) = ctx.keys.stream_mut(key)? else { continue };
         let Some(group) = groups.get_mut(group_name) else { continue };
         let has_new = log.last_live().is_some_and(|top| top > group.last);
         let (consumer, created) = member(group, consumer_name, now);
@@ -347,9 +347,8 @@ fn repeat(
             continue;
         };
         write_entry(reply, entry);
-        if let Some(delivery) = group.delivery_mut(id) {
-            delivery.time = now;
-            delivery.count = delivery.count.wrapping_add(1);
+        if let Some(delivery) = group.delivery(id) {
+            group.deliver(id, consumer, now, delivery.count.saturating_add(1));
         }
     }
 }

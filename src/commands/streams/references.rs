@@ -72,7 +72,7 @@ fn delete(ctx: &mut Context, args: Args, group: Option<&[u8]>) -> Handled {
     let mut left: Vec<(Box<[u8]>, StreamId)> = Vec::new();
     let mut removed: Vec<StreamId> = Vec::new();
     for id in ids {
-        let Stream { log, groups } = &mut *stream;
+        let Stream { log, groups, .. } = &mut *stream;
         let mut touched = false;
         if let Some(name) = group {
             if !groups.get_mut(name).is_some_and(|group| group.acknowledge(id)) {

@@ -307,7 +307,7 @@ impl KeyCursor {
             Stage::Deliveries => {
                 let (id, delivery) = group.pending_from(self.id?).next()?;
                 self.pass(id);
-                let consumer = group.consumer(delivery.consumer()).name().into();
+                let consumer = group.owner(delivery).into();
                 let mut words = vec![text("XCLAIM"), key, name, consumer, text("0"), id_word(id)];
                 words.extend([text("TIME"), number(delivery.time), text("RETRYCOUNT"), number(delivery.count)]);
                 words.extend([text("FORCE"), text("JUSTID")]);

@@ -20,6 +20,13 @@ impl Engine {
         self.loading.import = Some(Box::new(Import { replaces, reader }));
     }
 
+    /// Makes the current file of an import skip and count the keys of unsupported types.
+    pub fn skip_unsupported_keys(&mut self) {
+        if let Some(import) = &mut self.loading.import {
+            import.reader.skips_unsupported = true;
+        }
+    }
+
     /// Hands in the next bytes of an RDB file; see [`FileReader::feed`].
     pub fn import(&mut self, bytes: &[u8], last: bool) -> Result<Option<Vec<u8>>, Damage> {
         let Some(import) = &mut self.loading.import else { return Ok(None) };

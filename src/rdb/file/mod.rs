@@ -1,13 +1,16 @@
 //! RDB files: every key of every database, one after the other.
 //!
 //! ```text
-//! file:  "REDIS" | version, four digits | item* | FF | CRC64 of all before, u64 LE: from version 5 on; 0 is not checked
+//! file:  header | item* | FF | CRC64 of all before, u64 LE: from version 5 on; 0 is not checked
+//! header: "REDIS" and four digits of version, or "VALKEY" and three
 //! item:  type key value                   a key of the database chosen last; FC, F8, F9 before it are its own
 //!        FC ms i64 LE | FD seconds i32 LE when the key that follows expires
 //!        F8 seconds | F9 frequency u8     how long it was not used, or how often it was
 //!        FE number                        chooses a database
 //!        FB keys expiries                 how many it holds
 //!        F4 slot keys expiries            how many are in a hash slot
+//!        F3 metadata                      Redis: modules' data about the key that follows, see `skip.rs`
+//!        F3 name count (first last)×      Valkey: slots that are being imported. Their keys are read like any others
 //!        FA name value                    about the file
 //!        F5 library                       functions
 //!        F7 module data                   data of a module that is no key's
@@ -26,6 +29,8 @@ pub use write::FileWriter;
 
 /// Operations, as they stand where a type could.
 pub(super) mod ops {
+    pub const KEY_METADATA: u8 = 0xF3;
+    pub const VALKEY_SLOT_IMPORT: u8 = 0xF3;
     pub const SLOT_INFO: u8 = 0xF4;
     pub const FUNCTION: u8 = 0xF5;
     pub const FUNCTION_PRE_GA: u8 = 0xF6;
@@ -42,3 +47,6 @@ pub(super) mod ops {
 
 /// What a file begins with.
 pub const MAGIC: &[u8; 5] = b"REDIS";
+
+/// What a file of Valkey 9 begins with.
+const VALKEY_MAGIC: &[u8] = b"VALKEY";

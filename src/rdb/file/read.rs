@@ -1,7 +1,9 @@
 //! Reading files into a keyspace.
 
-use super::super::{crc64, read::module_name, seal, Damage, Decoder, Input, Kind, Reader, FOOTER, NEWEST, UNIT};
-use super::{ops, MAGIC};
+use super::super::skip::{metadata_class, Skipper};
+use super::super::{crc64, dump, read::module_name, seal, types, Damage, Decoder, Input, Kind, Reader};
+use super::super::{FOOTER, NEWEST, UNIT, VALKEY};
+use super::{ops, MAGIC, VALKEY_MAGIC};
 use crate::bytes::number::I64_TEXT;
 use crate::keyspace::{Expiry, Keyspace, Value};
 use crate::memory::{has_piece, sparing};
@@ -14,6 +16,9 @@ const CHECKED: u16 = 5;
 
 /// Longest string or nested encoding that is waited for, in bytes: none of ours is longer.
 const LONGEST: u64 = 1 << 31;
+
+/// The most names of modules or types in a report. Only a corrupt file has more.
+const MAX_NAMES: usize = 256;
 
 /// What was found in a file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -28,8 +33,10 @@ pub struct Report {
     pub empty: u64,
     /// Libraries of functions.
     pub functions: u64,
-    /// Names of modules whose data beside the keys was left out, as often as there was some.
+    /// Names of modules whose data beside the keys was left out, and of classes of key metadata, each once.
     pub modules: Vec<Box<str>>,
+    /// The names of the unsupported types whose keys were skipped, each with the number of keys.
+    pub skipped: Vec<(Box<str>, u64)>,
     /// The database that a replica has selected behind the file, where a master says.
     pub stream_database: Option<usize>,
 }
@@ -41,6 +48,8 @@ pub struct FileReader {
     pub report: Report,
     /// The texts of libraries that nobody has loaded yet.
     pub libraries: Vec<Box<[u8]>>,
+    /// Whether arrays and values of unknown modules are skipped. Otherwise they are an error.
+    pub skips_unsupported: bool,
     replaces: bool,
     /// Unparsed input, and its offset in the file.
     input: Input,
@@ -49,7 +58,12 @@ pub struct FileReader {
     needed: usize,
     /// The value that is being read.
     decoder: Option<Decoder>,
-    /// Its type and its bytes so far, if effects are recorded.
+    /// The data that is being skipped.
+    skipper: Option<Skipper>,
+    /// Items of key metadata, and slot numbers of an import, that have yet to be skipped.
+    metadata_left: u64,
+    slots_left: u64,
+    /// The value's type and its bytes so far, if effects are recorded.
     payload: Vec<u8>,
     /// The file is the first part of an append log, or of a master's stream.
     preamble: bool,
@@ -116,11 +130,13 @@ impl FileReader {
         let mut reader = Reader::within(bytes, self.offset);
         let (damage, start) = loop {
             let start = reader.position();
+            reader.is_valkey = self.report.version == VALKEY;
             match self.item(&mut reader, bytes, space) {
                 Ok(false) => {}
                 Ok(true) => return Ok(Some(bytes[reader.position()..].to_vec())),
                 Err(damage) if !damage.kind.is_resumable() => return Err(damage),
-                Err(damage) => break (damage, if self.decoder.is_some() { reader.position() } else { start }),
+                Err(damage) if self.decoder.is_some() || self.skipper.is_some() => break (damage, reader.position()),
+                Err(damage) => break (damage, start),
             }
         };
         let is_truncated = damage.kind == Kind::Truncated;
@@ -131,12 +147,9 @@ impl FileReader {
         if wanted > LONGEST {
             return Err(Damage::new(damage.offset, Kind::TooLarge));
         }
-        // Module data is parsed from its start each time, so the waits must grow.
-        let is_module = self.decoder.is_none() && !self.preamble && bytes.get(start) == Some(&ops::MODULE_AUX);
-        let wanted = (wanted as usize).max(if is_module { (bytes.len() - start) / 2 * 3 } else { 0 });
         self.sum = crc64(self.sum, &bytes[..start]);
         (self.offset, self.needed) = (self.offset + start as u64, reader.needed());
-        input.consume(start, wanted);
+        input.consume(start, wanted as usize);
         self.input = input;
         if is_truncated {
             Ok(None)
@@ -175,7 +188,22 @@ impl FileReader {
         if self.decoder.is_some() {
             return self.value(reader, bytes, space).map(|()| false);
         }
+        if let Some(skipper) = &mut self.skipper {
+            skipper.resume(reader)?;
+            self.skipper = None;
+            return Ok(false);
+        }
         self.in_value = false;
+        if self.metadata_left > 0 {
+            self.skip_module_data(metadata_class(reader)?.0);
+            self.metadata_left -= 1;
+            return Ok(false);
+        }
+        if self.slots_left > 0 {
+            reader.length()?;
+            self.slots_left -= 1;
+            return Ok(false);
+        }
         let at = reader.position();
         if self.report.version == 0 {
             self.report.version = header(reader)?;
@@ -216,11 +244,12 @@ impl FileReader {
                 self.libraries.push(self.word.as_slice().into());
                 self.report.functions += 1;
             }
-            ops::MODULE_AUX => {
-                let name = module_name(reader.length()?);
-                self.skip_module_data(reader)?;
-                self.report.modules.push(name);
+            ops::MODULE_AUX => self.skip_module_data(module_name(reader.length()?)),
+            ops::VALKEY_SLOT_IMPORT if reader.is_valkey => {
+                self.word(reader)?;
+                self.slots_left = reader.length()?.saturating_mul(2);
             }
+            ops::KEY_METADATA if self.report.version >= 13 => self.metadata_left = reader.length()?,
             ops::EOF => {
                 if self.report.version >= CHECKED {
                     let sum = crc64(self.sum, &bytes[..reader.position()]);
@@ -250,6 +279,12 @@ impl FileReader {
         let Some(decoder) = &mut self.decoder else { return Ok(()) };
         let from = reader.position();
         let value = decoder.resume(reader, &space.limits);
+        let kind = self.payload[0];
+        let is_foreign = value.as_ref().is_err_and(|damage| matches!(damage.kind, Kind::Module(_) | Kind::Array));
+        if is_foreign && self.skips_unsupported && kind != types::MODULE_PRE_GA {
+            reader.rewind(from);
+            return self.skip_value(kind, reader).inspect_err(|_| reader.rewind(from));
+        }
         if space.changes.record_effects {
             let read = &bytes[from..reader.position()];
             // The finished payload is copied into an effect, and from there into the log.
@@ -285,6 +320,9 @@ impl FileReader {
             return true;
         };
         let (db, key) = (self.db, &self.word[..]);
+        // Replicas and earlier releases may not know the types of later versions, which most values do not need.
+        let is_late = self.payload[0] > types::STREAM_LISTPACKS_3 && self.report.version > 12;
+        let rewritten = (is_late && space.changes.record_effects).then(|| dump(value.view()));
         let mut keys = space.keys(db);
         if !keys.put_until(key, value, expire_at.map_or(Expiry::Never, Expiry::At)) && !self.replaces {
             return false;
@@ -298,32 +336,35 @@ impl FileReader {
         changes.touch(db, key);
         if changes.record_effects {
             let mut payload = std::mem::take(&mut self.payload);
-            seal(&mut payload);
+            match rewritten {
+                Some(rewritten) => payload = rewritten,
+                None => seal(&mut payload),
+            }
             let ttl = expire_at.unwrap_or(0).to_string();
             changes.effect(db, &[b"RESTORE", key, ttl.as_bytes(), &payload, b"REPLACE", b"ABSTTL"]);
         }
         true
     }
 
-    /// Reads over the data of a module: values behind the number of their kind, up to a zero.
-    fn skip_module_data(&mut self, reader: &mut Reader) -> Result<(), Damage> {
-        loop {
-            let at = reader.position();
-            let bytes = match reader.length()? {
-                0 => return Ok(()),
-                1 | 2 => {
-                    reader.length()?;
-                    0
-                }
-                3 => 4,
-                4 => 8,
-                5 => {
-                    self.word(reader)?;
-                    0
-                }
-                _ => return reader.damage_at(at, Kind::Nested("module data")),
-            };
-            reader.raw(bytes)?;
+    /// Starts to skip the value of the current key.
+    fn skip_value(&mut self, kind: u8, reader: &mut Reader) -> Result<(), Damage> {
+        let (skipper, name) = Skipper::for_value(kind, reader)?;
+        (self.decoder, self.skipper) = (None, Some(skipper));
+        (self.expire_at, self.idle, self.frequency) = (None, None, None);
+        let skipped = &mut self.report.skipped;
+        match skipped.iter().position(|(known, _)| *known == name) {
+            Some(at) => skipped[at].1 += 1,
+            None if skipped.len() < MAX_NAMES => skipped.push((name, 1)),
+            None => return reader.damage(Kind::Module(name)),
+        }
+        Ok(())
+    }
+
+    /// Starts to skip module data that is not a value.
+    fn skip_module_data(&mut self, name: Box<str>) {
+        self.skipper = Some(Skipper::MODULE_DATA);
+        if self.report.modules.len() < MAX_NAMES && !self.report.modules.contains(&name) {
+            self.report.modules.push(name);
         }
     }
 }
@@ -331,12 +372,13 @@ impl FileReader {
 /// Reads the header: the version.
 fn header(reader: &mut Reader) -> Result<u16, Damage> {
     let bytes = reader.raw(HEADER)?;
-    let digits = &bytes[MAGIC.len()..];
-    if !bytes.starts_with(MAGIC) || !digits.iter().all(u8::is_ascii_digit) {
+    let digits = bytes.strip_prefix(MAGIC).or(bytes.strip_prefix(VALKEY_MAGIC));
+    let Some(digits) = digits.filter(|digits| digits.iter().all(u8::is_ascii_digit)) else {
         return reader.damage_at(0, Kind::Magic);
-    }
+    };
     match digits.iter().fold(0, |number, digit| number * 10 + (digit - b'0') as u16) {
-        version @ 1..=NEWEST => Ok(version),
+        version @ 1..=NEWEST if bytes.starts_with(MAGIC) => Ok(version),
+        VALKEY if bytes.starts_with(VALKEY_MAGIC) => Ok(VALKEY),
         version => reader.damage_at(0, Kind::Version(version)),
     }
 }

@@ -1,9 +1,9 @@
 //! Writing a keyspace out.
 
 use super::super::libraries::write_libraries;
-use super::super::{crc64, Piece, SegmentCursor, Writer};
+use super::super::{crc64, stream, version_for, Piece, SegmentCursor, Writer, WRITTEN, WRITTEN_FIELDS};
 use super::{ops, MAGIC};
-use crate::keyspace::{Cut, Entry, Keyspace, Order, SEGMENTS};
+use crate::keyspace::{Cut, Database, Entry, Keyspace, Order, ValueRef, SEGMENTS};
 use crate::memory::can_reserve;
 
 /// Bytes of the end: a mark and the checksum.
@@ -13,8 +13,21 @@ const END: u64 = 9;
 const FILLING: u64 = 16 << 10;
 const FIELD: u64 = 10;
 
-/// Writes all keys of a keyspace in pieces: version 10, which every server since 7.0 reads; version 12, which 7.4 and later read,
-/// if a hash has fields that expire. A segment is written as it is when its turn comes: a keyspace that is not written to between
+/// The oldest version that can hold a database.
+fn version_needed(database: &Database) -> u16 {
+    let mut version = if database.timed() > 0 { WRITTEN_FIELDS } else { WRITTEN };
+    if cfg!(feature = "streams") {
+        for entry in database.near_extended_streams() {
+            if let ValueRef::Stream(one) = entry.value() {
+                version = version.max(version_for(stream::kind_of(one)));
+            }
+        }
+    }
+    version
+}
+
+/// Writes all keys of a keyspace in pieces, in the oldest version that can hold them.
+/// A segment is written as it is when its turn comes: a keyspace that is not written to between
 /// two pieces is written as of one instant, and another is still written whole, each key once.
 #[derive(Default)]
 pub struct FileWriter {
@@ -205,10 +218,10 @@ impl FileWriter {
         if let Some(head) = self.head.as_ref().filter(|head| !head.is_empty()) {
             return self.writer.raw(head);
         }
-        let fields_expire = (0..space.databases()).any(|db| space.database(db).timed() > 0);
+        let version = (0..space.databases()).map(|db| version_needed(space.database(db))).fold(WRITTEN, u16::max);
         let writer = &mut self.writer;
         writer.raw(MAGIC);
-        writer.raw(if fields_expire { b"0012" } else { b"0010" });
+        writer.raw(&[b'0', b'0', b'1', b'0' + (version - 10) as u8]);
         writer.byte(ops::AUX);
         writer.string(b"ctime");
         writer.number(space.now() / 1000);

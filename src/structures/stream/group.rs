@@ -1,7 +1,10 @@
 //! Consumer groups: who was given what and has not acknowledged it yet.
 //!
 //! An entry that is pending stands once, in its group's list, with its consumer's number, the time and the count; the
-//! consumer's own list holds nothing but ids.
+//! consumer's own list holds nothing but ids. An entry that XNACK released is pending without a consumer.
+//!
+//! XREADGROUP CLAIM takes released entries in the order of their release, then the others by their time of delivery.
+//! The queue that holds this order has only the released entries until a group first uses CLAIM.
 
 use super::id::StreamId;
 use super::ids::IdMap;
@@ -15,12 +18,25 @@ pub struct Delivery {
     /// How many times it was delivered.
     pub count: i64,
     consumer: u32,
+    /// Orders the deliveries of the same millisecond.
+    serial: u32,
 }
 
 impl Delivery {
-    /// Whom it was delivered to.
-    pub fn consumer(&self) -> ConsumerId {
-        ConsumerId(self.consumer)
+    /// The consumer that has it, or `None` if it was released.
+    pub fn consumer(&self) -> Option<ConsumerId> {
+        (self.consumer < RELEASED).then_some(ConsumerId(self.consumer))
+    }
+
+    /// Whether it may be claimed by a command that asks for this idle time. A released entry always may.
+    pub fn is_idle(&self, least: i64, now: i64) -> bool {
+        least == 0 || self.consumer == RELEASED || now.saturating_sub(self.time) >= least
+    }
+
+    /// Its position in the group's queue.
+    fn position(&self) -> StreamId {
+        let time = if self.consumer == RELEASED { 0 } else { self.time.max(0) as u64 + 1 };
+        StreamId::new(time, self.serial.into())
     }
 }
 
@@ -59,8 +75,11 @@ impl Consumer {
 /// Marks a delivery that is being loaded and has no consumer yet.
 const UNASSIGNED: u32 = u32::MAX;
 
+/// Marks a delivery that XNACK released.
+const RELEASED: u32 = u32::MAX - 1;
+
 /// A consumer group.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Group {
     name: Box<[u8]>,
     /// The id that was last delivered.
@@ -72,12 +91,18 @@ pub struct Group {
     consumers: Vec<Option<Consumer>>,
     /// The numbers of the consumers by name.
     order: Vec<u32>,
+    /// Pending IDs by [`Delivery::position`]: the released ones, and the others too if `queues_all`.
+    queue: IdMap<StreamId>,
+    queues_all: bool,
+    released: usize,
+    next_serial: u32,
 }
 
 impl Relocate for Group {
     fn relocate(&mut self, mover: &mut Mover) {
         mover.bytes(&mut self.name);
         self.pending.relocate_with(mover, |_, _| {});
+        self.queue.relocate_with(mover, |_, _| {});
         for consumer in self.consumers.iter_mut().flatten() {
             mover.bytes(&mut consumer.name);
             consumer.pending.relocate_with(mover, |(), _| {});
@@ -89,8 +114,7 @@ impl Relocate for Group {
 
 impl Group {
     pub(super) fn new(name: &[u8], last: StreamId, entries_read: Option<i64>) -> Self {
-        let name = name.into();
-        Group { name, last, entries_read, pending: IdMap::default(), consumers: Vec::new(), order: Vec::new() }
+        Group { name: name.into(), last, entries_read, ..Group::default() }
     }
 
     /// Its name.
@@ -134,7 +158,9 @@ impl Group {
         let at = self.find(name).ok()?;
         let consumer = self.consumers[self.order.remove(at) as usize].take()?;
         for (id, ()) in consumer.pending.iter() {
-            self.pending.remove(id);
+            if let Some(delivery) = self.pending.remove(id) {
+                self.queue.remove(delivery.position());
+            }
         }
         Some(consumer.pending.len())
     }
@@ -179,44 +205,118 @@ impl Group {
         self.pending.get(id)
     }
 
-    /// A pending delivery, to change its time and count.
-    pub fn delivery_mut(&mut self, id: StreamId) -> Option<&mut Delivery> {
-        self.pending.get_mut(id)
+    /// The name of a delivery's consumer, which is empty if it was released.
+    pub fn owner(&self, delivery: &Delivery) -> &[u8] {
+        delivery.consumer().map_or(b"", |consumer| self.consumer(consumer).name())
     }
 
     /// Makes an entry pending at `consumer`, whoever had it before. O(log pending).
     pub fn deliver(&mut self, id: StreamId, consumer: ConsumerId, time: i64, count: i64) {
-        let new = Delivery { time, count, consumer: consumer.0 };
-        let old = self.pending.insert(id, new).map(|old| old.consumer);
-        if old != Some(new.consumer) {
-            if let Some(old) = old {
-                self.consumer_mut(ConsumerId(old)).pending.remove(id);
-            }
+        self.put(id, consumer.0, time, count);
+    }
+
+    /// Makes an entry pending without a consumer, after those that were released before. O(log pending).
+    pub fn release(&mut self, id: StreamId, count: i64) {
+        self.put(id, RELEASED, 0, count);
+    }
+
+    /// Stores a delivery and updates the indexes. Returns whether the entry was not pending before.
+    fn put(&mut self, id: StreamId, consumer: u32, time: i64, count: i64) -> bool {
+        if self.next_serial == u32::MAX {
+            self.renumber();
+        }
+        let new = Delivery { time, count, consumer, serial: self.next_serial };
+        self.next_serial += 1;
+        let old = self.pending.insert(id, new);
+        if let Some(old) = old {
+            self.unlink(id, old);
+        }
+        if let Some(consumer) = new.consumer() {
             self.consumer_mut(consumer).pending.insert(id, ());
         }
+        if self.queues_all || consumer == RELEASED {
+            self.queue.insert(new.position(), id);
+        }
+        self.released += usize::from(consumer == RELEASED);
+        old.is_none()
+    }
+
+    /// Removes a delivery from the indexes.
+    fn unlink(&mut self, id: StreamId, delivery: Delivery) {
+        if let Some(consumer) = delivery.consumer() {
+            self.consumer_mut(consumer).pending.remove(id);
+        }
+        self.queue.remove(delivery.position());
+        self.released -= usize::from(delivery.consumer == RELEASED);
+    }
+
+    /// Starts the serial numbers from zero again, in the same order. It runs once in four billion deliveries.
+    #[cold]
+    pub(super) fn renumber(&mut self) {
+        self.queue_all();
+        self.next_serial = 0;
+        for (_, &id) in std::mem::take(&mut self.queue).iter() {
+            if let Some(delivery) = self.pending.get_mut(id) {
+                delivery.serial = self.next_serial;
+                self.queue.insert(delivery.position(), id);
+                self.next_serial += 1;
+            }
+        }
+    }
+
+    /// Whether the queue has all pending entries.
+    pub fn queues_all(&self) -> bool {
+        self.queues_all
+    }
+
+    /// Puts all pending entries in the queue, now and in future. O(pending · log pending) the first time.
+    pub fn queue_all(&mut self) {
+        if !std::mem::replace(&mut self.queues_all, true) {
+            for (id, delivery) in self.pending.iter() {
+                self.queue.insert(delivery.position(), id);
+            }
+        }
+    }
+
+    /// The queue from a position on: each entry's position, ID and delivery. A clone has the same positions.
+    pub fn queue_from(&self, position: StreamId) -> impl Iterator<Item = (StreamId, StreamId, &Delivery)> {
+        self.queue.iter_from(position).filter_map(|(position, &id)| Some((position, id, self.pending.get(id)?)))
+    }
+
+    /// The part of [`Group::queue_from`] that was released.
+    pub fn released_from(&self, position: StreamId) -> impl Iterator<Item = (StreamId, StreamId, &Delivery)> {
+        self.queue_from(position).take_while(|(.., delivery)| delivery.consumer == RELEASED)
+    }
+
+    /// How many pending entries were released. O(1).
+    pub fn released(&self) -> usize {
+        self.released
     }
 
     /// Adds a delivery whose consumer is not known yet, as RDB lists them. Returns false for a duplicate. The group must
     /// not be used until [`Group::assign`] has been called for each such delivery.
     pub fn add_unassigned(&mut self, id: StreamId, time: i64, count: i64) -> bool {
-        self.pending.insert(id, Delivery { time, count, consumer: UNASSIGNED }).is_none()
+        self.put(id, UNASSIGNED, time, count)
     }
 
-    /// Gives an unassigned delivery to a consumer. Returns false if there is no such delivery.
-    pub fn assign(&mut self, id: StreamId, consumer: ConsumerId) -> bool {
+    /// Gives an unassigned delivery to a consumer, or releases it. Returns false if there is no such delivery.
+    pub fn assign(&mut self, id: StreamId, consumer: Option<ConsumerId>) -> bool {
         let Some(delivery) = self.pending.get_mut(id).filter(|delivery| delivery.consumer == UNASSIGNED) else {
             return false;
         };
-        delivery.consumer = consumer.0;
-        self.consumer_mut(consumer).pending.insert(id, ());
+        if let Some(consumer) = consumer {
+            delivery.consumer = consumer.0;
+            self.consumer_mut(consumer).pending.insert(id, ());
+        } else {
+            let count = delivery.count;
+            self.release(id, count);
+        }
         true
     }
 
     /// Ends a delivery; false when it was not pending. O(log pending).
     pub fn acknowledge(&mut self, id: StreamId) -> bool {
-        let Some(delivery) = self.pending.remove(id) else { return false };
-        self.consumer_mut(delivery.consumer()).pending.remove(id);
-        true
+        self.pending.remove(id).map(|delivery| self.unlink(id, delivery)).is_some()
     }
 
     /// Items for freeing and accounting.
@@ -229,6 +329,7 @@ impl Group {
         let own = |consumer: &Consumer| consumer.name.len() + consumer.pending.heap_bytes();
         self.name.len()
             + self.pending.heap_bytes()
+            + self.queue.heap_bytes()
             + self.consumers.capacity() * size_of::<Option<Consumer>>()
             + self.order.capacity() * size_of::<u32>()
             + self.consumers().map(own).sum::<usize>()
@@ -247,6 +348,9 @@ impl Group {
         self.order.clear();
         while !self.pending.is_empty() {
             budget = budget.checked_sub(1 + self.pending.pop_chunk() / 16)?;
+        }
+        while !self.queue.is_empty() {
+            budget = budget.checked_sub(1 + self.queue.pop_chunk() / 16)?;
         }
         Some(budget)
     }

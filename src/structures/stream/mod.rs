@@ -6,6 +6,7 @@
 
 mod group;
 mod id;
+mod idempotency;
 mod ids;
 mod log;
 mod node;
@@ -15,6 +16,7 @@ mod tests;
 use crate::memory::{Mover, Relocate};
 pub use group::{Consumer, ConsumerId, Delivery, Group};
 pub use id::{IdText, Seq, StreamId};
+pub use idempotency::{Idempotency, Producer, Record, Retention};
 pub(in crate::structures) use ids::IdMap;
 pub use log::{Log, NodeLimits, Trim, HUGE_NODE};
 pub use node::{Entry, Fields};
@@ -26,6 +28,10 @@ pub struct Stream {
     pub log: Log,
     /// The groups, by name.
     pub groups: Groups,
+    /// Present once a producer has used an idempotency ID, or XCFGSET has run.
+    pub idempotency: Option<Box<Idempotency>>,
+    /// Whether it has ever had idempotency state or released entries. Once it is stored, only the keyspace sets this.
+    pub is_extended: bool,
 }
 
 impl Relocate for Stream {
@@ -33,6 +39,10 @@ impl Relocate for Stream {
         self.log.relocate(mover);
         self.groups.list.iter_mut().for_each(|group| group.relocate(mover));
         mover.vector(&mut self.groups.list);
+        if let Some(idempotency) = &mut self.idempotency {
+            idempotency.relocate(mover);
+            mover.boxed(idempotency);
+        }
     }
 }
 
@@ -106,6 +116,11 @@ impl Stream {
         self
     }
 
+    /// When the next idempotency record expires, in milliseconds since 1970.
+    pub fn next_expiry(&self) -> Option<i64> {
+        self.idempotency.as_ref()?.next_expiry()
+    }
+
     /// How many entries a group has still to be given; none when deleted entries make that unknown. O(1).
     pub fn lag(&self, group: &Group) -> Option<i64> {
         let log = &self.log;
@@ -121,7 +136,8 @@ impl Stream {
 
     /// Nodes, pending deliveries and consumers, for freeing and accounting. O(groups).
     pub fn weight(&self) -> usize {
-        self.log.node_count() + self.groups.iter().map(Group::weight).sum::<usize>()
+        let records = self.idempotency.as_deref().map_or(0, Idempotency::record_count);
+        self.log.node_count() + self.groups.iter().map(Group::weight).sum::<usize>() + records
     }
 
     /// Bytes of heap. O(nodes + pending / 128).
@@ -129,12 +145,13 @@ impl Stream {
         self.log.heap_bytes()
             + self.groups.list.capacity() * size_of::<Group>()
             + self.groups.iter().map(Group::heap_bytes).sum::<usize>()
+            + self.idempotency.as_deref().map_or(0, Idempotency::heap_bytes)
     }
 
     /// Frees about `budget` nodes, deliveries and consumers of a stream that nobody uses any more; true when nothing
     /// is left.
     pub fn free_some(&mut self, budget: usize) -> bool {
-        let mut left = budget;
+        let mut left = budget - self.idempotency.as_mut().map_or(0, |records| records.expire(i64::MAX, budget));
         while left > 0 && self.log.drop_node() {
             left -= 1;
         }
@@ -147,6 +164,6 @@ impl Stream {
                 None => return false,
             }
         }
-        self.log.node_count() == 0 && self.groups.is_empty()
+        self.log.node_count() == 0 && self.groups.is_empty() && self.next_expiry().is_none()
     }
 }

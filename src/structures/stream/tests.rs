@@ -246,18 +246,16 @@ fn a_group_behaves_as_two_maps() {
                     assert_eq!(group.delete_consumer(&name), gone);
                 }
                 _ => {
-                    if let Some(delivery) = group.delivery_mut(some) {
-                        delivery.count += 1;
+                    if let Some(&delivery) = group.delivery(some) {
+                        group.deliver(some, delivery.consumer().unwrap(), delivery.time, delivery.count + 1);
                         model.get_mut(&some).unwrap().2 += 1;
                     }
                 }
             }
             assert_eq!(group.pending(), model.len());
             if turn % 100 == 0 {
-                let seen: Vec<_> = group
-                    .pending_from(some)
-                    .map(|(id, d)| (id, (group.consumer(d.consumer()).name().to_vec(), d.time, d.count)))
-                    .collect();
+                let seen: Vec<_> =
+                    group.pending_from(some).map(|(id, d)| (id, (group.owner(d).to_vec(), d.time, d.count))).collect();
                 assert!(seen.into_iter().eq(model.range(some..).map(|(id, delivery)| (*id, delivery.clone()))));
                 assert!(group.consumers().map(|consumer| consumer.name().to_vec()).eq(names.iter().cloned()));
                 for consumer in group.consumers() {
