@@ -413,6 +413,9 @@ pub(super) static PARAMETERS: &[Parameter] = &[
         engine.replication.settings.serves_stale = value.is_yes();
     })
     .alias("slave-serve-stale-data"),
+    parameter("replica-skip-unsupported-keys", Kind::Flag, "no", |engine, value| {
+        engine.replication.settings.skips_unsupported = value.is_yes();
+    }),
     #[cfg(feature = "replication")]
     parameter("replicaof", Kind::Address, "", |engine, value| engine.set_master(&value.bytes()))
         .alias("slaveof")

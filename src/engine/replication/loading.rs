@@ -41,7 +41,8 @@ impl Replication {
         let space = keyspace.beside();
         let Some(master) = &mut self.master else { return false };
         let (history, offset) = master.promised.take().map_or((None, 0), |(id, offset)| (Some(id), offset));
-        let reader = FileReader::for_replicas();
+        let mut reader = FileReader::for_replicas();
+        reader.skips_unsupported = self.settings.skips_unsupported;
         master.stage =
             Stage::Snapshot(Box::new(Loading { reader, space, length, read: 0, mark: None, history, offset }));
         true
@@ -127,6 +128,9 @@ impl Engine {
         let Some(master) = &mut self.replication.master else { return };
         let Stage::Snapshot(loading) = std::mem::replace(&mut master.stage, Stage::Sizing) else { return };
         self.config.notice("MASTER <-> REPLICA sync: Loading DB in memory");
+        for (name, count) in &loading.reader.report.skipped {
+            self.config.notice(&format!("MASTER <-> REPLICA sync: Skipped {count} keys of unsupported type '{name}'"));
+        }
         self.keyspace.adopt(loading.space);
         self.persist.changes += loading.reader.report.keys + loading.reader.report.functions;
         self.keyspace.libraries = loading.reader.libraries.iter().map(|code| code[..].into()).collect();

@@ -112,6 +112,8 @@ pub(crate) struct Settings {
     pub(crate) announced: (Vec<u8>, i64),
     pub(crate) is_read_only: bool,
     pub(crate) serves_stale: bool,
+    /// `replica-skip-unsupported-keys`.
+    pub(crate) skips_unsupported: bool,
     /// A replica has no `maxmemory`, and evicts nothing by itself.
     pub(crate) ignores_limit: bool,
     pub(crate) priority: i64,
@@ -133,6 +135,7 @@ impl Default for Settings {
             announced: (Vec::new(), 0),
             is_read_only: true,
             serves_stale: true,
+            skips_unsupported: false,
             ignores_limit: true,
             priority: 100,
             min_replicas: 0,
