@@ -110,6 +110,8 @@ numbers! {
         EXPORT = 6,
         /// Answers the next piece of an export, of `count` bytes at least.
         PIECE = 7,
+        /// Makes the file that has just begun skip and count the keys of unsupported types.
+        SKIP = 8,
     }
     /// What `door_tick` answers in place of a time.
     tick: i32 {

@@ -8,7 +8,7 @@ use crate::resp::Reply;
 
 /// One [`step`]. The reply is RESP3, but for pieces of an export, which are answered as they are. [`step::FEED`] answers null while RDB
 /// goes on, [`step::LAST`] what stands behind it; for what is wrong both answer an array: why; database and key, where that is its value.
-/// [`step::FOUND`] answers version, keys, expired, empty, function libraries, names of modules. A piece for which memory has no room is
+/// [`step::FOUND`] answers version, keys, expired, empty, function libraries, names of modules, and skipped types with their counts. A piece for which memory has no room is
 /// [`NO_ROOM`] long, and can be asked for again.
 ///
 /// # Safety
@@ -54,14 +54,20 @@ impl Inner {
             }
             step::FOUND => {
                 let Some(report) = engine.loading.reader().map(|reader| &reader.report) else { return true };
-                reply.array(6);
+                reply.array(7);
                 for figure in [report.version as u64, report.keys, report.expired, report.empty, report.functions] {
                     reply.int(figure as i64);
                 }
                 reply.array(report.modules.len());
                 report.modules.iter().for_each(|name| reply.bulk(name.as_bytes()));
+                reply.array(2 * report.skipped.len());
+                for (name, count) in &report.skipped {
+                    reply.bulk(name.as_bytes());
+                    reply.int(*count as i64);
+                }
                 return true;
             }
+            step::SKIP => engine.skip_unsupported_keys(),
             step::END => engine.end_import(),
             step::EXPORT => self.export = Some(FileWriter::default()),
             _ => {
