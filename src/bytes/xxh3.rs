@@ -1,6 +1,10 @@
 //! XXH3, the 64-bit digest that DIGEST answers: seed 0 and the default secret, as defined by the xxHash
 //! specification. Each range of lengths has a way of its own; past 240 bytes eight lanes run over stripes of 64.
 
+mod wide;
+
+pub use wide::xxh3_128;
+
 const PRIME32_1: u64 = 0x9E37_79B1;
 const PRIME32_2: u64 = 0x85EB_CA77;
 const PRIME32_3: u64 = 0xC2B2_AE3D;
@@ -111,7 +115,7 @@ pub fn xxh3(bytes: &[u8]) -> u64 {
             }
             avalanche(hash.wrapping_add(mix(bytes, length - 16, 136 - 17)))
         }
-        _ => long(bytes),
+        _ => merge(&lanes(bytes), 11, (length as u64).wrapping_mul(PRIME64_1)),
     }
 }
 
@@ -124,7 +128,7 @@ fn accumulate(lanes: &mut [u64; 8], stripe: &[u8], secret: usize) {
     }
 }
 
-fn long(bytes: &[u8]) -> u64 {
+fn lanes(bytes: &[u8]) -> [u64; 8] {
     let mut lanes = [PRIME32_3, PRIME64_1, PRIME64_2, PRIME64_3, PRIME64_4, PRIME32_2, PRIME64_5, PRIME32_1];
     // The last byte always belongs to the last stripe, which may overlap the one before.
     let last = bytes.len() - 1;
@@ -140,9 +144,12 @@ fn long(bytes: &[u8]) -> u64 {
         }
     }
     accumulate(&mut lanes, &bytes[bytes.len() - STRIPE..], SECRET.len() - STRIPE - 7);
-    let mut hash = (bytes.len() as u64).wrapping_mul(PRIME64_1);
+    lanes
+}
+
+fn merge(lanes: &[u64; 8], secret: usize, mut hash: u64) -> u64 {
     for pair in 0..4 {
-        let (low, high) = (read8(&SECRET, 11 + 16 * pair), read8(&SECRET, 19 + 16 * pair));
+        let (low, high) = (read8(&SECRET, secret + 16 * pair), read8(&SECRET, secret + 8 + 16 * pair));
         hash = hash.wrapping_add(fold(lanes[2 * pair] ^ low, lanes[2 * pair + 1] ^ high));
     }
     avalanche(hash)

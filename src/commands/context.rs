@@ -36,6 +36,8 @@ pub struct Wait {
     pub keys: Vec<Box<[u8]>>,
     /// When to give up, in milliseconds since 1970; `None` for never.
     pub deadline: Option<i64>,
+    /// When to run the command again even though no key was written.
+    pub retry_at: Option<i64>,
     /// The reply when the time is up.
     pub on_timeout: TimeoutReply,
     /// The arguments to run again with, when they are not those that the client sent: what stood for the moment of the
@@ -46,7 +48,12 @@ pub struct Wait {
 impl Wait {
     /// A wait until one of `keys` is written and is of `kind`.
     pub fn new(kind: &'static str, keys: Vec<Box<[u8]>>, deadline: Option<i64>, on_timeout: TimeoutReply) -> Box<Self> {
-        Box::new(Wait { kind, any_change: false, keys, deadline, on_timeout, again: None })
+        Box::new(Wait { kind, any_change: false, keys, deadline, retry_at: None, on_timeout, again: None })
+    }
+
+    /// When the engine must next look at it.
+    pub fn due(&self) -> Option<i64> {
+        self.deadline.into_iter().chain(self.retry_at.filter(|_| cfg!(feature = "streams"))).min()
     }
 }
 

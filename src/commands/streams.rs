@@ -2,9 +2,12 @@
 //!
 //! This file declares the family and holds what works on the entries alone; [`read`] has ranges and what waits for
 //! entries, [`groups`] the consumer groups, [`pending`] what was delivered and not acknowledged, [`references`] deletion
-//! that minds it, [`info`] XINFO.
+//! that minds it, [`claim`] redelivery, [`add`] XADD and XTRIM, [`idempotency`] duplicate detection, [`info`] XINFO.
 
+mod add;
+mod claim;
 mod groups;
+mod idempotency;
 mod info;
 mod pending;
 mod read;
@@ -16,10 +19,13 @@ use super::{help, int, Context, DataHandler, Handled, Outcome};
 use crate::bytes::c_text;
 use crate::keyspace::Class;
 use crate::resp::{Args, Fault, Reply};
-use crate::structures::stream::{Entry, Seq, StreamId, Trim};
+use crate::structures::stream::{Entry, StreamId};
+use add::{xadd, xtrim};
+use claim::xnack;
 use groups::{
     xack, xgroup_create, xgroup_createconsumer, xgroup_delconsumer, xgroup_destroy, xgroup_help, xgroup_setid,
 };
+use idempotency::{xcfgset, xidmprecord};
 use info::{xinfo_consumers, xinfo_groups, xinfo_help, xinfo_stream};
 use pending::{xautoclaim, xclaim, xpending};
 use read::{xrange, xread, xreadgroup, xrevrange};
@@ -46,7 +52,7 @@ commands! {
     /// Appends an entry to a stream and optionally trims the stream.
     "xadd" {
         since "5.0.0", cost "O(1), and O(N) for N entries trimmed", flags [WRITE DENYOOM FAST],
-        args "key@RW.update [NOMKSTREAM] [trim=(strategy=(MAXLEN | MINID) [operator=(= | ~)] threshold [LIMIT count:int])] id-selector=(* | id) data=(field value)...",
+        args "key@RW.update [NOMKSTREAM] [condition=(KEEPREF | DELREF | ACKED)] [idmp=(IDMPAUTO pid | IDMP idmp=(pid iid))] [trim=(strategy=(MAXLEN | MINID) [operator=(= | ~)] threshold [LIMIT count:int])] id-selector=(* | id) data=(field value)...",
         reply "bytes?",
         tips "nondeterministic_output",
         run xadd,
@@ -59,6 +65,14 @@ commands! {
         tips "nondeterministic_output",
         marks [GATHERS KEEPS],
         run xautoclaim,
+    }
+    /// Sets how long a stream remembers idempotency IDs, and how many for each producer.
+    "xcfgset" {
+        since "8.6.0", cost "O(N) for N idempotency IDs, which are forgotten if a setting changes", flags [WRITE FAST],
+        args "key@RW.update [IDMP-DURATION idmp-duration:int] [IDMP-MAXSIZE idmp-maxsize:int]",
+        reply "ok",
+        marks [KEEPS],
+        run xcfgset,
     }
     /// Transfers the given pending entries to a consumer if they have been idle long enough.
     "xclaim" {
@@ -132,6 +146,13 @@ commands! {
         reply "ok",
         run xgroup_setid,
     }
+    /// Records an idempotency ID for an existing stream entry. Used in append-only files and slot migration.
+    "xidmprecord" {
+        since "8.6.2", cost "O(log N) for N idempotency IDs", flags [WRITE DENYOOM FAST],
+        args "key@RW.update pid iid stream-id",
+        reply "ok",
+        run xidmprecord,
+    }
     /// Inspects streams and consumer groups.
     "xinfo" {
         since "5.0.0", cost "Depends on the subcommand", flags [],
@@ -175,6 +196,14 @@ commands! {
         reply "int",
         run xlen,
     }
+    /// Releases pending entries so that any consumer can claim them at once, and returns the number released.
+    "xnack" {
+        since "8.8.0", cost "O(log N) for each id, N being the pending entries", flags [WRITE FAST],
+        args "key@RW.update group mode=(SILENT | FAIL | FATAL) IDS ids=(numids:int id...) [RETRYCOUNT count:int] [FORCE]",
+        reply "int",
+        marks [KEEPS],
+        run xnack,
+    }
     /// Summarizes or lists the pending entries of a consumer group.
     "xpending" {
         since "5.0.0", cost "O(N) for N consumers in the summary form, otherwise for N entries scanned", flags [READONLY],
@@ -200,7 +229,7 @@ commands! {
     /// Reads new or pending entries as a consumer in a group, optionally blocking until one arrives.
     "xreadgroup" {
         since "5.0.0", cost "O(N log M) for N entries returned, M being the pending entries", flags [WRITE BLOCKING MOVABLEKEYS],
-        args "GROUP group-block=(group consumer) [COUNT count:int] [BLOCK milliseconds:int] [NOACK] STREAMS streams=(key@RO.access... id...)",
+        args "GROUP group-block=(group consumer) [COUNT count:int] [BLOCK milliseconds:int] [CLAIM min-idle-time:int] [NOACK] STREAMS streams=(key@RO.access... id...)",
         reply "{[[bytes [bytes]?]]}?",
         marks [GATHERS KEEPS],
         run xreadgroup,
@@ -222,7 +251,7 @@ commands! {
     /// Trims a stream to a maximum length or minimum ID and returns the number of entries deleted.
     "xtrim" {
         since "5.0.0", cost "O(N) for N entries deleted", flags [WRITE],
-        args "key@RW.delete trim=(strategy=(MAXLEN | MINID) [operator=(= | ~)] threshold [LIMIT count:int])",
+        args "key@RW.delete trim=(strategy=(MAXLEN | MINID) [operator=(= | ~)] threshold [LIMIT count:int] [condition=(KEEPREF | DELREF | ACKED)])",
         reply "int",
         tips "nondeterministic_output",
         run xtrim,
@@ -272,6 +301,11 @@ fn write_id(reply: &mut Reply, id: StreamId) {
 /// Writes an entry as a pair of its id and its fields and values.
 fn write_entry(reply: &mut Reply, entry: Entry) {
     reply.array(2);
+    write_fields(reply, entry);
+}
+
+/// Writes an entry's ID, and then an array of its fields and values.
+fn write_fields(reply: &mut Reply, entry: Entry) {
     write_id(reply, entry.id);
     reply.array(entry.fields.len() * 2);
     let mut buffer = [0; crate::bytes::number::I64_TEXT];
@@ -279,183 +313,6 @@ fn write_entry(reply: &mut Reply, entry: Entry) {
         reply.bulk(name.bytes(&mut buffer));
         reply.bulk(value.bytes(&mut buffer));
     }
-}
-
-/// How XADD and XTRIM are to trim.
-#[derive(Default)]
-struct Trimming {
-    what: Option<Trim>,
-    /// Whole nodes only, as `~` asks for.
-    roughly: bool,
-    limit: u64,
-}
-
-/// The id that XADD is given.
-enum NewId {
-    Auto,
-    Given(u64, Seq),
-}
-
-/// The options of XADD, up to its id, and of XTRIM.
-#[derive(Default)]
-struct AddOptions {
-    trimming: Trimming,
-    no_create: bool,
-    id: Option<NewId>,
-    /// Index of the id among the arguments, or how many there are.
-    id_at: usize,
-}
-
-/// Reads the options of XADD, or of XTRIM, which has fewer.
-fn read_options(ctx: &mut Context, args: Args, adding: bool) -> Result<AddOptions, Fault> {
-    let mut options = AddOptions::default();
-    let (trimming, mut limit) = (&mut options.trimming, None);
-    let mut at = 2;
-    while at < args.len() {
-        let more = args.len() - 1 - at;
-        let by_len = args.is(at, "MAXLEN");
-        if adding && c_text(args.at(at)) == b"*" {
-            options.id = Some(NewId::Auto);
-            break;
-        } else if more > 0 && (by_len || args.is(at, "MINID")) {
-            if trimming.what.is_some() {
-                let text = "ERR syntax error, MAXLEN and MINID options at the same time are not compatible";
-                return Err(Fault::Text(text));
-            }
-            let operator = if more >= 2 { c_text(args.at(at + 1)) } else { b"" };
-            trimming.roughly = operator == b"~";
-            at += usize::from(matches!(operator, b"~" | b"="));
-            at += 1;
-            trimming.what = Some(if by_len {
-                let most = int(args.at(at))?;
-                Trim::MaxLen(u64::try_from(most).map_err(|_| Fault::Text("ERR The MAXLEN argument must be >= 0."))?)
-            } else {
-                Trim::MinId(strict_id(args.at(at), 0)?)
-            });
-        } else if more > 0 && args.is(at, "LIMIT") {
-            at += 1;
-            let most = int(args.at(at))?;
-            limit = Some(u64::try_from(most).map_err(|_| Fault::Text("ERR The LIMIT argument must be >= 0."))?);
-        } else if adding && args.is(at, "NOMKSTREAM") {
-            options.no_create = true;
-        } else if adding {
-            let (ms, seq) = StreamId::parse_open(args.at(at)).ok_or(BAD_ID)?;
-            options.id = Some(NewId::Given(ms, seq));
-            break;
-        } else {
-            return Err(Fault::Syntax);
-        }
-        at += 1;
-    }
-    options.id_at = at;
-    if trimming.what.is_none() && limit.is_some_and(|limit| limit > 0) {
-        return Err(Fault::Text("ERR syntax error, LIMIT cannot be used without specifying a trimming strategy"));
-    }
-    if !adding && trimming.what.is_none() {
-        return Err(Fault::Text("ERR syntax error, XTRIM must be called with a trimming strategy"));
-    }
-    // A server that trimmed roughly repeats exactly what it did, and leaves the limit where it was.
-    if limit.is_some() && !trimming.roughly && !ctx.keys.space().is_repeated() {
-        return Err(Fault::Text("ERR syntax error, LIMIT cannot be used without the special ~ option"));
-    }
-    if trimming.roughly {
-        // A hundred nodes by default, within reason.
-        trimming.limit = limit.unwrap_or_else(|| match ctx.keys.space().limits.stream.entries as u64 {
-            0 => 10_000,
-            entries => entries.saturating_mul(100).min(1_000_000),
-        });
-    }
-    Ok(options)
-}
-
-fn xadd(ctx: &mut Context, args: Args) -> Handled {
-    let options = read_options(ctx, args, true)?;
-    let first = options.id_at + 1;
-    if args.len() < first + 2 || (args.len() - first) % 2 == 1 {
-        return Err(Fault::Arity("xadd"));
-    }
-    if matches!(options.id, Some(NewId::Given(0, Seq::Given(0) | Seq::Missing))) {
-        return Err(Fault::Text("ERR The ID specified in XADD must be greater than 0-0"));
-    }
-    let (key, now, limits) = (args.at(1), ctx.keys.now(), ctx.keys.space().limits.stream);
-    let last = match ctx.keys.stream_mut(key)? {
-        Some(stream) => stream.log.last,
-        None if options.no_create => {
-            ctx.reply.null();
-            return Ok(Outcome::Done);
-        }
-        None => StreamId::MIN,
-    };
-    if last == StreamId::MAX {
-        return Err(Fault::Text("ERR The stream has exhausted the last possible ID, unable to add more items"));
-    }
-    let id = match options.id {
-        None | Some(NewId::Auto) => {
-            let fresh = StreamId::new(now.max(0) as u64, 0);
-            if fresh.ms > last.ms {
-                Some(fresh)
-            } else {
-                last.next()
-            }
-        }
-        Some(NewId::Given(ms, Seq::Auto)) if ms == last.ms => last.seq.checked_add(1).map(|seq| StreamId { ms, seq }),
-        Some(NewId::Given(ms, Seq::Given(seq))) => Some(StreamId { ms, seq }),
-        Some(NewId::Given(ms, Seq::Auto | Seq::Missing)) => Some(StreamId { ms, seq: 0 }),
-    };
-    let id = id
-        .filter(|id| *id > last)
-        .ok_or(Fault::Text("ERR The ID specified in XADD is equal or smaller than the target stream top item"))?;
-    let pairs = (0..(args.len() - first) / 2).map(|pair| (args.at(first + pair * 2), args.at(first + pair * 2 + 1)));
-    let log = &mut ctx.keys.stream_or_new(key)?.log;
-    if !log.append(limits, id, pairs.clone()) {
-        let unused = log.added == 0 && log.last == StreamId::MIN;
-        if unused {
-            ctx.keys.take(key);
-        }
-        return Err(Fault::Text("ERR Elements are too large to be stored"));
-    }
-    let trimming = &options.trimming;
-    let trimmed = trimming.what.map_or(0, |what| log.trim(what, trimming.roughly, trimming.limit));
-    let len = log.len();
-    write_id(&mut ctx.reply, id);
-    ctx.keys.modified(key, Class::STREAM, "xadd");
-    if trimmed > 0 {
-        ctx.keys.notify(key, Class::STREAM, "xtrim");
-    }
-    let chosen = !matches!(options.id, Some(NewId::Given(_, Seq::Given(_) | Seq::Missing)));
-    if (chosen || trimming.roughly) && ctx.keys.space().changes.record_effects {
-        let (id, len) = (id.text(), len.to_string());
-        let mut effect = vec![&b"XADD"[..], key];
-        if trimming.roughly && trimmed > 0 {
-            // Trimming always takes the oldest: how many are left says it all.
-            effect.extend([&b"MAXLEN"[..], b"=", len.as_bytes()]);
-        } else if !trimming.roughly {
-            effect.extend(args.iter_from(2).take(options.id_at - 2));
-        }
-        effect.push(&id);
-        effect.extend(args.iter_from(first));
-        ctx.keys.effect(&effect);
-    }
-    Ok(Outcome::Done)
-}
-
-fn xtrim(ctx: &mut Context, args: Args) -> Handled {
-    let trimming = read_options(ctx, args, false)?.trimming;
-    let key = args.at(1);
-    let (mut trimmed, mut len) = (0, 0);
-    if let (Some(stream), Some(what)) = (ctx.keys.stream_mut(key)?, trimming.what) {
-        trimmed = stream.log.trim(what, trimming.roughly, trimming.limit);
-        len = stream.log.len();
-    }
-    if trimmed > 0 {
-        ctx.keys.modified(key, Class::STREAM, "xtrim");
-        ctx.keys.dirty(trimmed - 1);
-        if trimming.roughly {
-            ctx.keys.effect(&[b"XTRIM", key, b"MAXLEN", b"=", len.to_string().as_bytes()]);
-        }
-    }
-    ctx.reply.int(trimmed as i64);
-    Ok(Outcome::Done)
 }
 
 fn xlen(ctx: &mut Context, args: Args) -> Handled {

@@ -42,6 +42,8 @@ pub(crate) struct Waits {
     store: Vec<StoreWait>,
     /// The number of blocked sessions.
     count: usize,
+    /// The [`Wait::retry_at`] of the command that was last run again and still waits.
+    pub(super) next_retry: Option<i64>,
 }
 
 impl Waits {
@@ -85,7 +87,7 @@ impl Waits {
                 queue.push_back(id);
             }
         }
-        if let Some(deadline) = wait.deadline.filter(|_| !session.asks) {
+        if let Some(deadline) = wait.due().filter(|_| !session.asks) {
             self.deadlines.insert((deadline, id));
         }
         self.count += 1;
@@ -101,6 +103,20 @@ impl Waits {
             let queue = self.queues.or_default((blocked.db, key));
             queue.retain(|&waiting| waiting != id);
             queue.push_front(id);
+        }
+    }
+
+    /// Changes when a blocked command runs again by itself.
+    fn set_retry(&mut self, id: SessionId, session: &mut Session, at: Option<i64>) {
+        let Some(Blocked { wait, .. }) = session.blocked.as_mut().filter(|blocked| blocked.wait.retry_at != at) else {
+            return;
+        };
+        if let Some(due) = wait.due() {
+            self.deadlines.remove(&(due, id));
+        }
+        wait.retry_at = at;
+        if let Some(due) = wait.due().filter(|_| !session.asks) {
+            self.deadlines.insert((due, id));
         }
     }
 
@@ -122,7 +138,7 @@ impl Waits {
                 }
             }
         }
-        if let Some(deadline) = blocked.wait.deadline {
+        if let Some(deadline) = blocked.wait.due() {
             self.deadlines.remove(&(deadline, id));
         }
         self.count -= 1;
@@ -239,8 +255,21 @@ impl Engine {
             if deadline > self.keyspace.now() {
                 break;
             }
-            self.time_out(id);
+            if !(cfg!(feature = "streams") && self.retry_soon(id, deadline)) {
+                self.time_out(id);
+            }
         }
+    }
+
+    /// If `due` is the time of a retry rather than the timeout, makes one of the session's keys ready and returns true.
+    fn retry_soon(&mut self, id: SessionId, due: i64) -> bool {
+        let Some(session) = self.sessions.get_mut(id) else { return false };
+        let Some(blocked) = session.blocked.as_ref().filter(|blocked| blocked.wait.deadline != Some(due)) else {
+            return false;
+        };
+        self.waits.written(blocked.db, &blocked.wait.keys[0]);
+        self.waits.set_retry(id, session, None);
+        true
     }
 
     /// Runs the waiting commands of written keys again, until no key is left that could serve somebody.
@@ -326,7 +355,7 @@ impl Engine {
                 true
             }
         };
-        if let Some(session) = self.session_mut(id) {
+        if let Some(session) = self.sessions.get_mut(id) {
             session.db = db;
             join(&mut out, &mut session.out);
             session.out = out;
@@ -335,6 +364,8 @@ impl Engine {
                 self.unblock(id);
                 self.sessions.list(id);
                 self.sessions.resume(id);
+            } else if cfg!(feature = "streams") {
+                self.waits.set_retry(id, session, self.waits.next_retry);
             }
         }
     }

@@ -293,7 +293,7 @@ impl Engine {
                 let resp3 = self.session(id).is_some_and(|session| session.resp3);
                 wait.on_timeout.write_refusal(&mut Reply::new(out, resp3));
             }
-            OnWait::Leave => {}
+            OnWait::Leave => self.waits.next_retry = wait.retry_at,
         }
         on_wait == OnWait::Refuse
     }

@@ -90,10 +90,10 @@ impl Keys<'_> {
 
     /// Removes fields that are due, about `budget` of a large hash, and says so to everybody; how many.
     pub(super) fn expire_fields(&mut self, place: Place, key: &[u8], budget: usize) -> usize {
-        self.will_write(place, key);
         if let Some(count) = self.expire_records(place, key, budget) {
             return count;
         }
+        self.will_write(place, key);
         let space = &mut *self.space;
         let recorded = space.changes.record_effects;
         let database = &mut space.databases[self.db];

@@ -35,7 +35,7 @@ use crate::bytes::Rng;
 use crate::memory::{Ground, Mover, Relocate, Stretch};
 use crate::structures::dict::Dict;
 use crate::structures::sorted_set::SortedSet;
-use crate::structures::stream::NodeLimits;
+use crate::structures::stream::{NodeLimits, Retention};
 use crate::structures::Limits;
 use std::rc::Rc;
 
@@ -56,6 +56,8 @@ pub struct EncodingLimits {
     pub sparse: usize,
     /// `stream-node-max-bytes`, `stream-node-max-entries`.
     pub stream: NodeLimits,
+    /// `stream-idmp-duration`, `stream-idmp-maxsize`.
+    pub idempotency: Retention,
     /// `proto-max-bulk-len`: longest string in bytes.
     pub bulk: usize,
     /// `lazyfree-lazy-user-flush`: a flush that does not say how gives its memory back later.
@@ -80,6 +82,7 @@ impl EncodingLimits {
             list: -2,
             sparse: 3000,
             stream: NodeLimits { bytes: 4096, entries: 100 },
+            idempotency: Retention::DEFAULT,
             bulk: 512 << 20,
             lazy_flush: false,
         }
@@ -395,7 +398,7 @@ impl Keyspace {
     }
 
     /// Whether expired keys and fields are hidden instead of deleted.
-    fn retains_expired(&self) -> bool {
+    pub fn retains_expired(&self) -> bool {
         self.hides_expired || self.defers_expiry
     }
 

@@ -8,6 +8,9 @@ use super::entry::NEVER;
 use super::{Entry, Keys};
 use crate::structures::stream::Stream;
 
+/// How long expired records stay in memory while slots are being migrated. Lookups ignore them meanwhile.
+const POSTPONED_MS: i64 = 1000;
+
 impl Keys<'_> {
     /// Must follow each command that adds such state to the stream at `key`.
     pub fn note_extended_stream(&mut self, key: &[u8]) {
@@ -20,11 +23,24 @@ impl Keys<'_> {
         database.retime(place, was_extended, true, next);
     }
 
+    /// Invalidates watchers and client caches of `key`, without a keyspace notification.
+    pub fn touch(&mut self, key: &[u8]) {
+        self.space.changes.touch(self.db, key);
+    }
+
     /// Removes up to `budget` expired idempotency records, and returns their number, or `None` if the key is no stream.
     /// This has no effect to record, because every copy of the data expires its own records.
     pub(super) fn expire_records(&mut self, place: Place, key: &[u8], budget: usize) -> Option<usize> {
         let database = &mut self.space.databases[self.db];
-        let stream = database.find_mut(place, key).filter(|_| cfg!(feature = "streams"))?.get_mut::<Stream>()?;
+        database.find(place, key).filter(|entry| cfg!(feature = "streams") && entry.value().is_extended_stream())?;
+        if !self.space.tracker.exports.is_empty() {
+            // Each write would make a slot migration start this key again.
+            database.note_due(place, self.space.now + POSTPONED_MS);
+            return Some(0);
+        }
+        self.will_write(place, key);
+        let database = &mut self.space.databases[self.db];
+        let stream = database.find_mut(place, key)?.get_mut::<Stream>()?;
         let count = stream.idempotency.as_mut()?.expire(self.space.now, budget);
         let next = stream.next_expiry().unwrap_or(NEVER);
         database.note_due(place, next);

@@ -48,9 +48,12 @@ impl Encoder<'_> {
     /// Writes the type that [`kind_of`] names. The second edition omits when consumers were last active.
     pub(super) fn stream(&mut self, stream: &Stream) -> Encoded {
         let (log, kind) = (&stream.log, kind_of(stream));
-        self.stage(NODE_COUNT, &[Part::Length(log.node_count() as u64)])?;
+        if self.progress.stage == NODE_COUNT {
+            // Trimming by ID can leave a node with only deleted entries, which Redis 8.8 refuses to load.
+            self.stage(NODE_COUNT, &[Part::Length(log.live_nodes_from(StreamId::MIN).count() as u64)])?;
+        }
         if self.progress.stage == NODES {
-            for (id, pack) in log.nodes_from(self.progress.id) {
+            for (id, pack) in log.live_nodes_from(self.progress.id) {
                 self.progress.id = id;
                 self.unit(&[Part::Text(Item::Bytes(&id.to_key())), Part::Pack(pack)])?;
             }
@@ -221,9 +224,10 @@ impl StreamDecoder {
             reader.index_bytes = state.producer_count() + 64 * state.record_count().min(Retention::MAX.size as usize);
             reader.reserve(self.producer.len() + 256)?;
             self.records -= 1;
-            let is_valid = !name.is_empty() && !self.producer.is_empty() && state.get(&self.producer, &name).is_none();
+            let is_valid = !name.is_empty() && !self.producer.is_empty() && id != StreamId::MIN;
+            let is_new = state.get_live(&self.producer, &name, i64::MIN).is_none();
             state.insert(&self.producer, &name, id);
-            return Ok(is_valid);
+            return Ok(is_valid && is_new);
         }
         if producers > 0 {
             (self.producer, self.records) = (reader.element()?.into_boxed(), reader.length()?);

@@ -197,6 +197,10 @@ pub(super) fn xclaim(ctx: &mut Context, args: Args) -> Handled {
     }
     reply.fill_array(mark, count);
     let position = (group.last, group.entries_read);
+    if count > 0 && group.queues_all() {
+        // With FORCE or an earlier time, a blocked XREADGROUP CLAIM is due sooner.
+        ctx.keys.wake(key);
+    }
     note(ctx, key, name, member_name, created, effects);
     if advanced {
         note_position(ctx, key, name, position);

@@ -1,5 +1,6 @@
 //! Ranges, and reading what comes after an id: XREAD, and XREADGROUP for consumers of a group.
 
+use super::claim;
 use super::groups::{member, GroupEffects};
 use super::{interval_end, interval_start, naming, strict_id, write_entry, write_id};
 use crate::bytes::c_text;
@@ -64,6 +65,8 @@ struct Reading<'a> {
     /// When waiting ends: `Some(None)` for never, `None` when there is no waiting.
     deadline: Option<Option<i64>>,
     no_ack: bool,
+    /// The idle time after which pending entries are delivered again.
+    claim: Option<i64>,
     /// Index of the first key, and how many there are.
     keys_at: usize,
     keys: usize,
@@ -71,13 +74,21 @@ struct Reading<'a> {
 
 impl<'a> Reading<'a> {
     fn read(args: Args<'a>, grouped: bool, now: i64) -> Result<Self, Fault> {
-        let mut reading = Reading { group: None, most: usize::MAX, deadline: None, no_ack: false, keys_at: 0, keys: 0 };
+        let mut reading =
+            Reading { group: None, most: usize::MAX, deadline: None, no_ack: false, claim: None, keys_at: 0, keys: 0 };
         let mut at = 1;
         while at < args.len() {
             let more = args.len() - 1 - at;
             if more > 0 && args.is(at, "BLOCK") {
                 at += 1;
                 reading.deadline = Some(deadline(args.at(at), now)?);
+            } else if more > 0 && args.is(at, "CLAIM") {
+                if !grouped {
+                    let text = "ERR The CLAIM option is only supported by XREADGROUP. You called XREAD instead.";
+                    return Err(Fault::Text(text));
+                }
+                at += 1;
+                reading.claim = Some(claim::read_min_idle(args.at(at))?);
             } else if more > 0 && args.is(at, "COUNT") {
                 at += 1;
                 reading.most = match int(args.at(at))? {
@@ -223,9 +234,12 @@ pub(super) fn xreadgroup(ctx: &mut Context, args: Args) -> Handled {
     for at in reading.keys_at..reading.keys_at + reading.keys {
         let key = args.at(at);
         let stream = ctx.keys.read_stream(key)?;
-        if stream.is_none_or(|stream| stream.groups.get(group_name).is_none()) {
+        let Some(group) = stream.and_then(|stream| stream.groups.get(group_name)) else {
             let parts = ["NOGROUP No such key '", "' or consumer group '", "' in XREADGROUP with GROUP option"];
             return Err(naming(parts, key, group_name));
+        };
+        if reading.claim.is_some() {
+            claim::check_memory(group)?;
         }
         let id = args.at(at + reading.keys);
         wanted.push(match c_text(id) {
@@ -240,6 +254,7 @@ pub(super) fn xreadgroup(ctx: &mut Context, args: Args) -> Handled {
         });
     }
     let (mark, mut streams) = (ctx.reply.defer(), 0);
+    let mut retry_at = None;
     for (index, wanted) in wanted.iter().enumerate() {
         let key = args.at(reading.keys_at + index);
         // Redis looks each key up a second time, as a reader does.
@@ -252,14 +267,23 @@ pub(super) fn xreadgroup(ctx: &mut Context, args: Args) -> Handled {
         let (consumer, created) = member(group, consumer_name, now);
         group.consumer_mut(consumer).seen = now;
         let mut effects = GroupEffects::new(recording);
+        let (idle, next_idle) = match (wanted, reading.claim) {
+            (Wanted::New, Some(least)) => claim::find_idle(log, group, least, now, reading.most),
+            _ => Default::default(),
+        };
+        retry_at = retry_at.into_iter().chain(next_idle).min();
         let mut delivered = false;
         match wanted {
-            Wanted::New if !has_new => {}
+            Wanted::New if !has_new && idle.is_empty() => {}
             Wanted::New => {
                 streams += 1;
                 write_key(reply, key);
-                deliver(reply, log, group, consumer, now, &reading, &mut effects);
-                delivered = true;
+                let mark = reply.defer();
+                claim::take(reply, (log, group, consumer), &idle, now, &mut effects);
+                let most = if has_new { reading.most - idle.len() } else { 0 };
+                let new = deliver(reply, (log, group, consumer), most, now, &reading, &mut effects);
+                reply.fill_array(mark, idle.len() + new);
+                delivered = new > 0;
             }
             Wanted::History(after) => {
                 streams += 1;
@@ -267,11 +291,15 @@ pub(super) fn xreadgroup(ctx: &mut Context, args: Args) -> Handled {
                 repeat(reply, log, group, consumer, now, *after, reading.most);
             }
         }
-        let position = (group.last, group.entries_read);
+        let (position, has_claimers) = ((group.last, group.entries_read), group.queues_all());
         super::groups::note(ctx, key, group_name, consumer_name, created, effects);
         if delivered {
             super::groups::note_position(ctx, key, group_name, position);
-            ctx.keys.dirty(1);
+        }
+        ctx.keys.dirty(u64::from(delivered || !idle.is_empty()));
+        if delivered && has_claimers {
+            // Blocked consumers must learn when these entries become idle.
+            ctx.keys.wake(key);
         }
     }
     if streams > 0 {
@@ -283,7 +311,7 @@ pub(super) fn xreadgroup(ctx: &mut Context, args: Args) -> Handled {
         return Ok(Outcome::Done);
     };
     let mut wait = reading.wait(args, deadline);
-    wait.any_change = true;
+    (wait.any_change, wait.retry_at) = (true, retry_at);
     Ok(Outcome::Wait(wait))
 }
 
@@ -294,19 +322,18 @@ fn meaningless(id: char) -> Fault {
     ))
 }
 
-/// Gives a consumer what comes after the group's last id.
+/// Gives a consumer up to `most` entries after the group's last ID, and returns their number.
 fn deliver(
     reply: &mut Reply,
-    log: &Log,
-    group: &mut Group,
-    consumer: ConsumerId,
+    (log, group, consumer): (&Log, &mut Group, ConsumerId),
+    most: usize,
     now: i64,
     reading: &Reading,
     effects: &mut GroupEffects,
-) {
-    let (mark, mut count) = (reply.defer(), 0);
+) -> usize {
+    let mut count = 0;
     let start = group.last.next().unwrap_or(StreamId::MAX);
-    for entry in log.range(start, StreamId::MAX).take(reading.most) {
+    for entry in log.range(start, StreamId::MAX).take(most) {
         let id = entry.id;
         // The count of entries read goes on while nothing is missing on the way, and is else found anew.
         let counts = group.last >= log.first() && !log.has_gap_from(group.last);
@@ -315,7 +342,10 @@ fn deliver(
             None => log.position(id),
         };
         group.last = id;
-        write_entry(reply, entry);
+        match reading.claim {
+            Some(_) => claim::write_claimed(reply, entry, 0, 0),
+            None => write_entry(reply, entry),
+        }
         count += 1;
         if !reading.no_ack {
             group.deliver(id, consumer, now, 1);
@@ -323,7 +353,7 @@ fn deliver(
             effects.claimed(id, now, 1);
         }
     }
-    reply.fill_array(mark, count);
+    count
 }
 
 /// Answers what a consumer has pending after an id, as delivered once more; entries deleted meanwhile without fields.

@@ -1,20 +1,28 @@
 //! XDELEX and XACKDEL: deletion that minds what the groups of a stream still hold of an entry.
 
 use super::strict_id;
-use crate::commands::{int, Context, Handled, Outcome};
+use crate::commands::{int_in, Context, Handled, Outcome};
 use crate::keyspace::Class;
 use crate::resp::{Args, Fault};
 use crate::structures::stream::{Stream, StreamId};
 
 /// What becomes of the groups' pending deliveries of an entry that is to go.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Policy {
+pub(super) enum Policy {
     /// They stay.
     Keep,
     /// They go too.
     Drop,
     /// While there are some, or a group has not come that far, the entry stays.
     Respect,
+}
+
+impl Policy {
+    /// The policy that the argument at `at` names.
+    pub(super) fn named(args: Args, at: usize) -> Option<Policy> {
+        let named = [("KEEPREF", Policy::Keep), ("DELREF", Policy::Drop), ("ACKED", Policy::Respect)];
+        named.into_iter().find_map(|(word, policy)| args.is(at, word).then_some(policy))
+    }
 }
 
 /// There is no such entry, or nothing of it is pending.
@@ -27,16 +35,13 @@ const REFERENCED: i64 = 2;
 fn read(args: Args<'_>, mut at: usize) -> Result<(Policy, Vec<&[u8]>), Fault> {
     let (mut policy, mut ids) = (None, None);
     while at < args.len() {
-        let named = [("KEEPREF", Policy::Keep), ("DELREF", Policy::Drop), ("ACKED", Policy::Respect)];
-        let found = named.into_iter().find(|(word, _)| policy.is_none() && args.is(at, word));
-        if let Some((_, one)) = found {
+        if let Some(one) = Policy::named(args, at).filter(|_| policy.is_none()) {
             policy = Some(one);
             at += 1;
         } else if args.is(at, "IDS") && at + 1 < args.len() {
-            let positive = int(args.at(at + 1)).ok().and_then(|number| usize::try_from(number).ok());
-            let count = positive
-                .filter(|&count| count > 0)
-                .ok_or(Fault::Text("ERR Number of IDs must be a positive integer"))?;
+            let positive =
+                int_in(args.at(at + 1), 1..=i64::MAX, Fault::Text("ERR Number of IDs must be a positive integer"))?;
+            let count = usize::try_from(positive).unwrap_or(usize::MAX);
             if count > args.len() - at - 2 {
                 return Err(Fault::Text("ERR The `numids` parameter must match the number of arguments"));
             }

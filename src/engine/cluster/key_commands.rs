@@ -3,6 +3,7 @@
 //! A small key is one RESTORE. A large one is a DEL followed by ordinary commands of bounded size, such as RPUSH. The
 //! target can therefore log and replicate each piece, and a partly imported key survives its restart.
 
+use super::record_commands::RecordCursor;
 use crate::bytes::number::push_f64;
 use crate::keyspace::{Entry, StrRef, ValueRef};
 use crate::memory::allocated;
@@ -31,12 +32,15 @@ type Element<'e> = (Cow<'e, [u8]>, Option<Cow<'e, [u8]>>);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Stage {
+    /// The idempotency state of a stream.
+    Records,
     Elements,
     FieldTtls,
     // The stages of a stream, after its entries.
     Groups,
     Consumers,
     Deliveries,
+    Released,
     Trim,
     Placeholders,
     Counters,
@@ -54,6 +58,7 @@ pub(super) struct KeyCursor {
     /// The current consumer group, and the next stream ID. The ID is `None` after the greatest possible one.
     group: usize,
     id: Option<StreamId>,
+    records: RecordCursor,
     /// Estimates of the elements and bytes that remain.
     elements_left: usize,
     bytes_left: usize,
@@ -88,7 +93,8 @@ impl KeyCursor {
     pub(super) fn begin(entry: &Entry) -> Option<Self> {
         let bytes_left = entry.footprint(0) - allocated(entry.block_bytes());
         let is_blank = matches!(entry.value(), ValueRef::Stream(one) if one.log.is_empty() && one.groups.is_empty());
-        if bytes_left <= LARGE_KEY || is_blank {
+        let has_records = matches!(entry.value(), ValueRef::Stream(one) if one.idempotency.is_some());
+        if bytes_left <= LARGE_KEY || is_blank && !has_records {
             return None;
         }
         let elements_left = match entry.value() {
@@ -98,7 +104,8 @@ impl KeyCursor {
             value => value.len() * (1 + value.is_timed() as usize),
         };
         Some(KeyCursor {
-            stage: Stage::Elements,
+            stage: if has_records { Stage::Records } else { Stage::Elements },
+            records: RecordCursor::default(),
             position: 0,
             group: 0,
             id: Some(StreamId::MIN),
@@ -240,6 +247,13 @@ impl KeyCursor {
     fn stream<'e>(&mut self, key: Cow<'e, [u8]>, stream: &'e Stream) -> Option<Words<'e>> {
         let log = &stream.log;
         match self.stage {
+            Stage::Records => {
+                let words = stream.idempotency.as_ref().and_then(|state| self.records.next(&key, state));
+                if words.is_none() {
+                    self.enter(Stage::Elements);
+                }
+                words
+            }
             Stage::Elements => {
                 let entry = self.id.and_then(|from| log.range(from, StreamId::MAX).next());
                 let pending = stream.groups.iter().filter_map(|group| Some(group.pending_from(self.id?).next()?.0));
@@ -279,7 +293,8 @@ impl KeyCursor {
                     self.enter(match stage {
                         Stage::Groups => Stage::Consumers,
                         Stage::Consumers => Stage::Deliveries,
-                        Stage::Deliveries => Stage::Trim,
+                        Stage::Deliveries => Stage::Released,
+                        Stage::Released => Stage::Trim,
                         Stage::Placeholders => Stage::Counters,
                         _ => Stage::Ttl,
                     });
@@ -305,12 +320,19 @@ impl KeyCursor {
                 vec![text("XGROUP"), text("CREATECONSUMER"), key, name, consumer.name().into()]
             }
             Stage::Deliveries => {
-                let (id, delivery) = group.pending_from(self.id?).next()?;
+                let (id, delivery) = group.pending_from(self.id?).find(|(_, one)| one.consumer().is_some())?;
                 self.pass(id);
                 let consumer = group.owner(delivery).into();
                 let mut words = vec![text("XCLAIM"), key, name, consumer, text("0"), id_word(id)];
                 words.extend([text("TIME"), number(delivery.time), text("RETRYCOUNT"), number(delivery.count)]);
                 words.extend([text("FORCE"), text("JUSTID")]);
+                words
+            }
+            Stage::Released => {
+                let (position, id, delivery) = group.released_from(self.id?).next()?;
+                self.pass(position);
+                let mut words = vec![text("XNACK"), key, name, text("FAIL"), text("IDS"), text("1"), id_word(id)];
+                words.extend([text("RETRYCOUNT"), number(delivery.count), text("FORCE")]);
                 words
             }
             Stage::Placeholders => {

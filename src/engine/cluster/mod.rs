@@ -8,6 +8,7 @@ mod export;
 mod gate;
 mod import;
 mod key_commands;
+mod record_commands;
 mod migrate;
 mod moves;
 

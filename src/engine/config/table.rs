@@ -447,6 +447,12 @@ pub(super) static PARAMETERS: &[Parameter] = &[
     parameter("stop-writes-on-bgsave-error", Kind::Flag, "yes", |engine, value| {
         engine.persist.stop_writes = value.is_yes();
     }),
+    parameter("stream-idmp-duration", Kind::Int(1, 86_400), "100", |engine, value| {
+        engine.keyspace.limits.idempotency.duration = value.size() as u32;
+    }),
+    parameter("stream-idmp-maxsize", Kind::Int(1, 10_000), "100", |engine, value| {
+        engine.keyspace.limits.idempotency.size = value.size() as u32;
+    }),
     parameter("stream-node-max-bytes", Kind::Memory(0, i64::MAX), "4096", |engine, value| {
         engine.keyspace.limits.stream.bytes = value.size();
     }),

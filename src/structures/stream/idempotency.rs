@@ -53,9 +53,15 @@ impl Producer {
         &self.records
     }
 
+    /// The first record whose serial number is at least `serial`, with that number.
+    pub fn record_from(&self, serial: u64) -> Option<(u64, &Record)> {
+        let serial = serial.max(self.first);
+        Some((serial, self.records.get((serial - self.first) as usize)?))
+    }
+
     fn find(&self, name: &[u8]) -> Option<usize> {
-        let positions = same_hash(&self.index, name).map(|(key, ())| (key.seq - self.first) as usize);
-        positions.into_iter().find(|&at| *self.records[at].0 == *name)
+        let mut positions = same_hash(&self.index, name).map(|(key, ())| (key.seq - self.first) as usize);
+        positions.find(|&at| *self.records[at].0 == *name)
     }
 
     fn pop(&mut self) {
@@ -154,15 +160,13 @@ impl Idempotency {
         i64::try_from(ms).unwrap_or(i64::MAX).saturating_add(i64::from(self.retention.duration) * 1000)
     }
 
-    /// The entry that was added with an idempotency ID, even if the record is due. O(log records).
-    pub fn get(&self, producer: &[u8], name: &[u8]) -> Option<StreamId> {
-        let (_, producer) = self.producer(producer)?;
-        producer.find(name).map(|at| producer.records[at].1)
-    }
-
-    /// Like [`Idempotency::get`], but ignores a record that has expired.
+    /// The entry that was added with an idempotency ID, unless the record has expired by `now`. O(log records).
     pub fn get_live(&self, producer: &[u8], name: &[u8], now: i64) -> Option<StreamId> {
-        self.get(producer, name).filter(|id| self.expiry(id.ms) > now)
+        let (_, producer) = self.producer(producer)?;
+        let at = producer.find(name)?;
+        // A record leaves the queue only after those before it.
+        let is_live = producer.records.range(..=at).rev().any(|(_, id)| self.expiry(id.ms) > now);
+        is_live.then_some(producer.records[at].1)
     }
 
     /// Adds a record. An earlier one of the same name has expired, so it goes, with all that are older.

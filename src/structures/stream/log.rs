@@ -27,6 +27,25 @@ pub enum Trim {
     MinId(StreamId),
 }
 
+impl Trim {
+    /// Whether it removes a whole node from a log of `len` entries.
+    fn covers(self, len: u64, base: StreamId, pack: &Listpack) -> bool {
+        match self {
+            Trim::MaxLen(most) => len.saturating_sub(node::counts(pack).0) >= most,
+            // A deleted entry at the node's end counts: so does Redis.
+            Trim::MinId(least) => node::last_id(base, pack) < least,
+        }
+    }
+
+    /// Whether it stops at this entry, with `len` entries left.
+    fn is_done(self, len: u64, id: StreamId) -> bool {
+        match self {
+            Trim::MaxLen(most) => len <= most,
+            Trim::MinId(least) => id >= least,
+        }
+    }
+}
+
 /// Most bytes of fields and values in one entry, as in Redis.
 const MAX_ENTRY: usize = 1 << 30;
 
@@ -72,9 +91,9 @@ impl Log {
         self.nodes.iter()
     }
 
-    /// The nodes whose base ID is `start` or later. O(log nodes) to the first one.
-    pub fn nodes_from(&self, start: StreamId) -> impl Iterator<Item = (StreamId, &Listpack)> {
-        self.nodes.iter_from(start)
+    /// The nodes with live entries whose base ID is `start` or later. O(log nodes) to the first one.
+    pub fn live_nodes_from(&self, start: StreamId) -> impl Iterator<Item = (StreamId, &Listpack)> {
+        self.nodes.iter_from(start).filter(|(_, pack)| node::counts(pack).0 > 0)
     }
 
     /// How many nodes. O(1).
@@ -211,12 +230,7 @@ impl Log {
             if limit > 0 && removed + live > limit {
                 break;
             }
-            let whole = match trim {
-                Trim::MaxLen(most) => self.len - live.min(self.len) >= most,
-                // A deleted entry at the node's end counts: so does Redis.
-                Trim::MinId(least) => node::last_id(base, pack) < least,
-            };
-            if whole {
+            if trim.covers(self.len, base, pack) {
                 self.nodes.remove(base);
                 self.len -= live.min(self.len);
                 removed += live;
@@ -225,10 +239,7 @@ impl Log {
             if !whole_nodes {
                 let mut left = self.len;
                 let marked = node::mark(base, pack, |id, deleted| {
-                    let stop = match trim {
-                        Trim::MaxLen(most) => left <= most,
-                        Trim::MinId(least) => id >= least,
-                    };
+                    let stop = trim.is_done(left, id);
                     left -= u64::from(!stop && !deleted);
                     if stop {
                         Mark::Stop
@@ -241,12 +252,48 @@ impl Log {
             }
             break;
         }
-        if self.len == 0 {
-            self.first = StreamId::MIN;
-        } else if removed > 0 {
+        if removed > 0 {
             self.find_first();
         }
         removed
+    }
+
+    /// Like [`Log::trim`], but entry by entry, and only those up to `end` that `may_remove` accepts. As in Redis, it
+    /// stops after the first node that would not have gone whole. O(entries visited).
+    pub fn trim_some(
+        &mut self,
+        trim: Trim,
+        limit: u64,
+        end: StreamId,
+        may_remove: &mut dyn FnMut(StreamId) -> bool,
+    ) -> u64 {
+        let (before, mut from) = (self.len, Some(StreamId::MIN));
+        while let Some((base, _)) = from.and_then(|from| self.nodes.iter_from(from).next()) {
+            let Some(pack) = self.nodes.get_mut(base).filter(|_| base <= end) else { break };
+            let (live, _) = node::counts(pack);
+            if limit > 0 && before - self.len + live > limit {
+                break;
+            }
+            let whole = trim.covers(self.len, base, pack);
+            let marked = node::mark(base, pack, |id, deleted| {
+                if trim.is_done(self.len, id) || id > end {
+                    Mark::Stop
+                } else if deleted || !may_remove(id) {
+                    Mark::Keep
+                } else {
+                    self.len -= 1;
+                    Mark::Delete
+                }
+            });
+            if whole && marked == live {
+                self.nodes.remove(base);
+            }
+            from = base.next().filter(|_| whole);
+        }
+        if self.len < before {
+            self.find_first();
+        }
+        before - self.len
     }
 
     /// Takes in a node from outside, behind the others; the counters are then to be set with

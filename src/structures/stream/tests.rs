@@ -253,6 +253,13 @@ fn a_group_behaves_as_two_maps() {
                 }
             }
             assert_eq!(group.pending(), model.len());
+            if turn % 250 == 0 {
+                let queue = |group: &Group| group.queue_from(StreamId::MIN).map(|(_, id, _)| id).collect::<Vec<_>>();
+                group.queue_all();
+                let before = queue(group);
+                group.renumber();
+                assert_eq!((before.len(), before), (model.len(), queue(group)));
+            }
             if turn % 100 == 0 {
                 let seen: Vec<_> =
                     group.pending_from(some).map(|(id, d)| (id, (group.owner(d).to_vec(), d.time, d.count))).collect();

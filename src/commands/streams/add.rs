@@ -1,0 +1,262 @@
+//! XADD and XTRIM.
+
+use super::idempotency::{content_id, record, reply_if_duplicate, Producing};
+use super::references::Policy;
+use super::{strict_id, write_id, BAD_ID};
+use crate::bytes::c_text;
+use crate::commands::{int, Context, Handled, Outcome};
+use crate::keyspace::Class;
+use crate::resp::{Args, Fault};
+use crate::structures::stream::{Seq, Stream, StreamId, Trim};
+
+/// How XADD and XTRIM are to trim.
+#[derive(Default)]
+struct Trimming {
+    what: Option<Trim>,
+    /// Whole nodes only, as `~` asks for.
+    roughly: bool,
+    limit: u64,
+    policy: Option<Policy>,
+}
+
+/// The result of trimming.
+struct Trimmed {
+    count: u64,
+    /// The length afterwards.
+    len: u64,
+    /// Whether pending entries were dropped.
+    has_dropped: bool,
+    /// If entries that a group needs were passed over: the last entry that was removed.
+    gaps_until: Option<StreamId>,
+}
+
+impl Trimming {
+    fn apply(&self, Stream { log, groups, .. }: &mut Stream) -> Trimmed {
+        let (mut has_dropped, mut last) = (false, None);
+        let count = match (self.what, self.policy) {
+            (None, _) => 0,
+            (Some(what), None | Some(Policy::Keep)) => log.trim(what, self.roughly, self.limit),
+            (Some(what), Some(Policy::Drop)) => log.trim_some(what, self.limit, StreamId::MAX, &mut |id| {
+                has_dropped |= groups.forget(id);
+                true
+            }),
+            (Some(what), Some(Policy::Respect)) => {
+                let delivered = groups.iter().map(|group| group.last).min().unwrap_or(StreamId::MAX);
+                log.trim_some(what, self.limit, delivered, &mut |id| {
+                    let is_free = !groups.need(id);
+                    last = is_free.then_some(id).or(last);
+                    is_free
+                })
+            }
+        };
+        let gaps_until = last.filter(|&last| !log.is_empty() && last > log.first());
+        Trimmed { count, len: log.len(), has_dropped, gaps_until }
+    }
+
+    /// Whether the arguments would not have the same result everywhere, or older servers would reject them.
+    fn is_rewritten(&self) -> bool {
+        self.roughly || self.policy.is_some()
+    }
+}
+
+impl Trimmed {
+    /// Options that repeat it exactly, whatever the size of the nodes. They have a policy only if it made a difference.
+    fn words(&self) -> Vec<Vec<u8>> {
+        let len = self.len.to_string();
+        let until = self.gaps_until.map(|last| last.next().map(StreamId::text));
+        let words: &[&[u8]] = match &until {
+            _ if self.count == 0 => &[],
+            Some(Some(id)) => &[b"ACKED", b"MINID", b"=", id],
+            Some(None) => &[b"ACKED", b"MAXLEN", b"=", b"0"],
+            None if self.has_dropped => &[b"DELREF", b"MAXLEN", b"=", len.as_bytes()],
+            None => &[b"MAXLEN", b"=", len.as_bytes()],
+        };
+        words.iter().map(|word| word.to_vec()).collect()
+    }
+}
+
+/// The id that XADD is given.
+enum NewId {
+    Auto,
+    Given(u64, Seq),
+}
+
+/// The options of XADD, up to its id, and of XTRIM.
+#[derive(Default)]
+struct AddOptions<'a> {
+    producing: Option<Producing<'a>>,
+    trimming: Trimming,
+    no_create: bool,
+    id: Option<NewId>,
+    /// Index of the id among the arguments, or how many there are.
+    id_at: usize,
+}
+
+/// Reads the options of XADD, or of XTRIM, which has fewer.
+fn read_options<'a>(ctx: &mut Context, args: Args<'a>, adding: bool) -> Result<AddOptions<'a>, Fault> {
+    let mut options = AddOptions::default();
+    let (trimming, mut limit) = (&mut options.trimming, None);
+    let mut at = 2;
+    while at < args.len() {
+        let more = args.len() - 1 - at;
+        let by_len = args.is(at, "MAXLEN");
+        if adding && c_text(args.at(at)) == b"*" {
+            options.id = Some(NewId::Auto);
+            break;
+        } else if more > 0 && (by_len || args.is(at, "MINID")) {
+            if trimming.what.is_some() {
+                let text = "ERR syntax error, MAXLEN and MINID options at the same time are not compatible";
+                return Err(Fault::Text(text));
+            }
+            let operator = if more >= 2 { c_text(args.at(at + 1)) } else { b"" };
+            trimming.roughly = operator == b"~";
+            at += usize::from(matches!(operator, b"~" | b"="));
+            at += 1;
+            trimming.what = Some(if by_len {
+                let most = int(args.at(at))?;
+                Trim::MaxLen(u64::try_from(most).map_err(|_| Fault::Text("ERR The MAXLEN argument must be >= 0."))?)
+            } else {
+                Trim::MinId(strict_id(args.at(at), 0)?)
+            });
+        } else if more > 0 && args.is(at, "LIMIT") {
+            at += 1;
+            let most = int(args.at(at))?;
+            limit = Some(u64::try_from(most).map_err(|_| Fault::Text("ERR The LIMIT argument must be >= 0."))?);
+        } else if let Some(policy) = Policy::named(args, at).filter(|_| trimming.policy.is_none()) {
+            trimming.policy = Some(policy);
+        } else if !adding {
+            return Err(Fault::Syntax);
+        } else if let Some(producing) = Producing::read(args, at, options.producing.is_some())? {
+            options.producing = Some(producing);
+            at += producing.words().count() - 1;
+        } else if args.is(at, "NOMKSTREAM") {
+            options.no_create = true;
+        } else {
+            let (ms, seq) = StreamId::parse_open(args.at(at)).ok_or(BAD_ID)?;
+            if options.producing.is_some() && !ctx.keys.space().is_repeated() {
+                return Err(Fault::Text("ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs"));
+            }
+            options.id = Some(NewId::Given(ms, seq));
+            break;
+        }
+        at += 1;
+    }
+    options.id_at = at;
+    if trimming.what.is_none() && limit.is_some_and(|limit| limit > 0) {
+        return Err(Fault::Text("ERR syntax error, LIMIT cannot be used without specifying a trimming strategy"));
+    }
+    if !adding && trimming.what.is_none() {
+        return Err(Fault::Text("ERR syntax error, XTRIM must be called with a trimming strategy"));
+    }
+    // A server that trimmed roughly repeats exactly what it did, and leaves the limit where it was.
+    if limit.is_some() && !trimming.roughly && !ctx.keys.space().is_repeated() {
+        return Err(Fault::Text("ERR syntax error, LIMIT cannot be used without the special ~ option"));
+    }
+    if trimming.roughly {
+        // A hundred nodes by default, within reason.
+        trimming.limit = limit.unwrap_or_else(|| match ctx.keys.space().limits.stream.entries as u64 {
+            0 => 10_000,
+            entries => entries.saturating_mul(100).min(1_000_000),
+        });
+    }
+    Ok(options)
+}
+
+pub(super) fn xadd(ctx: &mut Context, args: Args) -> Handled {
+    let options = read_options(ctx, args, true)?;
+    let first = options.id_at + 1;
+    if args.len() < first + 2 || (args.len() - first) % 2 == 1 {
+        return Err(Fault::Arity("xadd"));
+    }
+    if matches!(options.id, Some(NewId::Given(0, Seq::Given(0) | Seq::Missing))) {
+        return Err(Fault::Text("ERR The ID specified in XADD must be greater than 0-0"));
+    }
+    let (key, now, limits) = (args.at(1), ctx.keys.now(), ctx.keys.space().limits.stream);
+    let last = match ctx.keys.stream_mut(key)? {
+        Some(stream) => stream.log.last,
+        None if options.no_create => {
+            ctx.reply.null();
+            return Ok(Outcome::Done);
+        }
+        None => StreamId::MIN,
+    };
+    let pairs = (0..(args.len() - first) / 2).map(|pair| (args.at(first + pair * 2), args.at(first + pair * 2 + 1)));
+    let mut content = [0; 16];
+    if options.producing.is_some_and(|producing| producing.name.is_none()) {
+        content = content_id(pairs.clone())?;
+    }
+    let once = options.producing.map(|producing| (producing.producer, producing.name.unwrap_or(&content)));
+    if let (Some((producer, name)), Some(NewId::Auto)) = (once, &options.id) {
+        if reply_if_duplicate(ctx, key, producer, name)? {
+            return Ok(Outcome::Done);
+        }
+    }
+    if last == StreamId::MAX {
+        return Err(Fault::Text("ERR The stream has exhausted the last possible ID, unable to add more items"));
+    }
+    let id = match options.id {
+        None | Some(NewId::Auto) => {
+            let fresh = StreamId::new(now.max(0) as u64, 0);
+            if fresh.ms > last.ms {
+                Some(fresh)
+            } else {
+                last.next()
+            }
+        }
+        Some(NewId::Given(ms, Seq::Auto)) if ms == last.ms => last.seq.checked_add(1).map(|seq| StreamId { ms, seq }),
+        Some(NewId::Given(ms, Seq::Given(seq))) => Some(StreamId { ms, seq }),
+        Some(NewId::Given(ms, Seq::Auto | Seq::Missing)) => Some(StreamId { ms, seq: 0 }),
+    };
+    let id = id
+        .filter(|id| *id > last)
+        .ok_or(Fault::Text("ERR The ID specified in XADD is equal or smaller than the target stream top item"))?;
+    let stream = ctx.keys.stream_or_new(key)?;
+    let log = &mut stream.log;
+    if !log.append(limits, id, pairs.clone()) {
+        let unused = log.added == 0 && log.last == StreamId::MIN;
+        if unused {
+            ctx.keys.take(key);
+        }
+        return Err(Fault::Text("ERR Elements are too large to be stored"));
+    }
+    let trimmed = options.trimming.apply(stream);
+    write_id(&mut ctx.reply, id);
+    ctx.keys.modified(key, Class::STREAM, "xadd");
+    if trimmed.count > 0 {
+        ctx.keys.notify(key, Class::STREAM, "xtrim");
+    }
+    let chosen = !matches!(options.id, Some(NewId::Given(_, Seq::Given(_) | Seq::Missing)));
+    let is_rewritten = options.trimming.is_rewritten() || once.is_some();
+    if (chosen || is_rewritten) && ctx.keys.space().changes.record_effects {
+        let (id, trim) = (id.text(), if is_rewritten { trimmed.words() } else { Vec::new() });
+        let mut effect = vec![&b"XADD"[..], key];
+        effect.extend(options.producing.into_iter().flat_map(Producing::words));
+        effect.extend(trim.iter().map(Vec::as_slice));
+        if !is_rewritten {
+            effect.extend(args.iter_from(2).take(options.id_at - 2));
+        }
+        effect.push(&id);
+        effect.extend(args.iter_from(first));
+        ctx.keys.effect(&effect);
+    }
+    if let Some((producer, name)) = once {
+        record(ctx, key, producer, name, id)?;
+    }
+    Ok(Outcome::Done)
+}
+
+pub(super) fn xtrim(ctx: &mut Context, args: Args) -> Handled {
+    let (trimming, key) = (read_options(ctx, args, false)?.trimming, args.at(1));
+    let trimmed = ctx.keys.stream_mut(key)?.map(|stream| trimming.apply(stream));
+    ctx.reply.int(trimmed.as_ref().map_or(0, |trimmed| trimmed.count as i64));
+    if let Some(trimmed) = trimmed.filter(|trimmed| trimmed.count > 0) {
+        ctx.keys.modified(key, Class::STREAM, "xtrim");
+        ctx.keys.dirty(trimmed.count - 1);
+        if trimming.is_rewritten() {
+            let words = trimmed.words();
+            let effect: Vec<&[u8]> = [b"XTRIM", key].into_iter().chain(words.iter().map(Vec::as_slice)).collect();
+            ctx.keys.effect(&effect);
+        }
+    }
+    Ok(Outcome::Done)
+}

@@ -1,0 +1,140 @@
+//! Redelivery: XNACK releases pending entries, and XREADGROUP CLAIM takes released and idle ones.
+
+use super::groups::GroupEffects;
+use super::{naming, no_group, strict_id, write_fields};
+use crate::commands::{int, int_in, Context, Handled, Options, Outcome};
+use crate::memory::is_room_for;
+use crate::resp::{Args, Fault, Reply};
+use crate::structures::stream::{ConsumerId, Entry, Group, Log, Stream, StreamId};
+
+/// The most bytes that a pending entry takes in its group's queue, whose chunks may be half empty.
+const QUEUED_BYTES: usize = 4 * size_of::<StreamId>();
+
+/// Reads the argument of CLAIM.
+pub(super) fn read_min_idle(text: &[u8]) -> Result<i64, Fault> {
+    match int_in(text, i64::MIN..=i64::MAX, Fault::Text("ERR min-idle-time is not an integer or out of range"))? {
+        ..0 => Err(Fault::Text("ERR min-idle-time must be a positive integer")),
+        least => Ok(least),
+    }
+}
+
+/// Checks that there is memory for the queue that a group builds when it first uses CLAIM.
+pub(super) fn check_memory(group: &Group) -> Result<(), Fault> {
+    (group.queues_all() || is_room_for(group.pending() * QUEUED_BYTES)).then_some(()).ok_or(Fault::NO_MEMORY)
+}
+
+/// Up to `most` entries that have been idle for `least` milliseconds, longest first, and when the next one will have been.
+/// Entries that were deleted stay pending, as in Redis.
+pub(super) fn find_idle(
+    log: &Log,
+    group: &mut Group,
+    least: i64,
+    now: i64,
+    most: usize,
+) -> (Vec<StreamId>, Option<i64>) {
+    group.queue_all();
+    let mut ids = Vec::new();
+    for (_, id, delivery) in group.queue_from(StreamId::MIN).filter(|&(_, id, _)| log.get(id).is_some()).take(most) {
+        if least > 0 && now.saturating_sub(delivery.time) < least {
+            return (ids, delivery.time.checked_add(least));
+        }
+        ids.push(id);
+    }
+    (ids, None)
+}
+
+/// Writes an entry as XREADGROUP CLAIM does, with its idle time and the number of its earlier deliveries.
+pub(super) fn write_claimed(reply: &mut Reply, entry: Entry, idle: i64, count: i64) {
+    reply.array(4);
+    write_fields(reply, entry);
+    reply.int(idle);
+    reply.int(count);
+}
+
+/// Gives a consumer the entries that [`find_idle`] returned.
+pub(super) fn take(
+    reply: &mut Reply,
+    (log, group, consumer): (&Log, &mut Group, ConsumerId),
+    ids: &[StreamId],
+    now: i64,
+    effects: &mut GroupEffects,
+) {
+    for &id in ids {
+        let (Some(entry), Some(&delivery)) = (log.get(id), group.delivery(id)) else { continue };
+        write_claimed(reply, entry, now.saturating_sub(delivery.time).max(0), delivery.count);
+        let count = delivery.count.saturating_add(1);
+        group.deliver(id, consumer, now, count);
+        group.consumer_mut(consumer).active = now;
+        effects.claimed(id, now, count);
+    }
+}
+
+/// The options of XNACK.
+struct Release {
+    /// Computes the new delivery count from the old one.
+    mode: fn(i64) -> i64,
+    count: Option<i64>,
+    force: bool,
+    ids: Vec<StreamId>,
+}
+
+impl Release {
+    fn read(args: Args) -> Result<Self, Fault> {
+        let mut options = Options::new(args, 3);
+        let mode: fn(i64) -> i64 = if options.take("SILENT") {
+            |count| count.max(1) - 1
+        } else if options.take("FAIL") {
+            |count| count
+        } else if options.take("FATAL") {
+            |_| i64::MAX
+        } else {
+            return Err(Fault::Text("ERR mode must be SILENT, FAIL, or FATAL"));
+        };
+        let (mut count, mut force, mut texts) = (None, false, Vec::new());
+        while options.left() > 0 {
+            if options.left() > 1 && options.take("IDS") {
+                let fault = Fault::Text("ERR numids must be a positive integer");
+                let number = int_in(options.value()?, 1..=i32::MAX.into(), fault)?;
+                if number > options.left() as i64 {
+                    return Err(Fault::Text("ERR number of IDs doesn't match numids"));
+                }
+                texts = (0..number).map(|_| options.value()).collect::<Result<_, _>>()?;
+            } else if options.take("FORCE") {
+                force = true;
+            } else if options.left() > 1 && options.take("RETRYCOUNT") {
+                count = Some(int(options.value()?)?);
+                if count < Some(0) {
+                    return Err(Fault::Text("ERR Invalid RETRYCOUNT value, must be >= 0"));
+                }
+            } else {
+                return Err(naming(["ERR Unrecognized XNACK option '", "'", ""], args.at(options.at()), b""));
+            }
+        }
+        if texts.is_empty() {
+            return Err(Fault::Text("ERR syntax error, expected IDS keyword"));
+        }
+        let ids = texts.into_iter().map(|text| strict_id(text, 0)).collect::<Result<_, _>>()?;
+        Ok(Release { mode, count, force, ids })
+    }
+}
+
+pub(super) fn xnack(ctx: &mut Context, args: Args) -> Handled {
+    let (key, name) = (args.at(1), args.at(2));
+    let Some(Stream { log, groups, .. }) = ctx.keys.stream_mut(key)? else { return Err(no_group(key, name)) };
+    let group = groups.get_mut(name).ok_or_else(|| no_group(key, name))?;
+    let (release, mut released) = (Release::read(args)?, 0);
+    for id in release.ids {
+        let forced = || (release.force && log.get(id).is_some()).then_some(0);
+        if let Some(count) = group.delivery(id).map(|delivery| delivery.count).or_else(forced) {
+            group.release(id, release.count.unwrap_or((release.mode)(count)));
+            released += 1;
+        }
+    }
+    if released > 0 {
+        ctx.keys.note_extended_stream(key);
+        ctx.keys.wake(key);
+        ctx.keys.dirty(released);
+    }
+    ctx.reply.int(released as i64);
+    Ok(Outcome::Done)
+}
