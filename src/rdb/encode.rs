@@ -212,7 +212,7 @@ impl Encoder<'_> {
     }
 
     fn compressed_size(&mut self, bytes: &[u8]) -> Option<usize> {
-        let Writer { out, compressor } = self.writer;
+        let Writer { out, compressor, .. } = self.writer;
         let (start, mut size) = (out.len(), 0);
         for block in bytes.chunks(BLOCK) {
             compressor.compress_block(block, out).then_some(())?;
@@ -263,6 +263,9 @@ impl Encoder<'_> {
     }
 
     fn hash(&mut self, hash: &Hash) -> Encoded {
+        if self.writer.writes_for_valkey(hash) {
+            return self.valkey_hash(hash);
+        }
         let soonest = hash.soonest();
         let soonest_bytes = soonest.unwrap_or(0).to_le_bytes();
         let Some(fields) = hash.table() else {
@@ -280,6 +283,24 @@ impl Encoder<'_> {
             let (name, value) = (Item::Bytes(field.key()), Item::Bytes(field.value()));
             encoder.unit(&[Part::Length(ttl), Part::Text(name), Part::Text(value)][first..])
         })
+    }
+
+    fn valkey_hash(&mut self, hash: &Hash) -> Encoded {
+        let write = |encoder: &mut Encoder, name: Item, value: Item, expiry: Option<i64>| {
+            encoder.unit(&[Part::Text(name), Part::Text(value), Part::Raw(&expiry.unwrap_or(-1).to_le_bytes())])
+        };
+        let count = hash.table().map_or_else(|| hash.all_entries().count(), Dict::len);
+        self.stage(0, &[Part::Length(count as u64)])?;
+        if let Some(fields) = hash.table() {
+            return self.table(fields, &|encoder, field| {
+                write(encoder, Item::Bytes(field.key()), Item::Bytes(field.value()), field.expiry())
+            });
+        }
+        for (name, value, expiry) in hash.all_entries().skip(self.progress.index) {
+            write(self, name, value, expiry)?;
+            self.progress.index += 1;
+        }
+        Ok(())
     }
 
     /// Writes the items of a hash table, one of its small inner tables at a time.

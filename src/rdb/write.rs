@@ -11,6 +11,7 @@ use super::lzf::Compressor;
 use super::types;
 use crate::bytes::number::{format_i64, parse_i64, I64_TEXT};
 use crate::keyspace::ValueRef;
+use crate::structures::hash::Hash;
 use crate::structures::listpack::Item;
 use crate::structures::set::Set;
 
@@ -29,6 +30,8 @@ pub(super) const PACKED: u64 = 2;
 pub struct Writer {
     pub(super) out: Vec<u8>,
     pub(super) compressor: Compressor,
+    /// Hashes with field TTLs are written as Valkey 9 reads them.
+    pub(super) is_for_valkey: bool,
 }
 
 impl Writer {
@@ -153,6 +156,10 @@ impl Writer {
         self.out.extend_from_slice(&number.to_le_bytes());
     }
 
+    pub(super) fn writes_for_valkey(&self, hash: &Hash) -> bool {
+        cfg!(feature = "replication") && self.is_for_valkey && hash.is_timed()
+    }
+
     /// The number of the type that [`Writer::value`] writes `value` as.
     pub fn kind(&mut self, value: ValueRef) {
         self.byte(match value {
@@ -166,6 +173,7 @@ impl Writer {
             ValueRef::SortedSet(set) if set.listpack().is_some() => types::ZSET_LISTPACK,
             ValueRef::SortedSet(_) => types::ZSET_2,
             ValueRef::Hash(hash) if hash.listpack().is_some() => types::HASH_LISTPACK,
+            ValueRef::Hash(hash) if self.writes_for_valkey(hash) => types::VALKEY_HASH_2,
             ValueRef::Hash(hash) if hash.timed_listpack().is_some() => types::HASH_LISTPACK_EX,
             ValueRef::Hash(hash) if hash.soonest().is_some() => types::HASH_METADATA,
             ValueRef::Hash(_) => types::HASH,

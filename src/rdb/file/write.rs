@@ -2,7 +2,7 @@
 
 use super::super::libraries::write_libraries;
 use super::super::{crc64, stream, version_for, Piece, SegmentCursor, Writer, WRITTEN, WRITTEN_FIELDS};
-use super::{ops, MAGIC};
+use super::{ops, MAGIC, VALKEY_MAGIC};
 use crate::keyspace::{Cut, Database, Entry, Keyspace, Order, ValueRef, SEGMENTS};
 use crate::memory::can_reserve;
 
@@ -48,6 +48,8 @@ pub struct FileWriter {
     head: Option<Vec<u8>>,
     /// What it is filled up to.
     length: Option<u64>,
+    /// The reader knows Valkey's version 80, and maybe not Redis' 12.
+    is_for_valkey: bool,
 }
 
 /// Writes the items that precede a value.
@@ -105,6 +107,11 @@ impl FileWriter {
     /// [`FileWriter::measured`]. How lately keys were used is left out, since that changes.
     pub fn measuring(cut: Cut, stream_database: i64) -> Self {
         FileWriter { head: Some(Vec::new()), ..FileWriter::of_cut(cut, stream_database) }
+    }
+
+    /// Says whether the reader knows Valkey 9's format, which is then used if hashes have field TTLs.
+    pub fn for_valkey(self, is_for_valkey: bool) -> Self {
+        FileWriter { is_for_valkey, ..self }
     }
 
     /// Begins anew, with the length that the file will have.
@@ -216,12 +223,19 @@ impl FileWriter {
     /// The header, and when the file was written.
     fn header(&mut self, space: &Keyspace) {
         if let Some(head) = self.head.as_ref().filter(|head| !head.is_empty()) {
+            self.writer.is_for_valkey = head.starts_with(VALKEY_MAGIC);
             return self.writer.raw(head);
         }
         let version = (0..space.databases()).map(|db| version_needed(space.database(db))).fold(WRITTEN, u16::max);
         let writer = &mut self.writer;
-        writer.raw(MAGIC);
-        writer.raw(&[b'0', b'0', b'1', b'0' + (version - 10) as u8]);
+        writer.is_for_valkey = cfg!(feature = "replication") && self.is_for_valkey && version == WRITTEN_FIELDS;
+        if writer.is_for_valkey {
+            writer.raw(VALKEY_MAGIC);
+            writer.raw(b"080");
+        } else {
+            writer.raw(MAGIC);
+            writer.raw(&[b'0', b'0', b'1', b'0' + (version - 10) as u8]);
+        }
         writer.byte(ops::AUX);
         writer.string(b"ctime");
         writer.number(space.now() / 1000);
