@@ -93,6 +93,11 @@ test("streams of Redis 8.8 return to it unchanged, each in the oldest version th
   }
   assert.deepEqual(await back.link.call("DUMP", "released"), await theirs.link.call("DUMP", "released"));
   assert.match(await ours.call("INFO", "keyspace"), /subexpiry=0/);
+
+  // This leaves a node without live entries, which Redis 8.8 does not load.
+  await run(theirs, ["XADD dead 1 a 1", "XADD dead 2 a 1", "XDEL dead 2", "XTRIM dead MINID 2"]);
+  await settled(theirs, ours);
+  await theirs.call("RESTORE", "copy", 0, await ours.link.call("DUMP", "dead"));
 });
 
 test("Valkey's hashes with field TTLs load, and Valkey replicates a stream restored from Redis 8.8", async (t) => {
@@ -146,4 +151,18 @@ test("key metadata and Valkey's slot imports are skipped", (t) => {
   assert.deepEqual([report.modules, db.pexpiretime("k")], [["ABCD"], FAR]);
   assert.equal(load(t, bytes(`VALKEY080\xf3\x03job\x02\x01\x02\x05\x7f\xff${end}`), { size: 1 }).report.keys, 1);
   assert.match(load(t, bytes(`VALKEY080\x18\x01k${end}`)).error[0], /type 24 does not exist/);
+});
+
+test("a Valkey replica gets hashes with field TTLs in its own format", async () => {
+  const [ours, theirs, second] = await Promise.all([cachelet(), valkey(), redis()]);
+  const fields = Array.from({ length: 5000 }, (_, at) => `f${at} ${at}`).join(" ");
+  await run(ours, ["HSET h a 1 b 2", `HSET large ${fields}`, "HSET persisted a 1"]);
+  await run(ours, [`HPEXPIREAT h ${FAR} FIELDS 1 a`, `HPEXPIREAT large ${FAR} FIELDS 1 f7`]);
+  await run(ours, [`HPEXPIREAT persisted ${FAR} FIELDS 1 a`, "HPERSIST persisted FIELDS 1 a"]);
+  await Promise.all([follow(theirs, ours), follow(second, ours)]);
+  for (const { link } of [theirs, second]) {
+    assert.deepEqual(await link.call("HPEXPIRETIME", "h", "FIELDS", 2, "a", "b"), [FAR, -1]);
+    assert.deepEqual(await link.call("HPEXPIRETIME", "large", "FIELDS", 2, "f7", "f4999"), [FAR, -1]);
+    assert.deepEqual(await link.call("HPEXPIRETIME", "persisted", "FIELDS", 1, "a"), [-1]);
+  }
 });

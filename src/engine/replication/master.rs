@@ -52,7 +52,11 @@ pub(super) fn replconf(engine: &mut Engine, mut call: Call) -> Handled {
                 follower.takes_marks |= value.eq_ignore_ascii_case(b"eof");
             }
             // What a replica asks of its master alone, and what newer ones say of themselves.
-            b"getack" | b"version" => {}
+            b"getack" => {}
+            b"version" => {
+                let major = value.split(|&byte| byte == b'.').next().and_then(crate::bytes::number::parse_i64);
+                follower.reads_valkey = major >= Some(9);
+            }
             b"rdb-only" | b"rdb-filter-only" if number == Some(0) || value.is_empty() => {}
             _ => return Err(Fault::naming("ERR Unrecognized REPLCONF option: ", args.at(at), "")),
         }

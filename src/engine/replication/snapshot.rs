@@ -57,6 +57,7 @@ impl Engine {
     fn begin_snapshot(&mut self, id: SessionId) -> bool {
         let Some(follower) = self.session(id).and_then(|session| session.follower.as_ref()) else { return true };
         let (takes_marks, is_silent) = (follower.takes_marks, follower.is_silent);
+        let reads_valkey = follower.reads_valkey;
         self.begin_writing();
         let database = self.replication.stream_database();
         let Some(cut) = self.keyspace.cut() else { return false };
@@ -64,10 +65,10 @@ impl Engine {
             true => {
                 let mark = self.replication.draw_history(self.keyspace.now_us() ^ (id as i64 + 1) << 40);
                 let size = format!("$EOF:{}\r\n", String::from_utf8_lossy(&mark));
-                (size, FileWriter::of_cut(cut, database), End::Mark(mark))
+                (size, FileWriter::of_cut(cut, database).for_valkey(reads_valkey), End::Mark(mark))
             }
             false => {
-                let mut writer = FileWriter::measuring(cut, database);
+                let mut writer = FileWriter::measuring(cut, database).for_valkey(reads_valkey);
                 let is_short = (0..2).any(|_| writer.next(&self.keyspace, PIECE).is_some_and(|piece| piece.is_empty()));
                 match is_short {
                     true => {

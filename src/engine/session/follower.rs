@@ -32,6 +32,8 @@ pub(crate) struct Follower {
     pub(crate) takes_ids: bool,
     /// It reads snapshots whose length is not known beforehand.
     pub(crate) takes_marks: bool,
+    /// It has announced Valkey 9 or later with `REPLCONF version`.
+    pub(crate) reads_valkey: bool,
     pub(crate) snapshot: Option<Sending>,
     /// The stream behind the snapshot.
     pub(crate) waiting: Vec<u8>,
