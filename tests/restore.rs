@@ -21,7 +21,7 @@ fn a_damaged_payload_is_an_error_or_a_value_like_any() {
                     0 => body.truncate(at.max(1)),
                     1 => body[at] = [0, 1, 0x7F, 0x80, 0xFE, 0xFF][rng.below(6)],
                     2 => body.insert(at, rng.next_u64() as u8),
-                    3 => body[0] = rng.below(26) as u8,
+                    3 => body[0] = rng.below(29) as u8,
                     _ => body[at] ^= 1 << rng.below(8),
                 }
             }

@@ -16,6 +16,9 @@ fn engine() -> Engine {
 fn import(engine: &mut Engine, file: &[u8], size: usize, replaces: bool) -> bool {
     let session = engine.open(true);
     engine.begin_import(session, replaces);
+    if size % 2 == 1 {
+        engine.skip_unsupported_keys();
+    }
     let mut ended = false;
     let mut sound = true;
     for piece in file.chunks(size).chain([&[][..]]) {
@@ -53,7 +56,7 @@ fn keys(engine: &Engine) -> usize {
 }
 
 /// The first byte says how the rest is read: bit 0 puts an end with its checksum behind it, bit 1 has keys replaced, the others are
-/// the size of the pieces.
+/// the size of the pieces. An odd size also skips unsupported keys.
 pub fn run(input: &[u8]) {
     let Some((&how, body)) = input.split_first() else { return };
     let mut file = body.to_vec();
@@ -80,13 +83,16 @@ pub fn seeds() -> Vec<Vec<u8>> {
     let file = |how: u8, rest: &[&[u8]]| [&[how], &MAGIC[..], &rest.concat()].concat();
     for (number, body) in super::payloads::body_seeds().iter().enumerate() {
         let (kind, value) = body.split_at(1);
-        seeds.push(file(number as u8 | 1, &[b"0012", kind, b"\x01k", value, kind, b"\x01l", value]));
+        seeds.push(file(number as u8 | 1, &[b"0014", kind, b"\x01k", value, kind, b"\x01l", value]));
     }
     let between: &[&[u8]] = &[
         b"0010\xfa\x05ctime\xc2\0\0\0\x60\xfe\x03\xfb\x02\x01\xf8\x05\xfc\0\0\0\0\0\x40\0\0\0\x01a\x011\xf9\x07\0\x01b\x012",
         b"0010\xfa\x08aof-base\xc0\x01\xfd\0\0\0\x01\0\x01a\x011\xf5\x03lib\xf4\x01\x02\x03",
         b"0012\xf7\x81\x2d\xb6\x21\xb6\x3b\x6f\x2c\x01\x02\x02\x01\x40\x50\x03abcd\x04abcdefgh\x05\x02hi\x00",
+        b"0013\xf3\x02\x01\x83\x10\0\x02\x05\x05\x02xy\0\0\x83\x10\0\0\0\x01a\x011",
+        b"0014\x1c\x01a\x02\0\0\0\x01x\x01\x0212345678\x07\x01m\x81\x2d\xb6\x21\xb6\x3b\x6f\x2c\x01\x05\xc0\x01\0\0\x01b\x011",
     ];
+    seeds.push(b"\x29VALKEY080\xf3\x03job\x01\x01\x02\x16\x01h\x01\x01f\x01v\0\xd8\xc3\x2c\xbb\x03\0\0".to_vec());
     seeds.extend(between.iter().map(|rest| file(41, &[rest])));
     seeds.push(file(40, &[b"0001\0\x01a\x011\xff"]));
     seeds.push(file(40, &[b"0009\0\x01a\x011\xff\0\0\0\0\0\0\0\0behind"]));

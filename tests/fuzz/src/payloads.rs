@@ -65,7 +65,9 @@ impl Client {
 /// The payload of this body, with version and checksum.
 pub fn with_footer(body: &[u8]) -> Vec<u8> {
     let mut payload = body.to_vec();
-    payload.extend_from_slice(&rdb::WRITTEN.to_le_bytes());
+    // Type 22 differs between Redis and Valkey, and only the later versions of Redis have key metadata.
+    let version = [rdb::WRITTEN, rdb::NEWEST, rdb::VALKEY][body.len() % if body.first() > Some(&22) { 2 } else { 3 }];
+    payload.extend_from_slice(&version.to_le_bytes());
     payload.extend_from_slice(&rdb::crc64(0, &payload).to_le_bytes());
     payload
 }
@@ -81,6 +83,8 @@ pub const KEYS: &[(&str, &str)] = &[
     ("timed", "HSETEX timed EX {}000 FIELDS 2 f{} {} plain{} x"),
     ("zset", "ZADD zset {} m{}"),
     ("stream", "XADD stream {}-1 f {} g {}"),
+    ("once", "XADD once IDMP p{} i{} * f {}"),
+    ("released", "XADD released {}-1 f {}"),
     ("log", "PFADD log e{}"),
 ];
 
@@ -163,6 +167,12 @@ pub const USES: &[(&str, &[&str])] = &[
             "XREADGROUP GROUP g c STREAMS k 0",
             "XACK k g 1-1 2-1",
             "XAUTOCLAIM k g d 0 0",
+            "XNACK k g SILENT IDS 2 1-1 3-1 FORCE",
+            "XREADGROUP GROUP g e COUNT 3 CLAIM 0 STREAMS k >",
+            "XADD k IDMP p1 i1 * a b",
+            "XCFGSET k IDMP-MAXSIZE 1",
+            "XTRIM k MAXLEN 1 ACKED",
+            "XTRIM k MINID 3 DELREF",
             "XDEL k 2-1 3-1",
             "XTRIM k MAXLEN 2",
             "XADD k * a b",
@@ -205,6 +215,15 @@ pub fn use_value(client: &mut Client, rng: &mut Rng) {
     }
 }
 
+/// Bodies that only other servers write: a hash of Valkey, whose length selects that version, a string with key metadata,
+/// an array and a module value.
+const FOREIGN: [&[u8]; 4] = [
+    b"\x16\x02\x02f1\x01a\0\xd8\xc3\x2c\xbb\x03\0\0\x02f2\x02bc\xff\xff\xff\xff\xff\xff\xff\xff",
+    b"\xf3\x01\x01\x83\x10\0\x02\x05\0\0\x02hi",
+    b"\x1c\x02\x01\0\0\x03\x01x\x05\x01\x01\0\0\0\0\0\0\0",
+    b"\x07\x81\x2d\xb6\x21\xb6\x3b\x6f\x2c\x01\x02\x05\x05\x02hi\0",
+];
+
 /// The bodies of payloads of every type, small and large.
 pub fn bodies(client: &mut Client, rng: &mut Rng) -> Vec<Vec<u8>> {
     let mut bodies = Vec::new();
@@ -212,14 +231,16 @@ pub fn bodies(client: &mut Client, rng: &mut Rng) -> Vec<Vec<u8>> {
         for number in 1..=[3, 40, 400][rng.below(3)] {
             client.line(&command.replace("{}", &number.to_string()));
         }
-        if *key == "stream" {
-            client.line("XGROUP CREATE stream g 0");
-            client.line("XREADGROUP GROUP g c COUNT 3 STREAMS stream >");
-            client.line("XREADGROUP GROUP g d COUNT 2 STREAMS stream >");
+        if matches!(*key, "stream" | "released") {
+            client.line(&format!("XGROUP CREATE {key} g 0"));
+            client.line(&format!("XREADGROUP GROUP g c COUNT 3 STREAMS {key} >"));
+            client.line(&format!("XREADGROUP GROUP g d COUNT 2 STREAMS {key} >"));
+            client.line("XNACK released g FAIL IDS 2 3-1 1-1");
         }
         let payload = client.dump(key);
         bodies.push(payload[..payload.len() - 10].to_vec());
     }
+    bodies.extend(FOREIGN.iter().map(|body| body.to_vec()));
     bodies
 }
 
@@ -272,10 +293,13 @@ pub fn packed(data: &[u8]) {
     fresh(data, &list);
 }
 
+/// The types of streams.
+const STREAMS: [u8; 5] = [15, 19, 21, 26, 27];
+
 /// The input is a stream: how many nodes the rest is cut from, then their entries, counters and groups as they come.
 pub fn stream(data: &[u8]) {
     let Some((kind, rest)) = data.split_first() else { return };
-    fresh(data, &[&[[15, 19, 21][*kind as usize % 3]], rest].concat());
+    fresh(data, &[&[STREAMS[*kind as usize % STREAMS.len()]], rest].concat());
 }
 
 /// Bodies as a server makes them.
@@ -303,10 +327,10 @@ pub fn packed_seeds() -> Vec<Vec<u8>> {
 
 /// Streams as a server makes them.
 pub fn stream_seeds() -> Vec<Vec<u8>> {
-    let streams = body_seeds().into_iter().filter(|body| matches!(body[0], 15 | 19 | 21));
+    let streams = body_seeds().into_iter().filter(|body| STREAMS.contains(&body[0]));
     streams
         .map(|mut body| {
-            body[0] = [15, 19, 21].iter().position(|kind| *kind == body[0]).unwrap_or(0) as u8;
+            body[0] = STREAMS.iter().position(|kind| *kind == body[0]).unwrap_or(0) as u8;
             body
         })
         .collect()
