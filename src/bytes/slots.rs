@@ -114,7 +114,7 @@ mod tests {
         let ranges = vec![(0, 0), (2, 30), (32, 39), (100, 8191), (16383, 16383)];
         let slots: SlotSet = ranges.iter().copied().collect();
         assert_eq!(slots.ranges(), ranges);
-        assert_eq!(slots.iter().count(), ranges.iter().map(|(first, last)| (last - first) as usize + 1).sum());
+        assert_eq!(slots.iter().count(), ranges.iter().map(|(first, last)| (last - first) as usize + 1).sum::<usize>());
         let mut rest = SlotSet::from_iter([(0, SLOTS - 1)]);
         rest.set_all(&slots, false);
         assert!(!rest.meets(&slots));

@@ -39,6 +39,14 @@ pub mod grammar;
 pub mod hashes;
 pub mod help;
 pub mod hyperloglog;
+#[cfg(feature = "json")]
+pub mod json;
+/// A build without JSON has none of its commands.
+#[cfg(not(feature = "json"))]
+pub mod json {
+    /// No commands.
+    pub static TABLE: &[super::spec::Declared<super::DataHandler>] = &[];
+}
 pub mod keys;
 pub mod lists;
 mod scan;
@@ -60,6 +68,7 @@ const NAMES: &[(&str, &str, bool)] = &[
     ("bit", "bitmaps", cfg!(feature = "bitmaps")),
     ("function", "functions", cfg!(feature = "scripts")),
     ("geo", "geospatial indexes", cfg!(feature = "geo")),
+    ("json.", "JSON documents", cfg!(feature = "json")),
     ("pf", "HyperLogLogs", cfg!(feature = "hyperloglog")),
     ("restore", "serialized values", cfg!(feature = "dump")),
     ("setbit", "bitmaps", cfg!(feature = "bitmaps")),
@@ -86,6 +95,7 @@ crate::families! { DataHandler;
     "streams" streams::TABLE,
     "geo" geo::TABLE,
     "sort" sort::TABLE,
+    "json" json::TABLE,
 }
 
 #[cfg(test)]

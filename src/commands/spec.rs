@@ -131,6 +131,8 @@ pub const CATEGORIES: &[&str] = &[
     "connection",
     "transaction",
     "scripting",
+    #[cfg(feature = "json")]
+    "json",
 ];
 
 /// Calls back with the index of every key among the arguments and the flags of its use.

@@ -116,6 +116,18 @@ fn take_value(digest: &mut Digest, entry: &Entry) {
                 }
             }
         }
+        #[cfg(feature = "json")]
+        ValueRef::Json(document) => {
+            use crate::structures::json::{Cursor, Printer};
+            // Redis mixes in only the type of a module value. With the text, the digest also detects different documents.
+            kind(digest, 5);
+            let (mut cursor, mut text, mut is_done) = (Cursor::default(), Vec::new(), false);
+            while !is_done {
+                is_done = Printer::piece(document.root(), &mut cursor, &mut text, 16 << 10);
+                digest.mix(&text);
+                text.clear();
+            }
+        }
     }
     if entry.expire_at().is_some() {
         digest.join(b"!!expire!!");

@@ -19,6 +19,7 @@ impl Class {
     pub const EVICTED: u32 = 1 << 9;
     pub const STREAM: u32 = 1 << 10;
     pub const KEY_MISS: u32 = 1 << 11;
+    pub const MODULE: u32 = 1 << 13;
     pub const NEW: u32 = 1 << 14;
 }
 

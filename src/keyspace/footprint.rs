@@ -22,6 +22,8 @@ fn value_bytes(entry: &Entry, samples: usize) -> usize {
         ValueRef::Set(set) => allocated(set.heap_bytes(samples)),
         ValueRef::SortedSet(set) => allocated(set.heap_bytes()),
         ValueRef::Stream(stream) => boxed(stream, stream.if_built().heap_bytes()),
+        #[cfg(feature = "json")]
+        ValueRef::Json(document) => boxed(document, 0) + document.size().heap,
     }
 }
 
@@ -36,6 +38,15 @@ impl Entry {
         allocated(self.block_bytes()) + value_bytes(self, samples)
     }
 
+    /// About how many bytes a copy or a dump of it takes. The text of a JSON document can be larger than its tree.
+    pub fn dump_bytes(&self) -> usize {
+        match self.value() {
+            #[cfg(feature = "json")]
+            ValueRef::Json(document) => self.footprint(1).max(document.size().text),
+            _ => self.footprint(1),
+        }
+    }
+
     /// The size of its largest element, or 0 for a string or a compact encoding. O(elements).
     pub fn largest_element(&self) -> usize {
         let largest = match self.value() {
@@ -48,6 +59,8 @@ impl Entry {
             ValueRef::Set(set @ Set::Table(_)) => set.iter().map(|member| member.len()).max(),
             ValueRef::SortedSet(set) if set.listpack().is_none() => set.iter().map(|(member, _)| member.len()).max(),
             ValueRef::Stream(stream) => stream.if_built().log.nodes().map(|(_, pack)| pack.heap_bytes()).max(),
+            #[cfg(feature = "json")]
+            ValueRef::Json(document) => Some(document.root().largest_block()),
             _ => None,
         };
         largest.unwrap_or(0)

@@ -3,6 +3,8 @@
 use super::entry::NEVER;
 use crate::bytes::number::{format_i64, parse_i64, I64_TEXT};
 use crate::structures::hash::Hash;
+#[cfg(feature = "json")]
+use crate::structures::json::Document;
 use crate::structures::list::List;
 use crate::structures::set::Set;
 use crate::structures::sorted_set::SortedSet;
@@ -78,6 +80,9 @@ pub enum Value {
     SortedSet(SortedSet),
     /// A stream.
     Stream(Box<Stream>),
+    /// A JSON document.
+    #[cfg(feature = "json")]
+    Json(Box<Document>),
 }
 
 impl Value {
@@ -98,6 +103,8 @@ impl Value {
             Value::Set(set) => ValueRef::Set(set),
             Value::SortedSet(set) => ValueRef::SortedSet(set),
             Value::Stream(stream) => ValueRef::Stream(stream),
+            #[cfg(feature = "json")]
+            Value::Json(document) => ValueRef::Json(document),
         }
     }
 
@@ -110,6 +117,8 @@ impl Value {
             Value::Set(set) => set.free_some(budget),
             Value::SortedSet(set) => set.free_some(budget),
             Value::Stream(stream) => cfg!(not(feature = "streams")) || stream.free_some(budget),
+            #[cfg(feature = "json")]
+            Value::Json(document) => document.free_some(budget),
         }
     }
 }
@@ -129,6 +138,9 @@ pub enum ValueRef<'v> {
     SortedSet(&'v SortedSet),
     /// A stream.
     Stream(&'v Stream),
+    /// A JSON document.
+    #[cfg(feature = "json")]
+    Json(&'v Document),
 }
 
 impl ValueRef<'_> {
@@ -141,6 +153,8 @@ impl ValueRef<'_> {
             ValueRef::Set(_) => "set",
             ValueRef::SortedSet(_) => "zset",
             ValueRef::Stream(_) => "stream",
+            #[cfg(feature = "json")]
+            ValueRef::Json(_) => "ReJSON-RL",
         }
     }
 
@@ -155,10 +169,12 @@ impl ValueRef<'_> {
             ValueRef::Set(set) => set.encoding(),
             ValueRef::SortedSet(set) => set.encoding(),
             ValueRef::Stream(_) => "stream",
+            #[cfg(feature = "json")]
+            ValueRef::Json(_) => "raw",
         }
     }
 
-    /// How many elements an aggregate has; 1 for a string.
+    /// How many elements an aggregate has; 1 for a string or a JSON document.
     pub fn len(self) -> usize {
         match self {
             ValueRef::Str(_) => 1,
@@ -167,6 +183,8 @@ impl ValueRef<'_> {
             ValueRef::Set(set) => set.len(),
             ValueRef::SortedSet(set) => set.len(),
             ValueRef::Stream(stream) => stream.log.len() as usize,
+            #[cfg(feature = "json")]
+            ValueRef::Json(_) => 1,
         }
     }
 
@@ -180,6 +198,8 @@ impl ValueRef<'_> {
         match self {
             ValueRef::Stream(stream) => stream.if_built().weight(),
             ValueRef::SortedSet(set) => set.weight(),
+            #[cfg(feature = "json")]
+            ValueRef::Json(document) => document.weight(),
             _ => self.len(),
         }
     }

@@ -48,6 +48,8 @@ enum Partial {
         base: Option<u64>,
     },
     Stream(Box<StreamDecoder>),
+    #[cfg(feature = "json")]
+    Json(Box<super::json::JsonDecoder>),
 }
 
 impl Decoder {
@@ -81,6 +83,8 @@ impl Decoder {
             Partial::Nothing => return self.begin(reader, limits),
             Partial::Stream(_) if cfg!(not(feature = "streams")) => return Ok(None),
             Partial::Stream(stream) => return stream.step(reader),
+            #[cfg(feature = "json")]
+            Partial::Json(json) => return json.step(reader, limits),
             _ if self.left == 0 => return self.finish(limits).map(Some),
             Partial::Text { bytes, length, is_compressed } => {
                 let input = reader.peek(self.left);
@@ -175,6 +179,10 @@ impl Decoder {
                     return reader.damage(Kind::Lacks("streams"));
                 }
                 (0, Partial::Stream(Box::new(StreamDecoder::new(self.kind, self.start))))
+            }
+            #[cfg(feature = "json")]
+            types::MODULE_2 if super::json::is_next(reader)? => {
+                (0, Partial::Json(Box::new(super::json::JsonDecoder::new(self.start))))
             }
             kind => {
                 let value = compact(kind, reader, limits)?;
@@ -328,6 +336,9 @@ fn compact(kind: u8, reader: &mut Reader, limits: &EncodingLimits) -> Read<Value
         }
         types::MODULE_2 => {
             let id = reader.length()?;
+            if cfg!(not(feature = "json")) && &*module_name(id) == "ReJSON-RL" {
+                return reader.damage_at(at, Kind::Lacks("JSON documents"));
+            }
             return reader.damage_at(at, Kind::Module(module_name(id)));
         }
         types::MODULE_PRE_GA => return reader.damage(Kind::Module("pre-4.0".into())),

@@ -27,7 +27,7 @@ const BLOCK: usize = 32 << 10;
 const OVERHEAD: usize = 16;
 
 /// How much of a value has been encoded.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Progress {
     /// The section of the value, such as its header or its elements.
     pub(super) stage: u8,
@@ -37,6 +37,9 @@ pub struct Progress {
     pub(super) id: StreamId,
     /// The current consumer group of a stream.
     pub(super) group: usize,
+    /// The position in a JSON document.
+    #[cfg(feature = "json")]
+    pub(super) json: crate::structures::json::Cursor,
     /// Bytes of the current unit that have been written.
     offset: usize,
     /// The size of the longest unit that had to be split.
@@ -118,6 +121,8 @@ impl Writer {
             ValueRef::SortedSet(set) => encoder.sorted_set(set),
             ValueRef::Hash(hash) => encoder.hash(hash),
             ValueRef::Stream(stream) => encoder.stream(stream.if_built()),
+            #[cfg(feature = "json")]
+            ValueRef::Json(document) => return super::json::encode(self, document, progress, limit),
         };
         encoded.is_ok()
     }

@@ -18,6 +18,8 @@ mod decode;
 mod encode;
 pub mod file;
 mod input;
+#[cfg(feature = "json")]
+mod json;
 mod libraries;
 mod lzf;
 mod old;

@@ -40,6 +40,8 @@ pub(super) fn shown(value: ValueRef) -> String {
         }
         ValueRef::SortedSet(set) => set.iter().map(|(m, s)| format!("{}:{}", text(&m.to_vec()), s)).collect(),
         ValueRef::Stream(stream) => super::stream::tests::show(stream),
+        #[cfg(feature = "json")]
+        ValueRef::Json(document) => vec![format!("{:?}", document.root())],
     };
     if matches!(value, ValueRef::Set(_) | ValueRef::Hash(_)) {
         parts.sort();

@@ -178,6 +178,8 @@ impl Writer {
             ValueRef::Hash(hash) if hash.soonest().is_some() => types::HASH_METADATA,
             ValueRef::Hash(_) => types::HASH,
             ValueRef::Stream(stream) => super::stream::kind_of(stream.if_built()),
+            #[cfg(feature = "json")]
+            ValueRef::Json(_) => types::MODULE_2,
         });
     }
 }

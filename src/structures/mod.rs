@@ -7,6 +7,8 @@ pub mod geohash;
 pub mod hash;
 pub mod hyperloglog;
 pub mod intset;
+#[cfg(feature = "json")]
+pub mod json;
 pub mod list;
 pub mod listpack;
 pub mod order;

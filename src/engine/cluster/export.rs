@@ -119,7 +119,7 @@ impl ClusterNode {
         let Some(entry) = entry else { return append(out, &[delete()]).map(|()| true) };
         let Some(mut cursor) = saved.or_else(|| KeyCursor::begin(entry)) else {
             // The payload's buffer doubles as it grows.
-            let needed = 3 * entry.footprint(0);
+            let needed = 3 * entry.footprint(0).max(entry.dump_bytes());
             is_room_for(needed).then_some(()).ok_or(needed)?;
             let (ttl, payload) = (entry.expire_at().unwrap_or(0).to_string(), crate::rdb::dump(entry.value()));
             let words: [&[u8]; 6] = [b"RESTORE", key, ttl.as_bytes(), &payload, b"REPLACE", b"ABSTTL"];

@@ -62,6 +62,8 @@ pub(super) struct KeyCursor {
     /// Estimates of the elements and bytes that remain.
     elements_left: usize,
     bytes_left: usize,
+    #[cfg(feature = "json")]
+    json: super::json_commands::JsonCursor,
 }
 
 fn word(item: Item<'_>) -> Cow<'_, [u8]> {
@@ -111,6 +113,8 @@ impl KeyCursor {
             id: Some(StreamId::MIN),
             elements_left,
             bytes_left,
+            #[cfg(feature = "json")]
+            json: super::json_commands::JsonCursor::START,
         })
     }
 
@@ -129,6 +133,11 @@ impl KeyCursor {
                     entry.expire_at().map(|at| vec![text("PEXPIREAT"), key.clone(), number(at)])
                 }
                 (_, ValueRef::Stream(stream)) if cfg!(feature = "streams") => self.stream(key.clone(), stream),
+                #[cfg(feature = "json")]
+                (_, ValueRef::Json(document)) => self.json.next(entry.key(), document.root()).or_else(|| {
+                    self.enter(Stage::Ttl);
+                    None
+                }),
                 (_, value) => self.elements(key.clone(), value),
             };
             if let Some(words) = words {

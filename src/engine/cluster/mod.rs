@@ -7,6 +7,8 @@ mod changes;
 mod export;
 mod gate;
 mod import;
+#[cfg(feature = "json")]
+mod json_commands;
 mod key_commands;
 mod record_commands;
 mod migrate;

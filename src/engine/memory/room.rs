@@ -58,6 +58,9 @@ fn growth(entry: &Entry) -> usize {
         ValueRef::Stream(stream) => stream.if_built().log.node_count() + 3 * stream.log.last_node_bytes() + LARGE,
         // Strings ask by themselves, but for one that lies in its entry, which moves.
         ValueRef::Str(_) => entry.block_bytes(),
+        // Every allocation of a document can fail safely.
+        #[cfg(feature = "json")]
+        ValueRef::Json(_) => 0,
         _ if matches!(value.encoding(), "hashtable" | "skiplist") => 4 * value.len(),
         _ => 2 * entry.footprint(1) + ELEMENT * value.len(),
     }
@@ -170,7 +173,7 @@ fn need_of_keys(keyspace: &mut Keyspace, session: Option<&Session>, command: Com
         let Some(entry) = args.get(index).and_then(|key| keys.peek(key)) else { return };
         need += match kind.starts_with("RO") {
             // What is dumped doubles as it is written.
-            true => 3 * entry.footprint(1) + ELEMENT * entry.value().len(),
+            true => 3 * entry.dump_bytes() + ELEMENT * entry.value().len(),
             false if gathers => ELEMENT * entry.value().len().min(most) + growth(entry),
             false => growth(entry),
         };

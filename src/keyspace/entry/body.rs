@@ -134,6 +134,8 @@ impl<'b> Body<'b> {
             Value::Set(set) => scratch.own(SET, set),
             Value::SortedSet(set) => scratch.own(SORTED_SET, set),
             Value::Stream(stream) => scratch.own(STREAM, Box::into_raw(stream)),
+            #[cfg(feature = "json")]
+            Value::Json(document) => scratch.own(super::JSON, Box::into_raw(document)),
         }
     }
 

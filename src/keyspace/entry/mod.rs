@@ -29,6 +29,8 @@ use crate::bytes::copy_bytes;
 use crate::memory::{Mover, Relocate};
 use crate::structures::dict::Keyed;
 use crate::structures::hash::Hash;
+#[cfg(feature = "json")]
+use crate::structures::json::Document;
 use crate::structures::list::List;
 use crate::structures::set::Set;
 use crate::structures::sorted_set::SortedSet;
@@ -61,6 +63,8 @@ const HASH: u8 = 11;
 const SET: u8 = 12;
 const SORTED_SET: u8 = 13;
 const STREAM: u8 = 14;
+#[cfg(feature = "json")]
+const JSON: u8 = 15;
 
 /// The flag of a key that has an expiry.
 const EXPIRES: u8 = 16;
@@ -310,6 +314,8 @@ impl Entry {
                 HASH => ValueRef::Hash(&*at.cast()),
                 SET => ValueRef::Set(&*at.cast()),
                 SORTED_SET => ValueRef::SortedSet(&*at.cast()),
+                #[cfg(feature = "json")]
+                JSON => ValueRef::Json(&*at.cast()),
                 _ => ValueRef::Stream(&*at.cast()),
             }
         }
@@ -482,6 +488,8 @@ impl Entry {
                 HASH => Value::Hash(at.cast::<Hash>().read()),
                 SET => Value::Set(at.cast::<Set>().read()),
                 SORTED_SET => Value::SortedSet(at.cast::<SortedSet>().read()),
+                #[cfg(feature = "json")]
+                JSON => Value::Json(Box::from_raw(at.cast::<Document>())),
                 _ => Value::Stream(Box::from_raw(at.cast::<Stream>())),
             })
         }
@@ -529,6 +537,8 @@ impl Entry {
             ValueRef::Set(set) => Value::Set(set.clone()),
             ValueRef::SortedSet(set) => Value::SortedSet(set.clone()),
             ValueRef::Stream(stream) => Value::Stream(Box::new(stream.if_built().clone())),
+            #[cfg(feature = "json")]
+            ValueRef::Json(document) => Value::Json(Box::new(document.clone())),
         }
     }
 }
@@ -547,12 +557,16 @@ impl Relocate for Entry {
                     HASH => (*at.cast::<Hash>()).relocate(mover),
                     SET => (*at.cast::<Set>()).relocate(mover),
                     SORTED_SET => (*at.cast::<SortedSet>()).relocate(mover),
+                    #[cfg(feature = "json")]
+                    JSON => (*at.cast::<Document>()).relocate(mover),
                     _ if cfg!(feature = "streams") => (*at.cast::<Stream>()).relocate(mover),
                     _ => {}
                 }
                 let held = match kind {
                     BUFFER => Some(Layout::new::<Vec<u8>>()),
                     STREAM => Some(Layout::new::<Stream>()),
+                    #[cfg(feature = "json")]
+                    JSON => Some(Layout::new::<Document>()),
                     _ => None,
                 };
                 if let (Some(layout), Some(mut block)) = (held, NonNull::new(at)) {

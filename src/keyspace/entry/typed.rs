@@ -6,6 +6,8 @@ use super::{Entry, HASH, LIST, SET, SORTED_SET, STREAM};
 use crate::keyspace::{Keys, Value};
 use crate::resp::Fault;
 use crate::structures::hash::Hash;
+#[cfg(feature = "json")]
+use crate::structures::json::Document;
 use crate::structures::list::List;
 use crate::structures::set::Set;
 use crate::structures::sorted_set::SortedSet;
@@ -98,6 +100,47 @@ typed! {
     SortedSet SORTED_SET: read_sorted_set, sorted_set_mut, sorted_set_or_new;
     /// a stream
     Stream STREAM: read_stream, stream_mut, stream_or_new;
+}
+
+// SAFETY: `Body::value` makes values of this kind from documents, and nothing else does.
+#[cfg(feature = "json")]
+unsafe impl Boxed for Document {
+    const KIND: u8 = super::JSON;
+}
+
+#[cfg(feature = "json")]
+impl Keys<'_> {
+    /// Reads a JSON document, and counts a hit or a miss.
+    pub fn read_json(&mut self, key: &[u8]) -> Result<Option<&Document>, Fault> {
+        // SAFETY: the keyspace is borrowed for as long as the result.
+        unsafe { found(self.read_kind(key, Document::KIND)).map(|found| found.map(|found| &*found)) }
+    }
+
+    /// Opens a JSON document for writing, if the key exists.
+    pub fn json_mut(&mut self, key: &[u8]) -> Result<Option<&mut Document>, Fault> {
+        // SAFETY: the keyspace is borrowed for as long as the result.
+        unsafe { found(self.write_kind(key, Document::KIND)) }
+    }
+
+    /// Creates a JSON key, or replaces the root of one. That changes the key's value rather than overwriting the key.
+    pub fn put_json(&mut self, key: &[u8], mut document: Box<Document>) {
+        let Ok(Some(held)) = self.json_mut(key) else {
+            self.put(key, Value::Json(document));
+            return;
+        };
+        std::mem::swap(held, &mut document);
+        let old = Value::Json(document);
+        if old.view().is_large() {
+            self.space.free_later(old);
+        }
+    }
+
+    /// Removes a key without the `del` event, which JSON.DEL does not send.
+    pub fn remove_json(&mut self, key: &[u8]) {
+        if let Some(entry) = self.remove(key) {
+            self.discard(entry);
+        }
+    }
 }
 
 impl Keys<'_> {

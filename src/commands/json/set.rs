@@ -1,0 +1,165 @@
+//! JSON.SET, JSON.MSET and JSON.MERGE, which can create keys and members.
+
+use super::update::{check_growth, edit, supply};
+use super::{parse_value, seed, write_document, PathArg, NO_FORMAT};
+use crate::commands::{Context, Handled, Options, Outcome};
+use crate::keyspace::Class;
+use crate::resp::{Args, Fault};
+use crate::structures::json::{grow, push, Document, Editor, Journal, Node};
+
+const NOT_AT_ROOT: Fault = Fault::Text("ERR new objects must be created at the root");
+
+/// What to do with the values that a path matches, and with a member that is missing.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Mode {
+    Set,
+    OnlyAdd,
+    OnlyReplace,
+    Merge,
+}
+
+/// Stores a value in an existing document, and returns whether it did.
+fn store(editor: &mut Editor, path: PathArg, value: &mut Node, mode: Mode) -> Result<bool, Fault> {
+    let mut path = path.parse()?;
+    let targets = path.select(editor.document())?.targets()?;
+    if targets.count() > 0 && mode != Mode::OnlyAdd {
+        for turn in 0..targets.count() {
+            let (location, mut value) = (targets.get(turn).1, supply(value, turn + 1 == targets.count())?);
+            match mode {
+                Mode::Merge => editor.merge(&mut location.to_vec(), &mut value)?,
+                _ => editor.replace(location, value)?,
+            }
+        }
+        return Ok(true);
+    }
+    if mode == Mode::OnlyReplace {
+        return Ok(false);
+    }
+    if !path.is_static() {
+        return Err(Fault::Text("Err wrong static path"));
+    }
+    if targets.count() > 0 {
+        return Ok(false);
+    }
+    let name = path.pop_name().ok_or(Fault::Text("ERR array index out of range"))?;
+    let parents = path.select(editor.document())?;
+    if parents.get(0).and_then(Node::as_object).is_none() {
+        return Ok(false);
+    }
+    let mut location = parents.targets()?.get(0).1.to_vec();
+    editor.add_member(&mut location, &name)?;
+    editor.replace(&location, std::mem::take(value))?;
+    Ok(true)
+}
+
+fn is_root(path: PathArg) -> bool {
+    matches!(path.0, b"$" | b".")
+}
+
+fn new_document(root: Node) -> Result<Box<Document>, Fault> {
+    let document = Document::new(root)?;
+    check_growth(document.size().heap)?;
+    Ok(Box::new(document))
+}
+
+/// Runs JSON.SET or JSON.MERGE.
+fn set_or_merge(ctx: &mut Context, args: Args, mut mode: Mode) -> Handled {
+    let (key, path, mut options) = (args.at(1), PathArg(args.at(2)), Options::new(args, 4));
+    while options.left() > 0 {
+        mode = match mode {
+            Mode::Set if options.take("nx") => Mode::OnlyAdd,
+            Mode::Set if options.take("xx") => Mode::OnlyReplace,
+            _ if options.take("format") => options.take("json").then_some(mode).ok_or(NO_FORMAT)?,
+            _ => return Err(Fault::Syntax),
+        };
+    }
+    let exists = write_document(&mut ctx.keys, key)?.is_some();
+    let mut value = parse_value(args.at(3), seed(ctx), "")?;
+    let mut is_stored = mode != if exists { Mode::OnlyAdd } else { Mode::OnlyReplace };
+    if exists && (mode == Mode::Merge || !is_root(path)) {
+        edit(ctx, key, &mut |editor| store(editor, path, &mut value, mode).map(|stored| is_stored = stored))?;
+    } else if is_stored {
+        if !is_root(path) {
+            return Err(NOT_AT_ROOT);
+        }
+        ctx.keys.put_json(key, new_document(value)?);
+    }
+    if is_stored {
+        ctx.keys.modified(key, Class::MODULE, ctx.name);
+        ctx.reply.ok();
+    } else {
+        ctx.reply.null();
+    }
+    Ok(Outcome::Done)
+}
+
+pub(super) fn set(ctx: &mut Context, args: Args) -> Handled {
+    set_or_merge(ctx, args, Mode::Set)
+}
+
+pub(super) fn merge(ctx: &mut Context, args: Args) -> Handled {
+    set_or_merge(ctx, args, Mode::Merge)
+}
+
+/// One key, path and value of JSON.MSET that has not been committed.
+enum Pending {
+    /// The key is created only when nothing can fail any more.
+    Created(Box<Document>),
+    Changed(Journal),
+    Unchanged,
+}
+
+fn prepare(ctx: &mut Context, args: Args, at: usize, grown: &mut usize) -> Result<Pending, Fault> {
+    let (path, seed) = (PathArg(args.at(at + 1)), seed(ctx));
+    let document = write_document(&mut ctx.keys, args.at(at))?;
+    if document.is_none() && !is_root(path) {
+        return Err(NOT_AT_ROOT);
+    }
+    let mut value = parse_value(args.at(at + 2), seed, "")?;
+    let Some(document) = document else { return new_document(value).map(Pending::Created) };
+    let before = document.size().heap;
+    let mut editor = Editor::new(document, Journal::default(), seed);
+    let stored = store(&mut editor, path, &mut value, Mode::Set);
+    *grown += editor.document().size().heap.saturating_sub(before);
+    if let Ok(true) = stored {
+        return Ok(Pending::Changed(editor.suspend()));
+    }
+    editor.roll_back();
+    stored.map(|_| Pending::Unchanged)
+}
+
+pub(super) fn mset(ctx: &mut Context, args: Args) -> Handled {
+    if args.len() % 3 != 1 {
+        return Err(Fault::Arity(ctx.name));
+    }
+    let (mut all, mut grown) = (Vec::new(), 0);
+    grow(&mut all, args.len() / 3)?;
+    let prepared = (0..args.len() / 3).try_for_each(|index| {
+        let pending = prepare(ctx, args, 1 + 3 * index, &mut grown)?;
+        Ok(push(&mut all, pending)?)
+    });
+    if let Err(fault) = prepared.and_then(|()| check_growth(grown)) {
+        while let Some(pending) = all.pop() {
+            if let (Pending::Changed(journal), Ok(Some(document))) =
+                (pending, ctx.keys.json_mut(args.at(1 + 3 * all.len())))
+            {
+                Editor::new(document, journal, 0).roll_back();
+            }
+        }
+        return Err(fault);
+    }
+    for (index, pending) in all.into_iter().enumerate() {
+        let at = 1 + 3 * index;
+        match pending {
+            Pending::Created(document) => ctx.keys.put_json(args.at(at), document),
+            // Setting removes no members, so committing would only drop the journal.
+            Pending::Changed(_) => {}
+            Pending::Unchanged => continue,
+        }
+        ctx.keys.modified(args.at(at), Class::MODULE, ctx.name);
+        // Loading on demand replays the changes of each key separately.
+        ctx.keys.effect(&[b"JSON.SET", args.at(at), args.at(at + 1), args.at(at + 2)]);
+    }
+    ctx.reply.ok();
+    Ok(Outcome::Done)
+}

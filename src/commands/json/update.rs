@@ -1,0 +1,140 @@
+//! Runs a change on every match of a path, all or nothing. Also the commands that delete and clear values.
+
+use super::{seed, write_document, PathArg, NO_KEY};
+use crate::commands::{Context, Handled, Outcome};
+use crate::keyspace::Class;
+use crate::memory::{can_reserve, largest_element, promised, RESERVE};
+use crate::resp::{Args, Fault, Reply};
+use crate::structures::json::{grow, Editor, Journal, Node};
+
+/// Changes the value at a location and returns the result, or `None` if the value has the wrong type. The flag says that
+/// this is the last call.
+pub(super) type Change<'c> = &'c mut dyn FnMut(&mut Editor, &[u32], bool) -> Result<Option<Node>, Fault>;
+
+/// The value to store for one of several matches. Only the last one gets the original.
+pub(super) fn supply(value: &mut Node, is_last: bool) -> Result<Node, Fault> {
+    Ok(if is_last { std::mem::take(value) } else { value.copy(false)? })
+}
+
+/// Fails if a write has taken the memory that saving and loading need.
+///
+/// Admission leaves that memory free for an estimate from the size of the arguments, but a value that is stored at many
+/// matches can take any multiple of it. Replayed commands have no estimate, and were checked when they first ran.
+pub(super) fn check_growth(bytes: usize) -> Result<(), Fault> {
+    let is_unexpected = promised() > 0 && bytes > promised().max(RESERVE / 4);
+    if is_unexpected && !can_reserve(4 * RESERVE + 2 * largest_element()) {
+        return Err(Fault::NO_MEMORY);
+    }
+    Ok(())
+}
+
+/// Runs `edit` on the document of an existing key, and undoes its changes if it fails.
+pub(super) fn edit(
+    ctx: &mut Context,
+    key: &[u8],
+    edit: &mut dyn FnMut(&mut Editor) -> Result<(), Fault>,
+) -> Result<(), Fault> {
+    let seed = seed(ctx);
+    let document = write_document(&mut ctx.keys, key)?.ok_or(NO_KEY)?;
+    let before = document.size().heap;
+    let mut editor = Editor::new(document, Journal::default(), seed);
+    let result = edit(&mut editor).and_then(|()| check_growth(editor.document().size().heap.saturating_sub(before)));
+    match result {
+        Ok(()) => editor.commit(),
+        Err(_) => editor.roll_back(),
+    }
+    result
+}
+
+/// Changes every match, and returns the results in the order of the matches. The event has the name of the command.
+pub(super) fn update(ctx: &mut Context, key: &[u8], path: PathArg, change: Change) -> Result<Vec<Option<Node>>, Fault> {
+    let mut results = Vec::new();
+    edit(ctx, key, &mut |editor| {
+        let targets = path.select(editor.document())?.targets()?;
+        grow(&mut results, targets.count())?;
+        (0..targets.count()).for_each(|_| results.push(None));
+        for turn in 0..targets.count() {
+            let (index, location) = targets.get(turn);
+            results[index] = change(editor, location, turn + 1 == targets.count())?;
+        }
+        Ok(())
+    })?;
+    if results.iter().any(Option::is_some) {
+        ctx.keys.modified(key, Class::MODULE, ctx.name);
+    }
+    Ok(results)
+}
+
+/// Replies with all results, or with the last one for a legacy path.
+pub(super) fn reply_results(
+    reply: &mut Reply,
+    path: PathArg,
+    results: &[Option<Node>],
+    missing: &dyn Fn() -> Fault,
+    write: fn(&mut Reply, &Node),
+) -> Handled {
+    if path.is_legacy() {
+        write(reply, results.iter().flatten().next_back().ok_or_else(missing)?);
+        return Ok(Outcome::Done);
+    }
+    reply.array(results.len());
+    for result in results {
+        match result {
+            Some(result) => write(reply, result),
+            None => reply.null(),
+        }
+    }
+    Ok(Outcome::Done)
+}
+
+/// Writes a result that is a number.
+pub(super) fn write_number(reply: &mut Reply, result: &Node) {
+    result.as_number().into_iter().for_each(|number| super::read::reply_number(reply, number));
+}
+
+pub(super) fn clear(ctx: &mut Context, args: Args) -> Handled {
+    let results = update(ctx, args.at(1), PathArg::at(args, 2), &mut |editor, location, _| {
+        let cleared = match editor.at(location) {
+            Node::Array(items) if !items.is_empty() => Node::Array(Default::default()),
+            Node::Object(object) if object.len() > 0 => Node::Object(Default::default()),
+            value if value.as_number().is_some_and(|number| number.to_f64() != 0.0) => Node::int(0),
+            _ => return Ok(None),
+        };
+        editor.take(location, cleared);
+        Ok(Some(Node::Null))
+    })?;
+    ctx.reply.count(results.iter().flatten().count());
+    Ok(Outcome::Done)
+}
+
+pub(super) fn delete(ctx: &mut Context, args: Args) -> Handled {
+    let (key, mut count, mut is_root) = (args.at(1), 0, false);
+    if let Some(document) = write_document(&mut ctx.keys, key)? {
+        let targets = PathArg::at(args, 2).select(document)?.targets_to_delete()?;
+        let (mut editor, mut siblings) = (Editor::new(document, Journal::default(), 0), Vec::new());
+        count = targets.count();
+        // Nothing may fail after the first removal.
+        grow(&mut siblings, count)?;
+        let parent_of = |turn| targets.get(turn).1.split_last();
+        for turn in 0..count {
+            let Some((&position, parent)) = parent_of(turn) else {
+                is_root = true;
+                break;
+            };
+            siblings.push(position);
+            if turn + 1 == count || parent_of(turn + 1).is_none_or(|(_, next)| next != parent) {
+                editor.remove_children(parent, &mut siblings);
+                siblings.clear();
+            }
+        }
+        editor.commit();
+    }
+    if is_root {
+        ctx.keys.remove_json(key);
+    }
+    if count > 0 {
+        ctx.keys.modified(key, Class::MODULE, "json.del");
+    }
+    ctx.reply.count(count);
+    Ok(Outcome::Done)
+}

@@ -1,0 +1,249 @@
+//! A vector in one allocation behind one unaligned pointer, so that it fits in a node. Growing it can fail.
+//!
+//! ```text
+//! length u32 | capacity u32 | extra | items
+//! ```
+
+use super::{attempt, Error, Result};
+use crate::memory::{allocated, note_element, Mover};
+use std::alloc::{alloc, dealloc, realloc, Layout};
+use std::marker::PhantomData;
+use std::ops::{Deref, DerefMut};
+use std::ptr::{self, NonNull};
+
+#[repr(C)]
+struct Header<H> {
+    len: u32,
+    capacity: u32,
+    extra: H,
+}
+
+/// Items of type `T`, and one `H` that exists while the capacity is not zero. Both must have an alignment of 1.
+///
+/// The pointer is to an allocation of `Self::bytes_for(capacity)` bytes, with a header and `len` initialized items.
+#[repr(C, packed)]
+pub struct Block<T, H = ()>(Option<NonNull<Header<H>>>, PhantomData<T>);
+
+fn layout(bytes: usize) -> Option<Layout> {
+    Layout::from_size_align(bytes, align_of::<u32>()).ok()
+}
+
+/// Allocates `new` bytes, or resizes an allocation of `old` bytes.
+///
+/// # Safety
+/// `block` is null or was returned by this function for `old` bytes. `new` is not zero.
+#[inline(never)]
+unsafe fn reallocate(block: *mut u8, old: usize, new: usize, may_use_reserve: bool) -> Result<*mut u8> {
+    let (old, new) = layout(old).zip(layout(new)).ok_or(Error::NoMemory)?;
+    let mut moved = ptr::null_mut();
+    attempt(may_use_reserve, &mut || {
+        // SAFETY: by the caller's promise.
+        moved = unsafe {
+            if block.is_null() {
+                alloc(new)
+            } else {
+                realloc(block, old, new.size())
+            }
+        };
+        !moved.is_null()
+    })?;
+    // A block that grows while its document is loaded exists twice for a moment.
+    note_element(new.size());
+    Ok(moved)
+}
+
+impl<T, H> Block<T, H> {
+    fn bytes_for(capacity: usize) -> usize {
+        const { assert!(align_of::<T>() == 1 && align_of::<H>() == 1) };
+        capacity.saturating_mul(size_of::<T>()).saturating_add(size_of::<Header<H>>())
+    }
+
+    fn header(&self) -> Option<&Header<H>> {
+        // SAFETY: the header is initialized, and borrowed with the block.
+        { self.0 }.map(|header| unsafe { header.as_ref() })
+    }
+
+    fn header_mut(&mut self) -> Option<&mut Header<H>> {
+        // SAFETY: the header is initialized, and borrowed with the block.
+        { self.0 }.map(|mut header| unsafe { header.as_mut() })
+    }
+
+    fn items(&self) -> *mut T {
+        // SAFETY: the items follow the header in the same allocation.
+        { self.0 }.map_or(NonNull::dangling(), |header| unsafe { header.add(1).cast() }).as_ptr()
+    }
+
+    /// # Safety
+    /// Exactly `len` items are initialized.
+    unsafe fn set_len(&mut self, len: usize) {
+        if let Some(header) = self.header_mut() {
+            header.len = len as u32;
+        }
+    }
+
+    pub fn capacity(&self) -> usize {
+        self.header().map_or(0, |header| header.capacity as usize)
+    }
+
+    pub fn extra(&self) -> Option<&H> {
+        self.header().map(|header| &header.extra)
+    }
+
+    pub fn extra_mut(&mut self) -> Option<&mut H> {
+        self.header_mut().map(|header| &mut header.extra)
+    }
+
+    /// The memory of the block itself, without what its items own.
+    pub fn heap_bytes(&self) -> usize {
+        self.header().map_or(0, |_| allocated(Self::bytes_for(self.capacity())))
+    }
+
+    /// Appends an item. There must be room for it.
+    pub fn push(&mut self, item: T) {
+        let len = self.len();
+        assert!(len < self.capacity());
+        // SAFETY: the slot is within the capacity.
+        unsafe {
+            self.items().add(len).write(item);
+            self.set_len(len + 1);
+        }
+    }
+
+    pub fn pop(&mut self) -> Option<T> {
+        let last = self.len().checked_sub(1)?;
+        // SAFETY: the item is initialized, and no longer counted.
+        unsafe {
+            self.set_len(last);
+            Some(self.items().add(last).read())
+        }
+    }
+
+    /// Moves all items of `other` to position `at`. There must be room for them.
+    pub fn insert_all(&mut self, at: usize, mut other: Self) {
+        let (len, count) = (self.len(), other.len());
+        assert!(at <= len && count <= self.capacity() - len);
+        // SAFETY: both ranges are within the capacity, and `other` gives up its items.
+        unsafe {
+            let gap = self.items().add(at);
+            ptr::copy(gap, gap.add(count), len - at);
+            ptr::copy_nonoverlapping(other.items(), gap, count);
+            other.set_len(0);
+            self.set_len(len + count);
+        }
+    }
+
+    /// Drops the items from `start` up to `end`, and closes the gap.
+    pub fn remove(&mut self, start: usize, end: usize) {
+        let (len, removed) = (self.len(), ptr::from_mut(&mut self[start..end]));
+        // SAFETY: the range was checked above. Its items are dropped once, then overwritten or no longer counted.
+        unsafe {
+            ptr::drop_in_place(removed);
+            ptr::copy(self.items().add(end), self.items().add(start), len - end);
+            self.set_len(len - (end - start));
+        }
+    }
+
+    /// Moves the block itself, if compaction wants that.
+    pub fn relocate(&mut self, mover: &mut Mover) {
+        if let Some((header, layout)) = { self.0 }.zip(layout(Self::bytes_for(self.capacity()))) {
+            let mut block = header.cast();
+            // SAFETY: this is the layout of the allocation, and nothing else points to it.
+            unsafe { mover.block(&mut block, layout) };
+            self.0 = Some(block.cast());
+        }
+    }
+}
+
+impl<T, H: Default> Block<T, H> {
+    /// Changes the capacity, which must hold the items. On failure nothing changes.
+    pub fn set_capacity(&mut self, capacity: usize, may_use_reserve: bool) -> Result<()> {
+        assert!(capacity >= self.len());
+        if capacity == 0 {
+            *self = Self::default();
+        } else if capacity != self.capacity() {
+            let stored = u32::try_from(capacity).map_err(|_| Error::NoMemory)?;
+            let old = { self.0 }.map_or(ptr::null_mut(), |header| header.as_ptr().cast());
+            let (old_bytes, new_bytes) = (Self::bytes_for(self.capacity()), Self::bytes_for(capacity));
+            // SAFETY: the old size follows from the old capacity. A new allocation gets its header before it is used.
+            unsafe {
+                let header = reallocate(old, old_bytes, new_bytes, may_use_reserve)?.cast::<Header<H>>();
+                if old.is_null() {
+                    header.write(Header { len: 0, capacity: 0, extra: H::default() });
+                }
+                (*header).capacity = stored;
+                self.0 = NonNull::new(header);
+            }
+        }
+        Ok(())
+    }
+
+    /// Makes room for `more` items. If it has to grow, it adds at least an eighth, and `spare` items beyond the need.
+    pub fn reserve(&mut self, more: usize, spare: usize) -> Result<()> {
+        let len = self.len();
+        if more <= self.capacity() - len {
+            return Ok(());
+        }
+        self.set_capacity(len.saturating_add((more + spare).max(len / 8)), false)
+    }
+
+    /// Gives up all spare capacity.
+    pub fn shrink(&mut self) {
+        // A block that cannot shrink stays usable.
+        _ = self.set_capacity(self.len(), false);
+    }
+
+    /// Gives up spare capacity once more than half is unused.
+    pub fn shrink_if_sparse(&mut self) {
+        if self.len() < self.capacity() / 2 {
+            self.shrink();
+        }
+    }
+}
+
+impl<T: Copy, H> Block<T, H> {
+    /// Appends items. There must be room for them.
+    pub fn extend(&mut self, items: &[T]) {
+        let len = self.len();
+        assert!(items.len() <= self.capacity() - len);
+        // SAFETY: the range is within the capacity, and `items` cannot borrow from this block.
+        unsafe {
+            ptr::copy_nonoverlapping(items.as_ptr(), self.items().add(len), items.len());
+            self.set_len(len + items.len());
+        }
+    }
+}
+
+impl<T, H> Default for Block<T, H> {
+    fn default() -> Self {
+        Block(None, PhantomData)
+    }
+}
+
+impl<T, H> Deref for Block<T, H> {
+    type Target = [T];
+
+    fn deref(&self) -> &[T] {
+        // SAFETY: `len` items are initialized.
+        unsafe { std::slice::from_raw_parts(self.items(), self.header().map_or(0, |header| header.len as usize)) }
+    }
+}
+
+impl<T, H> DerefMut for Block<T, H> {
+    fn deref_mut(&mut self) -> &mut [T] {
+        // SAFETY: `len` items are initialized, and the block owns them alone.
+        unsafe { std::slice::from_raw_parts_mut(self.items(), self.len()) }
+    }
+}
+
+impl<T, H> Drop for Block<T, H> {
+    fn drop(&mut self) {
+        if let Some((header, layout)) = { self.0 }.zip(layout(Self::bytes_for(self.capacity()))) {
+            // SAFETY: the items and the header are dropped once, and this is the layout of the allocation.
+            unsafe {
+                ptr::drop_in_place(&mut **self);
+                ptr::drop_in_place(header.as_ptr());
+                dealloc(header.as_ptr().cast(), layout);
+            }
+        }
+    }
+}

@@ -1,0 +1,193 @@
+//! Builds nodes from JSON text. serde_json does the parsing.
+
+use super::block::Block;
+use super::{push, Error, Node, Result, MAX_DEPTH};
+use serde::de::{self, DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
+
+/// A container that is being filled doubles up to this many items, and then grows by eighths.
+const MAX_SPARE: usize = 1024;
+
+/// Parses one value. `seed` is for the indexes of large objects. O(bytes).
+pub fn parse(text: &[u8], seed: u64) -> Result<Node> {
+    let mut builder = Builder::new(seed);
+    builder.parse(text, false)?;
+    Ok(builder.root)
+}
+
+/// Assembles a value from the top down. A step that fails changes nothing, so it can be repeated.
+///
+/// Unfinished containers are kept here rather than in serde_json's recursion, which keeps its stack frames small.
+pub(super) struct Builder {
+    pub(super) root: Node,
+    /// Each unfinished container, with the position of the child that is being read.
+    open: Vec<(Node, usize)>,
+    seed: u64,
+    /// Whether the next string is the name of a member.
+    is_name: bool,
+    /// The reason why the builder stopped serde_json.
+    error: Option<Error>,
+}
+
+impl Builder {
+    pub(super) fn new(seed: u64) -> Self {
+        Builder { root: Node::Null, open: Vec::new(), seed, is_name: false, error: None }
+    }
+
+    /// Adds the value or the member name that `text` contains.
+    pub(super) fn parse(&mut self, text: &[u8], is_name: bool) -> Result<()> {
+        let mut parser = serde_json::Deserializer::from_slice(text);
+        self.is_name = is_name;
+        let parsed = DeserializeSeed::deserialize(&mut *self, &mut parser).and_then(|()| parser.end());
+        parsed.map_err(|error| self.error.take().unwrap_or_else(|| Error::Syntax(error.to_string().into())))
+    }
+
+    /// The innermost unfinished container.
+    pub(super) fn container(&self) -> Option<&Node> {
+        self.open.last().map(|(container, _)| container)
+    }
+
+    /// The value that is being read.
+    pub(super) fn current(&mut self) -> &mut Node {
+        match self.open.last_mut() {
+            Some((container, position)) => container.child_mut(*position).expect("a place for the value"),
+            None => &mut self.root,
+        }
+    }
+
+    /// Makes a place for the next value. In an object, the member's name has done that.
+    fn advance(&mut self) -> Result<()> {
+        if let Some((Node::Array(items), position)) = self.open.last_mut() {
+            *position = items.len();
+            items.reserve(1, items.len().clamp(3, MAX_SPARE))?;
+            items.push(Node::Null);
+        }
+        Ok(())
+    }
+
+    #[inline(never)]
+    pub(super) fn scalar(&mut self, value: Node) -> Result<()> {
+        self.advance()?;
+        *self.current() = value;
+        Ok(())
+    }
+
+    #[inline(never)]
+    fn string(&mut self, bytes: &[u8]) -> Result<()> {
+        match self.open.last_mut() {
+            Some((Node::Object(object), position)) if self.is_name => {
+                // A repeated name keeps its first position and gets its last value.
+                *position = object.find(bytes).unwrap_or(object.len());
+                if *position == object.len() {
+                    object.add(bytes, object.len().clamp(3, MAX_SPARE), self.seed)?;
+                }
+                Ok(())
+            }
+            _ => self.scalar(Node::string(bytes)?),
+        }
+    }
+
+    #[inline(never)]
+    pub(super) fn begin(&mut self, is_object: bool) -> Result<()> {
+        if self.open.len() == MAX_DEPTH {
+            return Err(Error::TooDeep);
+        }
+        super::grow(&mut self.open, 1)?;
+        self.advance()?;
+        push(
+            &mut self.open,
+            (if is_object { Node::Object(Default::default()) } else { Node::Array(Block::default()) }, 0),
+        )
+    }
+
+    #[inline(never)]
+    pub(super) fn end(&mut self) {
+        let Some((mut container, _)) = self.open.pop() else { return };
+        match &mut container {
+            Node::Array(items) => items.shrink(),
+            Node::Object(object) => object.shrink(),
+            _ => {}
+        }
+        *self.current() = container;
+    }
+
+    #[inline(never)]
+    fn report<E: de::Error>(&mut self, result: Result<()>) -> std::result::Result<(), E> {
+        result.map_err(|error| {
+            self.error = Some(error);
+            E::custom("")
+        })
+    }
+
+    fn visit<E: de::Error>(&mut self, value: Node) -> std::result::Result<(), E> {
+        let result = self.scalar(value);
+        self.report(result)
+    }
+
+    #[inline(never)]
+    fn visit_container<E: de::Error>(&mut self, is_object: bool) -> std::result::Result<(), E> {
+        let result = self.begin(is_object);
+        self.report(result)
+    }
+}
+
+impl<'de> DeserializeSeed<'de> for &mut Builder {
+    type Value = ();
+
+    fn deserialize<D: Deserializer<'de>>(self, parser: D) -> std::result::Result<(), D::Error> {
+        parser.deserialize_any(self)
+    }
+}
+
+impl<'de> Visitor<'de> for &mut Builder {
+    type Value = ();
+
+    fn expecting(&self, formatter: &mut std::fmt::Formatter) -> std::fmt::Result {
+        formatter.write_str("JSON")
+    }
+
+    fn visit_unit<E: de::Error>(self) -> std::result::Result<(), E> {
+        self.visit(Node::Null)
+    }
+
+    fn visit_bool<E: de::Error>(self, value: bool) -> std::result::Result<(), E> {
+        self.visit(Node::Bool(value))
+    }
+
+    fn visit_i64<E: de::Error>(self, value: i64) -> std::result::Result<(), E> {
+        self.visit(Node::int(value))
+    }
+
+    fn visit_u64<E: de::Error>(self, value: u64) -> std::result::Result<(), E> {
+        self.visit(i64::try_from(value).map_or(Node::Unsigned(value.to_le_bytes()), Node::int))
+    }
+
+    fn visit_f64<E: de::Error>(self, value: f64) -> std::result::Result<(), E> {
+        self.visit(Node::float(value))
+    }
+
+    #[inline(never)]
+    fn visit_str<E: de::Error>(self, value: &str) -> std::result::Result<(), E> {
+        let result = self.string(value.as_bytes());
+        self.is_name = false;
+        self.report(result)
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut elements: A) -> std::result::Result<(), A::Error> {
+        self.visit_container(false)?;
+        while elements.next_element_seed(&mut *self)?.is_some() {}
+        self.end();
+        Ok(())
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> std::result::Result<(), A::Error> {
+        self.visit_container(true)?;
+        self.is_name = true;
+        while members.next_key_seed(&mut *self)?.is_some() {
+            members.next_value_seed(&mut *self)?;
+            self.is_name = true;
+        }
+        self.is_name = false;
+        self.end();
+        Ok(())
+    }
+}

@@ -1,0 +1,254 @@
+//! Writes values as JSON text, either whole or in pieces.
+
+use super::{grow, Node};
+use crate::bytes::number::format_i64;
+
+/// A long string is written in parts of this size, between which a piece can end.
+const PART: usize = 4 << 10;
+
+/// Room for the text of any number.
+type Digits = [u8; 24];
+
+/// The whitespace options of JSON.GET. The default is compact JSON.
+#[derive(Clone, Copy, Default)]
+pub struct Style<'s> {
+    /// Written once for each level at the start of a line.
+    pub indent: &'s [u8],
+    /// Written at the end of a line.
+    pub newline: &'s [u8],
+    /// Written after a colon.
+    pub space: &'s [u8],
+}
+
+/// Where a piece ended: a position for each unfinished container or string, the innermost first.
+#[derive(Clone, Debug, Default)]
+pub struct Cursor(Vec<usize>);
+
+/// Appends JSON text to a buffer.
+pub struct Printer<'p> {
+    out: &'p mut Vec<u8>,
+    style: Style<'p>,
+    depth: usize,
+    /// The length of `out` at which printing stops.
+    limit: usize,
+    /// Whether running out of memory stops printing, rather than the engine.
+    may_fail: bool,
+    cursor: Cursor,
+}
+
+/// The character after the backslash, for a byte that needs an escape.
+#[inline]
+fn escape(byte: u8) -> Option<u8> {
+    match byte {
+        b'"' | b'\\' => Some(byte),
+        0x20.. => None,
+        8..=13 => Some(b"btnufr"[byte as usize - 8]),
+        _ => Some(b'u'),
+    }
+}
+
+/// The length of a string with its quotes and escapes.
+pub(super) fn string_length(bytes: &[u8]) -> usize {
+    let escapes = bytes.iter().filter_map(|&byte| escape(byte));
+    escapes.fold(bytes.len() + 2, |length, letter| length.saturating_add(if letter == b'u' { 5 } else { 1 }))
+}
+
+/// The length of the text of a value that is not a container.
+#[inline(never)]
+pub(super) fn scalar_length(node: &Node) -> usize {
+    node.as_string().map_or_else(|| literal(node, &mut Digits::default()).len(), string_length)
+}
+
+/// The text of a number, a boolean or null.
+fn literal<'d>(node: &Node, digits: &'d mut Digits) -> &'d [u8] {
+    match *node {
+        Node::Bool(true) => b"true",
+        Node::Bool(false) => b"false",
+        Node::Int(bytes) => format_i64(i64::from_le_bytes(bytes), digits.first_chunk_mut().expect("room for an i64")),
+        Node::Unsigned(bytes) => {
+            let (mut rest, mut start) = (u64::from_le_bytes(bytes), digits.len());
+            while rest > 0 {
+                start -= 1;
+                (digits[start], rest) = (b'0' + (rest % 10) as u8, rest / 10);
+            }
+            &digits[start..]
+        }
+        Node::Float(bytes) => {
+            // This is serde_json's formatter. RedisJSON has an older one, which writes no plus sign in exponents.
+            let mut length = 0;
+            for byte in
+                zmij::Buffer::new().format_finite(f64::from_le_bytes(bytes)).bytes().filter(|&byte| byte != b'+')
+            {
+                digits[length] = byte;
+                length += 1;
+            }
+            &digits[..length]
+        }
+        _ => b"null",
+    }
+}
+
+impl<'p> Printer<'p> {
+    /// A printer that appends to `out`. Check [`Printer::is_complete`] afterwards.
+    pub fn new(out: &'p mut Vec<u8>, style: Style<'p>) -> Self {
+        Printer { out, style, depth: 0, limit: usize::MAX, may_fail: true, cursor: Cursor::default() }
+    }
+
+    /// Continues the compact JSON of a value until `out` has about `limit` bytes. Returns true when the value is complete.
+    /// Until then the value must not change.
+    pub fn piece(node: &Node, cursor: &mut Cursor, out: &mut Vec<u8>, limit: usize) -> bool {
+        let mut printer = Printer { limit, may_fail: false, ..Printer::new(out, Style::default()) };
+        std::mem::swap(&mut printer.cursor, cursor);
+        let is_done = printer.value(node);
+        *cursor = printer.cursor;
+        is_done
+    }
+
+    /// The JSON of a short string.
+    pub fn quote(bytes: &[u8]) -> Vec<u8> {
+        let mut text = Vec::new();
+        Printer { may_fail: false, ..Printer::new(&mut text, Style::default()) }.string(bytes);
+        text
+    }
+
+    /// Whether there was memory for everything.
+    pub fn is_complete(&self) -> bool {
+        self.limit > 0
+    }
+
+    #[inline(never)]
+    fn write(&mut self, bytes: &[u8]) {
+        if self.may_fail && (self.limit == 0 || grow(self.out, bytes.len()).is_err()) {
+            self.limit = 0;
+        } else {
+            crate::bytes::append(self.out, bytes);
+        }
+    }
+
+    fn break_line(&mut self) {
+        if !self.style.newline.is_empty() || !self.style.indent.is_empty() {
+            self.write(self.style.newline);
+            (0..self.depth).for_each(|_| self.write(self.style.indent));
+        }
+    }
+
+    /// Writes an opening bracket.
+    pub fn open(&mut self, bracket: u8) {
+        self.write(&[bracket]);
+        self.depth += 1;
+    }
+
+    /// Starts the element or member at a position.
+    pub fn item(&mut self, position: usize) {
+        if position > 0 {
+            self.write(b",");
+        }
+        self.break_line();
+    }
+
+    /// Writes the closing bracket after `count` elements or members.
+    pub fn close(&mut self, bracket: u8, count: usize) {
+        self.depth -= 1;
+        if count > 0 {
+            self.break_line();
+        }
+        self.write(&[bracket]);
+    }
+
+    /// Writes a member's name and colon. Returns false if printing stopped.
+    pub fn name(&mut self, name: &[u8]) -> bool {
+        let is_done = self.string(name);
+        if is_done {
+            self.write(b":");
+            self.write(self.style.space);
+        }
+        is_done
+    }
+
+    /// Writes a string. Returns false if printing stopped.
+    #[inline(never)]
+    pub fn string(&mut self, bytes: &[u8]) -> bool {
+        let mut at = self.cursor.0.pop().unwrap_or(0);
+        if at == 0 {
+            self.write(b"\"");
+        }
+        loop {
+            let part = &bytes[at..bytes.len().min(at + PART)];
+            self.escaped(part);
+            at += part.len();
+            if at == bytes.len() {
+                self.write(b"\"");
+                return true;
+            }
+            if self.out.len() >= self.limit {
+                return self.pause(at);
+            }
+        }
+    }
+
+    fn escaped(&mut self, mut bytes: &[u8]) {
+        while let Some((at, letter)) = bytes.iter().enumerate().find_map(|(at, &byte)| Some((at, escape(byte)?))) {
+            let hex = |digit: u8| b"0123456789abcdef"[digit as usize];
+            let sequence = [b'\\', letter, b'0', b'0', hex(bytes[at] >> 4), hex(bytes[at] & 15)];
+            self.write(&bytes[..at]);
+            self.write(&sequence[..if letter == b'u' { 6 } else { 2 }]);
+            bytes = &bytes[at + 1..];
+        }
+        self.write(bytes);
+    }
+
+    #[cold]
+    fn pause(&mut self, position: usize) -> bool {
+        if !self.may_fail {
+            self.cursor.0.push(position);
+        }
+        false
+    }
+
+    #[inline(never)]
+    fn scalar(&mut self, node: &Node) -> bool {
+        if let Some(bytes) = node.as_string() {
+            return self.string(bytes);
+        }
+        self.write(literal(node, &mut Digits::default()));
+        true
+    }
+
+    /// Writes a value. Returns false if printing stopped.
+    pub fn value(&mut self, node: &Node) -> bool {
+        if !node.is_container() {
+            return self.scalar(node);
+        }
+        let (object, count) = (node.as_object(), node.child_count());
+        let resumed = self.cursor.0.pop();
+        match resumed {
+            Some(_) => self.depth += 1,
+            None => self.open(if object.is_some() { b'{' } else { b'[' }),
+        }
+        // Each child takes two steps: its comma and name, then its value.
+        for step in resumed.unwrap_or(0)..2 * count {
+            let position = step / 2;
+            let is_done = if step % 2 == 1 {
+                self.value(node.child(position))
+            } else {
+                self.before_child(position, object.map(|object| object.name(position)))
+            };
+            if !is_done {
+                return self.pause(step);
+            }
+        }
+        self.close(if object.is_some() { b'}' } else { b']' }, count);
+        true
+    }
+
+    fn before_child(&mut self, position: usize, name: Option<&[u8]>) -> bool {
+        // Otherwise the previous piece ended inside the name.
+        if self.cursor.0.is_empty() {
+            if self.out.len() >= self.limit {
+                return false;
+            }
+            self.item(position);
+        }
+        name.is_none_or(|name| self.name(name))
+    }
+}

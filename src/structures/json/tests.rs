@@ -1,0 +1,4 @@
+use super::*;
+pub(super) fn count_allocation() -> Result<()> {
+    Ok(())
+}
