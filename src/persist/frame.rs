@@ -1,6 +1,6 @@
 //! Frames: pieces of bytes that know their length and whether they are whole.
 
-use super::{ON_DEMAND_VERSION, VERSION};
+use super::{EXTENDED_VERSION, ON_DEMAND_VERSION, VERSION};
 use crate::rdb::crc64;
 use serde::{Deserialize, Serialize};
 
@@ -27,14 +27,15 @@ pub(super) enum Unframed {
 
 /// Makes room for a frame's head and begins its payload; see [`seal`].
 pub(super) fn begin(out: &mut Vec<u8>, kind: Kind) -> usize {
-    begin_versioned(out, kind, false)
+    begin_versioned(out, kind, false, false)
 }
 
-/// Like [`begin`], for a frame that may use the additions for loading on demand.
-pub(super) fn begin_versioned(out: &mut Vec<u8>, kind: Kind, is_on_demand: bool) -> usize {
+/// Like [`begin`], for a frame that may use the additions for loading on demand, or have data of format 6.
+pub(super) fn begin_versioned(out: &mut Vec<u8>, kind: Kind, is_on_demand: bool, is_extended: bool) -> usize {
     let start = out.len();
     out.extend_from_slice(&[0; HEAD]);
-    out.extend_from_slice(&[kind as u8, if is_on_demand { ON_DEMAND_VERSION } else { VERSION }]);
+    let version = if is_on_demand { ON_DEMAND_VERSION } else { VERSION };
+    out.extend_from_slice(&[kind as u8, if is_extended { EXTENDED_VERSION } else { version }]);
     start
 }
 
@@ -58,6 +59,7 @@ pub(super) fn is_known(kind: Kind, version: u8) -> bool {
         1 | VERSION => true,
         2 | 3 => kind == Kind::Manifest,
         ON_DEMAND_VERSION => kind != Kind::Segment,
+        EXTENDED_VERSION => matches!(kind, Kind::Manifest | Kind::Log),
         _ => false,
     }
 }

@@ -1,5 +1,6 @@
 //! The append log's bytes: units of effects, gathered until a frame of them is handed to the store.
 
+use super::extended::is_extended_effect;
 use super::frame::{self, Kind};
 use crate::keyspace::{EffectReader, Words};
 use crate::memory::leaving;
@@ -20,6 +21,8 @@ pub struct LogBuffer {
     open: Option<Open>,
     /// Encoded notes for the end of the current or the next unit. `None` unless the database loads on demand.
     notes: Option<Vec<u8>>,
+    /// One of the effects needs format 6.
+    is_extended: bool,
 }
 
 /// The unit that is being written.
@@ -103,8 +106,12 @@ impl LogBuffer {
             (open.time, effects, seen)
         });
         let mut out = Vec::with_capacity(HEAD + if self.units.capacity() <= MODEST { self.units.len() } else { 0 });
-        let start = frame::begin_versioned(&mut out, Kind::Log, self.notes.is_some());
+        let start = frame::begin_versioned(&mut out, Kind::Log, self.notes.is_some(), self.is_extended);
         frame::put(&mut out, &(epoch, self.last + 1 - self.count, (memory >> 10) as u32));
+        if self.is_extended {
+            out.push(self.notes.is_some().into());
+        }
+        self.is_extended &= open.is_some();
         if self.units.capacity() <= MODEST {
             out.extend_from_slice(&self.units);
             // The next command will want the buffer.
@@ -144,6 +151,7 @@ impl EffectReader for LogBuffer {
         frame::put_number(&mut self.units, words.len() as u64);
         frame::put_number(&mut self.units, db as u64);
         (0..words.len()).for_each(|at| frame::put_bytes(&mut self.units, words.at(at)));
+        self.is_extended |= is_extended_effect(words.len(), |at| words.at(at));
         self.count += 1;
         self.last += 1;
     }
@@ -166,13 +174,19 @@ pub(super) struct Header {
     pub first: u64,
     /// Bytes that the engine used when it wrote the frame. Formats before 4 do not record it.
     pub memory: Option<u64>,
+    /// Whether its units have notes.
+    pub has_notes: bool,
 }
 
 impl Header {
     pub(super) fn take(body: &mut &[u8], version: u8) -> Option<Self> {
         let (epoch, first) = frame::take(body)?;
         let memory = if version < super::VERSION { None } else { Some(u64::from(frame::take::<u32>(body)?) << 10) };
-        Some(Header { epoch, first, memory })
+        let has_notes = match version {
+            super::EXTENDED_VERSION => frame::take::<u32>(body)? != 0,
+            _ => version == super::ON_DEMAND_VERSION,
+        };
+        Some(Header { epoch, first, memory, has_notes })
     }
 }
 

@@ -9,7 +9,7 @@ use std::rc::Rc;
 const MAX_PATCH_PARTS: u64 = 99_999;
 
 /// Segments that stand in one object.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Chunk {
     /// Number of the snapshot that wrote it, and its own in that.
     pub id: (u64, u32),
@@ -27,6 +27,9 @@ pub(super) struct Chunk {
     /// The length of its range in the patch object.
     #[serde(skip)]
     pub patch: u64,
+    /// It or its patch needs format 6.
+    #[serde(skip)]
+    pub is_extended: bool,
 }
 
 impl Chunk {
@@ -135,14 +138,18 @@ impl Manifest {
         let framed = |root: &Root| {
             let mut out = Vec::new();
             let has_patches = self.chunks.iter().any(|chunk| chunk.patch > 0);
-            let start = frame::begin_versioned(&mut out, Kind::Manifest, has_patches);
+            let is_extended = self.chunks.iter().any(|chunk| chunk.is_extended);
+            let start = frame::begin_versioned(&mut out, Kind::Manifest, has_patches, is_extended);
             frame::put(&mut out, root);
             if let Root::Whole(_) = root {
                 frame::put(&mut out, &self.memory);
                 self.chunks.iter().for_each(|chunk| frame::put(&mut out, &chunk.summary));
-                if has_patches {
+                if has_patches || is_extended {
                     frame::put(&mut out, &self.patch_part);
                     self.chunks.iter().for_each(|chunk| frame::put(&mut out, &chunk.patch));
+                }
+                if is_extended {
+                    out.extend(self.chunks.iter().map(|chunk| u8::from(chunk.is_extended)));
                 }
                 self.libraries.iter().for_each(|code| frame::put_bytes(&mut out, code));
                 self.position.iter().for_each(|position| frame::put_bytes(&mut out, &[b"\0", &position[..]].concat()));
@@ -172,15 +179,22 @@ impl Manifest {
             for chunk in &mut manifest.chunks {
                 chunk.summary = frame::take(&mut body).ok_or(Unframed::Unsound)?;
             }
-            if version == super::ON_DEMAND_VERSION {
+            if version >= super::ON_DEMAND_VERSION {
                 manifest.patch_part = frame::take(&mut body).ok_or(Unframed::Unsound)?;
                 let mut total = 0u64;
                 for chunk in &mut manifest.chunks {
                     chunk.patch = frame::take(&mut body).ok_or(Unframed::Unsound)?;
                     total = total.saturating_add(chunk.patch);
                 }
-                if total.checked_div(manifest.patch_part.into()).is_none_or(|parts| parts > MAX_PATCH_PARTS) {
+                if total > 0
+                    && total.checked_div(manifest.patch_part.into()).is_none_or(|parts| parts > MAX_PATCH_PARTS)
+                {
                     return Err(Unframed::Unsound);
+                }
+            }
+            if version == super::EXTENDED_VERSION {
+                for chunk in &mut manifest.chunks {
+                    chunk.is_extended = frame::take::<u32>(&mut body).ok_or(Unframed::Unsound)? != 0;
                 }
             }
         }

@@ -30,10 +30,15 @@
 //! Format 5 is written only by a database that loads on demand, see [`OnDemand`]. It adds the P frames, [`Note`]s among
 //! the effects of L frames, and the patch sizes: that of a part, and that of each chunk's patch.
 //!
+//! Format 6 is written only where `extended.rs` finds data that earlier releases cannot read. Its L frames say after the
+//! memory in use whether they have notes. Its M frames always have the patch sizes, and then a flag for each chunk that
+//! holds such data, in itself or in its patch. S and P frames keep their formats, because the manifest guards them.
+//!
 //! A snapshot costs what changed: chunks all of whose segments are as they were stay, and the next manifest names
 //! them again. The log's frames carry the number of their first effect, so a hole shows, and a piece that was written
 //! twice is applied once; and an epoch, which a snapshot of a database that had no log begins anew.
 
+mod extended;
 mod frame;
 mod log;
 mod manifest;
@@ -67,3 +72,6 @@ const VERSION: u8 = 4;
 
 /// The format of the frames that only a database that loads on demand writes.
 const ON_DEMAND_VERSION: u8 = 5;
+
+/// The format of the manifests and log frames that have data of `extended.rs`.
+const EXTENDED_VERSION: u8 = 6;

@@ -5,6 +5,7 @@
 
 use crate::keyspace::SEGMENTS;
 use crate::memory::{leaving, RESERVE};
+use crate::persist::extended::is_extended_effect;
 use crate::persist::frame;
 use std::ops::Range;
 
@@ -20,11 +21,18 @@ pub struct Journal {
     /// Each record's segment position, and its end in `bytes`.
     records: Vec<(u32, u32)>,
     max_bytes: usize,
+    /// Some record may need format 6.
+    pub(in crate::persist) is_extended: bool,
 }
 
 impl Journal {
     pub(in crate::persist) fn new(memory_limit: usize) -> Self {
-        Journal { bytes: Vec::new(), records: Vec::new(), max_bytes: MAX_BYTES.min(memory_limit / 16) }
+        Journal {
+            bytes: Vec::new(),
+            records: Vec::new(),
+            max_bytes: MAX_BYTES.min(memory_limit / 16),
+            is_extended: false,
+        }
     }
 
     pub(in crate::persist) fn len(&self) -> usize {
@@ -59,6 +67,7 @@ impl Journal {
         frame::put_number(&mut self.bytes, (position / SEGMENTS) as u64);
         words.iter().for_each(|word| frame::put_bytes(&mut self.bytes, word));
         self.bytes.push(0);
+        self.is_extended |= is_extended_effect(words.len(), |at| words[at]);
         self.records.push((position as u32, self.bytes.len() as u32));
     }
 
@@ -82,6 +91,7 @@ impl Journal {
         self.bytes.drain(..dropped as usize);
         self.records.drain(..count);
         self.records.iter_mut().for_each(|(_, end)| *end -= dropped);
+        self.is_extended &= !self.records.is_empty();
         self.bytes.shrink_to_fit();
         self.records.shrink_to_fit();
     }

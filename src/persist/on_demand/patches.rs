@@ -100,7 +100,7 @@ impl PatchWriter {
                 continue;
             }
             if carried.new > 0 {
-                frame::begin_versioned(buffer, Kind::Patch, true);
+                frame::begin_versioned(buffer, Kind::Patch, true, false);
                 let records = state.journal.select(self.records, carried.positions.clone());
                 records.for_each(|record| buffer.extend_from_slice(record));
                 frame::seal(buffer, held);

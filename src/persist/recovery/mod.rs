@@ -15,7 +15,7 @@ use super::frame::{Kind, Unframed};
 use super::log::Header;
 use super::manifest::{part_names, Chunk, Found, Manifest};
 use super::on_demand::{Patches, IS_BUILT};
-use super::{OnDemand, Store, CHUNKS, LOGS, MANIFEST, ON_DEMAND_VERSION};
+use super::{OnDemand, Store, CHUNKS, LOGS, MANIFEST};
 use crate::keyspace::Keyspace;
 use crate::memory::Usage;
 use crate::resp::Args;
@@ -531,7 +531,7 @@ impl Recovery {
             self.log_bytes += self.log_frame.bytes;
             self.replayer.begin_frame(Kind::Log);
             if let Some((state, _)) = target.on_demand() {
-                state.indexing = Some(frame.version == ON_DEMAND_VERSION);
+                state.indexing = Some(header.has_notes);
             }
         }
         if !self.replays_frame {

@@ -3,6 +3,7 @@
 use super::Object;
 use crate::keyspace::{Cut, Keyspace, Summary, SEGMENTS};
 use crate::memory::{leaving, reserve_urgently};
+use crate::persist::extended::is_extended_type;
 use crate::persist::frame::{self, Kind};
 use crate::persist::manifest::{chunk_name, part_name, part_names, Chunk};
 use crate::rdb::{Piece, SegmentCursor, Writer};
@@ -18,6 +19,8 @@ pub(super) struct ChunkWriter {
     bytes: u64,
     summary: Summary,
     parts: u32,
+    /// One of its values needs format 6.
+    is_extended: bool,
     /// The current part, and the most bytes it may have.
     part: Vec<u8>,
     part_limit: usize,
@@ -45,7 +48,7 @@ impl ChunkWriter {
 
     /// Adds the next frame of a segment. Returns `None` if a frame was lost for lack of memory.
     pub(super) fn write_frame(&mut self, space: &Keyspace, position: usize, done: &mut Vec<Object>) -> Option<Piece> {
-        let ChunkWriter { writer, cursor, summary, .. } = self;
+        let ChunkWriter { writer, cursor, summary, is_extended, .. } = self;
         writer.buffer().clear();
         frame::begin(writer.buffer(), Kind::Segment);
         let continues = cursor.is_inside_value() as u32;
@@ -55,6 +58,7 @@ impl ChunkWriter {
             frame::put_bytes(writer.buffer(), entry.key());
             frame::put(writer.buffer(), &(entry.expire_at(), entry.access()));
             writer.kind(entry.value());
+            *is_extended |= writer.bytes().last().is_some_and(|&kind| is_extended_type(kind));
             summary.add_entry(entry);
         });
         if writer.bytes().len() > empty {
@@ -122,6 +126,7 @@ impl ChunkWriter {
             parts: std::mem::take(&mut self.parts),
             summary: Some(std::mem::take(&mut self.summary)),
             patch: 0,
+            is_extended: std::mem::take(&mut self.is_extended),
         }
     }
 

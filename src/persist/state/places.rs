@@ -158,7 +158,7 @@ impl Persistence {
             match self.shared.stray.last_mut().filter(|last| last.id == id) {
                 Some(last) => last.parts = last.parts.max(parts),
                 // Some bytes: without any it would have no object.
-                None => self.shared.stray.push(Chunk { id, from: 0, to: 1, bytes: 1, parts, summary: None, patch: 0 }),
+                None => self.shared.stray.push(Chunk { id, from: 0, to: 1, bytes: 1, parts, ..Chunk::default() }),
             }
         }
     }

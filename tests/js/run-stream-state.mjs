@@ -1,0 +1,234 @@
+// Idempotency records and released entries over time: expiration, memory, blocking, restarts and slot migration.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Slots } from "../../dist/database/slots.js";
+import { openSync } from "../../dist/platform/node.js";
+import { exportRdb, importRdbSync } from "../../dist/rdb.js";
+import { memory } from "../../dist/storage/memory.js";
+import { Ours } from "./oracle/sides.mjs";
+import { encode } from "./oracle/transcript.mjs";
+
+const START = 1_700_000_000_000;
+
+/** A database on a manual clock. `pass(ms)` runs the ticks that become due. */
+function start(t, { objects, clock = { now: START }, ...options } = {}) {
+  const config = { appendfsync: "always", ...options.config };
+  const prepared = (instance) => (instance.onSchedule = () => {});
+  const db = openSync({
+    ...options,
+    ...(objects && { storage: memory(objects) }),
+    config,
+    prepared,
+    now: () => clock.now,
+  });
+  t.after(() => db.close());
+  const pass = async (ms) => {
+    const end = clock.now + ms;
+    for (let at; (at = db.instance.door.nextTick()) >= 0 && at <= end;) {
+      clock.now = Math.max(clock.now, at);
+      await Promise.resolve();
+      db.instance.work(() => db.instance.tick());
+    }
+    clock.now = end;
+  };
+  return { db, clock, pass, run: (line) => db.call(...line.split(" ")) };
+}
+
+test("idempotency records are counted in memory, bounded for each producer, and freed when they expire", async (t) => {
+  const { db, pass, run } = start(t);
+  const add = (producer, name) => run(`XADD s MAXLEN 1 IDMP ${producer} ${name} * f v`);
+  const usage = () => run("MEMORY USAGE s");
+  const first = add("p", 0);
+  const empty = usage();
+  for (let name = 1; name < 100; name++) add("p", name);
+  assert.equal(add("p", 0), first);
+  for (let name = 100; name < 1000; name++) add("p", name);
+  assert.notEqual(add("p", 0), first);
+  assert.ok(usage() < empty + 20_000);
+
+  const used = () => Number(/used_memory:(\d+)/.exec(db.info("memory"))[1]);
+  const before = used();
+  const ids = Array.from({ length: 5000 }, (_, producer) => add(producer, "x"));
+  assert.ok(Math.abs(usage() / (used() - before) - 1) < 0.3, `${usage()} of ${used() - before}`);
+  await pass(99_999);
+  assert.equal(add(7, "x"), ids[7]);
+  await pass(2000);
+  assert.ok(usage() < empty + 5000);
+  assert.notEqual(add(7, "x"), ids[7]);
+  await pass(101_000);
+  assert.equal(db.instance.door.nextTick(), -1);
+});
+
+test("producers that fill the memory limit get an error and lose nothing", (t) => {
+  const { run } = start(t, { memoryLimit: 8 << 20 });
+  const add = (producer) => run(`XADD s MAXLEN 1 IDMP ${producer} x * f v`);
+  const first = add(0);
+  assert.throws(() => {
+    for (let producer = 1; producer < 1e6; producer++) add(producer);
+  }, /OOM/);
+  assert.equal(run("XLEN s"), 1);
+  run("XCFGSET s IDMP-MAXSIZE 5");
+  assert.notEqual(add(0), first);
+});
+
+test("a blocked XREADGROUP CLAIM is served when an entry becomes idle or is released", async (t) => {
+  const { db, pass, run } = start(t);
+  const clients = new Ours(db);
+  clients.open(2);
+  const block = (index, options) =>
+    clients.send(index, encode(`XREADGROUP GROUP g c${index} ${options} STREAMS s >`.split(" ")));
+  /** The ID, idle time and delivery count of the entry that a client has received. */
+  const received = (index) => {
+    const frame = clients.frames(index).shift();
+    const entry = frame?.items[0]?.items[1].items[0].items;
+    return entry ? [entry[0].body, entry[2]?.body, entry[3]?.body].join(" ").trim() : frame?.text;
+  };
+  run("XGROUP CREATE s g 0 MKSTREAM");
+  block(0, "BLOCK 0");
+  block(1, "BLOCK 5000 CLAIM 300");
+  run("XADD s 1 f v");
+  assert.equal(received(0), "1-0");
+  await pass(200);
+  run("XCLAIM s g other 0 1");
+  await pass(299);
+  assert.equal(received(1), undefined);
+  await pass(1);
+  assert.equal(received(1), "1-0 300 2");
+
+  block(0, "BLOCK 0 CLAIM 60000");
+  run("XNACK s g SILENT IDS 1 1");
+  assert.equal(received(0), `1-0 ${START + 500} 2`);
+
+  block(1, "BLOCK 1000 CLAIM 300");
+  run("XACK s g 1");
+  await pass(999);
+  assert.equal(received(1), undefined);
+  await pass(1);
+  assert.equal(received(1), "*-1\r\n");
+  assert.equal(db.instance.door.nextTick(), -1);
+});
+
+/** Makes a stream with records whose entries are gone, and with released entries. Returns a check of that state. */
+function fill({ run }, count) {
+  run("XGROUP CREATE s g 0 MKSTREAM");
+  run("XCFGSET s IDMP-MAXSIZE 5000 IDMP-DURATION 1000");
+  const add = (run, at) => run(`XADD s IDMP p${at % 7} name-${at} * f v`);
+  const ids = Array.from({ length: count }, (_, at) => add(run, at));
+  run("XREADGROUP GROUP g c STREAMS s >");
+  const released = ids.filter((_, at) => at % 2 === 0).reverse();
+  run(`XNACK s g FATAL IDS ${released.length} ${released.join(" ")}`);
+  run(`XTRIM s MINID ${ids[4]}`);
+  const pending = (run) =>
+    JSON.stringify(run(`XPENDING s g - + ${count}`), (_, value) => (value?.map ? value : String(value)));
+  const expected = pending(run);
+  return ({ run }) => {
+    assert.equal(pending(run), expected);
+    assert.deepEqual(
+      ids.map((_, at) => add(run, at)),
+      ids,
+    );
+    const claimed = Object.values(run("XREADGROUP GROUP g d CLAIM 1000000 STREAMS s >"))[0];
+    assert.deepEqual(
+      claimed.map(([id]) => id),
+      released.slice(0, -2),
+    );
+  };
+}
+
+/** The format versions of a store's manifest and log frames. */
+function formats(objects) {
+  const found = new Set();
+  for (const [name, bytes] of objects) {
+    const view = Buffer.from(bytes);
+    for (let at = 0; /^(?:manifest|log)/.test(name) && at < view.length; at += 12 + view.readUInt32LE(at)) {
+      found.add(`${name.split("/")[0]} ${view[at + 13]}`);
+    }
+  }
+  return [...found].sort();
+}
+
+const copy = (objects) => new Map([...objects].map(([name, bytes]) => [name, bytes.slice()]));
+
+for (const loadOnDemand of [false, true]) {
+  test(`the state survives a restart from the log and from a snapshot, loadOnDemand: ${loadOnDemand}`, async (t) => {
+    const objects = new Map();
+    const first = start(t, { objects, loadOnDemand });
+    const check = fill(first, 3000);
+    await first.db.instance.persistence.flush();
+    assert.ok(formats(objects).includes("log 6"));
+    check(start(t, { objects: copy(objects), loadOnDemand }));
+    first.run("BGSAVE");
+    await first.pass(2000);
+    assert.deepEqual(formats(objects), ["manifest 6"]);
+
+    // A snapshot that keeps the stream's chunk stays in format 6, and one without the stream leaves it.
+    const stored = copy(objects);
+    const second = start(t, { objects: stored, loadOnDemand });
+    for (const [line, format] of [
+      ["SET other v", 6],
+      ["DEL s", 4],
+    ]) {
+      second.run(line);
+      second.run("BGSAVE");
+      await second.pass(2000);
+      assert.deepEqual(formats(stored), [`manifest ${format}`]);
+    }
+    check(start(t, { objects: copy(objects), loadOnDemand }));
+  });
+}
+
+test("a checkpoint whose patch has a new command is in format 6", async (t) => {
+  const objects = new Map();
+  const { run, pass } = start(t, { objects, loadOnDemand: true, config: { "auto-aof-rewrite-min-size": 1000 } });
+  for (let at = 0; at < 2000; at++) run(`XADD s * f ${Math.sqrt(at)}`);
+  run("BGSAVE");
+  await pass(2000);
+  const ids = Array.from({ length: 20 }, (_, at) => run(`XADD s IDMP p ${at} * f v`));
+  await pass(2000);
+  assert.ok([...objects.keys()].some((name) => name.includes("patch")));
+  assert.ok(formats(objects).includes("manifest 6"));
+  assert.equal(start(t, { objects: copy(objects), loadOnDemand: true }).run("XADD s IDMP p 3 * f v"), ids[3]);
+});
+
+test("new options that leave no new state keep a store in format 4", async (t) => {
+  const objects = new Map();
+  const { db, run } = start(t, { objects });
+  run("XGROUP CREATE s g 0 MKSTREAM");
+  for (const id of [1, 2, 3]) run(`XADD s KEEPREF MAXLEN 5 ${id} f v`);
+  run("XREADGROUP GROUP g c CLAIM 0 STREAMS s >");
+  run("XACK s g 1");
+  assert.equal(run("XTRIM s MAXLEN 0 ACKED"), 1);
+  await db.instance.persistence.flush();
+  assert.deepEqual(formats(objects), ["log 4", "manifest 4"]);
+});
+
+test("a stream keeps the configured retention after a restart without that configuration", async (t) => {
+  const objects = new Map();
+  const first = start(t, { objects, config: { "stream-idmp-duration": 5000 } });
+  const id = first.run("XADD s MAXLEN 0 IDMP p i * f v");
+  await first.db.instance.persistence.flush();
+  assert.equal(start(t, { objects: copy(objects), clock: { now: START + 4e6 } }).run("XADD s IDMP p i * f v"), id);
+});
+
+test("the state survives an export and an import", (t) => {
+  const [source, target] = [start(t), start(t)];
+  const check = fill(source, 3000);
+  importRdbSync(target.db, exportRdb(source.db));
+  check(target);
+});
+
+for (const count of [10, 3000]) {
+  test(`a stream of ${count} entries migrates with its state`, (t) => {
+    const [source, target] = [start(t), start(t)];
+    const check = fill(source, count);
+    const all = [[0, 16383]];
+    const [out, into] = [new Slots(source.db.instance).export(all), new Slots(target.db.instance).import(all)];
+    let batches = 0;
+    do into.apply(out.next(batches++, 10_000));
+    while (out.left > 0);
+    assert.equal(batches > 10, count > 10);
+    const info = ({ run }) => ({ ...run("XINFO STREAM s"), "radix-tree-keys": 0, "radix-tree-nodes": 0 });
+    assert.deepEqual(info(target), info(source));
+    check(target);
+  });
+}
