@@ -74,6 +74,14 @@ check("6adff8a: durable-object", async () => {
   return (await requestOnce(fixture("6adff8a/worker.mjs"), state, "/digest")) === format5 ? [] : ["the digest differs"];
 });
 
+for (const name of ["plain", "on-demand"]) {
+  for (const loadOnDemand of [false, true]) {
+    check(`format 6: ${name}, loadOnDemand: ${loadOnDemand}`, () =>
+      callIn("Node", fixture("format-6/verify.mjs"), "verify", store("format-6", name), { loadOnDemand }),
+    );
+  }
+}
+
 const scenario = (name) => fixture("05911d7/scenarios", `${name}.mjs`);
 const recorded = readJson(fixture("05911d7/recorded.json"));
 
