@@ -2,14 +2,15 @@
 // The files in fixtures/ were written by Redis 8.6.2, the only version at hand that writes RDB 13.
 // needs: redis8-server, valkey-server
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import * as steps from "../../dist/generated/numbers.js";
 import { openSync } from "../../dist/platform/node.js";
-import { exportRdb } from "../../dist/rdb.js";
+import { exportRdb, importParts } from "../../dist/rdb.js";
 import { Decoder } from "../../dist/resp/codec.js";
 import { referenceServer } from "../../scripts/servers.mjs";
+import { until } from "../support/wait.mjs";
 import { follow, served, settled } from "./_replicas.mjs";
 
 const { redis, cachelet } = served(await referenceServer("redis8"));
@@ -99,6 +100,31 @@ test("streams of Redis 8.8 return to it unchanged, each in the oldest version th
   await settled(theirs, ours);
   await theirs.call("RESTORE", "copy", 0, await ours.link.call("DUMP", "dead"));
 });
+
+for (const preamble of ["yes", "no"]) {
+  test(`an append-only file of Redis 8.8 keeps the new stream state, aof-use-rdb-preamble ${preamble}`, async (t) => {
+    const theirs = await redis("--aof-use-rdb-preamble", preamble, "--appendfsync", "always");
+    await run(theirs, [...STREAMS, "CONFIG SET appendonly yes"]);
+    await until(async () => /aof_rewrite_in_progress:0\s+aof_rewrite_scheduled:0/.test(await theirs.call("INFO")));
+    const duplicates = ["XADD once IDMP p i * a 1", "XADD once IDMPAUTO q * a 1", "XADD once IDMP p j * a 1"];
+    await run(theirs, [...duplicates, ...duplicates, "XNACK released g FAIL IDS 1 2"]);
+    const directory = join(theirs.dir, "appendonlydir");
+    const names = readdirSync(directory).filter((name) => /base|incr/.test(name));
+    const db = openSync();
+    t.after(() => db.close());
+    await importParts(
+      db,
+      names.sort().map((name) => readFileSync(join(directory, name))),
+    );
+    for (const line of duplicates) assert.equal(db.call(...line.split(" ")), await theirs.call(...line.split(" ")));
+    assert.equal(db.xlen("once"), 3);
+    const { released } = db.call("XREADGROUP", "GROUP", "g", "d", "CLAIM", 1e9, "STREAMS", "released", ">");
+    assert.deepEqual(
+      released.map(([id]) => id),
+      ["3-0", "1-0", "2-0"],
+    );
+  });
+}
 
 test("Valkey's hashes with field TTLs load, and Valkey replicates a stream restored from Redis 8.8", async (t) => {
   const [ours, theirs, latest] = await Promise.all([cachelet(), valkey(), redis()]);

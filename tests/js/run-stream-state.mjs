@@ -5,6 +5,7 @@ import { Slots } from "../../dist/database/slots.js";
 import { openSync } from "../../dist/platform/node.js";
 import { exportRdb, importRdbSync } from "../../dist/rdb.js";
 import { memory } from "../../dist/storage/memory.js";
+import { Fleet } from "../deno/fleet.mjs";
 import { Ours } from "./oracle/sides.mjs";
 import { encode } from "./oracle/transcript.mjs";
 
@@ -59,15 +60,15 @@ test("idempotency records are counted in memory, bounded for each producer, and 
   assert.equal(db.instance.door.nextTick(), -1);
 });
 
-test("producers that fill the memory limit get an error and lose nothing", (t) => {
-  const { run } = start(t, { memoryLimit: 8 << 20 });
+test("producers that fill the memory limit get an error until their records expire", async (t) => {
+  const { run, pass } = start(t, { memoryLimit: 8 << 20 });
   const add = (producer) => run(`XADD s MAXLEN 1 IDMP ${producer} x * f v`);
   const first = add(0);
   assert.throws(() => {
     for (let producer = 1; producer < 1e6; producer++) add(producer);
   }, /OOM/);
   assert.equal(run("XLEN s"), 1);
-  run("XCFGSET s IDMP-MAXSIZE 5");
+  await pass(102_000);
   assert.notEqual(add(0), first);
 });
 
@@ -190,6 +191,24 @@ test("a checkpoint whose patch has a new command is in format 6", async (t) => {
   assert.equal(start(t, { objects: copy(objects), loadOnDemand: true }).run("XADD s IDMP p 3 * f v"), ids[3]);
 });
 
+test("a database that loads on demand does not wake again for records that it has expired", async (t) => {
+  const [objects, clock] = [new Map(), { now: START }];
+  let last = start(t, { objects, clock, loadOnDemand: true });
+  for (let at = 0; at < 500; at++) last.run(`XADD s IDMP p${at} i * f v`);
+  last.run("BGSAVE");
+  await last.pass(2000);
+  const reopen = async () => {
+    await last.db.close();
+    last = start(t, { objects, clock, loadOnDemand: true });
+  };
+  await reopen();
+  await last.pass(110_000);
+  await reopen();
+  assert.equal(last.db.instance.door.nextTick(), -1);
+  last.run("XADD s IDMP p7 i * f v");
+  assert.equal(last.run("XLEN s"), 501);
+});
+
 test("new options that leave no new state keep a store in format 4", async (t) => {
   const objects = new Map();
   const { db, run } = start(t, { objects });
@@ -208,6 +227,35 @@ test("a stream keeps the configured retention after a restart without that confi
   const id = first.run("XADD s MAXLEN 0 IDMP p i * f v");
   await first.db.instance.persistence.flush();
   assert.equal(start(t, { objects: copy(objects), clock: { now: START + 4e6 } }).run("XADD s IDMP p i * f v"), id);
+});
+
+test("instances that share a log recognize each other's duplicates until they expire", async (t) => {
+  const fleet = new Fleet(t);
+  const [a, b] = [await fleet.open(), await fleet.open()];
+  const add = (db) => db.call("XADD", "s", "IDMPAUTO", "p", "*", "f", "v");
+  const first = await add(a);
+  assert.equal(await add(b), first);
+  fleet.now += 100_000;
+  const second = await add(b);
+  assert.notEqual(second, first);
+  assert.equal(await add(a), second);
+  fleet.now += 100_000;
+  assert.deepEqual([await a.xlen("s"), await b.xlen("s")], [2, 2]);
+});
+
+test("a JSON document puts the log and the snapshot in format 6", async (t) => {
+  const objects = new Map();
+  const { db, run, pass } = start(t, { objects });
+  run("JSON.SET doc $ [1]");
+  await db.instance.persistence.flush();
+  assert.ok(formats(objects).includes("log 6"));
+  run("BGSAVE");
+  await pass(2000);
+  assert.deepEqual(formats(objects), ["manifest 6"]);
+  run("DEL doc");
+  run("BGSAVE");
+  await pass(2000);
+  assert.deepEqual(formats(objects), ["manifest 4"]);
 });
 
 test("the state survives an export and an import", (t) => {
