@@ -5,7 +5,7 @@ use super::Engine;
 use crate::bytes::Rng;
 
 /// The keys that [`fill`] creates. Those named `large-…` have elements of more than 64 KiB.
-pub(crate) const KEYS: [&str; 14] = [
+pub(crate) const KEYS: [&str; 15] = [
     "noise",
     "text",
     "list",
@@ -20,6 +20,7 @@ pub(crate) const KEYS: [&str; 14] = [
     "large-zset",
     "large-hash",
     "large-stream",
+    "json",
 ];
 
 pub(crate) fn noise(rng: &mut Rng, length: usize) -> Vec<u8> {
@@ -75,6 +76,9 @@ pub(crate) fn fill(engine: &mut Engine, rng: &mut Rng) {
     }
     run("XGROUP CREATECONSUMER stream slow idle", &[]);
     run("PEXPIRE list 700000", &[]);
+    let members: Vec<_> = (0..1200).map(|n| format!(r#""m{n}":[{n},null,{{"a":0.{n}}}]"#)).collect();
+    let (members, text) = (members.join(","), r#"é\n\"😀"#.repeat(8000));
+    run("JSON.SET json $", &[format!(r#"{{"a \"b\"":[1,{{{members}}},"{text}"],"":{{}}}}"#).as_bytes()]);
 }
 
 /// Everything about the keys that a copy must preserve.

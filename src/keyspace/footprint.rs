@@ -60,7 +60,7 @@ impl Entry {
             ValueRef::SortedSet(set) if set.listpack().is_none() => set.iter().map(|(member, _)| member.len()).max(),
             ValueRef::Stream(stream) => stream.if_built().log.nodes().map(|(_, pack)| pack.heap_bytes()).max(),
             #[cfg(feature = "json")]
-            ValueRef::Json(document) => Some(document.root().largest_block()),
+            ValueRef::Json(document) => Some(document.root().longest_name()),
             _ => None,
         };
         largest.unwrap_or(0)

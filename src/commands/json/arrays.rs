@@ -3,9 +3,10 @@
 use super::read::Query;
 use super::scalars::write_text;
 use super::update::{reply_results, supply, update, write_number};
-use super::{parse_index, parse_value, seed, wrong_value, PathArg, NO_FORMAT};
-use crate::commands::{Context, Handled};
-use crate::resp::{Args, Fault, Reply};
+use super::{parse_index, parse_value, seed, write_document, wrong_value, PathArg, NO_FORMAT};
+use crate::commands::{Context, Handled, Outcome};
+use crate::keyspace::Class;
+use crate::resp::{Args, Fault};
 use crate::structures::json::{push, Node};
 
 const NOT_AN_ARRAY: &str = " or not an array";
@@ -50,11 +51,11 @@ fn insert_values(ctx: &mut Context, args: Args, first: usize, index: Option<i64>
 }
 
 pub(super) fn index(ctx: &mut Context, args: Args) -> Handled {
-    let (path, wanted) = (PathArg(args.at(2)), parse_value(args.at(3), seed(ctx), "ERR ")?);
     let (start, stop) = (args.get(4).map_or(Ok(0), parse_index)?, args.get(5).map_or(Ok(0), parse_index)?);
     if args.len() > 6 {
         return Err(Fault::Arity(ctx.name));
     }
+    let (path, wanted) = (PathArg(args.at(2)), parse_value(args.at(3), seed(ctx), "ERR ")?);
     let no_result = &|value: Option<&Node>| {
         Some(value.map_or_else(|| path.missing(""), |value| wrong_value("array", value.type_name().as_bytes())))
     };
@@ -74,11 +75,12 @@ pub(super) fn pop(ctx: &mut Context, args: Args) -> Handled {
     }
     let (path, index) = (PathArg::at(args, 2), args.get(3).map_or(Ok(-1), parse_index)?);
     let mut element = Vec::with_capacity(crate::structures::json::MAX_DEPTH);
+    // With a legacy path, the reply is null if the last array that matches is empty.
+    let document = write_document(&mut ctx.keys, args.at(1))?.filter(|_| path.is_legacy());
+    let matches = document.map(|document| path.select(document)).transpose()?;
+    let is_last_empty = matches.and_then(|matches| matches.values().filter_map(length).last()) == Some(0);
     let results = update(ctx, args.at(1), path, &mut |editor, location, _| {
-        let Some(length) = length(editor.at(location)) else { return Ok(None) };
-        if length == 0 {
-            return Ok(Some(NO_ELEMENT));
-        }
+        let Some(length @ 1..) = length(editor.at(location)) else { return Ok(None) };
         let position = clamp(index, length, length - 1);
         element.clear();
         element.extend_from_slice(location);
@@ -87,17 +89,15 @@ pub(super) fn pop(ctx: &mut Context, args: Args) -> Handled {
         editor.remove_elements(location, position, position + 1);
         Ok(Some(value))
     })?;
-    reply_results(&mut ctx.reply, path, &results, &|| path.missing(NOT_AN_ARRAY), write_element)
-}
-
-/// The result of popping from an empty array. It is a NaN, which no document contains.
-const NO_ELEMENT: Node = Node::Float([0xFF; 8]);
-
-fn write_element(reply: &mut Reply, result: &Node) {
-    match result.as_number() {
-        Some(number) if number.to_f64().is_nan() => reply.null(),
-        _ => write_text(reply, result),
+    if is_last_empty {
+        if results.iter().all(Option::is_none) {
+            // RedisJSON sends the event although nothing has changed.
+            ctx.keys.notify(args.at(1), Class::MODULE, ctx.name);
+        }
+        ctx.reply.null();
+        return Ok(Outcome::Done);
     }
+    reply_results(&mut ctx.reply, path, &results, &|| path.missing(NOT_AN_ARRAY), write_text)
 }
 
 pub(super) fn trim(ctx: &mut Context, args: Args) -> Handled {

@@ -291,8 +291,8 @@ fn seed(ctx: &mut Context) -> u64 {
 
 /// Parses a JSON argument. RedisJSON puts `ERR` before the parser's message in some commands only.
 fn parse_value(text: &[u8], seed: u64, prefix: &str) -> Result<Node, Fault> {
-    // serde_json copies strings with escapes into a buffer whose growth cannot fail.
-    if !crate::memory::is_room_for(if text.contains(&b'\\') { 2 * text.len() } else { 0 }) {
+    // serde_json copies strings with escapes, and long numbers, into a buffer whose growth cannot fail.
+    if !crate::memory::is_room_for(2 * text.len()) {
         return Err(Fault::NO_MEMORY);
     }
     json::parse(text, seed).map_err(|error| match error {

@@ -167,7 +167,7 @@ pub(super) fn string_length(ctx: &mut Context, args: Args) -> Handled {
     let no_result = |path: PathArg, value: Option<&Node>| {
         Some(value.map_or_else(|| path.missing(""), |value| wrong_value("string", value.type_name().as_bytes())))
     };
-    inspect(ctx, args, &no_result, |reply, value| value.as_string().map(|string| reply.count(string.len())))
+    inspect(ctx, args, &no_result, |reply, value| value.string_length().map(|length| reply.count(length)))
 }
 
 pub(super) fn array_length(ctx: &mut Context, args: Args) -> Handled {
@@ -203,9 +203,14 @@ pub(super) fn reply_number(reply: &mut Reply, number: Number) {
 /// Writes a scalar, or the start of a container.
 #[inline(never)]
 fn begin_resp(reply: &mut Reply, value: &Node) {
-    match (value, value.as_number(), value.as_string()) {
+    match (value, value.as_number(), value.string_length()) {
         (_, Some(number), _) => reply_number(reply, number),
-        (.., Some(string)) => reply.bulk(string),
+        (Node::Long(_), _, Some(length)) => {
+            reply.raw(format!("${length}\r\n").as_bytes());
+            value.visit_runs(0, &mut |run| reply.raw(run));
+            reply.raw(b"\r\n");
+        }
+        (.., Some(_)) => reply.bulk(value.run_at(0)),
         (Node::Bool(value), ..) => reply.simple(if *value { "true" } else { "false" }),
         (Node::Array(items), ..) => {
             reply.array(1 + items.len());

@@ -57,7 +57,7 @@ fn calculate(
                 .map(Node::float)
                 .ok_or(Fault::Text("ERR result is not a number"))?,
         };
-        editor.replace(location, result.copy(false)?)?;
+        editor.replace(location, result.copy()?)?;
         Ok(Some(result))
     })?;
     let missing = || path.missing(" or does not contains a number");
@@ -104,10 +104,10 @@ pub(super) fn append(ctx: &mut Context, args: Args) -> Handled {
     // An invalid value is an error only if the path matches a string.
     let value = parse_value(text, seed(ctx), "ERR ");
     let results = update(ctx, args.at(1), path, &mut |editor, location, _| {
-        let Some(length) = editor.at(location).as_string().map(<[u8]>::len) else { return Ok(None) };
-        let more = value.as_ref().map_err(Fault::clone)?.as_string();
+        let Some(length) = editor.at(location).string_length() else { return Ok(None) };
+        let more = value.as_ref().map_err(Fault::clone)?.to_bytes()?;
         let more = more.ok_or_else(|| wrong_value("string", crate::resp::quoted(text)))?;
-        editor.append(location, more)?;
+        editor.append(location, &more)?;
         Ok(Some(Node::int((length + more.len()) as i64)))
     })?;
     reply_results(&mut ctx.reply, path, &results, &|| path.missing(" or not a string"), write_number)

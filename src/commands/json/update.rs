@@ -3,7 +3,7 @@
 use super::{seed, write_document, PathArg, NO_KEY};
 use crate::commands::{Context, Handled, Outcome};
 use crate::keyspace::Class;
-use crate::memory::{can_reserve, largest_element, promised, RESERVE};
+use crate::memory::{can_reserve, promised, RESERVE};
 use crate::resp::{Args, Fault, Reply};
 use crate::structures::json::{grow, Editor, Journal, Node};
 
@@ -13,7 +13,7 @@ pub(super) type Change<'c> = &'c mut dyn FnMut(&mut Editor, &[u32], bool) -> Res
 
 /// The value to store for one of several matches. Only the last one gets the original.
 pub(super) fn supply(value: &mut Node, is_last: bool) -> Result<Node, Fault> {
-    Ok(if is_last { std::mem::take(value) } else { value.copy(false)? })
+    Ok(if is_last { std::mem::take(value) } else { value.copy()? })
 }
 
 /// Fails if a write has taken the memory that saving and loading need.
@@ -22,7 +22,7 @@ pub(super) fn supply(value: &mut Node, is_last: bool) -> Result<Node, Fault> {
 /// matches can take any multiple of it. Replayed commands have no estimate, and were checked when they first ran.
 pub(super) fn check_growth(bytes: usize) -> Result<(), Fault> {
     let is_unexpected = promised() > 0 && bytes > promised().max(RESERVE / 4);
-    if is_unexpected && !can_reserve(4 * RESERVE + 2 * largest_element()) {
+    if is_unexpected && !can_reserve(4 * RESERVE) {
         return Err(Fault::NO_MEMORY);
     }
     Ok(())
@@ -96,7 +96,7 @@ pub(super) fn clear(ctx: &mut Context, args: Args) -> Handled {
     let results = update(ctx, args.at(1), PathArg::at(args, 2), &mut |editor, location, _| {
         let cleared = match editor.at(location) {
             Node::Array(items) if !items.is_empty() => Node::Array(Default::default()),
-            Node::Object(object) if object.len() > 0 => Node::Object(Default::default()),
+            Node::Object(object) if !object.is_empty() => Node::Object(Default::default()),
             value if value.as_number().is_some_and(|number| number.to_f64() != 0.0) => Node::int(0),
             _ => return Ok(None),
         };

@@ -80,19 +80,25 @@ impl JsonCursor {
         let (depth, value) = loop {
             let depth = self.length - 1;
             let value = root.at(&self.positions[..depth]);
-            if (self.positions[depth] as usize) < value.as_string().map_or(value.child_count(), <[u8]>::len) {
+            if (self.positions[depth] as usize) < value.string_length().unwrap_or(value.child_count()) {
                 break (depth, value);
             }
             self.length = (depth > 0).then_some(depth)?;
             self.advance(true);
         };
         let start = self.positions[depth] as usize;
-        if let Some(string) = value.as_string() {
+        if value.string_length().is_some() {
             // A piece must end between two characters.
-            let end = (start + PIECE / 2..string.len()).find(|&at| string[at] & 0xC0 != 0x80).unwrap_or(string.len());
+            let mut piece = Vec::new();
+            while let Some(&byte) = value.run_at(start + piece.len()).first() {
+                if piece.len() >= PIECE / 2 && byte & 0xC0 != 0x80 {
+                    break;
+                }
+                piece.push(byte);
+            }
             let mut words = command("JSON.STRAPPEND", path(root, &self.positions[..depth]));
-            words.push(Printer::quote(&string[start..end]).into());
-            self.positions[depth] = end as u32;
+            words.push(Printer::quote(&piece).into());
+            self.positions[depth] += piece.len() as u32;
             return Some(words);
         }
         let is_object = value.as_object().is_some();

@@ -33,10 +33,10 @@ fn layout(bytes: usize) -> Option<Layout> {
 /// # Safety
 /// `block` is null or was returned by this function for `old` bytes. `new` is not zero.
 #[inline(never)]
-unsafe fn reallocate(block: *mut u8, old: usize, new: usize, may_use_reserve: bool) -> Result<*mut u8> {
+unsafe fn reallocate(block: *mut u8, old: usize, new: usize) -> Result<*mut u8> {
     let (old, new) = layout(old).zip(layout(new)).ok_or(Error::NoMemory)?;
     let mut moved = ptr::null_mut();
-    attempt(may_use_reserve, &mut || {
+    attempt(false, &mut || {
         // SAFETY: by the caller's promise.
         moved = unsafe {
             if block.is_null() {
@@ -47,7 +47,7 @@ unsafe fn reallocate(block: *mut u8, old: usize, new: usize, may_use_reserve: bo
         };
         !moved.is_null()
     })?;
-    // A block that grows while its document is loaded exists twice for a moment.
+    // Only a very long name makes a block large. Loading it needs a temporary copy.
     note_element(new.size());
     Ok(moved)
 }
@@ -68,7 +68,8 @@ impl<T, H> Block<T, H> {
         { self.0 }.map(|mut header| unsafe { header.as_mut() })
     }
 
-    fn items(&self) -> *mut T {
+    /// A pointer to the first item.
+    pub fn items(&self) -> *mut T {
         // SAFETY: the items follow the header in the same allocation.
         { self.0 }.map_or(NonNull::dangling(), |header| unsafe { header.add(1).cast() }).as_ptr()
     }
@@ -118,31 +119,6 @@ impl<T, H> Block<T, H> {
         }
     }
 
-    /// Moves all items of `other` to position `at`. There must be room for them.
-    pub fn insert_all(&mut self, at: usize, mut other: Self) {
-        let (len, count) = (self.len(), other.len());
-        assert!(at <= len && count <= self.capacity() - len);
-        // SAFETY: both ranges are within the capacity, and `other` gives up its items.
-        unsafe {
-            let gap = self.items().add(at);
-            ptr::copy(gap, gap.add(count), len - at);
-            ptr::copy_nonoverlapping(other.items(), gap, count);
-            other.set_len(0);
-            self.set_len(len + count);
-        }
-    }
-
-    /// Drops the items from `start` up to `end`, and closes the gap.
-    pub fn remove(&mut self, start: usize, end: usize) {
-        let (len, removed) = (self.len(), ptr::from_mut(&mut self[start..end]));
-        // SAFETY: the range was checked above. Its items are dropped once, then overwritten or no longer counted.
-        unsafe {
-            ptr::drop_in_place(removed);
-            ptr::copy(self.items().add(end), self.items().add(start), len - end);
-            self.set_len(len - (end - start));
-        }
-    }
-
     /// Moves the block itself, if compaction wants that.
     pub fn relocate(&mut self, mover: &mut Mover) {
         if let Some((header, layout)) = { self.0 }.zip(layout(Self::bytes_for(self.capacity()))) {
@@ -156,7 +132,7 @@ impl<T, H> Block<T, H> {
 
 impl<T, H: Default> Block<T, H> {
     /// Changes the capacity, which must hold the items. On failure nothing changes.
-    pub fn set_capacity(&mut self, capacity: usize, may_use_reserve: bool) -> Result<()> {
+    pub fn set_capacity(&mut self, capacity: usize) -> Result<()> {
         assert!(capacity >= self.len());
         if capacity == 0 {
             *self = Self::default();
@@ -166,7 +142,7 @@ impl<T, H: Default> Block<T, H> {
             let (old_bytes, new_bytes) = (Self::bytes_for(self.capacity()), Self::bytes_for(capacity));
             // SAFETY: the old size follows from the old capacity. A new allocation gets its header before it is used.
             unsafe {
-                let header = reallocate(old, old_bytes, new_bytes, may_use_reserve)?.cast::<Header<H>>();
+                let header = reallocate(old, old_bytes, new_bytes)?.cast::<Header<H>>();
                 if old.is_null() {
                     header.write(Header { len: 0, capacity: 0, extra: H::default() });
                 }
@@ -183,24 +159,23 @@ impl<T, H: Default> Block<T, H> {
         if more <= self.capacity() - len {
             return Ok(());
         }
-        self.set_capacity(len.saturating_add((more + spare).max(len / 8)), false)
+        self.set_capacity(len.saturating_add((more + spare).max(len / 8)))
     }
 
     /// Gives up all spare capacity.
     pub fn shrink(&mut self) {
         // A block that cannot shrink stays usable.
-        _ = self.set_capacity(self.len(), false);
-    }
-
-    /// Gives up spare capacity once more than half is unused.
-    pub fn shrink_if_sparse(&mut self) {
-        if self.len() < self.capacity() / 2 {
-            self.shrink();
-        }
+        _ = self.set_capacity(self.len());
     }
 }
 
 impl<T: Copy, H> Block<T, H> {
+    /// Removes the items from `len` on.
+    pub fn truncate(&mut self, len: usize) {
+        // SAFETY: the length does not grow, and the items need no dropping.
+        unsafe { self.set_len(len.min(self.len())) };
+    }
+
     /// Appends items. There must be room for them.
     pub fn extend(&mut self, items: &[T]) {
         let len = self.len();

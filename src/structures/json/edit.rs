@@ -6,7 +6,7 @@
 
 use super::node::name_size;
 use super::object::Member;
-use super::print::string_length;
+use super::print::quoted_length;
 use super::{grow, push, Document, Error, Node, Object, Result, Size, MAX_DEPTH, MAX_TEXT};
 
 /// The reverse of one change.
@@ -124,7 +124,7 @@ impl<'d> Editor<'d> {
         self.prepare(location)?;
         self.change(location, &mut |node, size| {
             let (Node::Array(items), Node::Array(values)) = (node, &mut values) else { unreachable!() };
-            items.reserve(count, 0)?;
+            items.reserve(count, 0).inspect_err(|_| items.shrink())?;
             items.insert_all(start, std::mem::take(values));
             size.add(contents);
             Ok(())
@@ -134,13 +134,18 @@ impl<'d> Editor<'d> {
 
     /// Appends to a string.
     pub fn append(&mut self, location: &[u32], more: &[u8]) -> Result<()> {
-        let (length, text) = (self.at(location).as_string().map_or(0, <[u8]>::len), string_length(more) - 2);
+        let (length, text) = (self.at(location).string_length().unwrap_or(0), quoted_length(more) - 2);
         if text > MAX_TEXT {
             return Err(Error::TooLarge);
         }
         self.prepare(location)?;
-        self.change(location, &mut |node, size| node.append(more).map(|()| size.text += text))?;
-        self.record(location, Undo::Truncate(length))
+        let mut replaced = None;
+        self.change(location, &mut |node, size| {
+            replaced = node.append(more)?;
+            size.text += text;
+            Ok(())
+        })?;
+        self.record(location, replaced.map_or(Undo::Truncate(length), Undo::Replace))
     }
 
     /// Adds a member with a new name to an object, and appends its position to `location`. Its value is null.
@@ -178,7 +183,7 @@ impl<'d> Editor<'d> {
         for position in 0..patch.len() {
             let is_removal = matches!(patch.value(position), Node::Null);
             if self.enter_member(location, patch.name(position), is_removal)? {
-                patch.value_mut(position).map_or(Ok(()), |value| self.merge(location, value))?;
+                self.merge(location, patch.value_mut(position))?;
                 location.pop();
             }
         }
@@ -225,9 +230,11 @@ impl<'d> Editor<'d> {
     pub fn remove_elements(&mut self, location: &[u32], start: usize, end: usize) {
         _ = self.change(location, &mut |node, size| {
             let Node::Array(items) = node else { unreachable!() };
-            items[start..end].iter().for_each(|item| size.subtract(item.measure().0));
+            (start..end).for_each(|position| size.subtract(items[position].measure().0));
             items.remove(start, end);
-            items.shrink_if_sparse();
+            if items.is_sparse() {
+                items.shrink();
+            }
             Ok(())
         });
     }
@@ -286,10 +293,17 @@ impl<'d> Editor<'d> {
 
     /// Undoes all recorded changes.
     pub fn roll_back(mut self) {
-        let Journal { mut changes, mut locations } = std::mem::take(&mut self.journal);
-        while let Some((start, undo)) = changes.pop() {
-            self.undo(&locations[start..], undo);
-            locations.truncate(start);
+        let Journal { mut changes, locations } = std::mem::take(&mut self.journal);
+        let mut end = locations.len();
+        for (start, undo) in changes.iter_mut().rev() {
+            self.undo(&locations[*start..end], std::mem::replace(undo, Undo::RemoveLastMember));
+            end = *start;
+        }
+        // Tidying would invalidate the members that are still to be restored, so it comes last.
+        end = locations.len();
+        for (start, _) in changes.iter().rev() {
+            self.tidy(&locations[*start..end]);
+            end = *start;
         }
     }
 
@@ -297,15 +311,7 @@ impl<'d> Editor<'d> {
         match undo {
             Undo::Replace(value) => drop(self.take(location, value)),
             Undo::RemoveElements { start, end } => self.remove_elements(location, start, end),
-            Undo::RemoveLastMember => {
-                _ = self.change(location, &mut |node, size| {
-                    let object = object_mut(node);
-                    size.subtract(name_size(object.name(object.len() - 1)));
-                    size.subtract(Node::Null.measure().0);
-                    object.undo_add();
-                    Ok(())
-                })
-            }
+            Undo::RemoveLastMember => drop(self.take_member(location, self.at(location).child_count() - 1)),
             Undo::RestoreMember(position, member) => {
                 let mut member = Some(member);
                 _ = self.change(location, &mut |node, size| {
@@ -318,10 +324,8 @@ impl<'d> Editor<'d> {
             }
             Undo::Truncate(length) => {
                 _ = self.change(location, &mut |node, size| {
-                    let Node::Text(text) = node else { unreachable!() };
-                    size.text -= string_length(&text[length..]) - 2;
-                    text.remove(length, text.len());
-                    text.shrink_if_sparse();
+                    node.visit_runs(length, &mut |run| size.text -= quoted_length(run) - 2);
+                    node.truncate(length);
                     Ok(())
                 });
             }

@@ -8,12 +8,15 @@
 
 mod block;
 mod edit;
+mod names;
 mod node;
 mod object;
+mod paged;
 mod parse;
 pub mod path;
 mod print;
 mod split;
+mod string;
 #[cfg(test)]
 mod tests;
 
@@ -25,6 +28,7 @@ pub use print::{Cursor, Printer, Style};
 pub use split::Splitter;
 
 use crate::memory::{sparing, Mover, Relocate};
+use std::cell::Cell;
 
 /// The most arrays and objects that can be nested in each other. It is serde_json's limit, and therefore RedisJSON's.
 pub const MAX_DEPTH: usize = 127;
@@ -72,12 +76,24 @@ pub fn push<T>(items: &mut Vec<T>, item: T) -> Result<()> {
     Ok(())
 }
 
+thread_local! {
+    static IS_URGENT: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Runs `work` with permission to use the allocator's reserve.
+fn urgently<R>(work: impl FnOnce() -> R) -> R {
+    IS_URGENT.set(true);
+    let result = work();
+    IS_URGENT.set(false);
+    result
+}
+
 /// Runs an allocation that reports whether it succeeded.
 #[inline(never)]
 fn attempt(may_use_reserve: bool, allocate: &mut dyn FnMut() -> bool) -> Result<()> {
     #[cfg(test)]
     tests::count_allocation()?;
-    let is_done = if may_use_reserve { allocate() } else { sparing(allocate) };
+    let is_done = if may_use_reserve || IS_URGENT.get() { allocate() } else { sparing(allocate) };
     is_done.then_some(()).ok_or(Error::NoMemory)
 }
 
@@ -122,7 +138,7 @@ impl Document {
 impl Clone for Document {
     /// Like the clone of any other value, this aborts without memory. Callers check for it first.
     fn clone(&self) -> Self {
-        self.root.copy(true).and_then(Document::new).expect("memory for a copy")
+        urgently(|| self.root.copy()).and_then(Document::new).expect("memory for a copy")
     }
 }
 

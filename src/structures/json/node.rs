@@ -1,12 +1,11 @@
 //! One JSON value, and the walks over everything inside it.
 
 use super::block::Block;
-use super::print::{scalar_length, string_length};
+use super::paged::Paged;
+use super::print::{quoted_length, scalar_length};
+use super::string::SHORT;
 use super::{Object, Printer, Result, Style};
 use crate::memory::{Mover, Relocate};
-
-/// The longest string that is stored in its node.
-const SHORT: usize = 7;
 
 /// A JSON value. Numbers are stored as bytes, which keeps the alignment at 1 and the size at 9.
 #[derive(Default)]
@@ -24,10 +23,12 @@ pub enum Node {
     Float([u8; 8]),
     /// A short string and its length.
     Short([u8; SHORT], u8),
-    /// A string of any length, in UTF-8.
+    /// A string in one block.
     Text(Block<u8>),
+    /// A long string.
+    Long(Paged<u8>),
     /// An array.
-    Array(Block<Node>),
+    Array(Paged<Node>),
     /// An object.
     Object(Object),
 }
@@ -85,27 +86,10 @@ impl Node {
         Node::Float(number.to_le_bytes())
     }
 
-    /// A string, which must be UTF-8.
-    pub fn string(bytes: &[u8]) -> Result<Self> {
-        Node::copy_string(bytes, false)
-    }
-
-    pub(super) fn copy_string(bytes: &[u8], may_use_reserve: bool) -> Result<Self> {
-        if bytes.len() <= SHORT {
-            let mut short = [0; SHORT];
-            short[..bytes.len()].copy_from_slice(bytes);
-            return Ok(Node::Short(short, bytes.len() as u8));
-        }
-        let mut text = Block::default();
-        text.set_capacity(bytes.len(), may_use_reserve)?;
-        text.extend(bytes);
-        Ok(Node::Text(text))
-    }
-
     /// An array of these values.
     pub fn array(values: Vec<Node>) -> Result<Self> {
-        let mut items = Block::default();
-        items.set_capacity(values.len(), false)?;
+        let mut items = Paged::default();
+        items.reserve(values.len(), 0)?;
         values.into_iter().for_each(|value| items.push(value));
         Ok(Node::Array(items))
     }
@@ -120,17 +104,8 @@ impl Node {
         }
     }
 
-    /// Its bytes, if it is a string.
-    pub fn as_string(&self) -> Option<&[u8]> {
-        match self {
-            Node::Short(bytes, length) => bytes.get(..*length as usize),
-            Node::Text(text) => Some(text),
-            _ => None,
-        }
-    }
-
     /// Its elements, if it is an array.
-    pub fn as_array(&self) -> Option<&[Node]> {
+    pub fn as_array(&self) -> Option<&Paged<Node>> {
         match self {
             Node::Array(items) => Some(items),
             _ => None,
@@ -157,7 +132,7 @@ impl Node {
             Node::Bool(_) => "boolean",
             Node::Int(_) | Node::Unsigned(_) => "integer",
             Node::Float(_) => "number",
-            Node::Short(..) | Node::Text(_) => "string",
+            Node::Short(..) | Node::Text(_) | Node::Long(_) => "string",
             Node::Array(_) => "array",
             Node::Object(_) => "object",
         }
@@ -176,14 +151,15 @@ impl Node {
     pub fn child(&self, position: usize) -> &Node {
         match self {
             Node::Object(object) => object.value(position),
-            _ => &self.as_array().unwrap_or_default()[position],
+            Node::Array(items) => &items[position],
+            _ => unreachable!(),
         }
     }
 
     pub(super) fn child_mut(&mut self, position: usize) -> Option<&mut Node> {
         match self {
-            Node::Array(items) => items.get_mut(position),
-            Node::Object(object) => object.value_mut(position),
+            Node::Array(items) => (position < items.len()).then(|| &mut items[position]),
+            Node::Object(object) => (position < object.len()).then(|| object.value_mut(position)),
             _ => None,
         }
     }
@@ -197,6 +173,7 @@ impl Node {
     pub(super) fn frame(&self) -> Size {
         let heap = match self {
             Node::Text(text) => text.heap_bytes(),
+            Node::Long(pages) => pages.heap_bytes(),
             Node::Array(items) => items.heap_bytes(),
             Node::Object(object) => object.heap_bytes(),
             _ => 0,
@@ -227,23 +204,25 @@ impl Node {
         depth + 1
     }
 
-    /// The size of its largest allocation, or slightly more. O(size).
-    pub fn largest_block(&self) -> usize {
-        (0..self.child_count()).fold(self.frame().heap, |largest, at| largest.max(self.child(at).largest_block()))
+    /// The length of its longest member name. Nothing else takes a large allocation. O(size).
+    pub fn longest_name(&self) -> usize {
+        (0..self.child_count()).fold(0, |longest, at| {
+            longest.max(self.child(at).longest_name()).max(self.as_object().map_or(0, |object| object.name(at).len()))
+        })
     }
 
-    /// A copy without spare capacity. O(size).
-    pub fn copy(&self, may_use_reserve: bool) -> Result<Node> {
+    /// A copy. O(size).
+    pub fn copy(&self) -> Result<Node> {
         let mut copy = Node::Null;
-        self.copy_into(&mut copy, may_use_reserve)?;
+        self.copy_into(&mut copy)?;
         Ok(copy)
     }
 
-    fn copy_into(&self, copy: &mut Node, may_use_reserve: bool) -> Result<()> {
-        self.copy_frame(copy, may_use_reserve)?;
+    fn copy_into(&self, copy: &mut Node) -> Result<()> {
+        self.copy_frame(copy)?;
         for position in 0..self.child_count() {
             if let Some(child) = copy.child_mut(position) {
-                self.child(position).copy_into(child, may_use_reserve)?;
+                self.child(position).copy_into(child)?;
             }
         }
         Ok(())
@@ -251,22 +230,21 @@ impl Node {
 
     /// Copies it with null in place of each child. This is a separate function to keep the recursion's frames small.
     #[inline(never)]
-    fn copy_frame(&self, copy: &mut Node, may_use_reserve: bool) -> Result<()> {
+    fn copy_frame(&self, copy: &mut Node) -> Result<()> {
         *copy = match *self {
             Node::Null => Node::Null,
             Node::Bool(value) => Node::Bool(value),
             Node::Int(bytes) => Node::Int(bytes),
             Node::Unsigned(bytes) => Node::Unsigned(bytes),
             Node::Float(bytes) => Node::Float(bytes),
-            Node::Short(bytes, length) => Node::Short(bytes, length),
-            Node::Text(ref text) => Node::copy_string(text, may_use_reserve)?,
+            Node::Short(..) | Node::Text(_) | Node::Long(_) => self.copy_string()?,
             Node::Array(ref items) => {
-                let mut nulls = Block::default();
-                nulls.set_capacity(items.len(), may_use_reserve)?;
-                items.iter().for_each(|_| nulls.push(Node::Null));
+                let mut nulls = Paged::default();
+                nulls.reserve(items.len(), 0)?;
+                (0..items.len()).for_each(|_| nulls.push(Node::Null));
                 Node::Array(nulls)
             }
-            Node::Object(ref object) => Node::Object(object.copy_names(may_use_reserve)?),
+            Node::Object(ref object) => Node::Object(object.copy_names()?),
         };
         Ok(())
     }
@@ -281,7 +259,7 @@ impl Node {
             (Node::Bool(a), Node::Bool(b)) => a == b,
             (Node::Int(a), Node::Int(b)) | (Node::Unsigned(a), Node::Unsigned(b)) => a == b,
             (Node::Array(a), Node::Array(b)) => {
-                count == b.len() && a.iter().zip(b.iter()).all(|(a, b)| a.equals(b, is_strict, steps))
+                count == b.len() && (0..count).all(|at| a[at].equals(&b[at], is_strict, steps))
             }
             (Node::Object(a), Node::Object(b)) => {
                 count == b.len()
@@ -300,25 +278,10 @@ impl Node {
             let are_floats = matches!((self, other), (Node::Float(_), Node::Float(_)));
             return (are_floats || !is_strict) && a.to_f64() == b.to_f64();
         }
-        self.as_string().zip(other.as_string()).is_some_and(|(a, b)| {
-            *steps += a.len().min(b.len()) as u64 / 16;
-            a == b
+        self.string_length().filter(|&length| other.string_length() == Some(length)).is_some_and(|length| {
+            *steps += length as u64 / 16;
+            self.compare_strings(other).is_some_and(|order| order.is_eq())
         })
-    }
-
-    /// Appends to a string. On failure nothing changes.
-    pub(super) fn append(&mut self, more: &[u8]) -> Result<()> {
-        if let Node::Text(text) = self {
-            text.reserve(more.len(), 0)?;
-            text.extend(more);
-            return Ok(());
-        }
-        let (old, mut text) = (self.as_string().unwrap_or_default(), Block::default());
-        text.set_capacity(old.len() + more.len(), false)?;
-        text.extend(old);
-        text.extend(more);
-        *self = Node::Text(text);
-        Ok(())
     }
 
     /// Drops values from its end until `budget` is used up. Returns true when no children are left.
@@ -340,13 +303,14 @@ impl Node {
 
 /// The size of a member's name and colon. The memory of names belongs to the object's frame.
 pub(super) fn name_size(name: &[u8]) -> Size {
-    Size { heap: 0, text: string_length(name).saturating_add(1) }
+    Size { heap: 0, text: quoted_length(name).saturating_add(1) }
 }
 
 impl Relocate for Node {
     fn relocate(&mut self, mover: &mut Mover) {
         match self {
             Node::Text(text) => text.relocate(mover),
+            Node::Long(pages) => pages.relocate(mover),
             Node::Array(items) => items.relocate(mover),
             Node::Object(object) => object.relocate_frame(mover),
             _ => {}

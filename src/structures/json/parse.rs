@@ -1,10 +1,9 @@
 //! Builds nodes from JSON text. serde_json does the parsing.
 
-use super::block::Block;
 use super::{push, Error, Node, Result, MAX_DEPTH};
 use serde::de::{self, DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 
-/// A container that is being filled doubles up to this many items, and then grows by eighths.
+/// A container that is being filled doubles, but by at most this many items.
 const MAX_SPARE: usize = 1024;
 
 /// Parses one value. `seed` is for the indexes of large objects. O(bytes).
@@ -95,7 +94,7 @@ impl Builder {
         self.advance()?;
         push(
             &mut self.open,
-            (if is_object { Node::Object(Default::default()) } else { Node::Array(Block::default()) }, 0),
+            (if is_object { Node::Object(Default::default()) } else { Node::Array(Default::default()) }, 0),
         )
     }
 

@@ -48,7 +48,7 @@ fn escape(byte: u8) -> Option<u8> {
 }
 
 /// The length of a string with its quotes and escapes.
-pub(super) fn string_length(bytes: &[u8]) -> usize {
+pub(super) fn quoted_length(bytes: &[u8]) -> usize {
     let escapes = bytes.iter().filter_map(|&byte| escape(byte));
     escapes.fold(bytes.len() + 2, |length, letter| length.saturating_add(if letter == b'u' { 5 } else { 1 }))
 }
@@ -56,7 +56,12 @@ pub(super) fn string_length(bytes: &[u8]) -> usize {
 /// The length of the text of a value that is not a container.
 #[inline(never)]
 pub(super) fn scalar_length(node: &Node) -> usize {
-    node.as_string().map_or_else(|| literal(node, &mut Digits::default()).len(), string_length)
+    if node.string_length().is_none() {
+        return literal(node, &mut Digits::default()).len();
+    }
+    let mut length = 2usize;
+    node.visit_runs(0, &mut |run| length = length.saturating_add(quoted_length(run) - 2));
+    length
 }
 
 /// The text of a number, a boolean or null.
@@ -107,7 +112,7 @@ impl<'p> Printer<'p> {
     /// The JSON of a short string.
     pub fn quote(bytes: &[u8]) -> Vec<u8> {
         let mut text = Vec::new();
-        Printer { may_fail: false, ..Printer::new(&mut text, Style::default()) }.string(bytes);
+        Printer { may_fail: false, ..Printer::new(&mut text, Style::default()) }.string(&|at| &bytes[at..]);
         text
     }
 
@@ -157,7 +162,7 @@ impl<'p> Printer<'p> {
 
     /// Writes a member's name and colon. Returns false if printing stopped.
     pub fn name(&mut self, name: &[u8]) -> bool {
-        let is_done = self.string(name);
+        let is_done = self.string(&|at| &name[at..]);
         if is_done {
             self.write(b":");
             self.write(self.style.space);
@@ -165,25 +170,24 @@ impl<'p> Printer<'p> {
         is_done
     }
 
-    /// Writes a string. Returns false if printing stopped.
+    /// Writes the string whose bytes `run_at` returns for each offset. Returns false if printing stopped.
     #[inline(never)]
-    pub fn string(&mut self, bytes: &[u8]) -> bool {
-        let mut at = self.cursor.0.pop().unwrap_or(0);
-        if at == 0 {
+    fn string<'s>(&mut self, run_at: &dyn Fn(usize) -> &'s [u8]) -> bool {
+        let start = self.cursor.0.pop().unwrap_or(0);
+        if start == 0 {
             self.write(b"\"");
         }
-        loop {
-            let part = &bytes[at..bytes.len().min(at + PART)];
-            self.escaped(part);
-            at += part.len();
-            if at == bytes.len() {
-                self.write(b"\"");
-                return true;
-            }
-            if self.out.len() >= self.limit {
+        let mut at = start;
+        while let run @ [_, ..] = run_at(at) {
+            if at > start && self.out.len() >= self.limit {
                 return self.pause(at);
             }
+            let part = &run[..run.len().min(PART)];
+            self.escaped(part);
+            at += part.len();
         }
+        self.write(b"\"");
+        true
     }
 
     fn escaped(&mut self, mut bytes: &[u8]) {
@@ -207,8 +211,8 @@ impl<'p> Printer<'p> {
 
     #[inline(never)]
     fn scalar(&mut self, node: &Node) -> bool {
-        if let Some(bytes) = node.as_string() {
-            return self.string(bytes);
+        if node.string_length().is_some() {
+            return self.string(&|at| node.run_at(at));
         }
         self.write(literal(node, &mut Digits::default()));
         true

@@ -138,9 +138,10 @@ impl Splitter {
             return self.builder.scalar(part);
         }
         let string = self.builder.current();
-        string.append(part.as_string().unwrap_or_default())?;
-        if let (Node::Text(text), true) = (string, is_closed) {
-            text.shrink();
+        // A part is short enough to be contiguous.
+        string.append(part.run_at(0))?;
+        if is_closed {
+            string.truncate(string.string_length().unwrap_or(0));
         }
         Ok(())
     }

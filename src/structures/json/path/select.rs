@@ -72,7 +72,7 @@ fn order(a: &Node, b: &Node) -> Option<Ordering> {
         (.., Some((a, b))) => a.to_f64().partial_cmp(&b.to_f64()),
         (Node::Null, Node::Null, _) => Some(Ordering::Equal),
         (Node::Bool(a), Node::Bool(b), _) => Some(a.cmp(b)),
-        _ => Some(a.as_string()?.cmp(b.as_string()?)),
+        _ => a.compare_strings(b),
     }
 }
 
@@ -136,7 +136,7 @@ impl<'d> Evaluator<'d> {
     #[inline(never)]
     fn select(&mut self, hit: usize, step: &Step) -> Result<()> {
         let node = self.hits[hit].node;
-        let length = node.as_array().map_or(0, <[Node]>::len);
+        let length = node.as_array().map_or(0, |items| items.len());
         self.spend(1)?;
         let (mut position, end, stride) = match *step {
             Step::Name(ref name) => {
@@ -217,7 +217,7 @@ impl<'d> Evaluator<'d> {
 
     #[inline(never)]
     fn compare(&mut self, left: &Node, operator: Operator, right: &Node) -> Result<bool> {
-        let length = |node: &Node| node.as_string().map_or(0, <[u8]>::len);
+        let length = |node: &Node| node.string_length().unwrap_or(0);
         self.spend(length(left).min(length(right)) / 16)?;
         Ok(match operator {
             Operator::Equal => left.equals(right, false, &mut self.work),
@@ -229,14 +229,16 @@ impl<'d> Evaluator<'d> {
             // The pattern comes from the document. An invalid one matches nothing.
             Operator::Matches => {
                 self.spend(length(right))?;
-                let regex = right.as_string().map_or(Ok(None), |pattern| Regex::new(pattern, &mut self.work))?;
+                let regex = right.to_bytes()?.map_or(Ok(None), |pattern| Regex::new(&pattern, &mut self.work))?;
                 regex.map_or(Ok(false), |regex| self.matches(Some(left), &regex))?
             }
         })
     }
 
     fn matches(&mut self, value: Option<&Node>, regex: &Regex) -> Result<bool> {
-        value.and_then(Node::as_string).map_or(Ok(false), |text| regex.is_match(text, &mut self.work, self.max_work))
+        let Some(text) = value.map_or(Ok(None), Node::to_bytes)? else { return Ok(false) };
+        self.work += text.len() as u64 / 16;
+        regex.is_match(&text, &mut self.work, self.max_work)
     }
 }
 

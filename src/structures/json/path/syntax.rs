@@ -3,7 +3,7 @@
 use super::{is_legacy, Condition, Operator, Regex, Step, Term, Test, MAX_NESTING};
 use crate::bytes::decimal::parse_decimal;
 use crate::bytes::number::parse_i64;
-use crate::structures::json::{grow, push, Error, Node, Result};
+use crate::structures::json::{grow, push, urgently, Error, Node, Result};
 use std::borrow::Cow;
 
 const OPERATORS: [(&str, Operator); 7] = [
@@ -203,8 +203,8 @@ impl<'t> Parser<'t> {
         };
         let (start, right) = (self.at, self.term()?);
         match &right {
-            Term::Literal(pattern) if operator == Operator::Matches && pattern.as_string().is_some() => {
-                let regex = Regex::new(pattern.as_string().unwrap_or_default(), &mut self.work)?;
+            Term::Literal(pattern) if operator == Operator::Matches && pattern.string_length().is_some() => {
+                let regex = Regex::new(&pattern.to_bytes()?.unwrap_or_default(), &mut self.work)?;
                 if self.work > MAX_REGEX_WORK {
                     return Err(Error::TooExpensive);
                 }
@@ -229,7 +229,7 @@ impl<'t> Parser<'t> {
     #[inline(never)]
     fn literal(&mut self) -> Result<Node> {
         if let Some(string) = self.string()? {
-            return Node::copy_string(&string, string.len() < 256);
+            return if string.len() < 256 { urgently(|| Node::string(&string)) } else { Node::string(&string) };
         }
         let start = self.at;
         match self.run(|byte| byte.is_ascii_alphanumeric() || b"+-.".contains(&byte)) {
