@@ -6,6 +6,7 @@ pub mod commands;
 pub mod files;
 pub mod groups;
 pub mod hyperloglogs;
+pub mod json;
 #[path = "../../../src/engine/simulation/network.rs"]
 #[allow(dead_code)]
 mod network;
@@ -48,6 +49,7 @@ pub const TARGETS: &[Target] = &[
     Target { name: "streams", run: payloads::stream, seeds: payloads::stream_seeds },
     Target { name: "patterns", run: patterns::run, seeds: patterns::seeds },
     Target { name: "hyperloglogs", run: hyperloglogs::run, seeds: hyperloglogs::seeds },
+    Target { name: "json", run: json::run, seeds: json::seeds },
     Target { name: "scripts", run: scripts::sources, seeds: scripts::source_seeds },
     Target { name: "script_patterns", run: scripts::patterns, seeds: scripts::pattern_seeds },
 ];
