@@ -4,12 +4,14 @@ import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { install } from "./apt.mjs";
 import { denokv } from "./denokv.mjs";
+import { redisJsonModule } from "./redis-json.mjs";
 import { redisProgram, referenceServer, SERVERS, variable } from "./servers.mjs";
 import { Advice, ask, findAll, say } from "./shell.mjs";
 
 const known = {
   ...Object.fromEntries(Object.keys(SERVERS).map((name) => [`${name}-server`, { fetch: () => referenceServer(name) }])),
   "redis-cli": { fetch: () => referenceServer("redis").then(() => redisProgram("redis-cli")) },
+  "redis-json": { fetch: redisJsonModule },
   denokv: { fetch: denokv },
   python: { programs: ["python3"], works: (path) => ask(path, ["-m", "pip", "--version"]) !== null, packages: ["python3-pip"], megabytes: 20 },
   cxx: { programs: ["c++", "g++", "clang++"], packages: ["g++"], megabytes: 200 },

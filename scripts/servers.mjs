@@ -3,6 +3,7 @@
 // version, so a server in PATH is used only if its version matches. Otherwise it comes from conda-forge.
 import { dirname, join } from "node:path";
 import { condaInstall, condaPrograms } from "./conda.mjs";
+import { redisJsonModule } from "./redis-json.mjs";
 import { ask, findAll } from "./shell.mjs";
 
 /** @type {Record<string, { program: string, version: string }>} */
@@ -58,4 +59,12 @@ export async function referenceServer(name) {
  */
 export function redisProgram(program) {
   return process.env[variable(program)] ?? join(installedIn("redis") ?? "", program);
+}
+
+/**
+ * The program and the arguments that start Redis 7.4 with RedisJSON. Both are downloaded first if necessary.
+ * @returns {Promise<{ program: string, args: string[] }>}
+ */
+export async function redisJsonServer() {
+  return { program: await referenceServer("redis"), args: ["--loadmodule", await redisJsonModule()] };
 }
