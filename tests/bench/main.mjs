@@ -10,6 +10,7 @@ const sections = {
   "in-process": () => import("./in-process.mjs"),
   curve: () => import("./curve.mjs"),
   resp: () => import("./resp.mjs"),
+  json: () => import("./json.mjs"),
   tcp: () => import("./tcp.mjs"),
   workers: () => import("./workers.mjs"),
   limiter: () => import("./limiter.mjs"),

@@ -167,6 +167,33 @@ const WORKLOADS = {
     const script = "redis.call('PFMERGE', 'b', 'a') redis.call('DUMP', 'b') return redis.call('PFCOUNT', 'a', 'b')";
     assert.deepEqual(db.multi().call("EVAL", script, 0).exec(), [1]);
   },
+  "the deepest JSON document and path inside a script inside a transaction"(db) {
+    const filters = `$${nested("[?@", ` =~ "${nested("(", "a", ")", 16)}" && @..* == $ || @ == $[0]`, "]", 16)}`;
+    for (const document of [nested('{"a":', "1.5e-300", "}", 127), nested("[", '"\\n"', "]", 127)]) {
+      const commands = [
+        ["JSON.SET", "j", "$", document],
+        ["JSON.MERGE", "j", "$", document],
+        ["JSON.GET", "j", "$..*", filters],
+        ["JSON.RESP", "j"],
+        ["JSON.ARRINDEX", "j", "$", document.slice(document.startsWith("[") ? 1 : 5, -1)],
+        ["COPY", "j", "copy", "REPLACE"],
+        ["RESTORE", "copy", 0, () => db.binary().call("DUMP", "j"), "REPLACE"],
+        ["JSON.DEL", "copy", "$..*"],
+      ];
+      for (const command of commands) {
+        const args = command.map((arg) => (typeof arg === "function" ? arg() : arg));
+        assert.deepEqual(
+          db
+            .multi()
+            .call("EVAL", "redis.call(unpack(ARGV)) return 1", 0, ...args)
+            .exec(),
+          [1],
+        );
+      }
+      db.call("SAVE");
+    }
+    assert.throws(() => db.call("JSON.SET", "j", "$", "[".repeat(10_000)), /recursion limit/);
+  },
   "a slot map": (db) => new Slots(db.instance).set({ epoch: 1, nodes: [{ name: "node", slots: [[0, 16_383]] }] }),
 };
 

@@ -51,7 +51,7 @@ test("the module contains no code of omitted subsystems, nor large parts of the 
   const names = decode(linked).functions.map(({ name }) => name);
   assert.ok(names.some((name) => name.includes("8cachelet10structures")));
   const unwanted =
-    /8cachelet(?:3lua|3rdb6stream|10structures6stream(?:3log|4node)|8commands7streams)|flt2dec|dec2flt|5btree/;
+    /8cachelet(?:3lua|3rdb6stream|10structures6stream(?:3log|4node)|8commands7streams|10structures4json)|10serde_json|flt2dec|dec2flt|5btree/;
   assert.deepEqual(
     names.filter((name) => unwanted.test(name)),
     [],
@@ -70,6 +70,8 @@ test("what is left out is an unknown command", () => {
 
 for (const [family, write] of Object.entries({
   streams: (db) => db.xadd("s", "*", { a: 1 }),
+  JSON: (db) => db.call("JSON.SET", "j", "$", "{}"),
+  "JSON documents": (db) => [db.call("JSON.SET", "j", "$", "{}"), db.call("SAVE")],
   bitmaps: (db) => db.setbit("b", 7, 1),
   HyperLogLogs: (db) => db.pfadd("h", "a"),
   functions: (db) => db.call("FUNCTION", "LOAD", "#!lua name=f\nredis.register_function('f', function() return 1 end)"),

@@ -56,7 +56,9 @@ function streamMetadata(db, key) {
 
 function describeKey(db, key) {
   const type = db.call("TYPE", key);
-  let description = `${type} of ${db.call(LENGTH_COMMANDS[type], key)}, expiry ${db.call("PEXPIRETIME", key)}`;
+  // The digest covers all of a JSON document.
+  const length = type === "ReJSON-RL" ? 1 : db.call(LENGTH_COMMANDS[type], key);
+  let description = `${type} of ${length}, expiry ${db.call("PEXPIRETIME", key)}`;
   if (type === "hash") description += `, field expiries ${fieldExpiries(db, key)}`;
   if (type === "stream") description += `, ${JSON.stringify(streamMetadata(db, key))}`;
   return description;

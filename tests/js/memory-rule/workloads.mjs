@@ -265,6 +265,43 @@ const churn = (w) => {
   };
 };
 
+const jsonString = (w, bytes) => Buffer.from(bytes).toString(w.random.percent(20) ? "latin1" : "base64");
+
+const jsonValue = (w) => {
+  const text = jsonString(w, w.bytes(w.random.below(w.elementBytes)));
+  return JSON.stringify(w.random.percent(50) ? text : { id: w.id(), text, tags: [w.random.next() / 7, null, {}] });
+};
+
+const jsonDocuments = (w) => ({
+  grow: () => w.batch(() => w.call("JSON.SET", `json:${w.id()}`, "$", `{"count":0,"value":${jsonValue(w)}}`)),
+  touch() {
+    w.call("JSON.DEL", `json:${w.oldId()}`, "$.value");
+    w.call("JSON.MERGE", `json:${w.oldId()}`, "$", `{"other":${jsonValue(w)}}`);
+  },
+});
+
+/** A document with a large array, a large object and a long string. */
+const jsonDocument = (w) => {
+  const create = () => w.call("JSON.SET", "json", "$", '{"count":0,"list":[],"a \\"map\\"":{"in":{}},"text":""}', "NX");
+  const member = (id) => `$['a "map"'].in.member${id}`;
+  const writes = [
+    () => w.call("JSON.ARRAPPEND", "json", "$.list", ...w.batch(() => jsonValue(w))),
+    () => w.batch(() => w.call("JSON.SET", "json", member(w.id()), jsonValue(w))),
+    () => w.call("JSON.STRAPPEND", "json", "$.text", JSON.stringify(jsonString(w, w.bytes(w.random.below(4000))))),
+  ];
+  return {
+    grow() {
+      create();
+      w.random.pick(writes)();
+    },
+    touch() {
+      create();
+      w.call("JSON.DEL", "json", member(w.oldId()));
+      w.call("JSON.NUMINCRBY", "json", "$.count", 0.1);
+    },
+  };
+};
+
 export const WORKLOADS = {
   "small keys": smallKeys("key:"),
   "keys under one hash tag": smallKeys("{tag}:"),
@@ -285,4 +322,6 @@ export const WORKLOADS = {
     const workloads = parts.map((make) => make(w));
     return { grow: () => w.random.pick(workloads).grow(), touch: () => w.random.pick(workloads).touch() };
   },
+  "JSON documents": jsonDocuments,
+  "one JSON document": jsonDocument,
 };
