@@ -41,6 +41,7 @@ export const FREE = [
 
 /** Intentional differences from Redis 7.4; docs/differences.md lists them. */
 export const INTENDED = [
+  { commands: ["acl|cat"], ours: /\njson\r/, theirs: /\nscripting\r/, reason: "`ACL CAT` also lists `json`" },
   { commands: ["object|encoding"], when: (argv) => argv.includes(AFTER_SORT), ours: /listpack/, theirs: /skiplist/, reason: "`SORT` does not convert a small sorted set from `listpack` to `skiplist`" },
   { commands: ["blpop", "brpop", "blmove", "brpoplpush", "blmpop", "bzpopmin", "bzpopmax", "bzmpop"], when: (argv) => !/^b/i.test(argv[0]), ours: /^/, theirs: null, parts: true, reason: "blocked clients also wake up when a list or sorted set replaces a value of another type" },
   { commands: ["sort", "sort_ro"], ours: /^/, theirs: /^-ERR One or more scores can't be converted/, parts: true, reason: "Redis can reject valid scores because of a stale `errno`, and Cachelet does not" },
@@ -61,6 +62,7 @@ export const LEFT_OUT = [
   { match: /^(failover|migrate|psync|replconf|replicaof|slaveof|sync)$/, reason: "they have servers call others; tests/clients/replication.mjs has them" },
   { match: /^(asking|readonly|readwrite|cluster|module)(\||$)/, reason: "there is no cluster and no module; tests/clients/parity.mjs compares what is answered" },
   { match: /^(function(\|.*)?|fcall|fcall_ro)$/, reason: "they need libraries; tests/transcripts/functions.transcript has them" },
+  { match: /^json\./, reason: "tests/js/run-json-oracle.mjs compares them with RedisJSON" },
   { match: /^(eval|evalsha|script)/, reason: "programs are compared by the suite of Lua" },
   { match: /^(object|xgroup|xinfo|pubsub)$/, reason: "a container; its subcommands are generated" },
   { match: /^object\|freq$/, reason: "needs an LFU policy" },
