@@ -80,56 +80,56 @@ crate::commands! {
     }
     /// Returns the types of the JSON values at a path.
     "json.type" {
-        since "8.0.0", cost "O(1) for each match", flags [READONLY],
+        since "8.0.0", cost "O(N) where N is the number of matches", flags [READONLY],
         args "key@RO [path]",
         reply "any",
         run read::kind,
     }
     /// Inverts the JSON booleans at a path.
     "json.toggle" {
-        since "8.0.0", cost "O(1) for each match", flags [WRITE DENYOOM],
+        since "8.0.0", cost "O(N) where N is the number of matches", flags [WRITE DENYOOM],
         args "key@RW.access.update path",
         reply "any",
         run scalars::toggle,
     }
     /// Adds to the JSON numbers at a path.
     "json.numincrby" {
-        since "8.0.0", cost "O(1) for each match", flags [WRITE],
+        since "8.0.0", cost "O(N) where N is the number of matches", flags [WRITE],
         args "key@RW.access.update path value",
         reply "any",
         run scalars::increment,
     }
     /// Multiplies the JSON numbers at a path.
     "json.nummultby" {
-        since "8.0.0", cost "O(1) for each match", flags [WRITE],
+        since "8.0.0", cost "O(N) where N is the number of matches", flags [WRITE],
         args "key@RW.access.update path value",
         reply "any",
         run scalars::multiply,
     }
     /// Raises the JSON numbers at a path to a power.
     "json.numpowby" {
-        since "8.0.0", cost "O(1) for each match", flags [WRITE],
+        since "8.0.0", cost "O(N) where N is the number of matches", flags [WRITE],
         args "key@RW.access.update path value",
         reply "any",
         run scalars::power,
     }
     /// Appends a quoted string to the JSON strings at a path.
     "json.strappend" {
-        since "8.0.0", cost "O(1) for each match", flags [WRITE DENYOOM],
+        since "8.0.0", cost "O(N) where N is the number of matches", flags [WRITE DENYOOM],
         args "key@RW.insert [path] value",
         reply "any",
         run scalars::append,
     }
     /// Returns the lengths in bytes of the JSON strings at a path.
     "json.strlen" {
-        since "8.0.0", cost "O(1) for each match", flags [READONLY],
+        since "8.0.0", cost "O(N) where N is the number of matches", flags [READONLY],
         args "key@RO [path]",
         reply "any",
         run read::string_length,
     }
     /// Appends values to the JSON arrays at a path.
     "json.arrappend" {
-        since "8.0.0", cost "O(1) for each match", flags [WRITE DENYOOM],
+        since "8.0.0", cost "O(N) where N is the number of matches", flags [WRITE DENYOOM],
         args "key@RW.insert path value...",
         reply "any",
         run arrays::append,
@@ -150,7 +150,7 @@ crate::commands! {
     }
     /// Returns the lengths of the JSON arrays at a path.
     "json.arrlen" {
-        since "8.0.0", cost "O(1) for each match", flags [READONLY],
+        since "8.0.0", cost "O(N) where N is the number of matches", flags [READONLY],
         args "key@RO [path]",
         reply "any",
         run read::array_length,
@@ -178,7 +178,7 @@ crate::commands! {
     }
     /// Returns the numbers of members of the JSON objects at a path.
     "json.objlen" {
-        since "8.0.0", cost "O(1) for each match", flags [READONLY],
+        since "8.0.0", cost "O(N) where N is the number of matches", flags [READONLY],
         args "key@RO [path]",
         reply "any",
         run read::object_length,

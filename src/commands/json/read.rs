@@ -3,38 +3,53 @@
 use super::{read_document, reply_text, wrong_value, PathArg, NO_FORMAT, NO_KEY};
 use crate::commands::{Context, Handled, Options, Outcome};
 use crate::resp::{is_lost, Args, Fault, Reply};
-use crate::structures::json::path::Selection;
+use crate::structures::json::path::{follow, Selection};
 use crate::structures::json::{push, Document, Node, Number, Printer, Style};
 use crate::structures::order::sort_indices;
 
 /// Prints the first match for a legacy path, or an array of all matches.
-fn print_matches(printer: &mut Printer, matches: &Selection, is_legacy: bool) {
+fn print_values<'d>(printer: &mut Printer, value_at: &dyn Fn(usize) -> Option<&'d Node>, is_legacy: bool) {
     if is_legacy {
-        matches.get(0).map(|value| printer.value(value));
+        if let Some(value) = value_at(0) {
+            printer.value(value);
+        }
         return;
     }
+    let mut count = 0;
     printer.open(b'[');
-    for (position, value) in matches.values().enumerate() {
-        printer.item(position);
+    while let Some(value) = value_at(count) {
+        printer.item(count);
         printer.value(value);
+        count += 1;
     }
-    printer.close(b']', matches.count());
+    printer.close(b']', count);
+}
+
+fn print_matches(printer: &mut Printer, matches: &Selection, is_legacy: bool) {
+    print_values(printer, &|index| matches.get(index), is_legacy);
 }
 
 fn reply_matches(reply: &mut Reply, document: &Document, path: PathArg, style: Style) -> Result<(), Fault> {
-    let matches = path.select(document)?;
-    if path.is_legacy() && matches.count() == 0 {
+    let only = follow(path.0, document.root()).map(|(value, _)| value);
+    let all = if only.is_none() { Some(path.select(document)?) } else { None };
+    if path.is_legacy() && all.as_ref().is_some_and(|all| all.count() == 0) {
         return Err(path.missing(""));
     }
     reply_text(reply, style, &mut |printer| {
-        print_matches(printer, &matches, path.is_legacy());
+        print_values(
+            printer,
+            &|index| all.as_ref().map_or(only.filter(|_| index == 0), |all| all.get(index)),
+            path.is_legacy(),
+        );
         Ok(())
     })
 }
 
 pub(super) fn get(ctx: &mut Context, args: Args) -> Handled {
     let (mut options, mut style, mut paths) = (Options::new(args, 2), Style::default(), Vec::new());
-    while options.left() > 0 {
+    // Most calls have one path and no options, and need no list.
+    let is_plain = args.len() == 3 && matches!(args.at(2), [b'$' | b'.', ..]);
+    while !is_plain && options.left() > 0 {
         let option = if options.take("indent") {
             &mut style.indent
         } else if options.take("newline") {
@@ -53,7 +68,7 @@ pub(super) fn get(ctx: &mut Context, args: Args) -> Handled {
         };
         *option = options.next().ok_or(Fault::Arity(ctx.name))?;
     }
-    match (read_document(&mut ctx.keys, args.at(1))?, &paths[..]) {
+    match (read_document(&mut ctx.keys, args.at(1))?, if is_plain { &[2] } else { &paths[..] }) {
         (None, _) => ctx.reply.null(),
         (Some(document), []) => reply_matches(&mut ctx.reply, document, PathArg(b"."), style)?,
         (Some(document), &[index]) => reply_matches(&mut ctx.reply, document, PathArg(args.at(index)), style)?,

@@ -5,6 +5,7 @@ use super::{parse_value, seed, write_document, PathArg, NO_FORMAT};
 use crate::commands::{Context, Handled, Options, Outcome};
 use crate::keyspace::Class;
 use crate::resp::{Args, Fault};
+use crate::structures::json::path::Targets;
 use crate::structures::json::{grow, push, Document, Editor, Journal, Node};
 
 const NOT_AT_ROOT: Fault = Fault::Text("ERR new objects must be created at the root");
@@ -20,8 +21,7 @@ enum Mode {
 
 /// Stores a value in an existing document, and returns whether it did.
 fn store(editor: &mut Editor, path: PathArg, value: &mut Node, mode: Mode) -> Result<bool, Fault> {
-    let mut path = path.parse()?;
-    let targets = path.select(editor.document())?.targets()?;
+    let targets = Targets::of(path.0, editor.document())?;
     if targets.count() > 0 && mode != Mode::OnlyAdd {
         for turn in 0..targets.count() {
             let (location, mut value) = (targets.get(turn).1, supply(value, turn + 1 == targets.count())?);
@@ -35,6 +35,7 @@ fn store(editor: &mut Editor, path: PathArg, value: &mut Node, mode: Mode) -> Re
     if mode == Mode::OnlyReplace {
         return Ok(false);
     }
+    let mut path = path.parse()?;
     if !path.is_static() {
         return Err(Fault::Text("Err wrong static path"));
     }

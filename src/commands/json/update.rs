@@ -5,6 +5,7 @@ use crate::commands::{Context, Handled, Outcome};
 use crate::keyspace::Class;
 use crate::memory::{can_reserve, promised, RESERVE};
 use crate::resp::{Args, Fault, Reply};
+use crate::structures::json::path::Targets;
 use crate::structures::json::{grow, Editor, Journal, Node};
 
 /// Changes the value at a location and returns the result, or `None` if the value has the wrong type. The flag says that
@@ -50,7 +51,7 @@ pub(super) fn edit(
 pub(super) fn update(ctx: &mut Context, key: &[u8], path: PathArg, change: Change) -> Result<Vec<Option<Node>>, Fault> {
     let mut results = Vec::new();
     edit(ctx, key, &mut |editor| {
-        let targets = path.select(editor.document())?.targets()?;
+        let targets = Targets::of(path.0, editor.document())?;
         grow(&mut results, targets.count())?;
         (0..targets.count()).for_each(|_| results.push(None));
         for turn in 0..targets.count() {

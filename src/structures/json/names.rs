@@ -13,7 +13,7 @@ const OFFSET_BITS: u32 = 14;
 const PAGE: usize = 1 << OFFSET_BITS;
 
 /// Marks a name whose length follows in four bytes.
-const LONG: u8 = 255;
+pub(super) const LONG: u8 = 255;
 
 #[derive(Default)]
 pub(super) struct Names {
@@ -37,6 +37,11 @@ impl Names {
             [length, rest @ ..] => &rest[..*length as usize],
             [] => &[],
         }
+    }
+
+    /// All names, if they are in one page. An ID is then the offset of a name's length.
+    pub(super) fn only_page(&self) -> Option<&[u8]> {
+        self.full.is_empty().then_some(&self.last)
     }
 
     /// Stores a name and returns its ID. If the page has to grow, it gets `spare` bytes beyond the need.

@@ -8,7 +8,7 @@
 //! Removing a member moves the last one into its place, as in RedisJSON. Its name stays until [`Object::tidy`], so a
 //! removal can be undone without allocating.
 
-use super::names::{stored_size, Names};
+use super::names::{stored_size, Names, LONG};
 use super::paged::Paged;
 use super::{Node, Result};
 use crate::bytes::{hash_bytes, same};
@@ -107,7 +107,24 @@ impl Object {
             return read(index[self.slot(index, name)]).checked_sub(1);
         }
         let names = &self.0.extra()?.names;
-        self.0.first_page().iter().position(|member| same(names.get(u32::from_le_bytes(member.name)), name))
+        let (members, page) =
+            (self.0.first_page(), names.only_page().filter(|_| (1..LONG as usize).contains(&name.len())));
+        let mut position = 0;
+        while position < members.len() {
+            let id = u32::from_le_bytes(members[position].name);
+            // The length and the last byte rule out most names.
+            let differs = match page {
+                Some(page) => {
+                    page[id as usize] as usize != name.len() || page[id as usize + name.len()] != name[name.len() - 1]
+                }
+                None => false,
+            };
+            if !differs && same(names.get(id), name) {
+                return Some(position);
+            }
+            position += 1;
+        }
+        None
     }
 
     /// The slot that has this name, or the free one where it belongs.

@@ -37,20 +37,30 @@ pub struct Printer<'p> {
 }
 
 /// The character after the backslash, for a byte that needs an escape.
-#[inline]
-fn escape(byte: u8) -> Option<u8> {
+fn escape(byte: u8) -> u8 {
     match byte {
-        b'"' | b'\\' => Some(byte),
-        0x20.. => None,
-        8..=13 => Some(b"btnufr"[byte as usize - 8]),
-        _ => Some(b'u'),
+        b'"' | b'\\' => byte,
+        8..=13 => b"btnufr"[byte as usize - 8],
+        _ => b'u',
     }
+}
+
+/// The position of the next byte from `at` on that needs an escape, or the length.
+fn next_escape(bytes: &[u8], mut at: usize) -> usize {
+    while at < bytes.len() && !matches!(bytes[at], ..0x20 | b'"' | b'\\') {
+        at += 1;
+    }
+    at
 }
 
 /// The length of a string with its quotes and escapes.
 pub(super) fn quoted_length(bytes: &[u8]) -> usize {
-    let escapes = bytes.iter().filter_map(|&byte| escape(byte));
-    escapes.fold(bytes.len() + 2, |length, letter| length.saturating_add(if letter == b'u' { 5 } else { 1 }))
+    let (mut length, mut at) = (bytes.len() + 2, next_escape(bytes, 0));
+    while at < bytes.len() {
+        length = length.saturating_add(if escape(bytes[at]) == b'u' { 5 } else { 1 });
+        at = next_escape(bytes, at + 1);
+    }
+    length
 }
 
 /// The length of the text of a value that is not a container.
@@ -191,14 +201,15 @@ impl<'p> Printer<'p> {
     }
 
     fn escaped(&mut self, mut bytes: &[u8]) {
-        while let Some((at, letter)) = bytes.iter().enumerate().find_map(|(at, &byte)| Some((at, escape(byte)?))) {
+        loop {
+            let at = next_escape(bytes, 0);
+            self.write(&bytes[..at]);
+            let Some(letter) = bytes.get(at).map(|&byte| escape(byte)) else { return };
             let hex = |digit: u8| b"0123456789abcdef"[digit as usize];
             let sequence = [b'\\', letter, b'0', b'0', hex(bytes[at] >> 4), hex(bytes[at] & 15)];
-            self.write(&bytes[..at]);
             self.write(&sequence[..if letter == b'u' { 6 } else { 2 }]);
             bytes = &bytes[at + 1..];
         }
-        self.write(bytes);
     }
 
     #[cold]

@@ -1,6 +1,6 @@
 //! JSON paths and documents: any bytes give an error or a result, and edits at the matches keep a document consistent.
 
-use cachelet::structures::json::path::Path;
+use cachelet::structures::json::path::{follow, Path};
 use cachelet::structures::json::{parse, Document, Editor, Journal, Node, Splitter};
 
 const DOCUMENT: &[u8] = br#"{"a":[1,2.5,"ab",{"a":null,"b":[[true]]}],"b":{"a":"a long string","c":{}},"p":"^a|b+"}"#;
@@ -24,12 +24,17 @@ fn parse_both_ways(text: &[u8]) -> Option<Node> {
 /// The input is a path, optionally followed by a line feed and a document.
 pub fn run(data: &[u8]) {
     let mut parts = data.splitn(2, |&byte| byte == b'\n');
-    let path = Path::parse(parts.next().unwrap_or_default());
+    let text = parts.next().unwrap_or_default();
     let root = parts.next().and_then(parse_both_ways).unwrap_or_else(|| parse(DOCUMENT, 1).unwrap());
     let mut document = Document::new(root).unwrap();
     let before = text_of(&document);
     assert_eq!(format!("{:?}", parse(before.as_bytes(), 1).unwrap()), before);
-    let Ok(matches) = path.and_then(|path| path.select(&document)) else { return };
+    let matches = Path::parse(text).and_then(|path| path.select(&document));
+    if let Some((only, _)) = follow(text, document.root()) {
+        let matches = matches.as_ref().unwrap();
+        assert!(matches.count() == 1 && std::ptr::eq(only, matches.get(0).unwrap()));
+    }
+    let Ok(matches) = matches else { return };
     if matches.count() > 1000 {
         return;
     }
@@ -53,6 +58,7 @@ pub fn seeds() -> Vec<Vec<u8>> {
     let texts = [
         "$..a[0,-1]['a',\"b\"][0:2:1].*",
         "b.a",
+        "$.a[3].b[0]",
         "$..*..*",
         r#"$.a[?(@ > 1 && (@ <= 2.5 || @.a == null) || @ != $.b["a"])]"#,
         r#"$..[?(@ =~ "(?i)^(a|[^b-d\\d]){1,3}.*\\bs?$" || @ =~ $.p || @[?(@.b)])]"#,

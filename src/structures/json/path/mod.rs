@@ -13,10 +13,12 @@
 //!
 //! Spaces are allowed between tokens. A legacy path is the same without the `$`, and may also omit the first dot.
 
+mod direct;
 mod regex;
 mod select;
 mod syntax;
 
+pub use direct::follow;
 pub use select::{Selection, Targets};
 
 use super::{Node, Result};

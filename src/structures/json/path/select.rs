@@ -4,6 +4,7 @@
 //! at a limit that is linear in the size of the document. The count does not depend on memory layout, so a replica
 //! accepts every path that its master accepted.
 
+use super::direct::{follow, ShortLocation};
 use super::{Condition, Operator, Path, Regex, Step, Term, Test};
 use crate::structures::json::{grow, push, Document, Error, Node, Number, Result};
 use crate::structures::order::sort_indices;
@@ -41,6 +42,8 @@ pub struct Targets {
     positions: Vec<u32>,
     ends: Vec<usize>,
     order: Vec<usize>,
+    /// Replaces the other fields if the fast path has found the only target.
+    only: Option<ShortLocation>,
 }
 
 struct Evaluator<'d> {
@@ -326,9 +329,17 @@ fn deletion_order(a: &[u8], b: &[u8]) -> Ordering {
 }
 
 impl Targets {
+    /// The locations of all matches of a path.
+    pub fn of(path: &[u8], document: &Document) -> Result<Targets> {
+        match follow(path, document.root()) {
+            Some((_, location)) => Ok(Targets { only: Some(location), ..Targets::default() }),
+            None => Path::parse(path)?.select(document)?.targets(),
+        }
+    }
+
     /// The number of targets.
     pub fn count(&self) -> usize {
-        self.order.len()
+        self.order.len() + self.only.is_some() as usize
     }
 
     fn location(&self, index: usize) -> &[u32] {
@@ -337,6 +348,9 @@ impl Targets {
 
     /// The target to change in a turn below [`Targets::count`]: the index of its match, and its location.
     pub fn get(&self, turn: usize) -> (usize, &[u32]) {
-        (self.order[turn], self.location(self.order[turn]))
+        match &self.only {
+            Some(location) => (0, location.positions()),
+            None => (self.order[turn], self.location(self.order[turn])),
+        }
     }
 }

@@ -46,8 +46,9 @@ pub(super) fn parse(text: &[u8]) -> Result<Vec<Step<'_>>> {
     }
 }
 
-fn is_name_byte(byte: u8) -> bool {
-    byte.is_ascii_alphanumeric() || byte >= 0x80 || b"_-`~+#%$^/:".contains(&byte)
+#[inline(always)]
+pub(super) fn is_name_byte(byte: u8) -> bool {
+    matches!(byte, b'^'..=b'z' | b'A'..=b'Z' | b'/'..=b':' | b'#'..=b'%' | b'-' | b'+' | b'~' | 0x80..)
 }
 
 impl<'t> Parser<'t> {
