@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { open, openSync } from "../../dist/platform/node.js";
 import { memory } from "../../dist/storage/memory.js";
+import { Fleet, once } from "../deno/fleet.mjs";
+import { until } from "../support/wait.mjs";
 import { Chance } from "./oracle/generate.mjs";
 import { Ours } from "./oracle/sides.mjs";
 
@@ -83,6 +85,31 @@ for (const [name, options] of Object.entries({ "all at once": {}, "on demand": {
     await db.close();
   });
 }
+
+test("a shared database rolls a document back when another instance commits first", async (t) => {
+  const fleet = new Fleet(t);
+  const [first, second] = [await fleet.open(), await fleet.open()];
+  const large = range(10_000, (id) => `element ${id}`);
+  await first.call("JSON.SET", "j", "$", JSON.stringify({ log: [], large }));
+  for (const round of [0, 2]) {
+    once(first, "before", () => second.call("JSON.ARRAPPEND", "j", "$.log", round + 1));
+    assert.deepEqual(await first.call("JSON.ARRAPPEND", "j", "$.log", round + 2), [round + 2]);
+  }
+  for (const instance of [first, second, await fleet.open()]) {
+    assert.deepEqual(JSON.parse(await instance.call("JSON.GET", "j")), { log: [1, 2, 3, 4], large });
+  }
+});
+
+test("a large document is freed in the background", async (t) => {
+  const db = withDocument(
+    t,
+    range(20_000, (id) => ({ id, list: [id] })),
+  );
+  const [before, size] = [usedMemory(db), db.call("MEMORY", "USAGE", "j")];
+  assert.equal(db.call("JSON.DEL", "j"), 1);
+  assert.ok(usedMemory(db) > before - size / 2);
+  await until("the document is freed", () => usedMemory(db) < before - 0.9 * size);
+});
 
 test("every double is stored and printed exactly", (t) => {
   const random = new Chance(1);
