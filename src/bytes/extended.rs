@@ -54,6 +54,20 @@ pub fn add_decimal(current: &[u8], increment: &[u8]) -> Result<Vec<u8>, DecimalE
 }
 
 impl Extended {
+    /// The greatest finite number.
+    pub const MAX: Extended = Extended { negative: false, mantissa: u64::MAX, exponent: MAX_EXPONENT };
+
+    /// An integer that sorts as the number does. Both zeros have the rank 0.
+    pub fn rank(&self) -> i128 {
+        let scale = self.exponent.min(MAX_EXPONENT + 1) - MIN_EXPONENT;
+        let magnitude = if self.mantissa == 0 { 0 } else { (scale as i128) << 64 | self.mantissa as i128 };
+        if self.negative {
+            -magnitude
+        } else {
+            magnitude
+        }
+    }
+
     /// Reads the whole of `text`: decimal or hexadecimal, with or without exponent, or `inf`, `infinity`. `None` for
     /// anything else, for NaN, and for what is too great or too small to be told from infinity or zero.
     pub fn parse(text: &[u8]) -> Option<Self> {
@@ -142,6 +156,14 @@ impl Extended {
                 out.pop();
             }
         }
+    }
+}
+
+impl std::ops::Neg for Extended {
+    type Output = Self;
+
+    fn neg(self) -> Self {
+        Extended { negative: !self.negative, ..self }
     }
 }
 

@@ -1,8 +1,9 @@
 //! Bitmaps: strings whose bits are addressed one by one, the highest bit of the first byte being bit 0.
 //!
-//! This file declares the family and holds what works on single bits and whole strings; [`scan`] counts and finds
+//! This file declares the family and holds what works on single bits; [`combine`] has BITOP, [`scan`] counts and finds
 //! bits a word at a time, [`ranges`] reads the ranges to do so in, [`fields`] has BITFIELD.
 
+mod combine;
 mod fields;
 mod ranges;
 mod scan;
@@ -12,9 +13,10 @@ mod tests;
 use super::strings::{grow, growth_limit};
 use super::{Context, DataHandler, Handled, Outcome};
 use crate::bytes::number::{parse_i64, I64_TEXT};
-use crate::keyspace::{Class, Keys, Str, StrRef, Value, ValueRef};
+use crate::keyspace::{Class, Keys, Str, Value};
 use crate::memory::room_for;
 use crate::resp::{Args, Fault};
+use combine::bitop;
 use fields::{bitfield, bitfield_ro};
 use ranges::{bitcount, bitpos};
 
@@ -53,7 +55,7 @@ crate::commands! {
     /// Combines strings bit by bit, stores the result in a key and returns its length in bytes.
     "bitop" {
         since "2.6.0", cost "O(N) for N bytes in all strings", flags [WRITE DENYOOM],
-        args "operation=(AND | OR | XOR | NOT) destkey@OW.update key@RO.access...",
+        args "operation=(AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE) destkey@OW.update key@RO.access...",
         reply "int",
         run bitop,
     }
@@ -134,74 +136,5 @@ fn getbit(ctx: &mut Context, args: Args) -> Handled {
     let bytes = ctx.keys.read_string(args.at(1))?.map_or(&[][..], |value| value.bytes(&mut buffer));
     let byte = bytes.get((offset >> 3) as usize).copied().unwrap_or(0);
     ctx.reply.flag(byte & 0x80 >> (offset & 7) != 0);
-    Ok(Outcome::Done)
-}
-
-/// How BITOP combines bits.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Operator {
-    And,
-    Or,
-    Xor,
-    Not,
-}
-
-impl Operator {
-    /// Combines `bytes` with `other`, which is no longer and goes on with zeros. The loops are over bytes: the
-    /// compiler makes whole vectors of them.
-    fn combine(self, bytes: &mut [u8], other: &[u8]) {
-        let (shared, rest) = bytes.split_at_mut(other.len());
-        let pairs = shared.iter_mut().zip(other);
-        match self {
-            Operator::And => {
-                pairs.for_each(|(byte, other)| *byte &= other);
-                rest.fill(0);
-            }
-            Operator::Or => pairs.for_each(|(byte, other)| *byte |= other),
-            Operator::Xor => pairs.for_each(|(byte, other)| *byte ^= other),
-            Operator::Not => pairs.for_each(|(byte, other)| *byte = !other),
-        }
-    }
-}
-
-fn bitop(ctx: &mut Context, args: Args) -> Handled {
-    let operator = match () {
-        () if args.is(1, "AND") => Operator::And,
-        () if args.is(1, "OR") => Operator::Or,
-        () if args.is(1, "XOR") => Operator::Xor,
-        () if args.is(1, "NOT") => Operator::Not,
-        () => return Err(Fault::Syntax),
-    };
-    if operator == Operator::Not && args.len() != 4 {
-        return Err(Fault::Text("ERR BITOP NOT must be called with a single source key."));
-    }
-    let (destination, sources) = (args.at(2), args.iter_from(3));
-    let mut longest = 0;
-    for source in sources.clone() {
-        longest = longest.max(ctx.keys.read_string(source)?.map_or(0, StrRef::len));
-    }
-    if longest == 0 {
-        ctx.keys.delete(destination);
-        ctx.reply.int(0);
-        return Ok(Outcome::Done);
-    }
-    let mut result: Vec<u8> = room_for(longest).ok_or(Fault::NO_MEMORY)?;
-    for (index, source) in sources.enumerate() {
-        let mut buffer = [0; I64_TEXT];
-        let bytes = match ctx.keys.held(source) {
-            Some(ValueRef::Str(value)) => value.bytes(&mut buffer),
-            _ => &[],
-        };
-        if index == 0 {
-            result.extend_from_slice(bytes);
-            result.resize(longest, 0);
-        }
-        if index > 0 || operator == Operator::Not {
-            operator.combine(&mut result, bytes);
-        }
-    }
-    ctx.keys.put(destination, Value::Str(Str::Growing(result)));
-    ctx.keys.modified(destination, Class::STRING, "set");
-    ctx.reply.count(longest);
     Ok(Outcome::Done)
 }

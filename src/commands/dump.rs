@@ -117,10 +117,8 @@ fn restore(ctx: &mut Context, args: Args) -> Handled {
         return Err(Fault::NO_MEMORY);
     }
     let rewritten = is_rewritten.then(|| rdb::dump(value.view()));
-    if !ctx.keys.put(key, value) {
-        // Redis deletes what was there and so makes the key anew.
-        ctx.keys.notify(key, Class::NEW, "new");
-    }
+    let replaced = ctx.keys.vacate(key);
+    ctx.keys.put(key, value);
     if expire_at.is_some() {
         ctx.keys.set_expiry(key, expire_at);
     }
@@ -131,8 +129,9 @@ fn restore(ctx: &mut Context, args: Args) -> Handled {
         argv.push(b"ABSTTL");
         ctx.keys.effect(&argv);
     }
-    ctx.keys.set_use(key, options.idle.map(|idle| idle as u64), options.frequency.map(|counter| counter as u8));
     ctx.keys.modified(key, Class::GENERIC, "restore");
+    ctx.keys.set_use(key, options.idle.map(|idle| idle as u64), options.frequency.map(|counter| counter as u8));
+    ctx.keys.notify_replaced(key, replaced);
     ctx.reply.ok();
     Ok(Outcome::Done)
 }

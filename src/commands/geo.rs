@@ -78,10 +78,10 @@ crate::commands! {
         marks [GATHERS],
         run georadiusbymember_ro,
     }
-    /// Returns the members in a circle or a box around a member or a position.
+    /// Returns the members in a circle or a box around a member or a position, or in a polygon.
     "geosearch" {
         since "6.2.0", cost "O(N + log M) for N members in the square around the area, M in all", flags [READONLY],
-        args "key@RO.access from=(FROMMEMBER member | FROMLONLAT fromlonlat=(longitude:double latitude:double)) by=(circle=(BYRADIUS radius:double unit=(M | KM | FT | MI)) | box=(BYBOX width:double height:double unit=(M | KM | FT | MI))) [order=(ASC | DESC)] [count-block=(COUNT count:int [ANY])] [WITHCOORD] [WITHDIST] [WITHHASH]",
+        args "key@RO.access area=(around=(from=(FROMMEMBER member | FROMLONLAT fromlonlat=(longitude:double latitude:double)) by=(circle=(BYRADIUS radius:double unit=(M | KM | FT | MI)) | box=(BYBOX width:double height:double unit=(M | KM | FT | MI)))) | BYPOLYGON polygon=(num-vertices:int longitude:double latitude:double vertex=(longitude:double latitude:double)...)) [order=(ASC | DESC)] [count-block=(COUNT count:int [ANY])] [WITHCOORD] [WITHDIST] [WITHHASH]",
         reply "[any]",
         marks [GATHERS],
         run geosearch,
@@ -90,7 +90,7 @@ crate::commands! {
     "geosearchstore" {
         since "6.2.0", cost "O(N + log M) for N members in the square around the area, M in all",
         flags [WRITE DENYOOM],
-        args "destination@OW.update source@RO.access from=(FROMMEMBER member | FROMLONLAT fromlonlat=(longitude:double latitude:double)) by=(circle=(BYRADIUS radius:double unit=(M | KM | FT | MI)) | box=(BYBOX width:double height:double unit=(M | KM | FT | MI))) [order=(ASC | DESC)] [count-block=(COUNT count:int [ANY])] [STOREDIST]",
+        args "destination@OW.update source@RO.access area=(around=(from=(FROMMEMBER member | FROMLONLAT fromlonlat=(longitude:double latitude:double)) by=(circle=(BYRADIUS radius:double unit=(M | KM | FT | MI)) | box=(BYBOX width:double height:double unit=(M | KM | FT | MI)))) | BYPOLYGON polygon=(num-vertices:int longitude:double latitude:double vertex=(longitude:double latitude:double)...)) [order=(ASC | DESC)] [count-block=(COUNT count:int [ANY])] [STOREDIST]",
         reply "int",
         run geosearchstore,
     }

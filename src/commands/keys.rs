@@ -139,10 +139,10 @@ crate::commands! {
         marks [ALL_KEYS],
         run keys,
     }
-    /// Iterates over the keys of the database with a cursor.
+    /// Iterates over the keys of the database with a cursor. With WITHTYPE, each key is followed by its type.
     "scan" {
         since "2.8.0", cost "O(1) for each call, O(N) for a full iteration over N keys", flags [READONLY],
-        args "cursor:int [MATCH pattern:pattern] [COUNT count:int] [TYPE type]",
+        args "cursor:int [MATCH pattern:pattern] [COUNT count:int] [TYPE type] [WITHTYPE]",
         reply "[bytes [bytes]]",
         tips "nondeterministic_output request_policy:special response_policy:special",
         marks [ALL_KEYS],
@@ -343,10 +343,12 @@ fn rename_key(ctx: &mut Context, args: Args, replace: bool) -> Result<bool, Faul
         return Ok(false);
     }
     if let Some((value, expiry)) = ctx.keys.take(key) {
+        let replaced = ctx.keys.vacate(new);
         ctx.keys.put(new, value);
         ctx.keys.set_expiry(new, expiry);
         ctx.keys.modified(key, Class::GENERIC, "rename_from");
         also_written(&mut ctx.keys, new, "rename_to");
+        ctx.keys.notify_replaced(new, replaced);
     }
     Ok(true)
 }
@@ -375,9 +377,11 @@ fn copy(ctx: &mut Context, args: Args) -> Handled {
         let value = ctx.keys.peek(source).map(Entry::to_value);
         value.is_some_and(|value| {
             let mut keys = ctx.keys.other(db);
+            let replaced = keys.vacate(destination);
             keys.put(destination, value);
             keys.set_expiry(destination, expiry);
             keys.modified(destination, Class::GENERIC, "copy_to");
+            keys.notify_replaced(destination, replaced);
             true
         })
     };

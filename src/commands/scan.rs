@@ -5,6 +5,15 @@ use crate::bytes::number::parse_i64;
 use crate::bytes::{c_text, glob};
 use crate::resp::{Args, Fault, Reply};
 
+/// What a command of the SCAN family iterates over, which decides its options.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Scanned {
+    Keys,
+    Hash,
+    Set,
+    SortedSet,
+}
+
 /// The options of SCAN and its like.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ScanOptions<'a> {
@@ -14,15 +23,17 @@ pub struct ScanOptions<'a> {
     pub pattern: Option<&'a [u8]>,
     /// TYPE: only keys of this type.
     pub kind: Option<&'a [u8]>,
-    /// NOVALUES: fields without their values.
+    /// NOVALUES, or Valkey's NOSCORES: fields without their values, members without their scores.
     pub no_values: bool,
+    /// Upstash's WITHTYPE: each key is followed by its type.
+    pub with_types: bool,
 }
 
 impl<'a> ScanOptions<'a> {
-    /// Reads the options from argument `from` on. TYPE is SCAN's alone, NOVALUES is HSCAN's.
-    pub fn read(args: Args<'a>, from: usize, with_type: bool, with_no_values: bool) -> Result<Self, Fault> {
-        let mut found = ScanOptions { count: 10, pattern: None, kind: None, no_values: false };
-        let mut options = Options::new(args, from);
+    /// Reads the options after the cursor.
+    pub fn read(args: Args<'a>, scanned: Scanned) -> Result<Self, Fault> {
+        let mut found = ScanOptions { count: 10, pattern: None, kind: None, no_values: false, with_types: false };
+        let mut options = Options::new(args, if scanned == Scanned::Keys { 2 } else { 3 });
         while options.left() > 0 {
             if options.left() >= 2 && options.take("count") {
                 let count = int(options.value()?)?;
@@ -32,10 +43,14 @@ impl<'a> ScanOptions<'a> {
                 found.count = usize::try_from(count).unwrap_or(usize::MAX);
             } else if options.left() >= 2 && options.take("match") {
                 found.pattern = Some(options.value()?).filter(|pattern| *pattern != b"*");
-            } else if with_type && options.left() >= 2 && options.take("type") {
+            } else if scanned == Scanned::Keys && options.left() >= 2 && options.take("type") {
                 found.kind = Some(options.value()?);
+            } else if scanned == Scanned::Keys && options.take("withtype") {
+                found.with_types = true;
+            } else if scanned == Scanned::SortedSet && options.take("noscores") {
+                found.no_values = true;
             } else if options.take("novalues") {
-                if !with_no_values {
+                if scanned != Scanned::Hash {
                     return Err(Fault::Text("ERR NOVALUES option can only be used in HSCAN"));
                 }
                 found.no_values = true;

@@ -4,7 +4,7 @@ mod algebra;
 #[cfg(test)]
 mod tests;
 
-use super::scan::{answer, cursor, ScanOptions};
+use super::scan::{answer, cursor, ScanOptions, Scanned};
 use super::{int, Context, DataHandler, Handled, Outcome};
 use crate::bytes::number::I64_TEXT;
 use crate::keyspace::{Class, Value};
@@ -399,7 +399,7 @@ fn srandmember(ctx: &mut Context, args: Args) -> Handled {
 fn sscan(ctx: &mut Context, args: Args) -> Handled {
     let from = cursor(args.at(2))?;
     let Some(set) = ctx.keys.read_set(args.at(1))? else { return answer(&mut ctx.reply, 0, 0, b"") };
-    let options = ScanOptions::read(args, 3, false, false)?;
+    let options = ScanOptions::read(args, Scanned::Set)?;
     let (mut text, mut count) = (Vec::new(), 0);
     let mut found = Reply::new(&mut text, ctx.reply.resp3());
     let next = set.scan(from, options.count, &mut |member| {

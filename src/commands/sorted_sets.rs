@@ -220,7 +220,7 @@ commands! {
     "zunion" {
         since "6.2.0", cost "O(N + M log M), N being the members of all inputs and M those in the reply",
         flags [READONLY MOVABLEKEYS],
-        args "numkeys:int key@RO.access... [WEIGHTS weight:int...] [AGGREGATE aggregate=(SUM | MIN | MAX)] [WITHSCORES]",
+        args "numkeys:int key@RO.access... [WEIGHTS weight:int...] [AGGREGATE aggregate=(SUM | MIN | MAX | COUNT)] [WITHSCORES]",
         reply "[bytes] | withscores: [[bytes double]]",
         marks [GATHERS],
         run zunion,
@@ -229,7 +229,7 @@ commands! {
     "zinter" {
         since "6.2.0", cost "O(N K + M log M), N being the members of the smallest of K inputs, M those in the reply",
         flags [READONLY MOVABLEKEYS],
-        args "numkeys:int key@RO.access... [WEIGHTS weight:int...] [AGGREGATE aggregate=(SUM | MIN | MAX)] [WITHSCORES]",
+        args "numkeys:int key@RO.access... [WEIGHTS weight:int...] [AGGREGATE aggregate=(SUM | MIN | MAX | COUNT)] [WITHSCORES]",
         reply "[bytes] | withscores: [[bytes double]]",
         marks [GATHERS],
         run zinter,
@@ -247,7 +247,7 @@ commands! {
     "zunionstore" {
         since "2.0.0", cost "O(N + M log M), N being the members of all inputs and M those stored",
         flags [WRITE DENYOOM MOVABLEKEYS],
-        args "destination@OW.update numkeys:int key@RO.access... [WEIGHTS weight:int...] [AGGREGATE aggregate=(SUM | MIN | MAX)]",
+        args "destination@OW.update numkeys:int key@RO.access... [WEIGHTS weight:int...] [AGGREGATE aggregate=(SUM | MIN | MAX | COUNT)]",
         reply "int",
         run zunionstore,
     }
@@ -255,7 +255,7 @@ commands! {
     "zinterstore" {
         since "2.0.0", cost "O(N K + M log M), N being the members of the smallest of K inputs, M those stored",
         flags [WRITE DENYOOM MOVABLEKEYS],
-        args "destination@OW.update numkeys:int key@RO.access... [WEIGHTS weight:int...] [AGGREGATE aggregate=(SUM | MIN | MAX)]",
+        args "destination@OW.update numkeys:int key@RO.access... [WEIGHTS weight:int...] [AGGREGATE aggregate=(SUM | MIN | MAX | COUNT)]",
         reply "int",
         run zinterstore,
     }
@@ -278,7 +278,7 @@ commands! {
     /// Iterates over the members of a sorted set with a cursor.
     "zscan" {
         since "2.8.0", cost "O(1) per call, O(N) for a full iteration", flags [READONLY],
-        args "key@RO.access cursor:int [MATCH pattern:pattern] [COUNT count:int]",
+        args "key@RO.access cursor:int [MATCH pattern:pattern] [COUNT count:int] [NOSCORES]",
         reply "[bytes [bytes]]",
         tips "nondeterministic_output",
         run zscan,

@@ -1,16 +1,18 @@
 //! Strings and counters: the declarations. Setting and getting whole values is in [`values`], counting in
-//! [`counters`], work on parts of a string in [`ranges`], comparing two in [`mod@lcs`], what depends on the value held in
+//! [`counters`] and [`mod@increx`], work on parts of a string in [`ranges`], comparing two in [`mod@lcs`], what depends on the value held in
 //! [`conditions`].
 
 mod conditions;
 mod counters;
+mod increx;
 mod lcs;
 mod ranges;
 mod values;
 
 use super::{Context, DataHandler, Handled, Outcome};
-use conditions::{delex, digest};
+use conditions::{delex, delifeq, digest};
 use counters::{decr, decrby, incr, incrby, incrbyfloat};
+use increx::increx;
 use lcs::lcs;
 use ranges::{append, getrange, setrange, strlen};
 pub(super) use ranges::{grow, growth_limit};
@@ -47,6 +49,13 @@ crate::commands! {
         args "key@RW.delete.variable_flags [condition=(IFEQ ifeq-value | IFNE ifne-value | IFDEQ ifdeq-digest | IFDNE ifdne-digest)]",
         reply "int",
         run delex,
+    }
+    /// Deletes a key if it holds the given string. This is Valkey's form of DELEX IFEQ.
+    "delifeq" {
+        since "9.0.0", cost "O(N) for the N bytes that are compared", flags [WRITE FAST],
+        args "key@RM.delete value",
+        reply "int",
+        run delifeq,
     }
     /// Returns the XXH3 digest of a string in hexadecimal.
     "digest" {
@@ -111,6 +120,13 @@ crate::commands! {
         args "key@RW.access.update increment:double",
         reply "bytes",
         run incrbyfloat,
+    }
+    /// Increments a counter within optional bounds and sets its TTL. Returns the value and the applied increment, which is 0 if a bound refuses it.
+    "increx" {
+        since "8.8.0", cost "O(1)", flags [WRITE DENYOOM FAST],
+        args "key@RW.access.update [increment=(BYFLOAT float:double | BYINT integer:int)] [SATURATE] [LBOUND lowerbound] [UBOUND upperbound] [expiration=(EX seconds:int | PX milliseconds:int | EXAT unix-time-seconds:time | PXAT unix-time-milliseconds:time | PERSIST)] [ENX]",
+        reply "[big big] | byfloat: [double double]",
+        run increx,
     }
     /// Returns the longest common subsequence of two strings, its length or its match positions.
     "lcs" {

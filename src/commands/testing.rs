@@ -24,7 +24,7 @@ impl Bench {
 
     fn record(&mut self) {
         let changes = &mut self.space.changes;
-        (changes.record_effects, changes.record_events) = (true, u32::MAX);
+        (changes.record_effects, changes.record_events) = (true, !crate::keyspace::Class::OVERWRITES);
         (changes.record_touched, changes.record_whole) = (true, true);
     }
 

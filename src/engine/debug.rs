@@ -70,6 +70,7 @@ fn evictions(engine: &Engine, call: &mut Call) {
         reply.int(record.number as i64);
         reply.simple(match record.order {
             Order::LeastRecent => "lru",
+            Order::LeastModified => "lrm",
             Order::LeastFrequent => "lfu",
             Order::Soonest => "ttl",
             Order::Random => "random",

@@ -3,10 +3,13 @@
 //! Every table here is ordered, so that the same subscriptions are served in the same order in every run.
 //! Publishing costs one look-up in the channels, one match for each distinct pattern, and a copy for each receiver.
 
+#[cfg(feature = "subkey-events")]
+mod subkeys;
+
 use super::{Call, Engine, PowerHandler, ReplyMode, Session, SessionId};
 use crate::bytes::glob;
 use crate::commands::{Handled, Outcome};
-use crate::keyspace::Event;
+use crate::keyspace::{Class, Event};
 use crate::resp::{Fault, Reply};
 use crate::structures::ordered::{OrderedMap, OrderedSet};
 
@@ -201,7 +204,7 @@ impl Subscriptions {
 
     /// The classes of events that somebody may hear, here or, with `is_shared`, in another engine.
     pub(crate) fn heard_events(&self, is_shared: bool) -> u32 {
-        let published = self.notify & (NOTIFY_KEYSPACE | NOTIFY_KEYEVENT) != 0;
+        let published = self.notify & (NOTIFY_KEYSPACE | NOTIFY_KEYEVENT | Class::SUBKEYS) != 0;
         if published && (is_shared || !self.is_empty()) {
             self.notify
         } else {
@@ -477,6 +480,10 @@ impl Engine {
             if self.subscriptions.notify & NOTIFY_KEYEVENT != 0 {
                 self.publish(format!("__keyevent@{db}__:{}", event.name).as_bytes(), &event.key);
             }
+            #[cfg(feature = "subkey-events")]
+            subkeys::for_each_message(&event, self.subscriptions.notify, &mut |channel, message| {
+                self.publish(channel, message);
+            });
         }
     }
 }

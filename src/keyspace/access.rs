@@ -5,10 +5,13 @@
 //! LFU   | minutes since 1970, modulo 2^16 | logarithmic counter, 8 bits |
 //! ```
 //!
+//! LRM has the layout of LRU, but only a change to the key sets the time.
+//!
 //! Which it is follows from the eviction policy. As in Redis nothing is rewritten when that changes: what was remembered
 //! before reads wrong until the key is used again.
 
 use super::entry::{Entry, ACCESS_MASK};
+use super::Keys;
 use crate::bytes::Rng;
 
 /// What a new key's counter starts with: not so little that it is evicted before it had a chance.
@@ -28,6 +31,8 @@ pub struct Used {
 pub(crate) struct Access {
     /// By frequency (LFU) instead of by time (LRU).
     pub(super) by_frequency: bool,
+    /// Only changes count as a use (LRM).
+    pub(super) by_modification: bool,
     /// `lfu-log-factor`: the higher, the more uses it takes to count one more.
     pub(super) log_factor: i64,
     /// `lfu-decay-time`: minutes without use after which a counter loses one; 0 for never.
@@ -40,7 +45,15 @@ pub(crate) struct Access {
 
 impl Access {
     pub(super) fn new(seed: u64) -> Self {
-        Access { by_frequency: false, log_factor: 10, decay_minutes: 1, seconds: 0, minutes: 0, rng: Rng::new(!seed) }
+        Access {
+            by_frequency: false,
+            by_modification: false,
+            log_factor: 10,
+            decay_minutes: 1,
+            seconds: 0,
+            minutes: 0,
+            rng: Rng::new(!seed),
+        }
     }
 
     pub(super) fn reseed(&mut self, seed: u64) {
@@ -64,11 +77,14 @@ impl Access {
         }
     }
 
-    /// Marks an entry as used now.
+    /// Marks an entry as used now. Under LRM, [`Keys::mark_modified`] does that instead.
     #[inline(always)]
     pub(super) fn mark(&mut self, entry: &mut Entry) {
-        let access = if self.by_frequency { self.count_use(entry.access()) } else { self.seconds };
-        entry.set_access(access);
+        if self.by_frequency {
+            entry.set_access(self.count_use(entry.access()));
+        } else if !self.by_modification {
+            entry.set_access(self.seconds);
+        }
     }
 
     /// One use more: the counter decays for the time that passed, then grows by chance, the less likely the higher it is.
@@ -110,5 +126,21 @@ impl Access {
         } else {
             idle.map(|idle| self.seconds.wrapping_sub(idle.min(ACCESS_MASK as u64) as u32))
         }
+    }
+}
+
+impl Keys<'_> {
+    /// Marks `key` as used under LRM. Opening a key for writing is not enough: the command may change nothing.
+    #[inline(always)]
+    pub(super) fn mark_modified(&mut self, key: &[u8]) {
+        if self.space.access.by_modification {
+            self.reset_use(key);
+        }
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn reset_use(&mut self, key: &[u8]) {
+        self.set_use(key, None, None);
     }
 }

@@ -21,6 +21,19 @@ impl Class {
     pub const KEY_MISS: u32 = 1 << 11;
     pub const MODULE: u32 = 1 << 13;
     pub const NEW: u32 = 1 << 14;
+    pub const OVERWRITTEN: u32 = 1 << 15;
+    pub const TYPE_CHANGED: u32 = 1 << 16;
+    /// Redis' array type does not exist here, so no event has this class.
+    pub const ARRAY: u32 = 1 << 17;
+    pub const OVERWRITES: u32 = Class::OVERWRITTEN | Class::TYPE_CHANGED;
+
+    /// Not classes, but the four kinds of channels that report the fields of hash events.
+    pub const SUBKEYSPACE: u32 = 1 << 18;
+    pub const SUBKEYEVENT: u32 = 1 << 19;
+    pub const SUBKEYSPACE_ITEM: u32 = 1 << 20;
+    pub const SUBKEYSPACE_EVENT: u32 = 1 << 21;
+    pub const SUBKEYS: u32 =
+        Class::SUBKEYSPACE | Class::SUBKEYEVENT | Class::SUBKEYSPACE_ITEM | Class::SUBKEYSPACE_EVENT;
 }
 
 /// A keyspace event: a class, the event's name, the key it happened to.
@@ -34,6 +47,9 @@ pub struct Event {
     pub key: Box<[u8]>,
     /// The database it is in.
     pub db: usize,
+    /// The hash fields it happened to, if [`Changes::records_fields`].
+    #[cfg(feature = "subkey-events")]
+    pub fields: Vec<Box<[u8]>>,
 }
 
 /// A deterministic command that reproduces a change.
@@ -138,7 +154,39 @@ impl Changes {
     #[cold]
     #[inline(never)]
     fn note_event(&mut self, class: u32, name: &'static str, key: &[u8], db: usize) {
-        self.events.push(Event { class, name, key: key.into(), db });
+        self.events.push(Event {
+            class,
+            name,
+            key: key.into(),
+            db,
+            #[cfg(feature = "subkey-events")]
+            fields: Vec::new(),
+        });
+    }
+
+    /// Whether hash events are to list their fields.
+    #[inline(always)]
+    pub fn records_fields(&self) -> bool {
+        cfg!(feature = "subkey-events")
+            && self.record_events & Class::SUBKEYS != 0
+            && self.record_events & Class::HASH != 0
+    }
+
+    /// Lists the fields of the hash event that was just recorded.
+    #[inline(always)]
+    pub fn event_fields<'a>(&mut self, fields: impl IntoIterator<Item = &'a [u8]>) {
+        if self.records_fields() {
+            self.note_fields(&mut fields.into_iter());
+        }
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn note_fields(&mut self, _fields: &mut dyn Iterator<Item = &[u8]>) {
+        #[cfg(feature = "subkey-events")]
+        if let Some(event) = self.events.last_mut() {
+            event.fields.extend(_fields.map(Box::from));
+        }
     }
 
     /// Records that a key was written.

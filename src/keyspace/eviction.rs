@@ -34,6 +34,8 @@ pub struct Policy {
 pub enum Order {
     /// It was not used for the longest time.
     LeastRecent,
+    /// It was not modified for the longest time.
+    LeastModified,
     /// It is used least often.
     LeastFrequent,
     /// Chance.
@@ -93,6 +95,7 @@ impl Keyspace {
         // What is remembered of the last use reads otherwise now: it takes a use to set it right, which a copy would spare.
         self.will_write_all();
         self.access.by_frequency = policy.order == Some(Order::LeastFrequent);
+        self.access.by_modification = policy.order == Some(Order::LeastModified);
     }
 
     /// The policy of eviction.
@@ -278,7 +281,7 @@ fn score(access: &Access, entry: &Entry, order: Order, now: i64, lot: u64) -> u6
     match order {
         Order::Soonest => i64::MAX.abs_diff(entry.deadline()),
         Order::LeastFrequent => 255 - access.frequency(entry.access()) as u64,
-        Order::LeastRecent => i64::MAX.abs_diff(now / 1000 - access.idle(entry.access()) as i64),
+        Order::LeastRecent | Order::LeastModified => i64::MAX.abs_diff(now / 1000 - access.idle(entry.access()) as i64),
         Order::Random => lot,
     }
 }

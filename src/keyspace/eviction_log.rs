@@ -26,7 +26,7 @@ impl Ranked {
         let value = match order {
             Order::LeastFrequent => access.frequency(entry.access()).into(),
             Order::Soonest => entry.deadline() - now,
-            Order::LeastRecent | Order::Random => access.idle(entry.access()).into(),
+            Order::LeastRecent | Order::LeastModified | Order::Random => access.idle(entry.access()).into(),
         };
         Ranked { key, length: length as u8, value }
     }

@@ -95,7 +95,7 @@ impl Keys<'_> {
         }
         self.will_write(place, key);
         let space = &mut *self.space;
-        let recorded = space.changes.record_effects;
+        let recorded = space.changes.record_effects || space.changes.records_fields();
         let database = &mut space.databases[self.db];
         let entry = database.find_mut(place, key);
         let Some(hash) = entry.and_then(Entry::get_mut::<Hash>) else { return 0 };
@@ -120,12 +120,13 @@ impl Keys<'_> {
         }
         let (space, db) = (&mut *self.space, self.db);
         space.stats.expired_fields += count as u64;
+        space.changes.notify(Class::HASH, "hexpired", key, db);
+        space.changes.event_fields(gone.iter().map(|field| &**field));
         if space.changes.record_effects {
             let mut argv = vec![Box::from(&b"HDEL"[..]), key.into()];
             argv.extend(gone);
             space.changes.removals.push(Effect { db, argv });
         }
-        space.changes.notify(Class::HASH, "hexpired", key, db);
         space.changes.touch(db, key);
         if empty {
             space.databases[db].remove(place, key);

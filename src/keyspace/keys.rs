@@ -249,6 +249,7 @@ impl Keys<'_> {
     }
 
     fn replace(&mut self, key: &[u8], value: Value, expiry: Expiry) -> bool {
+        self.will_replace(key, value.view().type_name());
         let timed = timing(&value);
         let new = self.store(key, Body::value(value, &mut Scratch::new()), expiry);
         if let Some(soonest) = timed {
@@ -261,6 +262,7 @@ impl Keys<'_> {
     /// without allocating. True when the key is new.
     #[inline(never)]
     pub fn put_string(&mut self, key: &[u8], bytes: &[u8], expiry: Expiry) -> bool {
+        self.will_replace(key, "string");
         self.store(key, Body::string(bytes), expiry)
     }
 
@@ -403,6 +405,7 @@ impl Keys<'_> {
         changes.dirty += 1;
         changes.touch(self.db, key);
         changes.notify(class, event, key, self.db);
+        self.mark_modified(key);
     }
 
     /// Notes one change of `key` that those who watch it or wait for it do not see: what consumer groups keep.
@@ -411,6 +414,7 @@ impl Keys<'_> {
         let changes = &mut self.space.changes;
         changes.dirty += 1;
         changes.notify(class, event, key, self.db);
+        self.mark_modified(key);
     }
 
     /// Has those who wait for `key` look again, though nothing changed that those who watch it see.

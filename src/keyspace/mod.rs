@@ -5,6 +5,7 @@ mod access;
 mod changes;
 mod database;
 mod entry;
+mod events;
 mod eviction;
 mod eviction_log;
 mod export;

@@ -9,6 +9,7 @@
 //! Redis' order of operations, so that the same points have the same numbers and the same distances. [`search`]
 //! chooses the cells that cover an area.
 
+pub mod polygon;
 pub mod search;
 #[cfg(test)]
 mod tests;

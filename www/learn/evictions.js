@@ -4,7 +4,7 @@
 
 /** @import { Cachelet } from "cachelet" */
 /**
- * @typedef {"lru" | "lfu" | "ttl" | "random"} Order
+ * @typedef {"lru" | "lrm" | "lfu" | "ttl" | "random"} Order
  * @typedef {[key: string, value: number]} Candidate The value is the LFU counter, the TTL in milliseconds, or else
  *   the idle time in seconds.
  * @typedef {object} Eviction
@@ -48,7 +48,7 @@ export function inEvictionOrder(candidates, order) {
  */
 export function rankKeys(db, policy) {
   const [scope, order] = policy.split("-");
-  if (order !== "lru" && order !== "lfu" && order !== "ttl") return undefined;
+  if (order !== "lru" && order !== "lrm" && order !== "lfu" && order !== "ttl") return undefined;
   /** @type {Map<string, number>} */
   const values = new Map();
   let scanned = 0;

@@ -10,8 +10,8 @@ import { duration, plural, truncate } from "./format.js";
 /** The number of keys shown at each end of the ranking. */
 const RANKING_END = 4;
 
-const MEASURES = { lru: "Idle time", random: "Idle time", lfu: "Frequency", ttl: "TTL" };
-const RANKINGS = { lru: "longest idle first", random: "", lfu: "lowest frequency first", ttl: "shortest TTL first" };
+const MEASURES = { lru: "Idle time", lrm: "Unmodified for", random: "Idle time", lfu: "Frequency", ttl: "TTL" };
+const RANKINGS = { lru: "longest idle first", lrm: "longest unmodified first", random: "", lfu: "lowest frequency first", ttl: "shortest TTL first" };
 
 /**
  * @param {Order} order

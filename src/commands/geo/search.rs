@@ -3,11 +3,13 @@
 
 use super::{position, unit, write_distance, write_point};
 use crate::bytes::number::{parse_f64, push_f64};
-use crate::commands::{int, Context, Handled, Outcome};
+use crate::commands::{int, int_in, Context, Handled, Outcome};
 use crate::keyspace::{Class, Value};
+use crate::memory::room_for;
 use crate::resp::{Args, Fault, Reply};
+use crate::structures::geohash::polygon::Polygon;
 use crate::structures::geohash::search::{Area, Shape};
-use crate::structures::geohash::{self, Point};
+use crate::structures::geohash::{self, Cell, Point};
 use crate::structures::listpack::Item;
 use crate::structures::order::{sort_by, sort_part};
 use crate::structures::sorted_set::{ScoreBound, SortedSet};
@@ -53,6 +55,8 @@ struct Found<'s> {
 struct Wanted<'a> {
     center: Option<Point>,
     shape: Option<(Shape, f64)>,
+    /// Replaces the center and the shape.
+    polygon: Option<Polygon>,
     with_distance: bool,
     with_hash: bool,
     with_point: bool,
@@ -88,6 +92,20 @@ fn rectangle(args: Args, at: usize) -> Result<(Shape, f64), Fault> {
         return Err(Fault::Text("ERR height or width cannot be negative"));
     }
     Ok((Shape::Box { width, height }, unit(args, at + 2)?))
+}
+
+/// Reads a vertex count and the vertices. Also returns the number of arguments that they take.
+fn polygon(args: Args, at: usize) -> Result<(Polygon, usize), Fault> {
+    let count = int_in(args.at(at), i32::MIN as i64..=i32::MAX as i64, Fault::Text("ERR invalid number of vertices"))?;
+    if !(3..=(args.len() - at - 1) as i64 / 2).contains(&count) {
+        return Err(Fault::Text("ERR GEOSEARCH BYPOLYGON must have at least 3 vertices"));
+    }
+    let count = count as usize;
+    let mut vertices = room_for(count).ok_or(Fault::NO_MEMORY)?;
+    for index in 0..count {
+        vertices.push(position(args, at + 1 + 2 * index)?);
+    }
+    Ok((Polygon::new(vertices), 1 + 2 * count))
 }
 
 fn place(set: &SortedSet, member: &[u8]) -> Result<Point, Fault> {
@@ -132,10 +150,11 @@ impl<'a> Wanted<'a> {
         form: Form,
         set: Option<&SortedSet>,
     ) -> Result<(), Fault> {
-        let options = form.origin == Origin::Options;
         let (mut from_member, mut from_position) = (false, false);
         while at < args.len() {
             let left = args.len() - at - 1;
+            let options = form.origin == Origin::Options && self.polygon.is_none();
+            let takes_polygon = form.origin == Origin::Options && self.center.is_none() && self.shape.is_none();
             let is = |word: &str| args.is(at, word);
             match () {
                 () if is("WITHDIST") => self.with_distance = true,
@@ -175,6 +194,11 @@ impl<'a> Wanted<'a> {
                     self.shape = Some(rectangle(args, at + 1)?);
                     at += 3;
                 }
+                () if takes_polygon && left >= 2 && is("BYPOLYGON") => {
+                    let (polygon, taken) = polygon(args, at + 1)?;
+                    self.polygon = Some(polygon);
+                    at += taken;
+                }
                 () if form.storing == Storing::Always && is("STOREDIST") => self.store_distance = true,
                 () => return Err(Fault::Syntax),
             }
@@ -194,10 +218,11 @@ impl<'a> Wanted<'a> {
             let name = String::from_utf8_lossy(args.at(0));
             Err(Fault::made(format!("ERR exactly one of {what} can be specified for {name}")))
         };
-        if form.origin == Origin::Options && self.center.is_none() {
+        let needs_area = form.origin == Origin::Options && self.polygon.is_none();
+        if needs_area && self.center.is_none() {
             return one_of("FROMMEMBER or FROMLONLAT");
         }
-        if form.origin == Origin::Options && self.shape.is_none() {
+        if needs_area && self.shape.is_none() {
             return one_of("BYRADIUS and BYBOX");
         }
         if self.any && self.count == 0 {
@@ -206,12 +231,17 @@ impl<'a> Wanted<'a> {
         Ok(())
     }
 
-    /// Searches `set`: what is answered or stored, in order.
-    fn search<'s>(&self, area: Area, set: &'s SortedSet) -> Vec<Found<'s>> {
+    /// Searches `set`: what is answered or stored, in order. `distance_inside` selects among the members in `cells`.
+    fn search<'s>(
+        &self,
+        set: &'s SortedSet,
+        cells: &mut dyn Iterator<Item = Cell>,
+        distance_inside: &dyn Fn(Point) -> Option<f64>,
+    ) -> Vec<Found<'s>> {
         let enough = if self.any { self.count } else { usize::MAX };
         let mut found: Vec<Found> = Vec::new();
         let mut before = None;
-        'cells: for (number, cell) in area.cells().enumerate() {
+        'cells: for (number, cell) in cells.enumerate() {
             // The cell in the middle is none that others are compared with, as in Redis.
             if number > 0 && before.replace(cell) == Some(cell) {
                 continue;
@@ -220,7 +250,7 @@ impl<'a> Wanted<'a> {
             let span = set.by_score(ScoreBound::Inclusive(min), ScoreBound::Exclusive(max));
             for (member, score) in set.range(span.start, span.count, false) {
                 let point = geohash::point(score);
-                let Some(distance) = area.distance_inside(point) else { continue };
+                let Some(distance) = distance_inside(point) else { continue };
                 found.push(Found { member, score, point, distance });
                 if found.len() >= enough {
                     break 'cells;
@@ -285,8 +315,14 @@ fn run(ctx: &mut Context, args: Args, form: Form) -> Handled {
     let source = if form.storing == Storing::Always { 2 } else { 1 };
     let set = ctx.keys.read_sorted_set(args.at(source))?;
     let wanted = Wanted::read(args, form, set)?;
-    let (found, unit) = match (set, wanted.center, wanted.shape) {
-        (Some(set), Some(center), Some((shape, unit))) => (wanted.search(Area { center, shape, unit }, set), unit),
+    let (found, unit) = match (set, &wanted.polygon, wanted.center.zip(wanted.shape)) {
+        (Some(set), Some(polygon), _) => {
+            (wanted.search(set, &mut polygon.cells(), &|point| polygon.distance_inside(point)), 1.0)
+        }
+        (Some(set), None, Some((center, (shape, unit)))) => {
+            let area = Area { center, shape, unit };
+            (wanted.search(set, &mut area.cells(), &|point| area.distance_inside(point)), unit)
+        }
         _ => (Vec::new(), 1.0),
     };
     let Some(destination) = wanted.store else {

@@ -1,8 +1,8 @@
 //! Reading and setting fields together with their expiry: HGETDEL, HGETEX, HSETEX.
 
-use super::expiry::{deadline, fields, tell_deadline, Changed};
+use super::expiry::{fields, tell_deadline, Changed};
+use super::options::{flag, FieldOptions, Syntax};
 use super::{limits, Context, Handled, Outcome};
-use crate::commands::{int_in, Options};
 use crate::keyspace::Class;
 use crate::resp::{Args, Fault, Reply};
 use crate::structures::hash::Hash;
@@ -36,31 +36,20 @@ pub(super) fn hgetdel(ctx: &mut Context, args: Args) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// Reads EX, PX, EXAT or PXAT at argument `at`, with the number behind it, as an instant.
-fn instant(ctx: &Context, args: Args, at: usize) -> Option<Result<i64, Fault>> {
-    let now = ctx.keys.now();
-    let named = [("ex", 1000, now), ("px", 1, now), ("exat", 1000, 0), ("pxat", 1, 0)];
-    let (_, unit, base) = named.into_iter().find(|(word, ..)| args.is(at, word))?;
-    Some(
-        args.get(at + 1).ok_or(Fault::Text("ERR missing expire time")).and_then(|text| deadline(ctx, text, unit, base)),
-    )
-}
-
 pub(super) fn hgetex(ctx: &mut Context, args: Args) -> Handled {
     let key = args.at(1);
     ctx.keys.hash_mut(key)?;
-    let at = instant(ctx, args, 2).transpose()?;
+    let options = FieldOptions::parse(ctx, args, Syntax::Get)?;
+    let (at, persist) = (options.deadline, options.has(flag::PERSIST));
     let past = at.is_some_and(|at| ctx.keys.is_past(at));
-    let persist = args.is(2, "persist");
-    let first = fields(args, if at.is_some() { 4 } else { 2 + persist as usize })?;
     let mut hash = if at.is_some() || persist {
-        ctx.keys.timed_hash(key, args.iter_from(first))?
+        ctx.keys.timed_hash(key, options.fields())?
     } else {
-        ctx.keys.hash_fields(key, args.iter_from(first))?
+        ctx.keys.hash_fields(key, options.fields())?
     };
     let mut changed = Changed::default();
-    ctx.reply.array(args.len() - first);
-    for field in args.iter_from(first) {
+    ctx.reply.array(options.count());
+    for field in options.fields() {
         if !answer(&mut ctx.reply, hash.as_deref(), field) {
             continue;
         }
@@ -78,81 +67,32 @@ pub(super) fn hgetex(ctx: &mut Context, args: Args) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// The options of HSETEX, and where its fields begin.
-#[derive(Default)]
-struct Wishes {
-    /// FNX: none of the fields may be there. FXX, `Some(true)`: all must.
-    present: Option<bool>,
-    at: Option<i64>,
-    keep: bool,
-    first: usize,
-}
-
-fn wishes(ctx: &Context, args: Args) -> Result<Wishes, Fault> {
-    const ONE_EXPIRY: Fault = Fault::Text("ERR Only one of EX, PX, EXAT, PXAT or KEEPTTL arguments can be specified");
-    let mut wishes = Wishes::default();
-    let mut options = Options::new(args, 2);
-    while options.left() > 0 {
-        let expires = wishes.at.is_some() || wishes.keep;
-        if options.take("fields") {
-            // Before the count, as Redis does: a field and its value must follow.
-            if options.left() < 3 {
-                return Err(Fault::Arity(ctx.name));
-            }
-            let count = int_in(options.value()?, 1..=i32::MAX as i64, Fault::Text("ERR invalid number of fields"))?;
-            if options.left() % 2 != 0 || count as usize != options.left() / 2 {
-                return Err(Fault::Arity(ctx.name));
-            }
-            wishes.first = options.at();
-            return Ok(wishes);
-        }
-        if ["ex", "px", "exat", "pxat"].iter().any(|word| args.is(options.at(), word)) {
-            if expires {
-                return Err(ONE_EXPIRY);
-            }
-            wishes.at = instant(ctx, args, options.at()).transpose()?;
-            options.next();
-            options.next();
-        } else if options.take("keepttl") {
-            if expires {
-                return Err(ONE_EXPIRY);
-            }
-            wishes.keep = true;
-        } else if args.is(options.at(), "fxx") || args.is(options.at(), "fnx") {
-            if wishes.present.is_some() {
-                return Err(Fault::Text("ERR Only one of FXX or FNX arguments can be specified"));
-            }
-            wishes.present = Some(args.is(options.at(), "fxx"));
-            options.next();
-        } else {
-            return Err(Fault::naming("ERR unknown argument: ", options.value()?, ""));
-        }
-    }
-    // Redis takes the arguments for complete because there are so many.
-    Err(Fault::Arity(ctx.name))
+/// Whether the conditions of HSETEX hold for the hash, which may be missing.
+fn allows(options: &FieldOptions, hash: Option<&Hash>) -> bool {
+    let refuses =
+        |field| options.has(if hash.is_some_and(|hash| hash.contains(field)) { flag::FNX } else { flag::FXX });
+    let is_refused = options.has(if hash.is_some() { flag::NX } else { flag::XX })
+        || options.has(flag::FNX | flag::FXX) && options.fields().any(refuses);
+    !is_refused
 }
 
 pub(super) fn hsetex(ctx: &mut Context, args: Args) -> Handled {
     let key = args.at(1);
-    let Wishes { present, at, keep, first } = wishes(ctx, args)?;
-    let names = || (first..args.len()).step_by(2).map(|index| args.at(index));
-    let hash = ctx.keys.hash_fields(key, names())?;
-    if let Some(wanted) = present {
-        let held = |field| hash.as_ref().is_some_and(|hash| hash.contains(field));
-        if names().any(|field| held(field) != wanted) {
-            ctx.reply.int(0);
-            return Ok(Outcome::Done);
-        }
+    let options = FieldOptions::parse(ctx, args, Syntax::Set)?;
+    let (at, keep, count) = (options.deadline, options.has(flag::KEEPTTL), options.count());
+    let names = || options.fields();
+    if !allows(&options, ctx.keys.hash_fields(key, names())?.as_deref()) {
+        ctx.reply.int(0);
+        return Ok(Outcome::Done);
     }
     let limits = limits(ctx);
-    let count = names().count();
     ctx.keys.hash_fields_or_new(key, names())?.make_room(count, limits);
     // A field that is to expire in the past is set and gone, whatever it was before.
     let past = at.is_some_and(|at| ctx.keys.is_past(at));
     let hash = if at.is_some() { ctx.keys.timed_hash(key, names())? } else { ctx.keys.hash_mut(key)? };
     let Some(hash) = hash else { return Err(Fault::WrongType) };
-    for index in (first..args.len()).step_by(2) {
-        let (field, value) = (args.at(index), args.at(index + 1));
+    let mut words = options.words();
+    while let (Some(field), Some(value)) = (words.next(), words.next()) {
         if at.is_some() || keep {
             hash.set_keeping_expiry(field, value, limits);
         } else {
@@ -165,9 +105,11 @@ pub(super) fn hsetex(ctx: &mut Context, args: Args) -> Handled {
         }
     }
     ctx.keys.modified(key, Class::HASH, "hset");
+    ctx.keys.event_fields(names());
     ctx.keys.dirty(count as u64 - 1);
     if let Some(at) = at {
         ctx.keys.notify(key, Class::HASH, if past { "hdel" } else { "hexpire" });
+        ctx.keys.event_fields(names());
         ctx.keys.fields_expire(key, at);
     }
     if past {
@@ -175,7 +117,7 @@ pub(super) fn hsetex(ctx: &mut Context, args: Args) -> Handled {
         let fields: Vec<&[u8]> = names().collect();
         ctx.keys.effect(&[&[b"HDEL", key], &fields[..]].concat());
     } else {
-        tell_values(ctx, args, first)?;
+        tell_values(ctx, key, &options)?;
     }
     ctx.keys.remove_if_empty(key);
     ctx.reply.int(1);
@@ -183,15 +125,14 @@ pub(super) fn hsetex(ctx: &mut Context, args: Args) -> Handled {
 }
 
 /// What repeats an HSETEX on servers that do not have it: the values, and behind them when each expires.
-fn tell_values(ctx: &mut Context, args: Args, first: usize) -> Result<(), Fault> {
-    let key = args.at(1);
+fn tell_values(ctx: &mut Context, key: &[u8], options: &FieldOptions) -> Result<(), Fault> {
     if !ctx.keys.space().changes.record_effects {
         return Ok(());
     }
     let mut argv: Vec<&[u8]> = vec![b"HSET", key];
-    argv.extend(args.iter_from(first));
+    argv.extend(options.words());
     ctx.keys.effect(&argv);
-    for field in (first..args.len()).step_by(2).map(|index| args.at(index)) {
+    for field in options.fields() {
         if let Some(at) = ctx.keys.hash_mut(key)?.and_then(|hash| hash.expiry(field)).flatten() {
             tell_deadline(ctx, key, at, &[field]);
         }

@@ -1,11 +1,11 @@
 //! Expiry of single fields: setting it, reading it, taking it off.
 
+use super::options::{deadline, flag, FieldOptions, Syntax};
 use super::{Context, Handled, Outcome};
 use crate::bytes::number::{format_i64, I64_TEXT};
-use crate::commands::{int, int_in};
+use crate::commands::int_in;
 use crate::keyspace::Class;
 use crate::resp::{Args, Fault};
-use crate::structures::hash::LATEST;
 
 const NO_FIELDS: Fault = Fault::Text("ERR Mandatory argument FIELDS is missing or not at the right position");
 const FEW_FIELDS: Fault = Fault::Text("ERR The `numfields` parameter must match the number of arguments");
@@ -31,16 +31,6 @@ fn counted(args: Args, at: usize, not_positive: Fault) -> Result<usize, Fault> {
     Ok(at + 2)
 }
 
-/// Reads an instant in units of `unit` milliseconds after `base`.
-pub(super) fn deadline(ctx: &Context, text: &[u8], unit: i64, base: i64) -> Result<i64, Fault> {
-    let number = int(text)?;
-    if number < 0 {
-        return Err(Fault::Text("ERR invalid expire time, must be >= 0"));
-    }
-    let at = number.checked_mul(unit).and_then(|after| after.checked_add(base));
-    at.filter(|&at| at <= LATEST).ok_or(Fault::BadExpire(ctx.name))
-}
-
 /// Fields that a command changed, as effects name them.
 #[derive(Default)]
 pub(super) struct Changed<'a> {
@@ -63,6 +53,7 @@ impl Changed<'_> {
             (true, None) => "hpersist",
         };
         ctx.keys.modified(key, Class::HASH, event);
+        ctx.keys.event_fields(if self.deleted.is_empty() { &self.updated } else { &self.deleted }.iter().copied());
         ctx.keys.dirty(count as u64 - 1);
         if !self.deleted.is_empty() {
             ctx.keys.effect(&[&[b"HDEL", key], &self.deleted[..]].concat());
@@ -90,36 +81,22 @@ pub(super) fn tell_deadline(ctx: &mut Context, key: &[u8], at: i64, fields: &[&[
     ctx.keys.effect(&[&[b"HPEXPIREAT", key, at, b"FIELDS", number], fields].concat());
 }
 
-/// When a field may be given another expiry.
-#[derive(Clone, Copy)]
-enum Condition {
-    Always,
-    /// NX: it has none.
-    None,
-    /// XX: it has one.
-    Some,
-    /// GT: the new one is later; none is later than any.
-    Later,
-    /// LT: the new one is sooner.
-    Sooner,
+/// Whether the conditions allow replacing the expiration `present` with `at`. No expiration is later than any other.
+fn allows(options: &FieldOptions, present: Option<i64>, at: i64) -> bool {
+    let violated = match present {
+        None => flag::XX | flag::GT,
+        Some(present) if at > present => flag::NX | flag::LT,
+        Some(present) if at < present => flag::NX | flag::GT,
+        Some(_) => flag::NX | flag::GT | flag::LT,
+    };
+    !options.has(violated)
 }
 
-impl Condition {
-    fn read(args: Args, at: usize) -> Self {
-        let named =
-            [("nx", Condition::None), ("xx", Condition::Some), ("gt", Condition::Later), ("lt", Condition::Sooner)];
-        named.into_iter().find(|(word, _)| args.is(at, word)).map_or(Condition::Always, |(_, condition)| condition)
-    }
-
-    fn allows(self, present: Option<i64>, at: i64) -> bool {
-        match self {
-            Condition::Always => true,
-            Condition::None => present.is_none(),
-            Condition::Some => present.is_some(),
-            Condition::Later => present.is_some_and(|present| at > present),
-            Condition::Sooner => present.is_none_or(|present| at < present),
-        }
-    }
+/// Redis 7.4's error for invalid arguments of the HEXPIRE family. It expects at most one condition, before FIELDS.
+fn positional_error(args: Args) -> Fault {
+    let has_condition = ["NX", "XX", "GT", "LT"].iter().any(|word| args.is(3, word));
+    let not_positive = Fault::Text("ERR Parameter `numFields` should be greater than 0");
+    counted(args, 3 + has_condition as usize, not_positive).err().unwrap_or(Fault::Syntax)
 }
 
 /// Sets an expiry given in units of `unit` milliseconds after `base`.
@@ -128,17 +105,15 @@ fn expire_fields(ctx: &mut Context, args: Args, base: i64, unit: i64) -> Handled
     // What the key holds comes before everything that may be wrong with the arguments.
     ctx.keys.hash_mut(key)?;
     let at = deadline(ctx, args.at(2), unit, base)?;
-    let condition = Condition::read(args, 3);
-    let word = if matches!(condition, Condition::Always) { 3 } else { 4 };
-    let first = counted(args, word, Fault::Text("ERR Parameter `numFields` should be greater than 0"))?;
+    let options = FieldOptions::parse(ctx, args, Syntax::Expire).map_err(|_| positional_error(args))?;
     let past = ctx.keys.is_past(at);
-    let mut hash = ctx.keys.timed_hash(key, args.iter_from(first))?;
+    let mut hash = ctx.keys.timed_hash(key, options.fields())?;
     let mut changed = Changed::default();
-    ctx.reply.array(args.len() - first);
-    for field in args.iter_from(first) {
+    ctx.reply.array(options.count());
+    for field in options.fields() {
         let answer = match hash.as_mut().and_then(|hash| Some((hash.expiry(field)?, hash))) {
             None => NO_FIELD,
-            Some((present, _)) if !condition.allows(present, at) => 0,
+            Some((present, _)) if !allows(&options, present, at) => 0,
             Some((_, hash)) if past => {
                 hash.remove(field);
                 changed.deleted.push(field);
@@ -215,7 +190,7 @@ pub(super) fn hpersist(ctx: &mut Context, args: Args) -> Handled {
     ctx.keys.hash_mut(key)?;
     let first = fields(args, 2)?;
     let mut hash = ctx.keys.hash_fields(key, args.iter_from(first))?;
-    let mut changed = false;
+    let mut changed = Vec::new();
     ctx.reply.array(args.len() - first);
     for field in args.iter_from(first) {
         let answer = match hash.as_mut().and_then(|hash| Some((hash.expiry(field)?, hash))) {
@@ -223,14 +198,15 @@ pub(super) fn hpersist(ctx: &mut Context, args: Args) -> Handled {
             Some((None, _)) => NO_EXPIRY,
             Some((Some(_), hash)) => {
                 hash.set_expiry(field, None);
-                changed = true;
+                changed.push(field);
                 1
             }
         };
         ctx.reply.int(answer);
     }
-    if changed {
+    if !changed.is_empty() {
         ctx.keys.modified(key, Class::HASH, "hpersist");
+        ctx.keys.event_fields(changed);
     }
     Ok(Outcome::Done)
 }

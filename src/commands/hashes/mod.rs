@@ -5,10 +5,11 @@ mod combined;
 mod expiry;
 #[cfg(test)]
 mod expiry_tests;
+mod options;
 #[cfg(test)]
 mod tests;
 
-use super::scan::{answer, cursor, ScanOptions};
+use super::scan::{answer, cursor, ScanOptions, Scanned};
 use super::{int, Context, DataHandler, Handled, Outcome};
 use crate::bytes::extended::Extended;
 use crate::bytes::number::format_i64;
@@ -222,10 +223,10 @@ crate::commands! {
         reply "[bytes?]",
         run hgetex,
     }
-    /// Sets hash fields with a TTL, optionally only if all or none of them exist.
+    /// Sets hash fields with a TTL, optionally only if the key, or all or none of the fields, exist.
     "hsetex" {
         since "8.0.0", cost "O(1) per field", flags [DENYOOM FAST WRITE],
-        args "key@RW.update [condition=(FNX | FXX)] [expiration=(EX seconds:int | PX milliseconds:int | EXAT unix-time-seconds:time | PXAT unix-time-milliseconds:time | KEEPTTL)] FIELDS fields=(numfields:int data=(field value)...)",
+        args "key@RW.update [key-condition=(NX | XX)] [condition=(FNX | FXX)] [expiration=(EX seconds:int | PX milliseconds:int | EXAT unix-time-seconds:time | PXAT unix-time-milliseconds:time | KEEPTTL)] FIELDS fields=(numfields:int data=(field value)...)",
         reply "int",
         run hsetex,
     }
@@ -246,7 +247,7 @@ fn set_pairs(ctx: &mut Context, args: Args) -> Result<usize, Fault> {
     let key = args.at(1);
     let limits = limits(ctx);
     let fields = (2..args.len()).step_by(2).map(|index| args.at(index));
-    let hash = ctx.keys.hash_fields_or_new(key, fields)?;
+    let hash = ctx.keys.hash_fields_or_new(key, fields.clone())?;
     let pairs = args.len() / 2 - 1;
     hash.make_room(pairs, limits);
     let mut created = 0;
@@ -254,6 +255,7 @@ fn set_pairs(ctx: &mut Context, args: Args) -> Result<usize, Fault> {
         created += hash.set(args.at(2 * pair), args.at(2 * pair + 1), limits) as usize;
     }
     ctx.keys.modified(key, Class::HASH, "hset");
+    ctx.keys.event_fields(fields);
     ctx.keys.dirty(pairs as u64 - 1);
     Ok(created)
 }
@@ -277,6 +279,7 @@ fn hsetnx(ctx: &mut Context, args: Args) -> Handled {
     let created = hash.set_if_absent(args.at(2), args.at(3), limits);
     if created {
         ctx.keys.modified(key, Class::HASH, "hset");
+        ctx.keys.event_fields([args.at(2)]);
     }
     ctx.reply.flag(created);
     Ok(Outcome::Done)
@@ -349,12 +352,19 @@ fn hexists(ctx: &mut Context, args: Args) -> Handled {
 
 fn hdel(ctx: &mut Context, args: Args) -> Handled {
     let key = args.at(1);
-    let gone = match ctx.keys.hash_fields(key, args.iter_from(2))? {
-        Some(hash) => args.iter_from(2).filter(|field| hash.remove(field)).count(),
-        None => 0,
-    };
+    let lists_fields = ctx.keys.space().changes.records_fields();
+    let (mut gone, mut deleted) = (0, Vec::new());
+    if let Some(hash) = ctx.keys.hash_fields(key, args.iter_from(2))? {
+        for field in args.iter_from(2).filter(|field| hash.remove(field)) {
+            gone += 1;
+            if lists_fields {
+                deleted.push(field);
+            }
+        }
+    }
     if gone > 0 {
         ctx.keys.modified(key, Class::HASH, "hdel");
+        ctx.keys.event_fields(deleted);
         ctx.keys.dirty(gone as u64 - 1);
         ctx.keys.remove_if_empty(key);
     }
@@ -374,6 +384,7 @@ fn hincrby(ctx: &mut Context, args: Args) -> Handled {
     let sum = present.checked_add(increment).ok_or(Fault::Overflow)?;
     ctx.keys.hash_or_new(key)?.set_keeping_expiry(field, format_i64(sum, &mut [0; 20]), limits);
     ctx.keys.modified(key, Class::HASH, "hincrby");
+    ctx.keys.event_fields([field]);
     ctx.reply.int(sum);
     Ok(Outcome::Done)
 }
@@ -400,6 +411,7 @@ fn hincrbyfloat(ctx: &mut Context, args: Args) -> Handled {
     hash.set_keeping_expiry(field, &text, limits);
     let expire_at = hash.expiry(field).flatten();
     ctx.keys.modified(key, Class::HASH, "hincrbyfloat");
+    ctx.keys.event_fields([field]);
     // The digits are carried on, not the addition: it must not depend on who repeats it.
     ctx.keys.effect(&[b"HSET", key, field, &text]);
     if let Some(at) = expire_at {
@@ -491,7 +503,7 @@ fn one_at_random(ctx: &mut Context, args: Args) -> Handled {
 fn hscan(ctx: &mut Context, args: Args) -> Handled {
     let from = cursor(args.at(2))?;
     let Some(hash) = ctx.keys.read_hash(args.at(1))? else { return answer(&mut ctx.reply, 0, 0, b"") };
-    let options = ScanOptions::read(args, 3, false, true)?;
+    let options = ScanOptions::read(args, Scanned::Hash)?;
     let (mut text, mut count) = (Vec::new(), 0);
     let mut found = Reply::new(&mut text, ctx.reply.resp3());
     let next = hash.scan(from, options.count, &mut |field, value| {

@@ -1,7 +1,7 @@
 //! Walking over the keys of a database.
 
 use crate::bytes::glob;
-use crate::commands::scan::{answer, cursor, ScanOptions};
+use crate::commands::scan::{answer, cursor, ScanOptions, Scanned};
 use crate::commands::{Context, Handled, Outcome};
 use crate::resp::{Args, Reply};
 
@@ -26,7 +26,7 @@ pub(super) fn keys(ctx: &mut Context, args: Args) -> Handled {
 
 pub(super) fn scan(ctx: &mut Context, args: Args) -> Handled {
     let from = cursor(args.at(1))?;
-    let options = ScanOptions::read(args, 2, true, false)?;
+    let options = ScanOptions::read(args, Scanned::Keys)?;
     let (now, db) = (ctx.keys.now(), ctx.keys.db());
     let (mut names, mut count) = (Vec::new(), 0);
     let mut found = Reply::new(&mut names, ctx.reply.resp3());
@@ -43,6 +43,10 @@ pub(super) fn scan(ctx: &mut Context, args: Args) -> Handled {
         if kind && options.wants(entry.key()) {
             found.bulk(entry.key());
             count += 1;
+            if options.with_types {
+                found.bulk(entry.value().type_name().as_bytes());
+                count += 1;
+            }
         }
     });
     // Looking a due key up removes it.

@@ -27,12 +27,22 @@ enum Aggregate {
     Sum,
     Min,
     Max,
+    /// The sum of the weights of the inputs that contain the member.
+    Count,
 }
 
 impl Aggregate {
+    /// What an input contributes to a member's score.
+    fn weigh(self, score: f64, weight: f64) -> f64 {
+        match self {
+            Aggregate::Count => weight,
+            _ => score * weight,
+        }
+    }
+
     fn apply(self, score: &mut f64, value: f64) {
         match self {
-            Aggregate::Sum => *score = or_zero(*score + value),
+            Aggregate::Sum | Aggregate::Count => *score = or_zero(*score + value),
             Aggregate::Min if value < *score => *score = value,
             Aggregate::Max if value > *score => *score = value,
             _ => {}
@@ -158,6 +168,8 @@ fn read<'a>(
                 Aggregate::Min
             } else if options.take("MAX") {
                 Aggregate::Max
+            } else if options.take("COUNT") {
+                Aggregate::Count
             } else {
                 return Err(Fault::Syntax);
             };
@@ -198,7 +210,7 @@ impl Combination<'_> {
         let mut places: HashTable<usize> = HashTable::with_capacity(largest);
         for (source, weight) in sources {
             source.for_each(|member, score| {
-                let score = or_zero(score * weight);
+                let score = or_zero(self.aggregate.weigh(score, *weight));
                 let hashed = hash(member);
                 if let Some(&place) = places.find(hashed, |&place| entries[place].0 == member) {
                     return self.aggregate.apply(&mut entries[place].1, score);
@@ -217,10 +229,10 @@ impl Combination<'_> {
             if entries.len() == self.enough {
                 return;
             }
-            let mut score = or_zero(score * weight);
+            let mut score = or_zero(self.aggregate.weigh(score, *weight));
             for (source, weight) in others {
                 match source.score(member) {
-                    Some(value) => self.aggregate.apply(&mut score, value * weight),
+                    Some(value) => self.aggregate.apply(&mut score, self.aggregate.weigh(value, *weight)),
                     None => return,
                 }
             }

@@ -3,7 +3,7 @@
 use super::{note_removed, open_entries, write_entry, write_member};
 use crate::bytes::decimal::Decimal;
 use crate::bytes::number::push_f64;
-use crate::commands::scan::{answer, cursor, ScanOptions};
+use crate::commands::scan::{answer, cursor, ScanOptions, Scanned};
 use crate::commands::{deadline, int, int_in, Context, Handled, Options, Outcome, TimeoutReply, Wait};
 use crate::resp::{Args, Fault, Reply};
 use crate::structures::sample::distinct_below;
@@ -250,22 +250,26 @@ pub(super) fn zrandmember(ctx: &mut Context, args: Args) -> Handled {
 pub(super) fn zscan(ctx: &mut Context, args: Args) -> Handled {
     let from = cursor(args.at(2))?;
     let Some(set) = ctx.keys.read_sorted_set(args.at(1))? else { return answer(&mut ctx.reply, 0, 0, b"") };
-    let options = ScanOptions::read(args, 3, false, false)?;
+    let options = ScanOptions::read(args, Scanned::SortedSet)?;
     // Small sets show a score as it is stored, large ones with seventeen digits: so does Redis.
     let stored = set.encoding() == "listpack";
     let (mut text, mut digits, mut count) = (Vec::new(), Vec::new(), 0);
     let mut found = Reply::new(&mut text, ctx.reply.resp3());
     let next = set.scan(from, options.count, |member, score| {
-        if options.wants(member) {
+        if !options.wants(member) {
+            return;
+        }
+        found.bulk(member);
+        count += 1;
+        if !options.no_values {
             digits.clear();
             if stored {
                 push_f64(&mut digits, score);
             } else {
                 push_digits_17(&mut digits, score);
             }
-            found.bulk(member);
             found.bulk(&digits);
-            count += 2;
+            count += 1;
         }
     });
     answer(&mut ctx.reply, next, count, &text)

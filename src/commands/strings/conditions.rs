@@ -82,6 +82,16 @@ pub(super) fn delex(ctx: &mut Context, args: Args) -> Handled {
         },
         _ => return Err(Fault::Arity(ctx.name)),
     };
+    delete_if(ctx, key, deletes)
+}
+
+pub(super) fn delifeq(ctx: &mut Context, args: Args) -> Handled {
+    let (key, test) = (args.at(1), Test::Is(args.at(2)));
+    let deletes = ctx.keys.read_string(key)?.map_or(Ok(false), |string| test.passes(string))?;
+    delete_if(ctx, key, deletes)
+}
+
+fn delete_if(ctx: &mut Context, key: &[u8], deletes: bool) -> Handled {
     let deleted = deletes && ctx.keys.delete(key);
     if deleted {
         ctx.keys.effect(&[b"DEL", key]);

@@ -9,7 +9,7 @@ use crate::resp::{Args, Fault};
 
 /// What SET and GETEX can say about the expiry, with the number as it was written.
 #[derive(Clone, Copy)]
-enum Lifetime<'a> {
+pub(super) enum Lifetime<'a> {
     Seconds(&'a [u8]),
     Millis(&'a [u8]),
     AtSecond(&'a [u8]),
@@ -18,9 +18,20 @@ enum Lifetime<'a> {
     Persist,
 }
 
-impl Lifetime<'_> {
+impl<'a> Lifetime<'a> {
+    /// Reads EX, PX, EXAT or PXAT with its number. Anything else is a syntax error.
+    pub(super) fn timed(options: &mut Options<'a>) -> Result<Self, Fault> {
+        match () {
+            () if options.take("EX") => options.value().map(Lifetime::Seconds),
+            () if options.take("PX") => options.value().map(Lifetime::Millis),
+            () if options.take("EXAT") => options.value().map(Lifetime::AtSecond),
+            () if options.take("PXAT") => options.value().map(Lifetime::AtMilli),
+            () => Err(Fault::Syntax),
+        }
+    }
+
     /// The instant it names, in milliseconds since 1970; `None` when it names none.
-    fn deadline(self, ctx: &Context) -> Result<Option<i64>, Fault> {
+    pub(super) fn deadline(self, ctx: &Context) -> Result<Option<i64>, Fault> {
         let (text, unit, base) = match self {
             Lifetime::Seconds(text) => (text, 1000, ctx.keys.now()),
             Lifetime::Millis(text) => (text, 1, ctx.keys.now()),
@@ -42,39 +53,27 @@ impl Lifetime<'_> {
 }
 
 /// When SET may write.
-#[derive(Clone, Copy)]
-enum Condition<'a> {
-    /// NX
-    Absent,
-    /// XX
-    Present,
-    /// IFEQ and its like
-    Passes(Test<'a>),
+#[derive(Clone, Copy, Default)]
+struct Condition<'a> {
+    /// Whether the key must exist (XX) or must not (NX).
+    exists: Option<bool>,
+    /// IFEQ, IFNE, IFDEQ or IFDNE.
+    test: Option<Test<'a>>,
 }
 
 impl Condition<'_> {
-    /// Whether it may be written twice: the last one counts then, as in Redis.
-    fn is_like(self, other: Self) -> bool {
-        match (self, other) {
-            (Condition::Passes(one), Condition::Passes(other)) => {
-                std::mem::discriminant(&one) == std::mem::discriminant(&other)
-            }
-            (one, other) => std::mem::discriminant(&one) == std::mem::discriminant(&other),
-        }
-    }
-
-    /// Whether what `key` holds allows to write.
+    /// Whether the value of `key` allows the write.
     fn allows(self, ctx: &mut Context, key: &[u8]) -> Result<bool, Fault> {
-        let there = ctx.keys.exists(key);
-        match self {
-            Condition::Absent => Ok(!there),
-            Condition::Present => Ok(there),
-            Condition::Passes(test) if !there => Ok(test.passes_nothing()),
-            Condition::Passes(test) => match ctx.keys.read_string(key)? {
-                Some(string) => test.passes(string),
-                None => Ok(test.passes_nothing()),
-            },
+        if self.exists.is_none() && self.test.is_none() {
+            return Ok(true);
         }
+        let there = ctx.keys.exists(key);
+        let Some(test) = self.test else { return Ok(self.exists == Some(there)) };
+        if self.exists == Some(!there) {
+            return Ok(false);
+        }
+        let string = if there { ctx.keys.read_string(key)? } else { None };
+        string.map_or(Ok(test.passes_nothing()), |string| test.passes(string))
     }
 }
 
@@ -88,51 +87,43 @@ enum Of {
 
 /// The options of SET, MSETEX and GETEX.
 struct Wishes<'a> {
-    condition: Option<Condition<'a>>,
+    condition: Condition<'a>,
     get: bool,
     lifetime: Option<Lifetime<'a>>,
 }
 
 /// Reads the options behind argument `from`. As in Redis an option may be repeated, the last one counts; it may not
-/// meet another of its kind.
+/// meet another of its kind, except that NX or XX may follow a test such as IFEQ.
 fn wishes(args: Args, from: usize, of: Of) -> Result<Wishes, Fault> {
     let mut options = Options::new(args, from);
-    let mut wishes = Wishes { condition: None, get: false, lifetime: None };
+    let mut wishes = Wishes { condition: Condition::default(), get: false, lifetime: None };
     let setting = of != Of::GetEx;
     while options.left() > 0 {
         if of == Of::Set && options.take("GET") {
             wishes.get = true;
             continue;
         }
-        let condition = match () {
-            () if !setting => None,
-            () if options.take("NX") => Some(Condition::Absent),
-            () if options.take("XX") => Some(Condition::Present),
-            () if of == Of::Set && options.left() >= 2 => {
-                let test = Test::named(args.at(options.at()), args.at(options.at() + 1));
-                test.inspect(|_| {
-                    options.next();
-                    options.next();
-                })
-                .map(Condition::Passes)
-            }
-            () => None,
-        };
-        if let Some(condition) = condition {
-            if wishes.condition.is_some_and(|other| !condition.is_like(other)) {
+        let condition = &mut wishes.condition;
+        let must_exist = args.is(options.at(), "XX");
+        if setting && (options.take("NX") || options.take("XX")) {
+            if condition.exists.replace(must_exist) == Some(!must_exist) {
                 return Err(Fault::Syntax);
             }
-            wishes.condition = Some(condition);
+            continue;
+        }
+        let operand = args.get(options.at() + 1).filter(|_| of == Of::Set);
+        if let Some(test) = operand.and_then(|operand| Test::named(args.at(options.at()), operand)) {
+            let differs = |other: Test| std::mem::discriminant(&other) != std::mem::discriminant(&test);
+            if condition.exists.is_some() || condition.test.replace(test).is_some_and(differs) {
+                return Err(Fault::Syntax);
+            }
+            options = Options::new(args, options.at() + 2);
             continue;
         }
         let lifetime = match () {
-            () if options.take("EX") => Lifetime::Seconds(options.value()?),
-            () if options.take("PX") => Lifetime::Millis(options.value()?),
-            () if options.take("EXAT") => Lifetime::AtSecond(options.value()?),
-            () if options.take("PXAT") => Lifetime::AtMilli(options.value()?),
             () if setting && options.take("KEEPTTL") => Lifetime::Keep,
             () if !setting && options.take("PERSIST") => Lifetime::Persist,
-            () => return Err(Fault::Syntax),
+            () => Lifetime::timed(&mut options)?,
         };
         let same = |held: Lifetime| std::mem::discriminant(&held) == std::mem::discriminant(&lifetime);
         if !wishes.lifetime.is_none_or(same) {
@@ -195,7 +186,7 @@ fn set_with_options(ctx: &mut Context, args: Args) -> Handled {
     if wishes.get {
         answer(ctx, key)?;
     }
-    if !wishes.condition.map_or(Ok(true), |condition| condition.allows(ctx, key))? {
+    if !wishes.condition.allows(ctx, key)? {
         if !wishes.get {
             ctx.reply.null();
         }
@@ -331,7 +322,7 @@ pub(super) fn msetex(ctx: &mut Context, args: Args) -> Handled {
     let deadline = wishes.lifetime.map_or(Ok(None), |lifetime| lifetime.deadline(ctx))?;
     let pairs = || (2..end).step_by(2).map(|at| (args.at(at), args.at(at + 1)));
     for (key, _) in pairs() {
-        if !wishes.condition.map_or(Ok(true), |condition| condition.allows(ctx, key))? {
+        if !wishes.condition.allows(ctx, key)? {
             ctx.reply.flag(false);
             return Ok(Outcome::Done);
         }

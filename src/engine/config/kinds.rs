@@ -175,12 +175,22 @@ const CLASSES: &[(u8, u32)] = &[
     (b'x', Class::EXPIRED),
     (b'e', Class::EVICTED),
     (b't', Class::STREAM),
-    (b'd', MODULE),
+    (b'd', Class::MODULE),
 ];
-/// Events of modules: there are none, but `d` is part of what `A` stands for.
-const MODULE: u32 = 1 << 13;
-const CHANNELS: &[(u8, u32)] =
-    &[(b'n', Class::NEW), (b'K', NOTIFY_KEYSPACE), (b'E', NOTIFY_KEYEVENT), (b'm', Class::KEY_MISS)];
+/// Letters that `A` does not stand for.
+const CHANNELS: &[(u8, u32)] = &[
+    (b'a', Class::ARRAY),
+    (b'n', Class::NEW),
+    (b'o', Class::OVERWRITTEN),
+    (b'c', Class::TYPE_CHANGED),
+    (b'K', NOTIFY_KEYSPACE),
+    (b'E', NOTIFY_KEYEVENT),
+    (b'm', Class::KEY_MISS),
+    (b'S', Class::SUBKEYSPACE),
+    (b'T', Class::SUBKEYEVENT),
+    (b'I', Class::SUBKEYSPACE_ITEM),
+    (b'V', Class::SUBKEYSPACE_EVENT),
+];
 
 fn every_class() -> u32 {
     CLASSES.iter().fold(0, |all, (_, class)| all | class)
@@ -192,7 +202,10 @@ fn parse_events(text: &[u8]) -> Result<u32, Cow<'static, str>> {
             return Ok(flags | every_class());
         }
         let class = CLASSES.iter().chain(CHANNELS).find(|(known, _)| *known == letter);
-        let (_, class) = class.ok_or("Invalid event class character. Use 'Ag$lshzxeKEtmdn'.")?;
+        let (_, class) = class.ok_or("Invalid event class character. Use 'Ag$lshzxeKEtmdnocaSTIV'.")?;
+        if !cfg!(feature = "subkey-events") && class & Class::SUBKEYS != 0 {
+            return Err("The event classes S, T, I and V need the full engine, not cachelet/slim.".into());
+        }
         Ok(flags | class)
     })
 }

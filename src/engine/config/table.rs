@@ -344,17 +344,29 @@ pub(super) static PARAMETERS: &[Parameter] = &[
             "volatile-lfu",
             "volatile-random",
             "volatile-ttl",
+            "volatile-lrm",
             "allkeys-lru",
             "allkeys-lfu",
             "allkeys-random",
+            "allkeys-lrm",
             "noeviction",
         ]),
         "noeviction",
         |engine, value| {
             use Order::*;
-            let orders = [LeastRecent, LeastFrequent, Random, Soonest, LeastRecent, LeastFrequent, Random];
+            let orders = [
+                LeastRecent,
+                LeastFrequent,
+                Random,
+                Soonest,
+                LeastModified,
+                LeastRecent,
+                LeastFrequent,
+                Random,
+                LeastModified,
+            ];
             let chosen = value.size();
-            engine.keyspace.set_policy(Policy { volatile_only: chosen < 4, order: orders.get(chosen).copied() });
+            engine.keyspace.set_policy(Policy { volatile_only: chosen < 5, order: orders.get(chosen).copied() });
         },
     ),
     parameter("maxmemory-samples", Kind::Int(1, 64), "5", |engine, value| {

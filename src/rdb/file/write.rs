@@ -76,7 +76,7 @@ impl KeyHeaders {
         }
         let used = space.used(entry);
         match (space.policy().order.filter(|_| !self.omits_access), used.idle, used.frequency) {
-            (Some(Order::LeastRecent), Some(idle), _) => {
+            (Some(Order::LeastRecent | Order::LeastModified), Some(idle), _) => {
                 writer.byte(ops::IDLE);
                 writer.length(idle as u64);
             }

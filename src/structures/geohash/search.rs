@@ -96,37 +96,43 @@ impl Area {
             Shape::Circle { radius } => radius,
             Shape::Box { width, height } => ((width / 2.0) * (width / 2.0) + (height / 2.0) * (height / 2.0)).sqrt(),
         };
-        let mut steps = steps(radius * self.unit, self.center.latitude);
-        let mut middle = Cell::of(self.center, steps);
-        // Where the middle lies close to the edge of its cell the neighbours may not reach far enough.
-        let short = middle.moved(0, 1).edges().north < edges.north
-            || middle.moved(0, -1).edges().south > edges.south
-            || middle.moved(1, 0).edges().east < edges.east
-            || middle.moved(-1, 0).edges().west > edges.west;
-        if steps > 1 && short {
-            steps -= 1;
-            middle = Cell::of(self.center, steps);
-        }
-        // Neighbours on a side to which the cell in the middle reaches far enough are of no use.
-        let inner = middle.edges();
-        let narrow = steps >= 2;
-        let west = !(narrow && inner.west < edges.west);
-        let east = !(narrow && inner.east > edges.east);
-        let south = !(narrow && inner.south < edges.south);
-        let north = !(narrow && inner.north > edges.north);
-        [
-            (0, 0, true),
-            (0, 1, north),
-            (0, -1, south),
-            (1, 0, east),
-            (-1, 0, west),
-            (1, 1, north && east),
-            (-1, 1, north && west),
-            (1, -1, south && east),
-            (-1, -1, south && west),
-        ]
-        .into_iter()
-        .filter(|&(_, _, wanted)| wanted)
-        .map(move |(to_east, to_north, _)| middle.moved(to_east, to_north))
+        cells_around(Cell::of(self.center, cut(self.center, radius * self.unit, edges)), edges)
     }
+}
+
+/// Cuts after which the cell of `center` and its neighbours cover `edges`, which are within `radius` meters of it.
+pub(super) fn cut(center: Point, radius: f64, edges: Edges) -> u32 {
+    let steps = steps(radius, center.latitude);
+    let middle = Cell::of(center, steps);
+    // Where the middle lies close to the edge of its cell the neighbours may not reach far enough.
+    let short = middle.moved(0, 1).edges().north < edges.north
+        || middle.moved(0, -1).edges().south > edges.south
+        || middle.moved(1, 0).edges().east < edges.east
+        || middle.moved(-1, 0).edges().west > edges.west;
+    steps - (steps > 1 && short) as u32
+}
+
+/// The cell `middle`, then those of its neighbours that may overlap `edges`.
+pub(super) fn cells_around(middle: Cell, edges: Edges) -> impl Iterator<Item = Cell> {
+    // Neighbours on a side to which the cell in the middle reaches far enough are of no use.
+    let inner = middle.edges();
+    let narrow = middle.steps >= 2;
+    let west = !(narrow && inner.west < edges.west);
+    let east = !(narrow && inner.east > edges.east);
+    let south = !(narrow && inner.south < edges.south);
+    let north = !(narrow && inner.north > edges.north);
+    [
+        (0, 0, true),
+        (0, 1, north),
+        (0, -1, south),
+        (1, 0, east),
+        (-1, 0, west),
+        (1, 1, north && east),
+        (-1, 1, north && west),
+        (1, -1, south && east),
+        (-1, -1, south && west),
+    ]
+    .into_iter()
+    .filter(|&(_, _, wanted)| wanted)
+    .map(move |(to_east, to_north, _)| middle.moved(to_east, to_north))
 }

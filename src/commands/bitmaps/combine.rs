@@ -1,0 +1,113 @@
+//! BITOP: combining whole strings bit by bit. A shorter string continues with zeros.
+
+use super::{Context, Handled, Outcome};
+use crate::bytes::number::I64_TEXT;
+use crate::keyspace::{Class, Str, StrRef, Value, ValueRef};
+use crate::memory::room_for;
+use crate::resp::{Args, Fault};
+
+/// Which bits are set in the result.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Operator {
+    And,
+    Or,
+    Xor,
+    Not,
+    /// Those of the first source that no other has.
+    Diff,
+    /// Those of any other source that the first lacks.
+    Diff1,
+    /// Those of the first source that any other has.
+    AndOr,
+    /// Those that exactly one source has.
+    One,
+}
+
+const OPERATORS: [(&str, Operator); 8] = [
+    ("AND", Operator::And),
+    ("OR", Operator::Or),
+    ("XOR", Operator::Xor),
+    ("NOT", Operator::Not),
+    ("DIFF", Operator::Diff),
+    ("DIFF1", Operator::Diff1),
+    ("ANDOR", Operator::AndOr),
+    ("ONE", Operator::One),
+];
+
+impl Operator {
+    /// Whether it compares the first source with the union of the others.
+    fn singles_out_first(self) -> bool {
+        matches!(self, Operator::Diff | Operator::Diff1 | Operator::AndOr)
+    }
+
+    /// Combines `bytes` with `other`, which is no longer. The loops are over bytes: the compiler vectorizes them.
+    fn combine(self, bytes: &mut [u8], other: &[u8]) {
+        let (shared, rest) = bytes.split_at_mut(other.len());
+        let pairs = shared.iter_mut().zip(other);
+        match self {
+            Operator::And | Operator::AndOr => pairs.for_each(|(byte, other)| *byte &= other),
+            Operator::Or => pairs.for_each(|(byte, other)| *byte |= other),
+            Operator::Xor | Operator::One => pairs.for_each(|(byte, other)| *byte ^= other),
+            Operator::Not => pairs.for_each(|(byte, other)| *byte = !other),
+            Operator::Diff => pairs.for_each(|(byte, other)| *byte = other & !*byte),
+            Operator::Diff1 => pairs.for_each(|(byte, other)| *byte &= !other),
+        }
+        if matches!(self, Operator::And | Operator::AndOr | Operator::Diff) {
+            rest.fill(0);
+        }
+    }
+}
+
+fn zeros(length: usize) -> Result<Vec<u8>, Fault> {
+    let mut bytes = room_for(length).ok_or(Fault::NO_MEMORY)?;
+    bytes.resize(length, 0);
+    Ok(bytes)
+}
+
+pub(super) fn bitop(ctx: &mut Context, args: Args) -> Handled {
+    let (name, operator) = OPERATORS.into_iter().find(|(name, _)| args.is(1, name)).ok_or(Fault::Syntax)?;
+    let (destination, sources) = (args.at(2), args.iter_from(3));
+    if operator == Operator::Not && sources.len() != 1 {
+        return Err(Fault::Text("ERR BITOP NOT must be called with a single source key."));
+    }
+    if operator.singles_out_first() && sources.len() < 2 {
+        return Err(Fault::naming("ERR BITOP ", name.as_bytes(), " must be called with at least two source keys."));
+    }
+    let mut longest = 0;
+    for source in sources.clone() {
+        longest = longest.max(ctx.keys.read_string(source)?.map_or(0, StrRef::len));
+    }
+    if longest == 0 {
+        ctx.keys.delete(destination);
+        ctx.reply.int(0);
+        return Ok(Outcome::Done);
+    }
+
+    let mut result = zeros(longest)?;
+    // For ONE: the bits that are set in any source so far.
+    let mut seen = if operator == Operator::One { zeros(longest)? } else { Vec::new() };
+    // The first source comes last, when the others have been combined.
+    for (index, source) in sources.rev().enumerate() {
+        let mut buffer = [0; I64_TEXT];
+        let bytes = match ctx.keys.held(source) {
+            Some(ValueRef::Str(value)) => value.bytes(&mut buffer),
+            _ => &[],
+        };
+        let is_first = index + 4 == args.len();
+        match operator {
+            Operator::One => {
+                for ((once, seen), byte) in result.iter_mut().zip(&mut seen).zip(bytes) {
+                    *once = (*once & !byte) | (byte & !*seen);
+                    *seen |= byte;
+                }
+            }
+            Operator::And if index == 0 => result[..bytes.len()].copy_from_slice(bytes),
+            _ if operator.singles_out_first() && !is_first => Operator::Or.combine(&mut result, bytes),
+            _ => operator.combine(&mut result, bytes),
+        }
+    }
+    ctx.keys.put(destination, Value::Str(Str::Growing(result)));
+    ctx.keys.modified(destination, Class::STRING, "set");
+    ctx.reply.count(longest);
+    Ok(Outcome::Done)
+}
