@@ -11,6 +11,15 @@ use std::path::{Path, PathBuf};
 
 /// Facts that differ from the declarations on purpose: command, what differs, why.
 const DIFFERENCES: &[(&str, &str, &str)] = &[
+    ("bitop", "arguments", "the operators that 8.2 added"),
+    ("geosearch", "arguments", "Valkey's BYPOLYGON"),
+    ("geosearchstore", "arguments", "Valkey's BYPOLYGON"),
+    ("scan", "arguments", "Upstash's WITHTYPE"),
+    ("zinter", "arguments", "the aggregate that 8.8 added"),
+    ("zinterstore", "arguments", "the aggregate that 8.8 added"),
+    ("zscan", "arguments", "Valkey's NOSCORES"),
+    ("zunion", "arguments", "the aggregate that 8.8 added"),
+    ("zunionstore", "arguments", "the aggregate that 8.8 added"),
     ("client|kill", "arguments", "the filters are no options: at least one is needed"),
     ("debug", "arguments", "the facts leave its subcommands out"),
     ("migrate", "flags", "the keys behind KEYS are not declared: it does nothing yet"),

@@ -30,9 +30,9 @@ export async function transcripts() {
 }
 
 /** Runs a transcript against a server; `oracle` says that it is Redis 7.4, whose known divergences are rows in the
- *  file. `redis8` selects the sections that need Redis 8.
+ *  file. `reason` selects only the sections that are marked `@ours` with it.
  *  Returns { sections, steps, differences: [{ file, line, section, sent, expected, got }] }. */
-export async function check(file, { port, host, clock, oracle = false, redis8 = false, only = "" }) {
+export async function check(file, { port, host, clock, oracle = false, reason = "", only = "" }) {
   const { lines, sections } = parse(await readFile(file, "utf8"), file);
   const player = new Player(port, host, clock);
   const expected = (step, who) => step.replies.filter((reply) => reply.who === who)
@@ -41,7 +41,7 @@ export async function check(file, { port, host, clock, oracle = false, redis8 = 
   let steps = 0;
   let played = 0;
   for (const section of sections) {
-    const unsupported = redis8 ? section.ours !== "newer" : oracle ? section.ours : section.later;
+    const unsupported = reason ? section.ours !== reason : oracle ? section.ours : section.later;
     if (unsupported || !section.title.includes(only)) continue;
     played++;
     await player.play(section, (step, frames) => {
