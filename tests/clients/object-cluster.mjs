@@ -192,6 +192,14 @@ const works = {
     const scanned = [];
     for await (const key of cache.scanIterator()) scanned.push(key);
     same(scanned.sort(), ["a", "b", "c", "d", "e"]);
+    const typed = [];
+    let cursor = "0";
+    do {
+      const [next, items] = await cache.call("SCAN", cursor, "COUNT", 1000, "WITHTYPE");
+      for (let i = 0; i < items.length; i += 2) typed.push(`${items[i]} ${items[i + 1]}`);
+      cursor = next;
+    } while (cursor !== "0");
+    same(typed.sort(), ["a string", "b string", "c string", "d string", "e string"]);
     const asked = cache.cost();
     same(await cache.pipeline().incr("a").incr("b").incr("c").incr("d").incr("e").get("a").exec(), [2, 3, 4, 5, 6, "2"]);
     if (cache.cost().requests - asked.requests > 4) throw new Error("a pipeline costs " + (cache.cost().requests - asked.requests));

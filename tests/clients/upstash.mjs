@@ -123,6 +123,19 @@ function suite(where, start, { subscribes = true } = {}) {
       assert.equal(seen.size, 300);
     });
 
+    test("scanning withType reports the type of each key", async () => {
+      await redis.set("typed:a", 1);
+      await redis.hset("typed:b", { f: 1 });
+      const types = {};
+      let cursor = "0";
+      do {
+        const [next, keys] = await redis.scan(cursor, { match: "typed:*", count: 1000, withType: true });
+        cursor = next;
+        for (const { key, type } of keys) types[key] = type;
+      } while (cursor !== "0");
+      assert.deepEqual(types, { "typed:a": "string", "typed:b": "hash" });
+    });
+
     if (subscribes) {
       test("patterns", async () => {
         const subscriber = redis.psubscribe(["news:*"]);

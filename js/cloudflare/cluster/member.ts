@@ -125,6 +125,11 @@ interface Listening {
   end(): void;
 }
 
+/** Whether a valid SCAN has WITHTYPE, which follows each key with its type. Every other option takes a value. */
+function scansWithTypes(args: readonly Arg[]): boolean {
+  return args.some((arg, i) => i >= 2 && i % 2 === 0 && word(arg) === "withtype");
+}
+
 export class Member implements Omit<MemberCalls, "run" | "read"> {
   readonly #host: MemberHost;
   readonly #cluster: ClusterName;
@@ -321,7 +326,9 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     if (name === "dbsize") return encode(`:${this.#slots!.count(rangesOf(table, index))}\r\n`);
     if (name !== "keys" && name !== "scan") return reply;
     const owners = ownersOf(table);
-    const keep = (keys: Reply) => (keys as Uint8Array[]).filter((key) => owners[keySlot(key)] === index);
+    const width = name === "scan" && scansWithTypes(args) ? 2 : 1;
+    const keep = (items: Reply) =>
+      (items as Uint8Array[]).filter((_, i, all) => owners[keySlot(all[i - (i % width)]!)] === index);
     const found = decoded(reply) as Reply[];
     return concat(encodeReply(name === "keys" ? keep(found) : [found[0]!, keep(found[1]!)]));
   }
