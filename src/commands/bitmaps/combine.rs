@@ -3,7 +3,7 @@
 use super::{Context, Handled, Outcome};
 use crate::bytes::number::I64_TEXT;
 use crate::keyspace::{Class, Str, StrRef, Value, ValueRef};
-use crate::memory::room_for;
+use crate::memory::{has_piece, room_for};
 use crate::resp::{Args, Fault};
 
 /// Which bits are set in the result.
@@ -77,8 +77,13 @@ pub(super) fn bitop(ctx: &mut Context, args: Args) -> Handled {
     for source in sources.clone() {
         longest = longest.max(ctx.keys.read_string(source)?.map_or(0, StrRef::len));
     }
+    // Redis 7.4 cannot replay the newer operators, so they replicate as their result.
+    let records_result =
+        ctx.keys.space().changes.record_effects && (operator.singles_out_first() || operator == Operator::One);
     if longest == 0 {
-        ctx.keys.delete(destination);
+        if ctx.keys.delete(destination) && records_result {
+            ctx.keys.effect(&[b"DEL", destination]);
+        }
         ctx.reply.int(0);
         return Ok(Outcome::Done);
     }
@@ -105,6 +110,14 @@ pub(super) fn bitop(ctx: &mut Context, args: Args) -> Handled {
             _ if operator.singles_out_first() && !is_first => Operator::Or.combine(&mut result, bytes),
             _ => operator.combine(&mut result, bytes),
         }
+    }
+    drop(seen);
+    if records_result {
+        // The effect, the log and the replication stream each copy the result, and cannot fail.
+        if !has_piece(longest.saturating_mul(4)) {
+            return Err(Fault::NO_MEMORY);
+        }
+        ctx.keys.effect(&[b"SET", destination, &result]);
     }
     ctx.keys.put(destination, Value::Str(Str::Growing(result)));
     ctx.keys.modified(destination, Class::STRING, "set");

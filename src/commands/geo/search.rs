@@ -2,7 +2,8 @@
 //! whether and where the members found are stored.
 
 use super::{position, unit, write_distance, write_point};
-use crate::bytes::number::{parse_f64, push_f64};
+use crate::bytes::number::parse_f64;
+use crate::commands::sorted_sets::record_stored;
 use crate::commands::{int, int_in, Context, Handled, Outcome};
 use crate::keyspace::{Class, Value};
 use crate::memory::room_for;
@@ -69,9 +70,6 @@ struct Wanted<'a> {
 }
 
 const NO_MEMBER: Fault = Fault::Text("ERR could not decode requested zset member");
-
-/// Members in one ZADD that stands for a stored search.
-const EFFECT_MEMBERS: usize = 512;
 
 fn length(args: Args, at: usize, fault: &'static str) -> Result<f64, Fault> {
     parse_f64(args.at(at)).ok_or(Fault::Text(fault))
@@ -346,26 +344,10 @@ fn run(ctx: &mut Context, args: Args, form: Form) -> Handled {
 fn store(ctx: &mut Context, key: &[u8], set: SortedSet, event: &'static str) -> Handled {
     let count = set.len();
     ctx.reply.count(count);
+    record_stored(&mut ctx.keys, key, &set);
     if count == 0 {
-        if ctx.keys.delete(key) {
-            ctx.keys.effect(&[b"DEL", key]);
-        }
+        ctx.keys.delete(key);
         return Ok(Outcome::Done);
-    }
-    if ctx.keys.space().changes.record_effects {
-        ctx.keys.effect(&[b"DEL", key]);
-        let mut at = 0;
-        while at < count {
-            let mut words = vec![b"ZADD".to_vec(), key.to_vec()];
-            for (member, score) in set.range(at, EFFECT_MEMBERS, false) {
-                let mut text = Vec::new();
-                push_f64(&mut text, score);
-                words.extend([text, member.to_vec()]);
-            }
-            let words: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
-            ctx.keys.effect(&words);
-            at += EFFECT_MEMBERS;
-        }
     }
     ctx.keys.put(key, Value::SortedSet(set));
     ctx.keys.modified(key, Class::SORTED_SET, event);

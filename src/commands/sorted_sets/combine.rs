@@ -5,6 +5,7 @@
 
 use super::{open_entries, store, write_entry};
 use crate::bytes::hash_bytes;
+use crate::bytes::number::push_f64;
 use crate::commands::{double, int, int_in, Context, Handled, Options, Outcome};
 use crate::keyspace::{Keys, ValueRef};
 use crate::resp::{Args, Fault};
@@ -14,6 +15,9 @@ use crate::structures::set::Set;
 use crate::structures::sorted_set::SortedSet;
 use hashbrown::HashTable;
 use std::cmp::Ordering;
+
+/// Members in each ZADD that replicates a stored result.
+const EFFECT_MEMBERS: usize = 512;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Operation {
@@ -116,6 +120,8 @@ type Entries<'k> = Vec<(Item<'k>, f64)>;
 struct Combination<'a> {
     inputs: Vec<Input<'a>>,
     aggregate: Aggregate,
+    /// Whether AGGREGATE COUNT was given, even if a later AGGREGATE replaces it.
+    has_count: bool,
     scores: bool,
     /// ZINTERCARD's LIMIT.
     enough: usize,
@@ -152,7 +158,8 @@ fn read<'a>(
         inputs.push(Input { key, weight: 1.0, len: Source::of(ctx.keys.read(key))?.len() });
     }
     let seed = ctx.keys.space().limits.sorted_set.seed;
-    let mut parsed = Combination { inputs, aggregate: Aggregate::Sum, scores: false, enough: usize::MAX, seed };
+    let mut parsed =
+        Combination { inputs, aggregate: Aggregate::Sum, has_count: false, scores: false, enough: usize::MAX, seed };
     let weighs = operation != Operation::Diff && purpose != Purpose::Count;
     let mut options = Options::new(args, at + 1 + count);
     while options.left() > 0 {
@@ -169,6 +176,7 @@ fn read<'a>(
             } else if options.take("MAX") {
                 Aggregate::Max
             } else if options.take("COUNT") {
+                parsed.has_count = true;
                 Aggregate::Count
             } else {
                 return Err(Fault::Syntax);
@@ -284,7 +292,29 @@ fn store_result(ctx: &mut Context, args: Args, operation: Operation, event: &'st
     for (member, score) in entries {
         set.insert(member.bytes(&mut [0; 20]), score, &limits);
     }
+    // Redis 7.4 cannot replay AGGREGATE COUNT.
+    if parsed.has_count {
+        record_stored(&mut ctx.keys, args.at(1), &set);
+    }
     store(ctx, args.at(1), set, event)
+}
+
+/// Replicates the running command, which is about to store `set` at `key`, as DEL and ZADD.
+pub(in crate::commands) fn record_stored(keys: &mut Keys, key: &[u8], set: &SortedSet) {
+    if !keys.space().changes.record_effects || set.is_empty() && !keys.exists(key) {
+        return;
+    }
+    keys.effect(&[b"DEL", key]);
+    for at in (0..set.len()).step_by(EFFECT_MEMBERS) {
+        let mut words = vec![b"ZADD".to_vec(), key.to_vec()];
+        for (member, score) in set.range(at, EFFECT_MEMBERS, false) {
+            let mut text = Vec::new();
+            push_f64(&mut text, score);
+            words.extend([text, member.to_vec()]);
+        }
+        let words: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
+        keys.effect(&words);
+    }
 }
 
 pub(super) fn zunion(ctx: &mut Context, args: Args) -> Handled {
