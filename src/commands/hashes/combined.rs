@@ -22,7 +22,7 @@ fn answer(reply: &mut Reply, hash: Option<&Hash>, field: &[u8]) -> bool {
 pub(super) fn hgetdel(ctx: &mut Context, args: Args) -> Handled {
     let key = args.at(1);
     ctx.keys.hash_mut(key)?;
-    let first = fields(args, 2)?;
+    let first = fields(args, 2, ctx.keys.space().holds_expiry)?;
     let mut hash = ctx.keys.hash_fields(key, args.iter_from(first))?;
     let mut changed = Changed::default();
     ctx.reply.array(args.len() - first);

@@ -16,12 +16,13 @@ const NO_FIELD: i64 = -2;
 const NO_EXPIRY: i64 = -1;
 
 /// Checks `FIELDS numfields field…`, which begins at argument `at` and goes to the end; where the first field is.
-pub(super) fn fields(args: Args, at: usize) -> Result<usize, Fault> {
-    counted(args, at, Fault::Text("ERR Number of fields must be a positive integer"))
+/// Valkey accepts any word in place of FIELDS and passes it on, so it is not required of a master's command.
+pub(super) fn fields(args: Args, at: usize, is_from_master: bool) -> Result<usize, Fault> {
+    counted(args, at, is_from_master, Fault::Text("ERR Number of fields must be a positive integer"))
 }
 
-fn counted(args: Args, at: usize, not_positive: Fault) -> Result<usize, Fault> {
-    if !args.is(at, "fields") {
+fn counted(args: Args, at: usize, is_from_master: bool, not_positive: Fault) -> Result<usize, Fault> {
+    if !args.is(at, "fields") && !is_from_master {
         return Err(NO_FIELDS);
     }
     let count = int_in(args.get(at + 1).unwrap_or_default(), 1..=i64::MAX, not_positive)?;
@@ -64,14 +65,17 @@ impl Changed<'_> {
                     ctx.keys.fields_expire(key, at);
                     tell_deadline(ctx, key, at, &self.updated);
                 }
-                None => {
-                    let number = self.updated.len().to_string();
-                    ctx.keys.effect(&[&[b"HPERSIST", key, b"FIELDS", number.as_bytes()], &self.updated[..]].concat());
-                }
+                None => tell_persisted(ctx, key, &self.updated),
             }
         }
         ctx.keys.remove_if_empty(key);
     }
+}
+
+/// Adds the effect by which fields lose their expiration.
+fn tell_persisted(ctx: &mut Context, key: &[u8], fields: &[&[u8]]) {
+    let number = fields.len().to_string();
+    ctx.keys.effect(&[&[b"HPERSIST", key, b"FIELDS", number.as_bytes()], fields].concat());
 }
 
 /// Adds the effect by which fields expire at `at`.
@@ -96,7 +100,7 @@ fn allows(options: &FieldOptions, present: Option<i64>, at: i64) -> bool {
 fn positional_error(args: Args) -> Fault {
     let has_condition = ["NX", "XX", "GT", "LT"].iter().any(|word| args.is(3, word));
     let not_positive = Fault::Text("ERR Parameter `numFields` should be greater than 0");
-    counted(args, 3 + has_condition as usize, not_positive).err().unwrap_or(Fault::Syntax)
+    counted(args, 3 + has_condition as usize, false, not_positive).err().unwrap_or(Fault::Syntax)
 }
 
 /// Sets an expiry given in units of `unit` milliseconds after `base`.
@@ -152,7 +156,7 @@ pub(super) fn hpexpireat(ctx: &mut Context, args: Args) -> Handled {
 fn answer_expiries(ctx: &mut Context, args: Args, show: fn(i64, i64) -> i64) -> Handled {
     let now = ctx.keys.now();
     let hash = ctx.keys.read_hash(args.at(1))?;
-    let first = fields(args, 2)?;
+    let first = fields(args, 2, false)?;
     ctx.reply.array(args.len() - first);
     for field in args.iter_from(first) {
         ctx.reply.int(match hash.and_then(|hash| hash.expiry(field)) {
@@ -188,7 +192,7 @@ pub(super) fn hpexpiretime(ctx: &mut Context, args: Args) -> Handled {
 pub(super) fn hpersist(ctx: &mut Context, args: Args) -> Handled {
     let key = args.at(1);
     ctx.keys.hash_mut(key)?;
-    let first = fields(args, 2)?;
+    let first = fields(args, 2, ctx.keys.space().holds_expiry)?;
     let mut hash = ctx.keys.hash_fields(key, args.iter_from(first))?;
     let mut changed = Vec::new();
     ctx.reply.array(args.len() - first);
@@ -206,6 +210,7 @@ pub(super) fn hpersist(ctx: &mut Context, args: Args) -> Handled {
     }
     if !changed.is_empty() {
         ctx.keys.modified(key, Class::HASH, "hpersist");
+        tell_persisted(ctx, key, &changed);
         ctx.keys.event_fields(changed);
     }
     Ok(Outcome::Done)

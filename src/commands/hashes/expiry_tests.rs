@@ -28,7 +28,7 @@ fn an_expiry_is_told_as_an_instant_and_of_the_fields_that_got_it() {
         ("HPEXPIREAT h 20000 NX FIELDS 3 a b c", "hexpire h", &["HPEXPIREAT h 20000 FIELDS 2 b c"]),
         ("HINCRBYFLOAT h a 0.5", "hincrbyfloat h", &["HSET h a 1.5", "HPEXPIREAT h 11000 FIELDS 1 a"]),
         ("HINCRBY h b 1", "hincrby h", &[]),
-        ("HPERSIST h FIELDS 2 b x", "hpersist h", &[]),
+        ("HPERSIST h FIELDS 2 b x", "hpersist h", &["HPERSIST h FIELDS 1 b"]),
         ("HGETEX h PX 5 FIELDS 2 b x", "hexpire h", &["HPEXPIREAT h 1005 FIELDS 1 b"]),
         ("HGETEX h PERSIST FIELDS 2 b b", "hpersist h", &["HPERSIST h FIELDS 1 b"]),
         ("HGETEX h FIELDS 1 b", "", &[]),
