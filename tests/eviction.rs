@@ -7,7 +7,7 @@ use cachelet::engine::{Engine, SessionId, Setup};
 
 const START_US: i64 = 1_700_000_000_000_000;
 
-const POLICIES: [&str; 8] = [
+const POLICIES: [&str; 10] = [
     "noeviction",
     "allkeys-lru",
     "allkeys-lfu",
@@ -16,6 +16,8 @@ const POLICIES: [&str; 8] = [
     "volatile-lfu",
     "volatile-random",
     "volatile-ttl",
+    "allkeys-lrm",
+    "volatile-lrm",
 ];
 
 const OOM: &str = "-OOM command not allowed when used memory > 'maxmemory'.\r\n";

@@ -196,7 +196,7 @@ const works = {
     let cursor = "0";
     do {
       const [next, items] = await cache.call("SCAN", cursor, "COUNT", 1000, "WITHTYPE");
-      for (let i = 0; i < items.length; i += 2) typed.push(`${items[i]} ${items[i + 1]}`);
+      for (let i = 0; i < items.length; i += 2) typed.push(items[i] + " " + items[i + 1]);
       cursor = next;
     } while (cursor !== "0");
     same(typed.sort(), ["a string", "b string", "c string", "d string", "e string"]);

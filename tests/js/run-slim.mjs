@@ -68,6 +68,14 @@ test("what is left out is an unknown command", () => {
   db.close();
 });
 
+test("INCREX is available, and notifications of hash fields are refused with a reason", () => {
+  const db = slim.openSync();
+  assert.deepEqual(db.call("INCREX", "requests", "UBOUND", 1, "EX", 60), [1, 1]);
+  assert.equal(db.call("CONFIG", "SET", "notify-keyspace-events", "KEoc"), "OK");
+  assert.throws(() => db.call("CONFIG", "SET", "notify-keyspace-events", "hS"), /need the full engine/);
+  db.close();
+});
+
 for (const [family, write] of Object.entries({
   streams: (db) => db.xadd("s", "*", { a: 1 }),
   JSON: (db) => db.call("JSON.SET", "j", "$", "{}"),

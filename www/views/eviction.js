@@ -11,7 +11,13 @@ import { duration, plural, truncate } from "./format.js";
 const RANKING_END = 4;
 
 const MEASURES = { lru: "Idle time", lrm: "Unmodified for", random: "Idle time", lfu: "Frequency", ttl: "TTL" };
-const RANKINGS = { lru: "longest idle first", lrm: "longest unmodified first", random: "", lfu: "lowest frequency first", ttl: "shortest TTL first" };
+const RANKINGS = {
+  lru: "longest idle first",
+  lrm: "longest unmodified first",
+  random: "",
+  lfu: "lowest frequency first",
+  ttl: "shortest TTL first",
+};
 
 /**
  * @param {Order} order
