@@ -1,18 +1,19 @@
 // Compares what two servers answered to the same command: by bytes first, by the table of differences where those differ.
 
-import { FREE, INTENDED } from "./differences.mjs";
+import { ANY_COMMAND, FREE, INTENDED } from "./differences.mjs";
 
 const byCommand = new Map();
 
 /** A reply as it is compared. */
-let spell = (frame) => frame.text;
+let spell;
 
-/** Has these rows count, too, and replies compared as `spelling` makes them. */
-export function explainBy(rows, spelling = spell) {
+/** Has these rows count beside those for every server, and replies compared as `spelling` makes them. */
+export function explainBy(rows, spelling = (frame) => frame.text) {
   spell = spelling;
-  for (const row of rows) for (const name of row.commands) byCommand.set(name, [...(byCommand.get(name) ?? []), row]);
+  byCommand.clear();
+  for (const row of [...FREE, ...INTENDED, ...rows]) for (const name of row.commands) byCommand.set(name, [...(byCommand.get(name) ?? []), row]);
 }
-explainBy([...FREE, ...INTENDED]);
+explainBy([]);
 
 /** How often each row of the tables was needed. */
 export const used = new Map();
@@ -35,7 +36,7 @@ const RULES = {
   pmessage: (a, b) => a.items?.[0].body === "pmessage" && b.items?.[0].body === "pmessage" && a.items.at(-1).text === b.items.at(-1).text,
   type: (a, b) => a.type === b.type && a.type !== "-",
   near: isNear,
-  allnear: (a, b) => isAlike(a, b) && a.items?.length === b.items?.length && a.items.every((item, i) => isNear(item, b.items[i])),
+  allnear: (a, b) => isAlike(a, b) && a.items !== undefined && a.items.length === b.items.length && a.items.every((item, i) => isNear(item, b.items[i])),
   clocks: (a, b) => withoutTimes(a) === withoutTimes(b),
   count: (a, b) => a.type === ":" && b.type === ":" && Math.abs(Number(a.head) - Number(b.head)) <= 2,
   groups: (a, b) => withoutCounts(a) === withoutCounts(b),
@@ -64,11 +65,12 @@ export function same(ours, theirs, name, argv = [], queued = []) {
   if (name === "exec" && ours?.items && theirs?.items && ours.items.length === theirs.items.length) {
     return ours.items.every((item, i) => same(item, theirs.items[i], queued[i]?.name, queued[i]?.argv));
   }
-  return explained(byCommand.get(name)?.find((row) => (row.when?.(argv) ?? true) && fits(row, ours, theirs)));
+  return explained([...(byCommand.get(name) ?? []), ...(byCommand.get(ANY_COMMAND) ?? [])].find((row) => (row.when?.(argv) ?? true) && fits(row, ours, theirs)));
 }
 
 /** Whether a row explains these frames. */
 function fits(row, ours, theirs) {
+  if (row.same) return ours !== null && theirs !== null && row.same(ours, theirs);
   if (row.rule) return ours !== null && theirs !== null && RULES[row.rule](ours, theirs);
   const looksLike = (pattern, frame) => (pattern === null || frame === null ? pattern === frame : pattern.test(frame.text));
   return looksLike(row.ours, ours) && looksLike(row.theirs, theirs);

@@ -4,6 +4,12 @@
 /** Marks the arguments of OBJECT ENCODING where a SORT went before. */
 export const AFTER_SORT = "\x00after SORT";
 
+/** Stands for every command in a row's `commands`. */
+export const ANY_COMMAND = "*";
+
+/** Stands for a keyspace notification in a row's `commands`. `when` gets the command that caused it. */
+export const NOTIFICATION = "(notification)";
+
 /** Sorted sets named zl hold one score only, see the generator. */
 export const hasMixedScores = (argv) => {
   const lex = /lex/i.test(argv[0]) || argv.some((arg) => arg.toUpperCase() === "BYLEX");
@@ -11,12 +17,12 @@ export const hasMixedScores = (argv) => {
 };
 
 /** How replies of a command compare when their bytes differ. Named by declared command; a rule is one of
- * RULES in compare.mjs; `ours` and `theirs` are what the replies look like; after a row with `parts` the data differ. */
+ * RULES in compare.mjs, or `same` is a function of both frames; `ours` and `theirs` are what the replies look like; after a row with `parts` the data differ. */
 export const FREE = [
   { commands: ["smembers", "sinter", "sunion", "sdiff", "keys", "hkeys", "hvals", "pubsub|channels", "pubsub|shardchannels"], rule: "set", reason: "a hash table's order is its own" },
   { commands: ["hgetall"], rule: "pairs", reason: "a hash table's order is its own" },
   { commands: ["scan", "sscan"], rule: "scan", reason: "cursors are opaque; a complete answer holds the same elements" },
-  { commands: ["hscan"], when: (argv) => argv.some((arg) => /^novalues$/i.test(arg)), rule: "scan", reason: "cursors are opaque; a complete answer holds the same elements" },
+  { commands: ["hscan", "zscan"], when: (argv) => argv.some((arg) => /^no(values|scores)$/i.test(arg)), rule: "scan", reason: "cursors are opaque; a complete answer holds the same elements" },
   { commands: ["hscan", "zscan"], rule: "scanpairs", reason: "cursors are opaque; a complete answer holds the same pairs" },
   { commands: ["spop", "srandmember", "hrandfield", "zrandmember", "randomkey"], rule: "shape", reason: "chosen by chance: type and count compare" },
   { commands: ["sort", "sort_ro"], rule: "set", reason: "elements of a set that nothing sorts, or that sort alike, keep the table's order" },
@@ -45,6 +51,7 @@ export const INTENDED = [
   { commands: ["object|encoding"], when: (argv) => argv.includes(AFTER_SORT), ours: /listpack/, theirs: /skiplist/, reason: "`SORT` does not convert a small sorted set from `listpack` to `skiplist`" },
   { commands: ["blpop", "brpop", "blmove", "brpoplpush", "blmpop", "bzpopmin", "bzpopmax", "bzmpop"], when: (argv) => !/^b/i.test(argv[0]), ours: /^/, theirs: null, parts: true, reason: "blocked clients also wake up when a list or sorted set replaces a value of another type" },
   { commands: ["sort", "sort_ro"], ours: /^/, theirs: /^-ERR One or more scores can't be converted/, parts: true, reason: "Redis can reject valid scores because of a stale `errno`, and Cachelet does not" },
+  { commands: ["hexpire", "hpexpire", "hexpireat", "hpexpireat"], ours: /^\*/, theirs: /^-ERR (Mandatory argument FIELDS|The `numfields` parameter)/, parts: true, reason: "a condition may be repeated or follow the fields, as in Redis 8.8" },
   { commands: ["lset"], ours: /^-ERR index out of range/, theirs: /^[+]OK/, parts: true, reason: "an index that exceeds 32 bits is out of range instead of being truncated" },
   { commands: ["zlexcount", "zrangebylex", "zrevrangebylex", "zrange"], when: hasMixedScores, rule: "type", reason: "lexicographic ranges are unspecified when members have different scores, so results can differ" },
   { commands: ["zremrangebylex", "zrangestore"], when: hasMixedScores, rule: "type", parts: true, reason: "lexicographic ranges are unspecified when members have different scores, so results can differ" },

@@ -2,6 +2,8 @@
 
 import { AFTER_SORT } from "./differences.mjs";
 import { shortestReply } from "./doubles.mjs";
+import { adaptToRedis8, REDIS_8_8 } from "./redis8.mjs";
+import { VALKEY_9_1 } from "./valkey.mjs";
 
 /** Redis 7.0, Debian's. */
 const REDIS_7_0 = [
@@ -187,5 +189,8 @@ const REDIS_7_0 = [
 /** The rows for a server by its name and version, and how its replies are spelled as those of 7.4. */
 export function further(name, version) {
   if (name === "redis" && version.startsWith("7.0.")) return { rows: REDIS_7_0, spelling: shortestReply };
+  if (name === "redis" && version.startsWith("8."))
+    return { rows: REDIS_8_8, events: "EhnocSTIV", adapt: adaptToRedis8 };
+  if (name === "valkey") return { rows: VALKEY_9_1 };
   return { rows: [] };
 }

@@ -3,6 +3,7 @@
 // payloads for RESTORE, which a real server made, and the clocks; a sequence that failed is kept with all its arguments.
 
 import { readFileSync } from "node:fs";
+import { newerScalar, polygon, reorderFieldOptions } from "./newer-arguments.mjs";
 
 /** The commands as declared. */
 export const declarations = JSON.parse(readFileSync(new URL("../../../js/generated/commands.json", import.meta.url), "utf8"));
@@ -72,8 +73,12 @@ const NUMFIELDS = "\x00numfields";
 
 /** Makes commands, as arrays of latin1 strings. */
 export class Generator {
-  /** `known`: the commands to make, as declared (`xgroup|create`), each with the tokens that both servers know. */
-  constructor(known) {
+  /** `known`: the commands to make, as declared (`xgroup|create`), each with the tokens that both servers know. `adapt` may edit
+   *  the arguments of each command, to avoid a defect of the other server. */
+  constructor(known, adapt = () => {}) {
+    this.adapt = adapt;
+    // Redis 8.8 has both INCREX and the options after the fields.
+    this.reordersFields = known.has("increx");
     this.commands = declarations
       .filter(({ name }) => known.has(name))
       .map((command) => ({ ...command, arguments: within(command.arguments, known.get(command.name)) }));
@@ -118,12 +123,14 @@ export class Generator {
     const argv = [...words];
     let parts = command.arguments.map((argument) => ({ argument, words: this.argument(argument) }));
     if (chance.percent(12)) parts = this.shuffled(parts);
+    if (this.reordersFields) parts = reorderFieldOptions(chance, command.name, parts);
     for (const part of parts) argv.push(...part.words);
     for (let i = words.length; i < argv.length; i++) {
       if (argv[i] === NUMKEYS) argv[i] = String(this.context.keys);
       else if (argv[i] === NUMFIELDS) argv[i] = String(this.context.fields);
     }
     if (chance.percent(10)) this.damage(argv, words.length);
+    this.adapt(command.name, argv);
     // Minus zero stays in a large sorted set and becomes 0 in a small one, and when a set grows large is the table's to say.
     if (command.name === "zadd") argv.forEach((arg, i) => arg === "-0" && (argv[i] = "0"));
     // Adding this TTL to the clock overflows, and what Redis does then depends on its C compiler.
@@ -202,7 +209,7 @@ export class Generator {
         const choices = argument.arguments.filter(({ token }) => token !== "*");
         return this.argument({ ...this.chance.pick(choices), optional: false });
       }
-      case "block": return argument.arguments.flatMap((inner) => this.argument(inner));
+      case "block": return argument.name === "polygon" ? polygon(this.chance) : argument.arguments.flatMap((inner) => this.argument(inner));
       case "key": {
         const key = this.key();
         this.context.named.push(key);
@@ -227,6 +234,8 @@ export class Generator {
   scalar({ name, type }) {
     const { chance, context } = this;
     const command = context.command.name;
+    const newer = newerScalar(chance, command, name);
+    if (newer !== undefined) return newer;
     if (/min-idle/.test(name)) return chance.percent(85) ? "0" : chance.pick(["1000000000000", "abc", "-1"]);
     if (name === "numkeys") return chance.percent(92) ? NUMKEYS : chance.pick(["0", "-1", "1", "100", "abc"]);
     if (name === "numfields") return chance.percent(92) ? NUMFIELDS : chance.pick(["0", "-1", "1", "100", "abc"]);

@@ -4,13 +4,15 @@
 // real server is then waited for until it has said as much; what it says beyond that is found at the next look.
 
 import { same } from "./compare.mjs";
-import { AFTER_SORT } from "./differences.mjs";
+import { AFTER_SORT, NOTIFICATION } from "./differences.mjs";
 import { encode } from "./transcript.mjs";
 import { sleep } from "../../support/wait.mjs";
 
 /** Connections of a sequence, and the one beside them that sets up and compares keyspaces. */
 const CONNECTIONS = 3;
 export const CONTROL = CONNECTIONS;
+/** The connection that receives keyspace notifications. */
+const LISTENER = CONTROL + 1;
 const DATABASES = 3;
 
 /** A difference: what was sent, and the frames that came; null for none. */
@@ -32,16 +34,25 @@ export class Lockstep {
 
   /** Opens connections on two empty servers. */
   async begin(resp) {
-    this.ours.open(CONNECTIONS + 1);
-    await this.theirs.open(CONNECTIONS + 1);
-    this.tags = Array.from({ length: CONNECTIONS + 1 }, () => []);
-    this.seen = new Array(CONNECTIONS + 1).fill(0);
-    this.state = Array.from({ length: CONNECTIONS + 1 }, () => ({ blocked: false, multi: null }));
+    this.ours.open(LISTENER + 1);
+    await this.theirs.open(LISTENER + 1);
+    this.tags = Array.from({ length: LISTENER + 1 }, () => []);
+    this.seen = new Array(LISTENER + 1).fill(0);
+    this.state = Array.from({ length: LISTENER + 1 }, () => ({ blocked: false, multi: null }));
     this.batch = { on: -1, text: "" };
     this.sorted = false;
+    this.listens = false;
     await this.both(CONTROL, "flushall", ["FLUSHALL"]);
     if (resp === 3) for (let on = 0; on <= CONTROL; on++) await this.both(on, "hello", ["HELLO", "3"]);
     await this.flush();
+  }
+
+  /** Sets the classes of keyspace notifications that are compared from now on. */
+  async listen(classes) {
+    await this.both(CONTROL, "config", ["CONFIG", "SET", "notify-keyspace-events", classes]);
+    if (classes) await this.both(LISTENER, "psubscribe", ["PSUBSCRIBE", "__*"]);
+    await this.flush();
+    this.listens = classes !== "";
   }
 
   /** Whether a connection takes a command now. */
@@ -68,6 +79,7 @@ export class Lockstep {
         const isPush = frames[at]?.type === ">";
         this.tags[i][at] = { name: (!isPush && this.state[i].blocked) || name, argv: this.sorted && name === "object|encoding" ? [...argv, AFTER_SORT] : argv, queued: state.multi };
         if (i === on) continue;
+        if (i === LISTENER) this.tags[i][at].name = NOTIFICATION;
         aside = true;
         if (!isPush) this.state[i].blocked = false;
       }
@@ -101,9 +113,19 @@ export class Lockstep {
     if (text === "") return;
     this.batch = { on: -1, text: "" };
     this.theirs.send(on, text);
-    const done = () => this.seen.every((_, i) => this.theirs.frames(i).length >= this.ours.frames(i).length);
+    const done = () => this.seen.every((_, i) => (i === LISTENER && this.listens) || this.theirs.frames(i).length >= this.ours.frames(i).length);
     await this.theirs.until(done);
+    if (this.listens) await this.#collectNotifications();
     this.compare();
+  }
+
+  /** Waits for the notifications that the real server has sent, which precede its reply to a PING. */
+  async #collectNotifications() {
+    const frames = this.theirs.frames(LISTENER);
+    const pong = () => frames.findLastIndex(({ text }) => /^(\+|\*2\r\n\$4\r\n)pong/i.test(text));
+    this.theirs.send(LISTENER, "PING\r\n");
+    await this.theirs.until(() => pong() >= 0);
+    frames.splice(pong(), 1);
   }
 
   /** Compares what has come since the last look. Connections are served one after another: where the servers part on one
@@ -115,7 +137,7 @@ export class Lockstep {
       pushesFirst(theirs, this.seen[i]);
       pushesFirst(ours, this.seen[i], this.tags[i]);
       for (let at = this.seen[i]; at < Math.max(ours.length, theirs.length); at++) {
-        const tag = this.tags[i][at] ?? { name: this.state[i].blocked || "(nothing)", argv: [] };
+        const tag = this.tags[i][at] ?? { name: this.state[i].blocked || (i === LISTENER ? NOTIFICATION : "(nothing)"), argv: [] };
         const [a, b] = [ours[at] ?? null, theirs[at] ?? null];
         if (!same(a, b, tag.name, tag.argv, tag.queued ?? [])) difference ??= new Difference(tag.name, tag.argv, a, b);
       }
@@ -152,6 +174,7 @@ export class Lockstep {
   async end() {
     await this.flush();
     await this.barrier();
+    await this.listen("");
     const payloads = [];
     for (let db = 0; db < DATABASES; db++) {
       await this.both(CONTROL, "select", ["SELECT", String(db)]);
@@ -197,7 +220,7 @@ export class Lockstep {
       const restored = ask("RESTORE", copy, "0", bytes);
       if (restored.head !== "OK") throw new Difference("restore", ["RESTORE", key, "0", bytes], restored, null);
       const back = await this.theirs.ask(CONTROL, encode(["RESTORE", copy, "0", ours.body]));
-      if (back?.head !== "OK") throw new Difference("restore", ["RESTORE", key, "0", ours.body], null, back ?? null);
+      if (!same(restored, back ?? null, "restore", ["RESTORE", key, "0", ours.body])) throw new Difference("restore", ["RESTORE", key, "0", ours.body], null, back ?? null);
       const type = ask("TYPE", key).head;
       const reads = [...(READ[type] ?? [])];
       if (type === "hash") reads.push(["hpexpiretime", ...this.fieldTimes(key).map((arg, i) => (i === 1 ? null : arg))]);

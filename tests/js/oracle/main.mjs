@@ -40,19 +40,19 @@ const configuration = (small) => ["CONFIG", "SET", ...Object.entries(THRESHOLDS)
 /** Runs about `commands` commands from `seed` on; the figures. `say` gets one line a finding. */
 export async function oracle({ commands, seed, length = 150, program, say = console.log, stopAfter = 40 }) {
   const redis = await startRedis(program);
-  const { rows, spelling } = further(redis.name, redis.version);
+  const { rows, spelling, events = "", adapt } = further(redis.name, redis.version);
   explainBy(rows, spelling);
   const kept = logged();
   const { db } = kept;
   const theirs = new Theirs(redis.port);
   const lockstep = new Lockstep(new Ours(db), theirs);
-  lockstep.kept = kept;
+  Object.assign(lockstep, { kept, events });
   const findings = new Map();
   let sequences = 0;
   try {
     const known = await shared(theirs);
     const names = [...known.keys()];
-    const generator = new Generator(known);
+    const generator = new Generator(known, adapt);
     while (lockstep.ran < commands && findings.size < stopAfter) {
       const own = (seed + Math.imul(sequences, 0x9e3779b1)) >>> 0;
       const failed = await sequence(lockstep, own, length, generator);
@@ -103,21 +103,22 @@ function tokensOf(docs, tokens = new Set()) {
 /** What stands under a name in a flat map. */
 const under = (map, name) => map.items[map.items.findIndex((item) => item.body === name) + 1];
 
-async function prepare(lockstep, thresholds, resp) {
+async function prepare(lockstep, { thresholds, resp, events }) {
   await lockstep.begin(resp);
   anew(lockstep.kept);
   await lockstep.both(CONTROL, "config", configuration(thresholds));
-  await lockstep.flush();
+  await lockstep.listen(events);
 }
 
 /** One sequence; what failed, or null. */
 async function sequence(lockstep, seed, length, generator) {
   const resp = seed & 1 ? 3 : 2;
   const thresholds = (seed & 6) !== 0;
+  const events = (seed & 24) === 0 ? lockstep.events : "";
   generator.reseed(seed);
   const steps = [];
   try {
-    await prepare(lockstep, thresholds, resp);
+    await prepare(lockstep, { thresholds, resp, events });
     for (const argv of generator.opening()) {
       steps.push({ on: 0, name: argv[0] === "XGROUP" ? "xgroup|create" : argv[0].toLowerCase(), argv });
       await lockstep.step(steps.at(-1));
@@ -136,7 +137,7 @@ async function sequence(lockstep, seed, length, generator) {
     return null;
   } catch (thrown) {
     const difference = found(thrown);
-    return difference && { difference, steps, resp, thresholds };
+    return difference && { difference, steps, resp, thresholds, events };
   }
 }
 
@@ -148,10 +149,10 @@ function found(thrown) {
 }
 
 /** Runs `steps` again; the difference or null. */
-async function replay(lockstep, { resp, thresholds }, steps) {
+async function replay(lockstep, { resp, thresholds, events }, steps) {
   const before = lockstep.ran;
   try {
-    await prepare(lockstep, thresholds, resp);
+    await prepare(lockstep, { thresholds, resp, events });
     for (const step of steps) await lockstep.step(step);
     await lockstep.end();
     compareRepeated(lockstep.kept, Object.keys(THRESHOLDS));
@@ -183,6 +184,7 @@ function show(seed, failed, steps, again) {
   const line = (step) => (step.sleep ? `+ ${step.sleep} ms` : `${"abc"[step.on]}> ${step.argv.map(quoted).join(" ")}`);
   const cut = (reply) => (reply ? escape(reply.text).slice(0, 600) : "(nothing)");
   const limits = failed.thresholds ? [`> ${configuration(true).join(" ")}`] : [];
+  if (failed.events) limits.push(`> CONFIG SET notify-keyspace-events ${failed.events}`, "e> PSUBSCRIBE __*");
   const transcript = [`== seed ${seed}: ${difference.name}`, ...(failed.resp === 3 ? ["@resp 3"] : []), ...limits, ...steps.map(line), ""].join("\n");
   // Replies are filled in by `oracle.mjs record`; a name for what it means is for whoever mends it.
   mkdirSync(FOUND, { recursive: true });
