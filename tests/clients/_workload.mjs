@@ -4,6 +4,7 @@
 import { LEFT_OUT } from "../js/oracle/differences.mjs";
 import { declarations, Generator } from "../js/oracle/generate.mjs";
 import { adaptToRedis8 } from "../js/oracle/redis8.mjs";
+import { StreamGenerator } from "../js/streams/generate.mjs";
 
 /** @typedef {{ name: string, argv: string[] }} Command */
 /** @typedef {{ token?: string, arguments?: Argument[] }} Argument */
@@ -44,14 +45,17 @@ export function workload(seed) {
   const chance = /** @type {import("../js/oracle/generate.mjs").Chance} */ (generator.chance);
   /** @type {string[][]} */
   const opening = [];
+  const streams = new StreamGenerator(seed, false);
+  const groups = streams.prelude().filter(([name]) => name === "XGROUP");
 
   /** @returns {Command} */
   function command() {
-    if (opening.length === 0 && chance.percent(1)) opening.push(...generator.opening());
+    if (opening.length === 0 && chance.percent(1)) opening.push(...generator.opening(), ...groups);
     if (opening.length > 0) return { name: "opening", argv: opening.shift() ?? [] };
     if (chance.percent(1)) {
       return { name: "eval", argv: ["EVAL", COPY_BY_RESTORE, "2", generator.anyKey(), generator.anyKey()] };
     }
+    if (chance.percent(10)) return { name: "stream", argv: streams.next() };
     if (chance.percent(2)) {
       const field = chance.pick(["a", "b", "c"]);
       return { name: "hsetex", argv: ["HSETEX", chance.pick(["h1", "h2"]), "PX", "2", "FIELDS", "1", field, "1"] };

@@ -18,7 +18,7 @@ for (const [server, commands, addition] of /** @type {const} */ ([
   test(`generated commands get the same replies as from ${server}`, async () => {
     const { findings, answers } = await oracle({ commands, seed: 1, program: await referenceServer(server) });
     assert.deepEqual([...findings.keys()], []);
-    assert.ok(answers.get(addition).ok > 0);
+    for (const name of [addition, "hsetex"]) assert.ok(answers.get(name).ok > 0, `${name} never succeeded`);
   });
 }
 

@@ -67,7 +67,7 @@ function within(list, tokens) {
 /** Commands that put something there, so that the others find it. */
 const FILLERS = ["set", "rpush", "lpush", "hset", "hpexpireat", "sadd", "zadd", "xadd", "geoadd", "pfadd", "setbit", "xgroup|create", "append", "xreadgroup", "xreadgroup", "xadd", "xadd", "sadd", "zadd", "hset", "rpush"];
 
-/** Stand for the number of keys and of fields until those are known. */
+/** Stand for the number of keys and of fields or IDs until those are known. */
 const NUMKEYS = "\x00numkeys";
 const NUMFIELDS = "\x00numfields";
 
@@ -186,8 +186,8 @@ export class Generator {
       // As many ids and weights as keys.
       if (["id", "weight"].includes(argument.name) && this.context.keys > 0 && !["xack", "xdel", "xclaim"].includes(this.context.command.name)) times = chance.percent(95) ? this.context.keys : times;
       if (argument.type === "key") this.context.keys = times;
-      if (argument.name === "field") this.context.fields = times;
       if (argument.type === "block" && chance.percent(4)) times = 12;
+      if (["field", "id", "data"].includes(argument.name)) this.context.fields = times;
     }
     for (let i = 0; i < times; i++) {
       if (argument.token && (i === 0 || argument.multiple_token)) out.push(this.token(argument.token));
@@ -238,7 +238,7 @@ export class Generator {
     if (newer !== undefined) return newer;
     if (/min-idle/.test(name)) return chance.percent(85) ? "0" : chance.pick(["1000000000000", "abc", "-1"]);
     if (name === "numkeys") return chance.percent(92) ? NUMKEYS : chance.pick(["0", "-1", "1", "100", "abc"]);
-    if (name === "numfields") return chance.percent(92) ? NUMFIELDS : chance.pick(["0", "-1", "1", "100", "abc"]);
+    if (name === "numfields" || name === "numids") return chance.percent(92) ? NUMFIELDS : chance.pick(["0", "-1", "1", "100", "abc"]);
     if (type === "pattern") {
       if (command.startsWith("sort")) return chance.pick(["s*", "h1->*", "nosort", "#", "*", "s*->a", "h*->b"]);
       return chance.pick(["*", "?1", "s*", "[a-c]*", "h?", "\\*", "[^a]*", "e[1-2]", "[", "*1*"]);

@@ -28,6 +28,9 @@ const TAKES_FIELD_OPTIONS = /^(hp?expire(at)?|hgetex|hsetex)$/;
  */
 export function newerScalar(chance, command, name) {
   if (name.endsWith("-digest")) return chance.pick(DIGESTS);
+  if (name === "pid" || name === "iid") return chance.percent(95) ? chance.pick(["p", "q"]) : "";
+  // Long enough that no idempotency ID expires during a sequence.
+  if (name === "idmp-duration") return chance.pick(["100", "5000", "86400", "86401", "0", "a"]);
   if (command !== "increx" || !name.endsWith("bound")) return undefined;
   return chance.percent(15) ? chance.pick(ODD_BOUNDS) : String(chance.below(12) - (name === "lowerbound" ? 8 : 2));
 }

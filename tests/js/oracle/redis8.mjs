@@ -58,6 +58,24 @@ export function sameButReadCounters(ours, theirs) {
 export const listsAllBut = (except) => (ours, theirs) =>
   ours.items?.every(({ body }) => except.test(body ?? "") || theirs.items?.some((item) => item.body === body)) ?? false;
 
+/**
+ * XREADGROUP's reply without the first of the two integers that CLAIM adds to each entry.
+ * @param {Frame} frame
+ * @returns {string}
+ */
+const withoutIdleTimes = ({ text }) => text.replace(/\n:\d+\r(?=\n:\d+\r)/g, "");
+
+/**
+ * Whether XREADGROUP names a stream with an explicit ID before one with `>`.
+ * @param {string[]} argv
+ * @returns {boolean}
+ */
+function readsHistoryFirst(argv) {
+  const streams = argv.slice(argv.findIndex((arg) => /^streams$/i.test(arg)) + 1);
+  const ids = streams.slice(streams.length / 2);
+  return ids.slice(0, ids.lastIndexOf(">") + 1).some((id) => id !== ">");
+}
+
 export const HEXPIRE = ["hexpire", "hpexpire", "hexpireat", "hpexpireat"];
 export const GEO_SEARCHES = ["geosearch", "georadius", "georadius_ro", "georadiusbymember", "georadiusbymember_ro"];
 
@@ -90,6 +108,19 @@ export const REDIS_8_8 = [
     ours: /hexpired/,
     theirs: /hexpired/,
     reason: "fields that expire at the same time are reported in any order",
+  },
+  {
+    commands: ["xreadgroup"],
+    same: (/** @type {Frame} */ a, /** @type {Frame} */ b) => withoutIdleTimes(a) === withoutIdleTimes(b),
+    reason: "CLAIM reports idle times, which come from two clocks",
+  },
+  {
+    commands: ["xreadgroup"],
+    when: (/** @type {string[]} */ argv) => argv.some((arg) => /^claim$/i.test(arg)) && readsHistoryFirst(argv),
+    ours: /^[*%]/,
+    theirs: /^[*%]/,
+    parts: true,
+    reason: "8.8 ignores CLAIM for the streams that follow one with an explicit ID",
   },
   {
     commands: ["geopos", ...GEO_SEARCHES],

@@ -47,6 +47,12 @@ export const VALKEY_9_1 = [
     theirs: /hashtable/,
     reason: "in Valkey, a hash that had a field expiration stays a hash table",
   },
+  {
+    commands: ["object|encoding"],
+    ours: /listpack/,
+    theirs: /skiplist/,
+    reason: "Valkey converts a sorted set for a long member even if XX prevents adding it",
+  },
   { commands: ["object|refcount"], rule: "type", reason: "Valkey does not share small integers" },
   { commands: ["acl|cat"], rule: "type", reason: "the servers have different sets of commands" },
   {
