@@ -121,15 +121,20 @@ const isData = ({ name, group, flags }) =>
 const data = declarations.filter((command) => isData(command) || /^(flushdb|flushall|swapdb)$/.test(command.name));
 
 /**
- * Commands on data that begin with a seed: those of 7.4, or with `newer` all that there are here. Without `timedFields` no field of a
+ * Commands on data that begin with a seed: those of 7.4, or with `newer` all that 7.4 can replay. Without `timedFields` no field of a
  * hash gets an expiry: 7.4.1 does not tell its replicas of all that it does to those. `plainNumbers` leaves out
  * hexadecimal and padded numbers, which Redis 7.4 accepts as scores and Valkey 9 rejects.
  */
 export function writer(seed, { newer = false, timedFields = true, plainNumbers = false } = {}) {
-  const mine = data.filter(({ name }) => (newer || known.has(name)) && (timedFields || !/^hp?expire/.test(name)));
-  const generator = new Generator(
-    new Map(mine.map((command) => [command.name, newer ? tokensOf(command.arguments) : known.get(command.name)])),
+  // Redis 7.4 has no equivalent of JSON, of the newer stream state, or of the options that trim around it.
+  const isReplayable = ({ name, group }) => group !== "json" && !/^x(cfgset|idmprecord|nack)$/.test(name);
+  const mine = data.filter(
+    (command) =>
+      (newer ? isReplayable(command) : known.has(command.name)) && (timedFields || !/^hp?expire/.test(command.name)),
   );
+  const tokens = ({ name, arguments: list }) =>
+    newer && !/^x(add|trim)$/.test(name) ? tokensOf(list) : known.get(name);
+  const generator = new Generator(new Map(mine.map((command) => [command.name, tokens(command)])));
   generator.reseed(seed);
   const command = () => {
     const next = generator.command();
