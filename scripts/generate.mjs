@@ -19,6 +19,11 @@ import { methodExample } from "./method-examples.mjs";
 import { Advice, program, root, run, say } from "./shell.mjs";
 import { nativeRust, wasmRust } from "./toolchain.mjs";
 
+const GEO_UNIT = 'unit: Word<"M" | "KM" | "FT" | "MI">';
+const GEO_SHAPE = "frommember- fromlonlat* byradius* bybox* bypolygon* asc desc count- any";
+/** The area of a search: a center with a circle or a box, or a polygon alone. */
+const GEO_AREA = `((ExactlyOne<{ frommember: Arg; fromlonlat: readonly [longitude: Double, latitude: Double] }> & ExactlyOne<{ byradius: readonly [radius: Double, ${GEO_UNIT}]; bybox: readonly [width: Double, height: Double, ${GEO_UNIT}] }> & { bypolygon?: never }) | { bypolygon: readonly [vertices: Integer, ...coordinates: Double[]]; frommember?: never; fromlonlat?: never; byradius?: never; bybox?: never }) & OneOf<{ asc: boolean; desc: boolean }>`;
+
 /** Grammars that no rule fits: parameters by hand. */
 const special = {
   "client|kill": {
@@ -35,6 +40,16 @@ const special = {
   },
   bitfield: { shape: ". *", signatures: [{ params: ["key: Arg", "...operations: Many[]"] }] },
   bitfield_ro: { shape: ". *", signatures: [{ params: ["key: Arg", "...operations: Many[]"] }] },
+  geosearch: {
+    shape: `. ${GEO_SHAPE} withcoord withdist withhash`,
+    options: `{ count?: Integer; any?: boolean; withcoord?: boolean; withdist?: boolean; withhash?: boolean } & ${GEO_AREA}`,
+    signatures: [{ params: ["key: Arg", "options: GeosearchOptions"] }],
+  },
+  geosearchstore: {
+    shape: `. . ${GEO_SHAPE} storedist`,
+    options: `{ count?: Integer; any?: boolean; storedist?: boolean } & ${GEO_AREA}`,
+    signatures: [{ params: ["destination: Arg", "source: Arg", "options: GeosearchstoreOptions"] }],
+  },
   xadd: {
     shape: ". nomkstream maxlen* minid* limit- . :field,value",
     options: "{ nomkstream?: boolean; limit?: Integer } & OneOf<{ maxlen: Trim<Integer>; minid: Trim<Arg> }>",
@@ -408,6 +423,7 @@ function signaturesOf(command, { params, options, groups }, optionsName, waits) 
     return `(${texts.join(", ")}) => ${reply}`;
   };
   const chosen = Object.entries(decisive);
+  const named = (option) => [...options, ...groups.flatMap((group) => group.options)].find((one) => one.name === option);
   const signatures = [];
   let list = params;
   let base = declared;
@@ -422,12 +438,12 @@ function signaturesOf(command, { params, options, groups }, optionsName, waits) 
     }
   }
   for (const [option, shape] of chosen) {
-    const found = options.find((one) => one.name === option);
+    const found = named(option);
     if (!found) throw new Advice(`${command.name} is declared to reply ${shape} with the option ${option}, which it does not have.`);
     signatures.push(signature(list, type(shape), `options: ${name} & { ${option}: ${found.type === "boolean" ? "true" : found.type} }`));
   }
   if (chosen.length > 0) {
-    const without = chosen.map(([option]) => `${option}?: ${options.find((one) => one.name === option).type === "boolean" ? "false" : "undefined"}`).join("; ");
+    const without = chosen.map(([option]) => `${option}?: ${named(option).type === "boolean" ? "false" : "undefined"}`).join("; ");
     signatures.push(signature(list, type(base), `options${optional}: ${name} & { ${without} }`));
     const any = [...new Set([base, ...chosen.map(([, shape]) => shape)].flatMap((shape) => type(shape).split(" | ")))];
     signatures.push(signature(list, any.includes("Reply") ? "Reply" : any.join(" | "), `options: ${name}`));
