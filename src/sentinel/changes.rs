@@ -189,7 +189,7 @@ impl Sentinel {
 impl Master {
     /// Whether enough sentinels can be reached: how many, whether they are a quorum, and whether they are most of all.
     pub fn usable(&self) -> (usize, bool, bool) {
-        let is_usable = |node: &&Node| node.down.is_none() && !node.is_disconnected;
+        let is_usable = |node: &&Node| node.down.is_none();
         let usable = 1 + self.sentinels.iter().filter(is_usable).count();
         let voters = self.sentinels.len() + 1;
         (usable, usable as u64 >= self.options.quorum, usable > voters / 2)

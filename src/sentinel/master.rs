@@ -236,6 +236,7 @@ impl Master {
         if node.kind != Kind::Sentinel && node.channel.is_none() {
             let link = core.dial(&node.address);
             (node.channel, node.channel_since, node.channel_heard) = (Some(link), now, now);
+            node.channel_greetings = 0;
             self.greet(core, who, link, "pubsub");
             self.send(core, who, link, &["SUBSCRIBE", HELLO]);
         }
@@ -262,6 +263,8 @@ impl Master {
             let node = self.node_mut(who);
             if node.commands == Some(link) {
                 node.expected.push_back(Expected::Anything);
+            } else {
+                node.channel_greetings += 1;
             }
         }
     }

@@ -330,7 +330,13 @@ impl Sentinel {
         let node = master.node_mut(who);
         if is_channel {
             node.channel_heard = now;
-            if let [kind, _, text] = &parts[..] {
+            if node.channel_greetings > 0 {
+                node.channel_greetings -= 1;
+            } else if first.starts_with('-') {
+                // SUBSCRIBE was refused, usually because of a wrong password, so no hello would ever arrive.
+                (node.channel, node.is_disconnected) = (None, true);
+                self.core.requests.push(Request::HangUp(link));
+            } else if let [kind, _, text] = &parts[..] {
                 if kind == "message" {
                     let text = text.clone();
                     self.hear(&text);

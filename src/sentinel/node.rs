@@ -51,6 +51,8 @@ pub struct Node {
     pub(super) commands: Option<u32>,
     pub(super) channel: Option<u32>,
     pub(super) expected: VecDeque<Expected>,
+    /// How many replies on the channel link come before the one to SUBSCRIBE.
+    pub(super) channel_greetings: u8,
     /// A link is missing.
     pub is_disconnected: bool,
     /// The own address, as the link to it has it.
@@ -125,6 +127,7 @@ impl Node {
             commands: None,
             channel: None,
             expected: VecDeque::new(),
+            channel_greetings: 0,
             is_disconnected: true,
             own_ip: String::new(),
             commands_since: 0,
