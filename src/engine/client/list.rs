@@ -2,7 +2,7 @@
 
 use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome};
-use crate::engine::session::{address, UserId};
+use crate::engine::session::{address, Purpose, UserId};
 use crate::engine::{Call, Engine, Session, SessionId};
 use crate::resp::Fault;
 use crate::structures::order::sort_by_key;
@@ -14,6 +14,8 @@ enum ClientType {
     Replica,
     Pubsub,
     Master,
+    /// Any other connection between servers, such as the cluster bus. No filter names it.
+    Link,
 }
 
 impl ClientType {
@@ -30,14 +32,21 @@ impl ClientType {
     fn of(session: &Session) -> Self {
         if session.is_replica() {
             ClientType::Replica
-        } else if session.link.is_some() {
+        } else if is_master(session) {
             ClientType::Master
+        } else if session.link.is_some() {
+            ClientType::Link
         } else if session.subscriptions() > 0 {
             ClientType::Pubsub
         } else {
             ClientType::Normal
         }
     }
+}
+
+/// Whether a session is this replica's link to its master.
+fn is_master(session: &Session) -> bool {
+    matches!(session.purpose(), Some(Purpose::Master))
 }
 
 pub(super) fn info(engine: &mut Engine, mut call: Call) -> Handled {
@@ -150,7 +159,9 @@ pub(super) fn kill(engine: &mut Engine, mut call: Call) -> Handled {
         .sessions
         .iter()
         .filter(|(id, session)| {
-            let spared = session.killed || session.internal || (spare_caller && *id == call.session);
+            // The master is not logged in as any user.
+            let is_protected = if is_master(session) { filters.user.is_some() } else { session.internal };
+            let spared = session.killed || is_protected || (spare_caller && *id == call.session);
             !spared && filters.fit(session, now)
         })
         .map(|(id, _)| id)
