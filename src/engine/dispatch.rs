@@ -218,7 +218,10 @@ impl Engine {
         // A command that waits is counted when it has been served.
         self.metrics.count_calls(command, (outcome == Outcome::Done) as u64);
         if self.wants_effects() {
-            let verbatim = self.keyspace.changes.dirty > 0 && command.spec.has(flags::WRITE);
+            // Flushing an empty database changes nothing here, but a writable replica may have keys of its own.
+            let changes = &self.keyspace.changes;
+            let verbatim =
+                (changes.dirty > 0 || changes.whole && self.replication.writes()) && command.spec.has(flags::WRITE);
             self.record(db, verbatim.then_some(args));
         }
         outcome
