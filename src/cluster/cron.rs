@@ -31,6 +31,11 @@ impl Cluster {
             }
             self.tick_replica();
         }
+        // The others advertise a replica only while its offset is above 0, and should not wait for a ping to learn that.
+        let is_loading = self.me().is(flag::REPLICA) && self.facts.offset == 0;
+        if std::mem::replace(&mut self.was_loading, is_loading) != is_loading {
+            self.announce(false);
+        }
         self.tick_hand_over();
         self.judge_state();
     }

@@ -224,6 +224,10 @@ impl Cluster {
         }
         self.moving.clear();
         self.election = Election::default();
+        if shard != self.me().shard {
+            self.actions.push_back(super::Action::ChangeShard);
+            self.facts.offset = 0;
+        }
         let me = &mut self.nodes[0];
         me.set(flag::MASTER, false);
         me.set(flag::REPLICA, true);

@@ -82,6 +82,8 @@ pub struct Settings {
     pub endpoint: usize,
     /// `repl-ping-replica-period`, in milliseconds.
     pub replica_ping: i64,
+    /// `cluster-link-sendbuf-limit`, in bytes; 0 for no limit.
+    pub send_limit: usize,
 }
 
 impl Default for Settings {
@@ -102,6 +104,7 @@ impl Default for Settings {
             bus: 0,
             endpoint: 0,
             replica_ping: 10_000,
+            send_limit: 0,
         }
     }
 }
@@ -117,6 +120,8 @@ pub enum Action {
     Hangup(Link),
     /// Replicate the server at this address.
     Follow(String, u16),
+    /// This node has joined another shard, whose data it does not have yet.
+    ChangeShard,
     /// Replicate nobody.
     Lead,
     /// The slot is another's now: delete its keys.
@@ -170,6 +175,8 @@ pub struct Cluster {
     in_minority: i64,
     next_tick: i64,
     rounds: u32,
+    /// At the previous tick, this was a replica that had not synchronized yet.
+    was_loading: bool,
     election: Election,
     /// Nodes that were forgotten on purpose, and until when they stay so.
     banned: Vec<(NodeId, i64)>,
@@ -207,6 +214,7 @@ impl Cluster {
             in_minority: i64::MIN / 2,
             next_tick: 0,
             rounds: 0,
+            was_loading: false,
             election: Election::default(),
             banned: Vec::new(),
             actions: VecDeque::new(),

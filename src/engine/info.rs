@@ -83,6 +83,7 @@ impl Engine {
         self.metrics.reset(self.keyspace.now_us());
         self.keyspace.stats = Default::default();
         self.acl.reset_stats();
+        self.replication.reset_stats();
     }
 }
 
@@ -121,6 +122,9 @@ fn server(engine: &Engine, text: &mut Section) {
     text.line("hz", String::from_utf8_lossy(&hz));
     text.line("configured_hz", String::from_utf8_lossy(&hz));
     text.line("lru_clock", (now / 1_000_000) & 0xff_ffff);
+    if let Some(millis) = engine.shutdown.remaining_ms(engine.keyspace.now()) {
+        text.line("shutdown_in_milliseconds", millis);
+    }
 }
 
 fn clients(engine: &Engine, text: &mut Section) {

@@ -1,13 +1,18 @@
 //! SHUTDOWN. The engine only records the request: the host polls it, saves, and exits.
 //!
-//! A master first waits for its replicas to catch up, for at most `shutdown-timeout`.
+//! A server first waits for its replicas to catch up, for at most `shutdown-timeout`.
 
 use super::session::ClientRef;
 use super::{Call, Engine, PauseReason};
 use crate::bytes::number::parse_i64;
-use crate::commands::{Handled, Outcome};
+use crate::commands::{Handled, Outcome, TimeoutReply, Wait};
 use crate::persist::Persistence;
 use crate::resp::Fault;
+
+/// The `kind` of wait of a client whose SHUTDOWN waits for replicas.
+const SHUTDOWN: &str = "shutdown";
+
+const FAILED: Fault = Fault::Text("ERR Errors trying to SHUTDOWN. Check logs.");
 
 /// The options of a shutdown request.
 #[derive(Clone, Copy)]
@@ -46,6 +51,11 @@ impl Shutdown {
         persist.is_attached() && self.saves().unwrap_or(!persist.save_points.is_empty())
     }
 
+    /// Milliseconds until the wait for replicas times out, while there is one.
+    pub(super) fn remaining_ms(&self, now: i64) -> Option<i64> {
+        self.request.and(self.deadline).map(|deadline| (deadline - now).max(0))
+    }
+
     /// Whether the request said SAVE or NOSAVE.
     pub(super) fn saves(&self) -> Option<bool> {
         self.request?.saves
@@ -73,7 +83,7 @@ pub(super) fn shutdown(engine: &mut Engine, mut call: Call) -> Handled {
         if engine.shutdown.request.take().is_none() {
             return Err(Fault::Text("ERR No shutdown in progress."));
         }
-
+        engine.fail_waiting_shutdowns();
         call.reply().ok();
         return Ok(Outcome::Done);
     }
@@ -86,6 +96,10 @@ pub(super) fn shutdown(engine: &mut Engine, mut call: Call) -> Handled {
 
     // Nothing is answered: the connection ends with the server.
     engine.shutdown.request(&given, engine.sessions.client(call.session));
+    // The client blocks while replicas catch up, so that it learns of an abort and its next commands do not run.
+    if engine.replication.has_followers() && !given("now") && !engine.caller(&call).internal {
+        return Ok(Outcome::Wait(Wait::new(SHUTDOWN, Vec::new(), None, TimeoutReply::Null)));
+    }
     Ok(Outcome::Done)
 }
 
@@ -97,11 +111,18 @@ impl Engine {
             self.resume_after_shutdown();
             return None;
         };
-        if request.is_immediate || !self.replication.is_master_with_followers() {
-            return Some(true);
+        if !request.is_immediate && self.replication.has_followers() && self.waits_for_replicas(request) {
+            return Some(false);
         }
+        self.count_unsaved_position();
+        Some(true)
+    }
+
+    /// Stops the replication stream from growing, and returns whether the shutdown must wait for a replica to catch up.
+    fn waits_for_replicas(&mut self, request: Request) -> bool {
         // Pause even if no replica lags: the host keeps serving clients while it finishes writing to storage.
         self.pauses.start(PauseReason::Shutdown, i64::MAX, &mut self.keyspace, &mut self.sessions);
+        self.suspend_replication();
         self.feed_followers();
         // A running script's writes reach the stream only when it ends. NOSAVE is the way to abandon a script.
         let awaits_script = self.scripts.is_running() && request.saves != Some(false);
@@ -115,10 +136,10 @@ impl Engine {
             now + seconds * 1000
         });
         if lags && now < deadline {
-            return Some(false);
+            return true;
         }
         self.replication.log_final_offsets(&self.sessions, &self.config);
-        Some(true)
+        false
     }
 
     /// Reports that saving before the shutdown failed. Withdraws the request, tells its client and returns true, unless
@@ -128,18 +149,31 @@ impl Engine {
             return false;
         }
         if let Some(client) = self.shutdown.request.take().and_then(|request| request.client) {
-            if self.sessions.of_client(client).is_some_and(|session| !session.internal) {
-                let fault = Fault::Text("ERR Errors trying to SHUTDOWN. Check logs.");
-                self.write_to(client.session, |reply| reply.error(&fault));
+            if self
+                .sessions
+                .of_client(client)
+                .is_some_and(|session| !session.internal && !session.is_blocked_on(SHUTDOWN))
+            {
+                self.write_to(client.session, |reply| reply.error(&FAILED));
             }
         }
+        self.fail_waiting_shutdowns();
         self.resume_after_shutdown();
         true
     }
 
-    /// Lets clients write again after a shutdown was withdrawn.
+    /// Tells the clients that are blocked in SHUTDOWN that it was withdrawn.
+    fn fail_waiting_shutdowns(&mut self) {
+        for id in self.sessions.select(&|session| session.is_blocked_on(SHUTDOWN)) {
+            self.unblock_with(id, |reply| reply.error(&FAILED));
+        }
+    }
+
+    /// Lets clients and the master write again after a shutdown was withdrawn.
     fn resume_after_shutdown(&mut self) {
-        self.shutdown.deadline = None;
+        if self.shutdown.deadline.take().is_some() {
+            self.replication.retry_now(self.keyspace.now());
+        }
         self.unpause(PauseReason::Shutdown);
         self.serve_waits();
         self.finish();
@@ -149,6 +183,13 @@ impl Engine {
 #[cfg(test)]
 mod tests {
     use crate::engine::simulation::Net;
+    use crate::engine::tests::ask;
+
+    /// Sends a command to the master from a new client, because SHUTDOWN blocks its own.
+    fn ask_master(net: &mut Net, line: &str) -> String {
+        let client = net.servers[0].open(false);
+        ask(&mut net.servers[0], client, line)
+    }
 
     /// A master, its replica that has not said yet that it has the last write, and SHUTDOWN.
     fn ending(net: &mut Net, line: &str) {
@@ -164,7 +205,7 @@ mod tests {
         let mut net = Net::new(2, 1);
         ending(&mut net, "SHUTDOWN");
         assert_eq!(net.servers[0].may_end(), Some(false));
-        assert_eq!(net.tell(0, "SET a 2"), "", "nobody writes any more");
+        assert_eq!(ask_master(&mut net, "SET a 2"), "", "nobody writes any more");
         net.settle();
         net.pass(1000);
         assert_eq!(net.servers[0].may_end(), Some(true));
@@ -187,7 +228,8 @@ mod tests {
         let mut net = Net::new(2, 4);
         ending(&mut net, "SHUTDOWN");
         assert_eq!(net.servers[0].may_end(), Some(false));
-        assert_eq!(net.tell(0, "SHUTDOWN ABORT"), "+OK\r\n");
+        assert_eq!(ask_master(&mut net, "SHUTDOWN ABORT"), "+OK\r\n");
+        assert_eq!(net.heard(0), "-ERR Errors trying to SHUTDOWN. Check logs.\r\n");
         assert_eq!(net.servers[0].may_end(), None);
         assert_eq!(net.tell(0, "SET a 2"), "+OK\r\n");
     }

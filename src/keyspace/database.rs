@@ -2,6 +2,7 @@
 //! SCAN cursor, and later of snapshot and migration; the tables exist only once the database holds a key.
 
 use super::entry::{Entry, NEVER};
+use super::local_expiry::Schedule;
 use super::Summary;
 use crate::bytes::{hash_bytes, key_slot};
 use crate::structures::dict::{Dict, CURSOR_BITS};
@@ -69,6 +70,8 @@ pub struct Database {
     pub(super) unloaded: Summary,
     /// The most keys, and the most volatile keys, that a segment was seen to have when keys were sampled.
     pub(super) widest: [usize; 2],
+    /// The keys that a writable replica must expire by itself.
+    pub(super) local_expiry: Schedule,
 }
 
 /// [`Dict::scan`] or [`Dict::scan_tagged`].
@@ -192,6 +195,7 @@ impl Database {
         let segment = self.segments.get_mut(place.segment)?;
         let entry = segment.entries.remove_hashed(place.hash, key)?;
         self.len -= 1;
+        self.local_expiry.remove(key);
         if entry.deadline() != NEVER {
             segment.volatile -= 1;
             self.volatile -= 1;

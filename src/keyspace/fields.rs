@@ -58,6 +58,7 @@ impl Keys<'_> {
     pub fn fields_expire(&mut self, key: &[u8], at: i64) {
         let place = self.place(key);
         self.space.databases[self.db].note_due(place, at);
+        self.schedule_locally(key, at);
     }
 
     /// Removes all fields of the hash at `key` that are due: for commands that look at all fields in any case.
@@ -72,7 +73,7 @@ impl Keys<'_> {
 
     #[inline]
     fn settle_fields<'a>(&mut self, place: Place, key: &[u8], fields: impl Iterator<Item = &'a [u8]>) {
-        self.settle(place, key);
+        self.settle_for_write(place, key);
         if self.space.backlog {
             self.remove_hidden(place, key, &mut { fields });
         }
@@ -162,5 +163,6 @@ impl Keys<'_> {
             let is_stream = database.find(place, key).is_some_and(|entry| entry.value().is_extended_stream());
             database.extended_streams += usize::from(is_stream);
         }
+        self.schedule_locally(key, soonest);
     }
 }

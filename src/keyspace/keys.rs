@@ -171,7 +171,7 @@ impl Keys<'_> {
     #[inline]
     pub fn write(&mut self, key: &[u8]) -> Option<&mut Entry> {
         let place = self.place(key);
-        self.settle(place, key);
+        self.settle_for_write(place, key);
         self.write_at(place, key)
     }
 
@@ -269,7 +269,7 @@ impl Keys<'_> {
     /// Gives `key` this value as used now, with one lookup. True when the key is new.
     fn store(&mut self, key: &[u8], body: Body, expiry: Expiry) -> bool {
         let place = self.place(key);
-        self.settle(place, key);
+        self.settle_for_write(place, key);
         self.will_write(place, key);
         let space = &mut *self.space;
         let database = &mut space.databases[self.db];
@@ -294,9 +294,10 @@ impl Keys<'_> {
         }
         if was != deadline {
             database.deadline_changed(place, was, deadline);
+            self.schedule_locally(key, deadline);
         }
         if new {
-            space.changes.notify(Class::NEW, "new", key, self.db);
+            self.space.changes.notify(Class::NEW, "new", key, self.db);
         }
         if let Some(old) = old {
             if old.view().is_timed() {
@@ -338,7 +339,7 @@ impl Keys<'_> {
 
     pub(super) fn remove(&mut self, key: &[u8]) -> Option<Entry> {
         let place = self.place(key);
-        self.settle(place, key);
+        self.settle_for_write(place, key);
         self.will_write(place, key);
         self.space.databases[self.db].remove(place, key)
     }
@@ -384,6 +385,7 @@ impl Keys<'_> {
         let place = self.place(key);
         let at = at.map_or(NEVER, |at| at.min(LAST));
         self.will_write(place, key);
+        self.schedule_locally(key, at);
         self.space.databases[self.db].set_expiry(place, key, at)
     }
 

@@ -13,6 +13,7 @@ mod fields;
 mod footprint;
 mod keys;
 mod lazy_free;
+mod local_expiry;
 mod streams;
 mod tracker;
 mod unloaded;
@@ -152,6 +153,8 @@ pub struct Keyspace {
     pub replays: bool,
     /// What has expired is hidden, and stays until a master's deletion comes.
     pub hides_expired: bool,
+    /// This is a replica that accepts writes from its own clients.
+    is_writable_replica: bool,
     /// Writes are paused: expired keys and fields are hidden as on a replica, and deleted after the pause.
     pub defers_expiry: bool,
     /// It is that of a cluster's node, which has one database.
@@ -211,6 +214,7 @@ impl Keyspace {
             holds_expiry: false,
             replays: false,
             hides_expired: false,
+            is_writable_replica: false,
             defers_expiry: false,
             is_clustered: false,
         }
@@ -406,8 +410,11 @@ impl Keyspace {
     /// One slice of active expiry: visits about `budget` entries of segments in which something is due, removes
     /// keys and fields that have expired, about twice as many at most, and says whether more may be due now.
     pub fn expire_some(&mut self, budget: usize) -> bool {
-        if self.holds_expiry || self.retains_expired() {
+        if self.holds_expiry || self.defers_expiry {
             return false;
+        }
+        if self.hides_expired {
+            return self.expire_local(budget);
         }
         let mut visited = 0;
         let segments = self.databases.len() * SEGMENTS;
@@ -445,7 +452,7 @@ impl Keyspace {
     /// No key and no field expires before this instant (milliseconds since 1970); `None` when none has an expiry.
     pub fn next_expiry(&self) -> Option<i64> {
         if self.hides_expired {
-            return None;
+            return self.next_local_expiry();
         }
         let soonest = self.databases.iter().map(Database::soonest).min().unwrap_or(i64::MAX);
         (soonest != i64::MAX).then_some(soonest)

@@ -137,7 +137,7 @@ pub(super) fn info(engine: &mut Engine, mut call: Call) -> Handled {
         let total: u64 = counts.iter().map(|(_, count)| count).sum();
         let _ = write!(text, "cluster_stats_messages_{way}:{total}\r\n");
     }
-    text.push_str("total_cluster_links_buffer_limit_exceeded:0\r\n");
+    let _ = write!(text, "total_cluster_links_buffer_limit_exceeded:{}\r\n", engine.cluster.overflowed_links);
     call.reply().verbatim("txt", text.as_bytes());
     Ok(Outcome::Done)
 }
@@ -170,13 +170,23 @@ fn port(cluster: &Cluster, node: &Node) -> i64 {
     }
 }
 
-/// The master and its replicas that can serve.
+fn offset(cluster: &Cluster, node: &Node) -> u64 {
+    if node.key == ME {
+        cluster.facts.offset
+    } else {
+        node.offset
+    }
+}
+
+/// The master and its replicas that can serve. A replica at the offset 0 has never synchronized.
 fn serving<'a>(cluster: &'a Cluster, master: &'a Node) -> impl Iterator<Item = &'a Node> {
-    let replicas = cluster.nodes().iter().filter(|node| node.master == master.key && !node.is(flag::FAIL));
+    let can_serve = |node: &&Node| !node.is(flag::FAIL) && offset(cluster, node) > 0;
+    let replicas = cluster.nodes().iter().filter(|node| node.master == master.key).filter(can_serve);
     std::iter::once(master).chain(replicas)
 }
 
 pub(super) fn slots(engine: &mut Engine, mut call: Call) -> Handled {
+    engine.inform_cluster();
     let cluster = require(engine)?;
     // Who has met nobody does not know its address. The caller does, and some clients pass over a node that has none.
     let here = engine.session(call.session).map_or("", |session| host(&session.local_address));
@@ -247,7 +257,7 @@ pub(super) fn shards(engine: &mut Engine, mut call: Call) -> Handled {
                 reply.bulk(b"hostname");
                 reply.bulk(hostname.as_bytes());
             }
-            let offset = if node.key == ME { cluster.facts.offset } else { node.offset };
+            let offset = offset(cluster, node);
             let is_loading = node.is(flag::REPLICA) && offset == 0;
             let health = if node.is(flag::FAIL) {
                 "fail"

@@ -194,6 +194,17 @@ impl Engine {
         self.settle_cluster();
     }
 
+    /// Sends a packet on the bus, or closes the link if its unsent packets exceed `cluster-link-sendbuf-limit`.
+    fn send_to_node(&mut self, id: SessionId, packet: &[u8]) {
+        let limit = self.cluster.settings.send_limit;
+        if limit > 0 && self.session(id).is_some_and(|session| !session.killed && session.unsent() > limit) {
+            self.config.warn("Closing a cluster link whose send buffer exceeds cluster-link-sendbuf-limit");
+            self.cluster.overflowed_links += 1;
+            return self.kill(id);
+        }
+        self.sessions.send_bytes(id, packet);
+    }
+
     /// Does what the state machine wants. What it has to remember is written first: others may rely on it.
     pub(super) fn settle_cluster(&mut self) {
         if !self.cluster.has_joined() {
@@ -211,7 +222,8 @@ impl Engine {
                         cluster.linked(key, id);
                     }
                 }
-                Action::Send(id, packet) => self.sessions.send_bytes(id, &packet),
+                Action::Send(id, packet) => self.send_to_node(id, &packet),
+                Action::ChangeShard => self.replication.mark_unsynchronized(),
                 Action::Hangup(id) => self.kill(id),
                 Action::Follow(host, port) => {
                     self.cluster.handover.cancel_dropping();

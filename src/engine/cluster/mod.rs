@@ -384,6 +384,8 @@ pub struct ClusterNode {
     moves: Vec<Move>,
     /// MIGRATE commands in progress. They also work outside cluster mode.
     migrations: Vec<Migration>,
+    /// How many links were closed for exceeding `cluster-link-sendbuf-limit`.
+    overflowed_links: u64,
     /// Caches [`ClusterNode::routes_commands`], which every command reads.
     routes_commands: bool,
 }

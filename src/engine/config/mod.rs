@@ -193,6 +193,11 @@ impl Config {
         self.log(2, text.as_bytes());
     }
 
+    /// Logs a line at the warning level.
+    pub(super) fn warn(&self, text: &str) {
+        self.log(3, text.as_bytes());
+    }
+
     /// Whether `enable-debug-command` lets a client use DEBUG.
     pub(super) fn allows_debug(&self, is_local: bool) -> bool {
         self.debug_allowed == DebugAllowed::Yes || self.debug_allowed == DebugAllowed::Local && is_local

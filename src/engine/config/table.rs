@@ -4,6 +4,7 @@
 use super::kept::{are_shares, KEPT};
 use super::kinds::{Kind, Value};
 use crate::cluster::{is_address, is_hostname};
+use crate::engine::replication::ErrorBehavior;
 use crate::engine::Engine;
 use crate::keyspace::{Order, Policy};
 use crate::persist::Fsync;
@@ -239,6 +240,9 @@ pub(super) static PARAMETERS: &[Parameter] = &[
     parameter("cluster-enabled", Kind::Flag, "no", |engine, value| engine.enable_cluster(value.is_yes()))
         .check(|_, value| can_be_node(value.is_yes()))
         .at_start(),
+    parameter("cluster-link-sendbuf-limit", Kind::Memory(0, i64::MAX), "0", |engine, value| {
+        engine.cluster.configure(|settings| settings.send_limit = value.size());
+    }),
     parameter("cluster-migration-barrier", COUNT31, "1", |engine, value| {
         engine.cluster.configure(|settings| settings.barrier = value.int());
     }),
@@ -386,6 +390,15 @@ pub(super) static PARAMETERS: &[Parameter] = &[
             engine.refresh_listeners();
         }
     }),
+    parameter(
+        "propagation-error-behavior",
+        Kind::Choice(&["ignore", "panic", "panic-on-replicas"]),
+        "ignore",
+        |engine, value| {
+            use ErrorBehavior::*;
+            engine.replication.settings.on_error = [Ignore, Panic, PanicOnReplicas][value.size()];
+        },
+    ),
     parameter("proto-max-bulk-len", Kind::Memory(MB, 2 * GB), "536870912", |engine, value| {
         engine.keyspace.limits.bulk = value.size();
     }),
@@ -411,6 +424,12 @@ pub(super) static PARAMETERS: &[Parameter] = &[
         engine.replication.settings.announced.1 = value.int();
     })
     .alias("slave-announce-port"),
+    parameter("replica-announced", Kind::Flag, "yes", |engine, value| {
+        engine.replication.settings.is_announced = value.is_yes();
+    }),
+    parameter("replica-ignore-disk-write-errors", Kind::Flag, "no", |engine, value| {
+        engine.replication.settings.ignores_store_errors = value.is_yes();
+    }),
     parameter("replica-ignore-maxmemory", Kind::Flag, "yes", |engine, value| {
         engine.replication.settings.ignores_limit = value.is_yes();
     })
@@ -418,7 +437,7 @@ pub(super) static PARAMETERS: &[Parameter] = &[
     parameter("replica-priority", COUNT31, "100", |engine, value| engine.replication.settings.priority = value.int())
         .alias("slave-priority"),
     parameter("replica-read-only", Kind::Flag, "yes", |engine, value| {
-        engine.replication.settings.is_read_only = value.is_yes();
+        engine.set_replica_read_only(value.is_yes());
     })
     .alias("slave-read-only"),
     parameter("replica-serve-stale-data", Kind::Flag, "yes", |engine, value| {

@@ -3,6 +3,7 @@
 use crate::commands::left_out;
 use crate::engine::call::OnWait;
 use crate::engine::effects::{LOG, REPLICAS};
+use crate::engine::replication::ErrorBehavior;
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::Keyspace;
 use crate::memory::Usage;
@@ -123,6 +124,9 @@ impl Engine {
         // Other errors are expected: a command that failed halfway, as PFADD does on a corrupt value, fails again.
         if out.strip_prefix(b"-").is_some_and(|error| error.starts_with(&Fault::NO_MEMORY.bytes())) {
             return Err(Failure::NoMemory(args.size().max(self.memory.last_missed())));
+        }
+        if out.starts_with(b"-") && self.replication.settings.on_error == ErrorBehavior::Panic {
+            return Err(Failure::Corrupt(format!("'{}' in the log failed (propagation-error-behavior)", name())));
         }
         Ok(())
     }

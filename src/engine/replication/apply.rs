@@ -15,6 +15,8 @@ use crate::resp::{Args, Parsed, Parser};
 /// Most bytes of an argument: places of arguments have 32 bits.
 const LONGEST: usize = (1 << 31) - 1;
 
+const NO_MEMORY: &str = "MASTER <-> REPLICA: out of memory for the replication stream";
+
 /// Names the place in the stream among a log's effects.
 pub(super) const POSITION: &[u8] = b"position";
 
@@ -48,6 +50,10 @@ impl Replication {
 impl Engine {
     /// Applies what is whole of the stream.
     pub(super) fn apply_stream(&mut self, id: SessionId, input: &[u8]) {
+        if self.replication.waits_for_store(&self.config, &self.persist, self.keyspace.now()) {
+            self.kill(id);
+            return self.replication.lose_master(&self.config, id, self.keyspace.now());
+        }
         let Some(session) = self.session_mut(id) else { return };
         let mut pending = std::mem::take(&mut session.pending);
         let mut parser = session.parser.take().unwrap_or_default();
@@ -57,7 +63,7 @@ impl Engine {
         pending.extend_from_slice(input);
         let scanned = self.replication.master.as_ref().map_or(0, |master| master.scanned);
         // What is before `done` was applied. Between it and `at` stands a transaction whose end has not come.
-        let (mut done, mut at, mut is_sound) = (0, scanned, true);
+        let (mut done, mut at, mut failure) = (0, scanned, None);
         let mut out = Vec::new();
         self.keyspace.holds_expiry = true;
         self.effects.begin_unit();
@@ -76,7 +82,7 @@ impl Engine {
                     let (opens, closes) = (args.is(0, "multi"), args.is(0, "exec"));
                     let is_inside = at > done || opens;
                     if !is_inside && !self.apply(id, args, &mut out) {
-                        is_sound = false;
+                        failure = Some(NO_MEMORY);
                         break;
                     }
                     at += length;
@@ -88,7 +94,7 @@ impl Engine {
                     }
                 }
                 Err(_) => {
-                    is_sound = false;
+                    failure = Some("MASTER <-> REPLICA: protocol error in the replication stream");
                     break;
                 }
             }
@@ -108,7 +114,8 @@ impl Engine {
         if let Some(session) = self.session_mut(id).filter(|session| !session.killed) {
             (session.pending, session.parser) = (pending, Some(parser));
         }
-        if !is_sound {
+        if let Some(failure) = failure {
+            self.config.warn(failure);
             self.kill(id);
             self.replication.lose_master(&self.config, id, self.keyspace.now());
         }
@@ -136,14 +143,26 @@ impl Engine {
 
     /// Runs an action that may start a snapshot, which then records the position in the stream for use after a restart.
     pub(in crate::engine) fn with_position<T>(&mut self, act: impl FnOnce(&mut Persistence, &mut Keyspace) -> T) -> T {
-        if IS_HERE && self.replication.backlog.is_some() && self.persist.log.is_none() {
-            let (history, offset) = (self.replication.history(), self.replication.written());
-            let text = format!("{} {offset} {}", String::from_utf8_lossy(&history), self.replication.database);
-            self.persist.position = Some(text.into());
-        }
+        self.persist.position = self.snapshot_position();
         let done = act(&mut self.persist, &mut self.keyspace);
         self.persist.position = None;
         done
+    }
+
+    /// The position that a snapshot would record now. A log has its own entries for that.
+    fn snapshot_position(&self) -> Option<Vec<u8>> {
+        (IS_HERE && self.replication.backlog.is_some() && self.persist.log.is_none()).then(|| {
+            let (history, offset) = (self.replication.history(), self.replication.written());
+            format!("{} {offset} {}", String::from_utf8_lossy(&history), self.replication.database).into()
+        })
+    }
+
+    /// Counts a position that differs from the stored one as a change, so that the final snapshot is not skipped.
+    /// Heartbeats and promotions move the position without changing a key.
+    pub(in crate::engine) fn count_unsaved_position(&mut self) {
+        if self.snapshot_position().is_some_and(|position| self.persist.saved_position() != Some(&position)) {
+            self.persist.changes += 1;
+        }
     }
 
     /// A store was read: the place in a stream is known that its snapshot tells.
@@ -205,7 +224,7 @@ impl Engine {
 
     /// Hangs up where there is no memory for what the master sends: it is asked again for the same.
     pub(super) fn refuse_stream(&mut self, id: SessionId) {
-        self.config.notice("MASTER <-> REPLICA: out of memory for the replication stream");
+        self.config.warn(NO_MEMORY);
         self.kill(id);
         self.replication.lose_master(&self.config, id, self.keyspace.now());
     }
@@ -221,7 +240,21 @@ impl Engine {
             }
             return true;
         }
-        let Ok(command) = self.find(args) else { return true };
+        if let Some(applied) = self.apply_slot_command(args) {
+            if let Err(fault) = applied {
+                self.fail_command(args.at(0), &fault.bytes());
+            }
+            return true;
+        }
+        let command = match self.find(args) {
+            Ok(command) => command,
+            Err(fault) => {
+                // The rest of this error quotes the arguments, which do not belong in the log.
+                let (error, unknown) = (fault.bytes(), &b"ERR unknown command"[..]);
+                self.fail_command(args.at(0), if error.starts_with(unknown) { unknown } else { &error });
+                return true;
+            }
+        };
         // Half a transaction is none: of that it was asked for all at once.
         if !self.effects.is_inside_unit() && self.check_room(id, command, args).is_err() {
             return false;
@@ -229,7 +262,14 @@ impl Engine {
         out.clear();
         self.metrics.stats.commands += 1;
         self.run_inside(id, command, args, out, OnWait::Leave);
-        self.metrics.stats.unexpected_errors += (out.first() == Some(&b'-')) as u64;
+        if let Some(error) = out.strip_prefix(b"-") {
+            self.fail_command(command.spec.name.as_bytes(), error.trim_ascii_end());
+        }
         true
+    }
+
+    fn fail_command(&mut self, name: &[u8], error: &[u8]) {
+        self.metrics.stats.unexpected_errors += 1;
+        self.replication.report_failed_command(&self.config, name, error, self.keyspace.now());
     }
 }

@@ -1,10 +1,16 @@
 //! What a replica and its master say to each other before the stream.
 
+use super::errors::printable;
 use super::replica::Stage;
 use super::HistoryId;
 use super::Replication;
 use crate::bytes::number::parse_i64;
 use crate::engine::{Config, Engine, SessionId, Sessions};
+
+/// Describes a reply that ends the handshake.
+fn refusal(command: &str, reply: &[u8]) -> String {
+    format!("The master replied to {command} with '{}'", printable(reply))
+}
 
 impl Replication {
     /// Says who this is, all at once.
@@ -34,7 +40,8 @@ impl Replication {
             sessions.send_command(id, &[b"INFO", b"replication"]);
             count += 1;
         }
-        sessions.send_command(id, &[b"REPLCONF", b"capa", b"eof", b"capa", b"psync2"]);
+        // Valkey picks its RDB format by the replica's version. Redis takes the options in order, and rejects only that one.
+        sessions.send_command(id, &[b"REPLCONF", b"capa", b"eof", b"capa", b"psync2", b"version", b"9.0.0"]);
         if let Some(master) = &mut self.master {
             master.stage = Stage::Introducing { left: count, to_password: !password.is_empty() };
         }
@@ -57,47 +64,50 @@ impl Replication {
 }
 
 impl Engine {
-    /// Takes a line of the greeting; false when that is the end of it.
-    pub(super) fn read_line(&mut self, id: SessionId, line: &[u8]) -> bool {
-        let Some(master) = &mut self.replication.master else { return false };
+    /// Takes a line of the handshake. An error says why the handshake cannot continue.
+    pub(super) fn read_line(&mut self, id: SessionId, line: &[u8]) -> Result<(), String> {
+        // Empty lines are heartbeats.
+        let Some(master) = self.replication.master.as_mut().filter(|_| !line.is_empty()) else { return Ok(()) };
         if matches!(master.stage, Stage::Introducing { .. }) && !b"+-$".contains(&line[0]) {
             // A line of INFO.
             let offset = line.strip_prefix(b"master_repl_offset:").and_then(parse_i64);
             master.goal = offset.and_then(|offset| u64::try_from(offset).ok()).or(master.goal);
-            return true;
+            return Ok(());
         }
         match &mut master.stage {
             // Who wants a password says so, and is given one next.
             Stage::Greeting => {
                 let is_greeted = [&b"+"[..], b"-NOAUTH", b"-NOPERM"].iter().any(|start| line.starts_with(start));
-                if is_greeted {
-                    self.replication.introduce(&mut self.sessions, &self.config, id);
+                if !is_greeted {
+                    return Err(refusal("PING", line));
                 }
-                is_greeted
+                self.replication.introduce(&mut self.sessions, &self.config, id);
+                Ok(())
             }
             Stage::Introducing { left, to_password } => {
                 if std::mem::take(to_password) && line.starts_with(b"-") {
-                    self.config.notice(&format!("Unable to AUTH to MASTER: {}", String::from_utf8_lossy(line)));
-                    return false;
+                    return Err(format!("Unable to AUTH to MASTER: {}", printable(line)));
                 }
                 // What it does not know of the rest it need not.
                 *left -= 1;
                 if *left == 0 {
                     self.replication.ask_to_continue(&mut self.sessions, id);
                 }
-                true
+                Ok(())
             }
             Stage::Asking => self.read_answer(id, line),
-            Stage::Sizing => self.replication.begin_loading(&self.keyspace, line),
-            _ => false,
+            _ => match self.replication.begin_loading(&self.keyspace, line) {
+                true => Ok(()),
+                false => Err(format!("The master sent '{}' instead of a snapshot", printable(line))),
+            },
         }
     }
 
-    fn read_answer(&mut self, id: SessionId, line: &[u8]) -> bool {
+    fn read_answer(&mut self, id: SessionId, line: &[u8]) -> Result<(), String> {
         let takes_over = line.starts_with(b"+CONTINUE") || line.starts_with(b"+FULLRESYNC");
         if self.replication.failover.is_some() && !takes_over {
             self.abort_failover("Failover target rejected psync request");
-            return false;
+            return Err(refusal("PSYNC", line));
         }
         let words: Vec<&[u8]> = line.split(|&byte| byte == b' ').collect();
         let history = words.get(1).and_then(|&word| HistoryId::try_from(word).ok());
@@ -105,7 +115,7 @@ impl Engine {
             // It took over by force, without all that was here.
             self.end_failover();
             let offset = words.get(2).and_then(|word| parse_i64(word)).and_then(|offset| u64::try_from(offset).ok());
-            let Some(promised) = history.zip(offset) else { return false };
+            let promised = history.zip(offset).ok_or_else(|| refusal("PSYNC", line))?;
             self.config.notice(&format!(
                 "Full resync from master: {}:{}",
                 String::from_utf8_lossy(&promised.0),
@@ -113,8 +123,9 @@ impl Engine {
             ));
             if let Some(master) = &mut self.replication.master {
                 (master.promised, master.stage) = (Some(promised), Stage::Sizing);
+                self.replication.is_unsynchronized |= master.told.is_none();
             }
-            return true;
+            return Ok(());
         }
         if words[0] == b"+CONTINUE" {
             if let Some(history) = history.filter(|&history| history != self.replication.history()) {
@@ -126,16 +137,16 @@ impl Engine {
             self.config.notice("Successful partial resynchronization with master");
             self.replication.begin_stream(&mut self.sessions, &self.config, &self.keyspace, &self.persist, false);
             self.end_failover();
-            return true;
+            return Ok(());
         }
-        if line.starts_with(b"-NOMASTERLINK") || line.starts_with(b"-LOADING") || !line.starts_with(b"-") {
-            return false;
+        if !line.starts_with(b"-ERR unknown command") {
+            return Err(refusal("PSYNC", line));
         }
         // It knows no PSYNC.
         self.sessions.send_command(id, &[b"SYNC"]);
         if let Some(master) = &mut self.replication.master {
             (master.promised, master.stage, master.is_old) = (None, Stage::Sizing, true);
         }
-        true
+        Ok(())
     }
 }

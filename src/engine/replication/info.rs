@@ -50,12 +50,15 @@ pub(in crate::engine) fn info(engine: &Engine, out: &mut Section) {
         if !is_up {
             out.line("master_link_down_since_seconds", (now - master.down_since) / 1000);
         }
+        if let Some(reason) = &master.last_error {
+            out.line("master_sync_last_error", reason);
+        }
         out.line("slave_priority", settings.priority);
         out.line("slave_read_only", settings.is_read_only as u8);
-        out.line("replica_announced", 1);
+        out.line("replica_announced", settings.is_announced as u8);
     }
     out.line("connected_slaves", engine.replication.followers(&engine.sessions).count());
-    if settings.min_replicas > 0 {
+    if replication.required_replicas() > 0 {
         out.line("min_slaves_good_slaves", engine.replication.good_followers(&engine.sessions, engine.keyspace.now()));
     }
     for (number, id) in replication.followers.iter().filter(|_| IS_HERE).enumerate() {

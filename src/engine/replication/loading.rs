@@ -1,6 +1,7 @@
 //! The master's snapshot. It is read into a keyspace of its own: the old data is served until the new one takes its place whole.
 
 use super::apply::NONE;
+use super::errors::printable;
 use super::replica::Stage;
 use super::Replication;
 use super::{Backlog, HistoryId};
@@ -27,6 +28,19 @@ pub(super) struct Loading {
     offset: u64,
 }
 
+impl Loading {
+    /// Says why the snapshot cannot be loaded.
+    fn explain(&self, damage: &Damage) -> String {
+        let reason = format!("Cannot load the master's snapshot: {damage}");
+        match self.reader.key().map(|(db, key)| (db, printable(&key[..key.len().min(100)]))) {
+            Some((db, key)) if !reason.contains(&format!("'{key}'")) => {
+                format!("{reason} (key '{key}' in database {db})")
+            }
+            _ => reason,
+        }
+    }
+}
+
 impl Replication {
     pub(super) fn begin_loading(&mut self, keyspace: &Keyspace, line: &[u8]) -> bool {
         let Some(size) = line.strip_prefix(b"$") else { return false };
@@ -48,29 +62,32 @@ impl Replication {
         true
     }
 
-    fn loading(&mut self) -> Option<&mut Loading> {
-        match &mut self.master.as_mut()?.stage {
-            Stage::Snapshot(loading) => Some(loading),
-            _ => None,
+    fn loading(&mut self) -> Result<&mut Loading, &'static str> {
+        match self.master.as_mut().map(|master| &mut master.stage) {
+            Some(Stage::Snapshot(loading)) => Ok(loading),
+            _ => Err("The synchronization was cancelled"),
         }
     }
 }
 
 impl Engine {
     /// Runs a step of loading. If memory runs out, the old data is dropped and the step is repeated.
-    fn load_step<T>(&mut self, step: impl Fn(&mut Loading) -> Result<T, Damage>) -> Option<T> {
+    fn load_step<T>(&mut self, step: impl Fn(&mut Loading) -> Result<T, Damage>) -> Result<T, String> {
         let mut has_compacted = false;
         loop {
             let loading = self.replication.loading()?;
             let (damage, needed) = match step(loading) {
-                Ok(result) => return Some(result),
+                Ok(result) => return Ok(result),
                 Err(damage) => (damage, loading.reader.needed()),
             };
+            // Data takes more space in memory than in a snapshot, so the old data would be dropped in vain.
+            let is_too_large =
+                loading.length.zip(self.memory.usage()).is_some_and(|(length, usage)| length > usage.limit as u64);
             let can_retry = damage.kind == Kind::NoMemory
+                && !is_too_large
                 && (self.drop_old_data() || !std::mem::replace(&mut has_compacted, true) && self.make_piece(needed));
             if !can_retry {
-                self.config.notice(&format!("MASTER <-> REPLICA sync: Cannot load the snapshot: {damage}"));
-                return None;
+                return Err(self.replication.loading()?.explain(&damage));
             }
         }
     }
@@ -90,11 +107,16 @@ impl Engine {
         self.cut_followers();
         // The remaining state belongs to no replication history.
         (self.replication.backlog, self.replication.id) = (None, None);
+        // An empty replica must neither be advertised nor promoted.
+        self.replication.offset = 0;
+        if let Some(master) = &mut self.replication.master {
+            master.told = None;
+        }
         true
     }
 
-    /// Continues to load the snapshot. Returns the input that follows it, or `None` if it cannot be loaded.
-    pub(super) fn load_snapshot(&mut self, input: &[u8]) -> Option<Vec<u8>> {
+    /// Continues to load the snapshot. Returns the input that follows it, or the reason why it cannot be loaded.
+    pub(super) fn load_snapshot(&mut self, input: &[u8]) -> Result<Vec<u8>, String> {
         let loading = self.replication.loading()?;
         let mut rest = Vec::new();
         if loading.mark.is_none() {
@@ -106,21 +128,21 @@ impl Engine {
             let behind = self.load_step(|loading| loading.reader.parse(is_last, &mut loading.space))?;
             let loading = self.replication.loading()?;
             loading.space.changes = Changes::default();
-            let Some(behind) = behind else { return Some(rest) };
+            let Some(behind) = behind else { return Ok(rest) };
             rest = [&behind, &input[own..]].concat();
             loading.mark = Some(if loading.length.is_some() { 0 } else { MARK });
         } else {
             rest.extend_from_slice(input);
         }
         let loading = self.replication.loading()?;
-        let mark = loading.mark.as_mut()?;
+        let mark = loading.mark.get_or_insert(0);
         let skipped = (*mark).min(rest.len());
         *mark -= skipped;
         rest.drain(..skipped);
         if *mark == 0 {
             self.take_over();
         }
-        Some(rest)
+        Ok(rest)
     }
 
     /// Puts what was loaded in the place of what was there.

@@ -10,6 +10,9 @@ use crate::engine::{Call, Config, Engine, SessionId, Sessions};
 use crate::memory::leaving;
 use crate::resp::{Fault, Reply};
 
+/// Milliseconds between two checks for replicas that have timed out.
+const CHECK_INTERVAL_MS: i64 = 1000;
+
 pub(super) fn replconf(engine: &mut Engine, mut call: Call) -> Handled {
     let args = call.args;
     if args.len() % 2 == 0 {
@@ -32,7 +35,7 @@ pub(super) fn replconf(engine: &mut Engine, mut call: Call) -> Handled {
         if name == b"ack" || name == b"fack" {
             let offset = parse_i64(value).and_then(|offset| u64::try_from(offset).ok());
             let Some(follower) = &mut engine.caller(&call).follower else { return Ok(Outcome::Done) };
-            let place = if name == b"ack" { &mut follower.applied } else { &mut follower.durable };
+            let place = if name == b"ack" { &mut follower.applied } else { follower.durable.get_or_insert(0) };
             *place = (*place).max(offset.unwrap_or(0));
             follower.heard = now;
             if at + 2 >= args.len() {
@@ -149,12 +152,16 @@ impl Replication {
         let Some(session) = sessions.get_mut(id) else { return };
         let follower = session.follower.get_or_insert_default();
         (follower.stage, follower.heard, follower.applied) = (stage, now, 0);
+        if self.followers.is_empty() {
+            (self.last_ping, self.last_check) = (now, now);
+        }
         if !self.followers.contains(&id) {
             self.followers.push(id);
         }
-        if self.next_ping <= now {
-            self.next_ping = now + self.settings.ping_period * 1000;
-        }
+    }
+
+    fn next_ping(&self) -> i64 {
+        self.last_ping + self.settings.ping_period * 1000
     }
 
     /// Forgets a session that is closing. Returns whether there were replicas, one of which may be waiting for a snapshot.
@@ -174,8 +181,8 @@ impl Replication {
         }
     }
 
-    pub(in crate::engine) fn is_master_with_followers(&self) -> bool {
-        IS_HERE && !self.followers.is_empty() && !self.is_replica()
+    pub(in crate::engine) fn has_followers(&self) -> bool {
+        IS_HERE && !self.followers.is_empty()
     }
 
     /// Whether a replica has yet to acknowledge the whole stream. One that used SYNC never reports its offset.
@@ -209,8 +216,8 @@ impl Replication {
     /// How many followers have what stands before `offset`; in their logs where that is asked for.
     pub(in crate::engine) fn count_acknowledged(&self, sessions: &Sessions, offset: u64, in_logs: bool) -> i64 {
         let has = |follower: &Follower| {
-            let place = if in_logs { follower.durable } else { follower.applied };
-            follower.stage == Stage::Online && place >= offset
+            let place = if in_logs { follower.durable } else { Some(follower.applied) };
+            follower.stage == Stage::Online && place >= Some(offset)
         };
         self.followers(sessions).filter(|follower| has(follower)).count() as i64
     }
@@ -242,7 +249,7 @@ impl Replication {
         let ttl = self.settings.backlog_ttl * 1000;
         match self.followers.is_empty() {
             true => (ttl > 0 && self.master.is_none()).then_some(self.alone_since + ttl),
-            false => Some(self.next_ping),
+            false => Some(self.next_ping().min(self.last_check + CHECK_INTERVAL_MS)),
         }
     }
 
@@ -328,7 +335,7 @@ impl Engine {
     pub(super) fn tick_master(&mut self) {
         let now = self.keyspace.now();
         let settings = &self.replication.settings;
-        let (period, timeout) = (settings.ping_period * 1000, settings.timeout * 1000);
+        let timeout = settings.timeout * 1000;
         if self.replication.followers.is_empty() {
             let ttl = settings.backlog_ttl * 1000;
             if ttl > 0 && self.replication.master.is_none() && now - self.replication.alone_since >= ttl {
@@ -338,12 +345,17 @@ impl Engine {
             }
             return;
         }
-        if now >= self.replication.next_ping {
-            self.replication.next_ping = now + period;
+        // A cluster does not advertise a replica at the offset 0, so an idle master must move on from there.
+        let is_at_zero = self.keyspace.is_clustered && self.replication.written() == 0;
+        if now >= self.replication.next_ping() || is_at_zero {
+            self.replication.last_ping = now;
             // While it hands over its part, or ends, nothing new is to be caught up with.
             if !self.pauses.is_stepping_down() {
                 self.replication.tell_followers(&[b"PING"]);
             }
+        }
+        if now >= self.replication.last_check + CHECK_INTERVAL_MS {
+            self.replication.last_check = now;
             let late = |follower: &Follower| {
                 follower.stage == Stage::Online && !follower.is_silent && now - follower.heard > timeout
             };

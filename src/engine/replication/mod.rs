@@ -12,6 +12,8 @@
 
 mod apply;
 mod backlog;
+mod durability;
+mod errors;
 mod failover;
 mod feed;
 mod greeting;
@@ -19,10 +21,12 @@ mod info;
 mod loading;
 mod master;
 mod replica;
+mod slots;
 mod snapshot;
 mod stream;
 mod turns;
 
+pub(super) use errors::ErrorBehavior;
 pub(super) use info::info;
 
 use super::may_write::RequestFlags;
@@ -110,7 +114,12 @@ pub(crate) struct Settings {
     pub(crate) user: Vec<u8>,
     pub(crate) password: Vec<u8>,
     pub(crate) announced: (Vec<u8>, i64),
-    pub(crate) is_read_only: bool,
+    /// `replica-announced`: Sentinel tells clients about this replica.
+    pub(crate) is_announced: bool,
+    is_read_only: bool,
+    pub(crate) on_error: ErrorBehavior,
+    /// `replica-ignore-disk-write-errors`.
+    pub(crate) ignores_store_errors: bool,
     pub(crate) serves_stale: bool,
     /// `replica-skip-unsupported-keys`.
     pub(crate) skips_unsupported: bool,
@@ -133,7 +142,10 @@ impl Default for Settings {
             user: Vec::new(),
             password: Vec::new(),
             announced: (Vec::new(), 0),
+            is_announced: true,
             is_read_only: true,
+            on_error: ErrorBehavior::Ignore,
+            ignores_store_errors: false,
             serves_stale: true,
             skips_unsupported: false,
             ignores_limit: true,
@@ -174,7 +186,12 @@ pub struct Replication {
     syncs: [u64; 3],
     /// Consecutive snapshots for replicas that were lost because memory ran out for concurrent writes.
     lost_snapshots: u8,
-    next_ping: i64,
+    /// When the replicas were last sent a heartbeat, and last checked for a timeout.
+    last_ping: i64,
+    last_check: i64,
+    /// The offset says nothing about the current master's data, which has yet to arrive.
+    is_unsynchronized: bool,
+    warnings: errors::Warnings,
     failover: Option<failover::Failover>,
     /// When the last follower left, in milliseconds since 1970.
     alone_since: i64,
@@ -220,6 +237,11 @@ impl Replication {
         self.syncs
     }
 
+    /// CONFIG RESETSTAT.
+    pub(super) fn reset_stats(&mut self) {
+        self.syncs = [0; 3];
+    }
+
     pub(super) fn is_replica(&self) -> bool {
         self.master.is_some()
     }
@@ -260,9 +282,24 @@ impl Replication {
         self.set_min_replicas(self.settings.min_replicas);
     }
 
+    /// Says that the data is not the master's, until the next synchronization.
+    pub(super) fn mark_unsynchronized(&mut self) {
+        self.is_unsynchronized = true;
+    }
+
+    /// The number of healthy replicas that a write needs. As in Redis, `min-replicas-max-lag 0` disables the check.
+    fn required_replicas(&self) -> i64 {
+        if self.settings.max_lag > 0 {
+            self.settings.min_replicas
+        } else {
+            0
+        }
+    }
+
     /// What a cluster has to know of the data.
     pub(super) fn facts(&self, now: i64) -> Facts {
-        let offset = self.offset;
+        // Other nodes take the offset 0 to mean that a replica cannot serve reads yet.
+        let offset = if self.is_unsynchronized { 0 } else { self.offset };
         let Some(master) = &self.master else { return Facts { now, offset, ..Facts::default() } };
         let is_connected = master.is_connected();
         // Who has never had the master's data is as far behind as can be.
@@ -311,7 +348,7 @@ impl Replication {
     pub(super) fn check_role(&self, sessions: &Sessions, request: RequestFlags, now: i64) -> Result<(), Fault> {
         let writes = request.writes();
         if !self.is_replica() {
-            let lacks = writes && self.good_followers(sessions, now) < self.settings.min_replicas;
+            let lacks = writes && self.good_followers(sessions, now) < self.required_replicas();
             return if lacks { Err(Fault::Text("NOREPLICAS Not enough good replicas to write.")) } else { Ok(()) };
         }
         if writes && self.settings.is_read_only {
@@ -366,12 +403,21 @@ fn replicaof(engine: &mut Engine, mut call: Call) -> Handled {
     let port = port.ok_or(Fault::Text("ERR Invalid master port"))?;
     match engine.follow(args.at(1), port) {
         true => call.reply().ok(),
-        false => call.reply().simple("OK Already connected to specified master"),
+        false => {
+            engine.replication.retry_now(engine.keyspace.now());
+            call.reply().simple("OK Already connected to specified master")
+        }
     }
     Ok(Outcome::Done)
 }
 
 impl Engine {
+    /// Sets `replica-read-only`.
+    pub(super) fn set_replica_read_only(&mut self, is_read_only: bool) {
+        self.replication.settings.is_read_only = is_read_only;
+        self.keyspace.set_writable_replica(self.replication.is_replica() && !is_read_only);
+    }
+
     /// Does what time asks of replication.
     pub(super) fn tick_replication(&mut self) {
         if !IS_HERE {
@@ -389,6 +435,8 @@ impl Engine {
     }
 }
 
+#[cfg(test)]
+mod replica_tests;
 #[cfg(test)]
 mod simulation;
 #[cfg(test)]

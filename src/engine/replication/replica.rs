@@ -4,10 +4,12 @@
 //! ```text
 //! Away -> Greeting -> Introducing -> Asking -> Sizing -> Snapshot -> Stream
 //!   ^                                   | +CONTINUE -----------------^ |
-//!   +-----------------------------------+------------------------------+   whenever the link ends; tried again a second later
+//!   +-----------------------------------+------------------------------+   whenever the link ends; tried again later
 //! ```
 
 use super::apply::NONE;
+use super::durability::DurableOffset;
+use super::errors::printable;
 use super::loading::Loading;
 use super::{HistoryId, Replication, StreamWriter, IS_HERE};
 use crate::bytes::number::parse_i64;
@@ -19,6 +21,12 @@ use crate::persist::Persistence;
 
 /// Milliseconds until a master that could not be reached is called again.
 const RETRY: i64 = 1000;
+
+/// The longest delay after failed full synchronizations, each of which costs the master a snapshot.
+const MAX_BACKOFF_MS: i64 = 300_000;
+
+/// How many transfers in a row may be interrupted before the delay grows. A master that is short of memory needs three.
+const FREE_INTERRUPTIONS: u32 = 3;
 
 /// Milliseconds between two reports of what was applied.
 pub(super) const REPORT: i64 = 1000;
@@ -55,6 +63,12 @@ pub(super) struct Master {
     pub(super) stage: Stage,
     /// When it is called next, while there is no link.
     pub(super) retry_at: i64,
+    /// Consecutive full synchronizations that did not complete, and the time until which they delay the next attempt.
+    failed_syncs: u32,
+    pub(super) backoff_until: i64,
+    /// Why the last attempt to synchronize failed.
+    pub(super) last_error: Option<String>,
+    durable: DurableOffset,
     next_report: i64,
     report_interval: i64,
     /// When it is next looked whether it is silent, before its stream is there.
@@ -92,6 +106,10 @@ impl Master {
             link: None,
             stage: Stage::Away,
             retry_at: if calls { i64::MAX } else { now },
+            failed_syncs: 0,
+            backoff_until: 0,
+            last_error: None,
+            durable: DurableOffset::default(),
             next_report: i64::MAX,
             report_interval: REPORT,
             next_look: now,
@@ -117,6 +135,27 @@ impl Master {
     pub(super) fn leave(&mut self, retry_at: i64) {
         (self.link, self.stage, self.retry_at, self.is_fed) = (None, Stage::Away, retry_at, false);
         (self.scanned, self.held) = (0, Vec::new());
+    }
+
+    /// Whether the master has started a snapshot for this replica.
+    fn is_syncing(&self) -> bool {
+        matches!(self.stage, Stage::Sizing | Stage::Snapshot(_))
+    }
+
+    /// Logs why an attempt to synchronize failed. A failed full synchronization doubles the delay before the next one,
+    /// once more than `tolerated` have failed in a row.
+    fn fail(&mut self, config: &Config, reason: &str, tolerated: u32, now: i64) {
+        let mut delay = RETRY;
+        if self.is_syncing() {
+            self.failed_syncs = self.failed_syncs.saturating_add(1);
+            delay = (RETRY << self.failed_syncs.saturating_sub(tolerated).min(16)).min(MAX_BACKOFF_MS);
+            self.backoff_until = now + delay;
+        }
+        let reason = printable(reason.as_bytes());
+        config.warn(&format!("MASTER <-> REPLICA sync failed: {reason}. Next attempt in {} s", delay / 1000));
+        self.last_error = Some(reason);
+        // The link is of no further use, and its end must not count as another failure.
+        self.stage = Stage::Greeting;
     }
 
     /// Whether all that came of its stream was applied, but for what the link's session holds.
@@ -172,30 +211,41 @@ impl Replication {
         if was_connected {
             master.down_since = now;
         }
+        if master.is_syncing() {
+            master.fail(config, "The connection was lost before the snapshot was complete", FREE_INTERRUPTIONS, now);
+        }
         let pause = self.pause;
-        master.leave(match was_connected {
+        let retry_at = match was_connected {
             _ if master.calls => i64::MAX,
             _ if pause > 0 && now >= master.wanted_until => now + pause,
             // One that was there is called at once.
             true => now + 1,
             false => now + RETRY,
-        });
+        };
+        master.leave(retry_at.max(master.backoff_until));
         if was_connected {
             config.notice("Connection with master lost");
+        }
+    }
+
+    /// Cancels the delay before the next attempt to connect to the master.
+    pub(in crate::engine) fn retry_now(&mut self, now: i64) {
+        if let Some(master) = self.master.as_mut().filter(|master| IS_HERE && !master.calls) {
+            (master.retry_at, master.backoff_until) = (now, 0);
         }
     }
 
     /// Tells the master what was applied, and what is durable where there is a log.
     pub(super) fn report(&mut self, sessions: &mut Sessions, persist: &Persistence, now: i64) {
         let offset = self.offset.to_string();
-        let is_durable = persist.log.is_some() && persist.durable() >= persist.sequence();
         let Some(master) = &mut self.master else { return };
+        let durable = master.durable.update(persist, self.offset).map(|offset| offset.to_string());
         master.next_report = now + master.report_interval;
         master.report_interval = (2 * master.report_interval).min(REPORT);
         let Some(id) = master.link.filter(|_| !master.is_old) else { return };
         let mut words: Vec<&[u8]> = vec![b"REPLCONF", b"ACK", offset.as_bytes()];
-        if is_durable {
-            words.extend([&b"FACK"[..], offset.as_bytes()]);
+        if let Some(durable) = &durable {
+            words.extend([&b"FACK"[..], durable.as_bytes()]);
         }
         sessions.send_command(id, &words);
     }
@@ -214,7 +264,12 @@ impl Replication {
             // process has exited. The report below is often too early.
             master.report_interval = if is_after_snapshot { FIRST_REPORT_INTERVAL } else { REPORT };
             (master.stage, master.scanned, master.told) = (Stage::Stream, 0, Some(now));
+            (master.failed_syncs, master.backoff_until, master.last_error) = (0, 0, None);
+            if is_after_snapshot {
+                master.durable = DurableOffset::default();
+            }
         }
+        self.is_unsynchronized = false;
         // As in Redis: a database that is not here is not selected.
         if self.database >= keyspace.databases() {
             config.notice(&format!(
@@ -241,8 +296,8 @@ impl Engine {
                 return false;
             }
         }
+        // Own replicas stay connected, unless the new master turns out to have another history.
         self.feed_followers();
-        self.cut_followers();
         self.hang_up();
         self.replication.set_master(Some(Master::new(host, port, now)));
         // What this server writes is no part of the master's stream.
@@ -271,6 +326,7 @@ impl Engine {
         self.cut_followers();
         self.hang_up();
         self.replication.set_master(None);
+        self.replication.is_unsynchronized = false;
         self.log_position(NONE);
         self.replication.begin_history(self.keyspace.now_us());
         if self.replication.backlog.is_some() {
@@ -288,6 +344,7 @@ impl Engine {
             self.config.note_parameter("replicaof", address.into());
         }
         self.keyspace.hides_expired = self.replication.master.is_some();
+        self.set_replica_read_only(self.replication.settings.is_read_only);
         self.refresh_listeners();
         self.sessions.next_epoch();
         if self.replication.master.is_some() {
@@ -302,12 +359,25 @@ impl Engine {
         }
     }
 
+    /// Disconnects from the master until [`Replication::retry_now`], so that the offset stands still.
+    pub(in crate::engine) fn suspend_replication(&mut self) {
+        self.hang_up();
+        if let Some(master) = &mut self.replication.master {
+            if master.is_connected() {
+                master.down_since = self.keyspace.now();
+            }
+            master.leave(i64::MAX);
+        }
+    }
+
     pub(super) fn tick_replica(&mut self) {
         let now = self.keyspace.now();
         let timeout = self.replication.settings.timeout * 1000;
+        let waits_for_store = self.replication.waits_for_store(&self.config, &self.persist, now);
         let Some(master) = &mut self.replication.master else { return };
         master.next_look = now + RETRY;
         match (master.link, &master.stage) {
+            (None, _) if now >= master.retry_at && waits_for_store => master.retry_at = now + RETRY,
             (None, _) if now >= master.retry_at => {
                 master.heard = now;
                 master.stage = Stage::Greeting;
@@ -365,12 +435,9 @@ impl Engine {
                 Stage::Away => return,
                 Stage::Stream => return self.apply_stream(id, input),
                 Stage::Snapshot(_) => match self.load_snapshot(input) {
-                    Some(rest) if rest.is_empty() => return,
-                    Some(rest) => return self.apply_stream(id, &rest),
-                    None => {
-                        self.config.notice("MASTER <-> REPLICA sync: Internal error in RDB, or out of memory");
-                        return self.give_up_link(id);
-                    }
+                    Ok(rest) if rest.is_empty() => return,
+                    Ok(rest) => return self.apply_stream(id, &rest),
+                    Err(reason) => return self.give_up_link(id, &reason),
                 },
                 _ => {}
             }
@@ -379,12 +446,12 @@ impl Engine {
             // Nothing that is read by lines is long.
             let Some(line) = line(&mut session.pending) else {
                 if session.pending.len() > 1 << 16 {
-                    self.give_up_link(id);
+                    self.give_up_link(id, "The master does not speak the replication protocol");
                 }
                 return;
             };
-            if !line.is_empty() && !self.read_line(id, &line) {
-                return self.give_up_link(id);
+            if let Err(reason) = self.read_line(id, &line) {
+                return self.give_up_link(id, &reason);
             }
             let is_binary = self
                 .replication
@@ -423,13 +490,11 @@ impl Engine {
         self.begin_snapshots();
     }
 
-    fn give_up_link(&mut self, id: SessionId) {
+    /// Ends an attempt to synchronize that cannot succeed.
+    fn give_up_link(&mut self, id: SessionId, reason: &str) {
         self.kill(id);
-        if let Some(master) = &mut self.replication.master {
-            // Not at once again, whatever there was before.
-            if master.link == Some(id) {
-                master.stage = Stage::Greeting;
-            }
+        if let Some(master) = self.replication.master.as_mut().filter(|master| master.link == Some(id)) {
+            master.fail(&self.config, reason, 0, self.keyspace.now());
         }
         self.replication.lose_master(&self.config, id, self.keyspace.now());
     }

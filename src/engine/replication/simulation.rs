@@ -168,7 +168,7 @@ fn shutdown_leaves_every_acknowledged_write_on_the_replica() {
         workload.write(&mut net.servers[0]);
         // With some seeds, the replica has already caught up when the shutdown starts.
         (0..rng.below(3)).for_each(|_| net.pass(1000));
-        net.tell(0, "SHUTDOWN");
+        net.servers[0].shutdown.request_by_signal(b"default");
         loop {
             let may_exit = net.servers[0].may_end() == Some(true);
             // Requests keep arriving until the host has closed its sockets.

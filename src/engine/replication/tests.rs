@@ -256,7 +256,8 @@ fn a_master_that_talks_nonsense_is_left_and_called_again() {
     server.follow(b"host", 1);
     let mut good = 0;
     for round in 0..3000 {
-        let now = server.keyspace.now_us() + 2_000_000;
+        // Longer than the longest delay after failed synchronizations.
+        let now = server.keyspace.now_us() + 301_000_000;
         server.set_clock(now);
         server.tick();
         let mut link = None;

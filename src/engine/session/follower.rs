@@ -37,9 +37,9 @@ pub(crate) struct Follower {
     pub(crate) snapshot: Option<Sending>,
     /// The stream behind the snapshot.
     pub(crate) waiting: Vec<u8>,
-    /// Offsets of what it has applied, and of what is durable in its log.
+    /// Offsets of what it has applied, and of what is durable in its log if it has reported one.
     pub(crate) applied: u64,
-    pub(crate) durable: u64,
+    pub(crate) durable: Option<u64>,
     /// When it last said so, in milliseconds since 1970.
     pub(crate) heard: i64,
 }

@@ -1,0 +1,34 @@
+//! Tracks how much of the master's stream is durable in a replica's log, which WAITAOF on the master waits for.
+
+use crate::persist::{Goal, Persistence};
+
+/// The most positions that wait for the store. Under `appendfsync no`, they wait until the next snapshot.
+const MAX_PENDING: usize = 8;
+
+/// Maps the log's effect numbers to offsets in the master's stream.
+#[derive(Default)]
+pub(super) struct DurableOffset {
+    /// Effect numbers that are not durable yet, oldest first, each with the offset that was applied by then.
+    pending: Vec<(u64, u64)>,
+    durable: Option<u64>,
+}
+
+impl DurableOffset {
+    /// Notes that the stream has been applied up to `offset`, and returns the highest offset known to be durable.
+    pub(super) fn update(&mut self, persist: &Persistence, offset: u64) -> Option<u64> {
+        if !persist.has_log() {
+            *self = DurableOffset::default();
+            return None;
+        }
+        self.pending.truncate(MAX_PENDING - 1);
+        self.pending.push((persist.sequence(), offset));
+        self.pending.retain(|&(effect, offset)| {
+            let is_durable = persist.is_reached(Goal::Effect(effect)) == Ok(true);
+            if is_durable {
+                self.durable = Some(offset);
+            }
+            !is_durable
+        });
+        self.durable
+    }
+}

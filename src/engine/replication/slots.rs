@@ -1,0 +1,51 @@
+//! The commands about hash slots that cluster masters of Redis 8 and Valkey add to the replication stream.
+
+use crate::bytes::crc16::SLOTS;
+use crate::bytes::number::parse_i64;
+use crate::bytes::SlotSet;
+use crate::engine::Engine;
+use crate::keyspace::SEGMENTS;
+use crate::resp::{Args, Fault};
+
+/// Reads the slot number at `at`.
+fn slot(args: Args, at: usize) -> Result<u16, Fault> {
+    let slot = args.get(at).and_then(parse_i64).and_then(|slot| u16::try_from(slot).ok());
+    slot.filter(|&slot| slot < SLOTS).ok_or(Fault::Text("ERR Invalid or out of range slot"))
+}
+
+/// Reads the pairs of a first and a last slot between two argument positions.
+fn ranges(args: Args, from: usize, to: usize) -> Result<SlotSet, Fault> {
+    let mut slots = SlotSet::default();
+    for at in (from..to).step_by(2) {
+        (slot(args, at)?..=slot(args, at + 1)?).for_each(|slot| slots.set(slot, true));
+    }
+    Ok(slots)
+}
+
+impl Engine {
+    /// Applies a command about slots. Returns `None` for any other command.
+    pub(super) fn apply_slot_command(&mut self, args: Args) -> Option<Result<(), Fault>> {
+        let is_cluster = |subcommand| args.is(0, "cluster") && args.is(1, subcommand);
+        let slots = if args.is(0, "trimslots") {
+            // TRIMSLOTS RANGES count first last [first last ...]
+            ranges(args, 3, args.len())
+        } else if is_cluster("flushslot") {
+            slot(args, 2).map(|slot| SlotSet::from_iter([(slot, slot)]))
+        } else if is_cluster("setslot") || is_cluster("syncslots") {
+            // These describe a migration in progress. Its outcome arrives on the cluster bus.
+            return Some(Ok(()));
+        } else {
+            return None;
+        };
+        Some(slots.and_then(|slots| self.delete_slots(&slots)))
+    }
+
+    fn delete_slots(&mut self, slots: &SlotSet) -> Result<(), Fault> {
+        for segment in (0..SEGMENTS).filter(|&segment| slots.has_some(segment, SEGMENTS)) {
+            self.load_segment(segment)?;
+            self.keyspace.delete_unheard(segment, slots, usize::MAX);
+            self.settle_changes();
+        }
+        Ok(())
+    }
+}
