@@ -16,7 +16,7 @@ const TEST_FILES = {
   packaging: /^[^_].*\.mjs$/,
   projects: /^run\.mjs$/,
   scripts: /^[^_].*\.mjs$/,
-  soak: /^(?:main|chains|endurance|memory|reconnection|tabs)\.mjs$/,
+  soak: /^(?:main|chains|endurance|memory|reconnection|resync|tabs)\.mjs$/,
 };
 
 /**
