@@ -251,8 +251,12 @@ fn an_epoch_has_one_winner_and_a_slot_one_owner() {
 
 #[test]
 fn a_cluster_settles_after_an_old_master_and_its_successor_both_voted() {
-    let records = run(3216).records;
-    assert!(records.borrow().voters.values().any(|voters| voters.len() > MASTERS), "find another seed");
+    // Such runs are rare, and any change to the timing on the bus changes which seeds produce one.
+    const SEED: u64 = 642;
+    let has_extra_voters = |seed| run(seed).records.borrow().voters.values().any(|voters| voters.len() > MASTERS);
+    if !has_extra_voters(SEED) {
+        panic!("set SEED to {:?}", (1..20_000).find(|&seed| has_extra_voters(seed)));
+    }
 }
 
 /// A client more at a node.

@@ -206,7 +206,7 @@ impl Replication {
 
     /// The link to the master ended.
     pub(in crate::engine) fn lose_master(&mut self, config: &Config, id: SessionId, now: i64) {
-        let Some(master) = self.master.as_mut().filter(|master| master.link == Some(id)) else { return };
+        let Some(master) = self.master.as_mut().filter(|master| IS_HERE && master.link == Some(id)) else { return };
         let was_connected = master.is_connected();
         if was_connected {
             master.down_since = now;

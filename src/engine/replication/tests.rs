@@ -371,6 +371,7 @@ fn a_replica_that_takes_over_by_force_is_followed() {
     // It does not get this.
     net.tell(0, "SET a 1");
     assert_eq!(net.tell(0, "FAILOVER TO host 1 TIMEOUT 100 FORCE"), "+OK\r\n");
+    net.cut(0);
     // It is called by the next tick.
     net.wait(0, 200);
     net.wait(0, 1);
