@@ -7,6 +7,7 @@ import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { after, describe, test } from "node:test";
+import { open } from "cachelet";
 import { encodeCommand } from "../../dist/resp/codec.js";
 import { folder } from "./_redis.mjs";
 import { connected, follow, served, standing, until } from "./_replicas.mjs";
@@ -115,6 +116,17 @@ describe("a replica", { concurrency: true }, () => {
     await retry();
     await connected(replica);
     assert.equal((await standing(replica)).master_sync_last_error, undefined);
+  });
+
+  test("keeps its data if the snapshot is larger than its memory limit", async () => {
+    const master = await redis("--repl-diskless-sync", "no", "--rdbcompression", "no");
+    await master.call("DEBUG", "POPULATE", 200, "key", 100_000);
+    const db = await open({ memoryLimit: "16mb" });
+    after(() => db.close());
+    db.set("old", "data");
+    db.call("REPLICAOF", "127.0.0.1", master.port);
+    await until("it gives up", () => /master_sync_last_error:.*memory/.test(String(db.call("INFO", "replication"))));
+    assert.equal(db.get("old"), "data");
   });
 
   test("applies the commands about slots that Redis 8 and Valkey replicate", async () => {
