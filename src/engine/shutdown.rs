@@ -90,7 +90,8 @@ pub(super) fn shutdown(engine: &mut Engine, mut call: Call) -> Handled {
     if engine.scripts.is_running() && !given("nosave") {
         return Err(engine.scripts.busy_error());
     }
-    if given("save") && !given("force") && !engine.persist.is_attached() {
+    // While the store is being loaded, there is nothing new to save.
+    if given("save") && !given("force") && !engine.persist.is_attached() && !engine.loading.is_recovering() {
         return Err(Fault::Text("ERR Errors trying to SHUTDOWN: cannot save because persistence is disabled"));
     }
 
