@@ -22,7 +22,6 @@ const DIFFERENCES: &[(&str, &str, &str)] = &[
     ("zunionstore", "arguments", "the aggregate that 8.8 added"),
     ("client|kill", "arguments", "the filters are no options: at least one is needed"),
     ("debug", "arguments", "the facts leave its subcommands out"),
-    ("migrate", "flags", "the keys behind KEYS are not declared: it does nothing yet"),
     ("migrate", "key specifications", "the keys behind KEYS are the command's own"),
     ("migrate", "arguments", "the key that is left empty where KEYS names them"),
     ("psync", "arguments", "the facts leave out the word by which a master hands over its part"),

@@ -49,6 +49,7 @@ crate::commands! {
         reply "[bytes]",
         also "connection",
         marks [REPEATS],
+        secret "6 AUTH 1 AUTH2 2 -COPY 0 -REPLACE 0 -KEYS *",
         run getkeys,
     }
     /// Returns the key arguments of a command line, with their access flags.
@@ -58,6 +59,7 @@ crate::commands! {
         reply "[any]",
         also "connection",
         marks [REPEATS],
+        secret "6 AUTH 1 AUTH2 2 -COPY 0 -REPLACE 0 -KEYS *",
         run getkeysandflags,
     }
     /// Lists the subcommands.

@@ -71,9 +71,9 @@ pub mod marks {
     /// Clients may resend it after a lost connection, as they do a `READONLY` command: it only reports something, changes
     /// only its own session, or is idempotent and harmless to repeat. The engine ignores this mark.
     pub const REPEATS: u16 = 1 << 7;
-    /// It reads no key and changes nothing, or stands around commands that may.
+    /// It reads no key and changes nothing, or delimits a transaction. Read-only sessions may run it.
     pub const HARMLESS: u16 = 1 << 8;
-    /// It tells of keys that the caller did not name.
+    /// It reveals keys that the caller did not name. Read-only sessions may not run it.
     pub const ALL_KEYS: u16 = 1 << 9;
 
     /// It reads or changes what its connection keeps for the commands to come.
@@ -169,8 +169,9 @@ pub struct Spec {
     pub also: &'static str,
     /// Of [`marks`].
     pub marks: u16,
-    /// Which arguments must never be shown or kept: `*` for all; or how many come before its options, which take one value
-    /// each, and options whose values are secrets, with how many these take.
+    /// The arguments that must never be shown or stored: `*` for all. Otherwise the number of arguments before the options,
+    /// and then each option whose values are secret, with the number of values. Other options are assumed to take one value.
+    /// List those that do not with a `-`, as in `5 AUTH 1 -COPY 0 -KEYS *`, where `*` stands for all that follow.
     pub secret: &'static str,
 }
 
@@ -203,13 +204,13 @@ impl Spec {
         while option < at {
             let mut rules = words.split(' ');
             let mut count = 1;
-            let mut found = false;
-            while let (false, Some(word), Some(behind)) = (found, rules.next(), rules.next()) {
-                found = args.is(option, word);
-                count = if found { behind.parse().unwrap_or(1) } else { 1 };
-            }
-            if found && at <= option + count {
-                return option + count < args.len();
+            while let (Some(word), Some(values)) = (rules.next(), rules.next()) {
+                if args.is(option, word.strip_prefix('-').unwrap_or(word)) {
+                    count = values.parse().unwrap_or(args.len());
+                    if at <= option + count {
+                        return !word.starts_with('-');
+                    }
+                }
             }
             option += 1 + count;
         }

@@ -217,8 +217,8 @@ impl Engine {
 
     /// Unblocks a session with a reply, and schedules its buffered input.
     pub(super) fn unblock_with(&mut self, id: SessionId, write: impl FnOnce(&mut Reply)) {
-        self.unblock(id);
-        self.write_to(id, write);
+        let blocked = self.unblock(id);
+        self.finish_blocked(id, blocked, write);
         self.sessions.resume(id);
     }
 
@@ -351,6 +351,7 @@ impl Engine {
         let served = match permitted {
             Ok(()) => self.run_inside(id, blocked.command, blocked.args.args(), &mut out, OnWait::Leave),
             Err(fault) => {
+                self.metrics.count_rejected(blocked.command);
                 self.refuse(id, &fault, &mut out);
                 true
             }

@@ -145,6 +145,14 @@ impl Engine {
         true
     }
 
+    /// Replies with an error to a command that was postponed but cannot wait, and counts it as rejected.
+    pub(super) fn reject(&mut self, id: SessionId, args: Args, fault: &Fault, out: &mut Vec<u8>) {
+        if let Ok(command) = self.find(args) {
+            self.metrics.count_rejected(command);
+        }
+        self.refuse(id, fault, out);
+    }
+
     pub(super) fn refuse(&mut self, id: SessionId, fault: &Fault, out: &mut Vec<u8>) {
         self.metrics.count_error(fault.code());
         let resp3 = self.session(id).is_some_and(|session| session.resp3);
@@ -344,7 +352,7 @@ impl Engine {
                 self.invalidate(&name.1);
             }
             self.waits.written(name.0, &name.1);
-            self.watches.key_changed(&name, &self.keyspace, &mut self.sessions);
+            self.watches.key_changed(name.0, &name.1, &self.keyspace, &mut self.sessions);
         }
         if !self.keyspace.changes.removals.is_empty() {
             self.record(0, None);

@@ -13,6 +13,7 @@ const TRUSTED: u8 = 2;
 const AUTHENTICATED: u8 = 4;
 const NO_EVICT: u8 = 8;
 const NO_TOUCH: u8 = 16;
+const READ_ONLY: u8 = 32;
 const FEED: u8 = 128;
 
 impl Engine {
@@ -22,6 +23,7 @@ impl Engine {
         let session = self.session(id)?;
         let holds = session.transaction.is_some()
             || !session.watched.is_empty()
+            || session.watch_broken
             || session.blocked.is_some()
             || session.tracks.is_some()
             || session.monitor
@@ -43,6 +45,7 @@ impl Engine {
             flag(session.resp3, RESP3)
                 | flag(session.user == NOBODY, TRUSTED)
                 | flag(session.authenticated, AUTHENTICATED)
+                | flag(session.is_read_only, READ_ONLY)
                 | flag(session.no_evict, NO_EVICT)
                 | flag(session.no_touch, NO_TOUCH),
         ];
@@ -93,8 +96,8 @@ impl Engine {
         let Some(user) = user.filter(|_| db < self.keyspace.databases()) else { return false };
         let unrestricted = self.acl.is_unrestricted(user);
         let Some(session) = self.session_mut(id) else { return false };
-        session.user = user;
-        session.unrestricted = unrestricted;
+        session.is_read_only |= flags & READ_ONLY != 0;
+        session.set_user(user, unrestricted);
         session.authenticated = flags & AUTHENTICATED != 0;
         session.resp3 = flags & RESP3 != 0;
         session.no_evict = flags & NO_EVICT != 0;

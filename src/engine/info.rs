@@ -129,7 +129,7 @@ fn server(engine: &Engine, text: &mut Section) {
 
 fn clients(engine: &Engine, text: &mut Section) {
     let count = |wanted: fn(&Session) -> bool| {
-        engine.sessions.iter().filter(|(_, session)| !session.killed && !session.refused && wanted(session)).count()
+        engine.sessions.iter().filter(|(_, session)| session.is_client() && !session.refused && wanted(session)).count()
     };
     text.line("connected_clients", count(|session| !session.is_replica()));
     text.line("cluster_connections", engine.cluster.node_links());
@@ -147,7 +147,7 @@ fn clients(engine: &Engine, text: &mut Section) {
     text.line("total_blocking_keys_on_nokey", 0);
     let longest = |buffer: fn(&Session) -> usize| engine.sessions.iter().map(|(_, one)| buffer(one)).max().unwrap_or(0);
     text.line("client_recent_max_input_buffer", longest(|session| session.pending.capacity()));
-    text.line("client_recent_max_output_buffer", longest(|session| session.out.capacity()));
+    text.line("client_recent_max_output_buffer", longest(|session| session.out.capacity() + session.host_buffer.bytes));
 }
 
 fn persistence(engine: &Engine, text: &mut Section) {

@@ -32,7 +32,7 @@ fn sections_come_in_order_and_as_asked() {
 fn figures_are_true() {
     let mut engine = engine();
     let (a, b) = (engine.open(false), engine.open(false));
-    for line in ["SET k v", "SET l v", "GET k", "GET nothing", "WATCH k", "FOO", "HSET k f v", "SELECT 99"] {
+    for line in ["SET k v", "SET l v", "GET k", "GET nothing", "WATCH l", "FOO", "HSET k f v", "SELECT 99"] {
         ask(&mut engine, a, line);
     }
     ask(&mut engine, a, "PEXPIRE k 5000");

@@ -73,6 +73,7 @@ impl Engine {
         if session.unprocessed() > 64 << 10 {
             self.bound_sessions();
         }
+        self.check_client_memory(id);
         self.session(id).is_some_and(|session| !session.killed)
     }
 
@@ -136,10 +137,10 @@ impl Engine {
                 break;
             }
             // What a replica says concerns what it was sent.
-            if out.len() > STALL_BYTES && session.follower.is_none() {
-                session.stalled = true;
+            if out.len() > STALL_BYTES && session.follower.is_none() && self.stall(id, out.len()) {
                 break;
             }
+            let Some(session) = self.sessions.get_mut(id) else { break };
             if at >= most && at < bytes.len() {
                 self.sessions.yield_turn(id);
                 break;
@@ -184,8 +185,8 @@ impl Engine {
         if session.unsent() > 0 || session.closing || session.killed {
             self.sessions.list(id);
             self.check_output_limit(id);
-            self.check_client_memory(id);
         }
+        self.check_client_memory(id);
         self.check_lost(id);
         at
     }
@@ -204,7 +205,7 @@ impl Engine {
     #[inline]
     pub fn call(&mut self, id: SessionId, args: Args, out: &mut Vec<u8>) {
         if args.len() > 0 && self.session(id).is_some_and(|session| !session.holds_input()) {
-            if !self.run(id, args, out) && !self.refuse_early(id, out) && !self.refuse_paused(id, args, out) {
+            if !self.run(id, args, out) && !self.refuse_early(id, args, out) && !self.refuse_paused(id, args, out) {
                 self.refuse_held(id, args, out);
             }
             if let Some(session) = self.session_mut(id) {

@@ -1,10 +1,11 @@
 //! Writes to sessions outside their own commands, and hands output to the host.
 
+use super::session::Blocked;
 use super::{Engine, SessionId};
-use crate::resp::{lost, Reply};
+use crate::resp::{lost, Fault, Reply};
 
 /// A session with more unsent output than this runs no further command until the host has taken some. A client that
-/// never reads therefore costs at most this much plus one reply.
+/// never reads therefore costs at most this much plus one reply, unless a higher limit is configured for it.
 pub(super) const STALL_BYTES: usize = 1 << 20;
 
 impl Engine {
@@ -22,6 +23,33 @@ impl Engine {
         self.check_client_memory(id);
     }
 
+    /// Makes a session with `output` bytes of replies wait until the host has taken some. Returns false if it goes on instead.
+    #[cold]
+    pub(super) fn stall(&mut self, id: SessionId, output: usize) -> bool {
+        let stalls = !self.sessions.runs_into_limit(id, output, self.memory.limit());
+        if let Some(session) = self.session_mut(id) {
+            session.stalled = stalls;
+        }
+        stalls
+    }
+
+    /// Sends the reply to a command that has waited, and counts the call.
+    pub(super) fn finish_blocked(&mut self, id: SessionId, blocked: Option<Blocked>, write: impl FnOnce(&mut Reply)) {
+        let mut out = Vec::new();
+        write(&mut Reply::new(&mut out, self.session(id).is_some_and(|session| session.resp3)));
+        if let Some(Blocked { command, args, .. }) = blocked {
+            if let Some(begun) = self.metrics.start_timing(command) {
+                self.metrics.end_timing(self.sessions.get(id), command, args.args(), begun, self.keyspace.now());
+            }
+            self.metrics.count_calls(command, 1);
+            if let Some(error) = out.strip_prefix(b"-") {
+                self.metrics.count_failed(command);
+                self.metrics.count_error(Fault::made(error.trim_ascii_end()).code());
+            }
+        }
+        self.write_to(id, |reply| reply.raw(&out));
+    }
+
     /// Closes a session whose output lacks something for want of memory: what follows would be taken for it.
     #[inline]
     pub(super) fn check_lost(&mut self, id: SessionId) {
@@ -33,7 +61,11 @@ impl Engine {
 
     /// The next session that has output or must be closed. The host calls this until it returns `None`.
     pub fn next_listed(&mut self) -> Option<SessionId> {
-        self.sessions.next_listed()
+        let id = self.sessions.next_listed()?;
+        // Blocked commands and suspended scripts write their replies without these checks.
+        self.check_output_limit(id);
+        self.check_client_memory(id);
+        Some(id)
     }
 
     /// A session's unsent output; nothing for one that is to be closed at once.

@@ -6,6 +6,7 @@
 #[cfg(feature = "subkey-events")]
 mod subkeys;
 
+use super::session::registration_bytes;
 use super::{Call, Engine, PowerHandler, ReplyMode, Session, SessionId};
 use crate::bytes::glob;
 use crate::commands::{Handled, Outcome};
@@ -214,6 +215,7 @@ impl Subscriptions {
 
     /// Ends all subscriptions of a session, without confirmations.
     pub(super) fn remove_session(&mut self, id: SessionId, session: &mut Session) {
+        session.subscribed_bytes = 0;
         for kind in Kind::ALL {
             for name in std::mem::take(kind.of(session)) {
                 self.remove(kind, &name, id);
@@ -277,6 +279,7 @@ fn confirm(engine: &mut Engine, call: &mut Call, kind: Kind, word: &[u8], name: 
 fn listen(engine: &mut Engine, mut call: Call, kind: Kind) -> Handled {
     for name in call.args.iter_from(1) {
         if kind.of(engine.caller(&call)).insert(name.into()) {
+            engine.caller(&call).subscribed_bytes += registration_bytes(name);
             engine.subscriptions.of_mut(kind).or_default(name.into()).insert(call.session);
         }
         confirm(engine, &mut call, kind, kind.words().0, Some(name));
@@ -298,6 +301,7 @@ fn leave(engine: &mut Engine, mut call: Call, kind: Kind) -> Handled {
     }
     for name in names {
         if kind.of(engine.caller(&call)).remove(name) {
+            engine.caller(&call).subscribed_bytes -= registration_bytes(name);
             engine.subscriptions.remove(kind, name, call.session);
         }
         confirm(engine, &mut call, kind, kind.words().1, Some(name));
@@ -439,7 +443,9 @@ impl Engine {
         for id in listeners {
             self.subscriptions.remove(Kind::Shard, name, id);
             let Some(session) = self.session_mut(id) else { continue };
-            session.shard_channels.remove(name);
+            if session.shard_channels.remove(name) {
+                session.subscribed_bytes -= registration_bytes(name);
+            }
             let left = session.shard_channels.len();
             self.write_to(id, |reply| {
                 reply.push(3);
@@ -454,7 +460,9 @@ impl Engine {
     /// Writes a push to everybody who listens to `name`.
     fn deliver(&mut self, kind: Kind, name: &[u8], parts: &[&[u8]]) -> usize {
         let Some(listeners) = self.subscriptions.of(kind).get(name) else { return 0 };
-        let listeners: Vec<SessionId> = listeners.iter().copied().collect();
+        let (channel, by_pattern) = (parts[parts.len() - 2], kind == Kind::Pattern);
+        let may_receive = |&id: &SessionId| self.session(id).is_some_and(|one| one.may_receive(channel, by_pattern));
+        let listeners: Vec<SessionId> = listeners.iter().copied().filter(may_receive).collect();
         // The protocols differ in the first byte alone: the rest is written once.
         let mut push = Vec::new();
         let mut reply = Reply::new(&mut push, true);

@@ -1,11 +1,13 @@
 //! MULTI, EXEC, DISCARD, WATCH, UNWATCH.
 
 use super::call::OnWait;
-use super::session::{Session, Sessions, Transaction};
+use super::session::{registration_bytes, Session, Sessions, Transaction};
 use super::{Call, Engine, PowerHandler, SessionId};
 use crate::commands::{Handled, Outcome};
 use crate::keyspace::Keyspace;
+use crate::memory::is_room_for;
 use crate::resp::Fault;
+use crate::structures::dict::{Dict, Keyed};
 use crate::structures::ordered::OrderedMap;
 
 crate::commands! {
@@ -78,6 +80,11 @@ fn watch(engine: &mut Engine, mut call: Call) -> Handled {
         return Err(Fault::Text("ERR WATCH inside MULTI is not allowed"));
     }
     let db = engine.caller(&call).db;
+    // Short keys take many times their length, which is all that admission has made room for.
+    if !is_room_for(call.args.iter_from(1).map(registration_bytes).fold(0, usize::saturating_add)) {
+        return Err(Fault::NO_MEMORY);
+    }
+    engine.watches.seed = engine.keyspace.seed;
     for key in call.args.iter_from(1) {
         // A key that is due but still there counts as gone already: its removal later is no change.
         let is_hidden = engine.keyspace.keys(db).expire_or_hide(key);
@@ -102,12 +109,13 @@ fn exec(engine: &mut Engine, mut call: Call) -> Handled {
     };
     let running = transaction.queue.len();
     // A watched key that has expired meanwhile counts as written.
-    for name in engine.caller(&call).watched.clone() {
-        if engine.keyspace.keys(name.0).expire_or_hide(&name.1) {
-            let session = engine.caller(&call);
-            session.watch_broken |= !session.watched_expired.contains(&name);
-        }
-    }
+    let watched = std::mem::take(&mut engine.caller(&call).watched);
+    let has_expired = watched.iter().any(|(db, key)| {
+        engine.keyspace.keys(*db).expire_or_hide(key) && !engine.watches.was_expired(call.session, *db, key)
+    });
+    let session = engine.caller(&call);
+    session.watched = watched;
+    session.watch_broken |= has_expired;
     engine.settle_changes();
     let broken = engine.caller(&call).watch_broken;
     engine.unwatch_all(call.session);
@@ -137,59 +145,98 @@ fn exec(engine: &mut Engine, mut call: Call) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// A database number and a key.
-type Name = (usize, Box<[u8]>);
+/// A key that at least one session watches.
+struct WatchedKey {
+    /// See [`qualified_name`].
+    name: Vec<u8>,
+    /// For each session, whether the key had expired at WATCH but could not be deleted, during a pause or on a replica.
+    watchers: OrderedMap<SessionId, bool>,
+}
+
+impl Keyed for WatchedKey {
+    fn key(&self) -> &[u8] {
+        &self.name
+    }
+}
+
+/// A key, prefixed with the number of its database.
+fn qualified_name(db: usize, key: &[u8]) -> Vec<u8> {
+    [&(db as u32).to_le_bytes(), key].concat()
+}
 
 /// The sessions that WATCH each key. Mirrors the `watched` list of each session.
 #[derive(Default)]
 pub(super) struct Watches {
-    watchers: OrderedMap<Name, Vec<SessionId>>,
+    /// Created on first use, because the seed may not be known when the engine is.
+    keys: Option<Dict<WatchedKey>>,
+    seed: u64,
 }
 
 impl Watches {
     /// The number of watched keys.
     pub(super) fn len(&self) -> usize {
-        self.watchers.len()
+        self.keys.as_ref().map_or(0, Dict::len)
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.watchers.is_empty()
+        self.len() == 0
+    }
+
+    fn watchers(&self, db: usize, key: &[u8]) -> Option<&OrderedMap<SessionId, bool>> {
+        let keys = self.keys.as_ref().filter(|keys| !keys.is_empty())?;
+        Some(&keys.get(&qualified_name(db, key))?.watchers)
+    }
+
+    fn was_expired(&self, id: SessionId, db: usize, key: &[u8]) -> bool {
+        self.watchers(db, key).and_then(|watchers| watchers.get(&id)) == Some(&true)
     }
 
     /// Starts watching a key. `is_expired` means that it has expired but could not be deleted yet.
-    pub(super) fn add(&mut self, id: SessionId, session: &mut Session, name: Name, is_expired: bool) {
-        if session.watched.contains(&name) {
+    pub(super) fn add(
+        &mut self,
+        id: SessionId,
+        session: &mut Session,
+        (db, key): (usize, Box<[u8]>),
+        is_expired: bool,
+    ) {
+        if session.watch_broken {
             return;
         }
-        if is_expired {
-            session.watched_expired.push(name.clone());
+        let name = qualified_name(db, &key);
+        let keys = self.keys.get_or_insert_with(|| Dict::new(self.seed));
+        let (entry, _) =
+            keys.get_or_insert_with(&name, || WatchedKey { name: name.clone(), watchers: OrderedMap::new() });
+        if !entry.watchers.contains_key(&id) {
+            entry.watchers.insert(id, is_expired);
+            session.watched_bytes += registration_bytes(&key);
+            session.watched.push((db, key));
         }
-        session.watched.push(name.clone());
-        self.watchers.or_default(name).push(id);
     }
 
     /// Unwatches all keys of a session.
     pub(super) fn remove_session(&mut self, id: SessionId, session: &mut Session) {
-        session.watch_broken = false;
-        session.watched_expired = Vec::new();
-        for name in std::mem::take(&mut session.watched) {
-            if let Some(watchers) = self.watchers.get_mut(&name) {
-                watchers.retain(|&watcher| watcher != id);
-                if watchers.is_empty() {
-                    self.watchers.remove(&name);
-                }
+        (session.watch_broken, session.watched_bytes) = (false, 0);
+        let Some(keys) = &mut self.keys else { return };
+        for (db, key) in std::mem::take(&mut session.watched) {
+            let name = qualified_name(db, &key);
+            let Some(entry) = keys.get_mut(&name) else { continue };
+            entry.watchers.remove(&id);
+            if entry.watchers.is_empty() {
+                keys.remove(&name);
             }
         }
     }
 
-    /// Makes the next EXEC fail for the sessions that watch a key.
-    pub(super) fn key_changed(&self, name: &Name, keyspace: &Keyspace, sessions: &mut Sessions) {
-        let Some(watchers) = self.watchers.get(name) else { return };
-        let is_gone = keyspace.find(name.0, &name.1).is_none();
-        for &id in watchers {
-            if let Some(session) = sessions.get_mut(id) {
-                // Deleting a key that had already expired at WATCH changes nothing for that client.
-                session.watch_broken |= !(is_gone && session.watched_expired.contains(name));
+    /// Makes the next EXEC fail for the sessions that watch a key. They stop watching, so further writes cost nothing.
+    pub(super) fn key_changed(&mut self, db: usize, key: &[u8], keyspace: &Keyspace, sessions: &mut Sessions) {
+        let Some(watchers) = self.watchers(db, key).cloned() else { return };
+        let is_gone = keyspace.find(db, key).is_none();
+        // In reverse, each removal takes the last watcher and moves no other.
+        for (&id, &was_expired) in watchers.iter().rev() {
+            // Deleting a key that had already expired at WATCH changes nothing for that client.
+            if let Some(session) = sessions.get_mut(id).filter(|_| !(is_gone && was_expired)) {
+                self.remove_session(id, session);
+                session.watch_broken = true;
             }
         }
     }

@@ -226,6 +226,22 @@ impl Door {
         self.inner.engine.sessions.trust(session);
     }
 
+    /// Limits a session to reading the keys that it names.
+    pub fn make_read_only(&mut self, session: SessionId) {
+        self.inner.engine.sessions.make_read_only(session);
+    }
+
+    /// Leaves a session of the host itself out of INFO and CLIENT LIST.
+    pub fn hide(&mut self, session: SessionId) {
+        self.inner.engine.sessions.hide(session);
+    }
+
+    /// Reports how many bytes of a session's output wait in the host, at `now` (ms since 1970).
+    pub fn set_host_buffer(&mut self, session: SessionId, bytes: usize, now: f64) {
+        self.inner.engine.set_clock(micros(now));
+        self.inner.engine.set_host_buffer(session, bytes);
+    }
+
     /// Shows a parameter that belongs to the host in CONFIG GET: its name is the first line, its value the rest.
     pub fn set_host_parameter(&mut self, parameter: &str) {
         let (name, value) = parameter.split_once('\n').unwrap_or((parameter, ""));

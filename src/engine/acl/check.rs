@@ -146,7 +146,7 @@ fn bitfield_writes(args: Args) -> bool {
 }
 
 /// Which arguments are channels, and whether they are patterns. Leaving a channel is always allowed.
-fn channels_of(command: Command, args: Args) -> Option<(std::ops::Range<usize>, bool)> {
+pub(super) fn channels_of(command: Command, args: Args) -> Option<(std::ops::Range<usize>, bool)> {
     match command.spec.name {
         "subscribe" | "ssubscribe" => Some((1..args.len(), false)),
         "psubscribe" => Some((1..args.len(), true)),

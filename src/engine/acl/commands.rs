@@ -43,6 +43,7 @@ crate::commands! {
         args "username command [arg...]",
         reply "ok | bytes",
         marks [REPEATS],
+        secret "*",
         run dryrun,
     }
     /// Generates a secure random password in hexadecimal.

@@ -41,7 +41,8 @@ impl Default for Log {
 /// What is noted of a refusal.
 pub(crate) struct Refusal<'a> {
     pub(crate) reason: Reason,
-    pub(crate) in_transaction: bool,
+    /// `toplevel`, `multi` or `lua`.
+    pub(crate) context: &'static str,
     pub(crate) object: &'a [u8],
     pub(crate) username: &'a [u8],
     pub(crate) client: String,
@@ -54,8 +55,7 @@ impl Log {
     }
 
     pub(crate) fn add(&mut self, refusal: Refusal, now: i64) {
-        let Refusal { reason, in_transaction, object, username, client } = refusal;
-        let context = if in_transaction { "multi" } else { "toplevel" };
+        let Refusal { reason, context, object, username, client } = refusal;
         let (object, username) = (&object[..object.len().min(KEPT)], &username[..username.len().min(KEPT)]);
         let same = self.entries.iter().take(LOOK_BACK).position(|entry| {
             entry.reason == reason

@@ -1,5 +1,6 @@
 //! Access control: who a session is, and what that user may do. [`rules`] reads and writes users' rules, [`check`]
 //! holds a command against them, [`log`] remembers refusals, [`commands`] is the ACL command.
+//! [`read_only`] adds the limits of the read-only HTTP token.
 //!
 //! A session whose user may do everything is marked so, and its commands cost one look at the mark; marks are renewed
 //! whenever a user changes. Sessions in this program are nobody's: they may do everything until they authenticate.
@@ -9,6 +10,7 @@ pub(crate) mod commands;
 mod directive;
 mod file;
 mod log;
+mod read_only;
 mod rules;
 
 use super::config::SettingChange;
@@ -41,6 +43,8 @@ pub struct Acl {
     log: Log,
     /// Denials, indexed by [`Reason`].
     denied: [u64; 4],
+    /// The command that is being checked comes from a script.
+    is_checking_script: bool,
     entropy: Option<Entropy>,
 }
 
@@ -54,6 +58,7 @@ impl Acl {
             all_channels: false,
             log: Log::default(),
             denied: [0; 4],
+            is_checking_script: false,
             entropy: None,
         }
     }
@@ -75,6 +80,14 @@ impl Acl {
     /// A user's name, as CLIENT LIST shows it. O(users).
     pub(crate) fn name(&self, id: UserId) -> &[u8] {
         self.names.iter().find(|(_, known)| **known == id).map_or(b"(superuser)", |(name, _)| name)
+    }
+
+    /// The name of a session's user, as CLIENT LIST and the log show it.
+    pub(crate) fn user_name(&self, session: &Session) -> &[u8] {
+        if session.is_read_only && session.user == NOBODY {
+            return b"(read-only)";
+        }
+        self.name(session.user)
     }
 
     pub(crate) fn is_unrestricted(&self, id: UserId) -> bool {
@@ -169,9 +182,9 @@ impl Acl {
 
     /// Gives a new or reset session the default user. An in-process client gets no user, and so no restrictions.
     pub(crate) fn assign_initial_user(&self, session: &mut Session) {
-        session.user = if session.internal { NOBODY } else { DEFAULT };
+        let user = if session.internal { NOBODY } else { DEFAULT };
+        session.set_user(user, self.is_unrestricted(user));
         session.authenticated = session.internal || self.open;
-        session.unrestricted = self.is_unrestricted(session.user);
     }
 
     /// Makes a session a user's, if the password fits. `word` is the command that asked, for the log.
@@ -190,14 +203,23 @@ impl Acl {
         };
         let unrestricted = self.is_unrestricted(user);
         if let Some(session) = sessions.get_mut(id) {
-            session.user = user;
-            session.unrestricted = unrestricted;
+            session.set_user(user, unrestricted);
             session.authenticated = true;
         }
         Ok(())
     }
 
-    /// Checks that a session's user may run a command, and logs a denial.
+    /// Checks a command against a session's own limits and the rules of its user.
+    fn check(&self, session: &Session, command: Command, args: Args) -> Result<(), Denial> {
+        read_only::check(session, command, args)?;
+        self.user(session.user).map_or(Ok(()), |user| user.check(command, args))
+    }
+
+    fn check_patterns(&self, session: &Session, command: Command, args: Args) -> Result<(), Fault> {
+        self.user(session.user).map_or(Ok(()), |user| user.check_patterns(command, args))
+    }
+
+    /// Checks that a session may run a command, and logs a denial.
     #[cold]
     pub(crate) fn check_permission(
         &mut self,
@@ -208,18 +230,34 @@ impl Acl {
         now: i64,
     ) -> Result<(), Fault> {
         let Some(session) = sessions.get(id) else { return Ok(()) };
-        let Some(user) = self.user(session.user) else { return Ok(()) };
-        let denial = match user.check(command, args) {
-            Ok(()) => return user.check_patterns(command, args),
-            Err(denial) => denial,
+        let Err(denial) = self.check(session, command, args) else {
+            return self.check_patterns(session, command, args);
         };
         let fault = match denial.0 {
             Reason::Key => Fault::Text("NOPERM No permissions to access a key"),
             Reason::Channel => Fault::Text("NOPERM No permissions to access a channel"),
+            _ if session.is_read_only => {
+                Fault::made(format!("NOPERM this user has no permissions to run the '{}' command", command.spec.name))
+            }
             _ => Fault::made([b"NOPERM ", &refusal(self.name(session.user), command, denial, args)[..]].concat()),
         };
         self.note_denial(sessions, id, command, args, denial, now);
         Err(fault)
+    }
+
+    /// [`Acl::check_permission`] for a command that a script calls.
+    pub(crate) fn check_in_script(
+        &mut self,
+        sessions: &mut Sessions,
+        id: SessionId,
+        command: Command,
+        args: Args,
+        now: i64,
+    ) -> Result<(), Fault> {
+        self.is_checking_script = true;
+        let checked = self.check_permission(sessions, id, command, args, now);
+        self.is_checking_script = false;
+        checked
     }
 
     /// Checks a command again when EXEC runs it, because the rules may have changed since it was queued.
@@ -232,9 +270,8 @@ impl Acl {
         now: i64,
     ) -> Result<(), Fault> {
         let Some(session) = sessions.get(id).filter(|session| !session.unrestricted) else { return Ok(()) };
-        let Some(user) = self.user(session.user) else { return Ok(()) };
-        let Err(denial) = user.check(command, args) else {
-            return user.check_patterns(command, args);
+        let Err(denial) = self.check(session, command, args) else {
+            return self.check_patterns(session, command, args);
         };
         self.note_denial(sessions, id, command, args, denial, now);
         let reason = match denial.0 {
@@ -250,8 +287,7 @@ impl Acl {
 
     /// Whether a session's user may run a command; nothing is logged.
     pub(crate) fn is_permitted(&self, sessions: &Sessions, id: SessionId, command: Command, args: Args) -> bool {
-        let user = sessions.get(id).and_then(|session| self.user(session.user));
-        user.is_none_or(|user| user.check(command, args).is_ok())
+        sessions.get(id).is_none_or(|session| self.check(session, command, args).is_ok())
     }
 
     fn note_denial(
@@ -263,7 +299,7 @@ impl Acl {
         denial: Denial,
         now: i64,
     ) {
-        if let Some(session) = sessions.get_mut(id) {
+        if let Some(session) = sessions.get_mut(id).filter(|_| !self.is_checking_script) {
             session.last_command = command.spec.name;
         }
         let (reason, at) = denial;
@@ -282,11 +318,15 @@ impl Acl {
         now: i64,
     ) {
         let Some(session) = sessions.get(id) else { return };
-        let client = session.describe(id, self.name(session.user), now, None);
-        let username = name.unwrap_or(self.name(session.user)).to_vec();
-        let in_transaction = session.transaction.is_some();
+        let client = session.describe(id, self.user_name(session), now, None);
+        let username = name.unwrap_or(self.user_name(session)).to_vec();
+        let context = match (self.is_checking_script, &session.transaction) {
+            (true, _) => "lua",
+            (false, Some(_)) => "multi",
+            (false, None) => "toplevel",
+        };
         self.denied[reason as usize] += 1;
-        self.log.add(Refusal { reason, in_transaction, object, username: &username, client }, now);
+        self.log.add(Refusal { reason, context, object, username: &username, client }, now);
     }
 
     /// Returns a copy of a user, or a new user, with these rules applied.
@@ -342,15 +382,14 @@ impl Engine {
         }
         let unrestricted = self.acl.is_unrestricted(id);
         for session in self.sessions.iter_mut().filter(|session| session.user == id) {
-            session.unrestricted = unrestricted;
+            session.set_user(id, unrestricted);
         }
     }
 
     fn deauthenticate_and_close(&mut self, caller: Option<SessionId>, id: SessionId) {
         let unrestricted = self.acl.is_unrestricted(DEFAULT);
         let Some(session) = self.sessions.get_mut(id) else { return };
-        session.user = DEFAULT;
-        session.unrestricted = unrestricted;
+        session.set_user(DEFAULT, unrestricted);
         session.authenticated = false;
         if session.internal {
             // It has no connection that could be cut; RESET makes it what it was.

@@ -3,46 +3,63 @@
 use crate::engine::{Engine, Session, SessionId};
 
 impl Engine {
-    /// Refuses the requests of sessions that hold the most unprocessed input while all together hold too much, or closes those that hold
-    /// more than one; and closes sessions that hold the most
-    /// memory while all together are above `maxmemory-clients`. Costs a walk over all sessions, so it is asked for only when
-    /// one holds more than a little.
+    /// Refuses the requests of the sessions that hold the most unprocessed input, while all together hold too much. Closes those
+    /// that hold more than one request. It visits all sessions, so it is called only when one of them holds a lot.
     #[cold]
     pub(in crate::engine) fn bound_sessions(&mut self) {
-        let (input, memory) = (self.sessions.limits.all_input, self.sessions.limits.total_memory(self.memory.limit()));
+        let input = self.sessions.limits.all_input;
         // `pass_over` can call this function again. Without a limit, that call cannot recurse once for each session.
         self.sessions.limits.all_input = usize::MAX;
         while let Some(id) = self.sessions.largest(input, Session::unprocessed) {
             self.pass_over(id, &[]);
         }
         self.sessions.limits.all_input = input;
-        let evictable = |session: &Session| if session.no_evict || session.internal { 0 } else { session.bytes() };
-        while let Some(id) = self.sessions.largest(memory, evictable) {
-            self.metrics.stats.evicted_sessions += 1;
-            self.kill(id);
-        }
     }
 
-    /// Closes a session that has too much unsent output.
+    /// Closes a session that has too much pending output.
     pub(in crate::engine) fn check_output_limit(&mut self, id: SessionId) {
-        if self.sessions.exceeds_output_limit(id, self.keyspace.now()) {
+        if self.sessions.exceeds_output_limit(id, self.replication.settings.backlog_size, self.keyspace.now()) {
             self.metrics.stats.output_limit_closed += 1;
             self.kill(id);
         }
     }
 
-    /// Looks whether a session with this much output makes all of them hold too much.
+    /// Enforces `maxmemory-clients` after a session may have grown.
+    #[inline]
     pub(in crate::engine) fn check_client_memory(&mut self, id: SessionId) {
-        if self.sessions.limits.all_memory != 0 && self.session(id).is_some_and(|session| session.out.len() > 64 << 10)
-        {
-            self.bound_sessions();
+        if self.sessions.limits.all_memory != 0 {
+            self.evict_clients(id);
         }
     }
 
-    /// Closes sessions that have been idle, or above their soft limit, for too long.
+    #[inline(never)]
+    fn evict_clients(&mut self, id: SessionId) {
+        let limit = self.sessions.limits.total_memory(self.memory.limit());
+        for id in self.sessions.select_for_eviction(id, limit) {
+            self.metrics.stats.evicted_sessions += 1;
+            self.kill(id);
+        }
+    }
+
+    /// Tells the engine how many bytes of a session's output wait in the host. They count towards the session's limits.
+    pub fn set_host_buffer(&mut self, id: SessionId, bytes: usize) {
+        self.sessions.set_host_buffer(id, bytes, self.keyspace.now());
+        self.check_output_limit(id);
+        self.check_client_memory(id);
+    }
+
+    /// Closes sessions that have been idle for too long, and applies the limits to those whose output is waiting.
     pub(in crate::engine) fn sweep_sessions(&mut self) {
-        let Some((idle, over)) = self.sessions.sweep(self.keyspace.now()) else { return };
+        let Some((idle, waiting)) = self.sessions.sweep(self.keyspace.now()) else { return };
         idle.into_iter().for_each(|id| self.kill(id));
-        over.into_iter().for_each(|id| self.check_output_limit(id));
+        for id in waiting {
+            let Some(session) = self.sessions.get(id) else { continue };
+            if session.stalled && self.sessions.runs_into_limit(id, session.unsent(), self.memory.limit()) {
+                self.sessions.get_mut(id).expect("checked above").stalled = false;
+                self.sessions.resume(id);
+            }
+            self.check_output_limit(id);
+            self.check_client_memory(id);
+        }
     }
 }

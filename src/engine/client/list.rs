@@ -52,7 +52,7 @@ fn is_master(session: &Session) -> bool {
 pub(super) fn info(engine: &mut Engine, mut call: Call) -> Handled {
     let session = engine.session(call.session).expect("the caller is open");
     let line =
-        session.describe(call.session, engine.acl.name(session.user), engine.keyspace.now(), Some(call.args)) + "\n";
+        session.describe(call.session, engine.acl.user_name(session), engine.keyspace.now(), Some(call.args)) + "\n";
     call.reply().verbatim("txt", line.as_bytes());
     Ok(Outcome::Done)
 }
@@ -72,8 +72,8 @@ pub(super) fn list(engine: &mut Engine, mut call: Call) -> Handled {
     let mut sessions: Vec<(SessionId, &Session)> = engine
         .sessions
         .iter()
-        .filter(|(_, session)| {
-            !session.killed
+        .filter(|(id, session)| {
+            (session.is_client() || *id == call.session)
                 && wanted_type.is_none_or(|wanted| wanted == ClientType::of(session))
                 && wanted_ids.as_ref().is_none_or(|ids| ids.contains(&session.client_id))
         })
@@ -85,7 +85,7 @@ pub(super) fn list(engine: &mut Engine, mut call: Call) -> Handled {
     let mut text = String::new();
     for (id, session) in sessions {
         let running = (id == call.session).then_some(args);
-        text.push_str(&session.describe(id, engine.acl.name(session.user), engine.keyspace.now(), running));
+        text.push_str(&session.describe(id, engine.acl.user_name(session), engine.keyspace.now(), running));
         text.push('\n');
     }
     call.reply().verbatim("txt", text.as_bytes());

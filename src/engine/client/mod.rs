@@ -265,6 +265,10 @@ fn unblock(engine: &mut Engine, mut call: Call) -> Handled {
     if let Some(id) = found {
         if with_error {
             engine.unblock_with(id, |reply| reply.error(&Fault::Text("UNBLOCKED client unblocked via CLIENT UNBLOCK")));
+            // Redis also attributes that error to the command that caused it.
+            if let Some(command) = engine.table.find_name(call.spec.name.as_bytes()) {
+                engine.metrics.count_failed(command);
+            }
         } else {
             engine.time_out(id);
         }

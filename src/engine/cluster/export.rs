@@ -293,7 +293,7 @@ impl Engine {
             session.transaction = None;
             self.unwatch_all(id);
         }
-        self.refuse(id, &HELD, out);
+        self.reject(id, args, &HELD, out);
     }
 
     /// Deletes at once what is left in dropped slots that belong to this node again, or get keys.

@@ -72,13 +72,7 @@ fn route(
 ) -> Result<Option<u16>, Fault> {
     let mut keys = Keys::default();
     for (spec, args) in requests {
-        // MIGRATE names its keys behind KEYS, and then none in front: whoever does both is told so by its handler.
-        let has_list = spec.name == "migrate" && (6..args.len()).any(|at| args.is(at, "keys"));
-        spec.visit_keys(*args, &mut |at, _| {
-            if !has_list || at != 3 && args.at(3).is_empty() {
-                keys.see(cluster, keyspace, args.at(at), is_of_channels(spec));
-            }
-        });
+        spec.visit_keys(*args, &mut |at, _| keys.see(cluster, keyspace, args.at(at), is_of_channels(spec)));
     }
     if let Some(fault) = keys.fault {
         return Err(fault);
@@ -223,7 +217,6 @@ impl Engine {
                 }
                 Some(owner) => elsewhere(cluster, "MOVED", slot, owner),
             };
-            self.metrics.count_error(fault.code());
             self.unblock_with(id, |reply| reply.error(&fault));
         }
     }

@@ -76,6 +76,20 @@ fn read(args: Args<'_>) -> Result<Options<'_>, Fault> {
     Ok(options)
 }
 
+/// Visits the keys behind KEYS, or else the single key. Passwords are skipped, because one may be the word `keys`.
+pub(super) fn keys_by(args: Args, visit: &mut dyn FnMut(usize, &'static str)) {
+    const USE: &str = "RW.access.delete";
+    let mut at = 6;
+    while at < args.len() && !args.is(at, "keys") {
+        at += 1 + args.is(at, "auth") as usize + 2 * args.is(at, "auth2") as usize;
+    }
+    if at >= args.len() {
+        visit(3, USE);
+    } else if args.at(3).is_empty() {
+        (at + 1..args.len()).for_each(|key| visit(key, USE));
+    }
+}
+
 pub(super) fn migrate(engine: &mut Engine, mut call: Call) -> Handled {
     let args = call.args;
     let options = read(args)?;
@@ -273,9 +287,6 @@ impl Engine {
         };
         let is_whole = migration.read == migration.awaited.len();
         let fault = migration.fault.or((!is_whole).then_some(Fault::Text(lost)));
-        if let Some(fault) = &fault {
-            self.metrics.count_error(fault.code());
-        }
         self.unblock_with(asker, |reply| match &fault {
             Some(fault) => reply.error(fault),
             None => reply.ok(),

@@ -362,11 +362,13 @@ crate::commands! {
 
     /// Moves keys to another server.
     "migrate" {
-        since "2.6.0", cost "O(N) where N is the number of keys, plus the cost of DUMP, DEL and RESTORE", flags [WRITE],
-        args "host port:int key@RW.access.delete destination-db:int timeout:int [COPY] [REPLACE] [authentication=(AUTH auth | AUTH2 auth2=(username password))] [KEYS keys...]",
+        since "2.6.0", cost "O(N) where N is the number of keys, plus the cost of DUMP, DEL and RESTORE", flags [WRITE MOVABLEKEYS],
+        args "host port:int key@RW.access.delete destination-db:int timeout:int [COPY] [REPLACE] [authentication=(AUTH auth | AUTH2 auth2=(username password))] [KEYS keys@?RW.access.delete.incomplete...]",
         reply "simple",
         tips "nondeterministic_output",
         also "dangerous",
+        keys_by migrate::keys_by,
+        secret "5 AUTH 1 AUTH2 2 -COPY 0 -REPLACE 0 -KEYS *",
         run migrate::migrate,
     }
 }

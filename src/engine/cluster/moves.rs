@@ -415,7 +415,6 @@ impl Engine {
             }
             if self.sessions.waits_for_link(asker) {
                 let fault = Fault::made(format!("ERR {message}"));
-                self.metrics.count_error(fault.code());
                 self.unblock_with(asker.session, |reply| reply.error(&fault));
             }
         }

@@ -71,7 +71,7 @@ crate::commands! {
         args "data=(parameter value)...",
         reply "ok",
         tips "request_policy:all_nodes response_policy:all_succeeded",
-        secret "0 requirepass 1 masterauth 1 tls-key-file-pass 1 tls-client-key-file-pass 1",
+        secret "0 requirepass 1 masterauth 1 masteruser 1 tls-key-file-pass 1 tls-client-key-file-pass 1",
         run set,
     }
 }

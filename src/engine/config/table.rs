@@ -337,7 +337,7 @@ pub(super) static PARAMETERS: &[Parameter] = &[
         engine.sessions.limits.clients = value.size();
     }),
     parameter("maxmemory", Kind::Memory(0, i64::MAX), "0", |engine, value| engine.set_memory_limit(value.size())),
-    parameter("maxmemory-clients", Kind::Share, "0", |engine, value| engine.sessions.limits.all_memory = value.int()),
+    parameter("maxmemory-clients", Kind::Share, "0", |engine, value| engine.sessions.set_memory_limit(value.int())),
     parameter("maxmemory-eviction-tenacity", Kind::Int(0, 100), "10", |engine, value| {
         engine.memory.set_tenacity(value.size())
     }),

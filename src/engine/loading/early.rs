@@ -65,10 +65,10 @@ impl Engine {
 
     /// Fails a postponed command whose caller needs an immediate reply. Returns false if the recovery was not the cause.
     #[cold]
-    pub(in crate::engine) fn refuse_early(&mut self, id: SessionId, out: &mut Vec<u8>) -> bool {
+    pub(in crate::engine) fn refuse_early(&mut self, id: SessionId, args: Args, out: &mut Vec<u8>) -> bool {
         let Some(session) = self.sessions.get_mut(id).filter(|_| self.loading.serves_early()) else { return false };
         session.paused = false;
-        self.refuse(id, &LOADING, out);
+        self.reject(id, args, &LOADING, out);
         true
     }
 }

@@ -107,7 +107,7 @@ pub(super) type HistoryId = [u8; 40];
 
 /// What CONFIG says of replication.
 pub(crate) struct Settings {
-    backlog_size: usize,
+    pub(in crate::engine) backlog_size: usize,
     pub(crate) backlog_ttl: i64,
     pub(crate) ping_period: i64,
     pub(crate) timeout: i64,

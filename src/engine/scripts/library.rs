@@ -131,15 +131,15 @@ impl Engine {
         let answer: Raised = match name {
             "call" | "pcall" => {
                 let answer = match gather(machine, words) {
-                    Ok(()) => self.call_from_script(run, words),
-                    Err(text) => Err(Fault::Text(text)),
+                    Ok(()) => self.call_from_script(run, words).map_err(|fault| self.count_rejection(words, fault)),
+                    Err(text) => Err((Fault::Text(text), false)),
                 };
                 let (value, failed) = match answer {
                     Ok(()) => (
                         machine.build(|machine| value_of(machine, &words.reply, run.resp3)),
                         words.reply.first() == Some(&b'-'),
                     ),
-                    Err(fault) => (error(machine, &fault.bytes(), false), true),
+                    Err((fault, is_counted)) => (error(machine, &fault.bytes(), is_counted), true),
                 };
                 match failed && name == "call" {
                     true => machine.raise(value),
@@ -216,6 +216,15 @@ impl Engine {
         }
     }
 
+    /// Counts a command that a script was not allowed to run, even if the script catches the error.
+    fn count_rejection(&mut self, words: &Words, fault: Fault) -> (Fault, bool) {
+        if let Ok(command) = find_command(&self.table, words.args()) {
+            self.metrics.count_rejected(command);
+        }
+        self.metrics.count_error(fault.code());
+        (fault, true)
+    }
+
     /// Runs a command for a script: gates, reply, and all that it sets off for others.
     fn call_from_script(&mut self, run: &mut Run, words: &mut Words) -> Result<(), Fault> {
         words.reply.clear();
@@ -232,7 +241,7 @@ impl Engine {
             return Err(Fault::Text("ERR Can not execute the command on a stale replica"));
         }
         if self.session(id).is_some_and(|session| !session.unrestricted) {
-            self.acl.check_permission(&mut self.sessions, id, command, args, self.keyspace.now()).map_err(|fault| {
+            self.acl.check_in_script(&mut self.sessions, id, command, args, self.keyspace.now()).map_err(|fault| {
                 let text = fault.bytes();
                 Fault::made([b"ERR ACL failure in script: ", text.strip_prefix(b"NOPERM ").unwrap_or(&text)].concat())
             })?;

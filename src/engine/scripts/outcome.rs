@@ -25,6 +25,9 @@ impl Interpreter {
                 if error.is_string() && !is_counted(machine, value) {
                     metrics.count_error(Fault::made(excerpt(machine.bytes(error))).code());
                 }
+                if let Some(command) = error.is_string().then(|| table.find_name(run.spec.name.as_bytes())).flatten() {
+                    metrics.count_failed(command);
+                }
                 Ok(Outcome::Done)
             }
             lua::Outcome::Failed(failure) => answer_failure(table, metrics, machine, run, failure, reply),

@@ -114,9 +114,9 @@ impl Engine {
         }
         let own = self.open(true);
         let Some(client) = self.session(id) else { return };
-        let (user, unrestricted) = (client.user, client.unrestricted);
+        let permissions = (client.user, client.unrestricted, client.is_read_only);
         if let Some(session) = self.session_mut(own) {
-            (session.user, session.unrestricted) = (user, unrestricted);
+            (session.user, session.unrestricted, session.is_read_only) = permissions;
         }
         if let Some(paused) = self.scripts.paused_mut() {
             (paused.run.session, paused.is_alone) = (own, true);
@@ -156,6 +156,9 @@ impl Engine {
         if let Err(fault) = if lost() { Err(Fault::REPLY_LOST) } else { handled } {
             out = Vec::new();
             self.refuse(id, &fault, &mut out);
+            if let Some(command) = self.table.find_name(paused.run.spec.name.as_bytes()) {
+                self.metrics.count_failed(command);
+            }
         }
         self.keyspace.set_clock(now_us);
         let blocked = self.unblock(id);

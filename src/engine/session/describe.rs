@@ -5,6 +5,9 @@ use crate::bytes::c_text;
 use crate::resp::Args;
 use std::fmt::Write;
 
+/// The size of Redis' fixed reply buffer. Pending output is reported as `obl` if it fits, and otherwise as `omem`.
+const FIXED_BUFFER_BYTES: usize = 16 << 10;
+
 /// Where a session's client is; Redis' form for an address that is not known when it is in this program.
 pub(in crate::engine) fn address(address: &str) -> &str {
     if address.is_empty() {
@@ -75,11 +78,13 @@ impl Session {
         field("multi-mem", &queue);
         field("rbs", &self.out.capacity());
         field("rbp", &self.out.len());
-        field("obl", &self.unsent());
-        field("oll", &0);
-        field("omem", &0);
-        field("tot-mem", &self.bytes());
-        field("events", &if self.unsent() > 0 { "rw" } else { "r" });
+        let output = self.pending_output();
+        let omem = if output > FIXED_BUFFER_BYTES { output } else { 0 };
+        field("obl", &(output - omem));
+        field("oll", &omem.min(1));
+        field("omem", &omem);
+        field("tot-mem", &self.total_bytes());
+        field("events", &if output > 0 { "rw" } else { "r" });
         field("cmd", &self.last_command);
         field("user", &text(user));
         field("redir", &tracks.map_or(-1, |tracks| tracks.redirect()));

@@ -50,7 +50,7 @@ impl Default for SessionLimits {
 }
 
 impl SessionLimits {
-    /// The limit on the unsent output of a session's class.
+    /// The limit on the pending output of a session's class.
     pub(super) fn output_of(&self, session: &Session) -> OutputLimit {
         let class = if session.is_replica() {
             1

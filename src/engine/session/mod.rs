@@ -6,6 +6,7 @@ mod describe;
 mod follower;
 mod limits;
 mod link;
+mod memory;
 mod registry;
 mod state;
 
@@ -13,6 +14,7 @@ pub(super) use describe::address;
 pub(super) use follower::{End, Follower, FollowerStage, Sending};
 pub use limits::{OutputLimit, SessionLimits};
 pub(super) use link::{Link, Purpose, ASKED};
+pub(super) use memory::registration_bytes;
 pub use registry::Sessions;
 pub(super) use state::{Blocked, ClientRef, KeptArgs, Said, Tracks, Transaction};
 
@@ -20,6 +22,7 @@ use super::table::Command;
 use crate::commands::spec::flags::LOADING;
 use crate::resp::Parser;
 use crate::structures::ordered::OrderedSet;
+use memory::HostBuffer;
 
 /// Names a session inside one engine. Reused after the session is closed.
 pub type SessionId = u32;
@@ -67,8 +70,12 @@ pub struct Session {
     pub authenticated: bool,
     /// Whose it is.
     pub(crate) user: UserId,
-    /// Its user may do everything: nothing need be checked.
+    /// No permission needs to be checked. Set it with [`Session::set_user`].
     pub(crate) unrestricted: bool,
+    /// It can only read the keys that it names, whatever its user may do. Never cleared.
+    pub(crate) is_read_only: bool,
+    /// It belongs to the host itself, so INFO and CLIENT LIST leave it out.
+    pub(crate) is_hidden: bool,
     /// Whether replies are written.
     pub reply_mode: ReplyMode,
     /// When it was opened, in milliseconds since 1970.
@@ -91,11 +98,15 @@ pub struct Session {
     pub(crate) monitor: bool,
     /// Open transaction.
     pub(crate) transaction: Option<Transaction>,
-    /// Watched keys with their databases; and whether one was written, or had expired.
+    /// Watched keys with their databases.
     pub(crate) watched: Vec<(usize, Box<[u8]>)>,
+    /// A watched key has changed. The keys are no longer watched then.
     pub(crate) watch_broken: bool,
-    /// The watched keys that had expired at WATCH but could not be deleted, during a pause or on a replica.
-    pub(crate) watched_expired: Vec<(usize, Box<[u8]>)>,
+    /// The sums of [`registration_bytes`] over the watched keys and over the subscriptions.
+    pub(crate) watched_bytes: usize,
+    pub(crate) subscribed_bytes: usize,
+    /// Its share of the running total for `maxmemory-clients`.
+    counted_bytes: usize,
     /// Subscribed channels, patterns, shard channels.
     pub(crate) channels: OrderedSet<Box<[u8]>>,
     pub(crate) patterns: OrderedSet<Box<[u8]>>,
@@ -117,6 +128,8 @@ pub struct Session {
     pub(crate) out: Vec<u8>,
     /// Bytes of `out` that the host has already taken.
     pub(crate) out_sent: usize,
+    /// Output that waits in the host.
+    pub(crate) host_buffer: HostBuffer,
     /// When the output first exceeded its soft limit.
     pub(crate) over_soft_limit_since: Option<i64>,
     /// Close once the output is sent.
@@ -162,6 +175,8 @@ impl Session {
             authenticated: false,
             user: DEFAULT,
             unrestricted: false,
+            is_read_only: false,
+            is_hidden: false,
             reply_mode: ReplyMode::On,
             created: now,
             active: now,
@@ -175,7 +190,9 @@ impl Session {
             transaction: None,
             watched: Vec::new(),
             watch_broken: false,
-            watched_expired: Vec::new(),
+            watched_bytes: 0,
+            subscribed_bytes: 0,
+            counted_bytes: 0,
             channels: OrderedSet::new(),
             patterns: OrderedSet::new(),
             shard_channels: OrderedSet::new(),
@@ -187,6 +204,7 @@ impl Session {
             parser: Some(Box::default()),
             out: Vec::new(),
             out_sent: 0,
+            host_buffer: HostBuffer::default(),
             over_soft_limit_since: None,
             closing: false,
             killed: false,
@@ -202,6 +220,16 @@ impl Session {
             written: 0,
             asks: false,
         }
+    }
+
+    /// Sets the user. `is_unrestricted` says whether that user may do everything.
+    pub(crate) fn set_user(&mut self, user: UserId, is_unrestricted: bool) {
+        (self.user, self.unrestricted) = (user, is_unrestricted && !self.is_read_only);
+    }
+
+    /// Whether INFO and CLIENT LIST count it. As in Redis, the link to a master is a client, but other links are not.
+    pub(crate) fn is_client(&self) -> bool {
+        !self.killed && !self.is_hidden && matches!(self.purpose(), None | Some(Purpose::Master))
     }
 
     /// Whether its client follows this server.
@@ -248,14 +276,6 @@ impl Session {
     #[inline]
     pub(crate) fn holds_input(&self) -> bool {
         self.blocked.is_some() || self.closing || self.killed || self.paused || self.yields
-    }
-
-    /// Bytes that the session holds: itself, input that was not run, output that was not taken, commands that are queued or
-    /// wait.
-    pub(crate) fn bytes(&self) -> usize {
-        let waiting = self.blocked.as_ref().map_or(0, |blocked| blocked.args.size());
-        let queued = self.transaction.as_ref().map_or(0, |transaction| transaction.size());
-        size_of::<Session>() + self.pending.capacity() + self.out.capacity() + waiting + queued
     }
 
     /// Whether it is the session of a client that waits for this kind of event.

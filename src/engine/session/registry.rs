@@ -1,7 +1,9 @@
 //! All open sessions, and the queues that decide which of them is served next.
 
-use super::{ClientRef, Link, Purpose, Session, SessionId, SessionLimits, ASKED, NOBODY};
+use super::{ClientRef, HostBuffer, Link, Purpose, Session, SessionId, SessionLimits, ASKED, NOBODY};
+use crate::memory::is_room_for;
 use crate::resp::Reply;
+use crate::structures::order::sort_by_key;
 use std::collections::VecDeque;
 
 /// Milliseconds between two sweeps for idle sessions and exceeded soft limits.
@@ -24,6 +26,9 @@ pub struct Sessions {
     listed: VecDeque<SessionId>,
     /// When the next sweep is due, in milliseconds since 1970. `i64::MAX` if none is needed.
     next_sweep: i64,
+    /// The sum of every session's `counted_bytes`, and the value of `maxmemory-clients` at the last full count.
+    counted_bytes: usize,
+    counted_for: usize,
     /// The client whose command is executing.
     current: Option<ClientRef>,
     epoch: u32,
@@ -41,6 +46,8 @@ impl Sessions {
             yielded: VecDeque::new(),
             listed: VecDeque::new(),
             next_sweep: i64::MAX,
+            counted_bytes: 0,
+            counted_for: usize::MAX,
             current: None,
             epoch: 0,
         }
@@ -97,6 +104,7 @@ impl Sessions {
     pub(in crate::engine) fn remove(&mut self, id: SessionId) {
         let Some(session) = self.slots.get_mut(id as usize).and_then(Option::take) else { return };
         self.connections -= !(session.internal || session.refused) as usize;
+        self.counted_bytes -= session.counted_bytes;
         for queue in [&mut self.resumable, &mut self.yielded, &mut self.listed] {
             queue.retain(|&other| other != id);
         }
@@ -200,7 +208,23 @@ impl Sessions {
     pub fn trust(&mut self, id: SessionId) {
         self.next_epoch();
         if let Some(session) = self.get_mut(id) {
-            (session.user, session.unrestricted, session.authenticated) = (NOBODY, true, true);
+            session.set_user(NOBODY, true);
+            session.authenticated = true;
+        }
+    }
+
+    /// Limits a session to reading the keys that it names, for the rest of its life.
+    pub fn make_read_only(&mut self, id: SessionId) {
+        self.next_epoch();
+        if let Some(session) = self.get_mut(id) {
+            (session.is_read_only, session.unrestricted) = (true, false);
+        }
+    }
+
+    /// Leaves a session of the host itself out of INFO and CLIENT LIST.
+    pub fn hide(&mut self, id: SessionId) {
+        if let Some(session) = self.get_mut(id) {
+            session.is_hidden = true;
         }
     }
 
@@ -265,16 +289,75 @@ impl Sessions {
         (total > limit && largest.0 > 0).then_some(largest.1)
     }
 
-    /// Whether a session must be closed for its unsent output. Starts or stops the timer of the soft limit.
-    pub(in crate::engine) fn exceeds_output_limit(&mut self, id: SessionId, now: i64) -> bool {
+    /// Updates a session's share of the clients' memory. Returns the sessions to evict, largest first, so that the total is
+    /// within `limit`. It visits all sessions only if the running total exceeds the limit, or the limit has changed.
+    pub(in crate::engine) fn select_for_eviction(&mut self, id: SessionId, limit: usize) -> Vec<SessionId> {
+        if let Some(session) = self.slots.get_mut(id as usize).and_then(Option::as_deref_mut) {
+            self.counted_bytes -= session.counted_bytes;
+            session.counted_bytes = session.evictable_bytes();
+            self.counted_bytes += session.counted_bytes;
+        }
+        if std::mem::replace(&mut self.counted_for, limit) == limit && self.counted_bytes <= limit {
+            return Vec::new();
+        }
+        let mut total = 0;
+        for session in self.iter_mut() {
+            session.counted_bytes = session.evictable_bytes();
+            total += session.counted_bytes;
+        }
+        self.counted_bytes = total;
+        let mut ids = self.select(&|session| total > limit && session.counted_bytes > 0);
+        let size = |id: SessionId| self.get(id).map_or(0, |session| session.counted_bytes);
+        sort_by_key(&mut ids, |&id| usize::MAX - size(id));
+        ids.retain(|&id| {
+            let is_over = total > limit;
+            total -= size(id);
+            is_over
+        });
+        ids
+    }
+
+    /// Sets `maxmemory-clients`. The running total is not maintained without a limit, so the next check counts again.
+    pub(in crate::engine) fn set_memory_limit(&mut self, limit: i64) {
+        (self.limits.all_memory, self.counted_for) = (limit, usize::MAX);
+    }
+
+    /// Records how much output waits in the host. While some does, sweeps check the session's limits.
+    pub(in crate::engine) fn set_host_buffer(&mut self, id: SessionId, bytes: usize, now: i64) {
+        let Some(session) = self.get_mut(id) else { return };
+        session.host_buffer = HostBuffer { bytes, since: now, is_stuck: false };
+        if bytes > 0 {
+            self.next_sweep = self.next_sweep.min(now + SWEEP_INTERVAL_MS);
+        }
+    }
+
+    /// Whether a session with this much output runs further commands. Normally it waits for its client to read. But if the
+    /// client has stopped reading and a limit applies, it goes on as in Redis, until that limit closes it.
+    pub(in crate::engine) fn runs_into_limit(&self, id: SessionId, output: usize, maxmemory: usize) -> bool {
+        let Some(session) = self.get(id).filter(|session| session.host_buffer.is_stuck) else { return false };
+        let limit = self.limits.output_of(session);
+        let total = if session.evictable_bytes() > 0 { self.limits.total_memory(maxmemory) } else { usize::MAX };
+        let class_limit = if limit.hard > 0 { limit.hard } else { limit.soft };
+        let bound = match class_limit {
+            0 => total,
+            bytes => total.min(usize::try_from(bytes).unwrap_or(usize::MAX)),
+        };
+        bound != usize::MAX && output < bound && is_room_for(output.saturating_mul(4))
+    }
+
+    /// Whether a session must be closed for its pending output. Starts or stops the timer of the soft limit.
+    ///
+    /// A partial resynchronization can send the whole backlog at once, so a replica's hard limit is at least `backlog`.
+    pub(in crate::engine) fn exceeds_output_limit(&mut self, id: SessionId, backlog: usize, now: i64) -> bool {
         let Some(session) = self.slots.get_mut(id as usize).and_then(Option::as_deref_mut) else { return false };
         let limit = self.limits.output_of(session);
         if limit.hard == 0 && limit.soft == 0 || session.internal || session.killed {
             session.over_soft_limit_since = None;
             return false;
         }
-        let unsent = (session.unsent() + session.follower.as_ref().map_or(0, |follower| follower.waiting())) as u64;
-        let mut over = limit.hard > 0 && unsent >= limit.hard;
+        let unsent = session.pending_output() as u64;
+        let hard = if session.is_replica() { limit.hard.max(backlog as u64) } else { limit.hard };
+        let mut over = limit.hard > 0 && unsent >= hard;
         if limit.soft > 0 && unsent >= limit.soft {
             let since = *session.over_soft_limit_since.get_or_insert(now);
             over |= now - since > (limit.seconds as i64).saturating_mul(1000);
@@ -293,7 +376,7 @@ impl Sessions {
         }
     }
 
-    /// If a sweep is due, returns the sessions that have been idle for too long and those above their soft limit.
+    /// If a sweep is due, returns the sessions that have been idle for too long and those whose output is waiting.
     pub(in crate::engine) fn sweep(&mut self, now: i64) -> Option<(Vec<SessionId>, Vec<SessionId>)> {
         if now < self.next_sweep {
             return None;
@@ -301,10 +384,16 @@ impl Sessions {
         self.next_sweep = if self.limits.idle > 0 { now + SWEEP_INTERVAL_MS } else { i64::MAX };
         let longest = self.limits.idle.saturating_mul(1000);
         let (mut idle, mut over) = (Vec::new(), Vec::new());
-        for (id, session) in self.iter() {
-            let waits = session.blocked.is_some() || session.paused || session.subscriptions() > 0;
+        for (id, session) in self.slots.iter_mut().enumerate() {
+            let (id, Some(session)) = (id as SessionId, session) else { continue };
+            let listens = session.subscriptions() > 0 || session.monitor || session.is_replica();
+            let waits = session.blocked.is_some() || session.paused || listens;
             if longest > 0 && !session.internal && !waits && now - session.active > longest {
                 idle.push(id);
+            } else if session.host_buffer.bytes > 0 {
+                session.host_buffer.is_stuck = now - session.host_buffer.since >= SWEEP_INTERVAL_MS;
+                self.next_sweep = now + SWEEP_INTERVAL_MS;
+                over.push(id);
             } else if session.over_soft_limit_since.is_some() {
                 over.push(id);
             }

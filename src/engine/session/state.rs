@@ -58,6 +58,7 @@ pub(crate) struct Blocked {
 pub(crate) struct Transaction {
     pub(crate) queue: Vec<(Command, KeptArgs)>,
     bytes: usize,
+    arguments: usize,
     /// A command could not be queued: EXEC will refuse.
     pub(crate) spoiled: bool,
     /// How many commands EXEC is running: they see the transaction as still open.
@@ -73,12 +74,18 @@ impl Transaction {
     /// Puts a command at the end of the queue.
     pub(crate) fn push(&mut self, command: Command, args: KeptArgs) {
         self.bytes += args.size();
+        self.arguments += args.spans.len();
         self.queue.push((command, args));
     }
 
     /// Bytes of the queued arguments.
     pub(crate) fn size(&self) -> usize {
         self.bytes
+    }
+
+    /// Bytes that the queue takes, including its bookkeeping.
+    pub(crate) fn heap_bytes(&self) -> usize {
+        self.bytes + self.arguments * size_of::<Span>() + self.queue.capacity() * size_of::<(Command, KeptArgs)>()
     }
 }
 

@@ -1,0 +1,52 @@
+//! The memory that a session holds, for CLIENT LIST, output buffer limits and `maxmemory-clients`.
+
+use super::Session;
+
+/// Approximate bytes that a watched key, a subscription or a tracked prefix takes in addition to its name.
+const REGISTRATION_OVERHEAD: usize = 96;
+
+/// The bytes that watching or subscribing to a name takes. The session and the engine's index each hold a copy.
+pub(in crate::engine) fn registration_bytes(name: &[u8]) -> usize {
+    2 * name.len() + REGISTRATION_OVERHEAD
+}
+
+/// Output that the host has taken, but could not write because the client does not read fast enough.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct HostBuffer {
+    pub(crate) bytes: usize,
+    /// When the connection stopped accepting output.
+    pub(crate) since: i64,
+    /// The connection has accepted nothing for so long that the client is assumed not to read.
+    pub(crate) is_stuck: bool,
+}
+
+impl Session {
+    /// Bytes that the session holds in the engine.
+    pub(crate) fn bytes(&self) -> usize {
+        let waiting = self.blocked.as_ref().map_or(0, |blocked| blocked.args.size());
+        let queued = self.transaction.as_ref().map_or(0, |transaction| transaction.heap_bytes());
+        let prefixes = self.tracks.iter().flat_map(|tracks| tracks.prefixes.iter());
+        let registered =
+            self.watched_bytes + self.subscribed_bytes + prefixes.map(|name| registration_bytes(name)).sum::<usize>();
+        let names = self.name.len() + self.library.0.len() + self.library.1.len();
+        size_of::<Session>() + self.pending.capacity() + self.out.capacity() + waiting + queued + registered + names
+    }
+
+    /// Bytes that the client costs, including output that waits in the host or for the end of a full synchronization.
+    pub(crate) fn total_bytes(&self) -> usize {
+        self.bytes() + self.pending_output() - self.unsent()
+    }
+
+    /// Bytes of output that have not reached the operating system.
+    pub(crate) fn pending_output(&self) -> usize {
+        self.unsent() + self.host_buffer.bytes + self.follower.as_ref().map_or(0, |follower| follower.waiting())
+    }
+
+    /// Bytes that count towards `maxmemory-clients`. Sessions that cannot be evicted count nothing.
+    pub(super) fn evictable_bytes(&self) -> usize {
+        if self.no_evict || self.internal || self.killed || self.is_replica() {
+            return 0;
+        }
+        self.total_bytes()
+    }
+}
