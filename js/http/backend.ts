@@ -5,7 +5,7 @@ import type { Arg, Reply } from "../resp/codec.js";
 
 /** The permissions of an authenticated request. */
 export interface Access {
-  /** Whether the request is read-only. */
+  /** Whether the request is read-only. The engine enforces this, in addition to any ACL rules. */
   reads: boolean;
   /** If present, the request runs as the default user, with this password. Otherwise no ACL rule applies. */
   password?: string;

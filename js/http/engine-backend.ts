@@ -1,6 +1,5 @@
 // The REST backend for one engine in this process. Each request runs in a RESP2 session of its own.
 import type { Cachelet } from "../client/client.js";
-import { isMarked } from "../client/marks.js";
 import { APART, isApart, type RequestContext } from "../database/requests.js";
 import { ReplyError } from "../errors/index.js";
 import { type Arg, concat, type Reply } from "../resp/codec.js";
@@ -9,7 +8,8 @@ import { type Access, type Awaitable, type Backend, type BackendRequest, discard
 import { engineEvents } from "./events.js";
 import { isOpen } from "./guard.js";
 import { metrics } from "./metrics.js";
-import { nameOf, refuseSession, textOf } from "./rest-protocol.js";
+import { nameOf, refuseSession } from "./rest-protocol.js";
+import { makeReadOnly } from "./session-control.js";
 
 export class EngineBackend implements Backend {
   readonly #database: (context?: RequestContext) => Awaitable<Cachelet>;
@@ -42,25 +42,32 @@ export class EngineBackend implements Backend {
     return "then" in db ? db.then(begin) : begin(db);
   }
 
-  /** Returns the reason why a command may not run, if there is one. */
-  refuse(db: Cachelet, access: Access, args: readonly Arg[]): ReplyError | undefined {
-    const name = nameOf(args);
-    let flags = this.#flagsOf(db, name);
-    const refused = refuseSession(args, flags.has("blocking"));
-    if (refused) return refused;
-    if (!access.reads) return undefined;
-    if (!flags.has("readonly") && args.length > 1)
-      flags = this.#flagsOf(db, `${name}|${textOf(args[1]!).toLowerCase()}`);
-    if (isMarked(args, "harmless") || (flags.has("readonly") && !flags.has("admin") && !isMarked(args, "allKeys")))
-      return undefined;
-    return new ReplyError(`NOPERM this user has no permissions to run the '${name.slice(0, 128)}' command`);
+  /** Returns an error if a command needs a persistent connection. The engine checks permissions. */
+  refuse(db: Cachelet, args: readonly Arg[]): ReplyError | undefined {
+    return refuseSession(args, this.#flagsOf(db, nameOf(args)).has("blocking"));
+  }
+
+  /** Returns an error if a read-only request may not run a command. It queues the command and never executes it. */
+  refuseReadOnly({ instance }: Cachelet, args: readonly Arg[]): ReplyError | undefined {
+    const session = instance.door.open(true);
+    try {
+      makeReadOnly(instance, session);
+      instance.call(session, ["MULTI"]);
+      const reply = instance.call(session, args);
+      return reply instanceof ReplyError && reply.code === "NOPERM" ? reply : undefined;
+    } finally {
+      instance.door.end(session);
+    }
   }
 
   /** The flags of a command. An unknown command has none, and the engine rejects it. */
   #flagsOf(db: Cachelet, name: string): ReadonlySet<string> {
     const known = this.#flags.get(name);
     if (known) return known;
-    if (this.#session < 0) this.#session = db.instance.door.open(true);
+    if (this.#session < 0) {
+      this.#session = db.instance.door.open(true);
+      db.instance.door.rarely((engine) => engine.hide(this.#session));
+    }
     const info = db.instance.call(this.#session, ["COMMAND", "INFO", name]);
     const entry = Array.isArray(info) ? info[0] : null;
     const flags = new Set(Array.isArray(entry) ? (entry[2] as string[]) : []);
@@ -88,7 +95,7 @@ class EngineRequest implements BackendRequest {
   }
 
   refuse(args: readonly Arg[]): ReplyError | undefined {
-    return this.#backend.refuse(this.#db, this.#access, args);
+    return this.#backend.refuse(this.#db, args);
   }
 
   run(steps: readonly Step[], binary: boolean): Awaitable<Reply[]> {
@@ -117,21 +124,21 @@ class EngineRequest implements BackendRequest {
 
   subscribe(command: string, channels: readonly Arg[]): ReadableStream<Uint8Array> {
     if (this.#isIsolated) throw new ReplyError(`ERR ${APART}`);
-    return engineEvents(this.#db, this.#access.password, command, channels);
+    return engineEvents(this.#db, this.#access, command, channels);
   }
 
-  /** Its commands bypass `refuse`, so that a read-only token can read metrics. */
+  /** A read-only request may read metrics, because their commands are fixed and the page contains only statistics. */
   metrics(): Awaitable<string> {
     const call = (...args: Arg[]) => {
       const reply = this.#call(args, false);
       if (reply instanceof ReplyError) throw reply;
       return reply;
     };
-    return this.#inSession(() => metrics(call, this.#db.instance.door.now()));
+    return this.#inSession(() => metrics(call, this.#db.instance.door.now()), false);
   }
 
   /** Calls `work` in a new session. With `appendfsync always`, the result is delayed until its writes are durable. */
-  #inSession<T>(work: () => T): Awaitable<T> {
+  #inSession<T>(work: () => T, isReadOnly = this.#access.reads): Awaitable<T> {
     const { instance } = this.#db;
     const { password } = this.#access;
     const session = (this.#session = instance.door.open(true));
@@ -145,6 +152,7 @@ class EngineRequest implements BackendRequest {
       );
       // The password may have changed since the router checked it.
       if (hello instanceof ReplyError) throw hello;
+      if (isReadOnly) makeReadOnly(instance, session);
       result = work();
     } finally {
       if (!instance.closed) instance.door.end(session);

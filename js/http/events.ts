@@ -6,13 +6,20 @@ import { APART, border, watchFor } from "../database/requests.js";
 import { type Arg, Decoder, encodeCommand, type Reply } from "../resp/codec.js";
 import { FrameReader } from "../resp/frames.js";
 import { soon } from "../engine/timers.js";
+import type { Access } from "./backend.js";
+import { makeReadOnly, reportBuffered } from "./session-control.js";
 
 const encoder = new TextEncoder();
+
+/** Bytes that a stream queues before further output stays in the engine. */
+const HIGH_WATER_BYTES = 256 << 10;
 
 /** The writing end of an event stream. It ignores calls after the stream has ended. */
 export interface EventSink {
   /** Whether the stream's queue is below its high-water mark. */
   hasCapacity(): boolean;
+  /** The size of the stream's queue, in the unit of its queuing strategy. */
+  queued(): number;
   /** Sends one or more events made by {@link eventOf}. */
   send(events: string): void;
   /** Ends the stream, after an error event if `error` is given. */
@@ -44,6 +51,7 @@ export function eventStream(
       start(controller) {
         feed = subscribe({
           hasCapacity: () => (controller.desiredSize ?? 0) > 0,
+          queued: () => (strategy.highWaterMark ?? 1) - (controller.desiredSize ?? 0),
           send(events) {
             if (!isOver) controller.enqueue(encoder.encode(events));
           },
@@ -64,12 +72,12 @@ export function eventStream(
 }
 
 /**
- * Subscribes on an engine: as the default user if `password` is given, and otherwise without ACL rules.
+ * Subscribes on an engine: as the default user if `access` has a password, and otherwise without ACL rules.
  * The engine's output buffer limit disconnects slow readers.
  */
 export function engineEvents(
   db: Cachelet,
-  password: string | undefined,
+  { password, reads }: Access,
   command: string,
   channels: readonly Arg[],
 ): ReadableStream<Uint8Array> {
@@ -77,6 +85,7 @@ export function engineEvents(
   const subscribe = (sink: EventSink): EventFeed => {
     let connection: Connection | undefined;
     let isLost = false;
+    let isFull = false;
     let stopWatching = () => {};
     let text = "";
     const decoder = new Decoder();
@@ -98,7 +107,9 @@ export function engineEvents(
         reader.write(bytes);
         if (text !== "") sink.send(text);
         text = "";
-        return sink.hasCapacity();
+        isFull = !sink.hasCapacity();
+        if (isFull) reportBuffered(db.instance, connection, sink.queued());
+        return !isFull;
       },
       close() {
         connection = undefined;
@@ -108,6 +119,7 @@ export function engineEvents(
     };
     // Not an internal session, which would be exempt from output buffer limits.
     connection = db.instance.connect(transport, { trusted: password === undefined });
+    if (reads) makeReadOnly(db.instance, connection.id!);
     if (password !== undefined) connection.receive(encodeCommand(["AUTH", "default", password]));
     connection.receive(encodeCommand([command, ...channels]));
     if (!db.instance.persistence?.store.hold)
@@ -116,7 +128,11 @@ export function engineEvents(
         () => sink.end(`ERR ${APART}`),
       );
     return {
-      resume: () => connection?.drained(),
+      resume() {
+        if (isFull) reportBuffered(db.instance, connection, 0);
+        isFull = false;
+        connection?.drained();
+      },
       close() {
         stopWatching();
         connection?.close();
@@ -124,7 +140,7 @@ export function engineEvents(
       },
     };
   };
-  return eventStream(subscribe, { highWaterMark: 64 });
+  return eventStream(subscribe, { highWaterMark: HIGH_WATER_BYTES, size: (bytes) => bytes.length });
 }
 
 const errorOf = (message: string) => `event: error\ndata: ${message}\n\n`;

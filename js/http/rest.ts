@@ -1,11 +1,12 @@
 // The Upstash REST API for one database: a `fetch(request)` handler for Node, Deno and Workers. router.ts lists the routes.
-import { checkOptions, type Size } from "../errors/options.js";
+import { checkOptions, type Size, warnOnce } from "../errors/options.js";
 import type { Cachelet } from "../client/client.js";
 import type { ReplyError } from "../errors/index.js";
 import { contextOf, share } from "../database/requests.js";
 import type { Arg } from "../resp/codec.js";
 import type { Access } from "./backend.js";
 import { EngineBackend } from "./engine-backend.js";
+import { isOpen } from "./guard.js";
 import { type Answer, bodyOf, type Call } from "./request.js";
 import { Router } from "./router.js";
 
@@ -26,7 +27,7 @@ export { upgradeWebSocket, type UpgradeOptions } from "./websocket.js";
 export interface RestOptions {
   /** The token that may do everything; a function is asked at every request. `null` asks for none: for tests, or behind other protection. */
   token: string | null | (() => string | null);
-  /** A token that may only read. */
+  /** A token that can only read the keys that it names. If no other credential is required, all requests are read-only. */
   readOnlyToken?: string;
   /**
    * With `token: null`: a request is the default user's, may do what ACL allows that user, and presents its password as a
@@ -37,6 +38,8 @@ export interface RestOptions {
   maxBody?: Size;
 }
 
+const ALL_READ_ONLY = "readOnlyToken is the only credential, so all REST requests are read-only and need no token. Set token to allow writes";
+
 /** A database, or what opens it at the first request: Workers may not at module scope. */
 export type Source = Cachelet | (() => Cachelet | Promise<Cachelet>);
 
@@ -46,6 +49,7 @@ export type Source = Cachelet | (() => Cachelet | Promise<Cachelet>);
  */
 export function restHandler(source: Source, options: RestOptions): (request: Request, ...context: unknown[]) => Promise<Response> {
   const rest = new Rest(source, options);
+  if (options.token === null && options.readOnlyToken && typeof source !== "function" && isOpen(source)) warnOnce(ALL_READ_ONLY);
   return async (request, ...given) => {
     const context = contextOf(given);
     const url = new URL(request.url);
@@ -70,6 +74,7 @@ export class Rest {
     checkOptions("restHandler", options, { token: 1, readOnlyToken: 1, asDefaultUser: 1, maxBody: 1 });
     if (options.token === undefined) throw new TypeError("the token option is required. Pass token: null to disable authentication");
     if (options.token === "" || options.readOnlyToken === "") throw new TypeError("token and readOnlyToken must not be empty");
+    if (options.token === null && options.readOnlyToken && !options.asDefaultUser) warnOnce(ALL_READ_ONLY);
     this.#backend = new EngineBackend(typeof source === "function" ? share(source) : () => source);
     this.#router = new Router(this.#backend, options);
   }
@@ -81,6 +86,6 @@ export class Rest {
 
   /** Why a command may not run; `undefined` when it may. */
   refuse(db: Cachelet, access: Access, args: readonly Arg[]): ReplyError | undefined {
-    return this.#backend.refuse(db, access, args);
+    return this.#backend.refuse(db, args) ?? (access.reads ? this.#backend.refuseReadOnly(db, args) : undefined);
   }
 }

@@ -84,9 +84,9 @@ export class Router {
 
     if (!needsToken && isForeign(call.header, call.host))
       return refusal(403, "NOPERM cross-origin requests require a token");
-    const access = needsToken
-      ? (this.#accessByToken(call, query) ?? (await this.#accessByPassword(call, query)))
-      : this.#anonymousAccess();
+    const access =
+      this.#accessByToken(call, query) ??
+      (needsToken ? await this.#accessByPassword(call, query) : this.#anonymousAccess());
     if (!access) return refusal(401, "WRONGPASS invalid or missing auth token");
     const format = formatOf(call);
     const body = hasBody ? await call.body(this.#maxBody) : NO_BYTES;
@@ -135,8 +135,10 @@ export class Router {
     return this.#options.asDefaultUser === true && (await this.#backend.requiresPassword?.(call.context)) !== false;
   }
 
+  /** A read-only token would restrict nothing if a request could gain write access by omitting it. */
   #anonymousAccess(): Access {
-    return this.#options.asDefaultUser ? { reads: false, password: "" } : { reads: false };
+    const reads = this.#options.readOnlyToken !== undefined;
+    return this.#options.asDefaultUser ? { reads, password: "" } : { reads };
   }
 
   #accessByToken(call: Call, query: Query): Access | undefined {

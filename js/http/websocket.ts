@@ -5,6 +5,7 @@ import type { Cachelet } from "../client/client.js";
 import type { Connection, Transport } from "../database/instance.js";
 import { APART, APART_SHORT, border, isApart, type RequestContext, watchFor } from "../database/requests.js";
 import { isForeign, isSecret } from "./guard.js";
+import { makeReadOnly, reportBuffered } from "./session-control.js";
 
 /** Who may open a WebSocket. */
 export interface UpgradeOptions {
@@ -15,6 +16,8 @@ export interface UpgradeOptions {
   token?: string;
   /** Takes browsers' connections from pages of any origin. By default only pages of the same host may connect. */
   anyOrigin?: boolean;
+  /** Limits the connection to reading the keys that it names, like the read-only REST token. */
+  readOnly?: boolean;
   /** The `ctx` of a Worker's handler. Outside of Durable Objects WebSockets are refused: with it at once, else from the second request on. */
   context?: RequestContext;
 }
@@ -49,7 +52,7 @@ interface DenoUpgrade {
 
 /** Answers a WebSocket upgrade and connects the client to `db`. For Workers (best in a Durable Object) and Deno. */
 export function upgradeWebSocket(request: Request, db: Cachelet, options: UpgradeOptions = {}): Response {
-  checkOptions("upgradeWebSocket", options, { token: 1, anyOrigin: 1, context: 1 });
+  checkOptions("upgradeWebSocket", options, { token: 1, anyOrigin: 1, readOnly: 1, context: 1 });
   return upgradeTracked(request, db, options, new Set());
 }
 
@@ -69,13 +72,13 @@ export function upgradeTracked(request: Request, db: Cachelet, options: UpgradeO
   const { upgradeWebSocket } = (globalThis as { Deno?: DenoUpgrade }).Deno ?? {};
   if (upgradeWebSocket) {
     const { socket, response } = upgradeWebSocket(request, protocol ? { protocol } : {});
-    bridge(socket, db, local, open);
+    bridge(socket, db, local, open, options);
     return response;
   }
   if (typeof WebSocketPair === "undefined") throw new TypeError("this platform has no built-in WebSocket server. Use serve() from cachelet/server");
   const { 0: client, 1: server } = new WebSocketPair();
   server.accept?.();
-  bridge(server, db, local, open);
+  bridge(server, db, local, open, options);
   const headers = protocol ? { "sec-websocket-protocol": protocol } : {};
   return new Response(null, { status: 101, webSocket: client, headers } as ResponseInit);
 }
@@ -88,14 +91,18 @@ const LOOK = 20;
 
 const encoder = new TextEncoder();
 
-function bridge(socket: ServerSocket, db: Cachelet, local: string, open: Set<() => void>): void {
+function bridge(socket: ServerSocket, db: Cachelet, local: string, open: Set<() => void>, options: UpgradeOptions): void {
   let connection: Connection | undefined;
   let timer: ReturnType<typeof setTimeout> | undefined;
   const isHere = border();
   let isLost = false;
   const look = () => {
-    if ((socket.bufferedAmount ?? 0) > HIGH_WATER) timer = setTimeout(look, LOOK);
-    else connection?.drained();
+    if ((socket.bufferedAmount ?? 0) > HIGH_WATER) {
+      timer = setTimeout(look, LOOK);
+      return;
+    }
+    reportBuffered(db.instance, connection, 0);
+    connection?.drained();
   };
   const transport: Transport = {
     write(bytes) {
@@ -108,6 +115,7 @@ function bridge(socket: ServerSocket, db: Cachelet, local: string, open: Set<() 
       if ((socket.bufferedAmount ?? 0) <= HIGH_WATER) return true;
       clearTimeout(timer);
       timer = setTimeout(look, LOOK);
+      reportBuffered(db.instance, connection, socket.bufferedAmount!);
       return false;
     },
     close() {
@@ -125,6 +133,7 @@ function bridge(socket: ServerSocket, db: Cachelet, local: string, open: Set<() 
   const start = () => {
     open.add(leave);
     connection ??= db.instance.connect(transport, { address: "", local });
+    if (options.readOnly) makeReadOnly(db.instance, connection.id!);
     if (db.instance.persistence?.store.hold) return;
     rest = watchFor(() => isLost, () => {
       end();

@@ -1,9 +1,10 @@
 // A database as a server: RESP over TCP on one port; REST, WebSockets and the console page on another. For Node and
 // Deno; Workers take what they need from cachelet/http.
-import { checkOptions, type OptionNames } from "../errors/options.js";
+import { checkOptions, type OptionNames, warnOnce } from "../errors/options.js";
 import type { Cachelet } from "../client/client.js";
 import { isLoopback, isOpen, UnsafeAddressError } from "../http/guard.js";
 import { Rest } from "../http/rest.js";
+import { hideHostClient } from "../http/session-control.js";
 import type { HttpSite } from "./site.js";
 import { type Listener, listen, throwLater, type TlsOptions } from "./tcp.js";
 
@@ -43,12 +44,14 @@ export interface ServeOptions {
    * its token, where that user has one, and may do what that user may.
    */
   httpToken?: string;
-  /** A token for REST requests that may only read. */
+  /** A REST token that can only read the keys that it names. Without `httpToken` or a password, the whole HTTP port is read-only. */
   httpReadOnlyToken?: string;
   /** Serves the console page; true by default. */
   console?: boolean;
   /** Told when the engine is lost: everything is closed then. By default the error is thrown, caught by nobody. */
   onLost?: (error: unknown) => void;
+  /** Receives warnings about the options. By default they go to `console.warn`. */
+  onWarning?: (message: string) => void;
 }
 
 const SERVE_OPTIONS: OptionNames<ServeOptions> = {
@@ -66,6 +69,7 @@ const SERVE_OPTIONS: OptionNames<ServeOptions> = {
   httpReadOnlyToken: 1,
   console: 1,
   onLost: 1,
+  onWarning: 1,
 };
 
 /** A running server. */
@@ -88,6 +92,7 @@ export async function serve(db: Cachelet, options: ServeOptions = {}): Promise<S
   const hosts = addresses(options.bind ?? "127.0.0.1");
   const lost = options.onLost ?? throwLater;
   const isGuarded = () => Boolean(options.httpToken) || !isOpen(db);
+  const isHttpReadOnly = () => Boolean(options.httpReadOnlyToken) && !isGuarded();
   const port = numberOf(options.port ?? 6380);
   const httpPort = numberOf(options.httpPort ?? 8787);
   const { tlsPort, tls, clusterPort, backlog, unixSocket: path, unixSocketMode: mode } = options;
@@ -112,7 +117,7 @@ export async function serve(db: Cachelet, options: ServeOptions = {}): Promise<S
     pages: options.console === false ? undefined : new URL("../../", import.meta.url),
     upgrade: () => {
       // What a password or token protects, pages from elsewhere may reach: they do not have it.
-      return { anyOrigin: isGuarded(), ...(options.httpToken && isOpen(db) ? { token: options.httpToken } : {}) };
+      return { anyOrigin: isGuarded(), readOnly: isHttpReadOnly(), ...(options.httpToken && isOpen(db) ? { token: options.httpToken } : {}) };
     },
     // Without a token a page could give its own name this machine's address, and so pass for one of ours.
     isAllowedHost: (host) => isGuarded() || isLoopback(host.replace(/:\d*$/, "")),
@@ -132,6 +137,10 @@ export async function serve(db: Cachelet, options: ServeOptions = {}): Promise<S
   } catch (error) {
     await close();
     throw error;
+  }
+  hideHostClient(db);
+  if (http.length > 0 && isHttpReadOnly()) {
+    (options.onWarning ?? warnOnce)("the HTTP port refuses writes and needs no token, because only a read-only token is set. Set an HTTP token or a password to allow writes");
   }
   return { resp, http, close };
 }

@@ -2,6 +2,7 @@
 import { chmodSync, lstatSync, unlinkSync } from "node:fs";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import type { Connection, Instance, Transport } from "../database/instance.js";
+import { reportBuffered } from "../http/session-control.js";
 import { Budget, FAREWELL, PATIENCE } from "./budget.js";
 import type { Server as TlsServer } from "node:tls";
 import type { Listener, TlsOptions } from "./site.js";
@@ -201,6 +202,7 @@ export class SocketTransport implements Transport {
   write(bytes: Uint8Array): boolean {
     if (this.socket.destroyed) return true;
     this.#blocked = !this.send(bytes);
+    if (this.#blocked) reportBuffered(this.hub.instance, this.connection, this.socket.writableLength);
     return !this.#blocked;
   }
 
@@ -268,6 +270,7 @@ export class SocketTransport implements Transport {
 
   #drained(): void {
     this.#blocked = false;
+    reportBuffered(this.hub.instance, this.connection, 0);
     this.#release();
     this.release();
   }

@@ -9,6 +9,7 @@ import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import type { Socket } from "node:net";
 import { type Hub, SocketTransport } from "./tcp-node.js";
+import { makeReadOnly } from "../http/session-control.js";
 import { refusedUpgrade, SUBPROTOCOL, type UpgradeOptions } from "../http/websocket.js";
 
 const GUID = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
@@ -50,7 +51,7 @@ export function acceptWebSocket(hub: Hub, request: IncomingMessage, stream: Dupl
   // The HTTP server's own limit of idle time ends with its protocol.
   socket.setTimeout(0);
   socket.setNoDelay(true);
-  const transport = new WebSocketTransport(hub, socket);
+  const transport = new WebSocketTransport(hub, socket, options);
   hub.attach(transport);
   if (head.length > 0) socket.unshift(head);
 }
@@ -72,6 +73,15 @@ class WebSocketTransport extends SocketTransport {
   /** Payload of the control frame that is being read. */
   #control: number[] = [];
   #ended = false;
+
+  constructor(hub: Hub, socket: Socket, readonly options: UpgradeOptions) {
+    super(hub, socket);
+  }
+
+  override start(): void {
+    super.start();
+    if (this.options.readOnly && this.connection) makeReadOnly(this.hub.instance, this.connection.id!);
+  }
 
   protected override take(bytes: Buffer): void {
     let at = 0;

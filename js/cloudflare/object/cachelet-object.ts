@@ -9,9 +9,10 @@ import type { Connection, Transport } from "../../database/instance.js";
 import type { Arg } from "../../engine/types.js";
 import { EngineLostError, ReplyError } from "../../errors/index.js";
 import { type Size, warnOnce } from "../../errors/options.js";
-import { isOpen } from "../../http/guard.js";
-import { bodyOf } from "../../http/request.js";
+import { isOpen, isSecret } from "../../http/guard.js";
+import { bodyOf, queryOf, tokenOf } from "../../http/request.js";
 import { Rest } from "../../http/rest.js";
+import { hideHostClient } from "../../http/session-control.js";
 import { refusedUpgrade } from "../../http/websocket.js";
 import { openSync } from "../../platform/workerd.js";
 import { durableObject } from "../../storage/durable-object.js";
@@ -65,7 +66,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
    * `null` requires no token, for objects that are protected in another way.
    */
   token: string | null | undefined = undefined;
-  /** A token for REST requests that only read. */
+  /** A REST token that can only read the keys that it names. With `token = null`, all REST requests are read-only. */
   readOnlyToken: string | undefined = undefined;
   /**
    * Maximum size of the engine's memory, in bytes or as a string such as `"64mb"`. Default: 96 MB of the isolate's 128 MB.
@@ -162,6 +163,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
       loadOnDemand: this.cacheletLoadOnDemand,
       recover: this.cacheletEvictOnLoad && this.recover === "refuse" ? "evict" : this.recover,
     });
+    hideHostClient(this.#db);
     const { instance } = this.#db;
     this.#settings = settings;
     settings.start(() => this.#initializers > 0);
@@ -357,25 +359,28 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
     const { db } = this;
     const token =
       this.token === undefined ? (this.env as { CACHELET_TOKEN?: string } | undefined)?.CACHELET_TOKEN : this.token;
-    if (token === undefined && isOpen(db)) {
+    const url = new URL(request.url);
+    const header = (name: string) => request.headers.get(name);
+    const isUpgrade = header("upgrade")?.toLowerCase() === "websocket";
+    const hasReadOnlyToken = () =>
+      isSecret(tokenOf({ header }, queryOf(url.search.slice(1))) ?? "", this.readOnlyToken ?? "");
+    if (token === undefined && isOpen(db) && (isUpgrade || !hasReadOnlyToken())) {
       return new Response(
         '{"error":"ERR no token is configured. Set CACHELET_TOKEN, or the token property of the Durable Object class"}',
         { status: 503, headers: { "content-type": "application/json" } },
       );
     }
-    if (request.headers.get("upgrade")?.toLowerCase() === "websocket")
-      return this.#upgrade(request, token ?? undefined);
+    if (isUpgrade) return this.#upgrade(request, token ?? undefined);
     this.#rest ??= new Rest(db, {
       token: token ?? null,
       asDefaultUser: token === undefined,
       ...(this.readOnlyToken ? { readOnlyToken: this.readOnlyToken } : {}),
     });
-    const url = new URL(request.url);
     const { status, headers, body } = await this.#rest.answer({
       method: request.method,
       target: url.pathname + url.search,
       host: url.host,
-      header: (name) => request.headers.get(name),
+      header,
       body: (most) => bodyOf(request, most),
     });
     if (db.instance.closed) this.ctx.abort("the engine stopped");
@@ -387,7 +392,9 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
     // If there is a password, clients send it with AUTH or HELLO, as over TCP.
     const options = { anyOrigin: isGuarded, ...(token !== undefined && isOpen(this.db) ? { token } : {}) };
     const status = refusedUpgrade((name) => request.headers.get(name), new URL(request.url), options);
-    return status === 0 ? this.#sockets.accept(request) : new Response(null, { status });
+    return status === 0
+      ? this.#sockets.accept(request, Boolean(this.readOnlyToken) && !isGuarded)
+      : new Response(null, { status });
   }
 
   /** Handles a WebSocket message. A subclass that has its own sockets calls this for all others. */

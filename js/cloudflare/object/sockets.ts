@@ -3,6 +3,7 @@
 // A session's database, protocol, user, name and subscriptions are saved in its socket's attachment, and restored when the
 // object wakes. Transactions, watched keys and blocking commands cannot be saved, so such connections are closed with 1012.
 import type { Connection, Instance, Transport } from "../../database/instance.js";
+import { makeReadOnly } from "../../http/session-control.js";
 import { SUBPROTOCOL } from "../../http/websocket.js";
 import { isBytes } from "../../resp/bytes.js";
 import { encode } from "../../resp/text.js";
@@ -55,11 +56,12 @@ export class Sockets {
   }
 
   /** Accepts an upgrade request that has passed the access checks. */
-  accept(request: Request): Response {
+  accept(request: Request, isReadOnly: boolean): Response {
     const offered = (request.headers.get("sec-websocket-protocol") ?? "").split(",").map((name) => name.trim());
     const { 0: client, 1: server } = new WebSocketPair();
     this.#ctx.acceptWebSocket(server, [TAG]);
-    this.#connect(server);
+    const connection = this.#connect(server);
+    if (isReadOnly) makeReadOnly(this.#instance, connection.id!);
     this.#save(server);
     const headers = offered.includes(SUBPROTOCOL) ? { "sec-websocket-protocol": SUBPROTOCOL } : {};
     return new Response(null, { status: 101, webSocket: client, headers } as ResponseInit);

@@ -312,7 +312,7 @@ export default (test) => {
   });
 
   test("without a token: nothing for pages from elsewhere", async (t) => {
-    const { ask } = await client(t, { token: null });
+    const { ask } = await client(t, { token: null, readOnlyToken: undefined });
     t.equal((await ask("/set/a/1", { token: null }))[0], 200);
     // Browsers set these themselves and let no page do it: there a Request drops them.
     if (typeof document === "undefined") {
