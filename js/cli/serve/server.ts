@@ -130,6 +130,7 @@ async function run(
     ...(settings.unixSocketPerm ? { unixSocketMode: parseInt(settings.unixSocketPerm, 8) } : {}),
     ...(settings.httpToken ? { httpToken: settings.httpToken } : {}),
     ...(settings.httpReadToken ? { httpReadOnlyToken: settings.httpReadToken } : {}),
+    onWarning: (message) => say(`WARNING: ${message}`),
     onLost: (error) => {
       attempt(() => void process.stderr.write(`cachelet: ${explain(error)}\n`));
       void end("the engine stopped, so all connections were closed", 1);
