@@ -146,8 +146,10 @@ export const TAKES_OVER = ${JSON.stringify(commands.filter(({ marks }) => marks.
 /** The text of marks.ts: what the declarations say of commands to the rest of the JavaScript. */
 export function marked(commands) {
   const names = (mark) => commands.filter(({ marks }) => marks.includes(mark)).map(({ name }) => name).join(" ");
-  const used = { session: "session", state: "state", harmless: "harmless", allKeys: "all_keys" };
-  const secrets = commands.filter(({ secret }) => secret).map(({ name, secret }) => `  ${JSON.stringify(name)}: ${JSON.stringify(secret)},\n`);
+  const used = { session: "session", state: "state", allKeys: "all_keys" };
+  // A sentinel's own commands are not in the table. It has no SLOWLOG or MONITOR, so only prompts need to know their secrets.
+  const sentinel = [{ name: "sentinel|config", secret: "1 sentinel-pass 1" }, { name: "sentinel|set", secret: "1 auth-pass 1" }];
+  const secrets = [...commands, ...sentinel].filter(({ secret }) => secret).map(({ name, secret }) => `  ${JSON.stringify(name)}: ${JSON.stringify(secret)},\n`);
   return `// Written by scripts/generate.mjs from the command table. Never edited.
 
 /** Commands by the marks of their declaration, which src/commands/spec.rs explains. */
@@ -221,7 +223,7 @@ export function routes(commands) {
     return [...names].sort(([a], [b]) => (a < b ? -1 : 1)).map(([group, names]) => `  ${JSON.stringify(group)}: ${JSON.stringify(names.join(" "))},\n`).join("");
   };
   const tip = ({ tips }, policy) => tips.find((one) => one.startsWith(`${policy}:`))?.slice(policy.length + 1);
-  const places = ({ name, keys, flags }) => computed[name] ?? (keys.map(({ at }) => at).join(" ") || (name === "publish" ? "1,0,1" : ""));
+  const places = ({ name, keys, flags }) => computed[name] ?? (keys.map(({ at }) => at).join(" ").trim() || (name === "publish" ? "1,0,1" : ""));
   const gathers = (command) => {
     if (everywhere.includes(command.name)) return "all_succeeded";
     const request = tip(command, "request_policy");
