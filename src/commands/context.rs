@@ -13,6 +13,8 @@ pub struct Context<'e> {
     pub name: &'static str,
     /// How many databases there are.
     pub databases: usize,
+    /// Whether a script called the command.
+    pub in_script: bool,
 }
 
 /// What a handler leaves for the engine to do.

@@ -261,8 +261,8 @@ fn sort_key(ctx: &mut Context, args: Args, stores: bool) -> Handled {
             }
         }
         Some(ValueRef::Set(set)) => {
-            // What is stored must not depend on the order in which a set happens to lie.
-            if plan.unsorted && plan.store.is_some() {
+            // As in Redis, stored results and scripts do not depend on the internal order of a set.
+            if plan.unsorted && (plan.store.is_some() || ctx.in_script) {
                 (plan.unsorted, plan.alpha, plan.by) = (false, true, None);
             }
             stable = false;

@@ -56,6 +56,7 @@ impl Bench {
             keys: self.space.keys(self.db),
             reply: Reply::new(&mut out, self.resp3),
             name: declared.spec.name,
+            in_script: false,
         };
         match declared.run.expect("a handler")(&mut context, Args::new(&bytes, &spans)) {
             Ok(Outcome::Done) => {}

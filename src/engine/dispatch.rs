@@ -196,7 +196,7 @@ impl Engine {
     pub(crate) fn perform(&mut self, id: SessionId, command: Command, args: Args, out: &mut Vec<u8>) -> Outcome {
         let start = out.len();
         let Some(session) = self.session(id) else { return Outcome::Done };
-        let (db, resp3) = (session.db, session.resp3);
+        let (db, resp3) = (session.db, self.scripts.replies_in_resp3(session));
         self.keyspace.touches = !session.no_touch || command.spec.name == "touch";
         let begun = self.metrics.start_timing(command);
         let mut handled = self.handle(id, command, args, out, (db, resp3));
@@ -257,6 +257,7 @@ impl Engine {
                     reply: Reply::new(out, resp3),
                     name: command.spec.name,
                     databases,
+                    in_script: self.scripts.is_executing(),
                 };
                 handler(&mut context, args)
             }
@@ -301,7 +302,7 @@ impl Engine {
         match on_wait {
             OnWait::Block => self.block(id, command, args, wait),
             OnWait::Refuse => {
-                let resp3 = self.session(id).is_some_and(|session| session.resp3);
+                let resp3 = self.session(id).is_some_and(|session| self.scripts.replies_in_resp3(session));
                 wait.on_timeout.write_refusal(&mut Reply::new(out, resp3));
             }
             OnWait::Leave => self.waits.next_retry = wait.retry_at,

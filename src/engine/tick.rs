@@ -22,6 +22,7 @@ impl Engine {
         self.expire_pauses();
         self.sweep_sessions();
         self.time_out_waits();
+        self.limit_tracking();
         let mut more = self.expire_for_tick();
         more |= self.evict_some();
         self.settle_changes();
@@ -63,6 +64,7 @@ impl Engine {
         let garbage =
             (self.keyspace.has_garbage() || self.memory.is_evicting() || self.cluster.is_dropping()).then_some(now + 1);
         let others = [
+            self.tracking.eviction_delay(self.expiry.interval()).map(|delay| now + delay),
             self.sessions.next_sweep(),
             self.pauses.next_deadline(),
             self.loading.history.due(),

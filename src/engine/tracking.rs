@@ -135,6 +135,16 @@ impl TrackingTable {
         self.limit = limit;
     }
 
+    /// Whether the table holds more keys than `tracking-table-max-keys` allows.
+    fn is_over_limit(&self) -> bool {
+        self.limit > 0 && self.keys.len() > self.limit
+    }
+
+    /// Milliseconds until keys should be evicted, if there are too many. `interval` is the period of `hz`.
+    pub(super) fn eviction_delay(&self, interval: i64) -> Option<i64> {
+        self.is_over_limit().then_some(if self.found_full > 0 { 1 } else { interval })
+    }
+
     fn clear_keys(&mut self) {
         self.keys = Dict::new(self.seed);
         self.holders = 0;
@@ -169,7 +179,12 @@ impl TrackingTable {
             tracks.caching = false;
         }
         let wanted = !(tracks.bcast || tracks.optin && !caching || tracks.optout && caching);
-        if !wanted || !command.spec.has(flags::READONLY) || command.spec.has(flags::PUBSUB) {
+        // A script's keys are tracked by the commands that it calls.
+        if !wanted
+            || !command.spec.has(flags::READONLY)
+            || command.spec.has(flags::PUBSUB)
+            || command.spec.runs_script()
+        {
             return;
         }
         command.spec.visit_keys(args, &mut |at, flags| {
@@ -286,7 +301,7 @@ impl Engine {
     /// Pushes keys out of a table that holds more than it may.
     pub(super) fn limit_tracking(&mut self) {
         let table = &mut self.tracking;
-        if table.limit == 0 || table.keys.len() <= table.limit {
+        if !table.is_over_limit() {
             table.found_full = 0;
             return;
         }

@@ -1,6 +1,7 @@
 //! The machine as its host sees it: load a program, start it, run it for some steps, answer its calls.
 
 use super::call::Signal;
+use super::clock::Clock;
 use super::compiler;
 use super::heap::{Fault, Heap};
 use super::libraries::{self, Native, Task};
@@ -95,8 +96,9 @@ pub struct Machine {
     pub(crate) random: u64,
     /// Whether `pcall` gives errors as they are.
     pub(crate) is_plain: bool,
-    /// Seconds that `os.clock` gives.
-    pub(crate) clock: f64,
+    clock: Clock,
+    /// The steps that all runs were given. Less those that remain, it is the number of executed steps.
+    granted: i64,
     /// Where short strings are joined.
     pub(crate) text: Vec<u8>,
     pins: Vec<Value>,
@@ -130,7 +132,8 @@ impl Machine {
             index_function: Value::NIL,
             random: 0x330E,
             is_plain: false,
-            clock: 0.0,
+            clock: Clock::default(),
+            granted: 0,
             text: Vec::new(),
             pins: Vec::new(),
             free_pin: NONE,
@@ -218,7 +221,9 @@ impl Machine {
 
     /// Runs what was started for about so many steps.
     pub fn run(&mut self, steps: u64) -> Outcome {
-        self.heap.steps = steps.min(i64::MAX as u64) as i64;
+        let steps = steps.min(i64::MAX as u64) as i64;
+        self.granted = self.granted.wrapping_add(steps).wrapping_sub(self.heap.steps);
+        self.heap.steps = steps;
         self.drive()
     }
 
@@ -428,9 +433,14 @@ impl Machine {
         self.random = (seed as u32 as u64) << 16 | 0x330E;
     }
 
-    /// Sets what `os.clock` gives: seconds.
-    pub fn set_clock(&mut self, seconds: f64) {
-        self.clock = seconds;
+    /// Sets `os.clock` for the next program: its first reading, and a monotonic clock in nanoseconds that advances it.
+    pub fn set_clock(&mut self, seconds: f64, source: Option<fn() -> u64>) {
+        self.clock.restart(seconds, source);
+    }
+
+    /// The value of `os.clock`.
+    pub(crate) fn read_clock(&mut self) -> f64 {
+        self.clock.read(self.granted.wrapping_sub(self.heap.steps))
     }
 
     /// Keeps a value from collection.

@@ -27,6 +27,7 @@
 mod arena;
 mod budget;
 mod call;
+mod clock;
 mod collect;
 mod compiler;
 mod execute;

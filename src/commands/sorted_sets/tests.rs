@@ -264,6 +264,7 @@ fn events_and_the_count_of_changes() {
             reply: crate::resp::Reply::new(&mut out, false),
             name: "test",
             databases: 16,
+            in_script: false,
         };
         let (mut bytes, mut spans) = (Vec::new(), Vec::new());
         assert!(crate::resp::split_inline(line.as_bytes(), &mut bytes, &mut spans));

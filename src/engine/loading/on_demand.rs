@@ -49,7 +49,10 @@ impl Target for ChunkTarget<'_> {
         };
         self.out.clear();
         let reply = Reply::new(&mut self.out, true);
-        let result = handler(&mut Context { keys: self.space.keys(db), reply, name: spec.name, databases }, args);
+        let result = handler(
+            &mut Context { keys: self.space.keys(db), reply, name: spec.name, databases, in_script: false },
+            args,
+        );
         // Nobody reads the reply, so it does not matter if memory had no room for it.
         crate::resp::lost();
         match result {

@@ -168,6 +168,11 @@ impl Metrics {
         self.choose_timed();
     }
 
+    /// The host's monotonic clock, if it has provided one.
+    pub(crate) fn stopwatch(&self) -> Option<Stopwatch> {
+        self.slowlog.stopwatch
+    }
+
     /// Starts a measurement, if the host has provided a clock.
     pub(crate) fn start_stopwatch(&self) -> Option<(Stopwatch, u64)> {
         self.slowlog.stopwatch.map(|stopwatch| (stopwatch, stopwatch()))

@@ -5,7 +5,7 @@
 
 use super::cache::{compile_error, FLAGS};
 use super::convert::error;
-use super::library::{argument_size, log_line, register_constants, Line, FUNCTIONS, LOG_LEVELS, NO_MEMORY};
+use super::library::{argument_size, log_line, register_constants, set_api, Line, FUNCTIONS, LOG_LEVELS, NO_MEMORY};
 use super::outcome::failure_text;
 use super::{Script, COMMAND};
 use crate::lua::{Machine, Outcome, Pin, Value};
@@ -82,13 +82,13 @@ impl Environment {
         register_constants(machine, redis, &LOG_LEVELS);
         machine.refuse_unknown(redis);
         let loading = machine.table(0, 1);
-        machine.set_field(loading, b"redis", redis);
+        set_api(machine, loading, redis);
         machine.refuse_unknown(loading);
         machine.protect(loading);
         let globals = copy(machine, machine.globals(), &[]);
         let common = machine.field(globals, b"redis");
         let redis = copy(machine, common, &ONLY_SCRIPTS);
-        machine.set_field(globals, b"redis", redis);
+        set_api(machine, globals, redis);
         machine.set_field(globals, b"_G", globals);
         machine.refuse_unknown(globals);
         let (table, meta) = (machine.table(0, 0), machine.table(0, 1));

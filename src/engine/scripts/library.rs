@@ -59,6 +59,12 @@ pub(super) fn register_constants(machine: &mut Machine, table: Value, constants:
     machine.set_field(table, b"REDIS_VERSION", version);
 }
 
+/// Makes the API a global under Redis' name and Valkey's.
+pub(super) fn set_api(machine: &mut Machine, globals: Value, api: Value) {
+    machine.set_field(globals, b"redis", api);
+    machine.set_field(globals, b"server", api);
+}
+
 /// Fills the globals of scripts, and locks them.
 pub(super) fn open(machine: &mut Machine) {
     let redis = machine.table(0, 32);
@@ -68,7 +74,7 @@ pub(super) fn open(machine: &mut Machine) {
     }
     register_constants(machine, redis, &[LOG_LEVELS.as_slice(), &REPLICATION].concat());
     let globals = machine.globals();
-    machine.set_field(globals, b"redis", redis);
+    set_api(machine, globals, redis);
     machine.refuse_unknown(globals);
     machine.protect(globals);
     machine.protect(machine.string_metatable());
@@ -273,8 +279,9 @@ impl Engine {
         }
         self.check_room(id, command, args)?;
         run.has_written |= request.writes();
-        if let Some(session) = self.session_mut(id) {
-            session.resp3 = run.resp3;
+        self.scripts.resp3 = run.resp3;
+        if let Some(tracks) = self.session_mut(id).and_then(|session| session.tracks.as_deref_mut()) {
+            tracks.caching = run.caching;
         }
         self.effects.mute(run.deaf);
         self.run_inside(id, command, args, &mut words.reply, OnWait::Refuse);

@@ -10,7 +10,7 @@ mod library;
 mod outcome;
 mod slices;
 
-use super::{Call, Engine, Memory, PowerHandler, SessionId};
+use super::{Call, Engine, Memory, PowerHandler, Session, SessionId};
 use crate::bytes::number::parse_i64;
 use crate::commands::spec::Spec;
 use crate::commands::{Handled, Outcome};
@@ -138,14 +138,16 @@ pub struct Scripts {
     /// `None` before the first script, and while a script is executing.
     interpreter: Option<Box<Interpreter>>,
     is_executing: bool,
+    /// The protocol of the replies that the executing script receives. Its client's pushes keep the client's protocol.
+    resp3: bool,
     step_limit: u64,
-    /// `busy-reply-threshold`, in milliseconds.
+    /// `busy-reply-threshold`, in milliseconds. With 0, other clients wait however long a script runs.
     busy_threshold: i64,
 }
 
 impl Default for Scripts {
     fn default() -> Self {
-        Scripts { interpreter: None, is_executing: false, step_limit: STEPS, busy_threshold: 5000 }
+        Scripts { interpreter: None, is_executing: false, resp3: false, step_limit: STEPS, busy_threshold: 5000 }
     }
 }
 
@@ -163,6 +165,16 @@ impl Scripts {
     /// Whether the command that is executing was called by a script.
     pub(super) fn is_executing(&self) -> bool {
         self.is_executing
+    }
+
+    /// Whether a command of `session` replies in RESP3, either to the client or to the script that called it.
+    #[inline(always)]
+    pub(super) fn replies_in_resp3(&self, session: &Session) -> bool {
+        if cfg!(feature = "scripts") && self.is_executing {
+            self.resp3
+        } else {
+            session.resp3
+        }
     }
 
     /// Bytes of the machine, how many scripts there are, and the bytes of their texts.
@@ -245,6 +257,8 @@ struct Run {
     flags: u8,
     /// The script chose RESP3 for what it gets.
     resp3: bool,
+    /// CLIENT CACHING preceded the script, and applies to all of its commands.
+    caching: bool,
     /// It has changed data, or may have.
     has_written: bool,
     /// Who is not told of what it changes, by its choice: see [`crate::engine::effects::EffectStream::mute`].
@@ -375,6 +389,7 @@ impl Engine {
         let lacks_memory = !self.has_room();
         let Some(session) = self.session(id) else { return Ok(Outcome::Done) };
         let (db, can_wait) = (session.db, !session.internal && session.transaction.is_none());
+        let caching = session.tracks.as_ref().is_some_and(|tracks| tracks.caching);
         if flags & Script::ALLOW_STALE == 0 {
             self.replication.check_stale()?;
         }
@@ -396,8 +411,20 @@ impl Engine {
             return Err(Fault::Text("ERR Can not run script on cluster, 'no-cluster' flag is set."));
         }
         let slot = (keys > 0).then(|| crate::bytes::key_slot(call.args.at(3)));
-        let mut run =
-            Run { script, spec, session: id, flags, resp3, has_written, deaf, lacks_memory, slot, db, callers_db: db };
+        let mut run = Run {
+            script,
+            spec,
+            session: id,
+            flags,
+            resp3,
+            caching,
+            has_written,
+            deaf,
+            lacks_memory,
+            slot,
+            db,
+            callers_db: db,
+        };
         self.show_monitors(id, call.spec, call.args, false);
         let machine = &mut scripts.machine;
         let given = machine.build(|machine| convert::create_arguments(machine, call.args, keys, is_function));
@@ -405,7 +432,7 @@ impl Engine {
             machine.collect_garbage();
             return Err(OUT_OF_MEMORY);
         }
-        machine.set_clock((self.keyspace.now_us() - self.metrics.started_us()) as f64 / 1e6);
+        machine.set_clock((self.keyspace.now_us() - self.metrics.started_us()) as f64 / 1e6, self.metrics.stopwatch());
         machine.start(machine.pinned(function), if is_function { &given } else { &[] });
 
         self.effects.begin_unit();
@@ -429,7 +456,6 @@ impl Engine {
 
     /// Runs the machine for a slice. Meanwhile the caller's session is the script's.
     fn run_slice(&mut self, scripts: &mut Interpreter, run: &mut Run) -> lua::Outcome {
-        let resp3 = self.session(run.session).is_some_and(|session| session.resp3);
         if let Some(session) = self.session_mut(run.session) {
             session.db = run.db;
         }
@@ -451,7 +477,6 @@ impl Engine {
         self.scripts.is_executing = false;
         if let Some(session) = self.session_mut(run.session) {
             run.db = std::mem::replace(&mut session.db, run.callers_db);
-            session.resp3 = resp3;
         }
         ended
     }

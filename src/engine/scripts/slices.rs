@@ -64,7 +64,7 @@ impl Scripts {
 
     /// Whether a script has run for longer than `busy-reply-threshold`.
     pub(in crate::engine) fn is_overdue(&self, now_us: i64) -> bool {
-        self.paused().is_some_and(|paused| now_us - paused.now_us >= self.busy_threshold * 1000)
+        self.paused().is_some_and(|paused| (1..=(now_us - paused.now_us) / 1000).contains(&self.busy_threshold))
     }
 
     /// The BUSY error for the script or function that is running.

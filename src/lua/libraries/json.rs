@@ -7,6 +7,7 @@ use crate::lua::call::{Arguments, Next};
 use crate::lua::heap::{Fault, Heap};
 use crate::lua::machine::Machine;
 use crate::lua::number;
+use crate::lua::table::NONE;
 use crate::lua::value::{Kind, Value};
 
 type Result<T> = std::result::Result<T, Fault>;
@@ -26,9 +27,13 @@ enum Setting {
     KeepBuffer,
     EncodeInvalid,
     DecodeInvalid,
+    MarkArrays,
 }
 
-const DEFAULTS: [i32; 9] = [0, 2, 10, 1000, 1000, 14, 1, 0, 1];
+const DEFAULTS: [i32; 10] = [0, 2, 10, 1000, 1000, 14, 1, 0, 1, 0];
+
+/// The field of a metatable that makes its tables encode as arrays, even when they are empty.
+const ARRAY_MARK: &[u8] = b"__is_cjson_array";
 
 pub(super) fn open(machine: &mut Machine) -> Result<()> {
     let library = new_library(machine)?;
@@ -42,7 +47,7 @@ fn new_library(machine: &mut Machine) -> Result<Value> {
         machine.heap.set(settings, Value::calculated(at as f64 + 1.0), Value::calculated(value as f64))?;
     }
     let library = Value::table(machine.heap.new_table(0, 0)?);
-    let functions: [(&[u8], Run); 10] = [
+    let functions: [(&[u8], Run); 11] = [
         (b"encode", encode),
         (b"decode", decode),
         (b"encode_sparse_array", encode_sparse_array),
@@ -52,6 +57,7 @@ fn new_library(machine: &mut Machine) -> Result<Value> {
         (b"encode_keep_buffer", |machine, arguments| choice(machine, arguments, Setting::KeepBuffer, 2)),
         (b"encode_invalid_numbers", |machine, arguments| choice(machine, arguments, Setting::EncodeInvalid, 3)),
         (b"decode_invalid_numbers", |machine, arguments| choice(machine, arguments, Setting::DecodeInvalid, 2)),
+        (b"decode_array_with_array_mt", |machine, arguments| choice(machine, arguments, Setting::MarkArrays, 2)),
         (b"new", |machine, arguments| {
             let library = new_library(machine)?;
             machine.give(arguments, library)
@@ -255,6 +261,11 @@ fn list_length(machine: &mut Machine, settings: Value, table: Value) -> Result<i
     Ok(greatest)
 }
 
+fn is_marked_as_array(machine: &Machine, table: Value) -> bool {
+    let meta = machine.metatable(table);
+    meta != NONE && machine.field(Value::table(meta), ARRAY_MARK).is_true()
+}
+
 fn encode(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
     if arguments.count != 1 {
         return machine.bad_argument(1, b"expected 1 argument");
@@ -281,8 +292,12 @@ fn encode(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
                         text.push(b')');
                         return machine.fail(&text);
                     }
-                    let length = list_length(machine, settings, value)?;
-                    if length > 0 {
+                    let is_marked = is_marked_as_array(machine, value);
+                    let length = match is_marked {
+                        true => machine.heap.table(value).length() as i32,
+                        false => list_length(machine, settings, value)?,
+                    };
+                    if is_marked || length > 0 {
                         places += 1;
                         out.push(b'[');
                         steps.push(Step::Items(value, 1, length));
@@ -523,6 +538,15 @@ struct Open {
     key: Value,
 }
 
+/// Gives a table a read-only metatable of its own, as Redis does.
+fn mark_as_array(heap: &mut Heap, table: Value) -> Result<()> {
+    let (meta, name) = (Value::table(heap.new_table(0, 1)?), heap.string(ARRAY_MARK)?);
+    heap.set(meta, name, Value::TRUE)?;
+    heap.table_mut(meta).readonly = true;
+    heap.table_mut(table).meta = meta.place();
+    Ok(())
+}
+
 fn decode(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
     if arguments.count != 1 {
         return machine.bad_argument(1, b"expected 1 argument");
@@ -535,6 +559,7 @@ fn decode(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
     machine.heap.work(machine.heap.strings.bytes(text).len() / 4)?;
     let lenient = setting(machine, settings, Setting::DecodeInvalid) != 0;
     let most = setting(machine, settings, Setting::DecodeDepth);
+    let marks_arrays = setting(machine, settings, Setting::MarkArrays) != 0;
     let mut reader = Reader { text, at: 0, start: 0, lenient };
     let mut open: Vec<Open> = Vec::new();
     let mut places = 0;
@@ -555,6 +580,9 @@ fn decode(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
                     return machine.fail(&text);
                 }
                 let table = Value::table(machine.heap.new_table(0, 0)?);
+                if is_list && marks_arrays {
+                    mark_as_array(&mut machine.heap, table)?;
+                }
                 token = reader.next(machine);
                 if !matches!(token, Token::Mark(end) if end == mark + 2) {
                     machine.heap.reserve(&mut open, 1)?;

@@ -84,7 +84,8 @@ pub(super) fn open(machine: &mut Machine) -> std::result::Result<(), Fault> {
 }
 
 fn clock(machine: &mut Machine, arguments: Arguments) -> Result {
-    machine.give(arguments, Value::number(machine.clock))
+    let seconds = machine.read_clock();
+    machine.give(arguments, Value::number(seconds))
 }
 
 /// Two numbers. C looks at the second one first, which shows when both are wrong.
