@@ -4,7 +4,7 @@
 //! the order in which they began to wait; keys in the order in which they were written.
 
 use super::call::OnWait;
-use super::session::{Blocked, KeptArgs, Session};
+use super::session::{Blocked, KeptArgs, Session, Sessions};
 use super::{Command, Engine, SessionId};
 use crate::commands::{TimeoutReply, Wait};
 use crate::resp::{join, Args, Fault, Reply};
@@ -74,6 +74,14 @@ impl Waits {
     /// How many keys are waited for.
     pub(crate) fn keys(&self) -> usize {
         self.queues.len()
+    }
+
+    /// How many keys have a client that unblocks when the key is deleted, as XREADGROUP does.
+    pub(super) fn keys_watched_for_deletion(&self, sessions: &Sessions) -> usize {
+        let wakes = |&id: &SessionId| {
+            sessions.get(id).and_then(|session| session.blocked.as_ref()).is_some_and(|blocked| blocked.wait.any_change)
+        };
+        self.queues.iter().filter(|(_, queue)| queue.iter().any(wakes)).count()
     }
 
     fn add(&mut self, id: SessionId, session: &mut Session, command: Command, args: Args, mut wait: Box<Wait>) {

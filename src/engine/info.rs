@@ -6,11 +6,13 @@ use super::{Call, Engine, Host, Session, REDIS_VERSION};
 use crate::bytes::decimal::Fixed;
 use crate::bytes::{hash_bytes, Rng};
 use crate::commands::{Handled, Outcome};
+use crate::keyspace::{Keyspace, SEGMENTS};
 use crate::persist::Reason;
 use std::fmt::Write;
 
-/// Most entries that the average time to live is taken from.
-const SAMPLE: usize = 1000;
+/// The most expiring keys in the sample of one database, and the most keys that are visited to find them.
+const SAMPLE: usize = 500;
+const MAX_VISITS: usize = 5000;
 
 /// Name, title, whether it is shown when none is named, and what writes it.
 type Described = (&'static str, &'static str, bool, fn(&Engine, &mut Section));
@@ -42,12 +44,11 @@ const ABSENT: &[(&str, &str)] = &[
     ("memory", "used_memory_vm_functions:0 mem_allocator:dlmalloc active_defrag_running:0"),
     (
         "persistence",
-        "current_cow_peak:0 current_cow_size_age:0 current_fork_perc:0.00 current_save_keys_processed:0 current_save_keys_total:0 \
-         aof_rewrites_consecutive_failures:0 module_fork_in_progress:0 module_fork_last_cow_size:0",
+        "current_cow_size_age:0 module_fork_in_progress:0 module_fork_last_cow_size:0",
     ),
     (
         "stats",
-        "expired_stale_perc:0.00 latest_fork_usec:0 total_forks:0 migrate_cached_sockets:0 slave_expires_tracked_keys:0 active_defrag_hits:0 \
+        "latest_fork_usec:0 total_forks:0 migrate_cached_sockets:0 slave_expires_tracked_keys:0 active_defrag_hits:0 \
          active_defrag_misses:0 active_defrag_key_hits:0 active_defrag_key_misses:0 total_active_defrag_time:0 \
          current_active_defrag_time:0 io_threaded_reads_processed:0 io_threaded_writes_processed:0 reply_buffer_shrinks:0 \
          reply_buffer_expands:0 eventloop_cycles:0 eventloop_duration_sum:0 \
@@ -144,7 +145,7 @@ fn clients(engine: &Engine, text: &mut Section) {
     );
     text.line("total_watched_keys", engine.watches.len());
     text.line("total_blocking_keys", engine.waits.keys());
-    text.line("total_blocking_keys_on_nokey", 0);
+    text.line("total_blocking_keys_on_nokey", engine.waits.keys_watched_for_deletion(&engine.sessions));
     let longest = |buffer: fn(&Session) -> usize| engine.sessions.iter().map(|(_, one)| buffer(one)).max().unwrap_or(0);
     text.line("client_recent_max_input_buffer", longest(|session| session.pending.capacity()));
     text.line("client_recent_max_output_buffer", longest(|session| session.out.capacity() + session.host_buffer.bytes));
@@ -162,8 +163,14 @@ fn persistence(engine: &Engine, text: &mut Section) {
     let last = if persist.is_attached() { persist.last_save } else { engine.metrics.started_us().div_euclid(1000) };
     let logs = persist.log.is_some();
     text.line("loading", engine.loading.is_active() as u8);
-    text.line("async_loading", 0);
+    text.line("async_loading", engine.replication.is_loading_snapshot() as u8);
+    // The copies of a snapshot are counted as they are made, so their size only grows.
+    text.line("current_cow_peak", copied);
     text.line("current_cow_size", copied);
+    let (saved, total) = persist.snapshot_progress(&engine.keyspace).unwrap_or_default();
+    text.line("current_fork_perc", percent(saved, total));
+    text.line("current_save_keys_processed", saved);
+    text.line("current_save_keys_total", total);
     text.line("rdb_changes_since_last_save", persist.changes);
     text.line("rdb_bgsave_in_progress", saving as u8);
     text.line("rdb_last_save_time", last.div_euclid(1000));
@@ -172,22 +179,26 @@ fn persistence(engine: &Engine, text: &mut Section) {
     text.line("rdb_current_bgsave_time_sec", since(saving));
     text.line("rdb_saves", saves.count);
     text.line("rdb_last_cow_size", saves.copied);
-    text.line("rdb_last_load_keys_expired", 0);
-    text.line("rdb_last_load_keys_loaded", persist.loaded);
+    // A recovery loads expired keys too, because the log may refer to them.
+    let (loaded, expired) = engine.metrics.last_rdb_load.unwrap_or((persist.loaded, 0));
+    text.line("rdb_last_load_keys_expired", expired);
+    text.line("rdb_last_load_keys_loaded", loaded);
     text.line("aof_enabled", logs as u8);
     text.line("aof_rewrite_in_progress", rewriting as u8);
-    text.line("aof_rewrite_scheduled", (persist.queued() == Some(Reason::Rewrite)) as u8);
+    let is_scheduled = persist.queued() == Some(Reason::Rewrite);
+    text.line("aof_rewrite_scheduled", is_scheduled as u8);
     text.line("aof_last_rewrite_time_sec", seconds(rewrites.took));
     text.line("aof_current_rewrite_time_sec", since(rewriting));
     text.line("aof_last_bgrewrite_status", status(rewrites.failed));
     text.line("aof_rewrites", rewrites.count);
+    text.line("aof_rewrites_consecutive_failures", rewrites.failures);
     text.line("aof_last_write_status", status(persist.log_failure.is_some()));
     text.line("aof_last_cow_size", rewrites.copied);
     if logs {
         let (size, base, waits) = persist.sizes();
         text.line("aof_current_size", size);
         text.line("aof_base_size", base);
-        text.line("aof_pending_rewrite", 0);
+        text.line("aof_pending_rewrite", is_scheduled as u8);
         text.line("aof_buffer_length", waits);
         text.line("aof_pending_bio_fsync", (persist.durable() < persist.sequence()) as u8);
         text.line("aof_delayed_fsync", persist.delayed_syncs);
@@ -218,6 +229,9 @@ fn stats(engine: &Engine, text: &mut Section) {
     }
     text.line("expired_subkeys", space.expired_fields);
     text.line("expired_keys", space.expired);
+    let samples = (0..engine.keyspace.databases()).map(|db| sample_expiries(&engine.keyspace, db));
+    let (stale, all) = samples.fold((0, 0), |(stale, all), one| (stale + one.stale, all + one.stale + one.alive));
+    text.line("expired_stale_perc", percent(stale, all));
     text.line("expired_time_cap_reached_count", stats.capped_expiries);
     text.line("expire_cycle_cpu_milliseconds", stats.expiry_nanos / 1_000_000);
     text.line("evicted_keys", space.evicted);
@@ -283,22 +297,49 @@ fn cluster(engine: &Engine, text: &mut Section) {
     text.line("cluster_enabled", engine.cluster.is_enabled() as u8);
 }
 
+fn percent(part: usize, whole: usize) -> Fixed {
+    Fixed(100.0 * part as f64 / whole.max(1) as f64, 2)
+}
+
+/// A sample of the keys that have an expiration time.
+#[derive(Default)]
+struct ExpirySample {
+    /// Keys that have expired but are still in memory.
+    stale: usize,
+    alive: usize,
+    /// Milliseconds that the live keys have left, in total.
+    ttl_sum: u128,
+}
+
+fn sample_expiries(keyspace: &Keyspace, db: usize) -> ExpirySample {
+    let (database, now) = (keyspace.database(db), keyspace.now());
+    let mut sample = ExpirySample::default();
+    if database.volatile() == 0 {
+        return sample;
+    }
+    // Skipping segments without expiring keys finds those keys even if they are rare.
+    let segments = (0..SEGMENTS).filter(|&segment| database.segment_due(segment, i64::MAX - 1));
+    let entries = segments.flat_map(|segment| database.segment(segment)).take(MAX_VISITS);
+    for expire_at in entries.filter_map(|entry| entry.expire_at()).take(SAMPLE) {
+        if expire_at <= now {
+            sample.stale += 1;
+        } else {
+            sample.alive += 1;
+            sample.ttl_sum += (expire_at - now) as u128;
+        }
+    }
+    sample
+}
+
 fn keyspace(engine: &Engine, text: &mut Section) {
-    let now = engine.keyspace.now();
     for index in 0..engine.keyspace.databases() {
         let database = engine.keyspace.database(index);
         if database.is_empty() {
             continue;
         }
         let (keys, expires) = (database.len(), database.volatile());
-        let (mut sum, mut count) = (0u128, 0);
-        if expires > 0 {
-            for expire_at in database.iter().take(SAMPLE).filter_map(|entry| entry.expire_at()) {
-                sum += (expire_at - now).max(0) as u128;
-                count += 1;
-            }
-        }
-        let average = (sum / count.max(1)) as u64;
+        let sample = sample_expiries(&engine.keyspace, index);
+        let average = (sample.ttl_sum / sample.alive.max(1) as u128) as u64;
         let fields = database.timed();
         text.line(&format!("db{index}"), format!("keys={keys},expires={expires},avg_ttl={average},subexpiry={fields}"));
     }

@@ -143,6 +143,13 @@ impl Plan {
         self.urgent > 0
     }
 
+    /// The keys that are now in the segments that have yet to be written.
+    pub(super) fn keys_left(&self, space: &Keyspace) -> usize {
+        let Some((&(_, end), later)) = self.ranges.split_last() else { return 0 };
+        let positions = (self.at..end).chain(later.iter().flat_map(|&(from, to)| from..to));
+        positions.map(|position| space.database(position / SEGMENTS).segment_len(position % SEGMENTS)).sum()
+    }
+
     /// Encodes about `budget` bytes, and adds the objects that this completes to `done`.
     pub(super) fn go_on(&mut self, space: &mut Keyspace, budget: usize, done: &mut Vec<Object>) -> Slice {
         let mut taken = 0;

@@ -197,6 +197,8 @@ pub(crate) struct Past {
     /// Milliseconds that the last one took; -1 before the first.
     pub took: i64,
     pub failed: bool,
+    /// How many have failed since the last success.
+    pub failures: u64,
     /// Bytes copied before writes.
     pub copied: usize,
 }

@@ -51,7 +51,9 @@ impl Engine {
 
     /// Ends the import, and with it what is due by now. Nothing happens when none is under way.
     pub fn end_import(&mut self) {
-        self.loading.import = None;
+        if let Some(import) = self.loading.import.take() {
+            self.metrics.last_rdb_load = Some((import.reader.report.keys, import.reader.report.expired));
+        }
         self.loading.loader = None;
 
         self.keyspace.holds_expiry = false;

@@ -8,6 +8,7 @@ use super::{Call, Engine};
 use crate::bytes::decimal::Fixed;
 use crate::commands::{Handled, Outcome};
 use crate::engine::metrics::{human, Section};
+use crate::engine::session::Purpose;
 use crate::memory::Usage;
 use std::fmt::Write;
 
@@ -61,6 +62,8 @@ fn rows(engine: &Engine, figures: &Figures) -> Vec<Row> {
     let (backlog, followers) = (engine.replication.backlog_len(), engine.replication.follower_bytes(&engine.sessions));
     let ((machine, _, texts), (_, _, codes)) =
         (engine.scripts.script_figures(), engine.scripts.function_figures(&engine.keyspace));
+    let bus = engine.sessions.iter().filter(|(_, session)| matches!(session.purpose(), Some(Purpose::Bus)));
+    let links: usize = bus.map(|(_, session)| session.bytes()).sum();
     if let Some(Usage { used, peak, heap, total, limit, .. }) = figures.usage {
         let [used, peak, heap, total, limit] = [used, peak, heap, total, limit].map(number);
         let [startup, overhead] = [engine.memory.startup, figures.overhead].map(number);
@@ -97,7 +100,7 @@ fn rows(engine: &Engine, figures: &Figures) -> Vec<Row> {
         ("mem_total_replication_buffers", "", Plain, number(backlog + followers)),
         ("mem_clients_slaves", "clients.slaves", Plain, number(followers)),
         ("mem_clients_normal", "clients.normal", Plain, number(figures.clients)),
-        ("mem_cluster_links", "cluster.links", Plain, 0.0),
+        ("mem_cluster_links", "cluster.links", Plain, number(links)),
         ("mem_aof_buffer", "aof.buffer", Plain, number(engine.persist.sizes().2 as usize)),
         ("mem_overhead_db_hashtable_rehashing", "overhead.db.hashtable.rehashing", Plain, 0.0),
         ("", "overhead.db.hashtable.lut", Plain, figures.tables.iter().map(|(_, bytes)| number(*bytes)).sum()),

@@ -73,6 +73,8 @@ pub(super) struct Checkpoint(Stats, Vec<CommandStats>, OrderedMap<String, u64>);
 pub struct Metrics {
     /// Independent counters, which any part of the engine increments.
     pub stats: Stats,
+    /// The keys that the latest import or full synchronization loaded, and those that it skipped as expired.
+    pub(super) last_rdb_load: Option<(u64, u64)>,
     started_us: i64,
     /// The two latest samples from which INFO computes rates. Reading the rates renews them.
     samples: Cell<[Sample; 2]>,
@@ -88,6 +90,7 @@ impl Metrics {
     pub(super) fn new(commands: usize, now_us: i64) -> Self {
         Metrics {
             stats: Stats::default(),
+            last_rdb_load: None,
             started_us: now_us,
             samples: Cell::new([(now_us, [0; 5]); 2]),
             command_stats: vec![CommandStats::default(); commands],

@@ -62,6 +62,11 @@ impl Replication {
         true
     }
 
+    /// Whether a master's snapshot is being loaded beside the data that it will replace.
+    pub(in crate::engine) fn is_loading_snapshot(&self) -> bool {
+        self.master.as_ref().is_some_and(|master| matches!(master.stage, Stage::Snapshot(_)))
+    }
+
     fn loading(&mut self) -> Result<&mut Loading, &'static str> {
         match self.master.as_mut().map(|master| &mut master.stage) {
             Some(Stage::Snapshot(loading)) => Ok(loading),
@@ -157,6 +162,7 @@ impl Engine {
         self.persist.changes += loading.reader.report.keys + loading.reader.report.functions;
         self.keyspace.libraries = loading.reader.libraries.iter().map(|code| code[..].into()).collect();
         self.scripts.detach();
+        self.metrics.last_rdb_load = Some((loading.reader.report.keys, loading.reader.report.expired));
         self.scripts.ready_functions(&mut self.keyspace, &self.memory);
         // A log tells what changed, and this no command did: it begins anew, with a snapshot.
         if self.persist.log.is_some() {

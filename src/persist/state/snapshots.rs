@@ -22,6 +22,13 @@ impl Persistence {
         self.plan.as_ref().map(|(plan, _, _)| (plan.begun_us, plan.copied + copied))
     }
 
+    /// How many keys the running snapshot has finished with, and how many there are.
+    pub(crate) fn snapshot_progress(&self, space: &Keyspace) -> Option<(usize, usize)> {
+        let (plan, _, _) = self.plan.as_ref()?;
+        let total: usize = (0..space.databases()).map(|db| space.database(db).len()).sum();
+        Some((total.saturating_sub(plan.keys_left(space)), total))
+    }
+
     /// Begins a snapshot of this instant, unless one runs.
     pub(crate) fn begin(&mut self, space: &mut Keyspace, reason: Reason) -> bool {
         self.begin_as(space, reason, false)
@@ -267,7 +274,8 @@ impl Persistence {
             Reason::Save => &mut self.saves,
             Reason::Rewrite => &mut self.rewrites,
         };
-        *past = Past { count: past.count + 1, took: took_us.div_euclid(1000), failed, copied };
+        let failures = if failed { past.failures + 1 } else { 0 };
+        *past = Past { count: past.count + 1, took: took_us.div_euclid(1000), failed, failures, copied };
     }
 
     /// Leaves the running snapshot, and what it has written so far.
