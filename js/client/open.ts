@@ -1,5 +1,5 @@
 // Opening a database on a compiled engine: what every platform's entry adds its own way of finding the engine to.
-import { checkOptions, type OptionNames } from "../errors/options.js";
+import { checkOptions, type OptionNames, warnOnce } from "../errors/options.js";
 import { Instance } from "../database/instance.js";
 import type { Dial } from "../database/links.js";
 import { openStore, openStoreSync, type RecoverOptions } from "../database/recovery.js";
@@ -59,6 +59,7 @@ function prepare(module: WebAssembly.Module, options: OpenOptions): Instance {
   if (options.replicaOf !== undefined) throw new TypeError("openSync() does not support replicaOf. Use open()");
   const instance = new Instance(options.module ?? module, options);
   instance.dial = options.dial;
+  instance.door.rarely((engine) => engine.set_warn(warnOnce));
   options.prepared?.(instance);
   if (options.storage) instance.door.expectStore();
   for (const [name, value] of Object.entries(options.config ?? {})) {

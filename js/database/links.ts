@@ -16,6 +16,8 @@ export interface DialOptions {
   readonly tls?: boolean;
   /** Aborted if the connection is no longer needed. */
   readonly signal?: AbortSignal;
+  /** @internal The local IP address to connect from. */
+  readonly localAddress?: string;
 }
 
 /** Connects to an address; rejects when nobody is there. */

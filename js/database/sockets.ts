@@ -7,7 +7,8 @@ import type { ByteStream, DialOptions } from "./links.js";
 const KEEPALIVE_MS = 15_000;
 
 /** Connects with Node's sockets, which Deno and Workers with `nodejs_compat` have too. */
-export async function dialNode(host: string, port: number, { tls, signal }: DialOptions = {}): Promise<ByteStream> {
+export async function dialNode(host: string, port: number, options: DialOptions = {}): Promise<ByteStream> {
+  const { tls, signal, localAddress } = options;
   // Next.js also bundles this module for its Edge runtime, where webpack rejects these imports.
   const [net, { Duplex }] = await Promise.all([
     import(/* webpackIgnore: true */ "node:net"),
@@ -20,7 +21,7 @@ export async function dialNode(host: string, port: number, { tls, signal }: Dial
   signal?.throwIfAborted();
   const socket = secure
     ? secure.connect({ host, port, ...(net.isIP(host) ? {} : { servername: host }) })
-    : net.connect({ host, port });
+    : net.connect({ host, port, ...(localAddress && { localAddress, family: net.isIP(localAddress) }) });
   socket.setNoDelay(true).setKeepAlive(true, KEEPALIVE_MS);
   const abort = () => void socket.destroy(signal!.reason);
   signal?.addEventListener("abort", abort);

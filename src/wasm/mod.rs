@@ -141,6 +141,7 @@ impl Door {
         {
             (session.address, session.local_address) = (address.into(), local.into());
         }
+        self.inner.engine.enforce_protected_mode(session);
     }
 
     /// Bounds the steps of scripts that nobody could end.
@@ -253,7 +254,14 @@ impl Door {
         self.inner.engine.config.parameter(name).map(|value| String::from_utf8_lossy(&value).into_owned())
     }
 
-    /// Whether a parameter is read and answered, and changes nothing.
+    /// Sets the callback that warns about parameters without an effect. It must not call the engine.
+    pub fn set_warn(&mut self, warn: js_sys::Function) {
+        self.inner.engine.config.set_warn(Box::new(move |text| {
+            let _ = warn.call2(&JsValue::UNDEFINED, &text.into(), &JsValue::UNDEFINED);
+        }));
+    }
+
+    /// Whether a parameter has no effect, and a value that should be reported.
     pub fn is_parameter_idle(&self, name: &str) -> bool {
         self.inner.engine.config.is_parameter_idle(name)
     }

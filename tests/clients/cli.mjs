@@ -146,7 +146,7 @@ describe("cachelet serve", () => {
 
   test("a configuration file, its includes, and options that win over it", async () => {
     const inner = file("inner.conf", 'requirepass "p w\\x41"\n');
-    const outer = file("outer.conf", `# as Redis reads it\nmaxclients 77\n\ninclude ${inner}\nNOTIFY-keyspace-events KEA\nhz 20\nsave ""\ndynamic-hz yes\ndaemonize no\n`);
+    const outer = file("outer.conf", `# as Redis reads it\nmaxclients 77\n\ninclude ${inner}\nNOTIFY-keyspace-events KEA\nhz 20\nsave ""\ndynamic-hz no\ndaemonize no\n`);
     const pidfile = join(folder, "pid");
     const server = await startServer({ args: ["--hz", "30", "--pidfile", pidfile, "--databases", "3"], before: [outer] });
     assert.equal(readFileSync(pidfile, "utf8"), `${server.pid}\n`);

@@ -8,6 +8,7 @@ import { type Server, serve, type ServeOptions, UnsafeAddressError } from "../..
 import { files as storeIn } from "../../storage/files.js";
 import { arrangeEnd, onSignals } from "./ending.js";
 import { serverFiles } from "./server-files.js";
+import { fromSourceAddress } from "./source-address.js";
 import type { supervisor } from "./supervisor.js";
 import { type HostSettings, UsageError } from "../options.js";
 import type { Secured } from "./tls.js";
@@ -98,10 +99,13 @@ async function run(
   { say, stays, signals = onSignals, takeOver = false }: Surroundings,
   about: typeof kept,
 ): Promise<void> {
+  const warn = (text: string) => say(text, 3);
+  db.instance.dial = fromSourceAddress(db.instance, warn);
   if (secured) {
+    const dial = fromSourceAddress(db.instance, warn, secured.dial);
     db.instance.dialSecured = async (host, port) => {
       try {
-        return await secured.dial(host, port);
+        return await dial(host, port);
       } catch (error) {
         say(`TLS connection to ${host}:${port} failed: ${explain(error)}`);
         throw error;

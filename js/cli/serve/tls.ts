@@ -1,5 +1,6 @@
 // Redis' parameters for TLS, as what the server and Node's sockets take.
 import { readdirSync, readFileSync } from "node:fs";
+import { isIP } from "node:net";
 import { join } from "node:path";
 import { Duplex } from "node:stream";
 import { connect, DEFAULT_CIPHERS } from "node:tls";
@@ -37,7 +38,7 @@ export class Secured {
     return tlsOptions(this.#given);
   }
 
-  readonly dial: Dial = (host, port) => (this.#dial ??= securedDial(this.#given))(host, port);
+  readonly dial: Dial = (...address) => (this.#dial ??= securedDial(this.#given))(...address);
 }
 
 /**
@@ -57,8 +58,9 @@ function securedDial(given: Readonly<Record<string, string>>): Dial {
     preferServerCiphers: __,
     ...options
   } = tlsOptions({ ...given, ...own, "tls-auth-clients": "yes" });
-  return async (host, port) => {
-    const socket = connect({ host, port, ...(options as object), checkServerIdentity: () => undefined });
+  return async (host, port, { localAddress } = {}) => {
+    const source = localAddress && { localAddress, family: isIP(localAddress) };
+    const socket = connect({ host, port, ...source, ...(options as object), checkServerIdentity: () => undefined });
     await new Promise<void>((done, fail) => socket.once("secureConnect", done).once("error", fail));
     socket.setNoDelay(true);
     const addresses = [

@@ -1,13 +1,22 @@
-//! Parameters of Redis 7.4 that have nothing to change here: they are read, held to the same rules, answered and written back.
+//! Parameters of Redis 7.4 that have no effect. They are validated, returned by CONFIG GET and rewritten, and a value other
+//! than the default is logged. `docs/configuration.md` gives the reason for each, and a test compares that list with this one.
 
 use super::kinds::{Kind, Kind::*, Value};
-use super::table::{nothing, parameter, Parameter};
+use super::table::{parameter, Parameter};
 use crate::bytes::decimal::parse_decimal;
 use crate::bytes::number::{parse_f64, parse_i64};
 use crate::engine::Engine;
 
-const fn kept(name: &'static str, kind: Kind, default: &'static str) -> Parameter {
-    parameter(name, kind, default, nothing)
+pub(super) const fn kept(name: &'static str, kind: Kind, default: &'static str) -> Parameter {
+    parameter(name, kind, default, |_, _| {})
+}
+
+/// Refuses to enable a feature whose absence would endanger data or leave clients unable to connect.
+pub(super) fn is_disabled(_: &Engine, value: &Value) -> Result<(), &'static str> {
+    match value {
+        Value::Flag(false) | Value::Int(0) => Ok(()),
+        _ => Err("not supported by Cachelet"),
+    }
 }
 
 const COUNT: Kind = Int(0, i32::MAX as i64);
@@ -67,7 +76,6 @@ pub(super) static KEPT: &[Parameter] = &[
     kept("appenddirname", Text, "appendonlydir").at_start(),
     kept("appendfilename", Text, "appendonly.aof").at_start(),
     kept("bgsave-cpulist", Text, "").alias("bgsave_cpulist").at_start(),
-    kept("bind-source-addr", Words, ""),
     kept("bio-cpulist", Text, "").alias("bio_cpulist").at_start(),
     kept("cluster-announce-tls-port", Int(0, 65535), "0"),
     kept("crash-log-enabled", Flag, "yes"),
@@ -82,6 +90,10 @@ pub(super) static KEPT: &[Parameter] = &[
     kept("io-threads", Int(1, 128), "1").at_start(),
     kept("io-threads-do-reads", Flag, "no").at_start(),
     kept("jemalloc-bg-thread", Flag, "yes"),
+    kept("lazyfree-lazy-eviction", Flag, "no").always("yes"),
+    kept("lazyfree-lazy-expire", Flag, "no").always("yes"),
+    kept("lazyfree-lazy-server-del", Flag, "no").always("yes"),
+    kept("lazyfree-lazy-user-del", Flag, "no").always("yes"),
     kept("list-compress-depth", COUNT, "0"),
     kept("locale-collate", Text, "").check(is_locale),
     kept("max-new-connections-per-cycle", Int(1, 1000), "10"),
@@ -90,22 +102,21 @@ pub(super) static KEPT: &[Parameter] = &[
     kept("oom-score-adj", Choice(&["no", "yes", "relative", "absolute"]), "no"),
     kept("oom-score-adj-values", Words, "0 200 800").check(are_adjustments),
     kept("proc-title-template", Text, "{title} {listen-addr} {server-mode}"),
-    kept("protected-mode", Flag, "yes"),
     kept("rdb-del-sync-files", Flag, "no"),
     kept("rdb-save-incremental-fsync", Flag, "yes"),
     kept("rdbchecksum", Flag, "yes").at_start(),
     kept("rdbcompression", Flag, "yes"),
     kept("repl-disable-tcp-nodelay", Flag, "no"),
-    kept("repl-diskless-load", Choice(&["disabled", "on-empty-db", "swapdb"]), "disabled"),
+    kept("repl-diskless-load", Choice(&["disabled", "on-empty-db", "swapdb"]), "disabled").always("swapdb"),
     kept("repl-diskless-sync", Flag, "yes"),
-    kept("repl-diskless-sync-delay", COUNT, "5"),
+    kept("repl-diskless-sync-delay", COUNT, "5").always("0"),
     kept("repl-diskless-sync-max-replicas", COUNT, "0"),
-    kept("replica-lazy-flush", Flag, "no").alias("slave-lazy-flush"),
-    kept("sanitize-dump-payload", Choice(&["no", "yes", "clients"]), "no"),
+    kept("replica-lazy-flush", Flag, "no").alias("slave-lazy-flush").always("yes"),
+    kept("sanitize-dump-payload", Choice(&["no", "yes", "clients"]), "no").always("yes"),
     kept("server-cpulist", Text, "").alias("server_cpulist").at_start(),
     kept("set-proc-title", Flag, "yes").at_start(),
     kept("socket-mark-id", Int(0, u32::MAX as i64), "0").at_start(),
-    kept("tls-cluster", Flag, "no"),
+    kept("tls-cluster", Flag, "no").check(is_disabled),
     kept("tls-dh-params-file", Text, ""),
     kept("tls-port", Int(0, 65535), "0"),
     kept("tls-session-cache-size", COUNT, "20480"),

@@ -1,10 +1,13 @@
 //! Configuration: the declared parameters with their values, CONFIG, and the same for a host that starts an engine.
 //!
-//! [`table`] has a row for every parameter that this engine honours, [`kept`] for the others of Redis. What belongs to the host alone (ports, files) it
-//! hands in by [`Config::set_host_parameter`]: CONFIG GET shows it, CONFIG SET refuses it.
+//! [`table`] has a row for every parameter with an effect. [`kept`] and [`later`] list the others, which [`ignored`] reports.
+//! The host adds its own, such as ports and files, with [`Config::set_host_parameter`]. CONFIG SET cannot change those.
 
+mod ignored;
 mod kept;
 mod kinds;
+mod later;
+mod protected_mode;
 mod store;
 mod table;
 
@@ -71,7 +74,7 @@ crate::commands! {
         args "data=(parameter value)...",
         reply "ok",
         tips "request_policy:all_nodes response_policy:all_succeeded",
-        secret "0 requirepass 1 masterauth 1 masteruser 1 tls-key-file-pass 1 tls-client-key-file-pass 1",
+        secret "0 requirepass 1 masterauth 1 primaryauth 1 masteruser 1 primaryuser 1 tls-key-file-pass 1 tls-client-key-file-pass 1",
         run set,
     }
 }
@@ -82,6 +85,7 @@ pub struct Config {
     databases: usize,
     host: Box<dyn Host>,
     store: Option<SettingsStore>,
+    warn: Option<ignored::Warn>,
     /// `loglevel`: what is less important is not told.
     log_level: i64,
     /// `enable-debug-command`.
@@ -98,6 +102,7 @@ impl Config {
             databases,
             host: Box::new(NoHost),
             store: None,
+            warn: None,
             log_level: 2,
             debug_allowed: DebugAllowed::default(),
             values: OnceCell::new(),
@@ -152,11 +157,6 @@ impl Config {
     /// The current name of the parameter that has this name or alias, in any case.
     pub fn canonical_name(name: &str) -> Option<&'static str> {
         find(name.as_bytes()).map(|(_, parameter)| parameter.name)
-    }
-
-    /// Whether a parameter is read and answered, and changes nothing.
-    pub fn is_parameter_idle(&self, name: &str) -> bool {
-        find(name.as_bytes()).is_some_and(|(index, _)| is_kept(index))
     }
 
     /// Sets the provider of the engine's files and log.
@@ -294,6 +294,7 @@ impl Engine {
             return Err("the number of databases can change only while all are empty".into());
         }
         self.put(index, value);
+        self.config.report_if_ignored(index);
         Ok(())
     }
 
@@ -403,6 +404,7 @@ fn set(engine: &mut Engine, mut call: Call) -> Handled {
         engine.acl.restore_default_user(default_user);
         return Err(fault);
     }
+    before.iter().for_each(|&(index, _)| engine.config.report_if_ignored(index));
     call.reply().ok();
     Ok(Outcome::Done)
 }

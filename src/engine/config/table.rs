@@ -1,8 +1,8 @@
-//! Every parameter that this engine honours: one row each, and nothing about it elsewhere. Those that have nothing to change stand in
-//! [`super::kept`].
+//! The parameters that have an effect, one row each. Those without one are in [`super::kept`] and [`super::later`].
 
 use super::kept::{are_shares, KEPT};
 use super::kinds::{Kind, Value};
+use super::later::LATER;
 use crate::cluster::{is_address, is_hostname};
 use crate::engine::replication::ErrorBehavior;
 use crate::engine::Engine;
@@ -16,8 +16,12 @@ pub(crate) struct Parameter {
     pub(crate) alias: Option<&'static str>,
     pub(crate) kind: Kind,
     pub(crate) default: &'static str,
+    /// For a parameter without effect: the value that describes what Cachelet always does, if that is not the default.
+    pub(crate) always: Option<&'static str>,
     /// Can be given only at the start.
     pub(crate) at_start: bool,
+    /// Only `cachelet serve` acts on it.
+    pub(crate) is_server_only: bool,
     pub(crate) secrecy: Secrecy,
     /// Refuses values that are well formed but that this build cannot honour.
     pub(crate) check: fn(&Engine, &Value) -> Result<(), &'static str>,
@@ -47,7 +51,9 @@ pub(super) const fn parameter(
         alias: None,
         kind,
         default,
+        always: None,
         at_start: false,
+        is_server_only: false,
         secrecy: Secrecy::Public,
         check: |_, _| Ok(()),
         apply,
@@ -61,6 +67,14 @@ impl Parameter {
 
     pub(super) const fn at_start(self) -> Self {
         Parameter { at_start: true, ..self }
+    }
+
+    pub(super) const fn always(self, value: &'static str) -> Self {
+        Parameter { always: Some(value), ..self }
+    }
+
+    const fn server_only(self) -> Self {
+        Parameter { is_server_only: true, ..self }
     }
 
     const fn secrecy(self, secrecy: Secrecy) -> Self {
@@ -110,9 +124,6 @@ const COUNT31: Kind = Kind::Int(0, i32::MAX as i64);
 const LONGEST: i64 = 100 * 365 * 86_400_000;
 
 const PORT: Kind = Kind::Int(0, 65535);
-
-/// A parameter whose value changes nothing here, for a reason that stands beside it.
-pub(super) fn nothing(_: &mut Engine, _: &Value) {}
 
 /// A parameter that is looked up where it is wanted: by the host, or once in a while.
 fn looked_up(_: &mut Engine, _: &Value) {}
@@ -180,6 +191,7 @@ pub(super) static PARAMETERS: &[Parameter] = &[
     parameter("auto-aof-rewrite-percentage", Kind::Int(0, i32::MAX as i64), "100", |engine, value| {
         engine.persist.rewrite_percentage = value.size() as u64;
     }),
+    parameter("bind-source-addr", Kind::Words, "", looked_up).server_only(),
     parameter("busy-reply-threshold", COUNT, "5000", |engine, value| engine.scripts.set_busy_threshold(value.int()))
         .alias("lua-time-limit"),
     parameter(
@@ -235,8 +247,7 @@ pub(super) static PARAMETERS: &[Parameter] = &[
     parameter("cluster-announce-port", PORT, "0", |engine, value| {
         engine.cluster.configure(|settings| settings.port = value.int() as u16);
     }),
-    // The host listens there, and writes that file.
-    parameter("cluster-config-file", Kind::Text, "nodes.conf", nothing).at_start(),
+    parameter("cluster-config-file", Kind::Text, "nodes.conf", looked_up).at_start().server_only(),
     parameter("cluster-enabled", Kind::Flag, "no", |engine, value| engine.enable_cluster(value.is_yes()))
         .check(|_, value| can_be_node(value.is_yes()))
         .at_start(),
@@ -249,7 +260,7 @@ pub(super) static PARAMETERS: &[Parameter] = &[
     parameter("cluster-node-timeout", Kind::Int(0, i64::MAX), "15000", |engine, value| {
         engine.cluster.configure(|settings| settings.timeout = value.int().min(LONGEST));
     }),
-    parameter("cluster-port", PORT, "0", nothing).at_start(),
+    parameter("cluster-port", PORT, "0", looked_up).at_start(),
     parameter(
         "cluster-preferred-endpoint-type",
         Kind::Choice(&["ip", "hostname", "unknown-endpoint"]),
@@ -269,7 +280,7 @@ pub(super) static PARAMETERS: &[Parameter] = &[
     parameter("cluster-require-full-coverage", Kind::Flag, "yes", |engine, value| {
         engine.cluster.configure(|settings| settings.full_coverage = value.is_yes());
     }),
-    parameter("daemonize", Kind::Flag, "no", looked_up).at_start(),
+    parameter("daemonize", Kind::Flag, "no", looked_up).at_start().server_only(),
     parameter("databases", Kind::Int(1, 65536), "16", |engine, value| {
         engine.keyspace.databases.resize_with(value.size(), Default::default)
     })
@@ -302,12 +313,6 @@ pub(super) static PARAMETERS: &[Parameter] = &[
         engine.metrics.set_latency_tracking(value.is_yes());
     }),
     parameter("latency-tracking-info-percentiles", Kind::Words, "50 99 99.9", looked_up).check(are_shares),
-    // Values that are large are always freed in slices here, whichever command or event removed them; only a flush
-    // asks how it is to be done.
-    parameter("lazyfree-lazy-eviction", Kind::Flag, "no", nothing),
-    parameter("lazyfree-lazy-expire", Kind::Flag, "no", nothing),
-    parameter("lazyfree-lazy-server-del", Kind::Flag, "no", nothing),
-    parameter("lazyfree-lazy-user-del", Kind::Flag, "no", nothing),
     parameter("lazyfree-lazy-user-flush", Kind::Flag, "no", |engine, value| {
         engine.keyspace.limits.lazy_flush = value.is_yes();
     }),
@@ -330,8 +335,10 @@ pub(super) static PARAMETERS: &[Parameter] = &[
         },
     ),
     parameter("masterauth", Kind::Text, "", |engine, value| engine.replication.settings.password = value.bytes())
+        .alias("primaryauth")
         .secrecy(Secrecy::Credential),
     parameter("masteruser", Kind::Text, "", |engine, value| engine.replication.settings.user = value.bytes())
+        .alias("primaryuser")
         .secrecy(Secrecy::Credential),
     parameter("maxclients", Kind::Int(1, u32::MAX as i64), "10000", |engine, value| {
         engine.sessions.limits.clients = value.size();
@@ -399,6 +406,7 @@ pub(super) static PARAMETERS: &[Parameter] = &[
             engine.replication.settings.on_error = [Ignore, Panic, PanicOnReplicas][value.size()];
         },
     ),
+    parameter("protected-mode", Kind::Flag, "yes", looked_up).server_only(),
     parameter("proto-max-bulk-len", Kind::Memory(MB, 2 * GB), "536870912", |engine, value| {
         engine.keyspace.limits.bulk = value.size();
     }),
@@ -468,13 +476,15 @@ pub(super) static PARAMETERS: &[Parameter] = &[
         engine.keyspace.limits.set.entries = value.size();
     }),
     parameter("set-max-listpack-value", COUNT, "64", |engine, value| engine.keyspace.limits.set.value = value.size()),
-    parameter("shutdown-on-sigint", ENDINGS, "default", looked_up).check(saves_or_not),
-    parameter("shutdown-on-sigterm", ENDINGS, "default", looked_up).check(saves_or_not),
+    parameter("shutdown-on-sigint", ENDINGS, "default", looked_up).check(saves_or_not).server_only(),
+    parameter("shutdown-on-sigterm", ENDINGS, "default", looked_up).check(saves_or_not).server_only(),
     parameter("shutdown-timeout", COUNT31, "10", looked_up),
     parameter("slowlog-log-slower-than", Kind::Int(-1, i64::MAX), "10000", |engine, value| {
         engine.metrics.set_slowlog_threshold(value.int());
-    }),
-    parameter("slowlog-max-len", COUNT, "128", |engine, value| engine.metrics.set_slowlog_limit(value.size())),
+    })
+    .alias("commandlog-execution-slower-than"),
+    parameter("slowlog-max-len", COUNT, "128", |engine, value| engine.metrics.set_slowlog_limit(value.size()))
+        .alias("commandlog-slow-execution-max-len"),
     parameter("stop-writes-on-bgsave-error", Kind::Flag, "yes", |engine, value| {
         engine.persist.stop_writes = value.is_yes();
     }),
@@ -490,40 +500,46 @@ pub(super) static PARAMETERS: &[Parameter] = &[
     parameter("stream-node-max-entries", COUNT, "100", |engine, value| {
         engine.keyspace.limits.stream.entries = value.size();
     }),
-    parameter("supervised", Kind::Choice(&["upstart", "systemd", "auto", "no"]), "no", looked_up).at_start(),
-    parameter("syslog-enabled", Kind::Flag, "no", looked_up).at_start(),
+    parameter("supervised", Kind::Choice(&["upstart", "systemd", "auto", "no"]), "no", looked_up)
+        .at_start()
+        .server_only(),
+    parameter("syslog-enabled", Kind::Flag, "no", looked_up).at_start().server_only(),
     parameter(
         "syslog-facility",
         Kind::Choice(&["user", "local0", "local1", "local2", "local3", "local4", "local5", "local6", "local7"]),
         "local0",
         looked_up,
     )
-    .at_start(),
-    parameter("syslog-ident", Kind::Text, "redis", looked_up).at_start(),
+    .at_start()
+    .server_only(),
+    parameter("syslog-ident", Kind::Text, "redis", looked_up).at_start().server_only(),
     // More than Redis has: a thousand clients that connect at once would try again a second later.
-    parameter("tcp-backlog", COUNT31, "4096", looked_up).at_start(),
+    parameter("tcp-backlog", COUNT31, "4096", looked_up).at_start().server_only(),
     parameter("tcp-keepalive", COUNT31, "300", looked_up),
     parameter("timeout", Kind::Int(0, i32::MAX as i64), "0", |engine, value| {
         engine.sessions.set_idle_limit(value.int(), engine.keyspace.now())
     }),
     // The host is told when a client changes these.
-    parameter("tls-auth-clients", Kind::Choice(&["no", "yes", "optional"]), "yes", looked_up),
-    parameter("tls-ca-cert-dir", Kind::Text, "", looked_up),
-    parameter("tls-ca-cert-file", Kind::Text, "", looked_up),
-    parameter("tls-cert-file", Kind::Text, "", looked_up),
-    parameter("tls-ciphers", Kind::Text, "", looked_up),
-    parameter("tls-ciphersuites", Kind::Text, "", looked_up),
-    parameter("tls-client-cert-file", Kind::Text, "", looked_up),
-    parameter("tls-client-key-file", Kind::Text, "", looked_up),
-    parameter("tls-client-key-file-pass", Kind::Text, "", looked_up).secrecy(Secrecy::Credential),
-    parameter("tls-key-file", Kind::Text, "", looked_up),
-    parameter("tls-key-file-pass", Kind::Text, "", looked_up).secrecy(Secrecy::Credential),
-    parameter("tls-prefer-server-ciphers", Kind::Flag, "no", looked_up),
-    parameter("tls-protocols", Kind::Text, "", looked_up),
+    parameter("tls-auth-clients", Kind::Choice(&["no", "yes", "optional"]), "yes", looked_up).server_only(),
+    parameter("tls-ca-cert-dir", Kind::Text, "", looked_up).server_only(),
+    parameter("tls-ca-cert-file", Kind::Text, "", looked_up).server_only(),
+    parameter("tls-cert-file", Kind::Text, "", looked_up).server_only(),
+    parameter("tls-ciphers", Kind::Text, "", looked_up).server_only(),
+    parameter("tls-ciphersuites", Kind::Text, "", looked_up).server_only(),
+    parameter("tls-client-cert-file", Kind::Text, "", looked_up).server_only(),
+    parameter("tls-client-key-file", Kind::Text, "", looked_up).server_only(),
+    parameter("tls-client-key-file-pass", Kind::Text, "", looked_up).secrecy(Secrecy::Credential).server_only(),
+    parameter("tls-key-file", Kind::Text, "", looked_up).server_only(),
+    parameter("tls-key-file-pass", Kind::Text, "", looked_up).secrecy(Secrecy::Credential).server_only(),
+    parameter("tls-prefer-server-ciphers", Kind::Flag, "no", looked_up).server_only(),
+    parameter("tls-protocols", Kind::Text, "", looked_up).server_only(),
     parameter("tls-replication", Kind::Flag, "no", |engine, value| {
         engine.replication.settings.is_secured = value.is_yes();
     }),
-    parameter("tracking-table-max-keys", COUNT, "1000000", |engine, value| engine.tracking.set_limit(value.size())),
+    parameter("tracking-table-max-keys", COUNT, "1000000", |engine, value| {
+        engine.tracking.set_limit(value.size());
+        engine.limit_tracking();
+    }),
     parameter("zset-max-listpack-entries", COUNT, "128", |engine, value| {
         engine.keyspace.limits.sorted_set.entries = value.size();
     })
@@ -548,15 +564,15 @@ pub(crate) enum DebugAllowed {
 
 /// All parameters, with their places.
 pub(super) fn all() -> impl Iterator<Item = (usize, &'static Parameter)> {
-    PARAMETERS.iter().chain(KEPT).enumerate()
+    PARAMETERS.iter().chain(KEPT).chain(LATER).enumerate()
 }
 
 /// The parameter at a place.
 pub(super) fn at(index: usize) -> &'static Parameter {
-    PARAMETERS.get(index).unwrap_or_else(|| &KEPT[index - PARAMETERS.len()])
+    PARAMETERS.iter().chain(KEPT).chain(LATER).nth(index).expect("the index of a parameter")
 }
 
-/// Whether the parameter at a place is only kept.
+/// Whether the parameter at an index has no effect.
 pub(super) fn is_kept(index: usize) -> bool {
     index >= PARAMETERS.len()
 }

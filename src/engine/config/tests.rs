@@ -1,14 +1,16 @@
 use super::kept::KEPT;
+use super::later::LATER;
 use super::table::PARAMETERS;
 use super::*;
 use crate::engine::tests::{ask, engine};
 
 #[test]
 fn every_default_is_read_and_shown_as_it_stands_and_is_what_a_new_engine_does() {
-    for table in [PARAMETERS, KEPT] {
+    for table in [PARAMETERS, KEPT, LATER] {
         assert!(table.is_sorted_by_key(|parameter| parameter.name));
     }
-    for (_, parameter) in all() {
+    for (index, parameter) in all() {
+        assert_eq!(find(parameter.name.as_bytes()).unwrap().0, index, "{} has two rows", parameter.name);
         let value = parameter.kind.parse(parameter.default.as_bytes()).expect(parameter.name);
         assert_eq!(parameter.kind.show(&value), parameter.default.as_bytes(), "{}", parameter.name);
     }
