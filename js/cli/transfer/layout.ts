@@ -1,0 +1,57 @@
+// Recognises the Cachelet data in a directory, without changing or locking anything.
+//
+//   manifest, chunk_*, log_*    the store of a single server or of files()
+//   worker-1/nodes.conf         a worker's view of its cluster, for `serve --workers`
+//   worker-1/data/              that worker's store
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+
+/** One `worker-N` directory. */
+export interface WorkerDirectory {
+  /** N, from 1. */
+  number: number;
+  /** The directory of its store, which may not exist. */
+  store: string;
+  hasStore: boolean;
+  /** The contents of its `nodes.conf`, or undefined if it has none. */
+  nodes: string | undefined;
+}
+
+/** A directory can hold both kinds of data, if it was used with and without `--workers`. */
+export interface Layout {
+  hasStore: boolean;
+  /** Sorted by number. */
+  workers: WorkerDirectory[];
+}
+
+function namesIn(directory: string): string[] {
+  try {
+    return readdirSync(directory);
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === "ENOENT" || code === "ENOTDIR") return [];
+    throw error;
+  }
+}
+
+/** A store that has lost its manifest still counts, so that opening it reports the damage. */
+const hasStore = (directory: string): boolean =>
+  namesIn(directory).some((name) => /^(?:manifest$|(?:chunk|log)_[\da-f])/.test(name));
+
+/** A directory that does not exist has no store and no workers. */
+export function layoutOf(directory: string): Layout {
+  const workers = namesIn(directory)
+    .filter((name) => /^worker-[1-9]\d*$/.test(name))
+    .map((name): WorkerDirectory => {
+      const [store, nodes] = [join(directory, name, "data"), join(directory, name, "nodes.conf")];
+      return {
+        number: Number(name.slice("worker-".length)),
+        store,
+        hasStore: hasStore(store),
+        nodes: existsSync(nodes) ? readFileSync(nodes, "utf8") : undefined,
+      };
+    })
+    .filter((worker) => worker.hasStore || worker.nodes !== undefined)
+    .sort((a, b) => a.number - b.number);
+  return { hasStore: hasStore(directory), workers };
+}
