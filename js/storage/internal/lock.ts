@@ -11,6 +11,8 @@
 // whether the process is there and started at the same time, which tells a number that was given out anew; only on the
 // same host. What neither can tell (another container, Deno without leave to ask for processes) is told by the file's
 // age: its owner touches it every few seconds.
+//
+// A copy of a directory includes the lock, and names a live owner. The lock therefore records its own device and inode.
 import { closeSync, fstatSync, ftruncateSync, futimesSync, openSync, readdirSync, readFileSync, statSync, unlinkSync, writeSync } from "node:fs";
 import { hostname } from "node:os";
 import process from "node:process";
@@ -30,6 +32,9 @@ interface Owner {
   host?: string | undefined;
   /** The process holds a lock on the file. */
   locked?: boolean;
+  /** Identify the file that the owner wrote. Earlier releases omit them. */
+  device?: number;
+  inode?: number;
 }
 
 /** The parts of Deno that are used here; `tryLockSync` came late. */
@@ -67,11 +72,7 @@ export class Lock {
   /** Takes a directory; throws {@link StorageTakenError} where another has it, unless it is to be taken from it. */
   static take(directory: string, description: string, takeOver: boolean): Lock {
     for (;;) {
-      const highest = Math.max(0, ...numbers(directory));
-      if (highest > 0 && !takeOver) {
-        const owner = ownerOf(fileOf(directory, highest));
-        if (owner) throw new StorageTakenError(`${description} is open in ${owner}`);
-      }
+      const highest = takeOver ? Math.max(0, ...numbers(directory)) : Lock.checkUnused(directory, description);
       const isAbandoned = highest > 0 && !isReleased(fileOf(directory, highest));
       const path = fileOf(directory, highest + 1);
       let fd;
@@ -84,7 +85,8 @@ export class Lock {
       let held: DenoFile | undefined;
       try {
         held = hold(path, true);
-        const owner: Owner = { pid: process.pid, started: startOf(statOf(process.pid)), host: host(), locked: held !== undefined };
+        const { dev: device, ino: inode } = fstatSync(fd);
+        const owner: Owner = { pid: process.pid, started: startOf(statOf(process.pid)), host: host(), locked: held !== undefined, device, inode };
         writeSync(fd, new TextEncoder().encode(JSON.stringify(owner)));
         // A number that was made and deleted since the directory was read can be made again; then there is a higher one.
         const present = numbers(directory);
@@ -104,6 +106,17 @@ export class Lock {
       closeSync(fd);
       remove(path);
     }
+  }
+
+  /**
+   * Checks a directory without writing to it, and throws {@link StorageTakenError} if it is in use. The result changes
+   * whenever the directory is opened.
+   */
+  static checkUnused(directory: string, description: string): number {
+    const highest = Math.max(0, ...numbers(directory));
+    const owner = highest > 0 && ownerOf(fileOf(directory, highest));
+    if (owner) throw new StorageTakenError(`${description} is open in ${owner}`);
+    return highest;
   }
 
   /** Nobody has taken it from us. */
@@ -149,7 +162,8 @@ function ownerOf(path: string): string | undefined {
 
 function presentOwner(path: string): string | undefined {
   const text = readFileSync(path, "utf8");
-  const age = Date.now() - statSync(path).mtimeMs;
+  const { mtimeMs, dev, ino } = statSync(path);
+  const age = Date.now() - mtimeMs;
   let owner: Owner;
   try {
     owner = JSON.parse(text) as Owner;
@@ -165,7 +179,10 @@ function presentOwner(path: string): string | undefined {
   }
   if (owner.host !== undefined && owner.host === host()) {
     const isThere = isRunning(owner);
-    if (isThere !== undefined) return isThere ? name : undefined;
+    // Another host may number the same file differently, so only the owner's host can recognise a copy.
+    if (isThere === false || (owner.inode ?? ino) !== ino) return undefined;
+    // The same inode on another device is a file system snapshot or a second mount. Only the heartbeat tells which.
+    if (isThere && (owner.device ?? dev) === dev) return name;
   }
   if (age > GONE) return undefined;
   return `${name}${owner.host === undefined ? "" : ` on ${owner.host}`} (last heartbeat ${Math.max(0, Math.round(age / 1000))} s ago). The lock expires after ${GONE / 1000} s without a heartbeat`;
@@ -189,7 +206,7 @@ const isMissing = (error: unknown) => (error as { code?: unknown }).code === "EN
  */
 function hold(path: string, exclusive: boolean): DenoFile | undefined {
   if (typeof Deno === "undefined") return undefined;
-  const file = Deno.openSync(path, { read: true, write: true });
+  const file = Deno.openSync(path, { read: true, write: exclusive });
   if (file.tryLockSync?.(exclusive)) return file;
   file.close();
   return undefined;
