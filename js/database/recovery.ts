@@ -45,9 +45,6 @@ const defaults = ({ logs, eventual, savePoints }: Store) => ({
   ...(eventual ? { "stop-writes-on-bgsave-error": "no" } : {}),
 });
 
-/** Ends the engine's explanation of why it cannot load a store. Errors of the store itself never contain it. */
-const UNREADABLE = ". Nothing was changed";
-
 /** Replaces a partly loaded instance with a new one. */
 type Restart = () => Kept;
 
@@ -91,8 +88,9 @@ function* openSteps(instance: Kept, storage: Storage, options: RecoverOptions, r
         options.onProgress,
       );
     } catch (error) {
-      const [why, advice] = messageOf(error).split(UNREADABLE);
-      if (!discard || !restart || (advice === undefined && !(error instanceof EngineLostError))) throw error;
+      // The engine sets `unreadable`. An error of the store itself, or too few databases, is no reason to discard data.
+      const why = error instanceof EngineLostError ? error.message : (error as { unreadable?: string })?.unreadable;
+      if (!discard || !restart || !why) throw error;
       discarded = why;
       ({ door } = instance = restart());
       yield* erase(store);

@@ -5,7 +5,7 @@ use super::{allocator, at, micros, Door};
 use crate::catalog::numbers::{operation, store as flag, want as bit};
 use crate::engine::SessionId;
 use crate::persist::{Cause, Goal, Mode, Operation, Reader, Recovery, Store};
-use js_sys::{Array, Function, Uint8Array};
+use js_sys::{Array, Function, Reflect, Uint8Array};
 use wasm_bindgen::prelude::*;
 
 /// About how many bytes are fetched ahead from an asynchronous store.
@@ -138,8 +138,9 @@ impl Door {
     }
 
     /// Takes the wanted object's bytes from `start` on, or `undefined` if it does not exist. `is_end` says that the
-    /// object ends with them. Throws if the store cannot be loaded.
-    pub fn recover(&mut self, bytes: Option<Uint8Array>, start: f64, is_end: bool) -> Result<(), JsError> {
+    /// object ends with them. Throws if the store cannot be loaded. The error has the reason, without advice, in
+    /// `tooFewDatabases` if that is the problem, and otherwise in `unreadable`.
+    pub fn recover(&mut self, bytes: Option<Uint8Array>, start: f64, is_end: bool) -> Result<(), JsValue> {
         let inner = &mut *self.inner;
         let Some(recovery) = &mut inner.recovery else { return Ok(()) };
         let range = bytes.as_ref().map(|bytes| start as u64..start as u64 + u64::from(bytes.length()));
@@ -150,9 +151,14 @@ impl Door {
             let advice = match damaged.cause {
                 Cause::Corrupt => ". To load the intact data and discard the rest, open with recover: \"salvage\"",
                 Cause::Memory => ". To evict keys until the rest fits, open with recover: \"evict\"",
+                Cause::Databases => ". Raise the databases option (--databases for a server)",
                 Cause::Unsupported => "",
             };
-            JsError::new(&format!("{damaged}. Nothing was changed{advice}"))
+            let error = JsValue::from(JsError::new(&format!("{damaged}. Nothing was changed{advice}")));
+            let property = if damaged.cause == Cause::Databases { "tooFewDatabases" } else { "unreadable" };
+            // Setting a property of a new Error cannot fail.
+            let _ = Reflect::set(&error, &property.into(), &damaged.to_string().into());
+            error
         })
     }
 

@@ -89,6 +89,7 @@ fn describe(error: LoadError) -> Fault {
         LoadError::Object(name, Failure::Lacks(group)) => {
             format!("ERR {name} contains {group}, which require the full build of Cachelet")
         }
+        LoadError::Object(name, Failure::Databases) => format!("ERR {name} needs a higher 'databases' option"),
         LoadError::Object(name, Failure::Corrupt(what)) => format!(
             "ERR {name} is corrupt: {what}. To load the intact data and discard the rest, open with recover: \"salvage\""
         ),

@@ -121,6 +121,10 @@ impl Engine {
         if !self.run_inside(id, command, args, &mut out, OnWait::Leave) {
             return Err(Failure::Corrupt(format!("blocking command '{}' in the log", name())));
         }
+        // MOVE, COPY and SWAPDB name a second database.
+        if out.strip_prefix(b"-").is_some_and(|error| error.starts_with(&Fault::DbIndex.bytes())) {
+            return Err(Failure::Databases);
+        }
         // Other errors are expected: a command that failed halfway, as PFADD does on a corrupt value, fails again.
         if out.strip_prefix(b"-").is_some_and(|error| error.starts_with(&Fault::NO_MEMORY.bytes())) {
             return Err(Failure::NoMemory(args.size().max(self.memory.last_missed())));
@@ -139,8 +143,7 @@ impl Target for Engine {
 
     fn replay(&mut self, time: i64, db: usize, args: Args) -> Result<(), Failure> {
         if db >= self.keyspace.databases() {
-            let there = self.keyspace.databases();
-            return Err(Failure::Corrupt(format!("the log uses database {db}, but 'databases' is {there}")));
+            return Err(Failure::Databases);
         }
         if self.early_reads().is_some_and(|early| early.is_filing()) {
             if self.file_for_early_reads(time, db, args).is_none() {

@@ -134,6 +134,7 @@ impl Recovery {
                 }
                 Err(Failure::Corrupt(what)) => self.damage("the log".into(), 0, what)?,
                 Err(Failure::Lacks(family)) => return Err(super::lacking("the log".into(), 0, family)),
+                Err(Failure::Databases) => return Err(super::too_few_databases(target)),
             }
         }
         state(target).journal = journal;

@@ -79,10 +79,12 @@ impl KeyLoader {
         let continues = version == VERSION && number != 0;
         let is_expected = if continues { self.partial.is_some() || self.skips } else { self.reset() };
         (self.db, self.segment, self.left) = (db as usize, segment as usize, (version < VERSION).then_some(number));
-        if is_expected && self.db < space.databases() && self.segment < SEGMENTS {
-            Ok(())
-        } else {
+        if !is_expected || self.segment >= SEGMENTS {
             Err(invalid())
+        } else if self.db >= space.databases() {
+            Err(Failure::Databases)
+        } else {
+            Ok(())
         }
     }
 

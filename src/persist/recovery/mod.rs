@@ -16,7 +16,7 @@ use super::log::Header;
 use super::manifest::{part_names, Chunk, Found, Manifest};
 use super::on_demand::{Patches, IS_BUILT};
 use super::{OnDemand, Store, CHUNKS, LOGS, MANIFEST};
-use crate::keyspace::Keyspace;
+use crate::keyspace::{Keyspace, SEGMENTS};
 use crate::memory::Usage;
 use crate::resp::Args;
 use crate::structures::order::sort_by;
@@ -69,6 +69,8 @@ pub enum Failure {
     Corrupt(String),
     /// It needs a command group that this build omits.
     Lacks(&'static str),
+    /// It uses a database that the engine does not have.
+    Databases,
     /// An allocation of about this size failed.
     NoMemory(usize),
 }
@@ -316,6 +318,7 @@ impl Recovery {
         match result {
             Ok(()) => Ok(()),
             Err(Failure::Lacks(family)) => Err(lacking(name.into(), body.frame.start, family)),
+            Err(Failure::Databases) => Err(too_few_databases(target)),
             Err(Failure::Corrupt(what)) if kind == Kind::Log => self.end_log(name.into(), body.frame.start, what),
             Err(Failure::Corrupt(what)) => {
                 self.keys.skip();
@@ -390,6 +393,11 @@ impl Recovery {
         };
         if cfg!(not(feature = "scripts")) && !manifest.libraries.is_empty() {
             return Err(lacking(MANIFEST.into(), 0, "functions"));
+        }
+        // Loading on demand would never look at these patches.
+        let segments = target.space().databases() * SEGMENTS;
+        if manifest.chunks.iter().any(|chunk| chunk.patch > 0 && chunk.from as usize >= segments) {
+            return Err(too_few_databases(target));
         }
         target.space().libraries.clone_from(&manifest.libraries);
         (self.report.found, self.report.snapshot_at) = (manifest.snapshot > 0, manifest.at);
@@ -554,6 +562,11 @@ fn newer(object: String, offset: u64, version: u8) -> Damaged {
 /// What a build that leaves out a family cannot read.
 fn lacking(object: String, offset: u64, family: &str) -> Damaged {
     beyond(object, offset, format!("it contains {family}, which require the full build of Cachelet"))
+}
+
+fn too_few_databases(target: &mut dyn Target) -> Damaged {
+    let what = format!("the data uses more than {} databases", target.space().databases());
+    Damaged { object: String::new(), offset: 0, what, cause: Cause::Databases }
 }
 
 fn beyond(object: String, offset: u64, what: String) -> Damaged {

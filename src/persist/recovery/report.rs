@@ -22,6 +22,8 @@ pub enum Cause {
     Unsupported,
     /// The data does not fit in memory.
     Memory,
+    /// The data is intact, but uses more databases than the engine has.
+    Databases,
 }
 
 /// What is wrong with an object.
@@ -43,7 +45,7 @@ impl fmt::Display for Damaged {
         match cause {
             Cause::Corrupt => write!(out, "{object} is corrupt at byte {offset}: {what}"),
             Cause::Unsupported => write!(out, "{object} cannot be read: {what}"),
-            Cause::Memory => out.write_str(what),
+            Cause::Memory | Cause::Databases => out.write_str(what),
         }
     }
 }
