@@ -304,7 +304,12 @@ export function upgrade(
   server.addEventListener("message", ({ data }: MessageEvent<string | ArrayBuffer>) =>
     session.receive(typeof data === "string" ? encode(data) : new Uint8Array(data)),
   );
-  for (const end of ["close", "error"]) server.addEventListener(end, () => session.end());
+  server.addEventListener("error", () => session.end());
+  server.addEventListener("close", () => {
+    session.end();
+    // Unless this end closes too, workerd reports the request as hung.
+    if (server.readyState !== WebSocket.CLOSED) server.close(1000);
+  });
   const offered = (header("sec-websocket-protocol") ?? "").split(",").map((name) => name.trim());
   const headers = offered.includes(SUBPROTOCOL) ? { "sec-websocket-protocol": SUBPROTOCOL } : {};
   return new Response(null, { status: 101, webSocket: client, headers } as ResponseInit);
