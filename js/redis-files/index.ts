@@ -2,10 +2,12 @@
 import { checkOptions } from "../errors/options.js";
 import { isBytes } from "../resp/bytes.js";
 import type { Cachelet } from "../client/client.js";
+import type { AsyncClient } from "../client/portable.js";
 import type { Instance } from "../database/instance.js";
 import { concat, Decoder, type Reply } from "../resp/codec.js";
 import { readText } from "../resp/text.js";
-import { FILE_BEGIN, FILE_END, FILE_EXPORT, FILE_FEED, FILE_FOUND, FILE_LAST, FILE_PIECE, FILE_REPLACE } from "../generated/numbers.js";
+import { FILE_BEGIN, FILE_END, FILE_EXPORT, FILE_FEED, FILE_FOUND, FILE_LAST, FILE_PIECE, FILE_REPLACE, FILE_SKIP } from "../generated/numbers.js";
+import { exportClient } from "./export-client.js";
 import { ImportError, LogReader } from "./log.js";
 
 export { ImportError } from "./log.js";
@@ -20,6 +22,8 @@ export interface ImportOptions {
    * changes, wants an empty database all the same.
    */
   replace?: boolean;
+  /** Skips RDB keys of types that Cachelet does not have, instead of failing. {@link ImportReport.skipped} counts them. */
+  skipUnsupported?: boolean;
 }
 
 /** What an import came to. */
@@ -32,6 +36,8 @@ export interface ImportReport {
   expired: number;
   /** Keys without elements, which a bug of old servers wrote; they were left out. */
   empty: number;
+  /** The number of keys that `skipUnsupported` skipped, by type name. */
+  skipped: Record<string, number>;
   /** Libraries of functions that were read, and commands of the append log about such. */
   functions: number;
   /** Modules whose data beside the keys was left out. */
@@ -45,7 +51,9 @@ export interface ImportReport {
 /** Bytes handed in at once, and bytes of a piece at least. */
 const BLOCK = 64 << 10;
 
-const MAGIC = "REDIS";
+/** The first bytes of an RDB file: REDIS, or VALKEY. */
+const SIGNATURES = ["REDIS", "VALKE"];
+const SIGNATURE_BYTES = 5;
 const EMPTY = new Uint8Array();
 
 /** Databases that read a file. */
@@ -53,10 +61,11 @@ const reading = new WeakSet<Instance>();
 
 /** An import that is under way; it has to be ended. */
 class Import {
-  readonly report: ImportReport = { version: 0, keys: 0, expired: 0, empty: 0, functions: 0, modules: [], commands: 0 };
+  readonly report: ImportReport = { version: 0, keys: 0, expired: 0, empty: 0, skipped: {}, functions: 0, modules: [], commands: 0 };
   /** The session that has the database to itself. */
   #session: number;
   readonly #isFresh: boolean;
+  readonly #skipsUnsupported: boolean;
   /** What the file is, once that is known. */
   #stage: "unknown" | "rdb" | "log" = "unknown";
   #head: Uint8Array = EMPTY;
@@ -65,8 +74,9 @@ class Import {
   #parts = 0;
 
   constructor(readonly instance: Instance, options: ImportOptions) {
-    checkOptions("importRdb", options, { replace: 1 });
-    const { replace = false } = options;
+    checkOptions("importRdb", options, { replace: 1, skipUnsupported: 1 });
+    const { replace = false, skipUnsupported = false } = options;
+    this.#skipsUnsupported = skipUnsupported;
     const { keys } = instance.stats();
     if (reading.has(instance)) throw new ImportError("another import into this database is in progress");
     if (keys > 0 && !replace) throw new ImportError(`the database holds ${keys} keys. Import into an empty database, or use the replace option`);
@@ -89,6 +99,7 @@ class Import {
   /** Begins the file, or its next part. */
   begin(): void {
     this.#step(this.#isFresh ? FILE_BEGIN : FILE_REPLACE, undefined, this.#session);
+    if (this.#skipsUnsupported) this.#step(FILE_SKIP);
     this.#stage = "unknown";
     this.#head = EMPTY;
     this.#log = undefined;
@@ -101,8 +112,8 @@ class Import {
     if (this.#stage === "unknown") {
       bytes = concat([this.#head, bytes]);
       this.#head = bytes;
-      if (bytes.length < MAGIC.length) return;
-      if (textOf(bytes.subarray(0, MAGIC.length)) === MAGIC) this.#stage = "rdb";
+      if (bytes.length < SIGNATURE_BYTES) return;
+      if (SIGNATURES.includes(textOf(bytes.subarray(0, SIGNATURE_BYTES)))) this.#stage = "rdb";
       else this.#beginLog(0);
     }
     for (let at = 0; at < bytes.length && this.#stage === "rdb"; at += BLOCK) {
@@ -117,12 +128,16 @@ class Import {
 
   /** The RDB file is over; `rest`, and `more`, stand behind it. */
   #endRdb(rest: Uint8Array, more: Uint8Array): void {
-    const [version, keys, expired, empty, functions, modules] = this.#step(FILE_FOUND) as [number, number, number, number, number, Uint8Array[]];
+    const [version, keys, expired, empty, functions, modules, skipped] = this.#step(FILE_FOUND) as [number, number, number, number, number, Uint8Array[], Reply[]];
     const { report } = this;
     report.version = version;
     report.keys += keys;
     report.expired += expired;
     report.empty += empty;
+    for (let at = 0; at < skipped.length; at += 2) {
+      const type = textOf(skipped[at] as Uint8Array);
+      report.skipped[type] = (report.skipped[type] ?? 0) + (skipped[at + 1] as number);
+    }
     report.functions += functions;
     report.modules = [...new Set([...report.modules, ...modules.map(textOf)])];
     this.#beginLog(this.#bytes - rest.length - more.length);
@@ -232,8 +247,20 @@ const exports = new WeakMap<Instance, object>();
  * later, where hashes have fields that expire. Taken without letting others run in between, it is of one instant; otherwise every
  * key is whole and there once, and those that are written meanwhile are as they were before or after.
  */
-export function* exportRdb(db: Cachelet): Generator<Uint8Array, void, undefined> {
-  const { instance } = db;
+export function exportRdb(db: Cachelet): Generator<Uint8Array, void, undefined>;
+/**
+ * Exports the database of an async client, such as a shared Deno database or a Durable Object cluster. Every key that exists
+ * throughout the export is included once. Writes during the export may or may not be included.
+ *
+ * @example
+ * await Deno.writeFile("dump.rdb", ReadableStream.from(exportRdb(await openShared("app", { kv }))));
+ */
+export function exportRdb(db: AsyncClient<unknown>): AsyncGenerator<Uint8Array, void, undefined>;
+export function exportRdb(db: Cachelet | AsyncClient<unknown>) {
+  return "instance" in db ? exportInstance(db.instance) : exportClient(db);
+}
+
+function* exportInstance(instance: Instance): Generator<Uint8Array, void, undefined> {
   const mine = {};
   exports.set(instance, mine);
   instance.door.rarely((engine) => engine.load_all());

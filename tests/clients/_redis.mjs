@@ -16,10 +16,13 @@ import { sleep } from "../support/wait.mjs";
 
 const program = redisProgram("redis-server");
 
+const folders = [];
+process.on("exit", () => folders.forEach((path) => rmSync(path, { recursive: true, force: true })));
+
 /** A folder that is removed at the end. */
 export function folder() {
   const path = mkdtempSync(join(tmpdir(), "cachelet-files-"));
-  process.on("exit", () => rmSync(path, { recursive: true, force: true }));
+  folders.push(path);
   return path;
 }
 

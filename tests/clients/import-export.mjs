@@ -360,7 +360,7 @@ describe("export", () => {
     await until(() => readdirSync(dir).length >= 2, { intervalMs: 5 });
     await server.stop("SIGKILL");
     assert.equal((await ended)[0], 1);
-    assert.match(said, /^cachelet: (?:the server closed the connection|.*ECONNRESET)\n$/);
+    assert.match(said, /^cachelet: 127.0.0.1:\d+: (?:the server closed the connection|.*ECONNRESET)\n$/);
     assert.deepEqual([readFileSync(file, "utf8"), readdirSync(dir)], ["what was there", ["all.rdb"]]);
   });
 
@@ -371,7 +371,11 @@ describe("export", () => {
     refused(/none\S* does not exist/, "import", join(dir, "none"));
     refused(/contains no appendonlydir/, "import", dir);
     refused(/is a directory/, "export", dir);
-    refused(/no such file or directory/, "export", join(dir, "none/x"), "--storage", folder());
+    const storage = folder();
+    const db = openSync({ storage: files(storage) });
+    db.set("a", "1");
+    await db.close();
+    refused(/no such file or directory/, "export", join(dir, "none/x"), "--storage", storage);
     refused(/unknown option --flush/, "import", dir, "--flush");
     refused(/unknown option --replace/, "export", join(dir, "x"), "--replace");
     refused(/--port must be a number/, "export", join(dir, "x"), "--port", "x");

@@ -1,7 +1,7 @@
 // A connection to a server that speaks RESP, replies with their types kept.
 import { connect, isIP, type Socket } from "node:net";
 import type { ConnectionOptions } from "node:tls";
-import { encodeCommand, encodeCommands } from "../../resp/codec.js";
+import { type Arg, encodeCommand, encodeCommands } from "../../resp/codec.js";
 import { type Node, nodeReader } from "../../resp/nodes.js";
 import { ReplyQueue } from "../../resp/reply-queue.js";
 
@@ -74,7 +74,7 @@ export class Wire {
   }
 
   /** Sends commands together; their replies, each of which is told to `answered` when it comes. */
-  callAll(commands: readonly (string | Uint8Array)[][], answered: (reply: Node, at: number) => void = () => {}): Promise<Node[]> {
+  callAll(commands: readonly Arg[][], answered: (reply: Node, at: number) => void = () => {}): Promise<Node[]> {
     return new Promise((done, fail) => {
       if (this.#ended) return fail(this.#ended);
       const replies: Node[] = [];

@@ -11,7 +11,7 @@ const CONTINUATION = 0,
   PING = 9,
   PONG = 10;
 
-/** Most bytes of a frame that is taken: what comes here is short. */
+/** The longest frame that is buffered. Binary frames are passed on in pieces, and have no limit. */
 const LONGEST = 1 << 20;
 
 /** Milliseconds between two looks whether the other side is there. */
@@ -22,6 +22,7 @@ export class RefusedError extends Error {}
 
 /** What becomes of a connection. */
 export interface Listener {
+  /** Takes the next bytes of the stream. Message boundaries are not preserved. */
   message(bytes: Uint8Array): void;
   /** It takes bytes again. */
   drained(): void;
@@ -34,6 +35,8 @@ export class WebSocketClient {
   readonly #listener: Listener;
   readonly #timer: ReturnType<typeof setInterval>;
   #held: Buffer = Buffer.alloc(0);
+  /** The bytes of the current binary frame that have yet to arrive. */
+  #payloadLeft = 0;
   #isAnswered = true;
   #why = "the connection was lost";
 
@@ -68,20 +71,32 @@ export class WebSocketClient {
     this.#held = this.#held.length > 0 ? Buffer.concat([this.#held, bytes]) : bytes;
     for (;;) {
       const held = this.#held;
+      if (this.#payloadLeft > 0 && held.length > 0) {
+        const piece = held.subarray(0, this.#payloadLeft);
+        this.#held = held.subarray(piece.length);
+        this.#payloadLeft -= piece.length;
+        this.#listener.message(piece);
+        continue;
+      }
       const short = held.length > 1 ? held[1]! & 0x7f : 0;
       const start = short === 127 ? 10 : short === 126 ? 4 : 2;
       if (held.length < start) return;
       const length = short === 127 ? Number(held.readBigUInt64BE(2)) : short === 126 ? held.readUInt16BE(2) : short;
-      if (length > LONGEST || held[1]! & 0x80) return this.#end("received an invalid WebSocket frame");
+      const opcode = held[0]! & 0x0f;
+      const isData = opcode === BINARY || opcode === CONTINUATION;
+      if ((length > LONGEST && !isData) || held[1]! & 0x80) return this.#end("received an invalid WebSocket frame");
+      if (isData) {
+        [this.#held, this.#payloadLeft] = [held.subarray(start), length];
+        continue;
+      }
       if (held.length < start + length) return;
       this.#held = held.subarray(start + length);
-      this.#frame(held[0]! & 0x0f, held.subarray(start, start + length));
+      this.#frame(opcode, held.subarray(start, start + length));
     }
   }
 
   #frame(opcode: number, payload: Buffer): void {
-    if (opcode === BINARY || opcode === CONTINUATION) this.#listener.message(payload);
-    else if (opcode === PING) this.#write(PONG, payload);
+    if (opcode === PING) this.#write(PONG, payload);
     else if (opcode === CLOSE) {
       const code = payload.length > 1 ? payload.readUInt16BE(0) : 1005;
       this.#write(CLOSE, payload.subarray(0, 2));
@@ -110,7 +125,7 @@ export class WebSocketClient {
 
   close(): void {
     this.#write(CLOSE, new Uint8Array([1000 >> 8, 1000 & 0xff]));
-    this.#socket.end();
+    this.#socket.destroySoon();
   }
 }
 

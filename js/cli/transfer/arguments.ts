@@ -1,0 +1,75 @@
+// The command line of `cachelet import` and `cachelet export`.
+import { connecting, numeric, standard, usage } from "../client/connection.js";
+import type { ConnectionOptions } from "./connection.js";
+import type { LayoutChoice } from "./directory.js";
+
+export const HELP = `cachelet import FILE [options]    Import a Redis data file into an empty server or cluster
+cachelet export FILE [options]    Export all data of a server or cluster, overwriting FILE
+
+  -h, --host host       Host of the Cachelet or Redis server, or of any cluster node (default: 127.0.0.1)
+  -p, --port port       Server port (default: 6380)
+  -u redis://...        Server URL, with optional user and password
+  -u wss://...          URL of a Durable Object or a cluster of them. Set CACHELET_TOKEN to its token
+  -a, --pass password   Password. The REDISCLI_AUTH environment variable is safer
+  --user name           ACL user name, used with -a
+  --storage directory   Use a data directory (see cachelet serve --storage) instead of a server. It must not be in use
+  --layout kind         single or workers: which data to use, if the directory holds both
+  --wait seconds        How long to wait for a cluster's slot migrations to end (default: 60)
+  --progress            Report progress even if standard error is not a terminal
+
+Import: FILE is an RDB file, an append-only file (AOF), an AOF manifest, a Redis data directory, or - for standard input.
+  --replace             Allow a non-empty server, and overwrite keys with the same name
+  --skip-unsupported    Skip and count RDB keys of types that Cachelet does not have, instead of failing
+
+Export: FILE can be - for standard output.
+  --aof                 Write an AOF with one RESTORE command per key, instead of an RDB file
+`;
+
+const DEFAULT_WAIT_MS = 60_000;
+const MAX_WAIT_SECONDS = 86_400;
+
+export interface Options extends ConnectionOptions {
+  path: string;
+  storage: string;
+  layout?: LayoutChoice;
+  waitMs: number;
+  progress: boolean;
+  replace: boolean;
+  skipUnsupported: boolean;
+  aof: boolean;
+}
+
+export function parseArguments(command: "import" | "export", args: readonly string[]): Options | "help" {
+  const flags = { progress: false, replace: false, skipUnsupported: false, aof: false };
+  const options: Options = { ...standard(), ...flags, path: "", storage: "", waitMs: DEFAULT_WAIT_MS };
+  for (let at = 0; at < args.length; at++) {
+    const option = args[at]!;
+    const value = () => args[++at] ?? usage(`${option} requires a value`);
+    if (option === "--help") return "help";
+    else if (option === "--replace" && command === "import") options.replace = true;
+    else if (option === "--skip-unsupported" && command === "import") options.skipUnsupported = true;
+    else if (option === "--aof" && command === "export") options.aof = true;
+    else if (option === "--progress") options.progress = true;
+    else if (option === "--storage") options.storage = value() || usage("--storage requires a directory");
+    else if (option === "--layout") options.layout = layoutNamed(value());
+    else if (option === "--wait") options.waitMs = 1000 * numeric(option, value(), MAX_WAIT_SECONDS);
+    else if (option === "-u" && /^(?:ws|http)s?:/i.test(args[at + 1] ?? "")) useWebSocket(value(), options);
+    else if (option.startsWith("-") && option.length > 1) {
+      if (!connecting(option, value, options)) usage(`unknown option ${option}. See --help`);
+    } else if (options.path === "") options.path = option;
+    else usage(`expected one file, got ${options.path} and ${option}`);
+  }
+  if (options.path === "") usage("missing FILE argument. See --help");
+  if (options.layout && !options.storage) usage("--layout requires --storage");
+  return options;
+}
+
+const layoutNamed = (name: string): LayoutChoice =>
+  name === "single" || name === "workers" ? name : usage("--layout must be single or workers");
+
+function useWebSocket(text: string, options: Options): void {
+  const url = new URL(URL.canParse(text) ? text.replace(/^http/i, "ws") : usage("-u: invalid URL"));
+  options.webSocket = url;
+  if (url.username) options.user = decodeURIComponent(url.username);
+  if (url.password) options.password = decodeURIComponent(url.password);
+}

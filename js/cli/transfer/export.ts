@@ -1,0 +1,151 @@
+// `cachelet export`: writes the data of a server, a cluster or a data directory as an RDB or append-only file.
+import { existsSync } from "node:fs";
+import type { Cachelet } from "../../client/client.js";
+import { keySlot } from "../../client/scatter.js";
+import { ReplyError } from "../../errors/index.js";
+import {
+  addLibraries,
+  type Batches,
+  type Item,
+  type Libraries,
+  LIST_LIBRARIES,
+  SeenKeys,
+  TransferError,
+} from "../../redis-files/dump.js";
+import { exportRdb } from "../../redis-files/index.js";
+import { toRdb } from "../../redis-files/writer.js";
+import { usage } from "../client/connection.js";
+import type { Options } from "./arguments.js";
+import type { Connection } from "./connection.js";
+import { fromDatabase, listLibraries, toLog } from "./copy.js";
+import { clusterIn, openForExport, type StoppedCluster, watchUnused } from "./directory.js";
+import { layoutOf } from "./layout.js";
+import { checkDestination, writeOutput } from "./output.js";
+import { warn, watchBytes, watchKeys } from "./report.js";
+import { connectServer, infoOf, totalKeys } from "./server.js";
+
+interface Written {
+  keys: number;
+  bytes: number;
+}
+
+/** Returns the exit code. */
+export async function runExport(options: Options): Promise<number> {
+  const { path } = options;
+  checkDestination(path);
+  const { keys, bytes } = await (options.storage ? exportDirectory(options) : exportServer(options));
+  const [out, name] = path === "-" ? [process.stderr, "standard output"] : [process.stdout, path];
+  out.write(`${name}: ${keys} keys, ${bytes} bytes\n`);
+  return 0;
+}
+
+async function writeKeys(batches: Batches, libraries: Libraries, { path, aof }: Options): Promise<Written> {
+  let keys = 0;
+  async function* counted() {
+    for await (const items of batches) {
+      keys += items.length;
+      yield items;
+    }
+  }
+  const bytes = await writeOutput(path, (aof ? toLog : toRdb)(counted(), libraries));
+  return { keys, bytes };
+}
+
+async function exportServer(options: Options): Promise<Written> {
+  const server = await connectServer(options, options.waitMs);
+  try {
+    const masters = await server.masters();
+    const total = await totalKeys(masters);
+    for (const master of masters) await checkReplication(master, total);
+    const libraries = await librariesOf(masters);
+    return await writeKeys(watchKeys(server.keys(), `writing ${options.path}`, total, options), libraries, options);
+  } finally {
+    server.close();
+  }
+}
+
+/** A replica that has never synchronized answers as if the data set were empty. */
+async function checkReplication(connection: Connection, keys: number): Promise<void> {
+  if ((await infoOf(connection, "replication")).get("master_link_status") !== "down") return;
+  const problem = `${connection.name} is a replica that is not connected to its master`;
+  if (keys === 0) throw new TransferError(`${problem}, and has no data. Export from the master`);
+  warn(`${problem}, so its data may be out of date`);
+}
+
+async function librariesOf(masters: readonly Connection[]): Promise<Libraries> {
+  const libraries: Libraries = new Map();
+  for (const master of masters) {
+    const [reply] = await master.run(0, [LIST_LIBRARIES]);
+    if (!(reply instanceof ReplyError)) addLibraries(libraries, reply!);
+    else if (reply.code === "NOPERM") warn(`skipped function libraries: ${reply.message}`);
+    // Servers before 7.0 have no functions.
+    else if (!reply.message.startsWith("ERR unknown command")) throw new TransferError(`FUNCTION: ${reply.message}`);
+  }
+  return libraries;
+}
+
+function noData(directory: string): never {
+  usage(`${directory} contains no Cachelet data. Specify the directory that was passed to cachelet serve --storage`);
+}
+
+/** A store has a manifest before anything has been saved or logged. */
+const hasSavedData = ({ recovered }: Cachelet): boolean => recovered!.found || recovered!.effects > 0;
+
+async function exportDirectory(options: Options): Promise<Written> {
+  const { storage, path } = options;
+  if (!existsSync(storage)) usage(`${storage} does not exist`);
+  const cluster = clusterIn(storage, options.layout);
+  if (!(cluster ? cluster.workers.some(({ hasStore }) => hasStore) : layoutOf(storage).hasStore)) noData(storage);
+  if (cluster) {
+    const libraries: Libraries = new Map();
+    return writeKeys(keysOfWorkers(cluster, libraries, options), libraries, options);
+  }
+  const checkUnchanged = watchUnused(storage);
+  const db = await openForExport(storage);
+  try {
+    checkUnchanged();
+    if (!hasSavedData(db)) noData(storage);
+    const { keys } = db.instance.stats();
+    const label = `writing ${path}`;
+    if (options.aof)
+      return await writeKeys(watchKeys(fromDatabase(db), label, keys, options), listLibraries(db), options);
+    return { keys, bytes: await writeOutput(path, watchBytes(exportRdb(db), label, 0, options)) };
+  } finally {
+    await db.close();
+  }
+}
+
+/** Loads one master at a time, and adds its function libraries to `libraries`. */
+async function* keysOfWorkers(cluster: StoppedCluster, libraries: Libraries, options: Options): AsyncGenerator<Item[]> {
+  const { workers, owners } = cluster;
+  const masters = workers.filter((worker) => owners.includes(worker) || worker.node.importing.length > 0);
+  for (const { store } of masters) if (!existsSync(store)) throw new TransferError(`${store} is missing`);
+  const checks = masters.map(({ store }) => watchUnused(store));
+  // An interrupted migration leaves a slot's keys on two masters. If both have a key, the owner's copy is current, so
+  // the other copies wait until all owners have been read.
+  const openSlots = new Set(masters.flatMap(({ node }) => node.importing));
+  const seen = new SeenKeys();
+  const migrated: Item[][] = [];
+  let hasData = false;
+  for (const worker of masters) {
+    const db = await openForExport(worker.store);
+    try {
+      hasData ||= hasSavedData(db);
+      listLibraries(db, libraries);
+      const total = db.instance.stats().keys;
+      const own = fromDatabase(db, (key) => owners[keySlot(key)] === worker);
+      for await (const items of watchKeys(own, `reading worker-${worker.number}`, total, options)) {
+        for (const { db, key } of items) if (openSlots.has(keySlot(key))) seen.add(db, key);
+        yield items;
+      }
+      const { importing } = worker.node;
+      if (importing.length > 0)
+        for (const items of fromDatabase(db, (key) => importing.includes(keySlot(key)))) migrated.push(items);
+    } finally {
+      await db.close();
+    }
+  }
+  if (!hasData) noData(options.storage);
+  for (const items of migrated) yield items.filter(({ db, key }) => seen.add(db, key));
+  for (const checkUnchanged of checks) checkUnchanged();
+}

@@ -1,0 +1,22 @@
+// Messages and progress lines of import and export.
+import type { Batches, Item } from "../../redis-files/dump.js";
+import type { Options } from "./arguments.js";
+import { watched } from "./progress.js";
+
+const MB = 1 << 20;
+
+export const warn = (text: string): void => void process.stderr.write(`cachelet: ${text}\n`);
+
+export const watchKeys = (batches: Batches, label: string, total: number, options: Options): AsyncGenerator<Item[]> =>
+  watched(batches, { label, total, unit: "keys", of: ({ length }) => length, logs: options.progress });
+
+/** `total` is in bytes, or 0 if it is unknown. */
+export function watchBytes(
+  chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  label: string,
+  total: number,
+  options: Options,
+): AsyncGenerator<Uint8Array> {
+  const of = ({ length }: Uint8Array) => length / MB;
+  return watched(chunks, { label, total: total / MB, unit: "MB", of, logs: options.progress });
+}

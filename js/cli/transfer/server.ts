@@ -1,0 +1,48 @@
+// The running server that an import or export addresses: a single one, or every master of a cluster.
+import { ask, countKeys, type Item, type Runner, scanKeys, textOf, TransferError } from "../../redis-files/dump.js";
+import type { Reply } from "../../resp/codec.js";
+import { Cluster } from "./cluster.js";
+import { Connection, type ConnectionOptions } from "./connection.js";
+
+/** `run` takes commands whose first argument is their key. */
+export interface Server extends Runner {
+  readonly name: string;
+  masters(): Promise<Connection[]>;
+  keys(): AsyncGenerator<Item[]>;
+  close(): void;
+}
+
+/** A Durable Object cluster counts as a single server, because its Worker routes the commands. */
+export async function connectServer(options: ConnectionOptions, waitMs: number): Promise<Server> {
+  const connection = await Connection.open(options);
+  try {
+    if ((await infoOf(connection, "cluster")).get("cluster_enabled") === "1") {
+      if (!options.webSocket) return new Cluster(connection, options, waitMs);
+      // The INFO of a Durable Object cluster comes from one shard, but its Worker answers HELLO.
+      const hello = ((await ask(connection, 0, "HELLO", 2)) as Reply[]).map(textOf);
+      if (hello[hello.indexOf("mode") + 1] !== "standalone")
+        throw new TransferError(`${connection.name} is one node of a cluster. Connect to its RESP port with -h and -p`);
+    }
+  } catch (error) {
+    connection.close();
+    throw error;
+  }
+  return {
+    name: connection.name,
+    masters: () => Promise.resolve([connection]),
+    keys: () => scanKeys(connection),
+    run: (db, commands) => connection.run(db, commands),
+    close: () => connection.close(),
+  };
+}
+
+export async function infoOf(connection: Connection, section: string): Promise<Map<string, string>> {
+  const fields = textOf(await ask(connection, 0, "INFO", section)).matchAll(/^(\w+):([^\r\n]*)/gm);
+  return new Map(Array.from(fields, ([, name, value]) => [name!, value!]));
+}
+
+export async function totalKeys(masters: readonly Connection[]): Promise<number> {
+  let total = 0;
+  for (const master of masters) for (const keys of (await countKeys(master)).values()) total += keys;
+  return total;
+}
