@@ -36,8 +36,8 @@ export interface ImportReport {
   expired: number;
   /** Keys without elements, which a bug of old servers wrote; they were left out. */
   empty: number;
-  /** The number of keys that `skipUnsupported` skipped, by type name. */
-  skipped: Record<string, number>;
+  /** With `skipUnsupported`: the number of skipped keys, by type name. */
+  skipped?: Record<string, number>;
   /** Libraries of functions that were read, and commands of the append log about such. */
   functions: number;
   /** Modules whose data beside the keys was left out. */
@@ -61,11 +61,10 @@ const reading = new WeakSet<Instance>();
 
 /** An import that is under way; it has to be ended. */
 class Import {
-  readonly report: ImportReport = { version: 0, keys: 0, expired: 0, empty: 0, skipped: {}, functions: 0, modules: [], commands: 0 };
+  readonly report: ImportReport = { version: 0, keys: 0, expired: 0, empty: 0, functions: 0, modules: [], commands: 0 };
   /** The session that has the database to itself. */
   #session: number;
   readonly #isFresh: boolean;
-  readonly #skipsUnsupported: boolean;
   /** What the file is, once that is known. */
   #stage: "unknown" | "rdb" | "log" = "unknown";
   #head: Uint8Array = EMPTY;
@@ -76,7 +75,7 @@ class Import {
   constructor(readonly instance: Instance, options: ImportOptions) {
     checkOptions("importRdb", options, { replace: 1, skipUnsupported: 1 });
     const { replace = false, skipUnsupported = false } = options;
-    this.#skipsUnsupported = skipUnsupported;
+    if (skipUnsupported) this.report.skipped = {};
     const { keys } = instance.stats();
     if (reading.has(instance)) throw new ImportError("another import into this database is in progress");
     if (keys > 0 && !replace) throw new ImportError(`the database holds ${keys} keys. Import into an empty database, or use the replace option`);
@@ -99,7 +98,7 @@ class Import {
   /** Begins the file, or its next part. */
   begin(): void {
     this.#step(this.#isFresh ? FILE_BEGIN : FILE_REPLACE, undefined, this.#session);
-    if (this.#skipsUnsupported) this.#step(FILE_SKIP);
+    if (this.report.skipped) this.#step(FILE_SKIP);
     this.#stage = "unknown";
     this.#head = EMPTY;
     this.#log = undefined;
@@ -134,7 +133,7 @@ class Import {
     report.keys += keys;
     report.expired += expired;
     report.empty += empty;
-    for (let at = 0; at < skipped.length; at += 2) {
+    for (let at = 0; report.skipped && at < skipped.length; at += 2) {
       const type = textOf(skipped[at] as Uint8Array);
       report.skipped[type] = (report.skipped[type] ?? 0) + (skipped[at + 1] as number);
     }

@@ -55,7 +55,13 @@ export class Cluster {
   async masters(): Promise<Connection[]> {
     const isUsable = ({ flags, slots }: NodeInfo) =>
       slots.length > 0 || flags.every((flag) => ["myself", "master", "nofailover"].includes(flag));
-    return (await this.#connectAll(isUsable)).map(({ connection }) => connection);
+    const masters: Connection[] = [];
+    for (const { node, connection } of await this.#connectAll(isUsable)) {
+      // The seed node may not have heard yet that an empty master has become a replica.
+      if (node.slots.length > 0 || (await viewOf(connection)).find(isMyself)!.flags.includes("master"))
+        masters.push(connection);
+    }
+    return masters;
   }
 
   /**

@@ -85,7 +85,7 @@ async function readFiles(files: readonly DataFile[], db: Cachelet, options: Opti
       : "";
     throw new ImportError(`${path}: ${error.message}${advice}`);
   });
-  const { expired, empty, skipped, modules, cut } = report;
+  const { expired, empty, skipped = {}, modules, cut } = report;
   if (expired > 0) warn(`skipped ${expired} expired keys`);
   if (empty > 0) warn(`skipped ${empty} empty keys`);
   for (const [type, keys] of Object.entries(skipped)) warn(`skipped ${keys} keys of unsupported type ${type}`);
