@@ -1,6 +1,7 @@
 #!/usr/bin/env node
 // The package's program: `cachelet serve`, `cachelet cli`, `cachelet import` and others. Each part is loaded when it is asked for.
 import { readFileSync } from "node:fs";
+import { setTitle } from "./cli/title.js";
 
 const HELP = `Cachelet: a Redis-compatible cache.
 
@@ -24,6 +25,8 @@ export function version(): string {
 
 /** Runs the program; resolves with its exit code, or with undefined while it goes on by itself. */
 async function main([command, ...args]: string[]): Promise<number | undefined> {
+  // First of all, because the arguments can contain credentials.
+  if (args.length > 0) setTitle(`cachelet ${command}`);
   switch (command) {
     case "serve":
       return (await import("./cli/serve/serve.js")).serveCommand(args, version());

@@ -27,8 +27,16 @@ export interface HostSettings {
   logfile: string;
   /** File that its process id is written to. */
   pidfile: string;
-  /** Folder that the database is kept in, below {@link dir}; empty where it is kept in memory alone. */
+  /** The data directory, relative to {@link dir}. If `--storage` names none, it is empty until `findData` has chosen one. */
   storage: string;
+  /** Whether the options ask for persistence, so that the server must not start without it. */
+  needsStorage: boolean;
+  /** Whether Redis' default save points apply, because there is a configuration file that says nothing else. */
+  hasDefaultSave: boolean;
+  /** Why a server that does not need its data directory cannot use it; usually empty. */
+  storageError: string;
+  /** The RDB file, append-only file or manifest to load at startup; usually empty. */
+  redisFile: string;
   /** What to do about damage in it. */
   recover: "refuse" | "salvage" | "evict";
   /** The port behind TLS, 0 for none. */
@@ -70,8 +78,8 @@ const PASSED_OVER = /^(?:activedefrag|active-defrag|aof|cluster|crash|io-threads
 /** Parameters of the host's that {@link apply} knows. */
 const OWN = ["port", "bind", "http-port", "http-token", "http-read-only-token", "http-read-token", "storage", "recover", "dir", "logfile", "pidfile", "aclfile", "include", "unixsocket", "unixsocketperm", "tls-port", "workers", "cluster-replicas"];
 
-/** Where the database is kept when persistence is asked for and no folder is named. */
-const STORAGE = "cachelet-data";
+/** Parameters that the engine only stores, and that the server reads. */
+const READ_BY_SERVER = ["dbfilename", "appenddirname", "appendfilename", "aof-load-truncated", "set-proc-title", "proc-title-template"];
 
 /** Lines on a master come behind the one that names it, wherever they stand. */
 const rank = ({ name, args }: Given) => (name !== "sentinel" ? 0 : args[0]?.toLowerCase() === "monitor" ? 2 : args.length === 2 ? 1 : 3);
@@ -91,6 +99,10 @@ export function readOptions(line: readonly string[], door: Door, defaults: Parti
     logfile: "",
     pidfile: "",
     storage: "",
+    needsStorage: false,
+    hasDefaultSave: false,
+    storageError: "",
+    redisFile: "",
     recover: "refuse",
     tlsPort: 0,
     clusterPort: 0,
@@ -128,7 +140,8 @@ export function readOptions(line: readonly string[], door: Door, defaults: Parti
   // What asks for persistence gets it; a Redis user names no folder for that.
   const saves = ({ name, args: words }: Given) => name.startsWith("shutdown-on-") && /\bsave\b/i.test(words.join(" "));
   const isKept = settings.given["save"] || settings.given["appendonly"]?.toLowerCase() === "yes" || engine.some(saves);
-  if (settings.storage === "" && isKept) settings.storage = STORAGE;
+  settings.needsStorage = settings.storage !== "" || !!isKept;
+  settings.hasDefaultSave = from === 1 && !save;
   if (settings.aclFile !== "" && engine.some(({ name }) => name === "user")) {
     throw new UsageError("users cannot be defined in both the configuration and an aclfile. Move them all to one of the two");
   }
@@ -139,7 +152,7 @@ export function readOptions(line: readonly string[], door: Door, defaults: Parti
 
 /** Gives the engine its part; answers the host's. */
 export function configured({ settings, directives }: Options, door: Door): HostSettings {
-  if (settings.storage !== "") door.expectStore();
+  door.expectStore();
   for (const given of directives) configure(given, door, settings);
   for (const [name, value] of [
     ["port", shown(settings.port)],
@@ -183,7 +196,7 @@ export function optionsOf({ settings, directives }: Options, worker: number, fol
       tlsPort: next(settings.tlsPort),
       clusterPort: next(settings.clusterPort),
       clusterFile: `${folder}/nodes.conf`,
-      storage: settings.storage && `${folder}/data`,
+      storage: `${folder}/data`,
       dir: folder,
       // These are of the whole.
       configFile: "",
@@ -342,7 +355,7 @@ function configure(given: Given, door: Door, settings: HostSettings): void {
   const { name } = given;
   try {
     door.configure(name, given.bytes);
-    if (door.rarely((engine) => engine.is_parameter_idle(name))) settings.ignored.push(name);
+    if (!READ_BY_SERVER.includes(name) && door.rarely((engine) => engine.is_parameter_idle(name))) settings.ignored.push(name);
   } catch (error) {
     const { message } = error as Error;
     const isUnknown = message.startsWith("Bad directive") && !parameters(door).includes(name);

@@ -21,11 +21,10 @@ import { dirname } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { StorageError, StorageTakenError } from "../errors/index.js";
-import type { InstantStorage, Limits, Operation, Store } from "./adapter.js";
+import type { InstantStorage, Operation, Store } from "./adapter.js";
 import { check, closed, isName } from "./internal/contract.js";
+import { limits } from "./internal/file-limits.js";
 import { Lock } from "./internal/lock.js";
-
-const limits: Limits = { object: 2 ** 30, operations: 100_000, bytes: 2 ** 31 };
 
 /** Most logs that are kept open. */
 const OPEN = 8;

@@ -220,6 +220,9 @@ impl Engine {
     /// Decides whether a command runs or waits, or returns the error of the first rule that rejects it.
     #[inline]
     pub(super) fn admit(&mut self, id: SessionId, command: Command, args: Args) -> Result<Admission, Fault> {
+        if self.loading.is_unchecked(id) {
+            return Ok(Admission::Run);
+        }
         Rule::evaluate(self, id, command, args)
     }
 }

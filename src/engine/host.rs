@@ -99,6 +99,14 @@ pub trait Host {
         Err(HostError::Unsupported)
     }
 
+    /// Prepares the data store for writing. A server that was started without persistence locks its directory only now.
+    fn claim_store(&self) -> HostResult {
+        Err(HostError::Unsupported)
+    }
+
+    /// Reports that the server has become a replica or a master, which the log shows in every line.
+    fn role_changed(&self, _is_replica: bool) {}
+
     /// Lists the objects in the data store, if it can be read synchronously.
     fn list_objects(&self) -> Option<Vec<String>> {
         None

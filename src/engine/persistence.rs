@@ -1,6 +1,7 @@
 //! The persistence commands, and the calls with which a host writes to the store.
 
 use super::blocking::StoreWait;
+use super::host::HostError;
 use super::{Call, Engine, PowerHandler, Session, SessionId};
 use crate::commands::{Handled, Outcome, TimeoutReply, Wait};
 use crate::persist::{Goal, Reason, Write};
@@ -52,8 +53,15 @@ const MIN_REWRITE_SHARE: u64 = 24;
 
 const NO_STORE: Fault = Fault::Text("ERR persistence is disabled. Open the database with the storage option");
 
-fn attached(engine: &Engine) -> Result<(), Fault> {
-    engine.persist.is_attached().then_some(()).ok_or(NO_STORE)
+/// Fails unless there is a store that a snapshot may be written to.
+fn check_store(engine: &Engine) -> Result<(), Fault> {
+    if !engine.persist.is_attached() {
+        return Err(NO_STORE);
+    }
+    match cfg!(feature = "server").then(|| engine.config.host().claim_store()) {
+        Some(Err(HostError::Failed(why))) => Err(Fault::made(format!("ERR cannot save: {why}"))),
+        _ => Ok(()),
+    }
 }
 
 fn simple(call: &mut Call, text: &str) -> Handled {
@@ -66,7 +74,7 @@ fn in_transaction(engine: &mut Engine, call: &Call) -> bool {
 }
 
 fn save(engine: &mut Engine, call: Call) -> Handled {
-    attached(engine)?;
+    check_store(engine)?;
     if engine.persist.running() == Some(Reason::Save) {
         return Err(Fault::Text("ERR Background save already in progress"));
     }
@@ -105,7 +113,7 @@ fn bgsave(engine: &mut Engine, mut call: Call) -> Handled {
         2 if call.args.is(1, "schedule") => true,
         _ => return Err(Fault::Syntax),
     };
-    attached(engine)?;
+    check_store(engine)?;
     let queued = in_transaction(engine, &call);
     match engine.persist.running() {
         Some(Reason::Save) => return Err(Fault::Text("ERR Background save already in progress")),
@@ -126,7 +134,7 @@ fn bgsave(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn bgrewriteaof(engine: &mut Engine, mut call: Call) -> Handled {
-    attached(engine)?;
+    check_store(engine)?;
     let queued = in_transaction(engine, &call);
     match engine.persist.running() {
         Some(Reason::Rewrite) => {

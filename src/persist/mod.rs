@@ -58,6 +58,11 @@ pub fn track(space: &mut crate::keyspace::Keyspace) {
     space.tracker.start(space.databases());
 }
 
+/// Whether these bytes are the manifest that a store has until its first snapshot is complete. Such a store holds no data.
+pub fn is_blank_manifest(bytes: &[u8]) -> bool {
+    matches!(manifest::Manifest::read(bytes), Ok(manifest::Found::Manifest(manifest)) if manifest.snapshot == 0)
+}
+
 /// Name of the manifest.
 pub const MANIFEST: &str = "manifest";
 

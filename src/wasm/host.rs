@@ -17,6 +17,8 @@
 //! sentinel crash
 //! info               section                                  lines of name:value
 //! sleep              seconds
+//! role               "S" for a replica, "M" for a master
+//! store claim
 //! store list                                                  one line per name
 //! store get          name                                     object
 //! ```
@@ -174,6 +176,16 @@ impl Host for Callbacks {
         let mut input = Vec::new();
         push_f64(&mut input, seconds);
         request("sleep", &input).map(drop)
+    }
+
+    #[cfg(feature = "server")]
+    fn claim_store(&self) -> HostResult {
+        request("store claim", &[]).map(drop)
+    }
+
+    #[cfg(feature = "server")]
+    fn role_changed(&self, is_replica: bool) {
+        let _ = request("role", if is_replica { b"S" } else { b"M" });
     }
 
     fn list_objects(&self) -> Option<Vec<String>> {

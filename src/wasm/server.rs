@@ -18,6 +18,21 @@ impl Door {
         Ok(shown(&lines.collect::<Vec<_>>()))
     }
 
+    /// Whether a store with this manifest has never completed a snapshot, and so holds no data.
+    pub fn is_blank_manifest(&self, bytes: &[u8]) -> bool {
+        crate::persist::is_blank_manifest(bytes)
+    }
+
+    /// Says whether imports load a starting server's own data, regardless of its role, slots and `maxmemory`.
+    pub fn import_at_start(&mut self, is_starting: bool) {
+        self.inner.engine.loading.imports_at_start = is_starting;
+    }
+
+    /// Says that the data in memory did not come from the store, so that the store needs a snapshot.
+    pub fn mark_unsaved(&mut self) {
+        self.inner.engine.persist.changes += 1;
+    }
+
     /// Tells a sentinel what the host saw happen, as to a script.
     pub fn tell_event(&mut self, level: u8, name: &str, text: &str) {
         self.inner.engine.tell_event(level, name, text);

@@ -1,7 +1,10 @@
 // Cachelet's server as a process, and RESP spoken to it byte by byte.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
 import { connect } from "node:net";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Decoder, encodeCommand } from "../../dist/resp/codec.js";
 import { FrameScanner } from "../../dist/resp/frames.js";
@@ -14,12 +17,14 @@ export const cli = `${root}dist/cli.js`;
 
 export { freePort };
 
-/** Starts `cachelet serve`; resolves when it has printed its addresses. `before` stands before all options. `runner` is what runs the program: Node by default. `workers` are threads that are a cluster. */
+/** Starts `cachelet serve`; resolves when it has printed its addresses. `before` stands before all options. `runner` is what runs the program: Node by default. `workers` are threads that are a cluster. It works in a temporary directory, so that servers share no data. */
 export async function startServer({ args: more = [], before = [], runner = [process.execPath], env = {}, workers = 0 } = {}) {
   const [port, httpPort] = [await freePort(workers || 1), await freePort(workers || 1)];
   const args = workers > 0 ? ["--workers", String(workers), ...more] : more;
   const [command, ...options] = runner;
-  const child = spawn(command, [...options, cli, "serve", ...before, "--port", String(port), "--http-port", String(httpPort), ...args], {
+  const cwd = mkdtempSync(join(tmpdir(), "cachelet-server-"));
+  const child = spawn(command.includes("/") ? resolve(command) : command, [...options, cli, "serve", ...before, "--port", String(port), "--http-port", String(httpPort), ...args], {
+    cwd,
     stdio: ["ignore", "pipe", "pipe"],
     env: { ...process.env, ...env },
   });
@@ -28,6 +33,7 @@ export async function startServer({ args: more = [], before = [], runner = [proc
   child.stdout.setEncoding("utf8").on("data", collect);
   child.stderr.setEncoding("utf8").on("data", collect);
   const ended = once(child, "exit");
+  child.on("exit", () => rmSync(cwd, { recursive: true, force: true }));
   while (!/^ {2}HTTP /m.test(output)) {
     const over = await Promise.race([ended.then(() => true), sleep(20)]);
     if (over) throw new Error(`the server ended before it listened:\n${output}`);

@@ -15,7 +15,7 @@ import { until } from "../support/wait.mjs";
 const folder = mkdtempSync(join(tmpdir(), "cachelet-cli-"));
 after(() => rmSync(folder, { recursive: true }));
 
-const run = (args, options = {}) => spawnSync(process.execPath, [cli, ...args], { encoding: "utf8", timeout: 20_000, ...options });
+const run = (args, options = {}) => spawnSync(process.execPath, [cli, ...args], { encoding: "utf8", timeout: 20_000, cwd: folder, ...options });
 const file = (name, text) => {
   const path = join(folder, name);
   writeFileSync(path, text);
@@ -115,7 +115,7 @@ describe("cachelet serve", () => {
   test("the words that test containers and supervisors wait for, in their order", async () => {
     const server = await startServer();
     await until(() => server.output().includes("Ready to accept connections"));
-    assert.match(server.output(), new RegExp(`^.* PID: ${server.pid}\\n(.*\\n)*Server initialized\\n(.*\\n)*Ready to accept connections\\n$`));
+    assert.match(server.output(), new RegExp(`^.* PID: ${server.pid}\\n(.*\\n)*.* Server initialized\\n(.*\\n)*.* Ready to accept connections\\n$`));
     await server.stop();
   });
 
@@ -163,7 +163,7 @@ describe("cachelet serve", () => {
 
   test("a configuration from standard input", async () => {
     const port = await freePort();
-    const child = spawn(process.execPath, [cli, "serve", "-", "--http-port", "0"], { stdio: ["pipe", "pipe", "inherit"] });
+    const child = spawn(process.execPath, [cli, "serve", "-", "--http-port", "0"], { cwd: mkdtempSync(join(folder, "stdin-")), stdio: ["pipe", "pipe", "inherit"] });
     child.stdin.end(`port ${port}\n`);
     for (let output = ""; !output.includes("Ready to accept connections"); ) output += (await once(child.stdout, "data"))[0];
     const raw = await Raw.open(port);
@@ -205,7 +205,6 @@ describe("cachelet serve", () => {
     };
     let server = await startServer();
     assert.match(server.output(), /^ {2}data is in memory only/m);
-    assert.match((await ask(server, "CONFIG", "SET", "appendonly", "yes")).message, /persistence is disabled/);
     await server.stop();
 
     server = await startServer({ args: ["--dir", dir, "--appendonly", "yes", "--appendfsync", "always"] });
@@ -264,7 +263,7 @@ describe("cachelet serve", () => {
       rmSync(dir, { recursive: true });
       assert.equal((await raw.call("SHUTDOWN")).message, "ERR Errors trying to SHUTDOWN. Check logs.");
       server.child.kill("SIGTERM");
-      await until(() => /termination requested\ncould not persist all writes: .*\nthe server is still running/.test(server.output()));
+      await until(() => /termination requested\n(?:.*\n)?.* # could not persist all writes: .*\n.* # the server is still running/.test(server.output()));
       assert.equal(await raw.call("GET", "a"), "1");
       raw.send(`${last}\r\n`);
       if (server.child.exitCode === null) await once(server.child, "exit");

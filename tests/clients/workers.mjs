@@ -7,8 +7,7 @@ import { Cluster } from "ioredis";
 import { createCluster } from "redis";
 import { folder } from "./_redis.mjs";
 import { until } from "./_replicas.mjs";
-import { cli, Raw, root, startServer } from "./_server.mjs";
-import { spawnSync } from "node:child_process";
+import { Raw, root, startServer } from "./_server.mjs";
 import { sleep } from "../support/wait.mjs";
 
 const closing = [];
@@ -70,7 +69,7 @@ test("clients of clusters use it at once; another is sent elsewhere; options rea
   assert.equal(await server.stop(), 0);
 });
 
-test("what is stored is there at the next start, at other ports; fewer workers are refused", async () => {
+test("what is stored is there at the next start, at other ports", async () => {
   const dir = folder();
   const args = ["--dir", dir, "--appendonly", "yes"];
   const first = await start(2, ...args);
@@ -79,14 +78,6 @@ test("what is stored is there at the next start, at other ports; fewer workers a
   io.disconnect();
   assert.equal(await first.stop("SIGINT"), 0);
   assert.deepEqual(readdirSync(`${dir}/cachelet-data`), ["worker-1", "worker-2"]);
-
-  const fewer = spawnSync(
-    process.execPath,
-    [cli, "serve", "--port", String(first.port), "--http-port", "none", "--workers", "1", ...args],
-    { encoding: "utf8" },
-  );
-  assert.match(fewer.stderr, /was created with more than 1 workers/);
-  assert.equal(fewer.status, 1);
 
   const second = await start(2, ...args);
   const again = clusterClient(second);

@@ -1,4 +1,5 @@
 // Nodes that become one cluster, as `redis-cli --cluster create` has it, and that find each other again at other ports.
+import { slotRanges } from "../../client/core/fixed-shards.js";
 import type { Arg, Reply } from "../../resp/codec.js";
 
 /** A node that can be asked. */
@@ -19,22 +20,27 @@ interface Line {
   flags: string[];
   isLinked: boolean;
   master: string;
+  epoch: number;
   slots: [first: number, last: number][];
+  importing: number[];
 }
 
-const SLOTS = 16384;
+export const SLOTS = 16384;
 
 /** How long a cluster may take to find itself before the server is ready all the same, in milliseconds; and between two looks. */
 const PATIENCE = 15_000;
 const LOOK = 50;
 
 /** What a node knows of its cluster; itself first. */
-async function viewOf(node: ClusterNode): Promise<Line[]> {
-  const lines = String(await node.ask("CLUSTER", "NODES"))
-    .trim()
+const viewOf = async (node: ClusterNode): Promise<Line[]> => nodesIn(String(await node.ask("CLUSTER", "NODES")));
+
+/** Parses the reply of CLUSTER NODES, or a nodes.conf. The node itself comes first. */
+export function nodesIn(text: string): Line[] {
+  const lines = text
     .split("\n")
+    .filter((line) => line !== "" && !line.startsWith("vars "))
     .map((line): Line => {
-      const [id = "", address = "", flags = "", master = "", , , , link, ...slots] = line.split(" ");
+      const [id = "", address = "", flags = "", master = "", , , epoch, link, ...slots] = line.split(" ");
       const ranges = slots
         .filter((range) => !range.startsWith("["))
         .map((range): [number, number] => [parseInt(range), parseInt(range.slice(range.indexOf("-") + 1))]);
@@ -44,7 +50,9 @@ async function viewOf(node: ClusterNode): Promise<Line[]> {
         flags: flags.split(","),
         isLinked: link === "connected",
         master,
+        epoch: Number(epoch),
         slots: ranges,
+        importing: slots.filter((range) => range.includes("-<-")).map((range) => parseInt(range.slice(1))),
       };
     });
   return lines.sort((a, b) => Number(b.flags.includes("myself")) - Number(a.flags.includes("myself")));
@@ -66,16 +74,16 @@ export async function assemble(nodes: readonly ClusterNode[], replicas: number, 
   const views = await Promise.all(nodes.map(viewOf));
   const taken = new Uint8Array(SLOTS);
   for (const [first, last] of views.flat().flatMap(({ slots }) => slots)) taken.fill(1, first, last + 1);
-  const masters = Math.floor(nodes.length / (replicas + 1));
+  const ranges = slotRanges(Math.floor(nodes.length / (replicas + 1)));
   for (const [at, node] of nodes.entries()) {
     const [me, ...others] = views[at]!;
     // Possible only while it knows nobody. Those with the same would find that out by themselves, one after another.
     if (others.length === 0 && me!.slots.length === 0)
       await node.ask("CLUSTER", "SET-CONFIG-EPOCH", at + 1).catch(() => {});
-    if (at >= masters || !me!.flags.includes("master") || me!.slots.length > 0) continue;
+    if (at >= ranges.length || !me!.flags.includes("master") || me!.slots.length > 0) continue;
     const free: number[] = [];
-    for (let slot = Math.ceil((SLOTS * at) / masters); slot < (SLOTS * (at + 1)) / masters; slot++)
-      if (!taken[slot]) free.push(slot);
+    const [first, last] = ranges[at]!;
+    for (let slot = first; slot <= last; slot++) if (!taken[slot]) free.push(slot);
     if (free.length > 0) await node.ask("CLUSTER", "ADDSLOTS", ...free);
   }
 

@@ -2,6 +2,7 @@
 import type { Cachelet } from "../../client/client.js";
 import type { Instance } from "../../database/instance.js";
 import { EngineLostError } from "../../errors/index.js";
+import { type Say, WARNING } from "./log.js";
 
 /** Ends the process with an exit code; why is said first. */
 export type End = (why: string, code: number) => Promise<void>;
@@ -19,8 +20,7 @@ export function onSignals(signalled: Signalled): void {
 /** What an end needs. */
 export interface Ending {
   db: Cachelet;
-  /** Writes a line of the log. */
-  say(text: string): void;
+  say: Say;
   explain(error: unknown): string;
   /** Closes what listens. */
   close(): Promise<void>;
@@ -48,10 +48,13 @@ export function arrangeEnd({ db, say, explain, close, forget, stays, signals }: 
     try {
       await instance.persistence?.settle();
     } catch (error) {
-      say(`could not persist all writes: ${explain(error)}`);
+      say(`could not persist all writes: ${explain(error)}`, WARNING);
       if (!instance.closed && instance.door.rarely((engine) => engine.refuse_shutdown())) {
         instance.drain();
-        say("the server is still running. To exit anyway, use SHUTDOWN FORCE, or SHUTDOWN NOSAVE if appendonly is off");
+        say(
+          "the server is still running. To exit anyway, use SHUTDOWN FORCE, or SHUTDOWN NOSAVE if appendonly is off",
+          WARNING,
+        );
         return false;
       }
     }
@@ -69,7 +72,7 @@ export function arrangeEnd({ db, say, explain, close, forget, stays, signals }: 
     }
     await close();
     await db.close().catch((error: unknown) => {
-      say(`could not persist all writes: ${explain(error)}`);
+      say(`could not persist all writes: ${explain(error)}`, WARNING);
       code ||= 1;
     });
     forget();

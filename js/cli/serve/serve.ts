@@ -4,7 +4,10 @@ import { Cachelet } from "../../client/client.js";
 import { Instance } from "../../database/instance.js";
 import { goIntoBackground, supervisor, tellReady } from "./supervisor.js";
 import { configured, readOptions, UsageError } from "../options.js";
-import { attempt, explain, marked, type Say, startServer } from "./server.js";
+import { findData } from "./find-data.js";
+import { isSummary, NOTICE, type Role, type Say, stamped, WARNING } from "./log.js";
+import { attempt, explain, startServer } from "./server.js";
+import { ServerTitle } from "./server-title.js";
 
 const HELP = `cachelet serve [redis.conf] [--name value]...
 
@@ -20,6 +23,7 @@ Pass redis.conf parameters as options, for example --port 7000 --maxmemory 100mb
   --requirepass secret           Password for clients
   --appendonly yes               Persist data with an append-only log. For snapshots only: --appendonly no --save 60 1
   --storage directory            Persist data in this directory instead of cachelet-data
+  --dir directory                Working directory. Redis' dump.rdb or appendonlydir there is loaded at the first start
   --recover salvage              Load the intact part of corrupt storage instead of refusing to start
   --recover evict                Evict keys while loading if the stored data does not fit in memory
   --http-port 8787               Port for REST, WebSocket, the console and /metrics (default: 8787), "any" or "none"
@@ -60,15 +64,19 @@ export async function serveCommand(args: readonly string[], version: string): Pr
     if (settings.dir) enter(settings.dir);
     const { logfile } = settings;
     const write = (line: string) => attempt(() => void (logfile ? appendFileSync(logfile, `${line}\n`) : process.stdout.write(`${line}\n`)));
+    let ownRole: Role = isSentinel ? "X" : parameter("replicaof") ? "S" : "M";
     const isTold = parameter("syslog-enabled") === "yes";
-    const tell = isTold ? (await import("./syslog.js")).systemLog(parameter("syslog-ident"), parameter("syslog-facility"), write) : undefined;
-    const say: Say = (text, level) => {
-      write(marked(text, level));
-      tell?.(text, level ?? 2);
+    const tell = isTold ? (await import("./syslog.js")).systemLog(parameter("syslog-ident"), parameter("syslog-facility"), (why) => write(stamped(why, WARNING, ownRole))) : undefined;
+    const say: Say = (text, level, role = ownRole) => {
+      write(!logfile && isSummary(text, level) ? text : stamped(text, level ?? NOTICE, role));
+      tell?.(text, level ?? NOTICE);
     };
     if (logfile) complain = say;
     // Programs that start a redis-server wait for words of its log: these, and those behind the last door below.
     say(`cachelet ${version}, PID: ${process.pid}\nServer initialized`);
+    const title = new ServerTitle(args, settings, parameter);
+    if (!title.show()) say("WARNING: cannot hide the credentials in the command line from other users of this machine. Put them in a configuration file", WARNING);
+    if (!isSentinel) await findData({ module, door: instance.door, parameter, settings, say });
     if (settings.workers > 0) {
       if (isSentinel) throw new UsageError("--sentinel cannot be combined with --workers");
       // That one has read the options.
@@ -78,14 +86,17 @@ export async function serveCommand(args: readonly string[], version: string): Pr
       const sentinel = isSentinel ? await import("./sentinel.js") : undefined;
       sentinel?.checkConfig(settings.configFile);
       const tellEvent = (level: number, name: string, text: string) => instance.work(() => instance.door.rarely((engine) => engine.tell_event(level, name, text)));
-      await startServer(db, settings, { say, watcher, ...(sentinel ? { files: (files) => sentinel.sentinelFiles(settings.configFile, say, tellEvent, files) } : {}) });
+      await startServer(db, settings, { say, onRole: (role) => (ownRole = role), watcher, ...(sentinel ? { files: (files) => sentinel.sentinelFiles(settings.configFile, say, tellEvent, files) } : {}) });
+      // The port is known now, even if it was "any".
+      title.show();
+      instance.door.rarely((engine) => engine.set_settings_store((changes: string[]) => title.update(changes)));
     }
     say("Ready to accept connections");
     tellReady(watcher, say);
     return undefined;
   } catch (error) {
     await db?.close().catch(() => {});
-    complain(explain(error));
+    complain(explain(error), WARNING);
     attempt(() => void process.stderr.write(`cachelet: ${explain(error)}\n`));
     return 1;
   }

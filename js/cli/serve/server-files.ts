@@ -20,6 +20,7 @@ import type { Store } from "../../storage/adapter.js";
 import { textOf } from "../input.js";
 import type { HostSettings } from "../options.js";
 import { quote } from "../../resp/print.js";
+import type { Role } from "./log.js";
 import type { Secured } from "./tls.js";
 
 /** One parameter as the engine has it. */
@@ -54,6 +55,11 @@ export interface Surroundings {
   settings: HostSettings;
   /** Where the database is kept. */
   store(): Store | undefined;
+  /** Locks the data directory for writing. Returns the reason if that fails. */
+  claimStore(): string | undefined;
+  onRole(role: Role): void;
+  /** The values of `save` and `appendonly` at startup, unless the options chose them. */
+  impliedPersistence(): Readonly<Record<string, string>> | undefined;
   /** What is done by TLS, if anything is. */
   tls?: Secured;
 }
@@ -72,6 +78,8 @@ export function serverFiles(around: Surroundings): (what: string, text: Uint8Arr
         [...processInfo(decoder.decode(text), around), ...(decoder.decode(text) === "stats" ? turns() : [])].join("\n"),
       );
     if (what === "tls") return renewed(around.tls, decoder.decode(text).split("\0"));
+    if (what === "role") return void around.onRole(decoder.decode(text) as Role);
+    if (what === "store claim") return around.claimStore() ?? new Uint8Array();
     if (what.startsWith("store")) return fromStore(around.store(), what, decoder.decode(text));
     const path = what === "config rewrite" ? config : what.startsWith("cluster") ? cluster : users;
     if (path === "") return undefined;
@@ -82,7 +90,13 @@ export function serverFiles(around: Surroundings): (what: string, text: Uint8Arr
         path,
         what === "acl save" || what === "cluster save"
           ? text
-          : encode(rewritten(decoder.decode(textOf(readFileSync(path))), parametersOf(text), users !== "")),
+          : encode(
+              rewritten(
+                decoder.decode(textOf(readFileSync(path))),
+                withPersistence(parametersOf(text), around.impliedPersistence()),
+                users !== "",
+              ),
+            ),
       );
       return new Uint8Array();
     } catch (error) {
@@ -183,9 +197,13 @@ export function replaceFile(link: string, bytes: Uint8Array): void {
     rmSync(part, { force: true });
     throw error;
   }
+  flushDirectory(dirname(path));
+}
+
+/** Makes the names in a directory durable. */
+export function flushDirectory(path: string): void {
   try {
-    // The new name is on the disk with its directory.
-    const directory = openSync(dirname(path), "r");
+    const directory = openSync(path, "r");
     fsyncSync(directory);
     closeSync(directory);
   } catch {
@@ -206,6 +224,16 @@ function parametersOf(text: Uint8Array): Parameter[] {
     at = end + 1;
   }
   return parameters;
+}
+
+/**
+ * The defaults of `save` and `appendonly` depend on each other and on the presence of a configuration file. So a rewrite
+ * adds neither while both have their implied values, and otherwise writes both.
+ */
+function withPersistence(parameters: Parameter[], implied: Readonly<Record<string, string>> | undefined): Parameter[] {
+  const pair = parameters.filter(({ name }) => name === "save" || name === "appendonly");
+  const isDefault = pair.every(({ name, value }) => implied?.[name] === decoder.decode(value));
+  return parameters.map((parameter) => (pair.includes(parameter) ? { ...parameter, isDefault } : parameter));
 }
 
 /**

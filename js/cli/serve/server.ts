@@ -3,11 +3,12 @@ import { rmSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import type { Cachelet } from "../../client/client.js";
 import { StorageError } from "../../errors/index.js";
-import { openStore } from "../../database/recovery.js";
 import { type Server, serve, type ServeOptions, UnsafeAddressError } from "../../server/index.js";
-import { files as storeIn } from "../../storage/files.js";
 import { arrangeEnd, onSignals } from "./ending.js";
+import { describeData, loadData, type Loading } from "./load.js";
+import { type Role, type Say, WARNING } from "./log.js";
 import { serverFiles } from "./server-files.js";
+import { ServerStore } from "./server-store.js";
 import { fromSourceAddress } from "./source-address.js";
 import type { supervisor } from "./supervisor.js";
 import { type HostSettings, UsageError } from "../options.js";
@@ -16,16 +17,13 @@ import type { Secured } from "./tls.js";
 /** Bytes that WebAssembly's memory can come to. */
 const MOST = 2 ** 32;
 
-/** Writes a line of the log; the engine's have a level, from 0 for debugging to 3 for a warning. */
-export type Say = (text: string, level?: number) => void;
-
-/** A line of the log, which shows how important it is as redis-server's do. */
-export const marked = (text: string, level?: number): string =>
-  level === undefined ? text : `${".-*#"[level]} ${text}`;
-
 /** What a server's start is given beside its settings. */
 export interface Surroundings {
   say: Say;
+  /** Called when the server becomes a replica or a master. */
+  onRole: (role: Role) => void;
+  /** Called when the server has locked its data directory. */
+  onLocked?: () => void;
   watcher: ReturnType<typeof supervisor>;
   /** What a sentinel adds to the files that the engine asks for. */
   files?: (files: ReturnType<typeof serverFiles>) => ReturnType<typeof serverFiles>;
@@ -40,10 +38,14 @@ export interface Surroundings {
 /** Starts the server of an engine that has its options. */
 export async function startServer(db: Cachelet, settings: HostSettings, surroundings: Surroundings): Promise<void> {
   const { instance } = db;
-  const { say, watcher, files: more } = surroundings;
+  const { say, onRole, onLocked = () => {}, watcher, files: more } = surroundings;
+  const parameter = (name: string) => instance.door.rarely((engine) => engine.parameter(name)) ?? "";
+  // A sentinel has no data.
+  const store = more ? undefined : new ServerStore(resolve(settings.storage), say, onLocked);
+  let implied: Record<string, string> | undefined = more && { save: "", appendonly: "no" };
   const users = settings.aclFile && resolve(settings.aclFile);
   const tls = Object.fromEntries(Object.entries(settings.given).filter(([name]) => name.startsWith("tls-")));
-  const replicates = instance.door.rarely((engine) => engine.parameter("tls-replication")) ?? "no";
+  const replicates = parameter("tls-replication");
   const secured =
     settings.tlsPort || tls["tls-cert-file"] || replicates === "yes"
       ? new (await import("./tls.js")).Secured({ ...tls, "tls-replication": replicates })
@@ -55,7 +57,16 @@ export async function startServer(db: Cachelet, settings: HostSettings, surround
     cluster,
     supervisor: watcher,
     settings,
-    store: () => instance.persistence?.store,
+    store: () => store,
+    claimStore() {
+      try {
+        return void store?.claim();
+      } catch (error) {
+        return explain(error);
+      }
+    },
+    onRole,
+    impliedPersistence: () => implied,
     ...(secured ? { tls: secured } : {}),
   });
   instance.door.setFiles(more?.(files) ?? files);
@@ -63,16 +74,12 @@ export async function startServer(db: Cachelet, settings: HostSettings, surround
   if (users) loadUsers(db);
   // Who it is must outlive it.
   if (more) db.call("SENTINEL", "FLUSHCONFIG");
-  const limit = Number(instance.door.rarely((engine) => engine.parameter("maxmemory")));
+  const limit = Number(parameter("maxmemory"));
   if (limit > MOST)
-    say(`maxmemory ${limit} exceeds the WebAssembly memory limit. Eviction starts at ${MOST} bytes instead`);
-  await run(
-    db,
-    settings,
-    secured,
-    surroundings,
-    more ? () => [`Sentinel ID ${db.call("SENTINEL", "MYID")}, state saved in ${settings.configFile}`] : kept,
-  );
+    say(`maxmemory ${limit} exceeds the WebAssembly memory limit. Eviction starts at ${MOST} bytes instead`, WARNING);
+  await run(db, settings, secured, store, surroundings);
+  if (!settings.needsStorage && settings.hasDefaultSave)
+    implied = { save: parameter("save"), appendonly: parameter("appendonly") };
 }
 
 /** Writes what nobody may be there to read. */
@@ -96,10 +103,10 @@ async function run(
   db: Cachelet,
   settings: HostSettings,
   secured: Secured | undefined,
+  store: ServerStore | undefined,
   { say, stays, signals = onSignals, takeOver = false }: Surroundings,
-  about: typeof kept,
 ): Promise<void> {
-  const warn = (text: string) => say(text, 3);
+  const warn = (text: string) => say(text, WARNING);
   db.instance.dial = fromSourceAddress(db.instance, warn);
   if (secured) {
     const dial = fromSourceAddress(db.instance, warn, secured.dial);
@@ -107,7 +114,7 @@ async function run(
       try {
         return await dial(host, port);
       } catch (error) {
-        say(`TLS connection to ${host}:${port} failed: ${explain(error)}`);
+        say(`TLS connection to ${host}:${port} failed: ${explain(error)}`, WARNING);
         throw error;
       }
     };
@@ -148,7 +155,7 @@ async function run(
       noHttp = explain(error);
       return serve(db, { ...options, httpPort: false });
     }));
-  if (settings.storage) await load(db, settings, takeOver, listen);
+  if (store) await load(db, { store, settings, say, takeOver }, listen);
   const server = await (starting ?? listen());
   if (secured) secured.listeners = server.resp.filter(({ renew }) => renew);
   // Where any was asked for, replicas and sentinels tell others the one it got.
@@ -163,7 +170,8 @@ async function run(
   db.instance.arrange();
   if (settings.pidfile) writeFileSync(settings.pidfile, `${process.pid}\n`);
 
-  for (const line of about(db, settings)) say(`  ${line}`);
+  if (store) for (const line of describeData(db, store)) say(`  ${line}`);
+  else say(`  Sentinel ID ${db.call("SENTINEL", "MYID")}, state saved in ${settings.configFile}`);
   for (const { host, port } of server.resp)
     say(`  RESP  ${port ? `${host}:${port}` : host}${port && port === settings.tlsPort ? "  (TLS)" : ""}`);
   if (settings.clusterPort) say(`  cluster bus on port ${settings.clusterPort}`);
@@ -174,12 +182,7 @@ async function run(
 }
 
 /** Reads the database back. Clients are served from the beginning, and answered LOADING; a cluster's node is silent until it has its data. */
-async function load(
-  db: Cachelet,
-  { storage, recover, given, clusterPort }: HostSettings,
-  takeOver: boolean,
-  listen: () => Promise<Server>,
-): Promise<void> {
+async function load(db: Cachelet, loading: Loading, listen: () => Promise<Server>): Promise<void> {
   let server: Server | undefined;
   let refused: unknown;
   const onLoading = async () => {
@@ -191,43 +194,14 @@ async function load(
     }
   };
   try {
-    await openStore(db.instance, storeIn(resolve(storage)), {
-      recover,
-      takeOver,
-      config: given,
-      ...(clusterPort ? {} : { onLoading }),
-    });
+    await loadData(db, loading.settings.clusterPort ? loading : { ...loading, listen: onLoading });
   } catch (error) {
     await server?.close();
     // Whoever closed the database meanwhile ends the process.
     if (db.instance.closed) return new Promise(() => {});
+    if (!db.instance.persistence) attempt(() => loading.store.close());
     throw refused ?? error;
   }
-}
-
-/** Where the database is kept, and what was found there. */
-function kept(db: Cachelet, settings: HostSettings): string[] {
-  const { recovered } = db;
-  if (!recovered) return ["data is in memory only. Use --storage DIRECTORY or --appendonly yes to persist it"];
-  const get = (name: string) => (db.call("CONFIG", "GET", name) as Record<string, string>)[name]!;
-  const log = get("appendonly") === "yes" ? `append log, appendfsync ${get("appendfsync")}` : "no append log";
-  const lines = [
-    `persisting to ${resolve(settings.storage)}: ${log}; ${get("save") ? `snapshots, save ${get("save")}` : "no save points"}`,
-  ];
-  const { found, keys, snapshotAt, effects, bytes, ms, cut, lost } = recovered;
-  if (found) {
-    const snapshot =
-      snapshotAt > 0 ? `${keys} keys in the snapshot of ${new Date(snapshotAt).toISOString()}` : "no snapshot";
-    lines.push(
-      `found ${snapshot}, ${effects} changes in the log: loaded ${db.instance.stats().keys} keys from ${bytes} bytes in ${Math.round(ms)} ms`,
-    );
-  }
-  if (cut)
-    lines.push(
-      `discarded an incomplete write at the end of ${cut.object} (${cut.bytes} bytes at offset ${cut.offset}). This is expected after a crash`,
-    );
-  for (const what of lost) lines.push(`lost: ${what}`);
-  return lines;
 }
 
 /** What went wrong, for whoever started the server. */

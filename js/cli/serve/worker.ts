@@ -5,7 +5,8 @@ import { Cachelet } from "../../client/client.js";
 import { Instance } from "../../database/instance.js";
 import type { Signalled } from "./ending.js";
 import { configured } from "../options.js";
-import { explain, marked, startServer } from "./server.js";
+import type { Role } from "./log.js";
+import { explain, startServer } from "./server.js";
 import { WorkerLinks } from "./worker-links.js";
 import type { Notice, Order, Start } from "./workers.js";
 
@@ -35,8 +36,11 @@ try {
     }
   });
   const settings = configured(options, db.instance.door);
+  let role: Role = "M";
   await startServer(db, settings, {
-    say: (text, level) => tell({ say: marked(text, level) }),
+    say: (text, level) => tell({ say: text, level, role }),
+    onRole: (next) => (role = next),
+    onLocked: () => tell({ locked: true }),
     watcher: "no",
     takeOver,
     signals,

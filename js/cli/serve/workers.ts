@@ -8,7 +8,7 @@ import type { Arg, Reply } from "../../resp/codec.js";
 import { assemble, type ClusterNode, heirOf, settled } from "./assemble.js";
 import { onSignals } from "./ending.js";
 import { type Options, optionsOf, UsageError } from "../options.js";
-import type { Say } from "./server.js";
+import { NOTICE, type Role, type Say, WARNING } from "./log.js";
 import { type Call, hangUp, type Siblings } from "./worker-links.js";
 
 /** What a thread is started with. */
@@ -27,7 +27,8 @@ export type Order = { id: number; args: Arg[] } | { signal: "SIGINT" | "SIGTERM"
 
 /** What a thread tells. */
 export type Notice =
-  | { say: string }
+  | { say: string; level: number | undefined; role: Role }
+  | { locked: true }
   | { ready: true }
   | { failed: string }
   | { stays: true }
@@ -59,6 +60,8 @@ class WorkerNode implements ClusterNode {
   isTold = false;
   #thread: Worker | undefined;
   #isReady = false;
+  /** Its last thread had locked the data directory. A lock of anybody else must not be taken over. */
+  #hasLock = false;
   #started = 0;
   #deaths = 0;
   #last = 0;
@@ -87,11 +90,11 @@ class WorkerNode implements ClusterNode {
   }
 
   /** Starts its thread; resolves when it serves, and rejects with what was wrong when it ends before that. */
-  async start(module: WebAssembly.Module, takeOver = false): Promise<void> {
+  async start(module: WebAssembly.Module): Promise<void> {
     const workerData: Start = {
       module,
       options: this.options,
-      takeOver,
+      takeOver: this.#hasLock,
       index: this.index,
       siblings: this.events.siblings(),
     };
@@ -102,7 +105,8 @@ class WorkerNode implements ClusterNode {
     await new Promise<void>((done, fail) => {
       let why = "the worker exited";
       thread.on("message", (notice: Notice) => {
-        if ("say" in notice) this.events.say(`${this.name}: ${notice.say}`);
+        if ("say" in notice) this.events.say(`${this.name}: ${notice.say}`, notice.level ?? NOTICE, notice.role);
+        else if ("locked" in notice) this.#hasLock = true;
         else if ("failed" in notice) why = notice.failed;
         else if ("stays" in notice) this.events.stays();
         else if ("call" in notice) this.events.called(notice.call);
@@ -171,14 +175,14 @@ class WorkerNode implements ClusterNode {
 /** Starts the workers; resolves when they are a cluster that serves. */
 export async function serveWorkers(module: WebAssembly.Module, options: Options, say: Say): Promise<void> {
   const { workers, replicas, storage, pidfile, bind } = options.settings;
-  const root = resolve(storage || ".");
+  const root = resolve(storage);
   // Where they meet is how clients are told of them: no address that stands for all.
   const host =
     bind.find((address) => /^[\d.]+$|^[\da-f:]+$/i.test(address) && !/^[0.:]+$/.test(address)) ?? "127.0.0.1";
   const folderOf = (worker: number) => resolve(root, `worker-${worker + 1}`);
   if (existsSync(`${folderOf(workers)}/nodes.conf`))
     throw new UsageError(
-      `${root} was created with more than ${workers} workers. Increase --workers so that every slot has a node`,
+      `${root} was created with more than ${workers} workers. Increase --workers so that every slot has a node, or delete its worker-* directories, which hold no data`,
     );
   let isServing = false;
   let isEnding = false;
@@ -210,11 +214,11 @@ export async function serveWorkers(module: WebAssembly.Module, options: Options,
     await node.rest();
     if (isEnding || node.isThere) return;
     try {
-      await node.start(module, true);
+      await node.start(module);
       if (await settled(node, heir !== undefined)) say(`${node.name} restarted`);
     } catch (error) {
       // Its end is heard of by itself.
-      if (!isEnding) say(`${node.name} failed to restart: ${(error as Error).message}`);
+      if (!isEnding) say(`${node.name} failed to restart: ${(error as Error).message}`, WARNING);
     }
   };
   const events: Whole = {
@@ -235,7 +239,7 @@ export async function serveWorkers(module: WebAssembly.Module, options: Options,
         if (!nodes.some(({ isThere }) => isThere)) leave();
       } else if (code === 0 && !node.isTold) end(`stopping: ${node.name} was shut down`);
       else {
-        if (!node.isTold) say(`${node.name} died`);
+        if (!node.isTold) say(`${node.name} died`, WARNING);
         void replace(node);
       }
     },

@@ -4,6 +4,7 @@ use super::kept::{are_shares, KEPT};
 use super::kinds::{Kind, Value};
 use super::later::LATER;
 use crate::cluster::{is_address, is_hostname};
+use crate::engine::host::HostError;
 use crate::engine::replication::ErrorBehavior;
 use crate::engine::Engine;
 use crate::keyspace::{Order, Policy};
@@ -160,6 +161,9 @@ fn can_be_node(wanted: bool) -> Result<(), &'static str> {
 fn needs_store(engine: &Engine, wanted: bool) -> Result<(), &'static str> {
     if wanted && !engine.persist.expected {
         return Err("persistence is disabled. Open the database with the storage option");
+    }
+    if cfg!(feature = "server") && wanted && matches!(engine.config.host().claim_store(), Err(HostError::Failed(_))) {
+        return Err("Unable to use the data directory. Check server logs.");
     }
     Ok(())
 }

@@ -28,6 +28,8 @@ pub struct Loading {
     loader: Option<SessionId>,
     /// `None` during a recovery.
     import: Option<Box<Import>>,
+    /// Imports load a starting server's own data: like a recovery, they ignore its role, slots and `maxmemory`.
+    pub(crate) imports_at_start: bool,
     /// The session that replays the log. It is opened on first use and never closed.
     replayer: Option<SessionId>,
     /// The next recovery may serve reads before it is complete.
@@ -55,7 +57,13 @@ impl Loading {
 
     /// Whether the store is being read. Nothing expires, is evicted or is written to the store meanwhile.
     pub(super) fn is_recovering(&self) -> bool {
-        self.is_active() && self.import.is_none()
+        self.is_active() && (self.import.is_none() || self.imports_at_start)
+    }
+
+    /// Whether a session replays an append-only file for a starting server, so that no admission rule applies to it.
+    #[inline]
+    pub(super) fn is_unchecked(&self, id: SessionId) -> bool {
+        cfg!(feature = "server") && self.imports_at_start && self.is_loader(id)
     }
 
     /// Whether commands run or wait during the recovery, instead of being rejected.

@@ -343,6 +343,7 @@ impl Engine {
         if !self.keyspace.is_clustered {
             self.config.note_parameter("replicaof", address.into());
         }
+        self.config.host().role_changed(self.replication.is_replica());
         self.keyspace.hides_expired = self.replication.master.is_some();
         self.set_replica_read_only(self.replication.settings.is_read_only);
         self.refresh_listeners();

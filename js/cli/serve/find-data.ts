@@ -1,0 +1,83 @@
+// Decides at startup which data a server loads and where it saves, and converts data that is in another layout.
+import { existsSync } from "node:fs";
+import { basename, resolve } from "node:path";
+import { files } from "../../storage/files.js";
+import type { HostSettings } from "../options.js";
+import { layoutOf } from "../transfer/layout.js";
+import { NOTICE, WARNING } from "./log.js";
+import { redisFilesIn } from "./redis-data.js";
+import { holdsData } from "./server-store.js";
+import type { Source, Startup } from "./startup.js";
+import { finishSwap } from "./swap.js";
+
+/** The data directory if `--storage` names none. */
+const STORAGE = "cachelet-data";
+
+/** Sets `storage`, `storageError` and `redisFile` in the settings. The working directory must be `dir`. */
+export async function findData(startup: Startup): Promise<void> {
+  const { settings, say } = startup;
+  const isNamed = settings.storage !== "";
+  // Workers that need no storage keep their nodes.conf in the working directory, and save next to it.
+  const isLocal = settings.workers > 0 && !settings.needsStorage;
+  const root = resolve(settings.storage || defaultStorage(startup));
+  settings.storage = isLocal ? resolve(".") : root;
+  let write: (() => Promise<void>) | undefined;
+  try {
+    if (finishSwap(root)) say(`Finished an interrupted conversion of ${root}`, NOTICE);
+    const [source, ...others] = sources(root, isNamed, startup);
+    if (!source) return;
+    for (const other of others) say(notLoaded(other, source), WARNING);
+    if (source.kind === "redis" && settings.workers === 0) settings.redisFile = source.path;
+    else if (fits(source, settings)) {
+      // The workers of a running server must not share their nodes.conf.
+      if (isLocal && source.kind === "workers")
+        for (const { store, hasStore } of source.workers) if (hasStore) await files(store).open().close();
+      settings.storage = source.path;
+    } else {
+      write = (await import("./convert.js")).lockForConversion(source, root, startup);
+      settings.storage = root;
+    }
+  } catch (error) {
+    if (settings.needsStorage) throw error;
+    settings.storageError = (error as Error).message;
+  }
+  await write?.();
+}
+
+/** Redis servers share a directory by using different values of `dbfilename`, so each value has its own store. */
+function defaultStorage({ parameter, settings }: Startup): string {
+  const name = parameter("dbfilename");
+  if (name === "dump.rdb") return STORAGE;
+  const own = `${STORAGE}-${basename(name, ".rdb")}`;
+  // Configurations that ask for persistence have always used the common name.
+  return !settings.needsStorage || existsSync(own) ? own : STORAGE;
+}
+
+/** All data that the server could load, in order of precedence. Cachelet's own is newer than the files it was loaded from. */
+function sources(root: string, isNamed: boolean, { door, parameter, settings }: Startup): Source[] {
+  const single: Source[] = holdsData(root, door) ? [{ kind: "single", path: root }] : [];
+  const clusters = (isNamed ? [root] : [root, resolve(".")]).flatMap((path): Source[] => {
+    const { workers } = layoutOf(path);
+    return workers.some(({ store }) => holdsData(store, door)) ? [{ kind: "workers", path, workers }] : [];
+  });
+  const redis = [...new Set([resolve("."), root])]
+    .flatMap((directory) => redisFilesIn(directory, parameter))
+    .map((path): Source => ({ kind: "redis", path }));
+  return settings.workers > 0 ? [...clusters, ...single, ...redis] : [...single, ...clusters, ...redis];
+}
+
+/** Whether the server can load the data as it is. Additional workers start without slots. */
+const fits = (source: Source, { workers }: HostSettings): boolean =>
+  source.kind === "workers" ? source.workers.at(-1)!.number <= workers : source.kind === "single" && workers === 0;
+
+/** Names a source in the log. */
+const named = ({ kind, path }: Source): string =>
+  kind === "redis" ? path : `the data of ${kind === "single" ? "a single server" : "workers"} in ${path}`;
+
+function notLoaded(other: Source, source: Source): string {
+  const command =
+    other.kind === "redis"
+      ? `cachelet import ${other.path} --replace`
+      : `cachelet export FILE --storage ${other.path} --layout ${other.kind}, then cachelet import FILE --replace`;
+  return `Not loading ${named(other)}, because ${named(source)} takes precedence. To add its keys, run ${command}`;
+}

@@ -1,0 +1,85 @@
+// Loads a starting server's data from its store or from Redis' files, and describes the result.
+import type { Cachelet } from "../../client/client.js";
+import { openStore } from "../../database/recovery.js";
+import type { HostSettings } from "../options.js";
+import { type Say, WARNING } from "./log.js";
+import { loadRedisFile } from "./redis-data.js";
+import { holdsData, type ServerStore, storeFiles } from "./server-store.js";
+
+/** What loading needs besides the database. */
+export interface Loading {
+  store: ServerStore;
+  settings: HostSettings;
+  say: Say;
+  /** Whoever had the store is known to be gone. */
+  takeOver: boolean;
+  /** Starts to listen. Clients get LOADING until the data is there. */
+  listen?: () => Promise<void>;
+}
+
+/** Loads the data, and attaches the store to the database. */
+export async function loadData(db: Cachelet, { store, settings, say, takeOver, listen }: Loading): Promise<void> {
+  const { instance } = db;
+  const { door } = instance;
+  const { needsStorage, hasDefaultSave, recover } = settings;
+  store.refusal = settings.storageError;
+  let failure = store.refusal;
+  try {
+    if (!failure && (needsStorage || hasDefaultSave || storeFiles(store.path).length > 0)) store.open(takeOver);
+  } catch (error) {
+    if (needsStorage) throw error;
+    failure = (error as Error).message;
+  }
+  if (failure)
+    say(`WARNING: starting without persistence, and without loading any data stored there: ${failure}`, WARNING);
+
+  // The store is attached only after the import, and holds no data until its first snapshot is complete. A start that
+  // is killed before that repeats the import. Another server may have saved since the file was chosen.
+  const imports = settings.redisFile !== "" && !holdsData(store.path, door);
+  if (imports) {
+    await listen?.();
+    await loadRedisFile(db, settings.redisFile, (name) => door.rarely((engine) => engine.parameter(name)) ?? "", say);
+    store.discardUnfinished();
+  }
+
+  // Parameters that are named here keep their values. The others get the defaults of a persistent database.
+  const saves = needsStorage || (hasDefaultSave && !failure);
+  const config = { ...settings.given, ...(!needsStorage && { appendonly: "no" }), ...(!saves && { save: "" }) };
+  const storage = { description: store.description, open: () => store };
+  await openStore(instance, storage, { recover, config, ...(listen && !imports && { onLoading: listen }) });
+
+  if (imports && !door.logs()) door.rarely((engine) => engine.mark_unsaved());
+  if (imports && saves) {
+    instance.persistence!.flush();
+    await instance.persistence!.durable();
+    say(`Saved the data in ${store.path}. ${settings.redisFile} is unchanged, and will not be loaded again`);
+  }
+  // The lock would keep out a server that does need the directory. That of a node also protects its nodes.conf.
+  if (!saves && !settings.clusterPort) store.release();
+}
+
+/** The lines of the startup summary that say where the data is saved, and what was found there. */
+export function describeData(db: Cachelet, store: ServerStore): string[] {
+  const get = (name: string) => db.instance.door.rarely((engine) => engine.parameter(name)) ?? "";
+  const log = get("appendonly") === "yes" ? `append log, appendfsync ${get("appendfsync")}` : "no append log";
+  const lines = [
+    store.isLocked
+      ? `persisting to ${store.path}: ${log}; ${get("save") ? `snapshots, save ${get("save")}` : "no save points"}`
+      : "data is in memory only, until SAVE or BGSAVE. Use --storage DIRECTORY or --appendonly yes to persist it",
+  ];
+  const { found, keys, snapshotAt, effects, bytes, ms, cut, lost } = db.recovered!;
+  if (found) {
+    const snapshot =
+      snapshotAt > 0 ? `${keys} keys in the snapshot of ${new Date(snapshotAt).toISOString()}` : "no snapshot";
+    const place = store.isLocked ? "" : ` in ${store.path}`;
+    lines.push(
+      `found ${snapshot}${place}, ${effects} changes in the log: loaded ${db.instance.stats().keys} keys from ${bytes} bytes in ${Math.round(ms)} ms`,
+    );
+  }
+  if (cut)
+    lines.push(
+      `discarded an incomplete write at the end of ${cut.object} (${cut.bytes} bytes at offset ${cut.offset}). This is expected after a crash`,
+    );
+  for (const what of lost) lines.push(`lost: ${what}`);
+  return lines;
+}

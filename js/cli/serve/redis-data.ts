@@ -1,0 +1,63 @@
+// The files that a Redis server has left in its directory: which of them it would load, and loading them.
+import { existsSync, statSync } from "node:fs";
+import { join } from "node:path";
+import type { Cachelet } from "../../client/client.js";
+import { UsageError } from "../options.js";
+import { NOTICE, type Say, WARNING } from "./log.js";
+
+/** Returns the value of a CONFIG parameter. */
+export type Parameter = (name: string) => string;
+
+/**
+ * The snapshot and the append-only file in a directory, the one that Redis would load first. Redis ignores the other
+ * even if it is the only one, and starts empty. Here it is the fallback.
+ */
+export function redisFilesIn(directory: string, parameter: Parameter): string[] {
+  const name = parameter("appendfilename");
+  // Before Redis 7, the log was a single file.
+  const logs = [join(directory, parameter("appenddirname"), `${name}.manifest`), join(directory, name)];
+  const log = logs.filter((path) => existsSync(path)).slice(0, 1);
+  const snapshot = [join(directory, parameter("dbfilename"))].filter((path) => existsSync(path));
+  const paths = parameter("appendonly") === "yes" ? [...log, ...snapshot] : [...snapshot, ...log];
+  return paths.filter((path) => statSync(path).isFile());
+}
+
+/** Loads an RDB file, an append-only file or the files of a manifest into an empty database. */
+export async function loadRedisFile(db: Cachelet, path: string, parameter: Parameter, say: Say): Promise<void> {
+  const { ImportError, importParts } = await import("../../redis-files/index.js");
+  const { dataFiles } = await import("../transfer/log-files.js");
+  const { door } = db.instance;
+  const begun = Date.now();
+  const allowsTruncated = parameter("aof-load-truncated") === "yes";
+  const isLog = !path.endsWith(parameter("dbfilename"));
+  let current = path;
+  say(`Loading Redis data from ${path}`, NOTICE);
+  door.rarely((engine) => engine.import_at_start(true));
+  try {
+    // An empty log is valid, and an empty snapshot is not.
+    const parts = dataFiles(path).filter((part) => !isLog || statSync(part.path).size > 0);
+    const sources = parts.map(async function* (part) {
+      current = part.path;
+      yield* part.bytes();
+    });
+    const { cut, modules } = await importParts(db, sources);
+    if (cut) {
+      const why = `it ends with an incomplete command or transaction at byte ${cut.at}`;
+      if (!allowsTruncated) throw new ImportError(`${why}, and aof-load-truncated is no`);
+      say(`Ignored the last ${cut.bytes} bytes of ${current}: ${why}`, WARNING);
+    }
+    if (modules.length > 0) say(`Skipped auxiliary module data: ${modules.join(", ")}`, WARNING);
+  } catch (error) {
+    if (db.instance.closed) throw error;
+    throw new UsageError(
+      `cannot load ${current}: ${(error as Error).message}. Nothing was changed. To start without it, move ${path} away or choose another --dir`,
+    );
+  } finally {
+    if (!db.instance.closed) door.rarely((engine) => engine.import_at_start(false));
+  }
+  const seconds = ((Date.now() - begun) / 1000).toFixed(3);
+  say(
+    `DB loaded from ${isLog ? "append only file" : "disk"}: ${seconds} seconds, ${db.instance.stats().keys} keys`,
+    NOTICE,
+  );
+}

@@ -1,0 +1,157 @@
+// The server's data directory. A server that does not save creates and locks it only when it is first asked to.
+import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+import type { Door } from "../../engine/door.js";
+import { StorageError } from "../../errors/index.js";
+import type { Operation, Store } from "../../storage/adapter.js";
+import { files } from "../../storage/files.js";
+import { limits } from "../../storage/internal/file-limits.js";
+import { layoutOf } from "../transfer/layout.js";
+import { type Say, WARNING } from "./log.js";
+
+const MANIFEST = "manifest";
+
+/** Failed writes are retried every second, and logged less often. */
+const LOG_INTERVAL_MS = 30_000;
+
+/** The files of the store in a directory, the manifest first. */
+export function storeFiles(directory: string): string[] {
+  if (!layoutOf(directory).hasStore) return [];
+  const objects = readdirSync(directory).filter((name) => /^(?:chunk|log)_[\da-f]/.test(name));
+  return [...(existsSync(join(directory, MANIFEST)) ? [MANIFEST] : []), ...objects.sort()];
+}
+
+/** Whether a directory holds a store that has completed a snapshot. A corrupt one counts, so that loading reports it. */
+export function holdsData(directory: string, door: Door): boolean {
+  const [first] = storeFiles(directory);
+  if (first !== MANIFEST) return first !== undefined;
+  const manifest = readFileSync(join(directory, MANIFEST));
+  return !door.rarely((engine) => engine.is_blank_manifest(manifest));
+}
+
+/** Changes with every write to a store: a snapshot replaces the manifest, and anything else grows the log. */
+const fingerprint = (directory: string): string =>
+  storeFiles(directory)
+    .map((name) => {
+      const path = join(directory, name);
+      return name === MANIFEST ? readFileSync(path, "hex") : `${name} ${statSync(path).size}`;
+    })
+    .join();
+
+/** A directory of files that is empty to its reader until it is opened. */
+export class ServerStore implements Store {
+  readonly description: string;
+  readonly limits = limits;
+  readonly synchronous = true;
+  readonly atomic = false;
+  readonly appends = true;
+  readonly logs = true;
+  readonly eventual = false;
+  readonly path: string;
+  /** Why the directory must not be written to, if that is known at startup. */
+  refusal = "";
+  readonly #say: Say;
+  readonly #onLocked: () => void;
+  #files: Store | undefined;
+  /** The fingerprint of the data that this server has loaded. */
+  #loaded = "";
+  /** When a failure was last logged. */
+  #loggedAt = 0;
+
+  constructor(path: string, say: Say, onLocked: () => void) {
+    this.#say = say;
+    this.path = path;
+    this.description = files(path).description;
+    this.#onLocked = onLocked;
+  }
+
+  /** Creates and locks the directory, in order to load it. */
+  open(takeOver: boolean): void {
+    this.#files = files(this.path).open({ takeOver });
+    this.#onLocked();
+  }
+
+  /** Unlocks the directory after loading it. {@link claim} succeeds as long as nobody else writes to it. */
+  release(): void {
+    if (!this.#files) return;
+    this.#files.sync();
+    this.#loaded = fingerprint(this.path);
+    this.close();
+  }
+
+  /** Locks the directory for writing. Throws if that fails, or would replace data that this server has not loaded. */
+  claim(): void {
+    this.#logged(() => this.#claim());
+  }
+
+  #claim(): Store {
+    if (this.#files) return this.#files;
+    if (this.refusal) throw new StorageError(this.refusal);
+    const opened = files(this.path).open();
+    try {
+      const found = fingerprint(this.path);
+      // The engine writes only what has changed, so it cannot refill an emptied directory either.
+      const why = found ? "holds data that this server did not load" : "was emptied after this server loaded it";
+      if (found !== this.#loaded)
+        throw new StorageError(`${this.description} ${why}. Use cachelet export to write this server's data to a file`);
+    } catch (error) {
+      void opened.close();
+      throw error;
+    }
+    this.#onLocked();
+    return (this.#files = opened);
+  }
+
+  /** Logs why `work` fails, because the replies to SAVE and to refused writes refer to the log. */
+  #logged(work: () => unknown): void {
+    try {
+      work();
+    } catch (error) {
+      if (Math.abs(Date.now() - this.#loggedAt) >= LOG_INTERVAL_MS) {
+        this.#loggedAt = Date.now();
+        this.#say(`Cannot save: ${(error as Error).message}`, WARNING);
+      }
+      throw error;
+    }
+  }
+
+  /** Deletes what an interrupted first snapshot has left. The manifest goes last, or the rest would look corrupt. */
+  discardUnfinished(): void {
+    const names = this.list("").sort((a, b) => Number(a === MANIFEST) - Number(b === MANIFEST));
+    for (const name of names) this.write([{ kind: "delete", name }], true);
+  }
+
+  get isLocked(): boolean {
+    return this.#files !== undefined;
+  }
+
+  get flushing(): number {
+    return this.#files?.flushing ?? 0;
+  }
+
+  get(name: string): Uint8Array | undefined {
+    return this.#files?.get(name) as Uint8Array | undefined;
+  }
+
+  read(name: string, offset: number, target: Uint8Array): number | undefined {
+    return this.#files?.read!(name, offset, target) as number | undefined;
+  }
+
+  list(prefix: string): string[] {
+    return (this.#files?.list(prefix) as string[] | undefined) ?? [];
+  }
+
+  write(operations: readonly Operation[], durable: boolean): void {
+    this.#logged(() => this.#claim().write(operations, durable));
+  }
+
+  sync(): void {
+    this.#logged(() => this.#files?.sync());
+  }
+
+  close(): void {
+    const opened = this.#files;
+    this.#files = undefined;
+    void opened?.close();
+  }
+}
