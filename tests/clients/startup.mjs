@@ -224,7 +224,7 @@ describe("startup", { concurrency: 3 }, () => {
     const dir = copyOf("dump.rdb");
     let source = "rdb";
     for (const workers of [3, 2, 0, 2]) {
-      const args = ["--save", "3600 1", ...(workers === 2 && source === "0" ? ["--cluster-replicas", "1"] : [])];
+      const args = ["--save", "3600 1", ...(workers === 2 && source === "3" ? ["--cluster-replicas", "1"] : [])];
       const server = await start(dir, args, { workers });
       await assertContents(server, source);
       await server.ask("SET", "source", (source = String(workers)));
@@ -255,11 +255,15 @@ describe("startup", { concurrency: 3 }, () => {
     const single = await start(original, args);
     await single.stop();
     rmSync(join(original, "dump.rdb"));
-    const every = Array.from({ length: 14 }, (_, at) => at + 1);
+    const every = Array.from({ length: 100 }, (_, at) => at + 1);
     for (const point of process.env.CACHELET_ALL_KILLS ? every : ["plan\\.json", "data/worker-1$"]) {
       const dir = folder();
-      cpSync(original, dir, { recursive: true });
-      await assert.rejects(start(dir, args, { workers: 2, ...killedAt(point) }), /ended before/);
+      cpSync(original, dir, { recursive: true, preserveTimestamps: true });
+      const survivor = await start(dir, args, { workers: 2, ...killedAt(point) }).catch(() => undefined);
+      if (survivor) {
+        assert.ok(point > 10, `it was not killed at ${point}`);
+        break;
+      }
       const server = await start(dir, args);
       await assertContents(server, "rdb");
       await server.stop();

@@ -1,6 +1,7 @@
 // Nodes that become one cluster, as `redis-cli --cluster create` has it, and that find each other again at other ports.
 import { slotRanges } from "../../client/core/fixed-shards.js";
 import type { Arg, Reply } from "../../resp/codec.js";
+import { SLOTS } from "../transfer/nodes.js";
 
 /** A node that can be asked. */
 export interface ClusterNode {
@@ -20,27 +21,20 @@ interface Line {
   flags: string[];
   isLinked: boolean;
   master: string;
-  epoch: number;
   slots: [first: number, last: number][];
-  importing: number[];
 }
-
-export const SLOTS = 16384;
 
 /** How long a cluster may take to find itself before the server is ready all the same, in milliseconds; and between two looks. */
 const PATIENCE = 15_000;
 const LOOK = 50;
 
 /** What a node knows of its cluster; itself first. */
-const viewOf = async (node: ClusterNode): Promise<Line[]> => nodesIn(String(await node.ask("CLUSTER", "NODES")));
-
-/** Parses the reply of CLUSTER NODES, or a nodes.conf. The node itself comes first. */
-export function nodesIn(text: string): Line[] {
-  const lines = text
+async function viewOf(node: ClusterNode): Promise<Line[]> {
+  const lines = String(await node.ask("CLUSTER", "NODES"))
+    .trim()
     .split("\n")
-    .filter((line) => line !== "" && !line.startsWith("vars "))
     .map((line): Line => {
-      const [id = "", address = "", flags = "", master = "", , , epoch, link, ...slots] = line.split(" ");
+      const [id = "", address = "", flags = "", master = "", , , , link, ...slots] = line.split(" ");
       const ranges = slots
         .filter((range) => !range.startsWith("["))
         .map((range): [number, number] => [parseInt(range), parseInt(range.slice(range.indexOf("-") + 1))]);
@@ -50,9 +44,7 @@ export function nodesIn(text: string): Line[] {
         flags: flags.split(","),
         isLinked: link === "connected",
         master,
-        epoch: Number(epoch),
         slots: ranges,
-        importing: slots.filter((range) => range.includes("-<-")).map((range) => parseInt(range.slice(1))),
       };
     });
   return lines.sort((a, b) => Number(b.flags.includes("myself")) - Number(a.flags.includes("myself")));

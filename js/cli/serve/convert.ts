@@ -15,7 +15,7 @@ import { files } from "../../storage/files.js";
 import { UsageError } from "../options.js";
 import { fromDatabase, type Item, librariesIn, restoreLibraries, toDatabase } from "../transfer/copy.js";
 import type { WorkerDirectory } from "../transfer/layout.js";
-import { nodesIn, SLOTS } from "./assemble.js";
+import { isMyself, parseNodes, slotOwners } from "../transfer/nodes.js";
 import { NOTICE, WARNING } from "./log.js";
 import { loadRedisFile } from "./redis-data.js";
 import { flushDirectory, replaceFile } from "./server-files.js";
@@ -91,22 +91,28 @@ function entriesOf(directory: string, kind: Source["kind"]): string[] {
 const retire = (directory: string, kind: Source["kind"], backup: string): Rename[] =>
   entriesOf(directory, kind).map((name) => [join(directory, name), join(directory, backup, name)]);
 
-/** The masters among the workers. Where they disagree about a slot, as after a failover, the higher epoch wins. */
+/** The masters among the workers. */
 function partsOf(path: string, workers: readonly WorkerDirectory[], stores: ReadonlyMap<number, Store>): Part[] {
-  const views = workers.map(({ number, nodes }) => ({ store: stores.get(number), lines: nodesIn(nodes ?? "") }));
-  const ids = new Set(views.map(({ lines }) => lines[0]?.id));
-  const stranger = views.flatMap(({ lines }) => lines).find(({ id, slots }) => slots.length > 0 && !ids.has(id));
+  const refusal = (why: string) => new UsageError(`cannot convert ${path}: ${why}. Nothing was changed`);
+  const members = workers.map(({ number, nodes = "" }) => {
+    const known = parseNodes(nodes);
+    const node = known.find(isMyself);
+    if (!node) throw refusal(`worker-${number}/nodes.conf is missing or invalid`);
+    return { node, known, store: stores.get(number) };
+  });
+  const ids = new Set(members.map(({ node }) => node.id));
+  const stranger = members.flatMap(({ known }) => known).find(({ id, slots }) => slots.length > 0 && !ids.has(id));
   if (stranger)
-    throw new UsageError(
-      `cannot convert ${path}: node ${stranger.id} has slots of this cluster, but no directory there. Start the cluster as before, and use cachelet export and cachelet import`,
+    throw refusal(
+      `node ${stranger.id} owns slots, but has no directory there. Start the cluster as before, and use cachelet export and cachelet import`,
     );
-  const owners = Array.from<string | undefined>({ length: SLOTS });
-  for (const { id, slots } of views.flatMap(({ lines }) => lines.slice(0, 1)).sort((a, b) => a.epoch - b.epoch))
-    for (const [first, last] of slots) owners.fill(id, first, last + 1);
-  return views.flatMap(({ store, lines: [me] }): Part[] => {
-    if (!store || me?.flags.includes("slave")) return [];
-    const claim: Claim = (slot) =>
-      owners[slot] === me?.id ? "owns" : !owners[slot] || me?.importing.includes(slot) ? "imports" : "obsolete";
+  const owners = slotOwners(members);
+  return members.flatMap(({ node, store }): Part[] => {
+    if (!store || node.flags.includes("slave")) return [];
+    const claim: Claim = (slot) => {
+      const owner = owners[slot]?.node;
+      return owner === node ? "owns" : !owner || node.importing.includes(slot) ? "imports" : "obsolete";
+    };
     return [{ store, claim }];
   });
 }

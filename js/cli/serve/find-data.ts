@@ -79,5 +79,5 @@ function notLoaded(other: Source, source: Source): string {
     other.kind === "redis"
       ? `cachelet import ${other.path} --replace`
       : `cachelet export FILE --storage ${other.path} --layout ${other.kind}, then cachelet import FILE --replace`;
-  return `Not loading ${named(other)}, because ${named(source)} takes precedence. To add its keys, run ${command}`;
+  return `Not loading ${named(other)}, because ${named(source)} takes precedence. If it is not obsolete, copy it over this server's keys with: ${command} -p PORT`;
 }

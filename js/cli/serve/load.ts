@@ -1,6 +1,7 @@
 // Loads a starting server's data from its store or from Redis' files, and describes the result.
 import type { Cachelet } from "../../client/client.js";
 import { openStore } from "../../database/recovery.js";
+import { StorageError } from "../../errors/index.js";
 import type { HostSettings } from "../options.js";
 import { type Say, WARNING } from "./log.js";
 import { loadRedisFile } from "./redis-data.js";
@@ -46,7 +47,15 @@ export async function loadData(db: Cachelet, { store, settings, say, takeOver, l
   const saves = needsStorage || (hasDefaultSave && !failure);
   const config = { ...settings.given, ...(!needsStorage && { appendonly: "no" }), ...(!saves && { save: "" }) };
   const storage = { description: store.description, open: () => store };
-  await openStore(instance, storage, { recover, config, ...(listen && !imports && { onLoading: listen }) });
+  // With nothing to load, the server listens afterwards, so that its first client does not get LOADING.
+  const onLoading = !imports && (needsStorage || store.list("").length > 0) ? listen : undefined;
+  try {
+    await openStore(instance, storage, { recover, config, ...(onLoading && { onLoading }) });
+  } catch (error) {
+    if (!needsStorage && error instanceof StorageError)
+      error.message += ". To start without this data, choose another --dir";
+    throw error;
+  }
 
   if (imports && !door.logs()) door.rarely((engine) => engine.mark_unsaved());
   if (imports && saves) {
