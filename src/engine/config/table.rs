@@ -180,6 +180,9 @@ pub(super) static PARAMETERS: &[Parameter] = &[
     ),
     parameter("acllog-max-len", COUNT, "128", |engine, value| engine.acl.set_log_limit(value.size())),
     parameter("active-expire-effort", Kind::Int(1, 10), "1", |engine, value| engine.expiry.set_effort(value.int())),
+    parameter("aof-load-truncated", Kind::Flag, "yes", looked_up).server_only(),
+    parameter("appenddirname", Kind::Text, "appendonlydir", looked_up).at_start().server_only(),
+    parameter("appendfilename", Kind::Text, "appendonly.aof", looked_up).at_start().server_only(),
     parameter("appendfsync", Kind::Choice(&["everysec", "always", "no"]), "everysec", |engine, value| {
         engine.persist.fsync = match value.int() {
             0 => Fsync::Everysec,
@@ -289,6 +292,7 @@ pub(super) static PARAMETERS: &[Parameter] = &[
         engine.keyspace.databases.resize_with(value.size(), Default::default)
     })
     .at_start(),
+    parameter("dbfilename", Kind::Text, "dump.rdb", looked_up).at_start().server_only(),
     parameter("enable-debug-command", Kind::Choice(&["no", "yes", "local"]), "no", |engine, value| {
         engine.config.debug_allowed = match value.int() {
             1 => DebugAllowed::Yes,
@@ -401,6 +405,7 @@ pub(super) static PARAMETERS: &[Parameter] = &[
             engine.refresh_listeners();
         }
     }),
+    parameter("proc-title-template", Kind::Text, "{title} {listen-addr} {server-mode}", looked_up).server_only(),
     parameter(
         "propagation-error-behavior",
         Kind::Choice(&["ignore", "panic", "panic-on-replicas"]),
@@ -480,6 +485,7 @@ pub(super) static PARAMETERS: &[Parameter] = &[
         engine.keyspace.limits.set.entries = value.size();
     }),
     parameter("set-max-listpack-value", COUNT, "64", |engine, value| engine.keyspace.limits.set.value = value.size()),
+    parameter("set-proc-title", Kind::Flag, "yes", looked_up).at_start().server_only(),
     parameter("shutdown-on-sigint", ENDINGS, "default", looked_up).check(saves_or_not).server_only(),
     parameter("shutdown-on-sigterm", ENDINGS, "default", looked_up).check(saves_or_not).server_only(),
     parameter("shutdown-timeout", COUNT31, "10", looked_up),
