@@ -11,6 +11,7 @@ const TITLES = {
   generic: "Keys",
   geo: "Geospatial",
   hyperloglog: "HyperLogLog",
+  json: "JSON",
   pubsub: "Pub/Sub",
   "sorted-set": "Sorted set",
 };
@@ -88,11 +89,11 @@ ${overview.join("\n")}
 
 Commands behave as in Redis 7.4, apart from the [known differences](differences.md). Some come from newer servers:
 
-- **Redis 8:** ${addedBy("Redis")}. \`SET\` also accepts \`IFEQ\`, \`IFNE\`, \`IFDEQ\` and \`IFDNE\`.
-- **Valkey 9**, between Cachelet nodes only: ${addedBy("Valkey")}.
+- **Redis 8:** ${addedBy("Redis")}, and the [JSON commands](json.md). Older commands also have [new options](newer-commands.md).
+- **Valkey 9:** ${addedBy("Valkey")}. Slots migrate only between Cachelet nodes.
 
-Redis modules, such as JSON and Search, are not supported. \`SENTINEL\` is available only on a server in Sentinel mode,
-where \`SENTINEL HELP\` lists its subcommands.
+Search, time series, probabilistic types, vector sets and arrays are not supported. \`SENTINEL\` is available only on a
+server in Sentinel mode, where \`SENTINEL HELP\` lists its subcommands.
 
 The Method column names the generated client method. Your editor shows an example for each. Methods marked "async" can
 block, so only the async client (\`db.portable()\`) has them. Where there is no generated method, use \`db.multi()\` for

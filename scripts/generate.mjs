@@ -24,6 +24,9 @@ const GEO_SHAPE = "frommember- fromlonlat* byradius* bybox* bypolygon* asc desc 
 /** The area of a search: a center with a circle or a box, or a polygon alone. */
 const GEO_AREA = `((ExactlyOne<{ frommember: Arg; fromlonlat: readonly [longitude: Double, latitude: Double] }> & ExactlyOne<{ byradius: readonly [radius: Double, ${GEO_UNIT}]; bybox: readonly [width: Double, height: Double, ${GEO_UNIT}] }> & { bypolygon?: never }) | { bypolygon: readonly [vertices: Integer, ...coordinates: Double[]]; frommember?: never; fromlonlat?: never; byradius?: never; bybox?: never }) & OneOf<{ asc: boolean; desc: boolean }>`;
 
+/** The options that say what trimming a stream does with pending entries. */
+const REFERENCES = "OneOf<{ keepref: boolean; delref: boolean; acked: boolean }>";
+
 /** Grammars that no rule fits: parameters by hand. */
 const special = {
   "client|kill": {
@@ -51,8 +54,8 @@ const special = {
     signatures: [{ params: ["destination: Arg", "source: Arg", "options: GeosearchstoreOptions"] }],
   },
   xadd: {
-    shape: ". nomkstream maxlen* minid* limit- . :field,value",
-    options: "{ nomkstream?: boolean; limit?: Integer } & OneOf<{ maxlen: Trim<Integer>; minid: Trim<Arg> }>",
+    shape: ". nomkstream keepref delref acked idmpauto- idmp* maxlen* minid* limit- . :field,value",
+    options: `{ nomkstream?: boolean; limit?: Integer } & OneOf<{ maxlen: Trim<Integer>; minid: Trim<Arg> }> & ${REFERENCES} & OneOf<{ idmpauto: Arg; idmp: readonly [producer: Arg, id: Arg] }>`,
     signatures: [
       { params: ["key: Arg", "id: Arg", "data: Readonly<Record<string, Arg>> | readonly { field: Arg; value: Arg }[]", "options: XaddOptions & { nomkstream: boolean }"], reply: "bytes?" },
       { params: ["key: Arg", "id: Arg", "data: Readonly<Record<string, Arg>> | readonly { field: Arg; value: Arg }[]", "options?: XaddOptions"], reply: "bytes" },
@@ -60,8 +63,8 @@ const special = {
     ],
   },
   xtrim: {
-    shape: ". maxlen* minid* limit-",
-    options: "{ limit?: Integer } & ExactlyOne<{ maxlen: Trim<Integer>; minid: Trim<Arg> }>",
+    shape: ". maxlen* minid* limit- keepref delref acked",
+    options: `{ limit?: Integer } & ExactlyOne<{ maxlen: Trim<Integer>; minid: Trim<Arg> }> & ${REFERENCES}`,
     signatures: [{ params: ["key: Arg", "options: XtrimOptions"] }],
   },
   xpending: {
@@ -83,9 +86,16 @@ const special = {
     signatures: [{ params: ["streams: Readonly<Record<string, Arg>> | readonly { key: Arg; id: Arg }[]", "options?: XreadOptions"] }],
   },
   xreadgroup: {
-    shape: "=GROUP . . count- block- noack =STREAMS %key,id",
+    shape: "=GROUP . . count- block- claim- noack =STREAMS %key,id",
     options: "{ count?: Integer; noack?: boolean }",
-    signatures: [{ params: ["group: Arg", "consumer: Arg", "streams: Readonly<Record<string, Arg>> | readonly { key: Arg; id: Arg }[]", "options?: XreadgroupOptions"] }],
+    signatures: [{ params: ["group: Arg", "consumer: Arg", "streams: Readonly<Record<string, Arg>> | readonly { key: Arg; id: Arg }[]", "options?: XreadgroupOptions"] }, {
+      params: ["group: Arg", "consumer: Arg", "streams: Readonly<Record<string, Arg>> | readonly { key: Arg; id: Arg }[]", "options: XreadgroupOptions & { claim: Integer }"],
+      returns: "Record<string, [id: B, fields: B[] | null, idleMs?: number, deliveries?: number][]> | null",
+    }],
+  },
+  "json.strappend": {
+    shape: "",
+    signatures: [{ params: ["key: Arg", "path: Arg", "value: Arg"] }, { params: ["key: Arg", "value: Arg"] }],
   },
 };
 
@@ -271,10 +281,10 @@ function method(command) {
   const given = special[command.name];
   const common = { name: command.name, method, wire, summary: command.summary, cost: command.cost, optionsName, waits, mayBlock: mayBlock(command), isBinary: command.reply.startsWith("raw") };
   if (given) {
-    const signatures = given.signatures.map(({ params, reply = command.reply }) => {
+    const signatures = given.signatures.map(({ params, reply = command.reply, returns = type(reply) }) => {
       verify(command, reply);
       const full = common.mayBlock ? params.map((param) => param.replace(/^(options.*)$/, "$1 & { block?: Integer } & WaitOptions")) : params;
-      return `(${full.join(", ")}) => ${type(reply)}`;
+      return `(${full.join(", ")}) => ${returns}`;
     });
     return { ...common, shape: given.shape, options: given.options, signatures };
   }
@@ -580,7 +590,7 @@ function plural(name) {
 }
 
 function camel(name) {
-  const text = name.replace(/[-|]([a-z0-9])/g, (_, letter) => letter.toUpperCase());
+  const text = name.replace(/[-|.]([a-z0-9])/g, (_, letter) => letter.toUpperCase());
   return /^(?:function|default|in|new|delete|class|var|with)$/.test(text) ? `${text}_` : text;
 }
 

@@ -24,7 +24,7 @@ const EXAMPLES = examples().set("command", ["COMMAND"]);
 export function methodExample({ name, method, shape }, isBlocking) {
   const words = EXAMPLES.get(name)
     ?.at(-1)
-    ?.match(/"(?:\\.|[^"\\])*"|\S+/g);
+    ?.match(/"(?:\\.|[^"\\])*"|'[^']*'|\S+/g);
   if (!words) throw new Advice(`${name} has no example. Add one to js/reference/examples.txt.`);
   const args = PAYLOAD_ARGUMENTS[name] ?? decode(shape, words.slice(name.split("|").length)).join(", ");
   return `${isBlocking ? "await db.portable()" : "db"}.${method}(${args});`;
@@ -82,7 +82,7 @@ function decode(shape, words) {
 
 /** @param {string} word */
 function literal(word) {
-  return word.startsWith('"') || String(Number(word)) === word ? word : JSON.stringify(word);
+  return /^["']/.test(word) || String(Number(word)) === word ? word : JSON.stringify(word);
 }
 
 /** @param {string[]} items */

@@ -78,9 +78,6 @@ const PASSED_OVER = /^(?:activedefrag|active-defrag|aof|cluster|crash|io-threads
 /** Parameters of the host's that {@link apply} knows. */
 const OWN = ["port", "bind", "http-port", "http-token", "http-read-only-token", "http-read-token", "storage", "recover", "dir", "logfile", "pidfile", "aclfile", "include", "unixsocket", "unixsocketperm", "tls-port", "workers", "cluster-replicas"];
 
-/** Parameters that the engine only stores, and that the server reads. */
-const READ_BY_SERVER = ["dbfilename", "appenddirname", "appendfilename", "aof-load-truncated", "set-proc-title", "proc-title-template"];
-
 /** Lines on a master come behind the one that names it, wherever they stand. */
 const rank = ({ name, args }: Given) => (name !== "sentinel" ? 0 : args[0]?.toLowerCase() === "monitor" ? 2 : args.length === 2 ? 1 : 3);
 
@@ -355,7 +352,7 @@ function configure(given: Given, door: Door, settings: HostSettings): void {
   const { name } = given;
   try {
     door.configure(name, given.bytes);
-    if (!READ_BY_SERVER.includes(name) && door.rarely((engine) => engine.is_parameter_idle(name))) settings.ignored.push(name);
+    if (door.rarely((engine) => engine.is_parameter_idle(name))) settings.ignored.push(name);
   } catch (error) {
     const { message } = error as Error;
     const isUnknown = message.startsWith("Bad directive") && !parameters(door).includes(name);

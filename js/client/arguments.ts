@@ -72,7 +72,7 @@ export class Command {
     const blank = line.indexOf(" ");
     this.isBinary = line[0] === "!";
     const name = line.slice(this.isBinary ? 1 : 0, blank < 0 ? undefined : blank);
-    this.method = name.replace(/[|_-]([a-z])/g, (_, letter: string) => letter.toUpperCase());
+    this.method = name.replace(/[|_.-]([a-z])/g, (_, letter: string) => letter.toUpperCase());
     this.words = name.toUpperCase().split("|");
     this.#layout = blank < 0 ? "" : line.slice(blank + 1);
     this.isFlat = !/[#=%]/.test(this.#layout);

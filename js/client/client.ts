@@ -196,7 +196,7 @@ export class Cachelet<B = string> {
   }
 
   /** Iterates over keys, with SCAN's guarantees: what is there throughout is met, perhaps more than once. */
-  *scanIterator(options?: ScanOptions): Generator<B, void, undefined> {
+  *scanIterator(options?: ScanOptions & { withtype?: false }): Generator<B, void, undefined> {
     yield* scan((cursor) => this.scan(cursor, options));
   }
 
@@ -211,7 +211,7 @@ export class Cachelet<B = string> {
   }
 
   /** Iterates over the members of a sorted set with their scores. */
-  *zscanIterator(key: Arg, options?: ZscanOptions): Generator<[member: B, score: number], void, undefined> {
+  *zscanIterator(key: Arg, options?: ZscanOptions & { noscores?: false }): Generator<[member: B, score: number], void, undefined> {
     for (const [member, score] of scanPairs((cursor) => this.zscan(key, cursor, options))) yield [member, scoreOf(score)];
   }
 

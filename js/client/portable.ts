@@ -363,7 +363,7 @@ export class AsyncClient<B = string> {
   }
 
   /** Iterates over keys, with SCAN's guarantees: what is there throughout is met, perhaps more than once. */
-  scanIterator(options?: ScanOptions): AsyncGenerator<B, void, undefined> {
+  scanIterator(options?: ScanOptions & { withtype?: false }): AsyncGenerator<B, void, undefined> {
     return promisedScan(this.#resumable((cursor) => this.scan(cursor, options)));
   }
 
@@ -378,7 +378,7 @@ export class AsyncClient<B = string> {
   }
 
   /** Iterates over the members of a sorted set with their scores. */
-  async *zscanIterator(key: Arg, options?: ZscanOptions): AsyncGenerator<[member: B, score: number], void, undefined> {
+  async *zscanIterator(key: Arg, options?: ZscanOptions & { noscores?: false }): AsyncGenerator<[member: B, score: number], void, undefined> {
     for await (const [member, score] of promisedScanPairs(this.#resumable((cursor) => this.zscan(key, cursor, options)))) yield [member, scoreOf(score)];
   }
 

@@ -393,9 +393,10 @@ function joined<N>(parts: readonly Part<N>[], policy: string): Plan<N> {
 
 /** A command for each slot. */
 function split<N>(args: Args, keys: readonly number[], policy: string): Plan<N> {
-  // A value stands behind each key of MSET.
-  const step = keys.length > 1 ? keys[1]! - keys[0]! : args.length - keys[0]!;
-  if ((args.length - keys[0]!) % step !== 0)
+  // Each key of MSET is followed by a value. The path after the keys of JSON.MGET applies to all of them.
+  const { step } = keyRangesOf(args)[0]!;
+  const shared = args.slice(keys.at(-1)! + step);
+  if (keys.at(-1)! + step > args.length)
     throw new ReplyError(`ERR wrong number of arguments for '${word(args[0])}' command`);
   const slots = new Map<number, { args: Arg[]; places: number[] }>();
   keys.forEach((at, place) => {
@@ -405,7 +406,7 @@ function split<N>(args: Args, keys: readonly number[], policy: string): Plan<N> 
     part.args.push(...args.slice(at, at + step));
     part.places.push(place);
   });
-  const parts = [...slots].map(([slot, part]) => ({ slot, ...part }));
+  const parts = [...slots].map(([slot, part]) => ({ slot, args: [...part.args, ...shared], places: part.places }));
   if (policy !== "by_key") return joined(parts, policy);
   return {
     parts,

@@ -10,6 +10,8 @@ import { decodeValue, encodeValue } from "../serializer/readable.js";
 import type { Cachelet } from "./client.js";
 import type { AsyncClient } from "./portable.js";
 
+export { type AsyncTypedJson, type JsonPath, type JsonType, type TypedJson, typedJson } from "./typed-json.js";
+
 /** Any value except `undefined`, which stands for a missing key. */
 export type Storable = NonNullable<unknown> | null;
 

@@ -105,7 +105,7 @@ export interface Commands<B = string> {
    * Combines strings bit by bit, stores the result in a key and returns its length in bytes. O(N) for N bytes in all strings. `BITOP`
    * @example db.bitop("XOR", "c", "a", "b");
    */
-  bitop: (operation: Word<"AND" | "OR" | "XOR" | "NOT">, destkey: Arg, ...keys: Many[]) => number;
+  bitop: (operation: Word<"AND" | "OR" | "XOR" | "NOT" | "DIFF" | "DIFF1" | "ANDOR" | "ONE">, destkey: Arg, ...keys: Many[]) => number;
   /**
    * Returns the position of the first bit that is set or clear, in a whole string or in a range of bytes or bits. O(N) for N bytes searched. `BITPOS`
    * @example db.bitpos("a", 1);
@@ -434,6 +434,11 @@ export interface Commands<B = string> {
    */
   delex: (key: Arg, options?: DelexOptions) => number;
   /**
+   * Deletes a key if it holds the given string. This is Valkey's form of DELEX IFEQ. O(N) for the N bytes that are compared. `DELIFEQ`
+   * @example db.delifeq("lock", "owner-1");
+   */
+  delifeq: (key: Arg, value: Arg) => number;
+  /**
    * Returns the XXH3 digest of a string in hexadecimal. O(N) for N bytes. `DIGEST`
    * @example db.digest("a");
    */
@@ -607,7 +612,7 @@ export interface Commands<B = string> {
   /** @deprecated Use {@link georadiusbymemberRo}. */
   georadiusbymember_ro: Commands<B>["georadiusbymemberRo"];
   /**
-   * Returns the members in a circle or a box around a member or a position. O(N + log M) for N members in the square around the area, M in all. `GEOSEARCH`
+   * Returns the members in a circle or a box around a member or a position, or in a polygon. O(N + log M) for N members in the square around the area, M in all. `GEOSEARCH`
    * @example db.geosearch("towns", { fromlonlat: [15, 37], byradius: [200, "km"], asc: true, withdist: true });
    */
   geosearch: (key: Arg, options: GeosearchOptions) => Reply[];
@@ -773,7 +778,7 @@ export interface Commands<B = string> {
     (key: Arg, field: Arg, value: Arg, ...more: Arg[]) => number,
   ];
   /**
-   * Sets hash fields with a TTL, optionally only if all or none of them exist. O(1) per field. `HSETEX`
+   * Sets hash fields with a TTL, optionally only if the key, or all or none of the fields, exist. O(1) per field. `HSETEX`
    * @example db.hsetex("h", { a: 1 }, { ex: 60 });
    */
   hsetex: (key: Arg, data: Readonly<Record<string, Arg>> | readonly { field: Arg; value: Arg }[], options?: HsetexOptions) => number;
@@ -813,10 +818,150 @@ export interface Commands<B = string> {
    */
   incrbyfloat: (key: Arg, increment: Double) => B;
   /**
+   * Increments a counter within optional bounds and sets its TTL. Returns the value and the applied increment, which is 0 if a bound refuses it. O(1). `INCREX`
+   * @example db.increx("requests", { ubound: 100, ex: 60, enx: true });
+   */
+  increx: [
+    (key: Arg, options: IncrexOptions & { byfloat: Double }) => [number, number],
+    (key: Arg, options?: IncrexOptions & { byfloat?: undefined }) => [Int, Int],
+    (key: Arg, options: IncrexOptions) => [Int, Int] | [number, number],
+  ];
+  /**
    * Returns server status and metrics, by section. O(1). `INFO`
    * @example db.info("keyspace");
    */
   info: (...sections: Many[]) => B;
+  /**
+   * Appends values to the JSON arrays at a path. O(N) where N is the number of matches. `JSON.ARRAPPEND`
+   * @example db.jsonArrappend("user", "$.tags", '"c"', '"d"');
+   */
+  jsonArrappend: (key: Arg, path: Arg, ...values: Many[]) => Reply;
+  /**
+   * Returns the first index of a value in the JSON arrays at a path, or -1. O(N) where N is the length of the arrays. `JSON.ARRINDEX`
+   * @example db.jsonArrindex("user", "$.tags", '"b"');
+   */
+  jsonArrindex: (key: Arg, path: Arg, value: Arg, start?: Integer, stop?: Integer) => Reply;
+  /**
+   * Inserts values before an index of the JSON arrays at a path. O(N) where N is the number of elements after the index. `JSON.ARRINSERT`
+   * @example db.jsonArrinsert("user", "$.tags", 0, '"first"');
+   */
+  jsonArrinsert: (key: Arg, path: Arg, index: Integer, ...values: Many[]) => Reply;
+  /**
+   * Returns the lengths of the JSON arrays at a path. O(N) where N is the number of matches. `JSON.ARRLEN`
+   * @example db.jsonArrlen("user", "$.tags");
+   */
+  jsonArrlen: (key: Arg, path?: Arg) => Reply;
+  /**
+   * Removes and returns an element of the JSON arrays at a path, by default the last. O(N) where N is the number of elements after the index. `JSON.ARRPOP`
+   * @example db.jsonArrpop("user", "$.tags");
+   */
+  jsonArrpop: (key: Arg, path?: Arg, index?: Integer) => Reply;
+  /**
+   * Trims the JSON arrays at a path to an inclusive range. O(N) where N is the length of the arrays. `JSON.ARRTRIM`
+   * @example db.jsonArrtrim("user", "$.tags", 0, 0);
+   */
+  jsonArrtrim: (key: Arg, path: Arg, start: Integer, stop: Integer) => Reply;
+  /**
+   * Empties the JSON arrays and objects at a path, and sets numbers to zero. O(M) where M is the size of the values. `JSON.CLEAR`
+   * @example db.jsonClear("user", "$.tags");
+   */
+  jsonClear: (key: Arg, path?: Arg) => number;
+  /**
+   * Returns the bytes of memory that the JSON values at a path use. O(M) where M is the size of the values. `JSON.DEBUG MEMORY`
+   * @example db.jsonDebugMemory("user");
+   */
+  jsonDebugMemory: (key: Arg, path?: Arg) => Reply;
+  /**
+   * Deletes the JSON values at a path and returns their number. Deleting the root deletes the key. O(M) where M is the size of the values. `JSON.DEL`
+   * @example db.jsonDel("user", "$.tags[0]");
+   */
+  jsonDel: (key: Arg, path?: Arg) => number;
+  /**
+   * Deletes the JSON values at a path, like JSON.DEL. O(M) where M is the size of the values. `JSON.FORGET`
+   * @example db.jsonForget("user", "$.admin");
+   */
+  jsonForget: (key: Arg, path?: Arg) => number;
+  /**
+   * Returns the values at one or more paths as JSON text. O(M) where M is the size of the values. `JSON.GET`
+   * @example db.jsonGet("user", "$.name", "$.tags[*]");
+   */
+  jsonGet: (key: Arg, ...args: Many[]) => B | null;
+  /**
+   * Applies a JSON merge patch to the values at a path. O(M) where M is the size of the patch and of the values that it replaces. `JSON.MERGE`
+   * @example db.jsonMerge("user", "$", '{"age":37,"admin":null}');
+   */
+  jsonMerge: (key: Arg, path: Arg, value: Arg) => "OK" | null;
+  /**
+   * Returns the values at a path in several keys as JSON text. O(M) where M is the size of the values. `JSON.MGET`
+   * @example db.jsonMget(["user", "nobody"], "$.name");
+   */
+  jsonMget: (keys: Many, path: Arg) => (B | null)[];
+  /**
+   * Sets JSON values in several keys atomically. O(M) where M is the size of the old and new values. `JSON.MSET`
+   * @example db.jsonMset([{ key: "user", path: "$.age", value: 37 }, { key: "guest", path: "$", value: '{"name":"Bob"}' }]);
+   */
+  jsonMset: [
+    (data: { key: Arg; path: Arg; value: Arg } | readonly { key: Arg; path: Arg; value: Arg }[]) => "OK",
+    (key: Arg, path: Arg, value: Arg, ...more: Arg[]) => "OK",
+  ];
+  /**
+   * Adds to the JSON numbers at a path. O(N) where N is the number of matches. `JSON.NUMINCRBY`
+   * @example db.jsonNumincrby("user", "$.age", 1);
+   */
+  jsonNumincrby: (key: Arg, path: Arg, value: Arg) => Reply;
+  /**
+   * Multiplies the JSON numbers at a path. O(N) where N is the number of matches. `JSON.NUMMULTBY`
+   * @example db.jsonNummultby("user", "$.age", 2);
+   */
+  jsonNummultby: (key: Arg, path: Arg, value: Arg) => Reply;
+  /**
+   * Raises the JSON numbers at a path to a power. O(N) where N is the number of matches. `JSON.NUMPOWBY`
+   * @example db.jsonNumpowby("user", "$.age", 2);
+   */
+  jsonNumpowby: (key: Arg, path: Arg, value: Arg) => Reply;
+  /**
+   * Returns the member names of the JSON objects at a path. O(N) where N is the number of members. `JSON.OBJKEYS`
+   * @example db.jsonObjkeys("user", "$");
+   */
+  jsonObjkeys: (key: Arg, path?: Arg) => Reply;
+  /**
+   * Returns the numbers of members of the JSON objects at a path. O(N) where N is the number of matches. `JSON.OBJLEN`
+   * @example db.jsonObjlen("user", "$");
+   */
+  jsonObjlen: (key: Arg, path?: Arg) => Reply;
+  /**
+   * Returns the JSON values at a path as nested RESP arrays. O(M) where M is the size of the values. `JSON.RESP`
+   * @example db.jsonResp("user");
+   */
+  jsonResp: (key: Arg, path?: Arg) => Reply;
+  /**
+   * Sets the JSON values at a path, or adds a member to an object. O(M) where M is the size of the old and new values. `JSON.SET`
+   * @example db.jsonSet("user", "$.city", '"London"');
+   */
+  jsonSet: (key: Arg, path: Arg, value: Arg, options?: JsonSetOptions) => "OK" | null;
+  /**
+   * Appends a quoted string to the JSON strings at a path. O(N) where N is the number of matches. `JSON.STRAPPEND`
+   * @example db.jsonStrappend("user", "$.name", '" Lovelace"');
+   */
+  jsonStrappend: [
+    (key: Arg, path: Arg, value: Arg) => Reply,
+    (key: Arg, value: Arg) => Reply,
+  ];
+  /**
+   * Returns the lengths in bytes of the JSON strings at a path. O(N) where N is the number of matches. `JSON.STRLEN`
+   * @example db.jsonStrlen("user", "$.name");
+   */
+  jsonStrlen: (key: Arg, path?: Arg) => Reply;
+  /**
+   * Inverts the JSON booleans at a path. O(N) where N is the number of matches. `JSON.TOGGLE`
+   * @example db.jsonToggle("user", "$.admin");
+   */
+  jsonToggle: (key: Arg, path: Arg) => Reply;
+  /**
+   * Returns the types of the JSON values at a path. O(N) where N is the number of matches. `JSON.TYPE`
+   * @example db.jsonType("user", "$.*");
+   */
+  jsonType: (key: Arg, path?: Arg) => Reply;
   /**
    * Returns the names of all keys that match a pattern. O(N) for N keys in the database. `KEYS`
    * @example db.keys("t*");
@@ -1194,7 +1339,7 @@ export interface Commands<B = string> {
    */
   sadd: (key: Arg, ...members: Many[]) => number;
   /**
-   * Iterates over the keys of the database with a cursor. O(1) for each call, O(N) for a full iteration over N keys. `SCAN`
+   * Iterates over the keys of the database with a cursor. With WITHTYPE, each key is followed by its type. O(1) for each call, O(N) for a full iteration over N keys. `SCAN`
    * @example db.scan(0, { match: "a*" });
    */
   scan: (cursor: Arg, options?: ScanOptions) => [B, B[]];
@@ -1454,6 +1599,11 @@ export interface Commands<B = string> {
    */
   xautoclaim: (key: Arg, group: Arg, consumer: Arg, minIdleTime: Arg, start: Arg, options?: XautoclaimOptions) => [B, ([B, B[]] | B)[], B[]];
   /**
+   * Sets how long a stream remembers idempotency IDs, and how many for each producer. O(N) for N idempotency IDs, which are forgotten if a setting changes. `XCFGSET`
+   * @example db.xcfgset("x", "IDMP-DURATION", 3600);
+   */
+  xcfgset: (key: Arg, ...args: Many[]) => "OK";
+  /**
    * Transfers the given pending entries to a consumer if they have been idle long enough. O(log N) for each id, N being the pending entries. `XCLAIM`
    * @example db.xclaim("x", "g", "bob", 0, ["1-0"], { justid: true });
    */
@@ -1494,6 +1644,11 @@ export interface Commands<B = string> {
    */
   xgroupSetid: (key: Arg, group: Arg, idSelector: Arg, options?: XgroupSetidOptions) => "OK";
   /**
+   * Records an idempotency ID for an existing stream entry. Used in append-only files and slot migration. O(log N) for N idempotency IDs. `XIDMPRECORD`
+   * @example db.xidmprecord("x", "shop", "order-7", "1-0");
+   */
+  xidmprecord: (key: Arg, pid: Arg, iid: Arg, streamId: Arg) => "OK";
+  /**
    * Lists the consumers of a group. O(N) for N consumers. `XINFO CONSUMERS`
    * @example db.xinfoConsumers("x", "g");
    */
@@ -1513,6 +1668,11 @@ export interface Commands<B = string> {
    * @example db.xlen("x");
    */
   xlen: (key: Arg) => number;
+  /**
+   * Releases pending entries so that any consumer can claim them at once, and returns the number released. O(log N) for each id, N being the pending entries. `XNACK`
+   * @example db.xnack("x", "g", "FAIL", ["1-0"]);
+   */
+  xnack: (key: Arg, group: Arg, mode: Word<"SILENT" | "FAIL" | "FATAL">, ids: Many, options?: XnackOptions) => number;
   /**
    * Summarizes or lists the pending entries of a consumer group. O(N) for N consumers in the summary form, otherwise for N entries scanned. `XPENDING`
    * @example db.xpending("x", "g");
@@ -1535,7 +1695,10 @@ export interface Commands<B = string> {
    * Reads new or pending entries as a consumer in a group, optionally blocking until one arrives. O(N log M) for N entries returned, M being the pending entries. `XREADGROUP`
    * @example db.xreadgroup("g", "ann", { x: ">" });
    */
-  xreadgroup: (group: Arg, consumer: Arg, streams: Readonly<Record<string, Arg>> | readonly { key: Arg; id: Arg }[], options?: XreadgroupOptions) => Record<string, [B, B[] | null][]> | null;
+  xreadgroup: [
+    (group: Arg, consumer: Arg, streams: Readonly<Record<string, Arg>> | readonly { key: Arg; id: Arg }[], options?: XreadgroupOptions) => Record<string, [B, B[] | null][]> | null,
+    (group: Arg, consumer: Arg, streams: Readonly<Record<string, Arg>> | readonly { key: Arg; id: Arg }[], options: XreadgroupOptions & { claim: Integer }) => Record<string, [id: B, fields: B[] | null, idleMs?: number, deliveries?: number][]> | null,
+  ];
   /**
    * Returns the stream entries between two IDs, newest first. O(N) for N entries returned. `XREVRANGE`
    * @example db.xrevrange("x", "+", "-", { count: 1 });
@@ -1831,7 +1994,10 @@ export interface Waiting<B = string> {
    * Reads new or pending entries as a consumer in a group, optionally blocking until one arrives. O(N log M) for N entries returned, M being the pending entries. `XREADGROUP`
    * @example await db.portable().xreadgroup("g", "ann", { x: ">" });
    */
-  xreadgroup: (group: Arg, consumer: Arg, streams: Readonly<Record<string, Arg>> | readonly { key: Arg; id: Arg }[], options?: XreadgroupOptions & { block?: Integer } & WaitOptions) => Record<string, [B, B[] | null][]> | null;
+  xreadgroup: [
+    (group: Arg, consumer: Arg, streams: Readonly<Record<string, Arg>> | readonly { key: Arg; id: Arg }[], options?: XreadgroupOptions & { block?: Integer } & WaitOptions) => Record<string, [B, B[] | null][]> | null,
+    (group: Arg, consumer: Arg, streams: Readonly<Record<string, Arg>> | readonly { key: Arg; id: Arg }[], options: XreadgroupOptions & { claim: Integer } & { block?: Integer } & WaitOptions) => Record<string, [id: B, fields: B[] | null, idleMs?: number, deliveries?: number][]> | null,
+  ];
 }
 
 /** Options of BGSAVE. */
@@ -1928,10 +2094,10 @@ export type GeoradiusbymemberRoOptions = { withcoord?: boolean; withdist?: boole
 export type Georadiusbymember_roOptions = GeoradiusbymemberRoOptions;
 
 /** Options of GEOSEARCH. */
-export type GeosearchOptions = { count?: Integer; any?: boolean; withcoord?: boolean; withdist?: boolean; withhash?: boolean } & ExactlyOne<{ frommember: Arg; fromlonlat: readonly [longitude: Double, latitude: Double] }> & ExactlyOne<{ byradius: readonly [radius: Double, unit: Word<"M" | "KM" | "FT" | "MI">]; bybox: readonly [width: Double, height: Double, unit: Word<"M" | "KM" | "FT" | "MI">] }> & OneOf<{ asc: boolean; desc: boolean }>;
+export type GeosearchOptions = { count?: Integer; any?: boolean; withcoord?: boolean; withdist?: boolean; withhash?: boolean } & ((ExactlyOne<{ frommember: Arg; fromlonlat: readonly [longitude: Double, latitude: Double] }> & ExactlyOne<{ byradius: readonly [radius: Double, unit: Word<"M" | "KM" | "FT" | "MI">]; bybox: readonly [width: Double, height: Double, unit: Word<"M" | "KM" | "FT" | "MI">] }> & { bypolygon?: never }) | { bypolygon: readonly [vertices: Integer, ...coordinates: Double[]]; frommember?: never; fromlonlat?: never; byradius?: never; bybox?: never }) & OneOf<{ asc: boolean; desc: boolean }>;
 
 /** Options of GEOSEARCHSTORE. */
-export type GeosearchstoreOptions = { count?: Integer; any?: boolean; storedist?: boolean } & ExactlyOne<{ frommember: Arg; fromlonlat: readonly [longitude: Double, latitude: Double] }> & ExactlyOne<{ byradius: readonly [radius: Double, unit: Word<"M" | "KM" | "FT" | "MI">]; bybox: readonly [width: Double, height: Double, unit: Word<"M" | "KM" | "FT" | "MI">] }> & OneOf<{ asc: boolean; desc: boolean }>;
+export type GeosearchstoreOptions = { count?: Integer; any?: boolean; storedist?: boolean } & ((ExactlyOne<{ frommember: Arg; fromlonlat: readonly [longitude: Double, latitude: Double] }> & ExactlyOne<{ byradius: readonly [radius: Double, unit: Word<"M" | "KM" | "FT" | "MI">]; bybox: readonly [width: Double, height: Double, unit: Word<"M" | "KM" | "FT" | "MI">] }> & { bypolygon?: never }) | { bypolygon: readonly [vertices: Integer, ...coordinates: Double[]]; frommember?: never; fromlonlat?: never; byradius?: never; bybox?: never }) & OneOf<{ asc: boolean; desc: boolean }>;
 
 /** Options of GETEX. */
 export type GetexOptions = OneOf<{ ex: Integer; px: Integer; exat: Integer; pxat: Integer; persist: boolean }>;
@@ -1958,7 +2124,13 @@ export type HrandfieldOptions = { withvalues?: boolean };
 export type HscanOptions = { match?: Arg; count?: Integer; novalues?: boolean };
 
 /** Options of HSETEX. */
-export type HsetexOptions = OneOf<{ fnx: boolean; fxx: boolean }> & OneOf<{ ex: Integer; px: Integer; exat: Integer; pxat: Integer; keepttl: boolean }>;
+export type HsetexOptions = OneOf<{ nx: boolean; xx: boolean }> & OneOf<{ fnx: boolean; fxx: boolean }> & OneOf<{ ex: Integer; px: Integer; exat: Integer; pxat: Integer; keepttl: boolean }>;
+
+/** Options of INCREX. */
+export type IncrexOptions = { saturate?: boolean; lbound?: Arg; ubound?: Arg; enx?: boolean } & OneOf<{ byfloat: Double; byint: Integer }> & OneOf<{ ex: Integer; px: Integer; exat: Integer; pxat: Integer; persist: boolean }>;
+
+/** Options of JSON.SET. */
+export type JsonSetOptions = OneOf<{ nx: boolean; xx: boolean }>;
 
 /** Options of LCS. */
 export type LcsOptions = { len?: boolean; idx?: boolean; minmatchlen?: Integer; withmatchlen?: boolean };
@@ -1988,7 +2160,7 @@ export type PexpireatOptions = OneOf<{ nx: boolean; xx: boolean; gt: boolean; lt
 export type RestoreOptions = { replace?: boolean; absttl?: boolean; idletime?: Integer; freq?: Integer };
 
 /** Options of SCAN. */
-export type ScanOptions = { match?: Arg; count?: Integer; type?: Arg };
+export type ScanOptions = { match?: Arg; count?: Integer; type?: Arg; withtype?: boolean };
 
 /** Options of SCRIPT FLUSH. */
 export type ScriptFlushOptions = OneOf<{ async: boolean; sync: boolean }>;
@@ -2015,7 +2187,7 @@ export type SscanOptions = { match?: Arg; count?: Integer };
 export type XackdelOptions = OneOf<{ keepref: boolean; delref: boolean; acked: boolean }>;
 
 /** Options of XADD. */
-export type XaddOptions = { nomkstream?: boolean; limit?: Integer } & OneOf<{ maxlen: Trim<Integer>; minid: Trim<Arg> }>;
+export type XaddOptions = { nomkstream?: boolean; limit?: Integer } & OneOf<{ maxlen: Trim<Integer>; minid: Trim<Arg> }> & OneOf<{ keepref: boolean; delref: boolean; acked: boolean }> & OneOf<{ idmpauto: Arg; idmp: readonly [producer: Arg, id: Arg] }>;
 
 /** Options of XAUTOCLAIM. */
 export type XautoclaimOptions = { count?: Integer; justid?: boolean };
@@ -2034,6 +2206,9 @@ export type XgroupSetidOptions = { entriesread?: Integer };
 
 /** Options of XINFO STREAM. */
 export type XinfoStreamOptions = { full?: boolean; count?: Integer };
+
+/** Options of XNACK. */
+export type XnackOptions = { retrycount?: Integer; force?: boolean };
 
 /** Options of XPENDING. */
 export type XpendingOptions = { idle?: Integer };
@@ -2054,7 +2229,7 @@ export type XrevrangeOptions = { count?: Integer };
 export type XsetidOptions = { entriesadded?: Integer; maxdeletedid?: Arg };
 
 /** Options of XTRIM. */
-export type XtrimOptions = { limit?: Integer } & ExactlyOne<{ maxlen: Trim<Integer>; minid: Trim<Arg> }>;
+export type XtrimOptions = { limit?: Integer } & ExactlyOne<{ maxlen: Trim<Integer>; minid: Trim<Arg> }> & OneOf<{ keepref: boolean; delref: boolean; acked: boolean }>;
 
 /** Options of ZADD. */
 export type ZaddOptions = { ch?: boolean; incr?: boolean } & OneOf<{ nx: boolean; xx: boolean }> & OneOf<{ gt: boolean; lt: boolean }>;
@@ -2063,13 +2238,13 @@ export type ZaddOptions = { ch?: boolean; incr?: boolean } & OneOf<{ nx: boolean
 export type ZdiffOptions = { withscores?: boolean };
 
 /** Options of ZINTER. */
-export type ZinterOptions = { weights?: Double | readonly Double[]; aggregate?: Word<"SUM" | "MIN" | "MAX">; withscores?: boolean };
+export type ZinterOptions = { weights?: Double | readonly Double[]; aggregate?: Word<"SUM" | "MIN" | "MAX" | "COUNT">; withscores?: boolean };
 
 /** Options of ZINTERCARD. */
 export type ZintercardOptions = { limit?: Integer };
 
 /** Options of ZINTERSTORE. */
-export type ZinterstoreOptions = { weights?: Double | readonly Double[]; aggregate?: Word<"SUM" | "MIN" | "MAX"> };
+export type ZinterstoreOptions = { weights?: Double | readonly Double[]; aggregate?: Word<"SUM" | "MIN" | "MAX" | "COUNT"> };
 
 /** Options of ZMPOP. */
 export type ZmpopOptions = { count?: Integer };
@@ -2105,13 +2280,13 @@ export type ZrevrangebyscoreOptions = { withscores?: boolean; limit?: readonly [
 export type ZrevrankOptions = { withscore?: boolean };
 
 /** Options of ZSCAN. */
-export type ZscanOptions = { match?: Arg; count?: Integer };
+export type ZscanOptions = { match?: Arg; count?: Integer; noscores?: boolean };
 
 /** Options of ZUNION. */
-export type ZunionOptions = { weights?: Double | readonly Double[]; aggregate?: Word<"SUM" | "MIN" | "MAX">; withscores?: boolean };
+export type ZunionOptions = { weights?: Double | readonly Double[]; aggregate?: Word<"SUM" | "MIN" | "MAX" | "COUNT">; withscores?: boolean };
 
 /** Options of ZUNIONSTORE. */
-export type ZunionstoreOptions = { weights?: Double | readonly Double[]; aggregate?: Word<"SUM" | "MIN" | "MAX"> };
+export type ZunionstoreOptions = { weights?: Double | readonly Double[]; aggregate?: Word<"SUM" | "MIN" | "MAX" | "COUNT"> };
 
 /** A line per command: its name (behind a ! when it answers bytes), and how its arguments are laid out where that is more than one after another. */
 export const COMMANDS = `acl|cat ?
@@ -2197,6 +2372,7 @@ decr
 decrby
 del *
 delex . ifeq- ifne- ifdeq- ifdne-
+delifeq
 digest
 !dump
 echo
@@ -2229,8 +2405,8 @@ georadius . . . . . withcoord withdist withhash count- any asc desc store- store
 georadius_ro . . . . . withcoord withdist withhash count- any asc desc
 georadiusbymember . . . . withcoord withdist withhash count- any asc desc store- storedist-
 georadiusbymember_ro . . . . withcoord withdist withhash count- any asc desc
-geosearch . frommember- fromlonlat* byradius* bybox* asc desc count- any withcoord withdist withhash
-geosearchstore . . frommember- fromlonlat* byradius* bybox* asc desc count- any storedist
+geosearch . frommember- fromlonlat* byradius* bybox* bypolygon* asc desc count- any withcoord withdist withhash
+geosearchstore . . frommember- fromlonlat* byradius* bybox* bypolygon* asc desc count- any storedist
 get
 getbit
 getdel
@@ -2260,7 +2436,7 @@ hpttl . =FIELDS #
 hrandfield . ? withvalues
 hscan . . match- count- novalues
 hset . :field,value
-hsetex . fnx fxx ex- px- exat- pxat- keepttl =FIELDS #field,value
+hsetex . nx xx fnx fxx ex- px- exat- pxat- keepttl =FIELDS #field,value
 hsetnx
 hstrlen
 httl . =FIELDS #
@@ -2268,7 +2444,33 @@ hvals
 incr
 incrby
 incrbyfloat
+increx . byfloat- byint- saturate lbound- ubound- ex- px- exat- pxat- persist enx
 info *
+json.arrappend . . *
+json.arrindex . . . ? ?
+json.arrinsert . . . *
+json.arrlen . ?
+json.arrpop . ? ?
+json.arrtrim
+json.clear . ?
+json.debug|memory . ?
+json.del . ?
+json.forget . ?
+json.get . *
+json.merge
+json.mget @ .
+json.mset ;key,path,value
+json.numincrby
+json.nummultby
+json.numpowby
+json.objkeys . ?
+json.objlen . ?
+json.resp . ?
+json.set . . . nx xx
+json.strappend
+json.strlen . ?
+json.toggle
+json.type . ?
 keys
 lastsave
 latency|doctor
@@ -2340,7 +2542,7 @@ rpoplpush
 rpush . *
 rpushx . *
 sadd . *
-scan . match- count- type-
+scan . match- count- type- withtype
 scard
 script|exists *
 script|flush async sync
@@ -2386,8 +2588,9 @@ unwatch
 watch *
 xack . . *
 xackdel . . keepref delref acked =IDS #
-xadd . nomkstream maxlen* minid* limit- . :field,value
+xadd . nomkstream keepref delref acked idmpauto- idmp* maxlen* minid* limit- . :field,value
 xautoclaim . . . . . count- justid
+xcfgset . *
 xclaim . . . . @ idle- time- retrycount- force justid lastid-
 xdel . *
 xdelex . keepref delref acked =IDS #
@@ -2396,17 +2599,19 @@ xgroup|createconsumer
 xgroup|delconsumer
 xgroup|destroy
 xgroup|setid . . . entriesread-
+xidmprecord
 xinfo|consumers
 xinfo|groups
 xinfo|stream . full count-
 xlen
+xnack . . . =IDS # retrycount- force
 xpending . . idle- ? ? ? ?
 xrange . . . count-
 xread count- =STREAMS %key,id
-xreadgroup =GROUP . . count- noack =STREAMS %key,id
+xreadgroup =GROUP . . count- claim- noack =STREAMS %key,id
 xrevrange . . . count-
 xsetid . . entriesadded- maxdeletedid-
-xtrim . maxlen* minid* limit-
+xtrim . maxlen* minid* limit- keepref delref acked
 zadd . nx xx gt lt ch incr ;score,member
 zcard
 zcount
@@ -2435,7 +2640,7 @@ zrevrange . . . withscores
 zrevrangebylex . . . limit*
 zrevrangebyscore . . . withscores limit*
 zrevrank . . withscore
-zscan . . match- count-
+zscan . . match- count- noscores
 zscore
 zunion # weights* aggregate- withscores
 zunionstore . # weights* aggregate-`;
@@ -2453,7 +2658,7 @@ save
 wait
 waitaof
 xread count- block- =STREAMS %key,id
-xreadgroup =GROUP . . count- block- noack =STREAMS %key,id`;
+xreadgroup =GROUP . . count- block- claim- noack =STREAMS %key,id`;
 
 /** @internal Commands with the `takes_over` mark. It is not in marks.ts, which in-process clients do not load. */
 export const TAKES_OVER = "client|reply hello monitor psubscribe psync punsubscribe quit reset ssubscribe subscribe sunsubscribe sync unsubscribe";

@@ -117,6 +117,9 @@ export const FILE_EXPORT = 6;
 /** Answers the next piece of an export, of `count` bytes at least. */
 export const FILE_PIECE = 7;
 
+/** Makes the file that has just begun skip and count the keys of unsupported types. */
+export const FILE_SKIP = 8;
+
 // What `door_tick` answers in place of a time.
 
 /** Not before something else happens. */

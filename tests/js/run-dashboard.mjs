@@ -96,6 +96,17 @@ test("the pages of a value contain all of it once", async (t) => {
   assert.equal(await describeKey(inspector, bytes("missing")), undefined);
 });
 
+test("a JSON document is read whole, and a large one has no preview", async (t) => {
+  const { db, inspector } = await setUp(t);
+  const text = JSON.stringify({ text: "é".repeat(50_000) });
+  db.call("JSON.SET", "doc", "$", text);
+  assert.deepEqual((await pagesOf(inspector, "doc"))[0].rows, [[text]]);
+  const preview = async () => readPreview(inspector, bytes("doc"), await describeKey(inspector, bytes("doc")));
+  assert.deepEqual(await preview(), { content: [] });
+  db.call("JSON.SET", "doc", "$.text", "1.0");
+  assert.deepEqual(await preview(), { content: ['{"text":1.0}'] });
+});
+
 test("browsing changes neither the charts nor the eviction data", async (t) => {
   const { db, repeat, inspector } = await setUp(t);
   db.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lfu", "lfu-log-factor", "0", "lfu-decay-time", "0");

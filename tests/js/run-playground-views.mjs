@@ -94,6 +94,21 @@ for (const [width, height, colorScheme] of [
       await inspect("groups");
     });
 
+    await t.test("a JSON document is a tree whose branches stay open", async () => {
+      await openLesson("06a-json", "JSON");
+      const many = JSON.stringify(Array.from({ length: 250 }, (_, at) => at));
+      await type(`JSON.SET a $ '{"2":1.0,"1":18446744073709551615,"<b>":"<i>\\"]","none":{},"many":${many}}'`);
+      await showTab("Keys");
+      const tree = view.locator(".json-tree").first();
+      assert.match(await tree.innerText(), /"2" 1\.0\s+"1" 18446744073709551615\s+"<b>" "<i>\\"\]"\s+none {}/);
+      await tree.getByText("200 … 249").press("Enter");
+      await type("FT.SEARCH index word");
+      await page.locator("#log").getByText("Cachelet does not support search").waitFor();
+      assert.equal(await tree.getByTitle("$.many[249]").innerText(), "249 249");
+      await tree.getByText("200 … 249").press("Enter");
+      await inspect("json");
+    });
+
     await t.test("a moving slot is labelled", async () => {
       await openLesson("22-resharding", "Resharding");
       await page.click("#console-b");

@@ -32,7 +32,7 @@ test("the types leave out what the engine lacks", () => {
     // Containers are no methods.
     return names.filter((name) => !names.some((other) => other.startsWith(`${name}|`)));
   });
-  const methodOf = (name) => name.replace(/[|_-]([a-z])/g, (_, letter) => letter.toUpperCase());
+  const methodOf = (name) => name.replace(/[|_.-]([a-z])/g, (_, letter) => letter.toUpperCase());
   const lacking = all.filter((name) => !own.includes(name)).map(methodOf);
   assert.ok(lacking.length > 40);
   assert.deepEqual(

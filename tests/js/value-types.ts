@@ -4,7 +4,7 @@ import { createCache } from "cachelet/cache";
 import { liveKey, type LiveStore, liveWrap } from "cachelet/live";
 import type * as slim from "cachelet/slim";
 import type { Shared } from "cachelet/tabs";
-import { type AsyncTyped, type Typed, typed } from "cachelet/typed";
+import { type AsyncTyped, type Typed, typed, typedJson } from "cachelet/typed";
 
 type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false;
 
@@ -55,3 +55,10 @@ is<LiveStore<User>>()(liveWrap(createCache(db), "user", async () => user, { ttl:
 is<User | undefined>()(liveWrap(createCache(db), "user", () => user, "5m").get().data);
 // @ts-expect-error an unknown option
 liveWrap(createCache(db), "user", () => user, { tag: "users" });
+
+is<User | undefined>()(typedJson(db).get<User>("user"));
+is<string[] | undefined>()(typedJson(db).get<string>("user", "$.name"));
+is<Promise<(number | null)[]>>()(typedJson(client).numincrby("user", "$.visits", 1));
+is<"OK" | null>()(typedJson(db).set("user", "$", user, { nx: true }));
+// @ts-expect-error: a legacy path has other result types.
+typedJson(db).get("user", ".name");

@@ -4,6 +4,7 @@ import { controlLabel } from "../views/controls.js";
 import { Completions } from "./completions.js";
 import { History } from "./history.js";
 import { curlyQuoteHint, planPaste, withoutPrompt } from "./paste.js";
+import { explainUnsupported } from "./unsupported.js";
 
 const $ = (id) => document.getElementById(id);
 const decoder = new TextDecoder();
@@ -236,6 +237,8 @@ export class Console {
         node.type === "error" ? "error" : node.type === "push" ? "push" : "reply",
         log,
       );
+    const note = node?.type === "error" && explainUnsupported(print(node));
+    if (note) this.#log([note], "said", log);
   }
 
   #say(text) {

@@ -1,5 +1,6 @@
 // @ts-check
 // General hints for error replies, used when the lesson has no hint of its own.
+import { explainUnsupported } from "../console/unsupported.js";
 
 /** @type {[RegExp, (name: string) => string][]} */
 const ERRORS = [
@@ -40,6 +41,8 @@ export const STUCK =
  * @returns {string | undefined}
  */
 export function explainError(error) {
+  const unsupported = explainUnsupported(error);
+  if (unsupported) return unsupported;
   for (const [pattern, explain] of ERRORS) {
     const match = pattern.exec(error);
     if (match) return explain(match[1]);

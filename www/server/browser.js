@@ -1,6 +1,7 @@
 // @ts-check
 // The Keys tab: pages of matching keys, and the full value of one key.
 import { html, nothing } from "lit-html";
+import { JSON_TYPE, jsonTree } from "../views/json-tree.js";
 import { keyspace } from "../views/keyspace.js";
 import { asValue, CommandError } from "./inspector.js";
 import { KeySearch, SCAN_COUNT } from "./search.js";
@@ -13,6 +14,7 @@ import { describeKey, readPage, readPreview, TYPES } from "./values.js";
 const FIRST_PAGE = [{ position: "0", offset: 0 }];
 const MAX_CELL_LENGTH = 500;
 const MAX_NAME_LENGTH = 60;
+const MAX_DOCUMENT_STRING_LENGTH = 16_384;
 
 /** @param {number} count */
 const number = (count) => count.toLocaleString("en");
@@ -170,14 +172,24 @@ export class KeyBrowser {
       Object.assign(open, { trail: [...to], page: undefined });
       this.#refresh();
     };
-    const { unit, columns } = TYPES[metadata.type];
-    const range = page.length > 0 ? `${number(offset + 1)}–${number(offset + page.length)}` : "0";
-    const next = { position: page.next ?? "", offset: offset + page.length };
-    return html`<dl class="figures">
+    const facts = html`<dl class="figures">
         <dt>Type</dt><dd>${metadata.type} (${metadata.encoding})</dd>
         <dt>Memory</dt><dd>${metadata.bytes === undefined ? "Not permitted" : `${number(metadata.bytes)} B`}</dd>
         <dt>TTL</dt><dd>${expiry(metadata.left)}</dd>
-      </dl>
+      </dl>`;
+    if (metadata.type === JSON_TYPE) {
+      const [text] = page.rows[0];
+      return html`${facts}
+        <div class="pager">
+          <p role="status">${text ? "" : "This document is too large to show. Read a part with JSON.GET."}</p>
+          <span>${button("Reload", true, () => go(trail))}</span>
+        </div>
+        <div class="full">${text ? jsonTree(text, { rows: 200, length: MAX_DOCUMENT_STRING_LENGTH }) : nothing}</div>`;
+    }
+    const { unit, columns } = TYPES[metadata.type];
+    const range = page.length > 0 ? `${number(offset + 1)}–${number(offset + page.length)}` : "0";
+    const next = { position: page.next ?? "", offset: offset + page.length };
+    return html`${facts}
       <div class="pager">
         <p role="status">${unit} ${range} of ${number(page.count)}${page.isBinary ? ", in hexadecimal" : ""}.</p>
         <span>

@@ -1,6 +1,7 @@
 // @ts-check
 // Reads a key's metadata, a short preview of its value, and the full value one page at a time.
 import { textOf } from "../learn/replies.js";
+import { JSON_TYPE, MAX_PREVIEW_DOCUMENT_BYTES } from "../views/json-tree.js";
 import { asText, hexDump, readable } from "./bytes.js";
 import { asValue, bytesOf, CommandError, itemsOf } from "./inspector.js";
 
@@ -23,6 +24,8 @@ const PREVIEW_ELEMENTS = 6;
 const MAX_PREVIEW_ELEMENT_BYTES = 16_384;
 /** Pages of large elements are shortened to about this size. */
 const MAX_PAGE_BYTES = 1 << 20;
+/** A JSON document is read whole, if it uses no more memory than this. */
+const MAX_DOCUMENT_BYTES = 16 << 20;
 
 /** @param {Reply} reply */
 const cellsOf = (reply) => itemsOf(reply).map((item) => readable(bytesOf(item)));
@@ -127,8 +130,16 @@ export async function describeKey(inspector, key) {
 /** @type {(inspector: Inspector, key: Uint8Array, type: string) => Promise<number>} */
 const sizeOf = async (inspector, key, type) => Number(textOf(await inspector.lookup(TYPES[type].size, key)));
 
-/** @param {Inspector} inspector @param {Uint8Array} key @param {Metadata} metadata @param {string} position */
+/** Returns the text of a JSON document, or nothing if it is too large or gone. @type {(inspector: Inspector, key: Uint8Array, isTooLarge: boolean) => Promise<string[]>} */
+async function readDocument(inspector, key, isTooLarge) {
+  const reply = isTooLarge ? undefined : await inspector.lookup("JSON.GET", key);
+  return reply && reply.type !== "null" ? [textOf(reply)] : [];
+}
+
+/** @type {(inspector: Inspector, key: Uint8Array, metadata: Metadata, position: string) => Promise<Page & { count: number }>} */
 export async function readPage(inspector, key, { type, bytes = 0 }, position) {
+  if (type === JSON_TYPE)
+    return { rows: [await readDocument(inspector, key, bytes > MAX_DOCUMENT_BYTES)], length: 1, count: 1 };
   const count = await sizeOf(inspector, key, type);
   const fitting = Math.ceil((MAX_PAGE_BYTES * (count || 1)) / (bytes || 1));
   const limit = type === "string" ? PAGE_BYTES : Math.min(PAGE_ELEMENTS, fitting);
@@ -137,6 +148,7 @@ export async function readPage(inspector, key, { type, bytes = 0 }, position) {
 
 /** Reads the first elements in the form that the keyspace view draws. @param {Inspector} inspector @param {Uint8Array} key @param {Metadata} metadata */
 export async function readPreview(inspector, key, { type, bytes = 0 }) {
+  if (type === JSON_TYPE) return { content: await readDocument(inspector, key, bytes > MAX_PREVIEW_DOCUMENT_BYTES) };
   const count = await sizeOf(inspector, key, type);
   if (type !== "string" && bytes / (count || 1) > MAX_PREVIEW_ELEMENT_BYTES) return { count, content: [] };
   const limit = type === "string" ? PREVIEW_BYTES : PREVIEW_ELEMENTS;

@@ -3,6 +3,7 @@ import { html, nothing } from "lit-html";
 import { repeat } from "lit-html/directives/repeat.js";
 import { consumerGroups, readConsumerGroups } from "./consumer-groups.js";
 import { duration, plural, truncate } from "./format.js";
+import { JSON_TYPE, jsonTree, MAX_PREVIEW_DOCUMENT_BYTES } from "./json-tree.js";
 
 /** Most keys that have a row of their own. */
 const ROWS = 100;
@@ -10,7 +11,15 @@ const ROWS = 100;
 const MAX_SCANNED = 5000;
 /** Most elements that are drawn of one key. */
 const DRAWN = 6;
-const NAMES = { string: "string", list: "list", hash: "hash", set: "set", zset: "sorted set", stream: "stream" };
+const NAMES = {
+  string: "string",
+  list: "list",
+  hash: "hash",
+  set: "set",
+  zset: "sorted set",
+  stream: "stream",
+  [JSON_TYPE]: "JSON",
+};
 
 /** What is drawn of a key: its elements, and how many there are. */
 const readers = {
@@ -28,6 +37,10 @@ const readers = {
   stream: (db, key) => [
     db.call("XREVRANGE", key, "+", "-", "COUNT", 3).map(([id, fields]) => [id, fields.join(" ")]),
     db.xlen(key),
+  ],
+  [JSON_TYPE]: (db, key) => [
+    db.memoryUsage(key) > MAX_PREVIEW_DOCUMENT_BYTES ? [] : [db.call("JSON.GET", key)],
+    undefined,
   ],
 };
 
@@ -77,6 +90,8 @@ const drawings = {
   },
   stream: (entries, count) =>
     html`<ol class="entries">${entries.map(([id, text]) => html`<li><b>${id}</b> ${truncate(text, 30)}</li>`)}</ol>${count > entries.length ? html`<em>… ${count} entries</em>` : nothing}`,
+  [JSON_TYPE]: ([text]) =>
+    text ? jsonTree(text, { rows: 12, length: 40 }) : html`<em>Too large to preview. Read a part with JSON.GET.</em>`,
 };
 
 /**

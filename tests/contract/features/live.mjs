@@ -1,7 +1,7 @@
 // The typed view of cachelet/typed, and the stores of cachelet/live.
 import { createCache } from "cachelet/cache";
 import { liveKey, liveWrap } from "cachelet/live";
-import { typed } from "cachelet/typed";
+import { typed, typedJson } from "cachelet/typed";
 import { feature, oneOf, same, scenario } from "../registry.mjs";
 
 feature("typed", { title: "Typed values", errors: ({ errorsOf }) => errorsOf("commands") });
@@ -16,6 +16,16 @@ scenario("typed", "values keep their types in every slot", async ({ client, key,
   const { flag, big } = await values.hgetall("hash");
   same([date.getTime(), [...bytes], text, flag, typeof big], [5, [0, 255], "1", false, "bigint"], "the values");
   oneOf(user, error ? [{ id: 1 }, undefined] : [{ id: 1 }], "the value that was written during the event");
+});
+
+scenario("typed", "JSON documents are read and updated in every slot", async ({ client, key, disruptWrite }) => {
+  const json = typedJson(client);
+  await json.mset(["{b}doc", "{c}doc", key("doc")].map((name) => ({ key: name, path: "$", value: { n: 1 } })));
+  const { error } = await disruptWrite("JSON.NUMINCRBY", () => json.numincrby(key("doc"), "$.n", 1));
+  same(await json.type("{b}doc", "$.n"), ["integer"], "the type");
+  const [b, missing, c, updated] = await json.mget(["{b}doc", "{d}doc", "{c}doc", key("doc")], "$.n");
+  same([b, missing === undefined, c], [[1], true, [1]], "the documents");
+  oneOf(updated, error ? [[1], [2]] : [[2]], "the number that was incremented during the event");
 });
 
 scenario("live", "stores show the changes of other clients, before and after the event", async (context) => {

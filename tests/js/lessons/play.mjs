@@ -22,7 +22,7 @@ const UNRELATED = ["PING", "SET other 1", "INCR other", "GET missing", "EXISTS m
 
 /** Lowers the case of commands and options, but not of values, console names or scripts. */
 const lowerCase = (line) =>
-  line.replace(/"[^"]*"|\S+/g, (word) => (/^[A-Z][A-Z-]+$/.test(word) ? word.toLowerCase() : word));
+  line.replace(/"[^"]*"|\S+/g, (word) => (/^[A-Z][A-Z.-]+$/.test(word) ? word.toLowerCase() : word));
 
 function transcript(play) {
   const lines = play.shown.slice(-12).map(({ sent, text, fault }) => (sent ? `> ${sent}` : (text ?? fault)));

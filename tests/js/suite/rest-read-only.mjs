@@ -123,7 +123,9 @@ export default (test) => {
   test("keyspace notifications reveal no key names", async (t) => {
     const { db, send } = await setUp(t);
     db.call("CONFIG", "SET", "notify-keyspace-events", "KEA");
-    for (const path of ["/subscribe/__keyevent@0__:set", "/psubscribe/__keyspace@0__:*", "/psubscribe/__keyevent@*"])
+    const channels = ["__keyevent@0__:set", "__subkeyevent@0__:hset"].map((name) => `/subscribe/${name}`);
+    const patterns = ["__keyspace@0__:*", "__keyevent@*", "__subkeyspaceitem@*"].map((name) => `/psubscribe/${name}`);
+    for (const path of [...channels, ...patterns])
       t.equal(
         await readUntil(await send(path, []), "\n\n"),
         "event: error\ndata: NOPERM No permissions to access a channel\n\n",
