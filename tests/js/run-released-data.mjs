@@ -77,7 +77,7 @@ check("6adff8a: durable-object", async () => {
 for (const name of ["plain", "on-demand"]) {
   for (const loadOnDemand of [false, true]) {
     check(`format 6: ${name}, loadOnDemand: ${loadOnDemand}`, () =>
-      callIn("Node", fixture("format-6/verify.mjs"), "verify", store("format-6", name), { loadOnDemand }),
+      callIn("Node", fixture("1939b41/verify.mjs"), "verify", store("1939b41", name), { loadOnDemand }),
     );
   }
 }
