@@ -27,7 +27,8 @@ pub(super) fn check(session: &Session, command: Command, args: Args) -> Result<(
 
 /// Whether a channel's notifications contain key names that the subscriber did not supply.
 fn reveals_keys(channel: &[u8], is_pattern: bool) -> bool {
-    channel.starts_with(b"__keyevent@") || is_pattern && channel.starts_with(b"__keyspace@")
+    let names_event = channel.starts_with(b"__keyevent@") || channel.starts_with(b"__subkeyevent@");
+    names_event || is_pattern && (channel.starts_with(b"__keyspace@") || channel.starts_with(b"__subkeyspace"))
 }
 
 impl Session {
