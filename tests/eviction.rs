@@ -284,6 +284,23 @@ fn an_eviction_is_told_to_all_who_listen() {
     assert_eq!(bench.figure("evicted_keys"), 0);
 }
 
+#[test]
+fn notifications_of_evictions_cause_no_further_evictions() {
+    let mut bench = Bench::limited(6, "allkeys-lru", 200_000);
+    bench.set("notify-keyspace-events", "Ee");
+    bench.engine.record_effects(true);
+    let listener = bench.engine.open(false);
+    bench.ask_as(listener, "SUBSCRIBE __keyevent@0__:evicted");
+    for i in 0..10_000 {
+        let before = bench.evicted();
+        assert_eq!(bench.ask(&format!("SET k{i} 1")), "+OK\r\n");
+        assert!(bench.evicted() - before < 500, "write {i} evicted {} keys", bench.evicted() - before);
+        bench.engine.effects.take();
+        bench.read(listener);
+    }
+    assert!(bench.evicted() > 1000 && bench.figure("used_memory") < bench.figure("maxmemory") * 11 / 10);
+}
+
 /// How many of the keys `prefix:0` to `prefix:count` are there.
 fn present(bench: &mut Bench, prefix: &str, count: usize) -> usize {
     let id = bench.id;

@@ -126,9 +126,26 @@ pub struct Changes {
     pub record_touched: bool,
     /// Somebody watches or waits for keys, and must know every key of a database that changes whole.
     pub record_whole: bool,
+    /// About the memory that the pending records of evictions take. It does not count towards `maxmemory`: the records
+    /// of a small key are larger than the key, so evicting for them would empty the database.
+    pub eviction_bytes: usize,
 }
 
 impl Changes {
+    /// Records that a key was evicted.
+    pub(super) fn evicted(&mut self, db: usize, key: &[u8]) {
+        let before = self.record_count();
+        self.removal(db, key);
+        self.notify(Class::EVICTED, "evicted", key, db);
+        self.touch(db, key);
+        // An event is the largest record, and a vector may have room for twice its elements.
+        self.eviction_bytes += (self.record_count() - before) * (2 * size_of::<Event>() + key.len());
+    }
+
+    fn record_count(&self) -> usize {
+        self.removals.len() + self.events.len() + self.touched.len()
+    }
+
     /// Puts `argv` in the place of the command that runs as what reproduces its change; several add up.
     pub fn effect(&mut self, db: usize, argv: &[&[u8]]) {
         if self.record_effects {

@@ -12,7 +12,7 @@
 use super::access::Access;
 use super::database::{Database, Place, Segment};
 use super::entry::{Entry, NEVER};
-use super::{Class, Evicted, EvictionLog, Keyspace, Ranked, SEGMENTS};
+use super::{Evicted, EvictionLog, Keyspace, Ranked, SEGMENTS};
 use crate::bytes::{hash_bytes, Rng};
 use crate::memory::collect_sparing;
 use crate::structures::order::sort_indices;
@@ -154,9 +154,7 @@ impl Keyspace {
         } else if let Some(entry) = keys.remove(key) {
             keys.discard(entry);
             self.stats.evicted += 1;
-            self.changes.removal(db, key);
-            self.changes.notify(Class::EVICTED, "evicted", key, db);
-            self.changes.touch(db, key);
+            self.changes.evicted(db, key);
         }
     }
 

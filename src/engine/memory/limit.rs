@@ -210,7 +210,7 @@ impl Engine {
     /// what is kept for snapshots and checkpoints, and what waits for replicas.
     pub(super) fn not_counted(&self) -> usize {
         let journal = self.persist.on_demand.as_ref().map_or(0, |state| state.journal.heap_bytes());
-        let records = journal + self.keyspace.eviction.log.heap_bytes();
+        let records = journal + self.keyspace.eviction.log.heap_bytes() + self.keyspace.changes.eviction_bytes;
         self.effects.bytes() + self.keyspace.tracker.held() + self.replication.follower_bytes(&self.sessions) + records
     }
 
