@@ -53,8 +53,6 @@ const ROWS: &[Parameter] = &[
     kept("slot-migration-max-failover-repl-bytes", Int(-1, i64::MAX), "0"),
     kept("slowlog-entry-max-argc", Int(2, i32::MAX as i64), "32"),
     kept("slowlog-entry-max-string-len", Int(1, i64::MAX), "128"),
-    kept("stream-idmp-duration", Int(1, 86400), "100"),
-    kept("stream-idmp-maxsize", Int(1, 10000), "100"),
     kept("tls-auth-clients-user", Choice(&["CN", "URI", "off"]), "off"),
     kept("tls-auto-reload-interval", Int(0, i32::MAX as i64), "0"),
     kept("unixsocketgroup", Text, "").at_start(),

@@ -5,7 +5,6 @@ use super::kinds::{Kind, Value};
 use super::later::LATER;
 use crate::cluster::{is_address, is_hostname};
 use crate::engine::host::HostError;
-use crate::engine::replication::ErrorBehavior;
 use crate::engine::Engine;
 use crate::keyspace::{Order, Policy};
 use crate::persist::Fsync;
@@ -410,10 +409,7 @@ pub(super) static PARAMETERS: &[Parameter] = &[
         "propagation-error-behavior",
         Kind::Choice(&["ignore", "panic", "panic-on-replicas"]),
         "ignore",
-        |engine, value| {
-            use ErrorBehavior::*;
-            engine.replication.settings.on_error = [Ignore, Panic, PanicOnReplicas][value.size()];
-        },
+        |engine, value| engine.replication.settings.on_error = value.size().into(),
     ),
     parameter("protected-mode", Kind::Flag, "yes", looked_up).server_only(),
     parameter("proto-max-bulk-len", Kind::Memory(MB, 2 * GB), "536870912", |engine, value| {

@@ -76,7 +76,8 @@ fn set_changes_all_or_nothing_with_the_errors_of_redis() {
         (
             "hz 20 maxmemory-policy lru",
             "CONFIG SET failed (possibly related to argument 'maxmemory-policy') - argument(s) must be one of the following: \
-             volatile-lru, volatile-lfu, volatile-random, volatile-ttl, allkeys-lru, allkeys-lfu, allkeys-random, noeviction",
+             volatile-lru, volatile-lfu, volatile-random, volatile-ttl, volatile-lrm, allkeys-lru, allkeys-lfu, allkeys-random, \
+             allkeys-lrm, noeviction",
         ),
         (
             "hz 20 appendonly yes",

@@ -22,6 +22,13 @@ pub(crate) enum ErrorBehavior {
     PanicOnReplicas,
 }
 
+impl From<usize> for ErrorBehavior {
+    /// Converts the index of the parameter's choice.
+    fn from(choice: usize) -> Self {
+        [Self::Ignore, Self::Panic, Self::PanicOnReplicas][choice]
+    }
+}
+
 /// The subjects of recent warnings, and when each was logged.
 #[derive(Default)]
 pub(super) struct Warnings(Vec<(String, i64)>);
