@@ -1,6 +1,6 @@
 // Every lesson of the playground, played on redis-server with a clock that libfaketime controls. This verifies that the
 // lessons are true of Redis. Arguments select lessons by parts of their IDs.
-// needs: redis-server, libfaketime
+// needs: redis-server, redis-json, libfaketime
 import { after, test } from "node:test";
 import { Play } from "../../www/learn/play.js";
 import { assertFacts } from "./lessons/facts.mjs";

@@ -10,11 +10,11 @@ import { setImmediate as turn } from "node:timers/promises";
 import { workerData } from "node:worker_threads";
 import { Decoder, encodeCommand } from "../../../dist/resp/codec.js";
 import { FrameReader } from "../../../dist/resp/frames.js";
-import { redisProgram } from "../../../scripts/servers.mjs";
+import { redisJsonServer } from "../../../scripts/servers.mjs";
 import { FakeClock } from "../fake-clock.mjs";
 import { sleep, until } from "../../support/wait.mjs";
 
-const program = redisProgram("redis-server");
+const { program, args: withJson } = await redisJsonServer();
 const BEGINS = Date.UTC(2026, 0, 1, 12);
 /** A lesson without a disk has a log all the same: it tells the effects. */
 const WITHOUT_DISK = ["--save", "", "--appendonly", "yes", "--appendfsync", "no"];
@@ -98,6 +98,7 @@ async function launch() {
       folder,
       "--logfile",
       join(folder, "log"),
+      ...withJson,
       ...options,
     ],
     { stdio: "ignore", env: clock.env },
