@@ -1,7 +1,9 @@
 // @ts-check
 // Rewrites a linked module so that it is smaller after compression. wasm-pack.toml lists the passes of each engine.
+import { introduceIfs } from "./branches.mjs";
 import { shortenImports } from "./imports.mjs";
-import { clearAlignmentHints, orderBySimilarity, renumberLocals } from "./layout.mjs";
+import { clearAlignmentHints, orderBySimilarity } from "./layout.mjs";
+import { allocateLocals } from "./locals.mjs";
 import { decode, encode } from "./module.mjs";
 import { mergeDuplicates, removeClosureAdapters, removeDeadStores, removeUnreachable } from "./unused.mjs";
 
@@ -9,7 +11,8 @@ import { mergeDuplicates, removeClosureAdapters, removeDeadStores, removeUnreach
 const PASSES = {
   "remove-closure-adapters": removeClosureAdapters,
   "remove-dead-stores": removeDeadStores,
-  "renumber-locals": renumberLocals,
+  "introduce-ifs": introduceIfs,
+  "allocate-locals": allocateLocals,
   "clear-alignment-hints": clearAlignmentHints,
   "merge-duplicates": mergeDuplicates,
   "order-by-similarity": orderBySimilarity,

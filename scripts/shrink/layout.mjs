@@ -1,36 +1,15 @@
 // @ts-check
 // Passes that make code repeat itself within gzip's window of 32 KB. They change no instruction's meaning.
-import { encodeBody, I32 } from "./module.mjs";
+import { encodeBody } from "./module.mjs";
 
 /** @typedef {import("./module.mjs").Module} Module */
 
-/** Nearly all functions have at most this many parameters. */
-const FIRST_LOCAL = 7;
 /** Functions are compared by their substrings of this length. */
 const GRAM_BYTES = 6;
 /** A substring that occurs in more functions than this is always within reach. */
 const MAX_OCCURRENCES = 150;
 /** The value of a match falls to 1/e at this distance. */
 const DECAY_BYTES = 12_000;
-
-/**
- * Numbers the locals of every function from the same index, in the order of their first use. Similar code then has the
- * same bytes in functions with different numbers of parameters.
- * @param {Module} module
- */
-export function renumberLocals({ functions }) {
-  for (const func of functions) {
-    const { locals, code } = func;
-    const params = func.type.params.length;
-    const typeOf = (/** @type {number} */ local) => locals[local - params];
-    const used = [...new Set(code.map(({ local }) => local ?? -1))].filter((local) => local >= params);
-    used.sort((a, b) => typeOf(b) - typeOf(a));
-    const padding = used.length > 0 ? Math.max(0, FIRST_LOCAL - params) : 0;
-    const numbers = new Map(used.map((local, at) => [local, params + padding + at]));
-    for (const instruction of code) instruction.local = numbers.get(instruction.local ?? -1) ?? instruction.local;
-    func.locals = [...Array(padding).fill(I32), ...used.map(typeOf)];
-  }
-}
 
 /**
  * Gives every load and store the same alignment hint. x64 and ARM64 processors need none.

@@ -10,6 +10,7 @@
  * @property {Func} [callee] of `call` and `ref.func`
  * @property {number} [local] of `local.get`, `local.set` and `local.tee`
  * @property {number} [value] of `i32.const`
+ * @property {number[]} [depths] the targets of a branch
  * @property {number[]} [bytes] the whole encoding of any other instruction
  * @property {number} [alignAt] the position of a load's or store's alignment hint in `bytes`
  *
@@ -32,8 +33,28 @@
  * @property {Buffer[]} data views into the data section, which can be changed in place
  */
 
-export const OP = { unreachable: 0, call: 0x10, drop: 0x1a, get: 0x20, set: 0x21, tee: 0x22, const: 0x41, end: 0x0b };
+export const OP = {
+  unreachable: 0x00,
+  block: 0x02,
+  loop: 0x03,
+  if: 0x04,
+  else: 0x05,
+  end: 0x0b,
+  br: 0x0c,
+  brIf: 0x0d,
+  brTable: 0x0e,
+  return: 0x0f,
+  call: 0x10,
+  drop: 0x1a,
+  get: 0x20,
+  set: 0x21,
+  tee: 0x22,
+  globalGet: 0x23,
+  const: 0x41,
+  eqz: 0x45,
+};
 export const I32 = 0x7f;
+export const I64 = 0x7e;
 export const SECTION = {
   custom: 0,
   type: 1,
@@ -46,6 +67,13 @@ export const SECTION = {
   data: 11,
 };
 const HEADER_BYTES = 8;
+
+/**
+ * An instruction without immediates.
+ * @param {number} op
+ * @returns {Instruction}
+ */
+export const plain = (op) => ({ op, bytes: [op] });
 
 export class Reader {
   at = 0;
@@ -117,10 +145,9 @@ function immediates(op, sub) {
 const IMMEDIATES = new Map(
   Object.entries({
     "": [0x00, 0x01, 0x05, 0x0b, 0x0f, 0x1a, 0x1b, 0xd1],
-    n: [0x02, 0x03, 0x04, 0x0c, 0x0d, 0x23, 0x24, 0x25, 0x26, 0x3f, 0x40, 0x42, 0xd0],
+    n: [0x02, 0x03, 0x04, 0x23, 0x24, 0x25, 0x26, 0x3f, 0x40, 0x42, 0xd0],
     nn: [0x11],
     l: [0x1c],
-    ln: [0x0e],
     bbbb: [0x43],
     bbbbbbbb: [0x44],
   }).flatMap(([kinds, ops]) => ops.map((op) => /** @type {const} */ ([op, kinds]))),
@@ -137,6 +164,8 @@ function readInstruction(reader, functions) {
   if (op === OP.call || op === 0xd2) return { op, callee: functions[reader.number()] };
   if (op >= OP.get && op <= OP.tee) return { op, local: reader.number() };
   if (op === OP.const) return { op, value: reader.number(true) };
+  if (op === OP.br || op === OP.brIf) return { op, depths: [reader.number()] };
+  if (op === OP.brTable) return { op, depths: [...reader.list(() => reader.number()), reader.number()] };
   const kinds = immediates(op, op >= 0xfc ? reader.number() : 0);
   if (kinds === undefined) throw new Error(`unsupported instruction 0x${op.toString(16)}`);
   const alignAt = kinds.startsWith("a") ? reader.at - start : undefined;
@@ -247,9 +276,10 @@ export function encodeBody({ locals, code }) {
     runs[runs.length - 1].count += 1;
   }
   const out = [...list(runs.map(({ count, type }) => [...leb(count), type]))];
-  for (const { op, bytes, callee, local, value } of code) {
+  for (const { op, bytes, callee, local, value, depths } of code) {
     if (bytes) out.push(...bytes);
-    else out.push(op, ...leb(callee?.index ?? local ?? value ?? 0, op === OP.const));
+    else if (depths && op === OP.brTable) out.push(op, ...[depths.length - 1, ...depths].flatMap((n) => leb(n)));
+    else out.push(op, ...leb(callee?.index ?? local ?? value ?? depths?.[0] ?? 0, op === OP.const));
   }
   return Buffer.from(out);
 }

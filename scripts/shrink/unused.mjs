@@ -1,6 +1,6 @@
 // @ts-check
 // Passes that remove functions and parameters without changing what the module does.
-import { encodeBody, OP } from "./module.mjs";
+import { encodeBody, OP, plain } from "./module.mjs";
 
 /** @typedef {import("./module.mjs").Module} Module */
 /** @typedef {import("./module.mjs").Func} Func */
@@ -37,7 +37,7 @@ export function removeClosureAdapters(module) {
 /** @param {Func} func */
 export function replaceWithTrap(func) {
   func.locals = [];
-  func.code = [OP.unreachable, OP.end].map((op) => ({ op, bytes: [op] }));
+  func.code = [OP.unreachable, OP.end].map(plain);
 }
 
 /**
@@ -86,7 +86,7 @@ export function discardValue(code) {
     discardValue(code);
     discardValue(code);
   } else {
-    code.push({ op: OP.drop, bytes: [OP.drop] });
+    code.push(plain(OP.drop));
   }
 }
 
