@@ -68,27 +68,27 @@ const isSimpleBlock = (/** @type {Node} */ { instruction: { op, bytes } }) =>
   op === OP.block && bytes?.[1] === EMPTY_TYPE;
 
 /**
- * Matches `block <condition> br_if 0 <then> end`, where the condition has no control flow.
+ * Matches `block <condition> br_if 0 <consequent> end`, where the condition has no control flow.
  * @param {Node} node
- * @returns {{ condition: Node[], then: Node[], otherwise?: Node[] } | undefined}
+ * @returns {{ condition: Node[], consequent: Node[], alternate?: Node[] } | undefined}
  */
 function matchIf(node) {
   if (!node.body || !isSimpleBlock(node)) return undefined;
   const at = node.body.findIndex(({ body, targets }) => body ?? targets);
   const branch = node.body[at];
   if (branch?.instruction.op !== OP.brIf || branch.targets?.[0] !== node) return undefined;
-  return { condition: node.body.slice(0, at), then: node.body.slice(at + 1) };
+  return { condition: node.body.slice(0, at), consequent: node.body.slice(at + 1) };
 }
 
 /**
- * Matches `block block <condition> br_if 0 <then> br 1 end <otherwise> end`, with no other branch to the inner block.
+ * Matches `block block <condition> br_if 0 <consequent> br 1 end <alternate> end`, with no other branch to the inner block.
  * @param {Node} node
  */
 function matchIfElse(node) {
-  const [inner, ...otherwise] = node.body ?? [];
+  const [inner, ...alternate] = node.body ?? [];
   const match = isSimpleBlock(node) && inner?.uses === 1 ? matchIf(inner) : undefined;
-  const last = match?.then.pop();
-  return match && last?.instruction.op === OP.br && last.targets?.[0] === node ? { ...match, otherwise } : undefined;
+  const last = match?.consequent.pop();
+  return match && last?.instruction.op === OP.br && last.targets?.[0] === node ? { ...match, alternate } : undefined;
 }
 
 /**
@@ -121,10 +121,10 @@ function emit(nodes, open, code) {
     }
     if (!body) continue;
     open.push(node);
-    emit(match?.then ?? body, open, code);
-    if (match?.otherwise) {
+    emit(match?.consequent ?? body, open, code);
+    if (match?.alternate) {
       code.push(plain(OP.else));
-      emit(match.otherwise, open, code);
+      emit(match.alternate, open, code);
     }
     open.pop();
     code.push(plain(OP.end));

@@ -27,8 +27,9 @@ function randomFunction(type, random) {
       () => [...read(), ...read(), plain(FIRST_I32_COMPARISON + random(10))],
       () => [...wide(), ...wide(), plain(FIRST_I64_COMPARISON + random(10))],
     ][random(4)]();
+  const sum = () => [...read(), constant(random(7) - 3), plain(ADD)];
   const assign = (local = random(DATA_LOCALS)) => [
-    ...[...read(), constant(random(7) - 3), plain(ADD)],
+    ...sum(),
     ...(local < WIDE ? [] : [plain(EXTEND)]),
     access(OP.set, local),
   ];
@@ -40,11 +41,9 @@ function randomFunction(type, random) {
     plain(ADD),
     access(OP.set, HASH),
   ];
+  const count = () => [access(OP.get, ITERATIONS), constant(1), plain(ADD), access(OP.tee, ITERATIONS)];
   // Only this branch repeats a loop, so every program ends.
-  const repeat = () => [
-    ...[access(OP.get, ITERATIONS), constant(1), plain(ADD), access(OP.tee, ITERATIONS)],
-    ...[constant(3), plain(AND), branch(OP.brIf, 0)],
-  ];
+  const repeat = () => [...count(), constant(3), plain(AND), branch(OP.brIf, 0)];
 
   /** @param {number[]} open the opcodes of the enclosing blocks, innermost first */
   function statements(open) {
