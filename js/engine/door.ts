@@ -57,8 +57,11 @@ const SLAB = 32 << 10;
 /** What may go the short way: texts of {@link SHORT} UTF-16 units at most, and numbers. */
 export type Short = string | number;
 
+/** The smallest request buffer. src/wasm/mod.rs has the same constant. */
+const SMALL_REQUEST = 12 << 10;
+
 /** Three arguments of so many UTF-16 units, at three bytes each, fit into any request buffer. */
-const SHORT = 4 << 10;
+const SHORT = SMALL_REQUEST / 9;
 
 /** Whether an argument may go the short way. */
 export const isShort = (given: unknown): given is Short => (typeof given === "string" ? given.length <= SHORT : typeof given === "number");
@@ -213,7 +216,7 @@ export class Door {
       throw new RangeError(`out of memory for a request of ${bytes} bytes`);
     }
     this.request = request;
-    this.requestSize = Math.max(bytes, 64 << 10);
+    this.requestSize = Math.max(bytes, SMALL_REQUEST);
     this.spans = spans >>> 2;
     this.wantsAt = (exports.door_wants_at(this.address) >>> 0) >>> 2;
     this.spansSize = Math.max(count, 1024);
@@ -402,9 +405,14 @@ export class Door {
     for (let at = 0; at < input.byteLength; at += most) this.receiveBlock(session, input.subarray(at, at + most));
   }
 
+  /** Copies at most 64 KB to the request buffer. */
+  private copyIn(input: Uint8Array): void {
+    if (this.bytes.length === 0 || input.length > this.requestSize) this.reserve(input.length, 0);
+    this.bytes.set(input, this.request);
+  }
+
   private receiveBlock(session: number, block: Uint8Array): void {
-    if (this.bytes.length === 0) this.reserve(0, 0);
-    this.bytes.set(block, this.request);
+    this.copyIn(block);
     const exports = this.opened();
     this.copies.stop();
     try {
@@ -417,8 +425,7 @@ export class Door {
 
   /** Runs a step of an import with `input`, 64 KB at most, or of an export with a piece of `least` bytes; its reply. */
   file(step: number, input: Uint8Array = EMPTY, least = input.length): Uint8Array {
-    if (this.bytes.length === 0) this.reserve(0, 0);
-    this.bytes.set(input, this.request);
+    this.copyIn(input);
     return this.guard((exports) => {
       const length = exports.door_file(this.address, step, least, this.now());
       this.view();

@@ -27,7 +27,7 @@ mod storage;
 
 use crate::catalog::numbers::tick;
 use crate::engine::{Engine, SessionId, Setup};
-use crate::memory::leaving;
+use crate::memory::{is_reserve_deferred, leaving};
 use crate::rdb::file::FileWriter;
 use crate::resp::{Args, Span};
 use js_sys::{Array, Uint8Array};
@@ -37,8 +37,11 @@ use shapes::{shown, Figures, Options};
 use std::cell::RefCell;
 use wasm_bindgen::prelude::*;
 
-/// Smallest request buffer, in bytes: most commands fit without asking for more.
+/// The usual size of the request buffer. Requests of this size need no allocation, so they work when memory is full.
 const REQUEST: usize = 64 << 10;
+
+/// The size of the request buffer while the instance is small. js/engine/door.ts has the same constant.
+const SMALL_REQUEST: usize = 12 << 10;
 
 /// Most spans a plain call may have before it asks for more.
 const SPANS: usize = 1024;
@@ -108,7 +111,7 @@ impl Door {
         engine.metrics.set_stopwatch(Some(stopwatch));
         let mut request = Vec::new();
         let lane = Lane::new(&engine, &mut request);
-        request.resize(request.len() + REQUEST, 0);
+        request.resize(request.len() + SMALL_REQUEST, 0);
         let inner = Box::leak(Box::new(Inner {
             engine,
             request,
@@ -342,6 +345,14 @@ unsafe fn enter<'a>(door: *mut u8, now: f64) -> &'a mut Inner {
 pub unsafe extern "C" fn door_request(door: *mut u8, length: usize) -> *mut u8 {
     let inner = unsafe { at(door) };
     let head = inner.lane.head();
+    // The host calls this function whenever memory has grown, so the buffer reaches its usual size long before memory is full.
+    let missing = (head + REQUEST).saturating_sub(inner.request.len());
+    if missing > 0
+        && (length > SMALL_REQUEST || !is_reserve_deferred())
+        && inner.request.try_reserve_exact(missing).is_ok()
+    {
+        inner.request.resize(head + REQUEST, 0);
+    }
     let held = inner.request.len() - head;
     if held < length {
         let Inner { engine, request, .. } = inner;
