@@ -26,7 +26,6 @@ impl Engine {
         let Some(session) = self.session_mut(id) else { return };
         session.commands += reads as u64;
         session.last_command = get.spec.name;
-        self.metrics.stats.commands += reads as u64;
         self.keyspace.stats.hits += reads as u64;
         self.metrics.count_calls(get, reads as u64);
     }

@@ -32,7 +32,6 @@ impl Engine {
     #[inline(never)]
     pub(super) fn run_plain(&mut self, id: SessionId, command: Command, args: Args, out: &mut Vec<u8>) {
         let now = self.keyspace.now();
-        self.metrics.stats.commands += 1;
         let Some(session) = self.session_mut(id) else { return };
         session.active = now;
         session.commands += 1;
@@ -78,7 +77,6 @@ impl Engine {
             return false;
         }
         let (now, limit) = (self.keyspace.now(), self.sessions.limits.input);
-        self.metrics.stats.commands += 1;
         let Some(session) = self.sessions.get_mut(id) else { return true };
         session.active = now;
         session.commands += 1;

@@ -47,7 +47,7 @@ fn figures_are_true() {
         ("keyspace_hits", "1"),
         ("keyspace_misses", "1"),
         ("total_connections_received", "2"),
-        ("total_commands_processed", "11"),
+        ("total_commands_processed", "9"),
         ("total_error_replies", "3"),
         ("errorstat_ERR", "count=2"),
         ("errorstat_WRONGTYPE", "count=1"),

@@ -21,7 +21,7 @@ const MAX_ERROR_KINDS: usize = 128;
 pub struct Stats {
     /// Sessions ever opened.
     pub sessions: u64,
-    /// Commands run.
+    /// Commands that have finished, including those in scripts and transactions. Rejected ones do not count.
     pub commands: u64,
     /// Bytes received.
     pub bytes_in: u64,
@@ -123,6 +123,7 @@ impl Metrics {
 
     #[inline(always)]
     pub(super) fn count_calls(&mut self, command: Command, calls: u64) {
+        self.stats.commands += calls;
         self.command_stats[command.index as usize].calls += calls;
     }
 

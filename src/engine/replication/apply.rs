@@ -260,7 +260,6 @@ impl Engine {
             return false;
         }
         out.clear();
-        self.metrics.stats.commands += 1;
         self.run_inside(id, command, args, out, OnWait::Leave);
         if let Some(error) = out.strip_prefix(b"-") {
             self.fail_command(command.spec.name.as_bytes(), error.trim_ascii_end());
