@@ -336,7 +336,8 @@ function apply(given: Given, door: Door, settings: HostSettings, engine: Given[]
       // To pass over these silently would leave a server other than the one asked for.
       return fail("not supported by Cachelet. Remove this setting");
   }
-  engine.push({ ...given, name });
+  // An alias such as `primaryauth` or `slaveof` must count as the parameter that it stands for.
+  engine.push({ ...given, name: door.rarely((own) => own.canonical_name(name)) ?? name });
 }
 
 /** The names of the engine's parameters. */

@@ -5,6 +5,7 @@ import type { Cachelet } from "../client/client.js";
 import { isLoopback, isOpen, UnsafeAddressError } from "../http/guard.js";
 import { Rest } from "../http/rest.js";
 import { hideHostClient } from "../http/session-control.js";
+import { reportingOnce, watchEngine } from "./lost.js";
 import type { HttpSite } from "./site.js";
 import { type Listener, listen, throwLater, type TlsOptions } from "./tcp.js";
 
@@ -48,7 +49,7 @@ export interface ServeOptions {
   httpReadOnlyToken?: string;
   /** Serves the console page; true by default. */
   console?: boolean;
-  /** Told when the engine is lost: everything is closed then. By default the error is thrown, caught by nobody. */
+  /** Called once if the engine crashes, which closes all connections. Without it, a crash in a client's command is an uncaught error. */
   onLost?: (error: unknown) => void;
   /** Receives warnings about the options. By default they go to `console.warn`. */
   onWarning?: (message: string) => void;
@@ -90,7 +91,7 @@ export async function serve(db: Cachelet, options: ServeOptions = {}): Promise<S
     if (reply !== "OK") throw new Error(String(reply));
   }
   const hosts = addresses(options.bind ?? "127.0.0.1");
-  const lost = options.onLost ?? throwLater;
+  const lost = reportingOnce(options.onLost ?? throwLater);
   const isGuarded = () => Boolean(options.httpToken) || !isOpen(db);
   const isHttpReadOnly = () => Boolean(options.httpReadOnlyToken) && !isGuarded();
   const port = numberOf(options.port ?? 6380);
@@ -109,7 +110,10 @@ export async function serve(db: Cachelet, options: ServeOptions = {}): Promise<S
   const resp: Listener[] = [];
   const http: Listener[] = [];
   const bus: Listener[] = [];
+  // Without the option, a crash in one of the application's own calls is only thrown to that caller.
+  const unwatch = options.onLost && watchEngine(db.instance, lost);
   const close = async () => {
+    unwatch?.();
     await Promise.all([...resp, ...http, ...bus].map((listener) => listener.close()));
   };
   const site: HttpSite = {

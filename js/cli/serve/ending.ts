@@ -1,7 +1,6 @@
 // How a server that was started from the command line ends: by a signal, by SHUTDOWN, or because its engine is gone.
 import type { Cachelet } from "../../client/client.js";
 import type { Instance } from "../../database/instance.js";
-import { EngineLostError } from "../../errors/index.js";
 import { type Say, WARNING } from "./log.js";
 
 /** Ends the process with an exit code; why is said first. */
@@ -83,16 +82,6 @@ export function arrangeEnd({ db, say, explain, close, forget, stays, signals }: 
   instance.onShutdown = () => {
     if (!isEnding) void end("stopping: a client sent SHUTDOWN", 0);
   };
-  // Listeners report a trap during a client's command first. One caused by the master or another node reaches none of them.
-  instance.closing.add(() =>
-    setTimeout(() => {
-      try {
-        instance.door.nextTick();
-      } catch (error) {
-        if (error instanceof EngineLostError && !isEnding) void end(explain(error), 1);
-      }
-    }),
-  );
   signals((signal, why) => {
     if (!isEnding && !instance.closed)
       instance.door.rarely((engine) => engine.end_as(`shutdown-on-${signal.toLowerCase()}`));

@@ -33,6 +33,7 @@ interface Parameter {
 /** Parameters whose value is several words. */
 const WORDS = new Set([
   "save",
+  "replicaof",
   "client-output-buffer-limit",
   "bind-source-addr",
   "ignore-warnings",
@@ -53,6 +54,8 @@ export interface Surroundings {
   /** Who supervises the server, and where it listens. */
   supervisor: string;
   settings: HostSettings;
+  /** Resolves the alias of a parameter. Other names are returned unchanged. */
+  canonicalName(name: string): string;
   /** Where the database is kept. */
   store(): Store | undefined;
   /** Locks the data directory for writing. Returns the reason if that fails. */
@@ -95,6 +98,7 @@ export function serverFiles(around: Surroundings): (what: string, text: Uint8Arr
                 decoder.decode(textOf(readFileSync(path))),
                 withPersistence(parametersOf(text), around.impliedPersistence()),
                 users !== "",
+                around.canonicalName,
               ),
             ),
       );
@@ -240,19 +244,24 @@ function withPersistence(parameters: Parameter[], implied: Readonly<Record<strin
  * A configuration with these values: each in the place of its first line, behind the others where it has none and is not the default.
  * Comments, and lines that are not the engine's, stay as they are. Where users have a file of their own none stand here.
  */
-function rewritten(text: string, parameters: readonly Parameter[], usersApart: boolean): string {
+function rewritten(
+  text: string,
+  parameters: readonly Parameter[],
+  usersApart: boolean,
+  canonicalName: (name: string) => string,
+): string {
   const lines = new Map<string, string[]>();
   for (const { name, value, isDefault } of parameters) {
     const own = lines.get(name) ?? [];
     lines.set(name, own);
     if (name === "user" && usersApart) continue;
-    // No password at all is told by no line.
-    if (name === "requirepass" && value.length === 0) continue;
+    // Without a password or a master, there is no line.
+    if ((name === "requirepass" || name === "replicaof") && value.length === 0) continue;
     own.push(`${isDefault ? "=" : ""}${name} ${WORDS.has(name) || name === "user" ? wordsOf(value) : quoted(value)}`);
   }
   const written = new Set<string>();
   const kept = text.split("\n").flatMap((line) => {
-    const name = /^\s*([^\s#]+)/.exec(line)?.[1]?.toLowerCase() ?? "";
+    const name = canonicalName(/^\s*([^\s#]+)/.exec(line)?.[1]?.toLowerCase() ?? "");
     const own = lines.get(name);
     if (!own) return [line];
     if (written.has(name)) return [];

@@ -4,6 +4,7 @@ import { resolve } from "node:path";
 import type { Cachelet } from "../../client/client.js";
 import { StorageError } from "../../errors/index.js";
 import { type Server, serve, type ServeOptions, UnsafeAddressError } from "../../server/index.js";
+import { reportingOnce, watchEngine } from "../../server/lost.js";
 import { arrangeEnd, onSignals } from "./ending.js";
 import { describeData, loadData, type Loading } from "./load.js";
 import { type Role, type Say, WARNING } from "./log.js";
@@ -57,6 +58,7 @@ export async function startServer(db: Cachelet, settings: HostSettings, surround
     cluster,
     supervisor: watcher,
     settings,
+    canonicalName: (name) => instance.door.rarely((engine) => engine.canonical_name(name)) ?? name,
     store: () => store,
     claimStore() {
       try {
@@ -130,6 +132,13 @@ async function run(
     forget: () => settings.pidfile && attempt(() => rmSync(settings.pidfile, { force: true })),
     ...(stays ? { stays } : {}),
   });
+  const onLost = reportingOnce((error) => {
+    attempt(() => void process.stderr.write(`cachelet: ${explain(error)}\n`));
+    if (settings.logfile) warn(explain(error));
+    void end("the engine stopped, so all connections were closed", 1);
+  });
+  // The engine can also stop while it loads, before anything listens.
+  watchEngine(db.instance, onLost);
   const options: ServeOptions = {
     port: settings.port,
     httpPort: settings.httpPort,
@@ -142,10 +151,7 @@ async function run(
     ...(settings.httpToken ? { httpToken: settings.httpToken } : {}),
     ...(settings.httpReadToken ? { httpReadOnlyToken: settings.httpReadToken } : {}),
     onWarning: (message) => say(`WARNING: ${message}`),
-    onLost: (error) => {
-      attempt(() => void process.stderr.write(`cachelet: ${explain(error)}\n`));
-      void end("the engine stopped, so all connections were closed", 1);
-    },
+    onLost,
   };
   let noHttp = "";
   const listen = () =>
