@@ -1,7 +1,7 @@
 // Nodes that become one cluster, as `redis-cli --cluster create` has it, and that find each other again at other ports.
 import { slotRanges } from "../../client/core/fixed-shards.js";
 import type { Arg, Reply } from "../../resp/codec.js";
-import { SLOTS } from "../transfer/nodes.js";
+import { isMyself, type NodeInfo, parseNodes, SLOTS } from "../transfer/nodes.js";
 
 /** A node that can be asked. */
 export interface ClusterNode {
@@ -14,40 +14,14 @@ export interface ClusterNode {
   ask(...args: Arg[]): Promise<Reply>;
 }
 
-/** What one node says of another, or of itself. */
-interface Line {
-  id: string;
-  port: number;
-  flags: string[];
-  isLinked: boolean;
-  master: string;
-  slots: [first: number, last: number][];
-}
-
 /** How long a cluster may take to find itself before the server is ready all the same, in milliseconds; and between two looks. */
 const PATIENCE = 15_000;
 const LOOK = 50;
 
 /** What a node knows of its cluster; itself first. */
-async function viewOf(node: ClusterNode): Promise<Line[]> {
-  const lines = String(await node.ask("CLUSTER", "NODES"))
-    .trim()
-    .split("\n")
-    .map((line): Line => {
-      const [id = "", address = "", flags = "", master = "", , , , link, ...slots] = line.split(" ");
-      const ranges = slots
-        .filter((range) => !range.startsWith("["))
-        .map((range): [number, number] => [parseInt(range), parseInt(range.slice(range.indexOf("-") + 1))]);
-      return {
-        id,
-        port: Number(/:(\d+)@/.exec(address)?.[1]),
-        flags: flags.split(","),
-        isLinked: link === "connected",
-        master,
-        slots: ranges,
-      };
-    });
-  return lines.sort((a, b) => Number(b.flags.includes("myself")) - Number(a.flags.includes("myself")));
+async function viewOf(node: ClusterNode): Promise<NodeInfo[]> {
+  const known = parseNodes(String(await node.ask("CLUSTER", "NODES")));
+  return known.sort((a, b) => Number(isMyself(b)) - Number(isMyself(a)));
 }
 
 /** Waits for a state; false when it does not come. */
@@ -92,7 +66,13 @@ export async function assemble(nodes: readonly ClusterNode[], replicas: number, 
       notes.push("some workers are not connected to each other yet. Check CLUSTER NODES");
   }
 
-  if (replicas > 0) await follow(nodes);
+  if (replicas > 0) {
+    const counts = await follow(nodes);
+    if (counts.reduce((sum, count) => sum + count, 0) < counts.length * replicas)
+      notes.push(
+        `WARNING: ${counts.length} workers already own slots, so too few are left for --cluster-replicas ${replicas}. Start with --workers ${counts.length * (replicas + 1)}`,
+      );
+  }
   if (!(await all(nodes, (node) => settled(node))))
     notes.push("the cluster does not serve all slots yet. Check CLUSTER INFO and CLUSTER NODES");
   const empty = (await Promise.all(nodes.map(viewOf))).filter(
@@ -105,8 +85,8 @@ export async function assemble(nodes: readonly ClusterNode[], replicas: number, 
   return notes;
 }
 
-/** Has masters without slots follow those that have some, each the one with the fewest replicas. */
-async function follow(nodes: readonly ClusterNode[]): Promise<void> {
+/** Has masters without slots follow those that have some, each the one with the fewest replicas. Returns the number of replicas of each master. */
+async function follow(nodes: readonly ClusterNode[]): Promise<number[]> {
   const mine = (await Promise.all(nodes.map(viewOf))).map(([me]) => me!);
   const counts = new Map(
     mine
@@ -116,10 +96,11 @@ async function follow(nodes: readonly ClusterNode[]): Promise<void> {
   for (const [at, node] of nodes.entries()) {
     if (!mine[at]!.flags.includes("master") || mine[at]!.slots.length > 0) continue;
     const [master] = [...counts].sort(([, a], [, b]) => a - b)[0] ?? [];
-    if (master === undefined) return;
+    if (master === undefined) break;
     counts.set(master, counts.get(master)! + 1);
     await node.ask("CLUSTER", "REPLICATE", master);
   }
+  return [...counts.values()];
 }
 
 /** Waits until a node serves, or has the data of the master that it follows; a replica where it is to be one. */

@@ -10,6 +10,7 @@ import { onSignals } from "./ending.js";
 import { type Options, optionsOf, UsageError } from "../options.js";
 import { NOTICE, type Role, type Say, WARNING } from "./log.js";
 import { type Call, hangUp, type Siblings } from "./worker-links.js";
+import { claimWorkersDirectory } from "./workers-directory.js";
 
 /** What a thread is started with. */
 export interface Start {
@@ -174,8 +175,8 @@ class WorkerNode implements ClusterNode {
 
 /** Starts the workers; resolves when they are a cluster that serves. */
 export async function serveWorkers(module: WebAssembly.Module, options: Options, say: Say): Promise<void> {
-  const { workers, replicas, storage, pidfile, bind } = options.settings;
-  const root = resolve(storage);
+  const { workers, replicas, pidfile, bind } = options.settings;
+  const root = claimWorkersDirectory(options.settings);
   // Where they meet is how clients are told of them: no address that stands for all.
   const host =
     bind.find((address) => /^[\d.]+$|^[\da-f:]+$/i.test(address) && !/^[0.:]+$/.test(address)) ?? "127.0.0.1";

@@ -14,6 +14,8 @@ export interface NodeInfo {
   /** The ID of a replica's master. */
   master: string;
   epoch: number;
+  /** Whether the bus connection to the node is up. */
+  isLinked: boolean;
   slots: [first: number, last: number][];
   /** Slots whose keys are moving one by one. Only the line of the node itself has them. */
   migrating: number[];
@@ -23,7 +25,7 @@ export interface NodeInfo {
 export function parseNodes(text: string): NodeInfo[] {
   const lines = text.split(/\r?\n/).filter((line) => /^[\da-f]{40} /.test(line));
   return lines.map((line) => {
-    const [id = "", address = "", flags = "", master = "", , , epoch, , ...slots] = line.split(" ");
+    const [id = "", address = "", flags = "", master = "", , , epoch, link, ...slots] = line.split(" ");
     const [, ip = "", port, hostname = ""] = /^([^@]*):(\d+)(?:@\d+)?(?:,([^,]*))?/.exec(address) ?? [];
     const open = (arrow: string) => slots.filter((slot) => slot.includes(arrow)).map((slot) => parseInt(slot.slice(1)));
     return {
@@ -34,6 +36,7 @@ export function parseNodes(text: string): NodeInfo[] {
       flags: flags.split(","),
       master,
       epoch: Number(epoch),
+      isLinked: link === "connected",
       slots: slots
         .filter((range) => /^\d/.test(range))
         .map((range) => [parseInt(range), parseInt(range.slice(range.indexOf("-") + 1))]),
