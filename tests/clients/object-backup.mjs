@@ -60,7 +60,10 @@ test("a cluster that is resized during the import and during the export", async 
   const [sample, backup] = ["sample.rdb", "backup.rdb"].map((name) => join(folder(), name));
   writeFileSync(
     sample,
-    sampleFile(7_000, (db) => db.set("large", randomBytes(3 << 20))),
+    sampleFile(6_999, (db) => {
+      db.set("large", randomBytes(3 << 20));
+      db.call("JSON.SET", "document", "$", '{"list":[1,2.5,"é"]}');
+    }),
   );
   const expected = summaryOf(sample);
   await fails(/HTTP 401\. Set CACHELET_TOKEN/, "import", sample, "-u", url);

@@ -13,7 +13,7 @@ import { encode } from "../../resp/text.js";
 import type { Store } from "../../storage/adapter.js";
 import { files } from "../../storage/files.js";
 import { UsageError } from "../options.js";
-import { fromDatabase, type Item, librariesIn, restoreLibraries, toDatabase } from "../transfer/copy.js";
+import { fromDatabase, type Item, librariesIn, restoreLibraries, save, toDatabase } from "../transfer/copy.js";
 import type { WorkerDirectory } from "../transfer/layout.js";
 import { isMyself, parseNodes, slotOwners } from "../transfer/nodes.js";
 import { NOTICE, WARNING } from "./log.js";
@@ -152,7 +152,9 @@ async function writeLayout(staging: string, path: string, parts: readonly Part[]
     }
     if (obsolete > 0) say(`Skipped ${obsolete} keys in slots that had moved to another worker`, WARNING);
     for (const [index, target] of targets.entries()) {
-      target.call("SAVE");
+      await save(target).catch((error: Error) => {
+        throw new UsageError(`cannot convert ${path}: ${error.message}. Nothing was changed`);
+      });
       if (workers > 0) replaceFile(join(directoryOf(index), "nodes.conf"), encode(nodesFile(ranges, index)));
     }
     flushDirectory(staging);
@@ -175,7 +177,7 @@ function nodesFile(ranges: readonly [number, number][], index: number): string {
 async function load(path: string, { store }: Part, { module, parameter, settings, say }: Startup): Promise<Cachelet> {
   const databases = Math.max(DATABASES, Number(settings.given["databases"]) || 0);
   const db = new Cachelet(new Instance(module, { databases }));
-  if (!store) await loadRedisFile(db, path, parameter, say);
+  if (!store) await loadRedisFile(db, path, settings.storage, parameter, say);
   else {
     const { instance } = db;
     instance.door.expectStore();

@@ -25,6 +25,13 @@ export async function findData(startup: Startup): Promise<void> {
   try {
     if (finishSwap(root)) say(`Finished an interrupted conversion of ${root}`, NOTICE);
     const [source, ...others] = sources(root, isNamed, startup);
+    // A configuration with its own dbfilename changes its directory when its persistence options are removed.
+    const common = resolve(STORAGE);
+    if (!isNamed && root !== common && (source?.kind ?? "redis") === "redis" && holdsData(common, startup.door))
+      say(
+        `Not loading ${common}, because this dbfilename uses ${root}. If it is this server's data, add --storage ${STORAGE}`,
+        WARNING,
+      );
     if (!source) return;
     for (const other of others) say(notLoaded(other, source), WARNING);
     if (source.kind === "redis" && settings.workers === 0) settings.redisFile = source.path;

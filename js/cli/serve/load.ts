@@ -39,7 +39,13 @@ export async function loadData(db: Cachelet, { store, settings, say, takeOver, l
   const imports = settings.redisFile !== "" && !holdsData(store.path, door);
   if (imports) {
     await listen?.();
-    await loadRedisFile(db, settings.redisFile, (name) => door.rarely((engine) => engine.parameter(name)) ?? "", say);
+    await loadRedisFile(
+      db,
+      settings.redisFile,
+      store.path,
+      (name) => door.rarely((engine) => engine.parameter(name)) ?? "",
+      say,
+    );
     store.discardUnfinished();
   }
 
@@ -52,6 +58,12 @@ export async function loadData(db: Cachelet, { store, settings, say, takeOver, l
   try {
     await openStore(instance, storage, { recover, config, ...(onLoading && { onLoading }) });
   } catch (error) {
+    if (
+      settings.clusterPort &&
+      error instanceof StorageError &&
+      (error.cause as { tooFewDatabases?: string })?.tooFewDatabases
+    )
+      error.message = `${store.description} has keys outside database 0, which is the only one in a cluster. Nothing was changed`;
     if (!needsStorage && error instanceof StorageError)
       error.message += ". To start without this data, choose another --dir";
     throw error;
@@ -59,9 +71,17 @@ export async function loadData(db: Cachelet, { store, settings, say, takeOver, l
 
   if (imports && !door.logs()) door.rarely((engine) => engine.mark_unsaved());
   if (imports && saves) {
-    instance.persistence!.flush();
-    await instance.persistence!.durable();
-    say(`Saved the data in ${store.path}. ${settings.redisFile} is unchanged, and will not be loaded again`);
+    try {
+      instance.persistence!.flush();
+      await instance.persistence!.durable();
+      say(`Saved the data in ${store.path}. ${settings.redisFile} is unchanged, and will not be loaded again`);
+    } catch (error) {
+      if (needsStorage || !(error instanceof StorageError)) throw error;
+      say(
+        `WARNING: the data is not saved yet, so a restart loads ${settings.redisFile} again: ${error.message}`,
+        WARNING,
+      );
+    }
   }
   // The lock would keep out a server that does need the directory. That of a node also protects its nodes.conf.
   if (!saves && !settings.clusterPort) store.release();

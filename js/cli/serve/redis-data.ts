@@ -22,8 +22,14 @@ export function redisFilesIn(directory: string, parameter: Parameter): string[] 
   return paths.filter((path) => statSync(path).isFile());
 }
 
-/** Loads an RDB file, an append-only file or the files of a manifest into an empty database. */
-export async function loadRedisFile(db: Cachelet, path: string, parameter: Parameter, say: Say): Promise<void> {
+/** Loads an RDB file, an append-only file or the files of a manifest into an empty database. `storage` is the server's data directory. */
+export async function loadRedisFile(
+  db: Cachelet,
+  path: string,
+  storage: string,
+  parameter: Parameter,
+  say: Say,
+): Promise<void> {
   const { ImportError, importParts } = await import("../../redis-files/index.js");
   const { dataFiles } = await import("../transfer/log-files.js");
   const { door } = db.instance;
@@ -49,8 +55,12 @@ export async function loadRedisFile(db: Cachelet, path: string, parameter: Param
     if (modules.length > 0) say(`Skipped auxiliary module data: ${modules.join(", ")}`, WARNING);
   } catch (error) {
     if (db.instance.closed) throw error;
+    const { isUnsupportedType } = await import("../transfer/copy.js");
+    const skipping = isUnsupportedType(error as Error)
+      ? ` To keep all other keys, run "cachelet import ${path} --skip-unsupported --storage ${storage}" and start again.`
+      : "";
     throw new UsageError(
-      `cannot load ${current}: ${(error as Error).message}. Nothing was changed. To start without it, move ${path} away or choose another --dir`,
+      `cannot load ${current}: ${(error as Error).message}. Nothing was changed.${skipping} To start without it, move ${path} away or choose another --dir`,
     );
   } finally {
     if (!db.instance.closed) door.rarely((engine) => engine.import_at_start(false));

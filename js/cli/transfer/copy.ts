@@ -17,6 +17,9 @@ import { type Arg, encodeCommand, encodeCommands } from "../../resp/codec.js";
 
 export type { Item };
 
+/** Whether an import failed on a key that `--skip-unsupported` would skip. */
+export const isUnsupportedType = ({ message }: Error): boolean => /^unsupported (?:module )?type/.test(message);
+
 /** The databases that have keys. */
 export const databasesIn = (db: Cachelet): number[] => [...keyspaceOf(db.call("INFO", "keyspace")).keys()];
 
@@ -71,6 +74,17 @@ export function toDatabase(db: Cachelet, batches: Iterable<Item[]>): number {
     client.close();
   }
   return count;
+}
+
+/** Writes a snapshot. The reply to a failed SAVE gives no reason, so the store is asked for it. */
+export async function save(db: Cachelet): Promise<void> {
+  try {
+    db.call("SAVE");
+  } catch {
+    const persistence = db.instance.persistence!;
+    await persistence.durable();
+    throw new TransferError(`cannot save ${persistence.store.description}`);
+  }
 }
 
 /** Adds the function libraries of a database to `libraries`. */

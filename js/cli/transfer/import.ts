@@ -13,11 +13,13 @@ import type { Connection } from "./connection.js";
 import {
   databasesIn,
   fromDatabase,
+  isUnsupportedType,
   librariesIn,
   listLibraries,
   loadCommands,
   restoreCommand,
   restoreLibraries,
+  save,
   toDatabase,
 } from "./copy.js";
 import { clusterIn, openForImport, openStaging, type StoppedCluster } from "./directory.js";
@@ -80,9 +82,7 @@ async function readFiles(files: readonly DataFile[], db: Cachelet, options: Opti
   const { skipUnsupported } = options;
   const report = await importParts(db, files.map(bytes), { skipUnsupported }).catch((error: unknown) => {
     if (!(error instanceof ImportError)) throw error;
-    const advice = /^unsupported (?:module )?type/.test(error.message)
-      ? ". Use --skip-unsupported to skip such keys"
-      : "";
+    const advice = isUnsupportedType(error) ? ". Use --skip-unsupported to skip such keys" : "";
     throw new ImportError(`${path}: ${error.message}${advice}`);
   });
   const { expired, empty, skipped = {}, modules, cut } = report;
@@ -112,7 +112,7 @@ async function importIntoStore({ options, opened, read }: Job): Promise<number> 
       toDatabase(db, [items]);
     loadLibraries(file, db);
   }
-  db.call("SAVE");
+  await save(db);
   const needed = Math.max(0, ...databasesIn(db)) + 1;
   if (needed > DEFAULT_DATABASES)
     warn(`the data uses ${needed} databases. Start the server with --databases ${needed}`);
@@ -142,7 +142,7 @@ async function importIntoWorkers({ workers, owners }: StoppedCluster, { options,
   for (const { db } of targets) loadLibraries(file, db);
   for (const { worker, db } of targets) {
     try {
-      db.call("SAVE");
+      await save(db);
     } catch (error) {
       const advice = "Other workers may already have their keys. Fix the problem, then import again with --replace";
       throw new TransferError(`cannot save ${worker.store}: ${(error as Error).message}. ${advice}`);
