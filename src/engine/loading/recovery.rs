@@ -98,6 +98,7 @@ impl Engine {
     fn replayer(&mut self) -> SessionId {
         let id = self.loading.replayer.unwrap_or_else(|| self.open(true));
         self.loading.replayer = Some(id);
+        self.sessions.hide(id);
         id
     }
 
