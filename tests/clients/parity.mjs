@@ -41,7 +41,10 @@ test("CONFIG SET takes and refuses the same values of every parameter that chang
   for (const name of Object.keys(there).filter((name) => name in here && !apart.test(name))) {
     for (const value of ["@@", "-9999999999", there[name]]) {
       const [expected, found] = (await ask("CONFIG", "SET", name, value)).map(String);
-      if (expected !== found) different.push(`${name} ${value}: ${found}, not ${expected}`);
+      // These errors list the valid values, which include those of Redis 8.8.
+      const listsMore = /^(?:maxmemory-policy|notify-keyspace-events)$/.test(name);
+      const comparable = (reply) => (listsMore ? reply.replace(/(?:: volatile-lru|Use ').*/, "") : reply);
+      if (comparable(expected) !== comparable(found)) different.push(`${name} ${value}: ${found}, not ${expected}`);
     }
   }
   assert.deepEqual(different, []);

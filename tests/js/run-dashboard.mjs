@@ -102,9 +102,9 @@ test("a JSON document is read whole, and a large one has no preview", async (t) 
   db.call("JSON.SET", "doc", "$", text);
   assert.deepEqual((await pagesOf(inspector, "doc"))[0].rows, [[text]]);
   const preview = async () => readPreview(inspector, bytes("doc"), await describeKey(inspector, bytes("doc")));
-  assert.deepEqual(await preview(), { content: [] });
+  assert.deepEqual(await preview(), { count: 1, content: [] });
   db.call("JSON.SET", "doc", "$.text", "1.0");
-  assert.deepEqual(await preview(), { content: ['{"text":1.0}'] });
+  assert.deepEqual(await preview(), { count: 1, content: ['{"text":1.0}'] });
 });
 
 test("browsing changes neither the charts nor the eviction data", async (t) => {

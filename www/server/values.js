@@ -148,7 +148,8 @@ export async function readPage(inspector, key, { type, bytes = 0 }, position) {
 
 /** Reads the first elements in the form that the keyspace view draws. @param {Inspector} inspector @param {Uint8Array} key @param {Metadata} metadata */
 export async function readPreview(inspector, key, { type, bytes = 0 }) {
-  if (type === JSON_TYPE) return { content: await readDocument(inspector, key, bytes > MAX_PREVIEW_DOCUMENT_BYTES) };
+  if (type === JSON_TYPE)
+    return { count: 1, content: await readDocument(inspector, key, bytes > MAX_PREVIEW_DOCUMENT_BYTES) };
   const count = await sizeOf(inspector, key, type);
   if (type !== "string" && bytes / (count || 1) > MAX_PREVIEW_ELEMENT_BYTES) return { count, content: [] };
   const limit = type === "string" ? PREVIEW_BYTES : PREVIEW_ELEMENTS;
