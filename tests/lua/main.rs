@@ -140,8 +140,15 @@ impl Server {
         command.args(arguments).args(["--lua-enable-deprecated-api", "yes"]);
         let child = command.stdout(Stdio::null()).spawn().expect("redis-server starts");
         let begin = Instant::now();
+        // A process that another test starts can briefly inherit the listener above, so connecting is not proof enough.
+        let connect = || -> std::io::Result<_> {
+            let mut stream = TcpStream::connect(("127.0.0.1", port))?;
+            stream.write_all(b"*1\r\n$4\r\nPING\r\n")?;
+            stream.read_exact(&mut [0; b"+PONG\r\n".len()])?;
+            Ok(stream)
+        };
         loop {
-            match TcpStream::connect(("127.0.0.1", port)) {
+            match connect() {
                 Ok(stream) => return Server { child, stream: BufReader::new(stream) },
                 Err(_) if begin.elapsed() < Duration::from_secs(20) => std::thread::sleep(Duration::from_millis(20)),
                 Err(error) => panic!("redis-server does not answer: {error}"),

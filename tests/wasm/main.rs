@@ -186,6 +186,9 @@ fn what_the_allocator_holds_is_known_to_the_byte() {
     let door = owner.address() as *mut u8;
     let session = unsafe { door_open(door, true, NOW) };
     let value = "x".repeat(100_000);
+    // On a busy machine, a slow command would be recorded, which takes memory.
+    let unmeasured = ["CONFIG", "SET", "slowlog-log-slower-than", "-1", "latency-tracking", "no"];
+    assert_eq!(call(door, session, &unmeasured, NOW), "+OK\r\n");
     // The first round makes what stays: the segments of the database, the room for the request and for the longest reply.
     for _ in 0..2 {
         call(door, session, &["SET", "big", &value], NOW);
