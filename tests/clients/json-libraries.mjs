@@ -12,8 +12,8 @@ let server;
 before(async () => (server = await startServer({ args: ["--http-token", TOKEN] })));
 after(() => server.stop());
 
-/** Runs rows of `[method, arguments, result]`, which must cover every method of `json`. */
-async function play(json, rows) {
+/** Runs rows of `[method, arguments, result]`, which must cover all `methods`. */
+async function play(json, methods, rows) {
   for (const [method, args, expected] of rows) {
     const result = await json[method](...args);
     if (typeof expected === "function") assert.ok(expected(result), `${method} returned ${result}`);
@@ -21,14 +21,15 @@ async function play(json, rows) {
   }
   const spelling = (name) => name.toLowerCase().replace("_", "");
   const tested = new Set(rows.map(([method]) => spelling(method)));
-  const untested = Object.keys(json).filter((name) => !name.startsWith("_") && !tested.has(spelling(name)));
+  const untested = methods.filter((name) => !name.startsWith("_") && !tested.has(spelling(name)));
   assert.deepEqual(untested, []);
 }
 
 for (const enableAutoPipelining of [false, true]) {
   test(`@upstash/redis, ${enableAutoPipelining ? "with" : "without"} automatic pipelining`, async () => {
     const redis = new Redis({ url: server.url, token: TOKEN, enableTelemetry: false, enableAutoPipelining });
-    await play(redis.json, [
+    // With automatic pipelining, `json` is a proxy that lists the keys of the whole client.
+    await play(redis.json, enableAutoPipelining ? [] : Object.keys(redis.json), [
       ["set", ["doc", "$", DOCUMENT], "OK"],
       ["set", ["doc", "$.n", 5, { nx: true }], null],
       ["get", ["doc"], DOCUMENT],
@@ -66,7 +67,7 @@ for (const RESP of [2, 3]) {
   test(`node-redis, RESP${RESP}`, async (t) => {
     const client = await createClient({ url: `redis://127.0.0.1:${server.port}`, RESP }).connect();
     t.after(() => client.close());
-    await play(client.json, [
+    await play(client.json, Object.keys(client.json), [
       ["set", ["doc", "$", DOCUMENT], "OK"],
       ["set", ["doc", "$.n", 5, { condition: "NX" }], null],
       ["get", ["doc"], DOCUMENT],
