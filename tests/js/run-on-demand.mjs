@@ -297,3 +297,29 @@ test("asynchronous storage is refused", async () => {
   const storage = minimalStorage({ synchronous: false });
   await assert.rejects(open({ storage, loadOnDemand: true }), /loadOnDemand, which requires synchronous storage/);
 });
+
+test("a full database opens although its log would fill the journal", async () => {
+  const config = { "auto-aof-rewrite-percentage": 0, save: "" };
+  const options = { storage: memory(), memoryLimit: "16mb", loadOnDemand: true, config };
+  let db = await open(options);
+  // This effect is too large to be filed now, so the writes to its segment take no room in the journal until they are read.
+  db.call("SET", "{tag}large", "x".repeat(200_000), "EX", 1_000);
+  let count = 0;
+  await assert.rejects(
+    async () => {
+      for (; ; count++) {
+        db.set(`{tag}${count}`, value(count).repeat(10));
+        if (count % 20 === 0) await db.durable();
+      }
+    },
+    { code: "OOM" },
+  );
+  for (const step of ["from the log", "from a snapshot"]) {
+    await db.close();
+    db = await open(options);
+    assert.equal(db.dbsize(), count + 1, step);
+    for (let index = 0; index < count; index += 50) assert.equal(db.get(`{tag}${index}`), value(index).repeat(10));
+    db.call("SAVE");
+  }
+  await db.close();
+});

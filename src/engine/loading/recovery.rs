@@ -195,7 +195,9 @@ impl Target for Engine {
     }
 
     fn compact(&mut self, bytes: usize) -> bool {
-        self.make_piece(bytes)
+        // The journal can be larger now than it was when the data was written, and the data matters more.
+        let is_freed = self.on_demand().is_some_and(|(state, space)| state.give_up_journal(space));
+        self.make_piece(bytes) || is_freed
     }
 
     fn on_demand(&mut self) -> Option<(&mut OnDemand, &mut Keyspace)> {

@@ -1,7 +1,7 @@
 //! Decides when a checkpoint is due, and which chunks it rewrites.
 
 use super::patches::{Carried, FRAME_OVERHEAD};
-use super::{is_deferrable, positions, Note, OnDemand, PatchWriter, Patches};
+use super::{is_deferrable, positions, Journal, Note, OnDemand, PatchWriter, Patches};
 use crate::keyspace::Keyspace;
 use crate::persist::manifest::{Chunk, Manifest};
 use crate::structures::order::sort_by;
@@ -124,6 +124,19 @@ impl OnDemand {
         for change in space.take_measured() {
             self.pin(change.position as usize, space);
         }
+    }
+
+    /// Frees the journal's memory during recovery, and pins its segments instead. Returns false if it is empty, or if
+    /// an unloaded chunk may still need it.
+    pub fn give_up_journal(&mut self, space: &mut Keyspace) -> bool {
+        if self.journal.heap_bytes() == 0 || self.unloaded(space).next().is_some() {
+            return false;
+        }
+        let journal = std::mem::replace(&mut self.journal, Journal::new(0));
+        journal.first(journal.len()).for_each(|(position, _)| self.pin(position as usize, space));
+        self.journal = journal;
+        self.journal.drop_first(self.journal.len());
+        true
     }
 
     /// Ends the recovery. `was_deferred` says that chunks were left unloaded when the manifest was read.
