@@ -21,7 +21,7 @@ use super::types;
 use crate::bytes::number::I64_TEXT;
 use crate::keyspace::Value;
 use crate::structures::listpack::{Item, Listpack};
-use crate::structures::stream::{ConsumerId, Group, Idempotency, Retention, Stream, StreamId, HUGE_NODE};
+use crate::structures::stream::{ConsumerId, Group, Idempotency, Record, Retention, Stream, StreamId, HUGE_NODE};
 
 /// The stages of encoding. Those from `GROUP` to `RELEASED` repeat for each consumer group.
 const NODE_COUNT: u8 = 0;
@@ -151,6 +151,7 @@ pub(super) struct StreamDecoder {
     producers: Option<u64>,
     records: u64,
     producer: Box<[u8]>,
+    has_queue: bool,
     /// The current group and consumer. The released IDs are read like those of a consumer that is `None`.
     group: Option<Box<[u8]>>,
     consumer: Option<ConsumerId>,
@@ -221,17 +222,22 @@ impl StreamDecoder {
         };
         if self.records > 0 {
             let (name, id) = (reader.element()?.into_boxed(), read_id(reader)?);
-            reader.index_bytes = state.producer_count() + 64 * state.record_count().min(Retention::MAX.size as usize);
-            reader.reserve(self.producer.len() + 256)?;
-            self.records -= 1;
+            // A producer's queue is allocated once, with its first record.
+            let queue = if self.has_queue { 0 } else { self.records.min(state.retention().size.into()) as usize };
+            reader.index_bytes = state.producer_count();
+            reader.reserve(self.producer.len() + 256 + queue * size_of::<Record>())?;
+            (self.records, self.has_queue) = (self.records - 1, true);
             let is_valid = !name.is_empty() && !self.producer.is_empty() && id != StreamId::MIN;
             let is_new = state.get_live(&self.producer, &name, i64::MIN).is_none();
             state.insert(&self.producer, &name, id);
+            if queue > 1 {
+                state.reserve(&self.producer, queue - 1);
+            }
             return Ok(is_valid && is_new);
         }
         if producers > 0 {
             (self.producer, self.records) = (reader.element()?.into_boxed(), reader.length()?);
-            self.producers = Some(producers - 1);
+            (self.producers, self.has_queue) = (Some(producers - 1), false);
             return Ok(true);
         }
         (state.added, state.duplicates) = (reader.length()?, reader.length()?);

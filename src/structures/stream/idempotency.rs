@@ -184,9 +184,21 @@ impl Idempotency {
             let excess = (producer.records.len() + 1).saturating_sub(size);
             (0..producer.find(name).map_or(excess, |at| at + 1)).for_each(|_| producer.pop());
             producer.index.insert(StreamId::new(xxh3(name), producer.first + producer.records.len() as u64), ());
+            if producer.records.len() == producer.records.capacity() {
+                // Doubling would waste up to half of a queue that never grows beyond `size`.
+                let length = producer.records.len();
+                producer.records.reserve_exact((length / 4).max(4).min(size - length));
+            }
             producer.records.push_back((name.into(), id));
             producer.text_bytes += allocated(name.len());
         });
+    }
+
+    /// Gives a producer that has a record the exact capacity for `more` others.
+    pub fn reserve(&mut self, producer: &[u8], more: usize) {
+        if let Some((key, _)) = self.producer(producer) {
+            self.update(key, &|producer| producer.records.reserve_exact(more));
+        }
     }
 
     /// Changes a producer's records, and keeps the totals and the order of expiration up to date.
