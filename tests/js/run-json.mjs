@@ -310,3 +310,26 @@ test("compaction moves documents to make room for a large value", (t) => {
   for (let id = 0; id < count; id += 4) assert.equal(db.call("JSON.GET", id), text(id));
   assert.equal(db.call("JSON.GET", 0, "$.map.m69[0]"), '["string 0"]');
 });
+
+test("FPHA turns arrays of numbers into floats, and is logged without the option", async (t) => {
+  const fleet = new Fleet(t);
+  const [db, other] = [await fleet.open(), await fleet.open()];
+  const set = (...args) => db.call("JSON.SET", "j", ...args);
+  assert.equal(await set("$", '{"n":1,"v":[[1,4e3],[0.5,"a",2],[]]}', "FPHA", "FP16", "NX"), "OK");
+  assert.equal(await set("$.n", "[1]", "NX", "FPHA", "FP32"), null);
+  assert.equal(await set("$.w", "[-3]", "fpha", "bf16"), "OK");
+  await assert.rejects(set("$", "[1]", "FPHA", "FP8"), /invalid FPHA type/);
+  await assert.rejects(set("$", "[1]", "FPHA"), /wrong number of arguments/);
+  for (const instance of [db, other]) {
+    assert.equal(await instance.call("JSON.GET", "j"), '{"n":1,"v":[[1.0,4000.0],[0.5,"a",2],[]],"w":[-3.0]}');
+  }
+  for (const { value } of fleet.stored("log")) assert.doesNotMatch(String(Buffer.from(value.effects ?? [])), /fpha/i);
+});
+
+test("parsing many small containers leaves no unusable gaps in memory", (t) => {
+  const db = withDocument(t, []);
+  const text = JSON.stringify(range(200, () => ({ a: [[1]], b: "0123456789" })));
+  for (let round = 0; round < 150; round++) db.call("JSON.ARRAPPEND", "j", "$", text);
+  const gaps = Number(/^allocator_frag_bytes:(\d+)/m.exec(db.info("memory"))[1]);
+  assert.ok(gaps < usedMemory(db) / 5, `${gaps} bytes beside ${usedMemory(db)}`);
+});

@@ -3,11 +3,11 @@
 use super::read::Query;
 use super::scalars::write_text;
 use super::update::{reply_results, supply, update, write_number};
-use super::{parse_index, parse_value, seed, write_document, wrong_value, PathArg, NO_FORMAT};
+use super::{parse_index, parse_value, parse_with, seed, write_document, wrong_value, PathArg, NO_FORMAT};
 use crate::commands::{Context, Handled, Outcome};
 use crate::keyspace::Class;
 use crate::resp::{Args, Fault};
-use crate::structures::json::{push, Node};
+use crate::structures::json::{grow, Builder, Node};
 
 const NOT_AN_ARRAY: &str = " or not an array";
 
@@ -34,9 +34,10 @@ pub(super) fn insert(ctx: &mut Context, args: Args) -> Handled {
 
 /// Inserts the arguments from `first` on before an index, or at the end.
 fn insert_values(ctx: &mut Context, args: Args, first: usize, index: Option<i64>) -> Result<Vec<Option<Node>>, Fault> {
-    let (seed, mut values) = (seed(ctx), Vec::new());
+    let (mut builder, mut values) = (Builder::new(seed(ctx)), Vec::new());
+    grow(&mut values, args.len() - first)?;
     for text in args.iter_from(first) {
-        push(&mut values, parse_value(text, seed, "")?)?;
+        values.push(parse_with(&mut builder, text, "")?);
     }
     let (count, mut values) = (values.len() as i64, Node::array(values)?);
     update(ctx, args.at(1), PathArg(args.at(2)), &mut |editor, location, is_last| {

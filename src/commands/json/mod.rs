@@ -13,7 +13,7 @@ use super::{Context, DataHandler};
 use crate::bytes::number::parse_i64;
 use crate::keyspace::Keys;
 use crate::resp::{Args, Fault, Reply};
-use crate::structures::json::{self, path, Document, Error, Node, Printer, Style};
+use crate::structures::json::{path, Builder, Document, Error, Node, Printer, Style};
 
 crate::commands! {
     /// The commands of JSON documents.
@@ -22,7 +22,7 @@ crate::commands! {
     /// Sets the JSON values at a path, or adds a member to an object.
     "json.set" {
         since "8.0.0", cost "O(M) where M is the size of the old and new values", flags [WRITE DENYOOM],
-        args "key@RW.access.update path value [condition=(NX | XX)]",
+        args "key@RW.access.update path value [condition=(NX | XX)] [FPHA fpha=(BF16 | FP16 | FP32 | FP64)]",
         reply "ok?",
         run set::set,
     }
@@ -291,11 +291,15 @@ fn seed(ctx: &mut Context) -> u64 {
 
 /// Parses a JSON argument. RedisJSON puts `ERR` before the parser's message in some commands only.
 fn parse_value(text: &[u8], seed: u64, prefix: &str) -> Result<Node, Fault> {
+    parse_with(&mut Builder::new(seed), text, prefix)
+}
+
+fn parse_with(builder: &mut Builder, text: &[u8], prefix: &str) -> Result<Node, Fault> {
     // serde_json copies strings with escapes, and long numbers, into a buffer whose growth cannot fail.
     if !crate::memory::is_room_for(2 * text.len()) {
         return Err(Fault::NO_MEMORY);
     }
-    json::parse(text, seed).map_err(|error| match error {
+    builder.value(text).map_err(|error| match error {
         Error::Syntax(message) => Fault::naming(prefix, message.as_bytes(), ""),
         error => error.into(),
     })

@@ -6,7 +6,7 @@ use crate::commands::{Context, Handled, Options, Outcome};
 use crate::keyspace::Class;
 use crate::resp::{Args, Fault};
 use crate::structures::json::path::Targets;
-use crate::structures::json::{grow, push, Document, Editor, Journal, Node};
+use crate::structures::json::{grow, push, Document, Editor, Journal, Node, Printer, Style};
 
 const NOT_AT_ROOT: Fault = Fault::Text("ERR new objects must be created at the root");
 
@@ -63,10 +63,33 @@ fn new_document(root: Node) -> Result<Box<Document>, Fault> {
     Ok(Box::new(document))
 }
 
+/// Applies the FPHA option to a value, and returns its new text.
+fn convert_floats(value: &mut Node) -> Result<Vec<u8>, Fault> {
+    value.convert_number_arrays();
+    let mut text = Vec::new();
+    let mut printer = Printer::new(&mut text, Style::default());
+    printer.value(value);
+    // The effect is another copy, whose allocation cannot fail.
+    let fits = printer.is_complete() && crate::memory::is_room_for(2 * text.len());
+    fits.then_some(text).ok_or(Fault::NO_MEMORY)
+}
+
 /// Runs JSON.SET or JSON.MERGE.
 fn set_or_merge(ctx: &mut Context, args: Args, mut mode: Mode) -> Handled {
     let (key, path, mut options) = (args.at(1), PathArg(args.at(2)), Options::new(args, 4));
+    let mut has_floats = false;
     while options.left() > 0 {
+        if mode != Mode::Merge && !has_floats && options.take("fpha") {
+            if options.left() == 0 {
+                return Err(Fault::Arity(ctx.name));
+            }
+            // Every type is stored as a double, which holds the values of the narrower ones.
+            has_floats = ["bf16", "fp16", "fp32", "fp64"].iter().any(|kind| options.take(kind));
+            if !has_floats {
+                return Err(Fault::Text("ERR invalid FPHA type"));
+            }
+            continue;
+        }
         mode = match mode {
             Mode::Set if options.take("nx") => Mode::OnlyAdd,
             Mode::Set if options.take("xx") => Mode::OnlyReplace,
@@ -76,6 +99,7 @@ fn set_or_merge(ctx: &mut Context, args: Args, mut mode: Mode) -> Handled {
     }
     let exists = write_document(&mut ctx.keys, key)?.is_some();
     let mut value = parse_value(args.at(3), seed(ctx), "")?;
+    let converted = has_floats.then(|| convert_floats(&mut value)).transpose()?;
     let mut is_stored = mode != if exists { Mode::OnlyAdd } else { Mode::OnlyReplace };
     if exists && (mode == Mode::Merge || !is_root(path)) {
         edit(ctx, key, &mut |editor| store(editor, path, &mut value, mode).map(|stored| is_stored = stored))?;
@@ -87,6 +111,10 @@ fn set_or_merge(ctx: &mut Context, args: Args, mut mode: Mode) -> Handled {
     }
     if is_stored {
         ctx.keys.modified(key, Class::MODULE, ctx.name);
+        if let Some(text) = converted {
+            // RedisJSON before Redis 8.8 would reject the option, and later versions would round the numbers.
+            ctx.keys.effect(&[b"JSON.SET", key, path.0, &text]);
+        }
         ctx.reply.ok();
     } else {
         ctx.reply.null();

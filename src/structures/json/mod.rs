@@ -23,7 +23,7 @@ mod tests;
 pub use edit::{Editor, Journal};
 pub use node::{Node, Number, Size};
 pub use object::Object;
-pub use parse::parse;
+pub use parse::{parse, Builder};
 pub use print::{Cursor, Printer, Style};
 pub use split::Splitter;
 

@@ -63,6 +63,20 @@ impl Names {
         Ok(id)
     }
 
+    /// A copy of the result of [`Names::only_page`], without spare capacity. The IDs stay the same.
+    pub(super) fn from_page(page: &[u8]) -> Result<Self> {
+        let mut names = Names::default();
+        names.last.set_capacity(page.len())?;
+        names.last.extend(page);
+        Ok(names)
+    }
+
+    /// Removes all names, and keeps the capacity of the last page.
+    pub(super) fn clear(&mut self) {
+        self.full = Block::default();
+        self.last.truncate(0);
+    }
+
     pub(super) fn shrink(&mut self) {
         self.last.shrink();
     }

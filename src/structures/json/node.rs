@@ -211,6 +211,19 @@ impl Node {
         })
     }
 
+    /// Turns the elements of each array that has only numbers into floats. O(size).
+    pub fn convert_number_arrays(&mut self) {
+        let count = self.child_count();
+        let converts = self.as_array().is_some() && (0..count).all(|at| self.child(at).as_number().is_some());
+        for position in 0..count {
+            let Some(child) = self.child_mut(position) else { break };
+            match child.as_number() {
+                Some(number) if converts => *child = Node::float(number.to_f64()),
+                _ => child.convert_number_arrays(),
+            }
+        }
+    }
+
     /// A copy. O(size).
     pub fn copy(&self) -> Result<Node> {
         let mut copy = Node::Null;
@@ -224,6 +237,23 @@ impl Node {
             if let Some(child) = copy.child_mut(position) {
                 self.child(position).copy_into(child)?;
             }
+        }
+        Ok(())
+    }
+
+    /// Replaces `target` with a container of the exact size for its children, and moves them there. It keeps its capacity.
+    /// On failure nothing changes.
+    pub(super) fn move_children(&mut self, target: &mut Node) -> Result<()> {
+        self.copy_frame(target)?;
+        for position in 0..self.child_count() {
+            if let Some((child, null)) = self.child_mut(position).zip(target.child_mut(position)) {
+                std::mem::swap(child, null);
+            }
+        }
+        match self {
+            Node::Array(items) => while items.pop().is_some() {},
+            Node::Object(object) => object.clear(),
+            _ => {}
         }
         Ok(())
     }

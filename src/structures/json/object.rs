@@ -217,6 +217,15 @@ impl Object {
         self.0.pop();
     }
 
+    /// Removes all members, and keeps the capacity for them.
+    pub(super) fn clear(&mut self) {
+        while self.0.pop().is_some() {}
+        if let Some(tables) = self.0.extra_mut() {
+            tables.names.clear();
+            (tables.index, tables.unused) = Default::default();
+        }
+    }
+
     /// Gives up spare capacity.
     pub(super) fn shrink(&mut self) {
         self.0.shrink();
@@ -243,8 +252,12 @@ impl Object {
     /// A copy in which all values are null.
     pub(super) fn copy_names(&self) -> Result<Object> {
         let (mut copy, seed) = (Object::default(), self.index().map_or(0, seed_of));
-        if !self.is_empty() {
-            copy.0.reserve(self.len(), 0)?;
+        let Some(tables) = self.0.extra().filter(|_| !self.is_empty()) else { return Ok(copy) };
+        copy.0.reserve(self.len(), 0)?;
+        if let Some(page) = tables.names.only_page().filter(|_| tables.index.is_empty() && read(tables.unused) == 0) {
+            copy.tables().names = Names::from_page(page)?;
+            self.0.first_page().iter().for_each(|&Member { name, .. }| copy.0.push(Member { value: Node::Null, name }));
+        } else {
             copy.reserve_index(self.len(), seed)?;
             (0..self.len()).try_for_each(|position| copy.add(self.name(position), self.len().min(512), seed))?;
             copy.shrink();

@@ -6,20 +6,24 @@ use serde::de::{self, DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visit
 /// A container that is being filled doubles, but by at most this many items.
 const MAX_SPARE: usize = 1024;
 
+/// A finished container of up to this many bytes is copied to its exact size. Shrinking it in place would leave gaps
+/// that are too small for other allocations, so that a saved document might not load within the same memory limit.
+const MAX_COPIED: usize = 1024;
+
 /// Parses one value. `seed` is for the indexes of large objects. O(bytes).
 pub fn parse(text: &[u8], seed: u64) -> Result<Node> {
-    let mut builder = Builder::new(seed);
-    builder.parse(text, false)?;
-    Ok(builder.root)
+    Builder::new(seed).value(text)
 }
 
 /// Assembles a value from the top down. A step that fails changes nothing, so it can be repeated.
 ///
 /// Unfinished containers are kept here rather than in serde_json's recursion, which keeps its stack frames small.
-pub(super) struct Builder {
+pub struct Builder {
     pub(super) root: Node,
     /// Each unfinished container, with the position of the child that is being read.
     open: Vec<(Node, usize)>,
+    /// The emptied originals of copied containers, whose capacity the next ones reuse.
+    unused: Vec<Node>,
     seed: u64,
     /// Whether the next string is the name of a member.
     is_name: bool,
@@ -28,8 +32,15 @@ pub(super) struct Builder {
 }
 
 impl Builder {
-    pub(super) fn new(seed: u64) -> Self {
-        Builder { root: Node::Null, open: Vec::new(), seed, is_name: false, error: None }
+    /// `seed` is for the indexes of large objects.
+    pub fn new(seed: u64) -> Self {
+        Builder { root: Node::Null, open: Vec::new(), unused: Vec::new(), seed, is_name: false, error: None }
+    }
+
+    /// Parses one value. Consecutive values share the builder's buffers. It must not be used again after an error.
+    pub fn value(&mut self, text: &[u8]) -> Result<Node> {
+        self.parse(text, false)?;
+        Ok(std::mem::take(&mut self.root))
     }
 
     /// Adds the value or the member name that `text` contains.
@@ -92,15 +103,22 @@ impl Builder {
         }
         super::grow(&mut self.open, 1)?;
         self.advance()?;
-        push(
-            &mut self.open,
-            (if is_object { Node::Object(Default::default()) } else { Node::Array(Default::default()) }, 0),
-        )
+        let container = match self.unused.iter().rposition(|one| one.as_object().is_some() == is_object) {
+            Some(at) => self.unused.swap_remove(at),
+            None if is_object => Node::Object(Default::default()),
+            None => Node::Array(Default::default()),
+        };
+        push(&mut self.open, (container, 0))
     }
 
     #[inline(never)]
     pub(super) fn end(&mut self) {
         let Some((mut container, _)) = self.open.pop() else { return };
+        if container.frame().heap <= MAX_COPIED && container.move_children(self.current()).is_ok() {
+            // Without room in the list, the original is freed.
+            _ = push(&mut self.unused, container);
+            return;
+        }
         match &mut container {
             Node::Array(items) => items.shrink(),
             Node::Object(object) => object.shrink(),
