@@ -104,6 +104,7 @@ impl Engine {
         if !batch.follows_delete && !args.is(0, "restore") && self.keyspace.find(0, key).is_none() {
             return Ok(());
         }
+        command.waive_growth_check();
         let mut out = Vec::new();
         self.run_inside(batch.session, command, args, &mut out, OnWait::Refuse);
         out.strip_prefix(b"-").map_or(Ok(()), |text| Err(Fault::made(text.trim_ascii_end())))

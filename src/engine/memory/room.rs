@@ -66,6 +66,16 @@ fn growth(entry: &Entry) -> usize {
     }
 }
 
+impl Command {
+    /// Lets a JSON write that another engine has accepted use the memory that the writes of clients must leave free.
+    /// It withdraws the estimate that the write would be held to. The allocations of a document fail safely without one.
+    pub(in crate::engine) fn waive_growth_check(self) {
+        if cfg!(feature = "json") && self.spec.group == "json" {
+            promise(0);
+        }
+    }
+}
+
 impl Memory {
     /// Records whether the settings allow long compact encodings. Values that were created that way outlive the setting.
     pub(in crate::engine) fn note_encoding_limits(&mut self, limits: &EncodingLimits) {
