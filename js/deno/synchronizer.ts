@@ -135,8 +135,11 @@ export class Synchronizer {
   }
 
   #describe(error: Error, what: string): StorageError {
-    if (!/memory|^OOM/.test(error.message)) return this.#range.corrupt(`${what}: ${error.message}`, error);
-    return new StorageError(`${this.#range.description} does not fit in this instance. Raise memoryLimit`, error);
+    // The error for an unknown command quotes its arguments, which can contain any word.
+    const reason = error.message.replace(/, with args beginning with.*/s, "");
+    if (/memory|^OOM/.test(reason))
+      return new StorageError(`${this.#range.description} does not fit in this instance. Raise memoryLimit`, error);
+    return this.#range.corrupt(`${what}: ${reason}. If a later release wrote it, upgrade Cachelet`, error);
   }
 
   #opened(): Replica {

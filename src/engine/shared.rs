@@ -220,13 +220,16 @@ impl Engine {
             self.keyspace.give_up_cuts();
             self.check_replay_memory(id, command, args).map_err(|_| Fault::NO_MEMORY)?;
         }
+        command.waive_growth_check();
         let mut out = Vec::new();
         self.run_inside(id, command, args, &mut out, OnWait::Refuse);
-        // Other errors are expected: a command that failed halfway, as PFADD does on a corrupt value, fails again.
-        match out.strip_prefix(b"-") {
-            Some(error) if error.starts_with(&Fault::NO_MEMORY.bytes()) => Err(Fault::NO_MEMORY),
-            _ => Ok(()),
+        let Some(error) = out.strip_prefix(b"-") else { return Ok(()) };
+        // Nobody reads the reply, and a command that failed halfway on a corrupt HyperLogLog fails there again. Any other
+        // error means that this engine lacks a change which its writer has, for example because of a newer option.
+        if error.starts_with(&Fault::REPLY_LOST.bytes()) || error.starts_with(b"INVALIDOBJ") {
+            return Ok(());
         }
+        Err(Fault::made([error.trim_ascii_end(), b" (in '", command.spec.name.as_bytes(), b"')"].concat()))
     }
 
     /// When a draft is needed to serve or time out a blocked client, in milliseconds since 1970.

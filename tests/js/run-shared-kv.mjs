@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { openShared } from "../../dist/deno/index.js";
+import { encodeCommand } from "../../dist/resp/codec.js";
 import { fail, Fleet, isAppend, module, once } from "../deno/fleet.mjs";
 import { FakeKv } from "../support/fake-kv.mjs";
 import { sleep, until } from "../support/wait.mjs";
@@ -487,9 +488,40 @@ describe("large values and compaction", () => {
       const effects = value.effects.slice(0, chance.percent(20) ? chance.below(value.effects.length) : undefined);
       effects[chance.below(effects.length || 1)] = chance.pick([..."0123456789*$-\r\nx"]).charCodeAt(0);
       await fleet.kv.set(key, { ...value, effects });
-      const opened = await fleet.open().catch((error) => assert.match(error.message, /corrupt: log entry 1: ERR/));
+      const opened = await fleet.open().catch((error) => assert.match(error.message, /corrupt: log entry 1: [A-Z]+ /));
       await opened?.close();
     }
+  });
+
+  test("an instance stops at a logged command that it cannot apply", async (t) => {
+    for (const [line, reason] of [
+      ["FUTURE.SET memory 1", /unknown command 'FUTURE.SET'/],
+      ["SET k 2 FUTURE", /syntax error \(in 'set'\)/],
+      ["XADD s FUTURE 1-1 f v", /Invalid stream ID.*\(in 'xadd'\)/],
+      ["RESTORE r 0 future", /DUMP payload.*\(in 'restore'\)/],
+    ]) {
+      const [a, b, fleet] = await pair(t);
+      await b.get("k");
+      await a.set("k", 1);
+      const { key, value } = fleet.stored("log")[0];
+      await fleet.kv.set(key, { ...value, effects: encodeCommand(line.split(" ")) });
+      for (const attempt of [() => b.get("k"), () => b.set("other", 1), () => fleet.open()]) {
+        await assert.rejects(attempt, { name: "StorageError", message: reason });
+      }
+      await assert.rejects(b.get("k"), /log entry 1: .*upgrade Cachelet/);
+      assert.equal(await a.exists("other"), 0);
+    }
+  });
+
+  test("a command that failed halfway is applied like any other", async (t) => {
+    const [a, b] = await pair(t);
+    await a.call("PFADD", "h");
+    // The registers end halfway, so only an element in the second half finds that the value is corrupt.
+    await a.call("SETRANGE", "h", 16, new Uint8Array([0x5f, 0xff]));
+    for (const element of range(8)) await a.call("PFADD", "h", element, "x", "y", "z").catch(() => {});
+    await assert.rejects(a.call("PFCOUNT", "h"), /INVALIDOBJ/);
+    assert.equal(await b.call("DIGEST", "h"), await a.call("DIGEST", "h"));
+    assert.ok((await b.strlen("h")) > 18);
   });
 
   test("an instance does not write to a database that was deleted", async (t) => {

@@ -80,7 +80,8 @@ pub(super) fn note(ctx: &mut Context, key: &[u8], group: &[u8], consumer: &[u8],
 /// Notes how far a group has come.
 pub(super) fn note_position(ctx: &mut Context, key: &[u8], group: &[u8], position: (StreamId, Option<i64>)) {
     if ctx.keys.space().changes.record_effects {
-        let (last, read) = (position.0.text(), position.1.unwrap_or(-1).to_string());
+        // A counter that has wrapped around becomes unknown, because SETID rejects other negative values.
+        let (last, read) = (position.0.text(), position.1.unwrap_or(-1).max(-1).to_string());
         ctx.keys.effect(&[b"XGROUP", b"SETID", key, group, &last, b"ENTRIESREAD", read.as_bytes()]);
     }
 }

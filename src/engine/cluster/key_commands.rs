@@ -352,7 +352,7 @@ impl KeyCursor {
                 vec![text("XDEL"), key, id_word(id)]
             }
             _ => {
-                let read = number(group.entries_read.unwrap_or(-1));
+                let read = number(group.entries_read.unwrap_or(-1).max(-1));
                 vec![text("XGROUP"), text("SETID"), key, name, id_word(group.last), text("ENTRIESREAD"), read]
             }
         })
