@@ -1,14 +1,18 @@
-// Cachelet and RedisJSON exchange documents by replication and by DUMP and RESTORE.
+// Cachelet and RedisJSON exchange documents by replication, by DUMP and RESTORE, and in RDB files.
 // needs: redis-server, redis-json
 import assert from "node:assert/strict";
+import { join } from "node:path";
 import { after, test } from "node:test";
-import { openSync } from "../../dist/platform/node.js";
+import { open, openSync } from "../../dist/platform/node.js";
 import { redisJsonServer } from "../../scripts/servers.mjs";
 import { generateRound } from "../js/oracle/json-generate.mjs";
+import { folder, servedRedis } from "./_redis.mjs";
 import { follow, served, standing, until } from "./_replicas.mjs";
+import { succeeds } from "./_transfer.mjs";
 
 const { program, args } = await redisJsonServer();
 const { redis, cachelet } = served(program);
+const { redis: redisIn } = servedRedis(program);
 const scratch = openSync();
 after(() => scratch.close());
 
@@ -29,6 +33,8 @@ const DOCUMENTS = {
   ),
   wide: JSON.stringify(Object.fromEntries(Array.from({ length: 5_000 }, (_, id) => [`member ${id}`, id]))),
 };
+
+const latin1 = (reply) => (reply instanceof Uint8Array ? Buffer.from(reply).toString("latin1") : String(reply));
 
 async function documentsOf(server) {
   const keys = (await server.link.call("KEYS", "*")).map(String).sort();
@@ -80,3 +86,33 @@ for (const [from, to] of [
     assert.deepEqual(await documentsOf(to), expected);
   });
 }
+
+test("documents move through `cachelet export` and `cachelet import` in both directions", async () => {
+  const [source, middle, directory] = [await redis(...args), await cachelet(), folder()];
+  for (const [key, text] of Object.entries(DOCUMENTS)) await source.call("JSON.SET", key, "$", text);
+  await source.call("EXPIRE", "large", 1_000);
+  const expected = await documentsOf(source);
+
+  await succeeds("export", join(directory, "theirs.rdb"), "-p", source.port);
+  await succeeds("import", join(directory, "theirs.rdb"), "-p", middle.port);
+  assert.deepEqual(await documentsOf(middle), expected);
+
+  await succeeds("export", join(directory, "dump.rdb"), "-p", middle.port);
+  const { link } = await redisIn(directory, ...args);
+  assert.deepEqual(await documentsOf({ link, call: (...words) => link.call(...words).then(latin1) }), expected);
+});
+
+test("a replica without memory for a write receives it again instead of skipping it", async (t) => {
+  const master = await cachelet("--repl-diskless-sync-delay", 0);
+  const config = { "replica-read-only": "no" };
+  const replica = await open({ memoryLimit: "16mb", replicaOf: `redis://127.0.0.1:${master.port}`, config });
+  t.after(() => replica.close());
+  await master.call("JSON.SET", "j", "$", JSON.stringify(Array(2_000).fill(0)));
+  await until("it has the document", () => replica.exists("j"));
+  replica.call("SETRANGE", "local", 8 << 20, "x");
+  // The command is small, and stores 9 MB.
+  await master.call("JSON.SET", "j", "$[*]", JSON.stringify("x".repeat(4_500)));
+  await until("it asks again", async () => /sync_partial_ok:[1-9]/.test(await master.call("INFO", "stats")));
+  replica.del("local");
+  await until("it has the write", () => replica.call("JSON.STRLEN", "j", "$[-1]")[0] === 4_500);
+});

@@ -10,7 +10,7 @@ use crate::engine::{Engine, SessionId};
 use crate::keyspace::Keyspace;
 use crate::memory::is_room_for;
 use crate::persist::Persistence;
-use crate::resp::{Args, Parsed, Parser};
+use crate::resp::{Args, Fault, Parsed, Parser};
 
 /// Most bytes of an argument: places of arguments have 32 bits.
 const LONGEST: usize = (1 << 31) - 1;
@@ -262,6 +262,10 @@ impl Engine {
         out.clear();
         self.run_inside(id, command, args, out, OnWait::Leave);
         if let Some(error) = out.strip_prefix(b"-") {
+            // The need of a JSON write is known only when it runs. It has changed nothing, so it can be received again.
+            if error.starts_with(&Fault::NO_MEMORY.bytes()) && !self.effects.is_inside_unit() {
+                return false;
+            }
             self.fail_command(command.spec.name.as_bytes(), error.trim_ascii_end());
         }
         true
