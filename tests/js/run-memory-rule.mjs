@@ -1,7 +1,7 @@
 // Property test: whatever the engine accepted within a memory limit, it can save, reopen, replicate and migrate within
 // that same limit. Each seed fills a database until it refuses writes, and runs the five scenarios in a random order.
 //
-//   CACHELET_SEEDS=136 node tests/js/run-memory-rule.mjs                       every combination of workload and store
+//   CACHELET_SEEDS=152 node tests/js/run-memory-rule.mjs                       every combination of workload and store
 //   CACHELET_SEED=7 node tests/js/run-memory-rule.mjs                          one seed
 //   CACHELET_SEED=7 CACHELET_SCENARIO=sync node tests/js/run-memory-rule.mjs   one scenario, on a new database
 import assert from "node:assert/strict";

@@ -37,7 +37,8 @@ function pendingEntries(db, key, group) {
   for (let start = "-"; ;) {
     const page = db.call("XPENDING", key, group, start, "+", PAGE);
     if (page.length === 0) return checksum(lines);
-    for (const [id, consumer, idle, deliveries] of page) lines.push(`${id} ${consumer} ${now - idle} ${deliveries}`);
+    // An entry that XNACK released has the idle time -1.
+    for (const [id, consumer, idle, count] of page) lines.push(`${id} ${consumer} ${idle < 0 || now - idle} ${count}`);
     start = `(${page.at(-1)[0]}`;
   }
 }

@@ -302,6 +302,42 @@ const jsonDocument = (w) => {
   };
 };
 
+/** Many tiny containers, which a write to several matches creates as copies, and which loading has to parse. */
+const jsonContainers = (w) => {
+  const create = () => w.call("JSON.SET", "json", "$", JSON.stringify(range(100, () => [])), "NX");
+  return {
+    grow() {
+      create();
+      w.call("JSON.ARRAPPEND", "json", "$[*]", ...range(4, () => '{"a":[[1]],"b":"0123456789"}'));
+    },
+    touch() {
+      create();
+      w.call("JSON.ARRPOP", "json", `$[${w.random.below(100)}]`);
+    },
+  };
+};
+
+/** A stream whose memory is mostly idempotency records and released entries. */
+const streamState = (w) => {
+  const add = (producer) => w.call("XADD", "state", "MAXLEN", 100, "IDMP", producer, `message:${w.id()}`, "*", "n", 1);
+  const create = () => {
+    if (w.call("EXISTS", "state")) return;
+    w.call("XGROUP", "CREATE", "state", "group", "$", "MKSTREAM");
+    w.call("XCFGSET", "state", "IDMP-DURATION", 86_400, "IDMP-MAXSIZE", 10_000);
+  };
+  return {
+    grow() {
+      create();
+      const ids = range(100, () => add(`producer:${w.random.below(9)}`));
+      w.call("XNACK", "state", "group", "FAIL", "IDS", 20, ...ids.slice(-20), "FORCE");
+    },
+    touch() {
+      create();
+      add(`producer:${w.id()}`);
+    },
+  };
+};
+
 export const WORKLOADS = {
   "small keys": smallKeys("key:"),
   "keys under one hash tag": smallKeys("{tag}:"),
@@ -324,4 +360,6 @@ export const WORKLOADS = {
   },
   "JSON documents": jsonDocuments,
   "one JSON document": jsonDocument,
+  "tiny JSON containers": jsonContainers,
+  "idempotency records and released entries": streamState,
 };
