@@ -2130,7 +2130,7 @@ export type HsetexOptions = OneOf<{ nx: boolean; xx: boolean }> & OneOf<{ fnx: b
 export type IncrexOptions = { saturate?: boolean; lbound?: Arg; ubound?: Arg; enx?: boolean } & OneOf<{ byfloat: Double; byint: Integer }> & OneOf<{ ex: Integer; px: Integer; exat: Integer; pxat: Integer; persist: boolean }>;
 
 /** Options of JSON.SET. */
-export type JsonSetOptions = OneOf<{ nx: boolean; xx: boolean }>;
+export type JsonSetOptions = { fpha?: Word<"BF16" | "FP16" | "FP32" | "FP64"> } & OneOf<{ nx: boolean; xx: boolean }>;
 
 /** Options of LCS. */
 export type LcsOptions = { len?: boolean; idx?: boolean; minmatchlen?: Integer; withmatchlen?: boolean };
@@ -2466,7 +2466,7 @@ json.numpowby
 json.objkeys . ?
 json.objlen . ?
 json.resp . ?
-json.set . . . nx xx
+json.set . . . nx xx fpha-
 json.strappend
 json.strlen . ?
 json.toggle
