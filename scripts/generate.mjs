@@ -87,11 +87,8 @@ const special = {
   },
   xreadgroup: {
     shape: "=GROUP . . count- block- claim- noack =STREAMS %key,id",
-    options: "{ count?: Integer; noack?: boolean }",
-    signatures: [{ params: ["group: Arg", "consumer: Arg", "streams: Readonly<Record<string, Arg>> | readonly { key: Arg; id: Arg }[]", "options?: XreadgroupOptions"] }, {
-      params: ["group: Arg", "consumer: Arg", "streams: Readonly<Record<string, Arg>> | readonly { key: Arg; id: Arg }[]", "options: XreadgroupOptions & { claim: Integer }"],
-      returns: "Record<string, [id: B, fields: B[] | null, idleMs?: number, deliveries?: number][]> | null",
-    }],
+    options: "{ count?: Integer; claim?: Integer; noack?: boolean }",
+    signatures: [{ params: ["group: Arg", "consumer: Arg", "streams: Readonly<Record<string, Arg>> | readonly { key: Arg; id: Arg }[]", "options?: XreadgroupOptions"] }],
   },
   "json.strappend": {
     shape: "",
@@ -281,10 +278,10 @@ function method(command) {
   const given = special[command.name];
   const common = { name: command.name, method, wire, summary: command.summary, cost: command.cost, optionsName, waits, mayBlock: mayBlock(command), isBinary: command.reply.startsWith("raw") };
   if (given) {
-    const signatures = given.signatures.map(({ params, reply = command.reply, returns = type(reply) }) => {
+    const signatures = given.signatures.map(({ params, reply = command.reply }) => {
       verify(command, reply);
       const full = common.mayBlock ? params.map((param) => param.replace(/^(options.*)$/, "$1 & { block?: Integer } & WaitOptions")) : params;
-      return `(${full.join(", ")}) => ${returns}`;
+      return `(${full.join(", ")}) => ${type(reply)}`;
     });
     return { ...common, shape: given.shape, options: given.options, signatures };
   }

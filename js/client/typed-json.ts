@@ -2,14 +2,17 @@
 import { isBytes } from "../resp/bytes.js";
 import type { Arg } from "../resp/codec.js";
 import { readText } from "../resp/text.js";
-import type { Cachelet } from "./client.js";
-import type { AsyncClient } from "./portable.js";
 
 /** A JSONPath. It can match any number of values, so results have one element for each match. */
 export type JsonPath = `$${string}`;
 
 /** The result of `JSON.TYPE`. */
 export type JsonType = "object" | "array" | "string" | "integer" | "number" | "boolean" | "null";
+
+/** Any client, with text or binary replies. */
+interface Client {
+  call(...args: Arg[]): unknown;
+}
 
 type Value = NonNullable<unknown> | null;
 
@@ -116,14 +119,14 @@ function readTypes(reply: unknown): unknown {
 const readBooleans = (flags: unknown): unknown =>
   (flags as unknown[]).map((flag) => (flag === null ? null : Boolean(flag)));
 
-function createView(db: { call(...args: unknown[]): unknown }, isAsync: boolean): Record<keyof TypedJson, unknown> {
+function createView(db: Client, isAsync: boolean): Record<keyof TypedJson, unknown> {
   /** Creates a method. On an async client it rejects instead of throwing, also for an invalid argument. */
   function method<A extends unknown[]>(
     name: string,
     encode: (...args: A) => unknown[],
     read = (reply: unknown) => reply,
   ) {
-    const send = (args: A) => db.call(`JSON.${name}`, ...encode(...args));
+    const send = (args: A) => db.call(`JSON.${name}`, ...(encode(...args) as Arg[]));
     return isAsync ? async (...args: A) => read(decode(await send(args))) : (...args: A) => read(decode(send(args)));
   }
   const given = (...args: unknown[]) => args.filter((arg) => arg !== undefined);
@@ -176,10 +179,8 @@ function createView(db: { call(...args: unknown[]): unknown }, isAsync: boolean)
  * await json.set("user", "$", { name: "Ada", visits: 0 });
  * const [visits] = await json.numincrby("user", "$.visits", 1);
  */
-export function typedJson<D extends Cachelet<unknown> | AsyncClient<unknown>>(
-  db: D,
-): D extends { portable: unknown } ? TypedJson : AsyncTypedJson;
-export function typedJson(db: Cachelet<unknown> | AsyncClient<unknown>): object {
+export function typedJson<D extends Client>(db: D): D extends { portable: unknown } ? TypedJson : AsyncTypedJson;
+export function typedJson(db: Client): object {
   if (typeof db?.call !== "function") throw new TypeError("typedJson() needs a client. Did you forget to await it?");
-  return createView(db as Parameters<typeof createView>[0], !("portable" in db));
+  return createView(db, !("portable" in db));
 }

@@ -1695,10 +1695,7 @@ export interface Commands<B = string> {
    * Reads new or pending entries as a consumer in a group, optionally blocking until one arrives. O(N log M) for N entries returned, M being the pending entries. `XREADGROUP`
    * @example db.xreadgroup("g", "ann", { x: ">" });
    */
-  xreadgroup: [
-    (group: Arg, consumer: Arg, streams: Readonly<Record<string, Arg>> | readonly { key: Arg; id: Arg }[], options?: XreadgroupOptions) => Record<string, [B, B[] | null][]> | null,
-    (group: Arg, consumer: Arg, streams: Readonly<Record<string, Arg>> | readonly { key: Arg; id: Arg }[], options: XreadgroupOptions & { claim: Integer }) => Record<string, [id: B, fields: B[] | null, idleMs?: number, deliveries?: number][]> | null,
-  ];
+  xreadgroup: (group: Arg, consumer: Arg, streams: Readonly<Record<string, Arg>> | readonly { key: Arg; id: Arg }[], options?: XreadgroupOptions) => Record<string, [B, B[] | null][]> | null;
   /**
    * Returns the stream entries between two IDs, newest first. O(N) for N entries returned. `XREVRANGE`
    * @example db.xrevrange("x", "+", "-", { count: 1 });
@@ -1994,10 +1991,7 @@ export interface Waiting<B = string> {
    * Reads new or pending entries as a consumer in a group, optionally blocking until one arrives. O(N log M) for N entries returned, M being the pending entries. `XREADGROUP`
    * @example await db.portable().xreadgroup("g", "ann", { x: ">" });
    */
-  xreadgroup: [
-    (group: Arg, consumer: Arg, streams: Readonly<Record<string, Arg>> | readonly { key: Arg; id: Arg }[], options?: XreadgroupOptions & { block?: Integer } & WaitOptions) => Record<string, [B, B[] | null][]> | null,
-    (group: Arg, consumer: Arg, streams: Readonly<Record<string, Arg>> | readonly { key: Arg; id: Arg }[], options: XreadgroupOptions & { claim: Integer } & { block?: Integer } & WaitOptions) => Record<string, [id: B, fields: B[] | null, idleMs?: number, deliveries?: number][]> | null,
-  ];
+  xreadgroup: (group: Arg, consumer: Arg, streams: Readonly<Record<string, Arg>> | readonly { key: Arg; id: Arg }[], options?: XreadgroupOptions & { block?: Integer } & WaitOptions) => Record<string, [B, B[] | null][]> | null;
 }
 
 /** Options of BGSAVE. */
@@ -2220,7 +2214,7 @@ export type XrangeOptions = { count?: Integer };
 export type XreadOptions = { count?: Integer };
 
 /** Options of XREADGROUP. */
-export type XreadgroupOptions = { count?: Integer; noack?: boolean };
+export type XreadgroupOptions = { count?: Integer; claim?: Integer; noack?: boolean };
 
 /** Options of XREVRANGE. */
 export type XrevrangeOptions = { count?: Integer };

@@ -254,9 +254,9 @@ export function exportRdb(db: Cachelet): Generator<Uint8Array, void, undefined>;
  * @example
  * await Deno.writeFile("dump.rdb", ReadableStream.from(exportRdb(await openShared("app", { kv }))));
  */
-export function exportRdb(db: AsyncClient<unknown>): AsyncGenerator<Uint8Array, void, undefined>;
-export function exportRdb(db: Cachelet | AsyncClient<unknown>) {
-  return "instance" in db ? exportInstance(db.instance) : exportClient(db);
+export function exportRdb(db: AsyncClient | AsyncClient<Uint8Array>): AsyncGenerator<Uint8Array, void, undefined>;
+export function exportRdb(db: Cachelet | AsyncClient | AsyncClient<Uint8Array>) {
+  return "instance" in db ? exportInstance(db.instance) : exportClient(db as AsyncClient<unknown>);
 }
 
 function* exportInstance(instance: Instance): Generator<Uint8Array, void, undefined> {
