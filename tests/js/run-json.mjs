@@ -248,6 +248,8 @@ test("regular expressions match the same strings as JavaScript's", (t) => {
 test("MEMORY USAGE follows the allocator while a document grows and shrinks", (t) => {
   const db = withDocument(t, { list: [], map: {}, text: "" });
   const outside = () => usedMemory(db) - db.call("MEMORY", "USAGE", "j");
+  // The request buffer would otherwise grow during the measurement.
+  db.exists("x".repeat(20_000));
   const before = outside();
   for (let id = 0; id < 5_000; id++) {
     db.call("JSON.ARRAPPEND", "j", "$.list", JSON.stringify({ id, name: `name number ${id}` }));

@@ -101,11 +101,13 @@ for (const [width, height, colorScheme] of [
       await showTab("Keys");
       const tree = view.locator(".json-tree").first();
       assert.match(await tree.innerText(), /"2" 1\.0\s+"1" 18446744073709551615\s+"<b>" "<i>\\"\]"\s+none {}/);
-      await tree.getByText("200 … 249").press("Enter");
+      const range = tree.locator("summary", { hasText: "200 … 249" });
+      await range.press("Enter");
       await type("FT.SEARCH index word");
-      await page.locator("#log").getByText("Cachelet does not support search").waitFor();
+      await page.locator("#log").getByText("Cachelet does not support search").waitFor({ state: "attached" });
+      await showTab("Keys");
       assert.equal(await tree.getByTitle("$.many[249]").innerText(), "249 249");
-      await tree.getByText("200 … 249").press("Enter");
+      await range.press("Enter");
       await inspect("json");
     });
 

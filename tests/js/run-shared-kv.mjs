@@ -300,8 +300,14 @@ describe("time and memory", () => {
       const keys = (await a.keys("*")).sort();
       assert.ok(keys.length > 100 && keys.length < 1300, `${keys.length} keys`);
       await a.compact();
-      const all = await Promise.all([a, b, await fleet.open()].map((db) => db.keys("*")));
-      for (const found of all) assert.deepEqual(found.sort(), (await a.keys("*")).sort());
+      const instances = [a, b, await fleet.open()];
+      // Any command can make an instance evict more keys, including these reads.
+      const list = async (db) => String((await db.keys("*")).sort());
+      await until("all instances have the same keys", async () => {
+        const lists = await Promise.all(instances.map(list));
+        return new Set(lists).size === 1;
+      });
+      assert.ok((await a.dbsize()) > 100);
     });
   }
 

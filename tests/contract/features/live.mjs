@@ -20,10 +20,10 @@ scenario("typed", "values keep their types in every slot", async ({ client, key,
 
 scenario("typed", "JSON documents are read and updated in every slot", async ({ client, key, disruptWrite }) => {
   const json = typedJson(client);
-  await json.mset(["{b}doc", "{c}doc", key("doc")].map((name) => ({ key: name, path: "$", value: { n: 1 } })));
+  await json.mset(["{b}first", "{c}second", key("doc")].map((name) => ({ key: name, path: "$", value: { n: 1 } })));
   const { error } = await disruptWrite("JSON.NUMINCRBY", () => json.numincrby(key("doc"), "$.n", 1));
-  same(await json.type("{b}doc", "$.n"), ["integer"], "the type");
-  const [b, missing, c, updated] = await json.mget(["{b}doc", "{d}doc", "{c}doc", key("doc")], "$.n");
+  same(await json.type("{b}first", "$.n"), ["integer"], "the type");
+  const [b, missing, c, updated] = await json.mget(["{b}first", "{d}missing", "{c}second", key("doc")], "$.n");
   same([b, missing === undefined, c], [[1], true, [1]], "the documents");
   oneOf(updated, error ? [[1], [2]] : [[2]], "the number that was incremented during the event");
 });

@@ -12,7 +12,8 @@ export async function verify(directory, options) {
   };
   for (const isLast of [false, true]) {
     same("format", readFileSync(`${directory}/manifest`)[13], 6);
-    const db = await open({ storage: files(directory), ...options });
+    // The store's last snapshot is old, so a save point would start one before the SAVE below.
+    const db = await open({ storage: files(directory), config: { save: "" }, ...options });
     const run = (line) => db.call(...line.split(" "));
     same("keys", db.dbsize(), 606);
     for (const key of ["snapshot", "patch", "log"]) {
