@@ -1,5 +1,5 @@
 // The contract suite for the clients that run in Node.
-// needs: redis-server
+// needs: redis-server, redis-json
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { connect } from "cachelet/remote";

@@ -1,19 +1,20 @@
-// A real redis-server behind a proxy, and the events that its clients can meet.
+// A real redis-server with RedisJSON behind a proxy, and the events that its clients can meet.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Redis } from "ioredis";
-import { redisProgram } from "../../scripts/servers.mjs";
+import { redisJsonServer } from "../../scripts/servers.mjs";
 import { freePort } from "../js/ports.mjs";
 import { until } from "../support/wait.mjs";
 import { Proxy } from "./proxy.mjs";
 import { started } from "./scenario.mjs";
 
-const PROGRAM = redisProgram("redis-server");
+const { program: PROGRAM, args: WITH_JSON } = await redisJsonServer();
 
 const SETTINGS = [
+  WITH_JSON,
   ["--bind", "127.0.0.1"],
   ["--save", ""],
   ["--appendfsync", "no"],
