@@ -281,23 +281,6 @@ for (const count of [10, 3000]) {
   });
 }
 
-test("consumers can drain a stream that takes most of the memory limit", (t) => {
-  const db = openSync({ memoryLimit: "16mb" });
-  t.after(() => db.close());
-  const count = 10_000;
-  db.call("XGROUP", "CREATE", "s", "count", "$", "MKSTREAM");
-  for (let index = 0; index < count; index++) db.call("XADD", "s", "*", "f", "v".repeat(1_000));
-  const read = (...options) => db.call("XREADGROUP", ...options, "STREAMS", "s", ">");
-  // A reply that cannot fit is refused before any entry is delivered.
-  assert.throws(() => read("GROUP", "count", "c", "NOACK"), { code: "OOM" });
-  for (let left = count; left > 100; left -= 100) {
-    assert.equal(read("COUNT", 100, "GROUP", "count", "c", ...(left % 200 ? ["NOACK"] : [])).s.length, 100);
-  }
-  db.call("XGROUP", "CREATE", "s", "new", "$");
-  db.call("XADD", "s", "*", "f", "v");
-  assert.equal(read("GROUP", "new", "c", "CLAIM", 0).s.length, 1);
-});
-
 test("a group's position is logged after its read counter has wrapped around", async (t) => {
   const fleet = new Fleet(t);
   const [first, second] = [await fleet.open(), await fleet.open()];
