@@ -42,7 +42,9 @@ export const DIFFERENCES = {
     const matches = (JSON.parse(before.matches[0]) ?? []).map((value) => JSON.stringify(value));
     if (new Set(matches).size === matches.length || !/,|\.\..*(\.\.|\[\?)|\.\.\[\?/.test(command[2])) return false;
     if (command[0] === "JSON.CLEAR") return hasSameEffects(ours, theirs) && +ours.reply.head < +theirs.reply.head;
-    return +ours.reply.head > +theirs.reply.head;
+    // With a repeated index, RedisJSON can skip one match and delete the neighbor of another, so that the counts agree.
+    const repeatsIndex = /\[(-?\d+), ?\1\]/.test(command[2]);
+    return +ours.reply.head > +theirs.reply.head || (repeatsIndex && ours.reply.head === theirs.reply.head);
   },
 
   "JSON.DEL deletes the key when a filter matches a scalar root": ({ command, ours, theirs, before }) =>
