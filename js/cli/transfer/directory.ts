@@ -8,6 +8,7 @@ import { TransferError } from "../../redis-files/dump.js";
 import type { Storage, Store } from "../../storage/adapter.js";
 import { files } from "../../storage/files.js";
 import { isName } from "../../storage/internal/contract.js";
+import { limits } from "../../storage/internal/file-limits.js";
 import { Lock } from "../../storage/internal/lock.js";
 import { usage } from "../client/connection.js";
 import { layoutOf, type WorkerDirectory } from "./layout.js";
@@ -64,7 +65,7 @@ export function openForExport(directory: string): Promise<Cachelet> {
   };
   const store: Store = {
     description,
-    limits: { object: 2 ** 30, operations: 100_000, bytes: 2 ** 31 },
+    limits,
     synchronous: true,
     atomic: false,
     appends: true,
