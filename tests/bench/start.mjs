@@ -1,45 +1,124 @@
-// What it takes until the first reply, in fresh processes: compiling the module, and from the compiled module to the
-// replies of a SET and a GET; and the module's size. Within one process V8 keeps compiled code, so a second round there
-// would measure nothing.
+// @ts-check
+// The time until the first reply, for the current build and for the release 05911d7, in turns. Every round is a fresh
+// process, because V8 keeps compiled code within one.
 import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
-import { fileURLToPath } from "node:url";
-import { gzipSync } from "node:zlib";
-import { median, table } from "./measure.mjs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath, pathToFileURL } from "node:url";
+import { brotliDecompressSync, gzipSync } from "node:zlib";
+import { median, ratio, table } from "./measure.mjs";
 
-const ROUNDS = 15;
-const wasm = fileURLToPath(new URL("../../dist/wasm/cachelet.wasm", import.meta.url));
+const ROUNDS = 31;
+const RELEASE = "05911d7";
 
-const probe = `
+/** @typedef {{ entry: string, wasm: string }} Build The paths of a module that exports `openSync`, and of its engine. */
+
+/** @type {Build} */
+const CURRENT = {
+  entry: fileURLToPath(new URL("../../dist/platform/node.js", import.meta.url)),
+  wasm: fileURLToPath(new URL("../../dist/wasm/cachelet.wasm", import.meta.url)),
+};
+
+/** The intervals that {@link PROBE} reports, in its order. */
+const PHASES = ["compile, ms", "compiled module to first replies, ms", "a second instance to its first reply, ms"];
+
+const PROBE = `
 import { readFileSync } from "node:fs";
-import { openSync } from ${JSON.stringify(new URL("../../dist/platform/node.js", import.meta.url).href)};
-const bytes = readFileSync(${JSON.stringify(wasm)});
+const { openSync } = await import(process.argv[1]);
+const bytes = readFileSync(process.argv[2]);
 const start = performance.now();
 const module = new WebAssembly.Module(bytes);
 const compiled = performance.now();
 const db = openSync({ module });
 db.call("SET", "a", "1");
-db.call("GET", "a");
+const value = db.call("GET", "a");
 const replied = performance.now();
-const other = openSync({ module });
-other.call("GET", "a");
-console.log(JSON.stringify([compiled - start, replied - compiled, performance.now() - replied]));
+const missing = openSync({ module }).call("GET", "a");
+const end = performance.now();
+if (value !== "1" || missing !== null) throw new Error("wrong replies");
+console.log(JSON.stringify([compiled - start, replied - compiled, end - replied]));
 process.exit(0);
 `;
 
-export async function run() {
-  const runs = Array.from({ length: ROUNDS }, () =>
-    JSON.parse(execFileSync(process.execPath, ["--input-type=module", "-e", probe], { encoding: "utf8" })),
-  );
-  const column = (index) => median(runs.map((row) => row[index]));
-  const bytes = readFileSync(wasm);
-  const results = {
-    "compile, ms": column(0),
-    "compiled module to first replies, ms": column(1),
-    "a second instance to its first reply, ms": column(2),
+/**
+ * Turns the stored browser bundle into the release's entry point for Node. That read its seed from /dev/urandom, as the
+ * current one does. Loading `crypto` instead would add milliseconds to the release's time.
+ */
+const NODE_ENTRY = `
+import * as fs from "node:fs";
+quicker = () => {
+  try {
+    const file = fs.openSync("/dev/urandom", "r");
+    const seed = new Uint32Array(2);
+    fs.readSync(file, seed);
+    fs.closeSync(file);
+    return seed;
+  } catch {
+    return undefined;
+  }
+};
+export const openSync = (options) => openWith(options.module, options);
+`;
+
+/**
+ * @param {string} directory
+ * @returns {Build}
+ */
+function unpackRelease(directory) {
+  const stored = (/** @type {string} */ extension) =>
+    brotliDecompressSync(readFileSync(new URL(`../released/builds/${RELEASE}.${extension}.br`, import.meta.url)));
+  const build = { entry: join(directory, "release.mjs"), wasm: join(directory, "release.wasm") };
+  writeFileSync(build.entry, stored("tabs.js") + NODE_ENTRY);
+  writeFileSync(build.wasm, stored("wasm"));
+  return build;
+}
+
+/**
+ * @param {Build} build
+ * @returns {number[]} the duration of each of {@link PHASES}
+ */
+function probe({ entry, wasm }) {
+  const args = ["--input-type=module", "-e", PROBE, pathToFileURL(entry).href, wasm];
+  return JSON.parse(execFileSync(process.execPath, args, { encoding: "utf8" }));
+}
+
+/**
+ * @param {Build} build
+ * @param {number[][]} rounds
+ * @returns {Record<string, number>}
+ */
+function summarize(build, rounds) {
+  const bytes = readFileSync(build.wasm);
+  return {
+    ...Object.fromEntries(PHASES.map((name, index) => [name, median(rounds.map((round) => round[index]))])),
     "wasm, KB": bytes.length / 1024,
     "wasm gzip, KB": gzipSync(bytes, { level: 9 }).length / 1024,
   };
-  table(Object.entries(results).map(([name, figure]) => [name, figure.toFixed(2)]));
-  return results;
+}
+
+export async function run() {
+  const directory = mkdtempSync(join(tmpdir(), "cachelet-start-"));
+  try {
+    const builds = [CURRENT, unpackRelease(directory)];
+    const rounds = Array.from({ length: ROUNDS }, () => builds.map(probe));
+    const [current, released] = builds.map((build, index) =>
+      summarize(
+        build,
+        rounds.map((round) => round[index]),
+      ),
+    );
+    table([
+      ["", "current", RELEASE, "ratio"],
+      ...Object.entries(current).map(([name, value]) => [
+        name,
+        value.toFixed(2),
+        released[name].toFixed(2),
+        ratio(value, released[name]),
+      ]),
+    ]);
+    return current;
+  } finally {
+    rmSync(directory, { recursive: true });
+  }
 }
