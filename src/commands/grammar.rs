@@ -59,17 +59,32 @@ pub struct KeySpec {
     pub find: Find,
 }
 
-/// Up to four key specifications.
+/// The key specifications of a command.
 #[derive(Clone, Copy, Debug)]
-pub struct KeySpecs {
+pub struct KeySpecs(pub &'static [KeySpec]);
+
+impl KeySpecs {
+    /// The specifications in the order of the grammar.
+    pub const fn as_slice(&self) -> &[KeySpec] {
+        self.0
+    }
+}
+
+/// Up to four key specifications, at compile time.
+pub struct ParsedKeys {
     list: [KeySpec; 4],
     len: usize,
 }
 
-impl KeySpecs {
-    /// The specifications in the order of the grammar.
-    pub fn as_slice(&self) -> &[KeySpec] {
-        &self.list[..self.len]
+impl ParsedKeys {
+    /// Those in use.
+    pub const fn as_slice(&self) -> &[KeySpec] {
+        self.list.split_at(self.len).0
+    }
+
+    /// The first `N`. Storing only those in use saves memory in every instance, and the time to copy it.
+    pub const fn first<const N: usize>(&self) -> [KeySpec; N] {
+        *self.list.first_chunk().unwrap()
     }
 }
 
@@ -239,10 +254,10 @@ const fn same(spec: KeySpec, flags: &str) -> bool {
 }
 
 /// The key specifications that follow from a grammar.
-pub const fn keys(name: &str, grammar: &'static str) -> KeySpecs {
+pub const fn keys(name: &str, grammar: &'static str) -> ParsedKeys {
     let text = grammar.as_bytes();
     let none = KeySpec { flags: "", begin: Begin::Unknown, find: Find::Unknown };
-    let mut specs = KeySpecs { list: [none; 4], len: 0 };
+    let mut specs = ParsedKeys { list: [none; 4], len: 0 };
     let mut position = name_words(name);
     // Where the first element stands that may be missing or repeated; 0 before there is one.
     let mut open_from = 0;

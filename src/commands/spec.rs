@@ -178,13 +178,13 @@ pub struct Spec {
 impl Spec {
     /// Whether it has all of `flags`.
     #[inline]
-    pub fn has(&self, flags: u32) -> bool {
+    pub const fn has(&self, flags: u32) -> bool {
         self.flags & flags == flags
     }
 
     /// Whether it has one of `marks`.
     #[inline]
-    pub fn is_marked(&self, marks: u16) -> bool {
+    pub const fn is_marked(&self, marks: u16) -> bool {
         self.marks & marks != 0
     }
 
@@ -386,7 +386,11 @@ macro_rules! commands {
                     flags: 0 $(| $crate::commands::spec::flags::$flag)*,
                     grammar: $args,
                     arity: const { $crate::commands::grammar::arity($name, $args) },
-                    keys: const { $crate::commands::grammar::keys($name, $args) },
+                    keys: {
+                        use $crate::commands::grammar::{keys, KeySpecs, ParsedKeys};
+                        const KEYS: ParsedKeys = keys($name, $args);
+                        KeySpecs(&const { KEYS.first::<{ KEYS.as_slice().len() }>() })
+                    },
                     keys_by: $crate::commands!(@handler $($keys_by)?),
                     reply: $reply,
                     tips: $crate::commands!(@first $($tips,)? ""),
