@@ -2,7 +2,7 @@
 //! returned, however much is written, renamed, expired or moved between the calls.
 
 use cachelet::bytes::Rng;
-use cachelet::engine::{Engine, SessionId, Setup, Table, FAMILIES};
+use cachelet::engine::{Engine, SessionId, Setup};
 use std::collections::{HashMap, HashSet};
 
 struct Client {
@@ -13,7 +13,7 @@ struct Client {
 
 impl Client {
     fn new(seed: u64) -> Self {
-        let table = Table::new(cachelet::commands::FAMILIES, FAMILIES);
+        let table = cachelet::catalog::table();
         let mut engine = Engine::new(table, Setup { seed, now_us: 1_000_000, databases: 16 });
         let session = engine.open(false);
         Client { engine, session, now_us: 1_000_000 }

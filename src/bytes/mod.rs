@@ -2,6 +2,7 @@
 
 mod big;
 pub mod c_text;
+pub mod constant;
 pub mod crc16;
 pub mod decimal;
 mod digits;

@@ -8,27 +8,41 @@ pub mod tree;
 
 pub use json::json;
 
-use crate::engine::Table;
+use crate::engine::{sentinel_has, Command, CommandList, Table};
+
+const SERVER: CommandList = {
+    let mut list = CommandList::EMPTY;
+    list.add_data(crate::commands::FAMILIES);
+    list.add_power(crate::engine::FAMILIES);
+    list.add_power(&[command::TABLE]);
+    list
+};
+
+/// A Sentinel has its own commands, and a few of a server's.
+const SENTINEL: CommandList = {
+    let mut list = CommandList::EMPTY;
+    list.add_power(crate::engine::FAMILIES);
+    list.add_power(&[command::TABLE]);
+    let mut index = list.count();
+    while index > 0 {
+        index -= 1;
+        if !sentinel_has(list.name(index)) {
+            list.remove(index);
+        }
+    }
+    list.add_power(&[crate::engine::SENTINEL]);
+    list
+};
+
+static SERVER_COMMANDS: [Command; SERVER.count()] = SERVER.finish();
+static SENTINEL_COMMANDS: [Command; SENTINEL.count()] = SENTINEL.finish();
 
 /// The table of every command that this build has.
 pub fn table() -> Table {
-    let power: Vec<_> = crate::engine::FAMILIES.iter().copied().chain([command::TABLE]).collect();
-    Table::new(crate::commands::FAMILIES, &power)
+    table_of(false)
 }
 
 /// The same for a server or a sentinel; for a server alone in a build without sentinels.
 pub fn table_of(is_sentinel: bool) -> Table {
-    if is_sentinel && cfg!(feature = "sentinel") {
-        sentinel_table()
-    } else {
-        table()
-    }
-}
-
-/// The table of a sentinel: its own commands, and those of others that it has, too.
-fn sentinel_table() -> Table {
-    use crate::engine::{sentinel_has, FAMILIES, SENTINEL};
-    let others = FAMILIES.iter().copied().chain([command::TABLE]).flatten();
-    let shared = others.filter(|declared| sentinel_has(declared.spec.name)).map(std::slice::from_ref);
-    Table::new(&[], &shared.chain([SENTINEL]).collect::<Vec<_>>())
+    Table::new(if is_sentinel && cfg!(feature = "sentinel") { &SENTINEL_COMMANDS } else { &SERVER_COMMANDS })
 }

@@ -66,7 +66,7 @@ pub use sentinel::{has as sentinel_has, TABLE as SENTINEL};
 pub use session::{OutputLimit, ReplyMode, Session, SessionId, SessionLimits, Sessions};
 pub use shared::Shared;
 pub use shutdown::Shutdown;
-pub use table::{Command, Table};
+pub use table::{Command, List as CommandList, Table};
 
 use crate::commands::Handled;
 use crate::keyspace::Keyspace;

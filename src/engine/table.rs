@@ -1,8 +1,13 @@
-//! The command table: found by name in one probe or two, whatever the case.
+//! The command table: found by name in one probe or two, whatever the case. [`List`] sorts it at compile time.
+
+mod list;
+
+pub use list::List;
 
 use super::PowerHandler;
-use crate::commands::grammar::Begin;
-use crate::commands::spec::{flags, marks, Declared, Spec};
+use crate::bytes::constant::{find, starts_with};
+use crate::commands::grammar::{Begin, KeySpec};
+use crate::commands::spec::{flags, marks, Spec};
 use crate::commands::DataHandler;
 use crate::resp::{quoted, Args, Fault, QUOTED};
 use crate::structures::ordered::OrderedMap;
@@ -37,6 +42,8 @@ pub struct Command {
     pub(super) needs: Needs,
     /// It may take long: nothing that is declared of it says otherwise.
     pub(crate) may_be_slow: bool,
+    /// Its name has at most eight bytes, all of them letters.
+    has_short_name: bool,
 }
 
 impl Command {
@@ -45,22 +52,38 @@ impl Command {
         self.is_plain
     }
 
-    fn new(spec: &'static Spec, run: Run) -> Self {
-        let is_plain = matches!(run, Run::Data(_)) && !spec.name.contains('|');
-        let may_be_slow = !spec.has(flags::FAST) && !spec.cost.starts_with("O(1)");
-        let has_key = spec.keys.as_slice().first().is_some_and(|keys| matches!(keys.begin, Begin::Index(1)));
-        Command { spec, run, index: 0, has_subcommands: false, is_plain, has_key, needs: Needs::of(spec), may_be_slow }
+    const fn new(spec: &'static Spec, run: Run) -> Self {
+        let name = spec.name.as_bytes();
+        assert!(name.len() <= MAX_NAME, "the name of a command is too long");
+        let mut letters = 0;
+        while letters < name.len() && name[letters].is_ascii_lowercase() {
+            letters += 1;
+        }
+        Command {
+            spec,
+            run,
+            index: 0,
+            has_subcommands: false,
+            is_plain: matches!(run, Run::Data(_)) && find(name, b'|').is_none(),
+            has_key: matches!(spec.keys.as_slice(), [KeySpec { begin: Begin::Index(1), .. }, ..]),
+            needs: Needs::of(spec),
+            may_be_slow: !spec.has(flags::FAST) && !starts_with(spec.cost, "O(1)"),
+            has_short_name: name.len() <= 8 && letters == name.len(),
+        }
     }
 }
 
 /// Longest command name, `container|subcommand` included.
 const MAX_NAME: usize = 40;
 
-/// All commands. Made once for an engine from the families it is given.
+/// The size of the index. It is a constant, so that a lookup needs no bounds check.
+const SLOTS: usize = 1024;
+
+/// The commands of an engine.
 pub struct Table {
-    commands: Vec<Command>,
-    /// Open addressing over the hash of the name.
-    slots: Vec<Slot>,
+    commands: &'static [Command],
+    /// Open addressing over the hash of the name. It is filled at run time, because hashed data does not compress.
+    slots: Box<[Slot; SLOTS]>,
     /// From `rename-command`: the original name for each new one. It is empty for a name that was taken away.
     renamed: Option<Box<OrderedMap<Vec<u8>, Vec<u8>>>>,
 }
@@ -70,25 +93,23 @@ pub struct Table {
 struct Slot {
     /// See [`word`].
     word: u64,
+    /// 0 in an empty slot.
     length: u8,
     /// Word and length say it all: the name is of letters and has eight at most.
     is_whole: bool,
-    /// [`EMPTY`], or an index into the commands.
+    /// An index into the commands.
     index: u16,
 }
-
-const EMPTY: u16 = u16::MAX;
 
 /// The first and the last four bytes of a name, with bit 5 set as in lower case letters. A byte that becomes a letter by
 /// that was this letter in one of its cases.
 #[inline(always)]
 fn word(name: &[u8]) -> u64 {
-    let four = |at: usize| u32::from_le_bytes(name[at..at + 4].try_into().expect("four bytes")) as u64;
     let length = name.len();
-    let word = match length {
-        0 => 0,
-        1..4 => (name[0] as u64) | (name[length / 2] as u64) << 8 | (name[length - 1] as u64) << 16,
-        _ => four(0) | four(length - 4) << 32,
+    let word = match (name.first_chunk(), name.last_chunk()) {
+        (Some(&first), Some(&last)) => u32::from_le_bytes(first) as u64 | (u32::from_le_bytes(last) as u64) << 32,
+        _ if length == 0 => 0,
+        _ => (name[0] as u64) | (name[length / 2] as u64) << 8 | (name[length - 1] as u64) << 16,
     };
     word | 0x2020_2020_2020_2020
 }
@@ -100,49 +121,27 @@ fn hash(word: u64, length: usize) -> usize {
 }
 
 impl Table {
-    /// A table of data families and power families.
-    pub fn new(data: &[&'static [Declared<DataHandler>]], power: &[&'static [Declared<PowerHandler>]]) -> Self {
-        let data = data
-            .iter()
-            .flat_map(|family| family.iter())
-            .map(|declared| Command::new(&declared.spec, declared.run.map_or(Run::Container, Run::Data)));
-        let power = power
-            .iter()
-            .flat_map(|family| family.iter())
-            .map(|declared| Command::new(&declared.spec, declared.run.map_or(Run::Container, Run::Power)));
-        let mut commands: Vec<Command> = Vec::with_capacity(512);
-        // One after the other to its place: a sort is more code than all else that runs before the first reply.
-        for command in data.chain(power) {
-            let at = commands.partition_point(|other| other.spec.name < command.spec.name);
-            commands.insert(at, command);
-        }
-        for at in 0..commands.len() {
-            commands[at].index = at as u16;
-            let Some((container, _)) = commands[at].spec.name.split_once('|') else { continue };
-            if let Ok(container) = commands.binary_search_by(|command| command.spec.name.cmp(container)) {
-                commands[container].has_subcommands = true;
-                commands[container].is_plain = false;
+    /// Indexes the result of [`List::finish`].
+    pub fn new(commands: &'static [Command]) -> Self {
+        // `Box::new` would build the array on the stack.
+        let empty = vec![Slot { word: 0, length: 0, is_whole: false, index: 0 }; SLOTS];
+        let Ok(mut slots) = Box::<[Slot; SLOTS]>::try_from(empty) else { unreachable!() };
+        for command in commands {
+            let name = command.spec.name.as_bytes();
+            let word = word(name);
+            let mut place = hash(word, name.len());
+            while slots[place % SLOTS].length != 0 {
+                place += 1;
             }
+            slots[place % SLOTS] =
+                Slot { word, length: name.len() as u8, is_whole: command.has_short_name, index: command.index };
         }
-        let empty = Slot { word: 0, length: 0, is_whole: false, index: EMPTY };
-        let mut table = Table { slots: vec![empty; (commands.len() * 2).next_power_of_two()], commands, renamed: None };
-        for at in 0..table.commands.len() {
-            let name = table.commands[at].spec.name.as_bytes();
-            debug_assert!(name.len() <= MAX_NAME && table.find_name(name).is_none(), "{name:?}");
-            let is_whole = name.len() <= 8 && name.iter().all(u8::is_ascii_lowercase);
-            let slot = Slot { word: word(name), length: name.len() as u8, is_whole, index: at as u16 };
-            let mut place = hash(slot.word, name.len()) & (table.slots.len() - 1);
-            while table.slots[place].index != EMPTY {
-                place = (place + 1) & (table.slots.len() - 1);
-            }
-            table.slots[place] = slot;
-        }
-        table
+        Table { commands, slots, renamed: None }
     }
 
     /// Every command and subcommand, by name.
     pub fn commands(&self) -> &[Command] {
-        &self.commands
+        self.commands
     }
 
     /// The command at `index` of [`Table::commands`].
@@ -163,8 +162,8 @@ impl Table {
         let word = word(name);
         let mut place = hash(word, name.len());
         loop {
-            let slot = &self.slots[place & (self.slots.len() - 1)];
-            if slot.index == EMPTY {
+            let slot = &self.slots[place % SLOTS];
+            if slot.length == 0 {
                 return None;
             }
             if slot.word == word && slot.length as usize == name.len() {
@@ -267,13 +266,15 @@ pub(in crate::engine) struct Needs {
 }
 
 impl Needs {
-    pub(in crate::engine) fn of(spec: &Spec) -> Self {
+    pub(in crate::engine) const fn of(spec: &Spec) -> Self {
         let gathers = spec.is_marked(marks::GATHERS);
         let keeps = spec.has(flags::DENYOOM) || spec.is_marked(marks::KEEPS);
         // What is read to be written elsewhere is declared as another use of keys.
-        let uses = spec.keys.as_slice();
-        let reads = uses.iter().any(|keys| keys.flags.starts_with("RO"));
-        let is_bounded = !reads && uses.len() <= 1 && !gathers;
+        let is_bounded = match spec.keys.as_slice() {
+            [] => !gathers,
+            [keys] => !gathers && !starts_with(keys.flags, "RO"),
+            _ => false,
+        };
         Needs { any: keeps || gathers || spec.has(flags::WRITE), keeps, gathers, is_bounded }
     }
 }

@@ -1,7 +1,7 @@
 use super::*;
 
 pub(crate) fn engine() -> Engine {
-    Engine::new(Table::new(crate::commands::FAMILIES, FAMILIES), Setup { seed: 1, now_us: 1_000_000, databases: 16 })
+    Engine::new(crate::catalog::table(), Setup { seed: 1, now_us: 1_000_000, databases: 16 })
 }
 
 /// What a session answers to an inline command.

@@ -1,11 +1,11 @@
 //! What transcripts do not see: effects, encodings, counted changes, bounds.
 
-use crate::engine::{Engine, SessionId, Setup, Table};
+use crate::engine::{Engine, SessionId, Setup};
 use crate::resp::{split_inline, Args};
 
 fn engine() -> (Engine, SessionId) {
     let setup = Setup { seed: 1, now_us: 1_000_000, databases: 16 };
-    let mut engine = Engine::new(Table::new(crate::commands::FAMILIES, crate::engine::FAMILIES), setup);
+    let mut engine = Engine::new(crate::catalog::table(), setup);
     let id = engine.open(false);
     (engine, id)
 }

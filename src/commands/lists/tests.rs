@@ -1,10 +1,10 @@
 //! What transcripts do not see: effects, encodings, who is served when, the marks that a command leaves.
 
-use crate::engine::{Engine, SessionId, Setup, Table};
+use crate::engine::{Engine, SessionId, Setup};
 
 fn engine() -> Engine {
     let setup = Setup { seed: 1, now_us: 1_000_000, databases: 16 };
-    Engine::new(Table::new(crate::commands::FAMILIES, crate::engine::FAMILIES), setup)
+    Engine::new(crate::catalog::table(), setup)
 }
 
 fn text(engine: &mut Engine, id: SessionId) -> String {

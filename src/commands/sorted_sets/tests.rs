@@ -2,7 +2,7 @@
 //! replies were compared with a redis-server's; the transcripts hold many more.
 
 use crate::commands;
-use crate::engine::{Engine, SessionId, Setup, Table, FAMILIES};
+use crate::engine::{Engine, SessionId, Setup};
 use crate::keyspace::Class;
 
 struct Room {
@@ -12,7 +12,7 @@ struct Room {
 
 impl Room {
     fn new(resp3: bool) -> Self {
-        let table = Table::new(commands::FAMILIES, FAMILIES);
+        let table = crate::catalog::table();
         let mut engine = Engine::new(table, Setup { seed: 1, now_us: 1_000_000, databases: 16 });
         let id = engine.open(true);
         engine.session_mut(id).unwrap().resp3 = resp3;

@@ -1,9 +1,8 @@
 //! What transcripts do not see: effects, events, and that the effects alone lead to the same streams.
 
 use crate::bytes::Rng;
-use crate::commands;
 use crate::commands::testing::Bench;
-use crate::engine::{Engine, SessionId, Setup, Table, FAMILIES};
+use crate::engine::{Engine, SessionId, Setup};
 use crate::resp::{Args, Span};
 
 #[test]
@@ -102,7 +101,7 @@ struct Server {
 
 impl Server {
     fn new() -> Self {
-        let table = Table::new(commands::FAMILIES, FAMILIES);
+        let table = crate::catalog::table();
         let mut engine = Engine::new(table, Setup { seed: 1, now_us: 1_000_000, databases: 16 });
         engine.keyspace.limits.stream.entries = 4;
         engine.record_effects(true);

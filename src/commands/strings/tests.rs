@@ -2,14 +2,14 @@
 
 use crate::bytes::Rng;
 use crate::commands::testing::Bench;
-use crate::engine::{Engine, SessionId, Setup, Table, FAMILIES};
+use crate::engine::{Engine, SessionId, Setup};
 
 /// An engine with one session, and the clock at 1,000,000 ms.
 struct Room(Engine, SessionId);
 
 impl Room {
     fn new() -> Self {
-        let table = Table::new(crate::commands::FAMILIES, FAMILIES);
+        let table = crate::catalog::table();
         let mut engine = Engine::new(table, Setup { seed: 1, now_us: 1_000_000_000, databases: 16 });
         engine.record_effects(true);
         let id = engine.open(false);

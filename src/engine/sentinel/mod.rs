@@ -7,6 +7,7 @@ pub use commands::TABLE;
 
 use super::session::Purpose;
 use super::{Engine, Host, HostError, SessionId, Table};
+use crate::bytes::constant::{compare, find};
 use crate::resp::{Ending, Reply};
 use crate::sentinel::{Request, Sentinel};
 
@@ -44,12 +45,14 @@ struct Watch {
 }
 
 /// Whether a sentinel has a command that others have.
-pub fn has(name: &str) -> bool {
-    if name == "client|no-touch" {
-        return false;
+pub const fn has(name: &str) -> bool {
+    let name = name.as_bytes();
+    let container = if let Some(bar) = find(name, b'|') { name.split_at(bar).0 } else { name };
+    let mut index = 0;
+    while index < SHARED.len() && compare(SHARED[index].as_bytes(), container).is_ne() {
+        index += 1;
     }
-    let name = name.split('|').next().unwrap_or_default();
-    SHARED.contains(&name)
+    index < SHARED.len() && compare(name, b"client|no-touch").is_ne()
 }
 
 impl SentinelMode {
