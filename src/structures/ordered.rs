@@ -27,6 +27,11 @@ impl<K: Ord, V> OrderedMap<K, V> {
         OrderedMap { entries: Vec::new() }
     }
 
+    /// A map with one entry.
+    pub fn single(key: K, value: V) -> Self {
+        OrderedMap { entries: vec![(key, value)] }
+    }
+
     /// How many entries it has.
     pub fn len(&self) -> usize {
         self.entries.len()

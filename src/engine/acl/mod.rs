@@ -52,7 +52,7 @@ impl Acl {
     /// The default user alone.
     pub(crate) fn new(table: &Table) -> Self {
         Acl {
-            names: OrderedMap::from([(DEFAULT_NAME.into(), DEFAULT)]),
+            names: OrderedMap::single(DEFAULT_NAME.into(), DEFAULT),
             users: vec![Some(User::open(table))],
             open: true,
             all_channels: false,

@@ -341,11 +341,14 @@ impl User {
 
     /// The user everybody is at first: may do everything, needs no password.
     pub(crate) fn open(table: &Table) -> Self {
-        let mut user = User::new(true);
-        (user.enabled, user.nopass) = (true, true);
-        user.root().all_keys = true;
-        user.root().set_all_commands(table, true);
-        user
+        let root = Selector {
+            commands: vec![u64::MAX; table.commands().len() / 64 + 1],
+            all_commands: true,
+            future: true,
+            all_keys: true,
+            ..Selector::new(true)
+        };
+        User { enabled: true, nopass: true, skip_sanitize: false, passwords: Vec::new(), selectors: vec![root] }
     }
 
     fn root(&mut self) -> &mut Selector {
