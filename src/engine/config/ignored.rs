@@ -20,7 +20,7 @@ impl Config {
     }
 
     fn is_unremarkable(&self, index: usize) -> bool {
-        let setting = setting(at(index), &self.values()[index]);
+        let setting = setting(at(index), &self.value(index));
         setting.is_default || at(index).always.is_some_and(|always| always.as_bytes() == setting.value)
     }
 

@@ -23,7 +23,6 @@ use crate::resp::{split_inline, Fault};
 use crate::structures::ordered::{OrderedMap, OrderedSet};
 use kinds::Value;
 use std::borrow::Cow;
-use std::cell::OnceCell;
 use table::{all, at, find, is_kept, DebugAllowed, Parameter, Secrecy};
 
 crate::commands! {
@@ -90,8 +89,8 @@ pub struct Config {
     log_level: i64,
     /// `enable-debug-command`.
     debug_allowed: DebugAllowed,
-    /// Made when somebody asks: most programs never do, and each default is a text to be read.
-    values: OnceCell<Vec<Value>>,
+    /// The parameters that were set, by index. Parsing all the defaults instead would slow down every start with a store.
+    changed: Vec<(usize, Value)>,
     host_parameters: OrderedMap<String, Vec<u8>>,
 }
 
@@ -105,19 +104,27 @@ impl Config {
             warn: None,
             log_level: 2,
             debug_allowed: DebugAllowed::default(),
-            values: OnceCell::new(),
+            changed: Vec::new(),
             host_parameters: OrderedMap::new(),
         }
     }
 
-    fn values(&self) -> &[Value] {
-        self.values.get_or_init(|| {
-            let values = all().map(|(_, parameter)| match parameter.name {
-                "databases" => Value::Int(self.databases as i64),
-                _ => parameter.kind.parse(parameter.default.as_bytes()).expect("a test reads every default"),
-            });
-            values.collect()
-        })
+    /// The current value of the parameter at `index`.
+    fn value(&self, index: usize) -> Value {
+        if let Some((_, value)) = self.changed.iter().find(|(changed, _)| *changed == index) {
+            return value.clone();
+        }
+        match at(index) {
+            Parameter { name: "databases", .. } => Value::Int(self.databases as i64),
+            Parameter { kind, default, .. } => kind.parse(default.as_bytes()).expect("a test reads every default"),
+        }
+    }
+
+    fn set_value(&mut self, index: usize, value: Value) {
+        match self.changed.iter_mut().find(|(changed, _)| *changed == index) {
+            Some((_, held)) => *held = value,
+            None => self.changed.push((index, value)),
+        }
     }
 
     /// What this name stands for: a parameter of the engine's, by its place, or one of the host's, which wins over what is only kept.
@@ -134,19 +141,9 @@ impl Config {
 
     fn shown(&self, named: Named) -> Vec<u8> {
         match named {
-            Named::Own(index, parameter) => match self.values.get() {
-                Some(values) => parameter.kind.show(&values[index]),
-                // A test holds that defaults are shown as they stand.
-                None if parameter.name == "databases" => self.databases.to_string().into(),
-                None => parameter.default.into(),
-            },
+            Named::Own(index, parameter) => parameter.kind.show(&self.value(index)),
             Named::Host(value) => value.to_vec(),
         }
-    }
-
-    fn value_mut(&mut self, index: usize) -> &mut Value {
-        self.values();
-        &mut self.values.get_mut().expect("just made")[index]
     }
 
     /// The value of a parameter as CONFIG GET shows it; `None` when there is none of this name.
@@ -177,7 +174,7 @@ impl Config {
     /// Says that clients changed by a command of its own what is also a parameter.
     pub(super) fn note_parameter(&mut self, name: &str, text: Vec<u8>) {
         if let Some((index, _)) = find(name.as_bytes()) {
-            *self.value_mut(index) = Value::Text(text);
+            self.set_value(index, Value::Text(text));
         }
     }
 
@@ -206,9 +203,9 @@ impl Config {
     /// Makes the host use the certificates that the configuration names now.
     fn renew_tls(&self, is_required: bool) -> Result<(), String> {
         let mut settings = Vec::new();
-        for ((_, parameter), value) in all().zip(self.values()) {
+        for (index, parameter) in all() {
             if parameter.name.starts_with("tls-") {
-                settings.push(setting(parameter, value));
+                settings.push(setting(parameter, &self.value(index)));
             }
         }
         match self.host().reload_tls(&settings) {
@@ -299,19 +296,18 @@ impl Engine {
     }
 
     /// Stores a value that was checked and makes it so.
-    fn put(&mut self, index: usize, value: Value) {
+    fn put(&mut self, index: usize, mut value: Value) {
         (at(index).apply)(self, &value);
         self.memory.note_encoding_limits(&self.keyspace.limits);
-        let held = self.config.value_mut(index);
-        match (held, value) {
-            // Classes that were not named keep their limits.
-            (Value::OutputLimits(held), Value::OutputLimits(given)) => {
-                for (held, given) in held.iter_mut().zip(given) {
-                    *held = given.or(*held);
+        // Classes that were not named keep their limits.
+        if let Value::OutputLimits(given) = &mut value {
+            if let Value::OutputLimits(held) = self.config.value(index) {
+                for (given, held) in given.iter_mut().zip(held) {
+                    *given = given.or(held);
                 }
             }
-            (held, value) => *held = value,
         }
+        self.config.set_value(index, value);
     }
 }
 
@@ -393,7 +389,7 @@ fn set(engine: &mut Engine, mut call: Call) -> Handled {
         let value = read(engine, parameter, text).map_err(|why| failed(name, &why))?;
         values.push((index, value));
     }
-    let before: Vec<_> = values.iter().map(|&(index, _)| (index, engine.config.values()[index].clone())).collect();
+    let before: Vec<_> = values.iter().map(|&(index, _)| (index, engine.config.value(index))).collect();
     // Setting `requirepass` to its old value would not bring back the default user's other passwords.
     let default_user = engine.acl.default_user();
     for (index, value) in values {
@@ -424,7 +420,7 @@ fn commit(engine: &Engine, before: &[(usize, Value)], tls_name: Option<&Vec<u8>>
         let change = |kind, value, previous| SettingChange { kind, name: parameter.name.into(), value, previous };
         let show = |value| String::from_utf8_lossy(&parameter.kind.show(value)).into_owned();
         changes.push(match parameter.secrecy {
-            Secrecy::Public => change(SettingKind::Parameter, show(&config.values()[*index]), show(previous)),
+            Secrecy::Public => change(SettingKind::Parameter, show(&config.value(*index)), show(previous)),
             Secrecy::Credential => change(SettingKind::Credential, String::new(), String::new()),
             Secrecy::DefaultPassword => engine.acl.default_user_change(),
         });
@@ -447,12 +443,12 @@ fn rewrite(engine: &mut Engine, mut call: Call) -> Handled {
 /// Writes the configuration file anew; with `defaults` also what nobody changed.
 pub(super) fn rewrite_all(engine: &Engine, defaults: bool) -> Result<(), Fault> {
     let mut settings = Vec::new();
-    for ((_, parameter), value) in all().zip(engine.config.values()) {
+    for (index, parameter) in all() {
         // The host's are told by their lines as they stand.
         if matches!(engine.config.look(parameter.name.as_bytes()), Some(Named::Host(_))) {
             continue;
         }
-        let mut setting = setting(parameter, value);
+        let mut setting = setting(parameter, &engine.config.value(index));
         setting.is_default &= !defaults;
         settings.push(setting);
     }
