@@ -123,11 +123,7 @@ export class Door {
     } catch {
       // Workers have no chance at module scope: there it is drawn, as the time is, at the first command.
     }
-    this.engine = new glue.Door(seed?.[0] ?? 0, seed?.[1] ?? 0, this.now(), {
-      databases: Number(options.databases ?? 16),
-      memoryLimit,
-      sentinel: Boolean(options.sentinel),
-    });
+    this.engine = new glue.Door(seed?.[0] ?? 0, seed?.[1] ?? 0, this.now(), Number(options.databases ?? 16), memoryLimit, Boolean(options.sentinel));
     if (options.scriptSteps !== undefined) this.engine.set_script_steps(options.scriptSteps);
     this.address = this.engine.address();
     this.shared = this.exports.door_words(this.address) >>> 2;

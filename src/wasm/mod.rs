@@ -33,7 +33,7 @@ use crate::resp::{Args, Span};
 use js_sys::{Array, Uint8Array};
 use lane::Lane;
 pub use lane::{door_read, door_run, door_words};
-use shapes::{shown, Figures, Options};
+use shapes::{shown, Figures};
 use std::cell::RefCell;
 use wasm_bindgen::prelude::*;
 
@@ -93,11 +93,10 @@ thread_local! {
 
 #[wasm_bindgen]
 impl Door {
-    /// Makes an engine with a seed in two halves, at `now` (ms since 1970). Throws where `options` are no `Options`.
+    /// Makes an engine with a seed in two halves, at `now` (ms since 1970). A `memory_limit` of 0 means none. The options
+    /// are plain numbers, because reading them from an object would delay the first reply.
     #[wasm_bindgen(constructor)]
-    pub fn new(seed_high: u32, seed_low: u32, now: f64, options: JsValue) -> Result<Door, JsValue> {
-        let Options { databases, memory_limit, sentinel } =
-            Options::read(&options).ok_or_else(|| JsError::new("invalid engine options"))?;
+    pub fn new(seed_high: u32, seed_low: u32, now: f64, databases: f64, memory_limit: f64, sentinel: bool) -> Door {
         std::panic::set_hook(Box::new(|info| PANIC.with_borrow_mut(|text| *text = info.to_string())));
         let setup = Setup {
             seed: (seed_high as u64) << 32 | seed_low as u64,
@@ -124,7 +123,7 @@ impl Door {
         }));
         inner.engine.set_memory_source(Some(allocator::usage));
         inner.engine.memory.set_ground(allocator::ground());
-        Ok(Door { inner })
+        Door { inner }
     }
 
     /// Gives the engine the seed and the instant that it was made without.

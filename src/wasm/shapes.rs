@@ -1,8 +1,7 @@
-//! What crosses the door, has a shape and is not hot: options, reports, statistics, views. serde-wasm-bindgen carries them as plain
+//! What crosses the door, has a shape and is not hot: reports, statistics, views. serde-wasm-bindgen carries them as plain
 //! objects, so both sides use names instead of positions. Counts are `f64`: a `u64` beyond 2^53 would be refused.
 
 use crate::persist::Report;
-use js_sys::Reflect;
 use serde::{Serialize, Serializer};
 use wasm_bindgen::prelude::*;
 
@@ -10,27 +9,6 @@ use wasm_bindgen::prelude::*;
 pub(super) fn shown(shape: &impl Serialize) -> JsValue {
     // Only wide integers and maps can be refused, and no shape has one.
     serde_wasm_bindgen::to_value(shape).unwrap_or_default()
-}
-
-/// What an engine is made with.
-pub(super) struct Options {
-    pub databases: f64,
-    /// Bytes that the instance's memory may come to; 0 for as many as there can be.
-    pub memory_limit: f64,
-    /// Makes it a sentinel, in builds that have that.
-    pub sentinel: bool,
-}
-
-impl Options {
-    /// Reads the fields directly: a derived deserializer links the standard library's float formatting for its errors.
-    pub fn read(options: &JsValue) -> Option<Self> {
-        let field = |name: &str| Reflect::get(options, &name.into()).ok();
-        Some(Options {
-            databases: field("databases")?.as_f64()?,
-            memory_limit: field("memoryLimit")?.as_f64()?,
-            sentinel: field("sentinel")?.as_bool()?,
-        })
-    }
 }
 
 /// Bytes, which become a `Uint8Array`.
