@@ -58,17 +58,22 @@ const _: () = {
 };
 
 impl Lane {
-    /// Writes the names of the plain commands into `request`, which is empty.
-    pub(super) fn new(engine: &Engine, request: &mut Vec<u8>) -> Self {
-        let mut names = Vec::with_capacity(engine.table().commands().len());
-        for command in engine.table().commands() {
-            let start = request.len();
-            if command.is_plain() {
-                request.extend(command.spec.name.bytes().map(|byte| byte.to_ascii_uppercase()));
-            }
-            names.push(Span { start: start as u32, len: (request.len() - start) as u32 });
+    /// Also returns the request buffer: the names of the plain commands, followed by `scratch` bytes.
+    pub(super) fn new(engine: &Engine, scratch: usize) -> (Self, Vec<u8>) {
+        let commands = engine.table().commands();
+        let mut names = vec![Span { start: 0, len: 0 }; commands.len()];
+        let mut head = 0;
+        for (name, command) in names.iter_mut().zip(commands) {
+            *name = Span { start: head, len: if command.is_plain() { command.spec.name.len() as u32 } else { 0 } };
+            head += name.len;
         }
-        Lane { shared: Shared::default(), names, reader: (SessionId::MAX, 0, None), copier: 0, counted: 0 }
+        let mut request = vec![0; head as usize + scratch];
+        for (name, command) in names.iter().zip(commands) {
+            for at in 0..name.len as usize {
+                request[name.start as usize + at] = command.spec.name.as_bytes()[at].to_ascii_uppercase();
+            }
+        }
+        (Lane { shared: Shared::default(), names, reader: (SessionId::MAX, 0, None), copier: 0, counted: 0 }, request)
     }
 
     /// Whether the command at `index` may go this way.

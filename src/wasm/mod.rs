@@ -108,9 +108,7 @@ impl Door {
         let mut engine = Engine::new(crate::catalog::table_of(sentinel), setup);
         engine.acl.set_entropy(fill_with_chance);
         engine.metrics.set_stopwatch(Some(stopwatch));
-        let mut request = Vec::new();
-        let lane = Lane::new(&engine, &mut request);
-        request.resize(request.len() + SMALL_REQUEST, 0);
+        let (lane, request) = Lane::new(&engine, SMALL_REQUEST);
         let inner = Box::leak(Box::new(Inner {
             engine,
             request,
