@@ -33,14 +33,25 @@ let wasm;
 function initSync({ module }) {
     wasm = new WebAssembly.Instance(module, __wbg_get_imports()).exports;
     wasm.__wbindgen_start();
+    const inherited = Object.create(null);
     for (const name in wasm) {
-        if (name.startsWith("door_")) Door.prototype[name.slice(5)] ??= function (...args) { return wasm[name](this.__wbg_ptr, ...args); };
+        if (name.startsWith("door_")) inherited[name.slice(5)] = function (...args) { return wasm[name](this.__wbg_ptr, ...args); };
     }
+    Object.setPrototypeOf(Door.prototype, inherited);
     return wasm;
 }`;
 
-/** A method of Door that passes its arguments and its result on unchanged. initSync() adds these in a loop, which is smaller. */
+/**
+ * A method of Door that passes its arguments and its result on unchanged. initSync() adds these in a loop, which is smaller.
+ * It adds them to a parent, because V8 copies all the methods of a class for each new one.
+ */
 const forwardingMethod = /^ {4}(\w+)\(([\w, ]*)\) \{\n {8}(const ret = )?wasm\.door_\1\(this\.__wbg_ptr(?:, )?\2\);\n(?: {8}return ret;\n)? {4}\}\n/gm;
+
+/**
+ * An import that catches exceptions. wasm-bindgen declares it without parameters, and V8 then compiles an adapter for the
+ * mismatch during the first instantiation.
+ */
+const catchingImport = /function\(\) \{ return handleError\(function \(([\w, ]*)\) \{(\n[^]*?\n *)\}, arguments\); \}/g;
 
 /** The factory module's text. */
 export function factory(source) {
@@ -75,6 +86,7 @@ export function factory(source) {
       .replace(/^ *DoorFinalization\.(?:un)?register\(.*\);\n/gm, "")
       .replace(/^ {4}\/\*\*\n(?: {5}\*.*\n)+/gm, "")
       .replace(forwardingMethod, "")
+      .replace(catchingImport, "function($1) { return handleError(() => {$2}); }")
       .replaceAll(", wasm.__wbindgen_malloc, wasm.__wbindgen_realloc)", ")") + replaced;
   if (/DoorFinalization/.test(text)) throw new Error("could not remove DoorFinalization from wasm-bindgen output");
   if (/\bimport\.meta\b|\bfetch\(/.test(text)) throw new Error("could not remove import.meta or fetch() from wasm-bindgen output");
