@@ -63,7 +63,10 @@ impl Engine {
             .map(|at| at.max(now + self.expiry.delay()));
         let garbage =
             (self.keyspace.has_garbage() || self.memory.is_evicting() || self.cluster.is_dropping()).then_some(now + 1);
-        let others = [
+        let deadlines = [
+            expiry,
+            garbage,
+            self.waits.next_deadline(),
             self.tracking.eviction_delay(self.expiry.interval()).map(|delay| now + delay),
             self.sessions.next_sweep(),
             self.pauses.next_deadline(),
@@ -73,6 +76,6 @@ impl Engine {
             self.cluster.next_tick(),
             self.sentinel.next_tick(),
         ];
-        [expiry, garbage, self.waits.next_deadline()].into_iter().chain(others).flatten().min()
+        deadlines.iter().flatten().min().copied()
     }
 }

@@ -63,7 +63,8 @@ impl Decoder {
     pub fn resume(&mut self, reader: &mut Reader, limits: &EncodingLimits) -> Read<Value> {
         loop {
             let at = reader.position();
-            match self.step(reader, limits) {
+            let has_begun = !matches!(self.partial, Partial::Nothing);
+            match if has_begun { self.step(reader, limits) } else { self.begin(reader, limits) } {
                 Ok(None) => {}
                 Ok(Some(value)) => return Ok(value),
                 Err(damage) => {
@@ -76,11 +77,14 @@ impl Decoder {
         }
     }
 
+    /// Reads the next element. V8 compiles a function at its first call, so a store of strings opens sooner if the code
+    /// for collections is not inlined.
+    #[inline(never)]
     fn step(&mut self, reader: &mut Reader, limits: &EncodingLimits) -> Read<Option<Value>> {
         let at = reader.position();
         let (mut one, mut other) = ([0; I64_TEXT], [0; I64_TEXT]);
         let is_new = match &mut self.partial {
-            Partial::Nothing => return self.begin(reader, limits),
+            Partial::Nothing => unreachable!(),
             Partial::Stream(_) if cfg!(not(feature = "streams")) => return Ok(None),
             Partial::Stream(stream) => return stream.step(reader),
             #[cfg(feature = "json")]
@@ -315,6 +319,7 @@ fn list_element(kind: u8, list: &mut List, reader: &mut Reader, limits: &Encodin
 }
 
 /// Reads a value that is stored as a single string. The result may be empty.
+#[inline(never)]
 fn compact(kind: u8, reader: &mut Reader, limits: &EncodingLimits) -> Read<Value> {
     let at = reader.position();
     let pack = match kind {

@@ -134,6 +134,7 @@ impl Engine {
     }
 
     /// Goes on with a hand-over: asks a replica that has everything, or the one that is to be asked by force.
+    #[inline(never)]
     pub(super) fn tick_failover(&mut self) {
         let now = self.keyspace.now();
         self.feed_followers();

@@ -332,6 +332,7 @@ impl Engine {
         }
     }
 
+    #[inline(never)]
     pub(super) fn tick_master(&mut self) {
         let now = self.keyspace.now();
         let settings = &self.replication.settings;

@@ -371,6 +371,7 @@ impl Engine {
         }
     }
 
+    #[inline(never)]
     pub(super) fn tick_replica(&mut self) {
         let now = self.keyspace.now();
         let timeout = self.replication.settings.timeout * 1000;

@@ -124,6 +124,7 @@ impl Engine {
     }
 
     /// Goes on with a script for a slice. Its client is answered when it has ended.
+    #[inline(never)]
     pub(in crate::engine) fn go_on_with_script(&mut self) {
         let Some(mut scripts) = self.scripts.interpreter.take().filter(|_| cfg!(feature = "scripts")) else { return };
         let Some(mut paused) = scripts.paused.take() else {

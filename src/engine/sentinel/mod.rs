@@ -125,9 +125,13 @@ impl Engine {
     }
 
     pub(super) fn tick_sentinel(&mut self) {
-        if !self.sentinel.is_enabled() {
-            return;
+        if self.sentinel.is_enabled() {
+            self.advance_sentinel();
         }
+    }
+
+    #[inline(never)]
+    fn advance_sentinel(&mut self) {
         let text = |bytes: Vec<u8>| String::from_utf8(bytes).unwrap_or_default();
         let (port, password) = (
             text(self.config.advertised_port(self.replication.settings.is_secured)),
