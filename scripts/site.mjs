@@ -4,7 +4,7 @@
 //   app-*.js, app-*.css      the page, with the list of lessons
 //   lessons-*.json           the text of the lessons, which the page loads when it needs it
 //   group-*.js               what lessons with several servers need besides
-//   cachelet-*.wasm          the engine
+//   cachelet-*.wasm          the engine. The npm package omits this copy: see js/server/pages.ts
 //   server.html, server-*.js the server that the page came from, from inside
 //   element.js               <cachelet-playground> for other pages
 //   commands.json            what the prompt completes and explains

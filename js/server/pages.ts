@@ -1,4 +1,5 @@
 // Which file of the package a browser gets: the console page and the engine it runs.
+import { readFileSync } from "node:fs";
 
 /** A file to send, or where to go instead. */
 export interface Page {
@@ -24,6 +25,20 @@ const TYPES: Record<string, string> = {
 /** The folders that are served, as they lie in the package, under their names in addresses. */
 const FOLDERS: readonly [prefix: string, folder: string][] = [["/console/", "dist/site/"], ["/dist/", "dist/"]];
 
+/**
+ * Whether `file` is the playground's copy of the engine, which the npm package omits. Its name contains a hash and is cached
+ * forever, so only the name in the current page counts: a page of another version must not get this engine.
+ */
+function isSiteEngine(file: URL): boolean {
+  const name = /\/(cachelet-\w+\.wasm)$/.exec(file.pathname)?.[1];
+  try {
+    return name !== undefined && readFileSync(new URL("index.html", file), "utf8").includes(`"${name}"`);
+  } catch {
+    // No playground is in that directory.
+    return false;
+  }
+}
+
 /** What of the package at `root` a request asks for; `undefined` when it asks for no page. */
 export function pageAt(root: URL, method: string, target: string, accept: string): Page | undefined {
   if (method !== "GET" && method !== "HEAD") return undefined;
@@ -43,6 +58,7 @@ export function pageAt(root: URL, method: string, target: string, accept: string
     const type = TYPES[rest.slice(rest.lastIndexOf(".") + 1)];
     // Dots, encoded ones too, and encoded slashes may lead out of the folder.
     if (!type || !file.href.startsWith(base.href) || /%2f|%5c|%00/i.test(rest)) return undefined;
+    if (isSiteEngine(file)) file = new URL("dist/wasm/cachelet.wasm", root);
     return { file, headers: { "content-type": type, "cache-control": "no-cache", "x-content-type-options": "nosniff" } };
   }
   return undefined;
