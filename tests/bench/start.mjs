@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { brotliDecompressSync, gzipSync } from "node:zlib";
-import { median, ratio, table } from "./measure.mjs";
+import { median, table } from "./measure.mjs";
 
 const ROUNDS = 31;
 const RELEASE = "05911d7";
@@ -108,13 +108,15 @@ export async function run() {
         rounds.map((round) => round[index]),
       ),
     );
+    // A machine's speed drifts within a run, and the two processes of a round are affected alike.
+    const paired = PHASES.map((_, phase) => median(rounds.map(([ours, theirs]) => ours[phase] / theirs[phase])));
     table([
       ["", "current", RELEASE, "ratio"],
-      ...Object.entries(current).map(([name, value]) => [
+      ...Object.entries(current).map(([name, value], row) => [
         name,
         value.toFixed(2),
         released[name].toFixed(2),
-        ratio(value, released[name]),
+        (paired[row] ?? value / released[name]).toFixed(2),
       ]),
     ]);
     return current;
