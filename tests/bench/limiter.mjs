@@ -3,22 +3,10 @@
 import { inTurns, median, processorTime, ratio, table } from "./measure.mjs";
 import { haveRedis, redisBenchmarkCommand, startCachelet, startRedis } from "./peers.mjs";
 import { encodeCommand } from "../../dist/resp/codec.js";
-import { builds, sessionOf } from "./workloads.mjs";
+import { builds, LIMITER, LIMITER_ARGUMENTS, sessionOf } from "./workloads.mjs";
 
 const ROUNDS = 5;
 const KEYS = 1000;
-
-const LIMITER = `local limit, now, window = tonumber(ARGV[1]), tonumber(ARGV[2]), tonumber(ARGV[3])
-local number = math.floor(now / window)
-local key = KEYS[1] .. ':' .. number
-local before = tonumber(redis.call('GET', KEYS[1] .. ':' .. (number - 1)) or 0)
-local used = tonumber(redis.call('GET', key) or 0) + math.floor(before * (1 - now % window / window))
-if used >= limit then return -1 end
-if redis.call('INCR', key) == 1 then redis.call('PEXPIRE', key, 2 * window) end
-return limit - used - 1`;
-
-/** What it is called with behind its key. */
-const ARGUMENTS = ["1000000000", "1700000000123", "3600000"];
 
 export async function run(options) {
   const rows = [["calls a second", "Cachelet", "redis-server", "ratio"]];
@@ -32,7 +20,7 @@ export async function run(options) {
   const db = (await builds(options)).Cachelet();
   const limit = db.script(LIMITER, { keys: 1 });
   const sha = db.scriptLoad(LIMITER);
-  const command = ["EVALSHA", sha, "1", "limit:__rand_int__", ...ARGUMENTS];
+  const command = ["EVALSHA", sha, "1", "limit:__rand_int__", ...LIMITER_ARGUMENTS];
   if (redis)
     redisBenchmarkCommand(redis.port, {
       command: ["SCRIPT", "LOAD", LIMITER],
@@ -59,7 +47,7 @@ export async function run(options) {
   const { call } = await inTurns(
     {
       call: (times) => {
-        for (let i = 0; i < times; i++) limit(`limit:${i % KEYS}`, ...ARGUMENTS);
+        for (let i = 0; i < times; i++) limit(`limit:${i % KEYS}`, ...LIMITER_ARGUMENTS);
       },
     },
     { times: 50_000, clock: processorTime },
@@ -70,7 +58,7 @@ export async function run(options) {
     const batches = Array.from({ length: KEYS }, (_, at) =>
       Buffer.concat(
         Array.from({ length: pipeline }, (_, i) =>
-          encodeCommand(["EVALSHA", sha, 1, `limit:${(at + 7 * i) % KEYS}`, ...ARGUMENTS]),
+          encodeCommand(["EVALSHA", sha, 1, `limit:${(at + 7 * i) % KEYS}`, ...LIMITER_ARGUMENTS]),
         ),
       ),
     );

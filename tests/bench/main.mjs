@@ -1,5 +1,5 @@
 // `npm run bench [-- section ...] [--json file] [--against DIR]`: what Cachelet costs, beside its peers in the same run.
-// With --against, in-process, resp and clients measure another build too, in turns with this one: DIR is its dist directory.
+// With --against, in-process, cache-work, resp, tcp and clients measure another build too, in turns with this one: DIR is its dist directory.
 //
 // Machines drift, so nothing here is a bare number: every row is measured in turn with what it is compared to,
 // several rounds of each, and the ratio of the medians is what counts. Timings are never test assertions.
@@ -8,6 +8,7 @@ import { join } from "node:path";
 
 const sections = {
   "in-process": () => import("./in-process.mjs"),
+  "cache-work": () => import("./cache-work.mjs"),
   curve: () => import("./curve.mjs"),
   resp: () => import("./resp.mjs"),
   json: () => import("./json.mjs"),

@@ -43,3 +43,6 @@ export function table(rows) {
 
 /** A ratio with two digits. */
 export const ratio = (a, b) => (a / b).toFixed(2);
+
+/** Whether a row is to be measured. CACHELET_BENCH_ROWS selects rows with a regular expression. */
+export const isSelected = (title) => new RegExp(process.env.CACHELET_BENCH_ROWS ?? "").test(title);

@@ -1,9 +1,9 @@
 // The real redis-server and its benchmark tool, and Cachelet's own server as a process.
 import { execFileSync, spawn } from "node:child_process";
-import { mkdtempSync, readFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync } from "node:fs";
 import { createConnection } from "node:net";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { redisProgram } from "../../scripts/servers.mjs";
 import { freePort } from "../js/ports.mjs";
@@ -45,26 +45,38 @@ async function start(command, args, port) {
   return { port, stop: () => child.kill(), processorTime: () => processorTimeOf(child.pid) };
 }
 
-/** Milliseconds for which a process was computing, in steps of 10; undefined where the system does not tell. */
+/** Milliseconds for which a process was computing, in the threads that it still has; undefined where the system does not tell. */
 export function processorTimeOf(pid) {
   try {
-    const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1].split(" ");
-    return (Number(fields[11]) + Number(fields[12])) * 10;
+    const nanoseconds = readdirSync(`/proc/${pid}/task`).map((thread) => parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "utf8")));
+    return nanoseconds.reduce((sum, time) => sum + time) / 1e6;
   } catch {
     return undefined;
   }
 }
 
 /** redis-server without persistence on a free port. */
-export async function startRedis(options = []) {
+export async function startRedis(options = [], program = redisServer) {
   const port = await freePort();
-  return start(redisServer, ["--bind", "127.0.0.1", "--port", String(port), "--save", "", "--appendonly", "no", ...options], port);
+  return start(program, ["--bind", "127.0.0.1", "--port", String(port), "--save", "", "--appendonly", "no", ...options], port);
+}
+
+/** A Node server that answers each SET with OK and does nothing else: the cost of Node's sockets. */
+export async function startEcho() {
+  const port = await freePort();
+  const source = `const ok = Buffer.from("+OK\\r\\n".repeat(4096));
+    require("node:net").createServer({ noDelay: true }, (socket) => socket.on("error", () => {}).on("data", (bytes) => {
+      let count = 0;
+      for (let at = 0; at < bytes.length; at++) if (bytes[at] === 42) count++;
+      socket.write(ok.subarray(0, 5 * count));
+    })).listen(${port}, "127.0.0.1");`;
+  return start(process.execPath, ["-e", source], port);
 }
 
 /** `cachelet serve` on a free port. */
-export async function startCachelet(options = []) {
+export async function startCachelet(options = [], dist = join(root, "dist")) {
   const port = await freePort();
-  return start(process.execPath, [join(root, "dist/cli.js"), "serve", "--port", String(port), "--http-port", String(await freePort()), ...options], port);
+  return start(process.execPath, [resolve(dist, "cli.js"), "serve", "--port", String(port), "--http-port", String(await freePort()), ...options], port);
 }
 
 /** Requests a second that redis-benchmark gets with one command, given as words, in which `__rand_int__` stands for a number below `keys`, and `{tag}` in a `cluster` for one of its nodes. */
@@ -75,16 +87,4 @@ export function redisBenchmarkCommand(port, { command, pipeline, requests, keys,
   if (!figure) throw new Error(`redis-benchmark printed no figures:\n${text}`);
   // Less than a millisecond for all requests.
   return figure[1] === "inf" ? Infinity : Number(figure[1]);
-}
-
-/** Requests a second that redis-benchmark gets: `{ SET, GET }`. */
-export function redisBenchmarkRun(port, { pipeline, requests, keys = 10_000, size = 18, clients = 50 }) {
-  const text = execFileSync(
-    redisBenchmark,
-    ["-p", port, "-P", pipeline, "-n", requests, "-c", clients, "-r", keys, "-d", size, "-t", "set,get", "--csv"].map(String),
-    { encoding: "utf8", stdio: ["ignore", "pipe", "ignore"] },
-  );
-  const rows = [...text.matchAll(/^"(SET|GET)","([\d.]+)"/gm)];
-  if (rows.length !== 2) throw new Error(`redis-benchmark printed no figures:\n${text}`);
-  return Object.fromEntries(rows.map(([, name, figure]) => [name, Number(figure)]));
 }

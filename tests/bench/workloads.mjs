@@ -38,6 +38,19 @@ export const COMMANDS = {
   ZRANGE: ["ZRANGE", "myzset", "0", "9"],
 };
 
+/** A rate limiter with a sliding window of two counters. */
+export const LIMITER = `local limit, now, window = tonumber(ARGV[1]), tonumber(ARGV[2]), tonumber(ARGV[3])
+local number = math.floor(now / window)
+local key = KEYS[1] .. ':' .. number
+local before = tonumber(redis.call('GET', KEYS[1] .. ':' .. (number - 1)) or 0)
+local used = tonumber(redis.call('GET', key) or 0) + math.floor(before * (1 - now % window / window))
+if used >= limit then return -1 end
+if redis.call('INCR', key) == 1 then redis.call('PEXPIRE', key, 2 * window) end
+return limit - used - 1`;
+
+/** The limiter's arguments after its key. */
+export const LIMITER_ARGUMENTS = ["1000000000", "1700000000123", "3600000"];
+
 /** `count` buffers with `pipeline` requests each of one of {@link COMMANDS}: byte for byte what redis-benchmark sends, but for its chance. */
 export function buffers(command, { pipeline, count, keys = KEYS }) {
   const next = numbers(keys);
