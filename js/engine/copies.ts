@@ -171,19 +171,20 @@ export class Copies {
       this.#total += value.length;
       this.map.set(key, { version, at, stamp: this.#stamp, value });
       if (this.#ring.length < MOST) this.#ring.push(key);
-      else this.#ring[this.#makeRoom()] = key;
+      else this.#ring[this.#makeRoom(4)] = key;
     }
-    while (this.#total > TOTAL) this.#makeRoom();
+    // Without second chances: this loop must end even if every value was read in this second.
+    while (this.#total > TOTAL) this.#makeRoom(0);
   }
 
-  /** Drops a copy that was not read lately; its place in the ring. */
-  #makeRoom(): number {
+  /** Frees a place in the ring and returns it. Passes over at most `chances` values that were read in this second. */
+  #makeRoom(chances: number): number {
     this.#isFull = true;
     for (let tries = 0; ; tries++) {
       const at = this.#hand;
       this.#hand = at + 1 < this.#ring.length ? at + 1 : 0;
       const copy = this.map.get(this.#ring[at]!);
-      if (copy !== undefined && copy.stamp === this.#stamp && tries < 4) continue;
+      if (copy !== undefined && copy.stamp === this.#stamp && tries < chances) continue;
       if (copy !== undefined) {
         this.map.delete(this.#ring[at]!);
         this.#total -= copy.value.length;
