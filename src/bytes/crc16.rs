@@ -70,30 +70,36 @@ pub fn key_slot(key: &[u8]) -> u16 {
     crc16(hash_tag(key)) & (SLOTS - 1)
 }
 
-/// Whether some byte is `{`, eight at a time.
+/// Whether some byte may be `{`, eight at a time.
 #[inline(always)]
-fn has_brace(key: &[u8]) -> bool {
+fn may_have_brace(key: &[u8]) -> bool {
     const ONES: u64 = 0x0101_0101_0101_0101;
     // A byte that is zero borrows from its highest bit.
     let found = |word: u64| {
         let word = word ^ (ONES * b'{' as u64);
         word.wrapping_sub(ONES) & !word & (ONES << 7) != 0
     };
-    let mut blocks = key.chunks_exact(8);
-    blocks.any(|block| found(u64::from_le_bytes(block.try_into().expect("eight bytes"))))
-        || key[key.len() & !7..].contains(&b'{')
+    // A short key is searched directly.
+    let Some(&last) = key.last_chunk() else { return true };
+    let mut rest = key;
+    while let Some((&block, after)) = rest.split_first_chunk() {
+        if found(u64::from_le_bytes(block)) {
+            return true;
+        }
+        rest = after;
+    }
+    found(u64::from_le_bytes(last))
 }
 
 /// The part of `key` that decides its slot.
 #[inline(always)]
 pub fn hash_tag(key: &[u8]) -> &[u8] {
-    if has_brace(key) {
+    if may_have_brace(key) {
         return braced(key);
     }
     key
 }
 
-#[cold]
 #[inline(never)]
 fn braced(key: &[u8]) -> &[u8] {
     let Some(open) = key.iter().position(|&byte| byte == b'{') else { return key };

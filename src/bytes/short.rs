@@ -118,6 +118,12 @@ pub unsafe fn copy_at_once(from: *const u8, to: *mut u8, length: usize) {
 /// Appends `bytes` to `out`. O(n).
 #[inline]
 pub fn append(out: &mut Vec<u8>, bytes: &[u8]) {
+    append_at_once(out, bytes);
+}
+
+/// [`append`], inlined where a call would cost as much as the copy.
+#[cfg_attr(feature = "fast-paths", inline(always))]
+pub fn append_at_once(out: &mut Vec<u8>, bytes: &[u8]) {
     let length = bytes.len();
     if length > SHORT {
         return out.extend_from_slice(bytes);

@@ -8,6 +8,17 @@ use crate::resp::{join, Args, Fault, Parsed, Reply};
 /// Bytes of buffered input that one session may process before the others get their turn.
 const TURN_BYTES: usize = 256 << 10;
 
+/// Prefetches the keys of the requests at the start of `input`. Returns the length of those requests.
+#[cfg(feature = "fast-paths")]
+fn prefetch(keyspace: &mut crate::keyspace::Keyspace, db: usize, input: &[u8]) -> usize {
+    let mut keys = [&[][..]; crate::keyspace::PREFETCH_BATCH];
+    let (found, scanned) = crate::resp::upcoming_keys(input, &mut keys);
+    if found > 1 {
+        keyspace.prefetch(db, &keys[..found]);
+    }
+    scanned
+}
+
 impl Engine {
     /// Hands in bytes that a session's client sent. Whole requests are run, the rest is kept.
     pub fn receive(&mut self, id: SessionId, input: &[u8]) {
@@ -131,6 +142,8 @@ impl Engine {
         let Some(mut parser) = session.parser.take() else { return bytes.len() };
         let mut out = session.take_output();
         let mut at = 0;
+        #[cfg(feature = "fast-paths")]
+        let mut prefetched = 0;
         self.metrics.carry(true);
         while let Some(session) = self.sessions.get_mut(id) {
             if session.holds_input() {
@@ -146,6 +159,10 @@ impl Engine {
                 break;
             }
             let trusted = session.authenticated || self.acl.needs_no_password();
+            #[cfg(feature = "fast-paths")]
+            if at >= prefetched && self.keyspace.gains_from_prefetch(session.db) {
+                prefetched = at + prefetch(&mut self.keyspace, session.db, &bytes[at..]);
+            }
             match parser.next(&bytes[at..], limits, trusted) {
                 Ok(Parsed::Incomplete) => break,
                 Ok(Parsed::Nothing(taken)) => {
@@ -174,6 +191,8 @@ impl Engine {
                 }
             }
         }
+        #[cfg(feature = "fast-paths")]
+        self.keyspace.end_prefetch();
         self.metrics.carry(false);
         let Some(session) = self.session_mut(id) else { return bytes.len() };
         if session.killed {

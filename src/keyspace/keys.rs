@@ -281,19 +281,20 @@ impl Keys<'_> {
         let (entry, new) = database.open(space.seed, place, key, || Entry::new(key, body, deadline, access));
         let (mut was, mut old) = (NEVER, None);
         if !new {
-            if deadline == NEVER && entry.overwrite(body) {
-                space.access.mark(entry);
-                return false;
-            }
             was = entry.deadline();
             if expiry == Expiry::Keep {
                 deadline = was;
             }
-            old = entry.set(body, deadline);
+            if !entry.overwrite(body, deadline) {
+                old = entry.set(body, deadline);
+            }
             space.access.mark(entry);
         }
         if was != deadline {
-            database.deadline_changed(place, was, deadline);
+            // Renewing a TTL leaves the segment's lower bound valid.
+            if !(space.now < was && was < deadline && deadline != NEVER) {
+                database.deadline_changed(place, was, deadline);
+            }
             self.schedule_locally(key, deadline);
         }
         if new {
@@ -442,6 +443,12 @@ impl Keys<'_> {
     /// Replaces the running command by `argv` as what reproduces its change; several calls add up.
     pub fn effect(&mut self, argv: &[&[u8]]) {
         self.space.changes.effect(self.db, argv);
+    }
+
+    /// Whether [`Keys::effect`] records anything.
+    #[inline(always)]
+    pub fn records_effects(&self) -> bool {
+        self.space.changes.record_effects
     }
 
     /// Milliseconds since 1970.

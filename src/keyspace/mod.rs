@@ -14,6 +14,8 @@ mod footprint;
 mod keys;
 mod lazy_free;
 mod local_expiry;
+#[cfg(feature = "fast-paths")]
+mod prefetch;
 mod streams;
 mod tracker;
 mod unloaded;
@@ -28,6 +30,8 @@ pub use eviction::{Order, Policy};
 pub use eviction_log::{Evicted, EvictionLog, Ranked};
 pub use export::{ExportId, Next};
 pub use keys::{Expiry, Keys};
+#[cfg(feature = "fast-paths")]
+pub use prefetch::PREFETCH_BATCH;
 pub use tracker::{Cut, Lost, Tracker};
 pub use unloaded::{position_of, Change, Summary};
 pub use value::{Str, StrRef, Value, ValueRef};
@@ -145,6 +149,8 @@ pub struct Keyspace {
     versions: Versions,
     /// The key of the running command, and where it belongs.
     pub(crate) known: Known,
+    #[cfg(feature = "fast-paths")]
+    prefetched: prefetch::Prefetched,
     /// The texts of the libraries of functions, which are no database's.
     pub libraries: Vec<Rc<[u8]>>,
     /// Nothing expires: a log is repeated, in which the deletion of what expired stands where it happened.
@@ -209,6 +215,8 @@ impl Keyspace {
             backlog: false,
             versions: Versions::default(),
             known: Known::NONE,
+            #[cfg(feature = "fast-paths")]
+            prefetched: prefetch::Prefetched::NONE,
             tracker: Tracker::default(),
             libraries: Vec::new(),
             holds_expiry: false,
@@ -228,6 +236,9 @@ impl Keyspace {
     /// Finds the place of the key that the next command is about, which stays where it is until [`Keyspace::forget`].
     #[inline]
     pub(crate) fn remember(&mut self, key: &[u8]) {
+        #[cfg(feature = "fast-paths")]
+        let place = self.prefetched.take(key).unwrap_or_else(|| database::place(self.seed, key));
+        #[cfg(not(feature = "fast-paths"))]
         let place = database::place(self.seed, key);
         self.known = Known { address: key.as_ptr() as usize, length: key.len(), place };
     }

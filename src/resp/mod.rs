@@ -3,10 +3,14 @@
 
 mod answer;
 mod fault;
+#[cfg(feature = "fast-paths")]
+mod lookahead;
 mod reply;
 mod request;
 
 pub use answer::{piece, Ending, NoReply, Piece};
 pub use fault::{quoted, Fault, QUOTED};
+#[cfg(feature = "fast-paths")]
+pub use lookahead::upcoming_keys;
 pub use reply::{is_lost, join, lost, Mark, Reply};
 pub use request::{split_inline, Args, Parsed, Parser, ProtocolFault, Span};

@@ -7,7 +7,7 @@
 
 use super::Fault;
 use crate::bytes::number::{format_i64, push_f64, push_i64, I64_TEXT};
-use crate::bytes::{append, append_array};
+use crate::bytes::{append, append_array, append_at_once};
 use crate::memory::leaving;
 use std::cell::Cell;
 
@@ -114,6 +114,12 @@ impl<'a> Reply<'a> {
 
     #[inline]
     fn header(&mut self, kind: u8, number: i64) {
+        self.header_at_once(kind, number);
+    }
+
+    /// [`Reply::header`], inlined for [`Reply::bulk`].
+    #[cfg_attr(feature = "fast-paths", inline(always))]
+    fn header_at_once(&mut self, kind: u8, number: i64) {
         match number {
             0..10 => self.put(&[kind, b'0' + number as u8, b'\r', b'\n']),
             10..100 => {
@@ -191,11 +197,11 @@ impl<'a> Reply<'a> {
     }
 
     /// A bulk string.
-    #[inline]
+    #[inline(never)]
     pub fn bulk(&mut self, bytes: &[u8]) {
         if self.has_room(bytes.len() + 24) {
-            self.header(b'$', bytes.len() as i64);
-            append(self.out, bytes);
+            self.header_at_once(b'$', bytes.len() as i64);
+            append_at_once(self.out, bytes);
             append_array(self.out, b"\r\n");
         }
     }

@@ -71,9 +71,11 @@ impl<'a> Args<'a> {
     }
 
     /// Whether the argument at `index` is the word `token`, in any case.
-    #[inline]
+    #[inline(never)]
     pub fn is(&self, index: usize, token: &str) -> bool {
-        self.get(index).is_some_and(|word| word.eq_ignore_ascii_case(token.as_bytes()))
+        // Most comparisons fail, and the length shows it.
+        self.spans.get(index).is_some_and(|span| span.len as usize == token.len())
+            && self.at(index).eq_ignore_ascii_case(token.as_bytes())
     }
 
     /// Appends the arguments as one RESP array of bulk strings.

@@ -361,6 +361,13 @@ impl<T: Keyed> Dict<T> {
         self.table(hash).find(spread(hash), |item| is(item) && item_hash(self.seed, item) == hash)
     }
 
+    /// The first item that a lookup of `hash` would compare. The item itself is not read.
+    #[cfg(feature = "fast-paths")]
+    #[inline]
+    pub fn first_candidate(&self, hash: u64) -> Option<&T> {
+        self.table(hash).iter_hash(spread(hash)).next()
+    }
+
     /// All items with that hash.
     pub fn all_hashed(&self, hash: u64) -> impl Iterator<Item = &T> {
         self.table(hash).iter_hash(spread(hash)).filter(move |item| item_hash(self.seed, *item) == hash)

@@ -40,9 +40,10 @@ impl<'a> Lifetime<'a> {
             Lifetime::Keep | Lifetime::Persist => return Ok(None),
         };
         let number = int(text)?;
-        let deadline = number.checked_mul(unit).and_then(|millis| millis.checked_add(base));
-        match deadline {
-            Some(deadline) if number > 0 => Ok(Some(deadline)),
+        // In wasm, `checked_mul` calls a 128-bit multiplication.
+        let is_valid = number > 0 && (unit == 1 || number <= i64::MAX / 1000);
+        match number.wrapping_mul(unit).checked_add(base) {
+            Some(deadline) if is_valid => Ok(Some(deadline)),
             _ => Err(Fault::BadExpire(ctx.name)),
         }
     }
@@ -161,7 +162,9 @@ fn put_until(ctx: &mut Context, key: &[u8], value: &[u8], at: i64) {
     ctx.keys.put_string(key, value, Expiry::At(at));
     ctx.keys.modified(key, Class::STRING, "set");
     ctx.keys.notify(key, Class::GENERIC, "expire");
-    ctx.keys.effect(&[b"SET", key, value, b"PXAT", format_i64(at, &mut [0; I64_TEXT])]);
+    if ctx.keys.records_effects() {
+        ctx.keys.effect(&[b"SET", key, value, b"PXAT", format_i64(at, &mut [0; I64_TEXT])]);
+    }
 }
 
 pub(super) fn get(ctx: &mut Context, args: Args) -> Handled {
@@ -175,6 +178,15 @@ pub(super) fn set(ctx: &mut Context, args: Args) -> Handled {
         put(ctx, args.at_once(1), args.at_once(2));
         ctx.reply.ok();
         return Ok(Outcome::Done);
+    }
+    // The most common write of a cache skips the parser of options.
+    if cfg!(feature = "fast-paths") && args.len() == 5 {
+        let lifetime = match args.at_once(3) {
+            [b'E' | b'e', b'X' | b'x'] => Lifetime::Seconds(args.at_once(4)),
+            [b'P' | b'p', b'X' | b'x'] => Lifetime::Millis(args.at_once(4)),
+            _ => return set_with_options(ctx, args),
+        };
+        return set_for(ctx, args.at_once(1), args.at_once(2), lifetime);
     }
     set_with_options(ctx, args)
 }
@@ -217,19 +229,19 @@ pub(super) fn setnx(ctx: &mut Context, args: Args) -> Handled {
     Ok(Outcome::Done)
 }
 
-fn set_for(ctx: &mut Context, args: Args, lifetime: Lifetime) -> Handled {
+fn set_for(ctx: &mut Context, key: &[u8], value: &[u8], lifetime: Lifetime) -> Handled {
     let deadline = lifetime.deadline(ctx)?.ok_or(Fault::Syntax)?;
-    put_until(ctx, args.at(1), args.at(3), deadline);
+    put_until(ctx, key, value, deadline);
     ctx.reply.ok();
     Ok(Outcome::Done)
 }
 
 pub(super) fn setex(ctx: &mut Context, args: Args) -> Handled {
-    set_for(ctx, args, Lifetime::Seconds(args.at(2)))
+    set_for(ctx, args.at(1), args.at(3), Lifetime::Seconds(args.at(2)))
 }
 
 pub(super) fn psetex(ctx: &mut Context, args: Args) -> Handled {
-    set_for(ctx, args, Lifetime::Millis(args.at(2)))
+    set_for(ctx, args.at(1), args.at(3), Lifetime::Millis(args.at(2)))
 }
 
 pub(super) fn getset(ctx: &mut Context, args: Args) -> Handled {

@@ -406,12 +406,12 @@ impl Entry {
         old
     }
 
-    /// Writes a short string over another of a key that does not expire, where the block keeps its size; whether it did. So
-    /// most writes end, for which [`Entry::set`] asks too much.
+    /// Replaces a short string and the deadline in place, if the block keeps its layout. Returns whether it did.
+    /// Most writes take this path, which is cheaper than [`Entry::set`].
     #[inline(always)]
-    pub(super) fn overwrite(&mut self, body: Body) -> bool {
+    pub(super) fn overwrite(&mut self, body: Body, deadline: i64) -> bool {
         let Body::Text(bytes) = body else { return false };
-        if bytes.len() > 0x7F || self.head() as u8 != SHORT {
+        if bytes.len() > 0x7F || self.head() as u8 != if deadline == NEVER { SHORT } else { SHORT | EXPIRES } {
             return false;
         }
         let value = self.parts_at_once().value;
@@ -419,8 +419,11 @@ impl Entry {
         let held = unsafe { self.at(value).read() } as usize;
         let fits = held <= 0x7F && class(value + 1 + held) == class(value + 1 + bytes.len());
         if fits {
-            // SAFETY: a block is as large as its class, which is that of the new length.
+            // SAFETY: a block is as large as its class, which is that of the new length. A flagged expiry follows the head.
             unsafe {
+                if deadline != NEVER {
+                    self.at(HEAD).cast::<i64>().write_unaligned(deadline);
+                }
                 self.at(value).write(bytes.len() as u8);
                 copy_bytes(bytes.as_ptr(), self.at(value + 1), bytes.len());
             }
