@@ -6,8 +6,7 @@ import type { Arg } from "../resp/codec.js";
 
 /** Whether it is sent as it is. */
 function isValue(given: unknown): given is Arg {
-  const type = typeof given;
-  return type === "string" || type === "number" || type === "bigint" || isBytes(given);
+  return typeof given === "string" || typeof given === "number" || typeof given === "bigint" || isBytes(given);
 }
 
 /** Whether it is an object of options, or of fields: no array, bytes, Map or Set. */
@@ -95,6 +94,14 @@ export class Command {
       this.#options.set(name!, { word: name!.toUpperCase(), takes: takes as Option["takes"] });
     }
     return (this.#parts = parts);
+  }
+
+  /** The word of an option that takes one value, if the command's options follow exactly two values, as those of SET do. */
+  optionAfterTwo(name: string): string | undefined {
+    const parts = this.#parts ?? this.#read();
+    const option = this.#options?.get(name);
+    const fits = parts.length === 3 && parts[0]!.kind === Kind.Value && parts[1]!.kind === Kind.Value;
+    return fits && option?.takes === "-" ? option.word : undefined;
   }
 
   /** The arguments on the wire. Throws a TypeError for what cannot be sent; what is missing the engine complains of. */

@@ -1,6 +1,6 @@
 // The in-process client: synchronous methods that return values directly.
 import type { Arg, Many } from "../engine/types.js";
-import { checkArgs, type Command } from "./arguments.js";
+import { checkArgs, type Command, isPlain } from "./arguments.js";
 import { chain, commands, install, type Multi, type Pipeline, type Sync, transact } from "./chain.js";
 import { platformNow } from "../engine/clock.js";
 import type { Copies, Copy } from "../engine/copies.js";
@@ -72,11 +72,11 @@ export class Cachelet<B = string> {
   }
 
   /** Runs the command at a place in the table, with the first `count` of these arguments. */
-  private send(place: number, name: string, count: number, a: Short, b: Short, c: Short): Reply {
+  private send(place: number, name: string, count: number, a: Short, b: Short, c: Short, d = 0): Reply {
     const { instance } = this;
     const index = instance.door.find(place, name);
-    if (index < 0) return this.run([name, a, b, c].slice(0, count + 1));
-    const reply = instance.run(this.session, index, this.isBinary, count, a, b, c);
+    if (index < 0) return this.run([name, a, b, c, d].slice(0, count + 1));
+    const reply = instance.run(this.session, index, this.isBinary, count, a, b, c, d);
     return typeof reply === "string" || typeof reply === "number" ? reply : this.checked(reply, [name]);
   }
 
@@ -296,8 +296,8 @@ export class Cachelet<B = string> {
 }
 
 /**
- * A method. Up to three plain values, which is what hot calls have, go to the engine as they are; everything else
- * through the command's layout, and under the command's index where its name is one word.
+ * Creates a command's method. Up to three short values, or two and a numeric option such as a TTL, go straight to the engine.
+ * Other arguments are arranged by the command's layout first.
  */
 function method(command: Command, place: number) {
   const name = command.words[0]!;
@@ -336,7 +336,14 @@ function method(command: Command, place: number) {
           if (isShort(a) && isShort(b)) return this["send"](place, name, 2, a, b, 0);
           break;
         case 3:
-          if (isShort(a) && isShort(b) && isShort(c)) return this["send"](place, name, 3, a, b, c);
+          if (!isShort(a) || !isShort(b)) break;
+          if (isShort(c)) return this["send"](place, name, 3, a, b, c);
+          if (isPlain(c)) {
+            const options = Object.keys(c);
+            const value = options.length === 1 && c[options[0]!];
+            const word = typeof value === "number" && command.optionAfterTwo(options[0]!);
+            if (word) return this["send"](place, name, 4, a, b, word, value);
+          }
       }
     }
     const args = [];

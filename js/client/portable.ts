@@ -9,6 +9,8 @@ import { encodeCommand, type Reply } from "../resp/codec.js";
 import { promisedScan, promisedScanPairs, scoreOf } from "./scan.js";
 import { isUnknown, type PromisedScript, type ScriptOptions } from "./script.js";
 import { SESSIONS } from "./tracking-access.js";
+import type { Reader } from "../engine/copies.js";
+import { isShort } from "../engine/door.js";
 import { soon } from "../engine/timers.js";
 import { type Backend, type ClientTraits, type CommandRunner, type ScanPage, TRAITS } from "./backend.js";
 import { inbox, type Listener, type Sessions, sessionsOf, type SubscribeOptions, Subscription } from "./subscription.js";
@@ -28,10 +30,13 @@ export interface Executor extends CommandRunner, Sessions {
 /** What runs the commands of portable clients of a database, where that is not its engine alone. */
 export const executors = new WeakMap<Instance, () => Executor>();
 
+const GET_PLACE = commands.findIndex(({ method }) => method === "get");
+
 /** Runs commands on an engine in this program: what it has promised is already done. */
 export class LocalExecutor implements Executor {
   readonly #instance: Instance;
   #session: number;
+  readonly #reader: Reader = { live: 0 };
   /** A command since the last promise changed what is not durable yet. */
   #owes = false;
   readonly connect: Sessions["connect"];
@@ -49,13 +54,17 @@ export class LocalExecutor implements Executor {
   }
 
   #call(args: readonly Arg[], binary: boolean): Reply {
-    const reply = this.#instance.call(this.#session, args, binary);
+    const instance = this.#instance;
+    const name = args[0];
+    const key = args[1];
+    const index = name === "GET" && args.length === 2 && !binary && typeof key === "string" && isShort(key) ? instance.door.find(GET_PLACE, name) : -1;
+    const reply = index < 0 ? instance.call(this.#session, args, binary) : instance.read(this.#reader, this.#session, index, key as string, instance.door.copies.map.get(key as string));
     if (reply === undefined) {
       this.#session = -1;
       throw new ClosedError("this client");
     }
     this.#note(args, reply);
-    if (this.#instance.persistence) this.#owes ||= this.#instance.door.owes(this.#session);
+    if (instance.persistence && index < 0) this.#owes ||= instance.door.owes(this.#session);
     return reply;
   }
 
@@ -182,7 +191,7 @@ export class AsyncClient<B = string> {
 
   /** Runs any command; rejects with a {@link ReplyError} where Redis answers an error. */
   call(...args: Arg[]): Promise<Reply> {
-    return this.#run(() => checkArgs(args), isWaiting.has(String(args[0]).toUpperCase()));
+    return this.#run(undefined, args, isWaiting.has(String(args[0]).toUpperCase()));
   }
 
   /** @internal */
@@ -203,13 +212,14 @@ export class AsyncClient<B = string> {
       signal = given;
       if (Object.keys(options).length > 0) args.push(options);
     }
-    return (command.isBinary ? client.binary() : client).#run(() => command.encode(args), mayWait, signal);
+    return (command.isBinary ? client.binary() : client).#run(command, args, mayWait, signal);
   }
 
-  #run(wire: () => readonly Arg[], mayWait: boolean, signal?: AbortSignal): Promise<Reply> {
+  #run(command: Command | undefined, args: unknown[], mayWait: boolean, signal?: AbortSignal): Promise<Reply> {
     try {
       if (this.#isClosed) throw new ClosedError("this client");
-      return mayWait ? this.#wait(wire(), signal) : this.#executor.run(wire(), this.#isBinary);
+      const wire = command ? command.encode(args) : checkArgs(args);
+      return mayWait ? this.#wait(wire, signal) : this.#executor.run(wire, this.#isBinary);
     } catch (error) {
       return Promise.reject(error);
     }

@@ -40,6 +40,8 @@ export class Instance {
   /** A tick is arranged for behind the last commands. */
   private isFollowed = false;
   #draining = false;
+  /** Set by a transport that has passed input to the engine, and will call {@link work} later. */
+  hasUnsettledInput = false;
   #closed = false;
   /** What ends with it. */
   readonly closing = new Set<() => void>();
@@ -77,15 +79,15 @@ export class Instance {
 
   /** Runs one command for an internal session; `undefined` when it waits. Errors are returned. */
   call(session: number, args: readonly Arg[], binary = false): Reply | undefined {
-    const reply = this.door.call(session, args, binary);
-    return this.finish(session, reply, binary, this.door.now());
+    const now = this.door.now();
+    return this.finish(session, this.door.call(session, args, binary, now), binary, now);
   }
 
   /** {@link call} by {@link Door.find}'s index, with the first `count` of these arguments. */
-  run(session: number, index: number, binary: boolean, count: number, a: Short, b: Short, c: Short): Reply | undefined {
+  run(session: number, index: number, binary: boolean, count: number, a: Short, b: Short, c: Short, d = 0): Reply | undefined {
     const { door } = this;
     const now = door.now();
-    const code = door.run(session, index, now, count, a, b, c);
+    const code = door.run(session, index, now, count, a, b, c, false, d);
     return this.finish(session, door.reply(code, binary), binary, now);
   }
 
@@ -139,9 +141,18 @@ export class Instance {
     return session;
   }
 
+  /** Whether replies must wait for the store. Writes that are not logged yet are logged first. */
+  holdsReplies(): boolean {
+    if (this.hasUnsettledInput) {
+      this.hasUnsettledInput = false;
+      this.persistence?.after(true);
+    }
+    return this.persistence?.holdsReplies ?? false;
+  }
+
   /** Hands out what the engine has for its sessions' transports. */
   drain(): void {
-    if (this.#draining || this.#closed || this.persistence?.holdsReplies) return;
+    if (this.#draining || this.#closed || this.holdsReplies()) return;
     this.#draining = true;
     try {
       for (let id = this.door.next(); id >= 0; id = this.door.next()) (this.connections.get(id) ?? this.#link(id))?.flush();
@@ -339,7 +350,7 @@ class Session implements Connection {
     this.#full = false;
     if (this.#ended || this.instance.closed) return;
     // What must be durable first is told to nobody before.
-    if (this.instance.persistence?.holdsReplies) later(() => this.drained(), 1);
+    if (this.instance.holdsReplies()) later(() => this.drained(), 1);
     else this.instance.work(() => this.flush());
   }
 

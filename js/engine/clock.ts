@@ -6,6 +6,9 @@ import { soon } from "./timers.js";
 /** Commands that may share one reading: a loop of them sees time move all the same. */
 const SHARED = 32;
 
+/** Readings that are not shared after one that no other command used. Noticing the end of a stretch costs more than a reading. */
+const UNSHARED = 16;
+
 /** The last `Date.now` that was looked at. */
 let looked: (() => number) | undefined;
 
@@ -26,6 +29,10 @@ export class Clock {
   #left = 0;
   #reading = 0;
   #isQueued = false;
+  /** The number of readings to take before one is shared again. */
+  #unshared = 0;
+  /** Whether the current stretch has needed more than one reading. */
+  #isBusy = false;
   readonly #read: (() => number) | undefined;
   /** Called after every reading, and when it must not be shared any longer. */
   onReading: (now: number, isShared: boolean) => void = () => {};
@@ -36,6 +43,7 @@ export class Clock {
   }
 
   readonly #end = (): void => {
+    if (!this.#isBusy && this.#left === SHARED) this.#unshared = UNSHARED;
     this.#isQueued = false;
     this.expire();
   };
@@ -56,7 +64,9 @@ export class Clock {
   }
 
   #renew(): number {
-    const isShared = this.#read === undefined && isPlatforms();
+    const isShared = this.#read === undefined && isPlatforms() && this.#unshared === 0;
+    if (this.#unshared > 0) this.#unshared--;
+    this.#isBusy = this.#isQueued;
     this.#reading = this.#read === undefined ? Date.now() : this.#read();
     this.#left = isShared ? SHARED : 0;
     if (isShared && !this.#isQueued) {

@@ -14,7 +14,7 @@ import {
 import type { Recovered } from "./recovered.js";
 import { type Arg, Decoder, type Reply } from "../resp/codec.js";
 import type { Operation, Store } from "../storage/adapter.js";
-import { encode, readAscii, readText, roomFor, writeNumber, writeText } from "../resp/text.js";
+import { encode, readAscii, roomFor, type TextCodec, writeNumber, writeText, WRITTEN } from "../resp/text.js";
 import { createGlue, type Door as Engine, type InitOutput } from "../wasm/glue.js";
 
 /** What an engine is made with. */
@@ -58,7 +58,7 @@ const SLAB = 32 << 10;
 export type Short = string | number;
 
 /** The smallest request buffer. src/wasm/mod.rs has the same constant. */
-const SMALL_REQUEST = 12 << 10;
+export const SMALL_REQUEST = 12 << 10;
 
 /** Three arguments of so many UTF-16 units, at three bytes each, fit into any request buffer. */
 const SHORT = SMALL_REQUEST / 9;
@@ -68,6 +68,8 @@ export const isShort = (given: unknown): given is Short => (typeof given === "st
 
 /** One engine: its instance, its memory, its buffers. Every method throws {@link EngineLostError} once it trapped. */
 export class Door {
+  /** Set by a platform that can move strings faster than TextEncoder and TextDecoder do. */
+  static textCodec: ((exports: InitOutput, scratch: () => number) => TextCodec | undefined) | undefined;
   /** The clock that commands see. */
   readonly clock: Clock;
   /** Values that were read, for clients of text. */
@@ -102,6 +104,7 @@ export class Door {
   private slab = EMPTY;
   private slabAt = SLAB;
   private readonly decoder = new Decoder();
+  private writeText = writeText;
   /** The engine has no seed and no time yet. */
   private isToBegin = false;
 
@@ -117,6 +120,11 @@ export class Door {
     this.doorRun = this.exports.door_run;
     this.doorRead = this.exports.door_read;
     this.panicMessage = glue.panicMessage;
+    const codec = Door.textCodec?.(this.exports, () => this.request);
+    if (codec) {
+      this.writeText = codec.write;
+      this.decoder.readText = codec.read;
+    }
     let seed: ArrayLike<number> | undefined = options.seed;
     try {
       seed ??= chance();
@@ -156,8 +164,8 @@ export class Door {
 
   /** Lets go of the memory; what still calls the engine gets `instead`. */
   private stop(instead: () => never): void {
-    this.doorCall = this.doorReply = this.doorRun = this.doorRead = instead;
-    this.bytes = new Uint8Array();
+    this.doorCall = this.doorReply = this.doorRun = this.doorRead = this.writeText = this.decoder.readText = instead;
+    this.bytes = this.decoder.bytes = new Uint8Array();
     this.words = new Uint32Array();
     this.copies.clear();
   }
@@ -239,7 +247,7 @@ export class Door {
   private put(span: number, at: number, arg: Arg): number {
     const { bytes, words } = this;
     let end: number;
-    if (typeof arg === "string") end = writeText(bytes, at, arg);
+    if (typeof arg === "string") end = arg.length <= WRITTEN ? writeText(bytes, at, arg) : this.writeText(bytes, at, arg);
     else if (typeof arg !== "object") end = writeNumber(bytes, at, arg);
     else {
       // Not `length`: an earlier form of this crashed Node 20, whose V8 read the length of what was no array.
@@ -266,13 +274,13 @@ export class Door {
   }
 
   /** Runs one command for a session and decodes its reply; `undefined` when the session waits. Errors are returned. */
-  call(session: number, args: readonly Arg[], binary = false): Reply | undefined {
+  call(session: number, args: readonly Arg[], binary = false, now = this.now()): Reply | undefined {
     this.write(args, 0);
     this.copies.stop();
     let length: number;
     try {
       const call = this.doorCall;
-      length = call(this.address, session, args.length, this.now());
+      length = call(this.address, session, args.length, now);
     } catch (error) {
       return this.lose(error);
     }
@@ -290,17 +298,17 @@ export class Door {
   }
 
   /**
-   * Runs the command at `index` with at most three arguments at `now`, the first `count`, and answers a code or
-   * the reply's length, for {@link reply}. With `reads` it is a GET by somebody
-   * who would copy what it reads.
+   * Runs the command at `index` with the first `count` of the arguments `a` to `d`. If there are four, `c` must be a keyword.
+   * Returns a code or the reply's length, for {@link reply}. `reads` marks a GET whose result the caller would cache.
    */
-  run(session: number, index: number, now: number, count: number, a: Short, b: Short, c: Short, reads = false): number {
+  run(session: number, index: number, now: number, count: number, a: Short, b: Short, c: Short, reads = false, d = 0): number {
     if (this.bytes.length === 0 || this.requestSize === 0) this.reserve(0, 0);
     const span = this.spans + 2;
     if (count > 0) {
       let at = this.put(span, this.request, a);
       if (count > 1) at = this.put(span + 2, at, b);
-      if (count > 2) this.put(span + 4, at, c);
+      if (count > 2) at = this.put(span + 4, at, c);
+      if (count > 3) this.put(span + 6, at, d);
     }
     try {
       const run = reads ? this.doorRead : this.doorRun;
@@ -346,7 +354,7 @@ export class Door {
     const start = words[shared + WORD_TEXT]!;
     const end = start + words[shared + WORD_LENGTH]!;
     if (binary) return this.bytes.slice(start, end);
-    return code === CODE_ASCII ? readAscii(this.bytes, start, end) : readText(this.bytes, start, end);
+    return code === CODE_ASCII ? readAscii(this.bytes, start, end) : this.decoder.readText(this.bytes, start, end);
   }
 
   /** The reply of `length` bytes that the engine has written. */
@@ -373,9 +381,7 @@ export class Door {
     const bytes = this.output(session, 1 << 20).slice();
     if (bytes.length === 0) return undefined;
     this.sent(session, bytes.length);
-    const { decoder } = this;
-    Object.assign(decoder, { bytes, at: 0, end: bytes.length, binary });
-    return decoder.read();
+    return Object.assign(new Decoder(), { binary }).reset(bytes).read();
   }
 
   /** Runs one command for a session and copies its reply as RESP; empty when the session waits. With `mayShare`, small replies share a buffer. */

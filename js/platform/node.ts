@@ -5,6 +5,8 @@ import { closeSync, openSync as openFile, readFileSync, readSync } from "node:fs
 import process from "node:process";
 import { engineBytes } from "#embedded";
 import { setSource } from "../engine/chance.js";
+import { Door } from "../engine/door.js";
+import { nodeTextCodec } from "../engine/node-text.js";
 import { openStored, openWith } from "../client/open.js";
 import type { Cachelet, OpenOptions } from "../index.js";
 import { setDial } from "../database/links.js";
@@ -14,6 +16,7 @@ import { useNodeReader } from "../resp/text.js";
 export * from "../index.js";
 
 useNodeReader(Buffer);
+Door.textCodec = (exports, scratch) => nodeTextCodec((memory) => Buffer.from(memory), exports, scratch);
 
 // To load `crypto` takes two milliseconds, a quarter of what a first reply did. The kernel's randomness is a file, on most systems.
 setSource(() => {

@@ -6,10 +6,10 @@ const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 const encoder = new TextEncoder();
 
 /** Longest text that is written character by character. */
-const WRITTEN = 24;
+export const WRITTEN = 48;
 
 /** Length from which on a text's bytes are counted before it is written. */
-const LONG = 256 << 10;
+export const LONG = 256 << 10;
 
 /** Longest text that is read in one call of fromCharCode. */
 const READ = 24;
@@ -17,6 +17,12 @@ const READ = 24;
 /** Reads ASCII at `start..end`; platforms that have something quicker than TextDecoder put it here. */
 type Reader = (bytes: Uint8Array, start: number, end: number) => string;
 let readLong: Reader = (bytes, start, end) => decoder.decode(bytes.subarray(start, end));
+
+/** Reads and writes the strings in one engine's memory, with the results of {@link readText} and {@link writeText}. */
+export interface TextCodec {
+  read: Reader;
+  write(bytes: Uint8Array, at: number, text: string): number;
+}
 
 /** Reads long ASCII strings with Node's `Buffer`, which takes half the time of TextDecoder. */
 export function useNodeReader(buffer: { prototype: unknown }): void {
@@ -43,10 +49,19 @@ const char = String.fromCharCode;
 // surrogate pair, U+DC00 and the byte, which no UTF-8 stands for. Written again it is that byte.
 const HALVES = /[\uDC80-\uDCFF]/u;
 
+/** Recent ASCII names. Replies repeat them, and a new string would have to be hashed and interned to become a property name. */
+const names: string[] = Array(256).fill("");
+
 /** {@link readText} for a name: different bytes are different names. */
 export function readName(bytes: Uint8Array, start: number, end: number): string {
+  const length = end - start;
+  const slot = (bytes[start]! * 31 + bytes[end - 1]! * 7 + length) & 255;
+  const recent = names[slot]!;
+  let same = 0;
+  if (recent.length === length) while (same < length && recent.charCodeAt(same) === bytes[start + same]) same++;
+  if (same === length && length > 0) return recent;
   const text = readText(bytes, start, end);
-  if (!text.includes("\uFFFD")) return text;
+  if (!text.includes("\uFFFD")) return length === text.length && length <= READ ? (names[slot] = text) : text;
   let name = "";
   let from = start;
   for (let at = start; at < end; ) {
@@ -153,12 +168,11 @@ export function roomFor(text: string): number {
 
 /** Writes a number or bigint in decimal; the position behind it. */
 export function writeNumber(bytes: Uint8Array, at: number, number: number | bigint): number {
-  // Indices, counts and scores are mostly small.
-  if (typeof number === "number" && number >= 0 && number < 10 && Math.floor(number) === number && !Object.is(number, -0)) {
-    bytes[at] = 48 + number;
-    return at + 1;
-  }
-  return writeText(bytes, at, String(number));
+  if (typeof number !== "number" || (number & 0x7fffffff) !== number) return writeText(bytes, at, String(number));
+  let end = at + 1;
+  for (let rest = number; rest > 9; rest = (rest / 10) | 0) end++;
+  for (let rest = number, digit = end; digit > at; rest = (rest / 10) | 0) bytes[--digit] = 48 + (rest % 10);
+  return end;
 }
 
 /** UTF-8. */

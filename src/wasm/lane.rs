@@ -7,11 +7,18 @@
 //! spans:   start and length of each argument, counted from Shared::base; the name's is set here
 //! ```
 
+#[cfg(feature = "fast-paths")]
+use super::text::is_ascii;
 use super::{allocator, enter, Inner};
 use crate::catalog::numbers::{code, word};
 use crate::engine::{Engine, SessionId};
 use crate::resp::{Args, Span};
 use std::mem::offset_of;
+
+#[cfg(not(feature = "fast-paths"))]
+fn is_ascii(bytes: &[u8]) -> bool {
+    bytes.is_ascii()
+}
 
 /// Words that both sides read and write, in the order of [`word`]. Its address stays the same.
 #[repr(C)]
@@ -117,7 +124,7 @@ impl Inner {
                 if let Some(header) = rest.iter().take(12).position(|&byte| byte == b'\n') {
                     let text = &rest[header + 1..rest.len() - 2];
                     (shared.text, shared.length) = (text.as_ptr() as u32, text.len() as u32);
-                    return if text.is_ascii() { code::ASCII } else { code::TEXT };
+                    return if is_ascii(text) { code::ASCII } else { code::TEXT };
                 }
             }
             _ => {}

@@ -24,6 +24,8 @@ mod shapes;
 mod shared;
 mod slots;
 mod storage;
+#[cfg(feature = "fast-paths")]
+mod text;
 
 use crate::catalog::numbers::tick;
 use crate::engine::{Engine, SessionId, Setup};

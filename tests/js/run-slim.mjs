@@ -12,7 +12,7 @@ import { prepared } from "./package.mjs";
 // Not the recipes: their locks are scripts.
 const folder = prepared(
   "slim",
-  ["cache", "client", "copies", "files", "hot-code", "live", "portable", "rest", "scenario", "typed"],
+  ["cache", "client", "copies", "files", "hot-code", "live", "portable", "rest", "scenario", "strings", "typed"],
   "cachelet/slim",
 );
 const load = (name) => import(pathToFileURL(join(dirname(folder), "node_modules/cachelet/dist", name)));

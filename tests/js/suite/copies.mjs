@@ -267,6 +267,46 @@ export default (test) => {
     }
   });
 
+  test("large values among small ones are evicted from the read cache although all were read in this second", async (t) => {
+    await atTime(async () => {
+      const db = await t.open();
+      const { copies } = db.instance.door;
+      let most = 0;
+      // Each small value leaves a gap when it is evicted, so that no five large ones are next to each other.
+      for (let i = 0; i < 30_000; i++) {
+        const value = i % 2 === 0 ? "v" : "v".repeat(4000);
+        db.set(`k${i}`, value);
+        for (let reads = 0; reads < 20; reads++) if (db.get(`k${i}`) !== value) t.ok(false, `k${i}`);
+        db.del(`k${i}`);
+        if (i % 1000 === 0) most = Math.max(most, [...copies.map.values()].reduce((sum, { value }) => sum + value.length, 0));
+      }
+      t.ok(most > 4_000_000 && most <= 4 << 20, `${most} characters were cached`);
+    });
+  });
+
+  test("the async client reads from the cache too, and sees every change", async (t) => {
+    const db = await t.open();
+    const client = db.portable();
+    const changes = [
+      [() => db.set("k", "a"), "a"],
+      [() => client.append("k", "b"), "ab"],
+      [() => client.select(1), null],
+      [() => client.select(0), "ab"],
+      [() => client.call("MULTI"), "QUEUED"],
+      [() => client.call("DISCARD"), "ab"],
+      [() => db.del("k"), null],
+    ];
+    for (const [change, expected] of changes) {
+      await change();
+      t.equal([await client.get("k"), await client.get("k")], [expected, expected]);
+    }
+    t.ok(db.instance.door.copies.map.has("k"), "the value was never cached");
+    db.set("k", "c");
+    await client.get("k");
+    await db.close();
+    t.equal(await client.get("k").catch((error) => error.name), "ClosedError");
+  });
+
   test("memory that grows between two reads changes nothing", async (t) => {
     const db = await t.open();
     db.set("k", "v");
