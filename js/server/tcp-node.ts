@@ -1,27 +1,33 @@
 // RESP over TCP in Node, and in what has its node:net.
 import { chmodSync, lstatSync, unlinkSync } from "node:fs";
 import { connect, createServer, type Server, type Socket } from "node:net";
+import timers from "node:timers";
 import type { Connection, Instance, Transport } from "../database/instance.js";
 import { reportBuffered } from "../http/session-control.js";
 import { Budget, FAREWELL, PATIENCE } from "./budget.js";
+import { isNode, READ_BYTES, withSharedInput, writeDirectly } from "./direct-io.js";
 import type { Server as TlsServer } from "node:tls";
 import type { Listener, TlsOptions } from "./site.js";
 
 /** Connections that may wait to be accepted, where nothing else is said; the system has a limit of its own. Those beyond it try again a second later. */
 const BACKLOG = 4096;
 
-/** Bytes that Node reads from a socket at once. */
-const FULL = 64 << 10;
+/** The function at the time of loading, because tests replace it with one that never calls back. */
+const { setImmediate } = timers;
 
 /** Listens in Node: on a port, with TLS where there are certificates, or on a Unix socket. */
 export async function listenOn(instance: Instance, where: { host: string; port: number; tls?: TlsOptions; isBus?: boolean; backlog?: number } | { path: string; mode?: number }, lost: (error: unknown) => void): Promise<Listener> {
   const hub = new Hub(instance, lost, "path" in where ? `${where.path}:0` : undefined, "isBus" in where && where.isBus);
-  const options = { noDelay: true };
-  const attach = (socket: Socket) => {
+  const isDirect = isNode && ("path" in where || !where.tls);
+  const options = { noDelay: true, pauseOnConnect: isDirect };
+  // Replies are batched only once it is certain that `setImmediate` is not a fake.
+  if (isNode) setImmediate(() => (hub.batchesReplies = true));
+  const attach = (accepted: Socket) => {
+    const socket = isDirect ? withSharedInput(accepted) : accepted;
     // After so long without traffic the system asks a peer whether it is still there.
     const seconds = instance.closed ? 0 : Number(instance.door.rarely((engine) => engine.parameter("tcp-keepalive")));
     if (seconds > 0 && !("path" in where)) socket.setKeepAlive(true, seconds * 1000);
-    hub.attach(new SocketTransport(hub, socket));
+    hub.attach(new SocketTransport(hub, socket, isDirect));
   };
   const isFile = "path" in where;
   const server = !isFile && where.tls ? await secured(where.tls, options, attach) : createServer(options, attach);
@@ -118,13 +124,50 @@ export class Hub {
 
   /** Lets a transport write at the end of this turn of the program's loop, when all that came has been heard. */
   gather(transport: SocketTransport): void {
-    if (this.#gathering.push(transport) > 1) return;
-    setImmediate(() => {
-      for (const each of this.#gathering.splice(0)) each.release();
-    });
+    this.#gathering.push(transport);
+    this.#awaitTurn();
   }
 
   readonly #gathering: SocketTransport[] = [];
+  #isAwaitingTurn = false;
+  #owesReplies = false;
+  /** Whether the replies to all sockets that were read in one turn of the event loop are sent together, after one write to the log. */
+  batchesReplies = false;
+  /** Whether that batch is being sent. */
+  isReplying = false;
+
+  /** Runs a session's commands now, and sends their replies at the end of this turn of the event loop. */
+  receiveBatched(session: number, bytes: Uint8Array): void {
+    this.instance.door.receive(session, bytes);
+    this.instance.hasUnsettledInput = this.#owesReplies = true;
+    this.#awaitTurn();
+  }
+
+  /** Sends the batch of replies. */
+  reply(): void {
+    if (!this.#owesReplies) return;
+    this.#owesReplies = false;
+    this.isReplying = true;
+    try {
+      this.instance.work(() => {});
+    } catch (error) {
+      this.lost(error);
+    } finally {
+      this.isReplying = false;
+    }
+  }
+
+  #awaitTurn(): void {
+    if (this.#isAwaitingTurn) return;
+    this.#isAwaitingTurn = true;
+    setImmediate(this.#endTurn);
+  }
+
+  readonly #endTurn = (): void => {
+    this.#isAwaitingTurn = false;
+    this.reply();
+    for (const each of this.#gathering.splice(0)) each.release();
+  };
 
   /** Connects a socket to the engine. */
   attach(transport: SocketTransport): void {
@@ -138,6 +181,7 @@ export class Hub {
 
   /** Closes all sockets at once. */
   destroy(): void {
+    this.reply();
     for (const transport of this.open) transport.destroy();
   }
 }
@@ -153,7 +197,7 @@ export class SocketTransport implements Transport {
   #held = 0;
   #farewell: ReturnType<typeof setTimeout> | undefined;
 
-  constructor(protected readonly hub: Hub, protected readonly socket: Socket) {}
+  constructor(protected readonly hub: Hub, protected readonly socket: Socket, private readonly isDirect = false) {}
 
   /** Opens a session for the socket. */
   start(): void {
@@ -168,7 +212,11 @@ export class SocketTransport implements Transport {
     socket.on("data", (bytes: Buffer) => this.#receive(bytes));
     socket.on("drain", () => this.#drained());
     // Sockets of an HTTP server stay half open otherwise.
-    socket.on("end", () => socket.end());
+    socket.on("end", () => {
+      this.hub.reply();
+      if (this.#isGathering) this.release();
+      socket.end();
+    });
     // Why a connection ended matters to nobody: "close" follows.
     socket.on("error", () => {});
     socket.on("timeout", () => socket.destroy());
@@ -176,7 +224,7 @@ export class SocketTransport implements Transport {
   }
 
   gathers(): boolean {
-    if (this.#isReceiving || this.#isReleased || this.#blocked) return false;
+    if (this.#isReceiving || this.hub.isReplying || this.#isReleased || this.#blocked) return false;
     if (!this.#isGathering) {
       this.#isGathering = true;
       this.hub.gather(this);
@@ -223,12 +271,16 @@ export class SocketTransport implements Transport {
 
   /** Passes on what the socket brought. */
   protected take(bytes: Buffer): void {
-    this.connection?.receive(bytes);
+    const { hub, connection } = this;
+    // A lone client gains nothing from a batch. One that sends a lot must find out at once whether its socket is full.
+    const isBatched = hub.batchesReplies && hub.open.size > 1 && !this.#blocked && bytes.length < READ_BYTES;
+    if (isBatched && connection?.id !== undefined) hub.receiveBatched(connection.id, bytes);
+    else connection?.receive(bytes);
   }
 
   /** Sends the engine's bytes; false when the socket wants no more for now. */
   protected send(bytes: Uint8Array): boolean {
-    return this.socket.write(bytes);
+    return this.isDirect ? writeDirectly(this.socket, bytes) : this.socket.write(bytes);
   }
 
   /**
@@ -253,7 +305,7 @@ export class SocketTransport implements Transport {
     }
     if (!this.#blocked) {
       // There is more where this came from, and Node reads on before it looks at other sockets.
-      if (bytes.length >= FULL && this.hub.open.size > 1) {
+      if (bytes.length >= READ_BYTES && this.hub.open.size > 1) {
         this.socket.pause();
         setImmediate(() => this.#held === 0 && this.socket.resume());
       }
