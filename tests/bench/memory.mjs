@@ -1,143 +1,184 @@
-// Bytes an item takes, here and in a redis-server that is started for each row and given the same commands: what
-// used_memory grows by. Ours is what the allocator holds, where INFO tells it; else what the instance's memory grew by,
-// which is up to a sixteenth more. 0.7 of the server's is aimed at, less than the server's is promised.
+// @ts-check
+// Memory per item in Cachelet, Redis 8.8 and Valkey 9.1. For each row, a new instance of each runs the same commands.
+//
+// The first table is the growth of `used_memory`. On both sides, that is the size of the blocks that the allocator
+// handed out, with its rounding. Cachelet's figure also includes dlmalloc's header of each block.
+// The second table is the growth of `used_memory_rss`, which adds free space between blocks and allocator metadata.
+// For Cachelet that is the size of the wasm memory, which grows in steps of a sixteenth.
 import { openSync } from "../../dist/platform/node.js";
-import { connect } from "node:net";
-import { haveRedis, startRedis } from "./peers.mjs";
+import { referenceServer, SERVERS } from "../../scripts/servers.mjs";
+import { until } from "../support/wait.mjs";
+import { Server } from "./eviction.mjs";
 import { ratio, table } from "./measure.mjs";
+import { startRedis } from "./peers.mjs";
 
-const ITEMS = 200_000;
+const ITEMS = Number(process.env.CACHELET_BENCH_ITEMS ?? 200_000);
+const BATCH = 500;
+const PEERS = { redis8: `Redis ${SERVERS.redis8.version}`, valkey: `Valkey ${SERVERS.valkey.version}` };
+/** Longer than a server's background cycle, which finishes rehashing and samples the resident size. */
+const SETTLE_MS = 150;
 
-const digits = (i) => String(i).padStart(6, "0");
-const text = (length) => "abcdefghijklmnopqrstuvwxyz".repeat(Math.ceil(length / 26)).slice(0, length);
+/** @typedef {(index: number, random: (end: number) => number) => (string | number)[]} Item */
+/** @typedef {{ used: number, resident: number }} Usage */
 
-/** The same numbers below `end` in every run. */
-function chance() {
-  let state = 7n;
-  return (end) => {
-    state = (state * 6364136223846793005n + 1442695040888963407n) & 0xffff_ffff_ffff_ffffn;
-    return Number(state >> 33n) % end;
-  };
-}
+/** @param {number} index */
+const digits = (index) => String(index).padStart(6, "0");
+/** @param {number} length */
+const text = (length) => "".padEnd(length, "abcdefghijklmnopqrstuvwxyz");
+/**
+ * @template T
+ * @param {number} length
+ * @param {(index: number) => T} make
+ */
+const times = (length, make) => Array.from({ length }, (_, index) => make(index));
 
-// What an item is, the number of items, the commands that make item `i`, and, where many share a key, that key.
-const rows = [
-  { name: "strings of 16 B", item: (i) => ["SET", `key:${digits(i)}`, text(16)] },
-  { name: "integers", item: (i) => ["SET", `key:${digits(i)}`, String(100_000 + i)] },
-  { name: "strings of 100 B", item: (i) => ["SET", `key:${digits(i)}`, text(100)] },
-  {
-    name: "sessions of 300 B, with expiry",
-    item: (i, random) => ["SET", `session:${text(10)}${digits(i)}`, text(300), "EX", String(3600 + random(3600))],
+/**
+ * A row without a TTL and one with.
+ * @param {string} name
+ * @param {(index: number) => string | number} value
+ * @returns {Record<string, Item>}
+ */
+const strings = (name, value) => ({
+  [name]: (i) => ["SET", `key:${digits(i)}`, value(i)],
+  [`${name}, with a TTL`]: (i, random) => ["SET", `key:${digits(i)}`, value(i), "EX", 3600 + random(3600)],
+});
+
+/**
+ * The command that adds one item, for each row.
+ * @type {Record<string, Item>}
+ */
+const ROWS = {
+  ...strings("integers", (i) => 100_000 + i),
+  ...strings("strings of 16 B", () => text(16)),
+  ...strings("strings of 100 B", () => text(100)),
+  ...strings("strings of 1,000 B", () => text(1000)),
+  "sessions of 300 B, with a TTL": (i) => ["SET", `session:${text(10)}${digits(i)}`, text(300), "EX", 3600],
+  "hashes of 5 fields": (i) => {
+    const user = { name: `user ${digits(i)}`, mail: `${digits(i)}@some.org`, age: 18 + (i % 80), city: "Amsterdam" };
+    return ["HSET", `user:${digits(i)}`, ...Object.entries(user).flat(), "visits", i];
   },
-  {
-    name: "hashes of 5 fields",
-    item: (i) => ["HSET", `user:${digits(i)}`, "name", `user ${digits(i)}`, "mail", `${digits(i)}@some.org`, "age", String(18 + (i % 80)), "city", "Amsterdam", "visits", String(i)],
-  },
-  {
-    name: "sets of 10 integers",
-    item: (i, random) => ["SADD", `set:${digits(i)}`, ...Array.from({ length: 10 }, () => String(100_000 + random(2_000_000_000)))],
-  },
-  { name: "one sorted set", one: true, item: (i, random) => ["ZADD", "board", String(random(1_000_000_000)), `member:${digits(i)}`] },
-  { name: "one list of 19 B elements", one: true, item: (i) => ["RPUSH", "list", `some element ${digits(i)}`] },
-  { name: "one hash", one: true, item: (i) => ["HSET", "hash", `field:${digits(i)}`, `v${i}`] },
-  { name: "one set", one: true, item: (i) => ["SADD", "set", `member:${digits(i)}`] },
-  { name: "one stream", one: true, item: (i, random) => ["XADD", "stream", `${1_700_000_000_000 + i}-0`, "pascal", String(1000 + random(3000))] },
-];
+  "sets of 10 integers": (i, random) => ["SADD", `set:${digits(i)}`, ...times(10, () => 100_000 + random(2e9))],
+  "one sorted set": (i, random) => ["ZADD", "board", random(1e9), `member:${digits(i)}`],
+  "one list of 19 B elements": (i) => ["RPUSH", "list", `some element ${digits(i)}`],
+  "one hash": (i) => ["HSET", "hash", `field:${digits(i)}`, `v${i}`],
+  "one hash, with field TTLs": (i) => ["HSETEX", "hash", "EX", 3600 + i, "FIELDS", 1, `field:${digits(i)}`, `v${i}`],
+  "one set, members of 13 B": (i) => ["SADD", "set", `member:${digits(i)}`],
+  // Both allocators round sizes up, at different lengths, so a single length can favor either.
+  "one set, members of 8 to 39 B": (i) => ["SADD", "set", text(2 + (i % 32)) + digits(i)],
+  "one stream": (i, random) => ["XADD", "stream", `${1_700_000_000_000 + i}-0`, "pascal", 1000 + random(3000)],
+};
 
-/** The commands of a row as RESP, some hundred in a piece. */
-function* requests(row, from = 0, to = ITEMS) {
-  const random = chance();
-  let piece = "";
-  for (let i = from; i < to; i++) {
-    const args = row.item(i, random);
-    piece += `*${args.length}\r\n`;
-    for (const arg of args) piece += `$${arg.length}\r\n${arg}\r\n`;
-    if (piece.length > 30_000 || i === to - 1) {
-      yield Buffer.from(piece, "latin1");
-      piece = "";
-    }
+/**
+ * The commands of a row in batches, the same in every run.
+ * @param {Item} item
+ */
+function* batches(item) {
+  let state = 7;
+  /** @param {number} end */
+  const random = (end) => (state = (state * 48_271) % 0x7fff_ffff) % end;
+  for (let first = 0; first < ITEMS; first += BATCH) {
+    yield times(Math.min(BATCH, ITEMS - first), (offset) => item(first + offset, random));
   }
 }
 
-/** Sends requests to a server and reads until it has answered `echo`; all it said. */
-function exchange(port, pieces) {
-  return new Promise((resolve, reject) => {
-    const socket = connect(port, "127.0.0.1").once("error", reject);
-    const said = [];
-    socket.on("data", (data) => {
-      said.push(data);
-      if (data.toString("latin1").includes("the end")) {
-        socket.destroy();
-        resolve(Buffer.concat(said).toString("latin1"));
-      }
-    });
-    (async () => {
-      for (const piece of pieces) if (!socket.write(piece)) await new Promise((done) => socket.once("drain", done));
-      socket.write("ECHO \"the end\"\r\n");
-    })().catch(reject);
-  });
+/**
+ * @param {string} info
+ * @param {string} name
+ */
+function field(info, name) {
+  const value = new RegExp(`^${name}:(.*)`, "m").exec(info)?.[1];
+  if (value === undefined) throw new Error(`INFO has no field ${name}`);
+  return value;
 }
 
-/** `used_memory` of what INFO says. */
-const used = (info) => Number(/^used_memory:(\d+)/m.exec(info)?.[1] ?? NaN);
-
-/** Throws where a reply is an error. */
-function sound(replies, row) {
-  const error = /^-.*$/m.exec(replies)?.[0];
-  if (error) throw new Error(`${row.name}: ${error}`);
+/**
+ * The growth per item between two replies of INFO.
+ * @param {string} before
+ * @param {string} after
+ * @returns {Usage}
+ */
+function perItem(before, after) {
+  /** @param {string} name */
+  const growth = (name) => (Number(field(after, name)) - Number(field(before, name))) / ITEMS;
+  return { used: growth("used_memory"), resident: growth("used_memory_rss") };
 }
 
-async function theirs(row) {
-  const server = await startRedis();
-  const memory = async () => used(await exchange(server.port, ["INFO memory\r\n"]));
-  const before = await memory();
-  sound(await exchange(server.port, requests(row)), row);
-  const bytes = (await memory()) - before;
-  server.stop();
-  return bytes / ITEMS;
-}
-
-function ours(row) {
+/** @param {Item} item */
+function measureCachelet(item) {
   const db = openSync();
-  const { door } = db.instance;
-  const session = door.open(false);
-  const memory = () => {
-    const told = used(String(db.call("INFO", "memory")));
-    return Number.isNaN(told) ? door.opened().memory.buffer.byteLength : told;
+  try {
+    const before = String(db.call("INFO", "memory"));
+    for (const batch of batches(item)) for (const [name, ...args] of batch) db.call(String(name), ...args);
+    return perItem(before, String(db.call("INFO", "memory")));
+  } finally {
+    db.close();
+  }
+}
+
+/**
+ * Sends commands on a connection of their own, so that its buffers are not measured, and returns the last reply.
+ * @param {number} port
+ * @param {Iterable<(string | number)[][]>} requests
+ */
+async function send(port, requests) {
+  const connection = await Server.open(port);
+  try {
+    let replies = [];
+    for (const batch of requests) replies = await connection.run(batch);
+    return String(replies.at(-1));
+  } finally {
+    connection.close();
+  }
+}
+
+/**
+ * INFO, once the memory in use has stopped changing.
+ * @param {number} port
+ */
+async function settledInfo(port) {
+  let last = NaN;
+  const read = async () => {
+    const info = await send(port, [[["INFO", "memory"]]]);
+    const previous = last;
+    last = Number(field(info, "used_memory"));
+    return Math.abs(last - previous) < ITEMS / 20 && info;
   };
-  const feed = (pieces) => {
-    for (const piece of pieces) {
-      door.receive(session, piece);
-      const out = door.output(session, 1 << 20);
-      sound(Buffer.from(out).toString("latin1"), row);
-      door.sent(session, out.length);
-      door.next();
-    }
-  };
-  // Buffers reach their size.
-  feed(requests(row, 0, 1000));
-  db.call("FLUSHALL");
-  const before = memory();
-  feed(requests(row));
-  const each = (memory() - before) / ITEMS;
-  const stats = row.one ? undefined : db.call("MEMORY", "STATS");
-  const main = stats && new Map(Object.entries(stats)).get("db.0");
-  const told = row.one ? Number(db.call("MEMORY", "USAGE", row.item(0, chance())[1], "SAMPLES", "0")) / ITEMS : undefined;
-  db.close();
-  return { each, table: main ? Number(Object.values(main)[0]) / ITEMS : undefined, told };
+  return String(await until("memory use has settled", read, { intervalMs: SETTLE_MS }));
+}
+
+/**
+ * @param {string} program
+ * @param {Item} item
+ */
+async function measureServer(program, item) {
+  const server = await startRedis(["--latency-tracking", "no"], program);
+  try {
+    const before = await settledInfo(server.port);
+    await send(server.port, batches(item));
+    return { ...perItem(before, await settledInfo(server.port)), allocator: field(before, "mem_allocator") };
+  } finally {
+    server.stop();
+  }
 }
 
 export async function run() {
-  const peer = haveRedis();
-  if (!peer) console.log("redis-server is not here: no comparison");
-  const lines = [[`bytes an item, ${ITEMS} of each`, "Cachelet", "redis-server", "ratio", "of ours, the table", "MEMORY USAGE says"]];
+  const programs = await Promise.all(Object.keys(PEERS).map(referenceServer));
+  const names = Object.values(PEERS);
+  /** @type {Record<string, { cachelet: Usage, peers: (Usage & { name: string, allocator: string })[] }>} */
   const results = {};
-  for (const row of rows) {
-    const figures = { ...ours(row), redis: peer ? await theirs(row) : undefined };
-    results[row.name] = figures;
-    const cell = (figure) => figure?.toFixed(1) ?? "";
-    lines.push([row.name, cell(figures.each), cell(figures.redis), peer ? ratio(figures.each, figures.redis) : "", cell(figures.table), cell(figures.told)]);
+  for (const [row, item] of Object.entries(ROWS)) {
+    const measure = programs.map(async (program, at) => ({ name: names[at], ...(await measureServer(program, item)) }));
+    const peers = await Promise.all(measure);
+    results[row] = { cachelet: measureCachelet(item), peers };
   }
-  table(lines);
+  for (const { name, allocator } of Object.values(results)[0].peers) console.log(`${name} uses ${allocator}`);
+  for (const kind of /** @type {const} */ (["used", "resident"])) {
+    const rows = Object.entries(results).map(([row, { cachelet, peers }]) => [
+      row,
+      ...[cachelet, ...peers].map((usage) => usage[kind].toFixed(1)),
+      ratio(cachelet[kind], Math.min(...peers.map((usage) => usage[kind]))),
+    ]);
+    table([[`${kind} bytes per item, ${ITEMS} items`, "Cachelet", ...names, "ratio to the smaller"], ...rows]);
+  }
   return results;
 }
