@@ -73,10 +73,10 @@ const traces = {
   "sessions beside pages": sessionsAndPages,
 };
 
-/** One value for each size, so that making it takes no time. */
+/** One value for each size. `repeat()` would return a rope, which V8 only flattens inside the measured call. */
 const values = new Map();
 const valueOf = (size) => {
-  if (!values.has(size)) values.set(size, "v".repeat(size));
+  if (!values.has(size)) values.set(size, Buffer.alloc(size, "v").toString("latin1"));
   return values.get(size);
 };
 
