@@ -281,6 +281,23 @@ for (const count of [10, 3000]) {
   });
 }
 
+test("consumers can drain a stream that takes most of the memory limit", (t) => {
+  const db = openSync({ memoryLimit: "16mb" });
+  t.after(() => db.close());
+  const count = 10_000;
+  db.call("XGROUP", "CREATE", "s", "count", "$", "MKSTREAM");
+  for (let index = 0; index < count; index++) db.call("XADD", "s", "*", "f", "v".repeat(1_000));
+  const read = (...options) => db.call("XREADGROUP", ...options, "STREAMS", "s", ">");
+  // A reply that cannot fit is refused before any entry is delivered.
+  assert.throws(() => read("GROUP", "count", "c", "NOACK"), { code: "OOM" });
+  for (let left = count; left > 100; left -= 100) {
+    assert.equal(read("COUNT", 100, "GROUP", "count", "c", ...(left % 200 ? ["NOACK"] : [])).s.length, 100);
+  }
+  db.call("XGROUP", "CREATE", "s", "new", "$");
+  db.call("XADD", "s", "*", "f", "v");
+  assert.equal(read("GROUP", "new", "c", "CLAIM", 0).s.length, 1);
+});
+
 test("a group's position is logged after its read counter has wrapped around", async (t) => {
   const fleet = new Fleet(t);
   const [first, second] = [await fleet.open(), await fleet.open()];
@@ -289,4 +306,14 @@ test("a group's position is logged after its read counter has wrapped around", a
   const read = (db) => db.call("XREADGROUP", "GROUP", "g", "c", "COUNT", 1, "NOACK", "STREAMS", "s", ">");
   assert.equal((await read(first)).s[0][0], "2-1");
   assert.equal((await read(second)).s[0][0], "3-1");
+});
+
+test("pending entries can be claimed from a long stream that takes most of the memory limit", (t) => {
+  const db = openSync({ memoryLimit: "4mb" });
+  t.after(() => db.close());
+  db.call("XGROUP", "CREATE", "s", "g", "$", "MKSTREAM");
+  for (let index = 1; index <= 50_000; index++) db.call("XADD", "s", `${index}-0`, "f", "v".repeat(30));
+  assert.equal(db.call("XREADGROUP", "GROUP", "g", "a", "COUNT", 20, "STREAMS", "s", ">").s.length, 20);
+  assert.deepEqual(db.call("XCLAIM", "s", "g", "b", 0, "1-0", "2-0", "JUSTID"), ["1-0", "2-0"]);
+  assert.equal(db.call("XAUTOCLAIM", "s", "g", "c", 0, "0", "COUNT", 10)[1].length, 10);
 });

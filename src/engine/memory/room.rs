@@ -16,12 +16,20 @@ use crate::keyspace::{EncodingLimits, Entry, Keyspace, ValueRef};
 use crate::memory::{can_reserve, is_room_for, promise, Usage, RESERVE};
 use crate::resp::{Args, Fault};
 use crate::structures::list::NodeRef;
+use crate::structures::listpack::Item;
+use crate::structures::stream::StreamId;
 
 /// Bytes of a request from which on it is asked beforehand whether there is memory for it.
 pub(super) const LARGE: usize = 16 << 10;
 
 /// Bytes that an element takes where it is gathered, compared or pending, beyond its own.
 const ELEMENT: usize = 64;
+
+/// The most bytes that claiming one stream entry takes: its effect, and a chunk that splits in each index of the group.
+const CLAIM: usize = 12 << 10;
+
+/// The default COUNT of XAUTOCLAIM.
+const DEFAULT_CLAIMS: usize = 100;
 
 /// Bytes up to which a compact form is short.
 const SHORT: usize = 1 << 20;
@@ -163,6 +171,51 @@ impl Engine {
     }
 }
 
+/// The memory for the entries that XREADGROUP can deliver from a stream, unless that exceeds `limit`. Their reply is
+/// included, because it cannot be repeated. O(those entries).
+fn need_to_deliver(entry: &Entry, args: Args, limit: usize) -> Option<usize> {
+    let ValueRef::Stream(stream) = entry.value() else { return None };
+    let (mut at, mut group, mut count) = (1, None, usize::MAX);
+    while !args.is(at, "streams") {
+        let value = args.get(at + 1)?;
+        if args.is(at, "group") {
+            group = stream.groups.get(value);
+        } else if args.is(at, "count") {
+            count = usize::try_from(parse_i64(value)?).ok().filter(|&count| count > 0).unwrap_or(usize::MAX);
+        }
+        at += 2 + usize::from(args.is(at, "group")) - usize::from(args.is(at, "noack"));
+    }
+    // Each delivery has an effect with the names of the key, the group and the consumer.
+    let (group, delivery) = (group?, 8 * ELEMENT + args.size());
+    let indexes = group.pending() + 4 * ELEMENT * group.consumers().len();
+    let mut need = group.pending().min(count).checked_mul(delivery)?.checked_add(growth(entry) + indexes)?;
+    for new in stream.log.range(group.last.next()?, StreamId::MAX).take(count) {
+        if need > limit {
+            return None;
+        }
+        let size = |item| if let Item::Bytes(bytes) = item { bytes.len() + 16 } else { 32 };
+        need += delivery + 3 * new.fields.map(|(name, value)| size(name) + size(value)).sum::<usize>();
+    }
+    (need <= limit).then_some(need)
+}
+
+/// The memory for the entries that XCLAIM or XAUTOCLAIM can claim, or `None` for another command.
+fn need_to_claim(entry: &Entry, name: &str, args: Args) -> Option<usize> {
+    let ValueRef::Stream(stream) = entry.value() else { return None };
+    let count = match name {
+        "xclaim" => (5..args.len()).take_while(|&at| !args.at(at).first().is_some_and(u8::is_ascii_alphabetic)).count(),
+        "xautoclaim" => match (6..args.len()).rfind(|&at| args.is(at, "count")) {
+            Some(at) => usize::try_from(parse_i64(args.get(at + 1)?)?).ok()?,
+            None => DEFAULT_CLAIMS,
+        },
+        _ => return None,
+    };
+    let group = stream.groups.get(args.get(2)?)?;
+    let names: usize = args.iter_from(1).take(3).map(<[u8]>::len).sum();
+    let indexes = group.pending() / 2 + 4 * ELEMENT * group.consumers().len();
+    count.checked_mul(CLAIM + names)?.checked_add(indexes)
+}
+
 /// What a command may need for the sake of the keys that it names.
 #[cold]
 fn need_of_keys(keyspace: &mut Keyspace, session: Option<&Session>, command: Command, args: Args) -> usize {
@@ -182,9 +235,17 @@ fn need_of_keys(keyspace: &mut Keyspace, session: Option<&Session>, command: Com
     command.spec.visit_keys(args, &mut |index, kind| {
         let Some(entry) = args.get(index).and_then(|key| keys.peek(key)) else { return };
         need += match kind.starts_with("RO") {
-            // What is dumped doubles as it is written.
-            true => 3 * entry.dump_bytes() + ELEMENT * entry.value().len(),
-            false if gathers => ELEMENT * entry.value().len().min(most) + growth(entry),
+            true => {
+                // What is dumped doubles as it is written.
+                let whole = 3 * entry.dump_bytes() + ELEMENT * entry.value().len();
+                let is_delivery = cfg!(feature = "streams") && command.spec.name == "xreadgroup";
+                is_delivery.then(|| need_to_deliver(entry, args, whole)).flatten().unwrap_or(whole)
+            }
+            false if gathers => {
+                let whole = ELEMENT * entry.value().len().min(most);
+                let claims = cfg!(feature = "streams").then(|| need_to_claim(entry, command.spec.name, args));
+                claims.flatten().map_or(whole, |claims| claims.min(whole)) + growth(entry)
+            }
             false => growth(entry),
         };
     });
