@@ -23,6 +23,18 @@ pub(super) struct Segment {
 }
 
 impl Segment {
+    /// Loads the start of every entry into the CPU cache, before a loop that works on each. Entries are scattered in
+    /// memory, and the processor overlaps the cache misses only in a loop as short as this one.
+    pub(super) fn prefetch(&self) {
+        if cfg!(feature = "fast-paths") {
+            let mut heads = 0;
+            for entry in self.entries.iter() {
+                heads ^= entry.access();
+            }
+            std::hint::black_box(heads);
+        }
+    }
+
     /// Says that something expires at `at`.
     fn lower(&mut self, at: i64) {
         self.soonest = self.soonest.min(at);

@@ -14,7 +14,7 @@ use super::database::{Database, Place, Segment};
 use super::entry::{Entry, NEVER};
 use super::{Evicted, EvictionLog, Keyspace, Ranked, SEGMENTS};
 use crate::bytes::{hash_bytes, Rng};
-use crate::memory::collect_sparing;
+use crate::memory::{collect_sparing, room_for};
 use crate::structures::order::sort_indices;
 
 /// Most candidates that are remembered.
@@ -172,13 +172,13 @@ impl Keyspace {
     }
 
     /// Evicts keys that held about `bytes` at once, where to choose one after the other would take too long: from segment after
-    /// segment what the policy has go first, a quarter at most. How many went.
-    pub fn evict_many(&mut self, bytes: usize) -> usize {
+    /// segment what the policy has go first, a quarter at most. Stops after `max_keys`, and returns the number of evicted keys.
+    pub fn evict_many(&mut self, bytes: usize, max_keys: usize) -> usize {
         let Policy { volatile_only, order: Some(order) } = self.eviction.policy else { return 0 };
-        let (lot, mut freed, mut count) = (self.rng.next_u64() | 1, 0, 0);
+        let (mut freed, mut count) = (0, 0);
         let mut key = Vec::new();
         for _ in 0..self.databases.len() * SEGMENTS {
-            if freed >= bytes {
+            if freed >= bytes || count >= max_keys {
                 break;
             }
             let (db, segment) = self.eviction.next;
@@ -190,28 +190,15 @@ impl Keyspace {
                 SEGMENTS => ((db + 1) % self.databases.len(), 0),
                 next => (db, next),
             };
-            // Entries lie anywhere in memory. Read one by one, each with its key, every one is waited for; of their heads, which depend on
-            // nothing, the processor fetches many at a time.
-            let heads = self.databases[db].segment(segment).fold(0, |all, entry| all ^ entry.access());
-            std::hint::black_box(heads);
-            let all = self.databases[db].segment(segment);
-            let fitting = all.filter(|entry| !volatile_only || entry.deadline() != NEVER);
-            let scored = collect_sparing(fitting.map(|entry| {
-                let hash = hash_bytes(self.seed, entry.key());
-                (score(&self.access, entry, order, self.now, hash.wrapping_mul(lot) >> 1), hash)
-            }));
-            let ranks = scored.as_ref().and_then(|scored| collect_sparing(0..scored.len()));
-            let (Some(scored), Some(mut ranks)) = (scored, ranks) else {
+            let Some(victims) = self.best_quarter(db, segment, volatile_only, order) else {
                 // One after the other takes no room.
                 return count + (self.evict_one() > 0) as usize;
             };
-            let going = scored.len().div_ceil(4);
-            sort_indices(&mut ranks, 0..going, &mut |&a, &b| scored[b].0.cmp(&scored[a].0));
-            for &at in &ranks[..going] {
-                if freed >= bytes {
+            for hash in victims {
+                if freed >= bytes || count >= max_keys {
                     break;
                 }
-                let place = Place { segment, hash: scored[at].1 };
+                let place = Place { segment, hash };
                 let Some(entry) = self.databases[db].find_hash(place) else { continue };
                 let is_due = entry.deadline() <= self.now;
                 key.clear();
@@ -222,6 +209,22 @@ impl Keyspace {
             }
         }
         count
+    }
+
+    /// The hashes of the quarter of a segment's keys that the policy evicts first, in that order. Returns `None` if there
+    /// is no memory to rank them.
+    fn best_quarter(&mut self, db: usize, segment: usize, volatile_only: bool, order: Order) -> Option<Vec<u64>> {
+        let segment = &self.databases[db].segments[segment];
+        segment.prefetch();
+        let count = segment.weight(volatile_only);
+        let (mut scored, mut ranks) = (room_for(count)?, collect_sparing(0..count)?);
+        for entry in segment.entries.iter().filter(|entry| !volatile_only || entry.deadline() != NEVER) {
+            let lot = if order == Order::Random { self.rng.next_u64() >> 1 } else { 0 };
+            scored.push((score(&self.access, entry, order, self.now, lot), entry));
+        }
+        let going = count.div_ceil(4);
+        sort_indices(&mut ranks, 0..going, &mut |&a, &b| scored[b].0.cmp(&scored[a].0));
+        collect_sparing(ranks[..going].iter().map(|&at| hash_bytes(self.seed, scored[at].1.key())))
     }
 
     /// Offers some keys of a database to the pool, chosen by chance; how many were looked at for that.

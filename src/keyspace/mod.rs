@@ -505,6 +505,7 @@ impl Keyspace {
 impl Relocate for Keyspace {
     fn relocate(&mut self, mover: &mut Mover) {
         for segment in self.databases.iter_mut().flat_map(|database| &mut database.segments) {
+            segment.prefetch();
             segment.entries.relocate(mover);
         }
     }

@@ -2,12 +2,13 @@
 //! a value that comes. What is in use in some stretch of it is then moved out ([`Mover`]), by its owners, who alone know
 //! what points at it. While that goes on nothing new is put there ([`Ground::fence`]).
 //!
-//! A [`Map`] says where least is in use. It costs a walk over the heap, and to clear a window one over all that owners have: O(blocks)
+//! A [`Map`] finds the window that is cheapest to clear. It costs a walk over the heap, and to clear a window one over all that owners have: O(blocks)
 //! both.
 
-use super::{has_piece, hide_provenance, room_for, RESERVE};
+use super::{has_piece, hide_provenance, room_for, sparing, RESERVE};
 use std::alloc::{alloc, dealloc, Layout};
 use std::collections::VecDeque;
+use std::mem::MaybeUninit;
 use std::ops::Range;
 use std::ptr::NonNull;
 
@@ -22,7 +23,7 @@ const FLAGS: usize = 7;
 /// # Safety
 /// From the start of `extent` to its end each chunk begins with a word: its size, which is a multiple of eight and leads to the next
 /// chunk, and in the lowest bits flags, of which the second says that it is in use. The block that was handed out
-/// follows the word.
+/// follows the word. The last chunk is never handed out.
 pub unsafe trait Ground {
     /// Where the first chunk's word stands, and the end of the last. Empty before the first allocation.
     fn extent(&self) -> Range<usize>;
@@ -61,6 +62,26 @@ unsafe fn chunk(at: usize) -> Chunk {
     Chunk { range: at..at + (head & !FLAGS), is_used: head & USED != 0 }
 }
 
+/// The size of the chunk after `block` if it is free, otherwise 0.
+///
+/// # Safety
+/// `block` is an allocated block of a [`Ground`], whose last chunk is never handed out.
+pub(super) unsafe fn free_after(block: *const u8) -> usize {
+    // SAFETY: a block follows its chunk's word, and that chunk leads to another.
+    let next = unsafe { chunk(chunk(block as usize - WORD).range.end) };
+    if next.is_used {
+        0
+    } else {
+        next.range.len()
+    }
+}
+
+/// The time to move one block, whatever its size, as the number of bytes that could be copied in that time.
+const BLOCK_COST: usize = 4096;
+
+/// A walk reads this far ahead to fill the CPU cache, because the address of each chunk depends on the one before.
+const READ_AHEAD: usize = 1024;
+
 /// All chunks from `at` on, which is one's word. Do not allocate or free while iterating: that can merge chunks and
 /// leave the iterator inside a block.
 fn chunks(ground: &dyn Ground, mut at: usize) -> impl Iterator<Item = Chunk> {
@@ -69,6 +90,10 @@ fn chunks(ground: &dyn Ground, mut at: usize) -> impl Iterator<Item = Chunk> {
         // SAFETY: each chunk leads to the next, by the promise of the heap; behind the last word that could have one nothing is read.
         let chunk = (at + WORD <= end).then(|| unsafe { chunk(at) })?;
         at = chunk.range.end;
+        if cfg!(feature = "fast-paths") && end.saturating_sub(at) > READ_AHEAD {
+            // SAFETY: a byte in the heap, whose value is not used.
+            unsafe { heap_pointer(at + READ_AHEAD).cast::<MaybeUninit<u8>>().read_volatile() };
+        }
         (!chunk.range.is_empty() && at < end).then_some(chunk)
     })
 }
@@ -79,6 +104,8 @@ pub struct Stretch {
     pub window: Range<usize>,
     /// Bytes in use.
     pub used: usize,
+    /// The size of the largest block in use.
+    pub largest: usize,
     /// The blocks in use.
     pub blocks: Vec<Block>,
 }
@@ -101,11 +128,12 @@ impl Stretch {
         // The list must not grow during the walk. Allocating it can add one block to the stretch: its own.
         let within = chunks(ground, start).take_while(|chunk| chunk.range.start - start <= bytes);
         let blocks = room_for(within.filter(|chunk| chunk.is_used).count() + 1)?;
-        let mut stretch = Stretch { window: start..start, used: 0, blocks };
+        let mut stretch = Stretch { window: start..start, used: 0, largest: 0, blocks };
         for Chunk { range, is_used } in chunks(ground, start) {
             stretch.window.end = range.end;
             if is_used {
                 stretch.used += range.len();
+                stretch.largest = stretch.largest.max(range.len());
                 stretch.blocks.push(Block { at: range.start + WORD, bytes: range.len() - WORD });
             }
             if stretch.window.len() >= bytes {
@@ -133,76 +161,151 @@ impl Block {
 const PARTS: usize = 4096;
 const SHORTEST: usize = 4096;
 
-/// How much of the heap is in use, stretch by stretch.
+/// A chunk of at least this part of the heap is large: a [`Map`] checks that there is a place to move it to.
+const LARGE_SHARE: usize = 256;
+
+/// Without planning, a window whose large blocks have no place to go is only discovered by trying it.
+const PLANS_MOVES: bool = cfg!(feature = "fast-paths");
+
+/// One of the equal parts into which a [`Map`] divides the heap.
+#[derive(Clone, Copy, Default)]
+struct Part {
+    /// Bytes in use.
+    used: usize,
+    /// Blocks that begin here.
+    blocks: usize,
+    /// Whether a block here could not be moved.
+    is_fixed: bool,
+}
+
+/// How the heap is used, part by part.
 pub struct Map {
     start: usize,
-    /// Bytes of a stretch, as a power of two.
+    /// Bytes of a part, as a power of two.
     shift: u32,
-    used: Vec<usize>,
-    /// Whether something there cannot be moved.
-    fixed: Vec<bool>,
+    parts: Vec<Part>,
+    /// The large chunks, both used and free.
+    large: Vec<Chunk>,
+    /// Bytes by which the heap may still grow.
+    ungrown: usize,
 }
 
 impl Map {
-    /// Walks the heap; nothing where there is no room for a map.
-    pub fn new(ground: &dyn Ground) -> Option<Map> {
+    /// Walks a heap that may grow by `ungrown` bytes. Returns `None` if there is no memory for the map.
+    pub fn new(ground: &dyn Ground, ungrown: usize) -> Option<Map> {
         let extent = ground.extent();
         let step = (extent.len() / PARTS).next_power_of_two().max(SHORTEST);
         let count = extent.len().div_ceil(step);
-        let (mut used, mut fixed) = (room_for(count)?, room_for(count)?);
-        used.resize(count, 0);
-        fixed.resize(count, false);
-        let mut map = Map { start: extent.start, shift: step.ilog2(), used, fixed };
+        let (mut parts, large) = (room_for(count)?, room_for(if PLANS_MOVES { LARGE_SHARE + 1 } else { 0 })?);
+        parts.resize(count, Part::default());
+        let mut map = Map { start: extent.start, shift: step.ilog2(), parts, large, ungrown };
         map.walk(ground);
         Some(map)
     }
 
     fn walk(&mut self, ground: &dyn Ground) {
-        for chunk in chunks(ground, self.start).filter(|chunk| chunk.is_used) {
-            let (mut at, end) = (chunk.range.start - self.start, chunk.range.end - self.start);
-            while at < end {
-                let part = at >> self.shift;
-                let next = (part + 1) << self.shift;
-                if let Some(used) = self.used.get_mut(part) {
-                    *used += next.min(end) - at;
+        let extent = ground.extent();
+        let large = extent.len() / LARGE_SHARE + 1;
+        self.large.clear();
+        for mut chunk in chunks(ground, self.start) {
+            let (first, end) = (chunk.range.start - self.start, chunk.range.end - self.start);
+            let mut at = first;
+            while chunk.is_used && at < end {
+                let index = at >> self.shift;
+                let next = (index + 1) << self.shift;
+                if let Some(part) = self.parts.get_mut(index) {
+                    part.used += next.min(end) - at;
+                    part.blocks += usize::from(at == first);
                 }
                 at = next;
+            }
+            // The free chunk at the end grows with the heap.
+            if PLANS_MOVES && !chunk.is_used && chunk.range.end + 16 * WORD >= extent.end {
+                chunk.range.end = chunk.range.end.saturating_add(self.ungrown);
+            }
+            // The list must not be reallocated during the walk.
+            if PLANS_MOVES && chunk.range.len() >= large && self.large.len() < self.large.capacity() {
+                self.large.push(chunk);
             }
         }
     }
 
-    /// The window of `bytes` in which least is in use, if all of it may be movable and there is room for that elsewhere. Of equal
-    /// ones the last.
+    /// Excludes the windows that overlap `block`, which cannot move.
+    pub fn pin(&mut self, block: Range<usize>) {
+        if PLANS_MOVES && block.start >= self.start {
+            let (first, last) = ((block.start - self.start) >> self.shift, (block.end - self.start) >> self.shift);
+            self.parts.iter_mut().take(last + 1).skip(first).for_each(|part| part.is_fixed = true);
+        }
+    }
+
+    /// The bytes of the large blocks that overlap `window`, if each of them fits in a free chunk outside it.
+    fn plan_moves(&self, window: &Range<usize>) -> Option<usize> {
+        let overlaps = |range: &Range<usize>| range.start < window.end && window.start < range.end;
+        let (mut holes, mut count) = ([0; LARGE_SHARE], 0);
+        for (Chunk { range, .. }, hole) in self.large.iter().filter(|chunk| !chunk.is_used).zip(&mut holes) {
+            let outside = window.start.saturating_sub(range.start).max(range.end.saturating_sub(window.end));
+            *hole = outside.min(range.len());
+            count += 1;
+        }
+        let mut bytes = 0;
+        for Chunk { range, .. } in self.large.iter().filter(|chunk| chunk.is_used && overlaps(&chunk.range)) {
+            // The allocator takes the smallest chunk that fits.
+            *holes[..count].iter_mut().filter(|hole| **hole >= range.len()).min()? -= range.len();
+            bytes += range.len();
+        }
+        Some(bytes)
+    }
+
+    /// The window of `bytes` that takes the least time to clear, among those whose blocks may be movable and fit
+    /// elsewhere. Of equal ones the last. A few large values are cheaper to move than many small keys.
     pub fn window(&self, bytes: usize) -> Option<Range<usize>> {
         let (step, count) = (1usize << self.shift, (bytes >> self.shift) + 2);
-        let free: usize = self.used.iter().map(|used| step.saturating_sub(*used)).sum();
-        let mut best: Option<(usize, usize)> = None;
-        let (mut sum, mut fixed) = (0, 0);
-        for (at, used) in self.used.iter().enumerate() {
-            sum += used;
-            fixed += self.fixed[at] as usize;
+        let free: usize = self.parts.iter().map(|part| step.saturating_sub(part.used)).sum();
+        let (mut best, mut least) = (None, usize::MAX);
+        let (mut used, mut blocks, mut fixed) = (0, 0, 0);
+        for (at, part) in self.parts.iter().enumerate() {
+            used += part.used;
+            blocks += part.blocks;
+            fixed += usize::from(part.is_fixed);
             let Some(first) = (at + 1).checked_sub(count) else { continue };
-            if fixed == 0 && best.is_none_or(|(least, _)| sum <= least) {
-                best = Some((sum, first));
+            // The free memory outside is fragmented, and some pieces are too small.
+            let outside = free.saturating_sub((count * step).saturating_sub(used));
+            if fixed == 0 && outside >= used + used / 4 && blocks + used / BLOCK_COST <= least {
+                let start = self.start + first * step;
+                let window = start..start.saturating_add(count * step);
+                let large = if PLANS_MOVES { self.plan_moves(&window) } else { Some(0) };
+                let cost = large.map(|large| blocks + large.max(used) / BLOCK_COST);
+                if let Some(cost) = cost.filter(|&cost| cost <= least) {
+                    (best, least) = (Some(window), cost);
+                }
             }
-            sum -= self.used[first];
-            fixed -= self.fixed[first] as usize;
+            used -= self.parts[first].used;
+            blocks -= self.parts[first].blocks;
+            fixed -= usize::from(self.parts[first].is_fixed);
         }
-        let (used, first) = best?;
-        // What is free outside lies in pieces, of which some are too small.
-        let outside = free.saturating_sub((count * step).saturating_sub(used));
-        let start = self.start + first * step;
-        (outside >= used + used / 4).then_some(start..start + count * step)
+        best
     }
 
     /// Looks again after `window` was cleared: what is still in use there cannot be moved.
     pub fn look_again(&mut self, ground: &dyn Ground, window: &Range<usize>) {
-        self.used.fill(0);
+        for part in &mut self.parts {
+            (part.used, part.blocks) = (0, 0);
+        }
         self.walk(ground);
-        for part in (window.start - self.start) >> self.shift..(window.end - self.start) >> self.shift {
-            if let (Some(used), Some(fixed)) = (self.used.get(part), self.fixed.get_mut(part)) {
-                *fixed |= *used > 0;
+        for index in (window.start - self.start) >> self.shift..(window.end - self.start) >> self.shift {
+            if let Some(part) = self.parts.get_mut(index) {
+                part.is_fixed |= part.used > 0;
             }
+        }
+    }
+}
+
+/// A map is often allocated in the very free space that it then chooses.
+impl Relocate for Map {
+    fn relocate(&mut self, mover: &mut Mover) {
+        if PLANS_MOVES {
+            mover.vector(&mut self.parts);
+            mover.vector(&mut self.large);
         }
     }
 }
@@ -243,26 +346,27 @@ impl<'m> Mover<'m> {
     /// new one of the same size, for which there is room then. What is no block of this heap stays.
     #[inline]
     pub fn wants<T>(&mut self, block: *const T, bytes: usize) -> bool {
-        let at = (block as usize).wrapping_sub(WORD);
-        at < self.window.end && at + bytes + 16 * WORD > self.window.start && self.is_to_move(at, bytes)
+        self.size_to_move(block as usize, bytes).is_some_and(|size| self.count_move(has_piece(size)))
     }
 
-    #[cold]
-    fn is_to_move(&mut self, at: usize, bytes: usize) -> bool {
-        if self.is_stuck || bytes == 0 || at % WORD != 0 || !self.ground.extent().contains(&at) {
-            return false;
+    /// The usable size of the block at `block`, if it is in the window.
+    fn size_to_move(&self, block: usize, bytes: usize) -> Option<usize> {
+        let at = block.wrapping_sub(WORD);
+        let overlaps = at < self.window.end && at + bytes + 16 * WORD > self.window.start;
+        if !overlaps || self.is_stuck || bytes == 0 || at % WORD != 0 || !self.ground.extent().contains(&at) {
+            return None;
         }
         // SAFETY: a word in the heap. Where it is no chunk's the sizes do not fit, and nothing is done.
         let chunk = unsafe { chunk(at) };
         let fits = (bytes + WORD..=bytes + bytes / 2 + 16 * WORD).contains(&chunk.range.len());
-        chunk.is_used && fits && chunk.range.end > self.window.start && self.has_room(chunk.range.len() - WORD)
+        (chunk.is_used && fits && chunk.range.end > self.window.start).then(|| chunk.range.len() - WORD)
     }
 
-    fn has_room(&mut self, bytes: usize) -> bool {
-        let there_is = has_piece(bytes);
-        self.is_stuck |= !there_is;
-        self.moved += there_is as u64;
-        there_is
+    /// Records whether there is memory for a block that has to move, and returns that.
+    fn count_move(&mut self, has_room: bool) -> bool {
+        self.is_stuck |= !has_room;
+        self.moved += has_room as u64;
+        has_room
     }
 
     /// Moves the block at `block`, if it is to be moved.
@@ -270,10 +374,12 @@ impl<'m> Mover<'m> {
     /// # Safety
     /// It was allocated with `layout`, which has a size, and nothing but `block` points at it.
     pub unsafe fn block(&mut self, block: &mut NonNull<u8>, layout: Layout) {
-        if self.wants(block.as_ptr(), layout.size()) {
+        if self.size_to_move(block.as_ptr() as usize, layout.size()).is_some() {
             // SAFETY: by the caller's promise; the new block has the layout of the old one.
             unsafe {
-                if let Some(moved) = NonNull::new(alloc(layout)) {
+                let moved = NonNull::new(sparing(|| alloc(layout)));
+                self.count_move(moved.is_some());
+                if let Some(moved) = moved {
                     moved.copy_from_nonoverlapping(*block, layout.size());
                     dealloc(block.as_ptr(), layout);
                     *block = moved;

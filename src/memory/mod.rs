@@ -279,6 +279,9 @@ pub struct Counted<H> {
     held: AtomicPtr<Plug>,
 }
 
+/// Bytes that a plug leaves of a free chunk, so that the heap can enlarge it in place.
+const PLUG_GAP: usize = 64;
+
 /// A block that is held so that nobody else has it.
 struct Plug {
     next: *mut Plug,
@@ -395,15 +398,41 @@ impl<H: Heap> Counted<H> {
         }
     }
 
+    /// Whether any of the `size` bytes at `block` are behind the fence.
+    fn is_fenced(&self, block: *mut u8, size: usize) -> bool {
+        let at = block as usize;
+        at != 0 && at < self.fence[1].load(Relaxed) && at + size > self.fence[0].load(Relaxed)
+    }
+
+    /// Keeps `block` allocated until the fence is removed.
+    ///
+    /// # Safety
+    /// The heap returned `block` for `layout`, and it has no other owner.
+    unsafe fn hold(&self, block: *mut u8, layout: Layout) {
+        let plug = Plug { next: self.held.load(Relaxed), size: layout.size(), align: layout.align() };
+        // SAFETY: only a `Chunked` heap has a fence, and its blocks have room for three words.
+        unsafe { block.cast::<Plug>().write_unaligned(plug) };
+        self.held.store(block.cast(), Relaxed);
+    }
+
     /// Holds `block`, which lies behind the fence, and others like it, until one is had that does not.
     #[cold]
     #[inline(never)]
     fn beyond(&self, mut block: *mut u8, layout: Layout, again: &dyn Fn() -> *mut u8) -> *mut u8 {
-        while (self.fence[0].load(Relaxed)..self.fence[1].load(Relaxed)).contains(&(block as usize)) {
-            let plug = Plug { next: self.held.load(Relaxed), size: layout.size(), align: layout.align() };
-            // SAFETY: the block is nobody's, and has room for three words.
-            unsafe { block.cast::<Plug>().write_unaligned(plug) };
-            self.held.store(block.cast(), Relaxed);
+        while self.is_fenced(block, layout.size()) {
+            // SAFETY: the heap has just returned the block for this layout, and only a `Chunked` heap has a fence. A block
+            // that grows stays within a free chunk, so its size is valid for a layout.
+            unsafe {
+                // Take the rest of the free chunk too. Otherwise it would come back in thousands of small blocks.
+                let to_fence_end = self.fence[1].load(Relaxed) - block as usize;
+                let size = (layout.size() + compaction::free_after(block)).min(to_fence_end).saturating_sub(PLUG_GAP);
+                let grows = cfg!(feature = "fast-paths") && size > 2 * layout.size();
+                let grown = if grows { self.heap.realloc(block, layout, size) } else { null_mut() };
+                match grown.is_null() {
+                    true => self.hold(block, layout),
+                    false => self.hold(grown, Layout::from_size_align_unchecked(size, layout.align())),
+                }
+            }
             block = again();
         }
         block
@@ -449,6 +478,10 @@ unsafe impl<H: Heap> GlobalAlloc for Counted<H> {
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
         let block = hide_provenance(block);
         self.count(0, unsafe { self.heap.size_of(block) });
+        // The heap would offer it again for the next block that is moved.
+        if cfg!(feature = "fast-paths") && self.fence[1].load(Relaxed) != 0 && self.is_fenced(block, layout.size()) {
+            return unsafe { self.hold(block, layout) };
+        }
         unsafe { self.heap.dealloc(block, layout) }
     }
 
@@ -475,7 +508,7 @@ unsafe impl<H: Chunked> Ground for Counted<H> {
         self.fence(0..0);
         let mut next = self.held.swap(null_mut(), Relaxed);
         while !next.is_null() {
-            // SAFETY: `beyond` wrote it into a block that it had with this layout, and that nobody else knows.
+            // SAFETY: `hold` wrote it into a block that it had with this layout, and that nobody else knows.
             unsafe {
                 let plug = next.read_unaligned();
                 self.heap.dealloc(next.cast(), Layout::from_size_align_unchecked(plug.size, plug.align));

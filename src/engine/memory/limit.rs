@@ -6,6 +6,9 @@
 //! all the same, as in Redis. That ends where memory is above it by [`SLACK`]: from there on a command first undoes what the one
 //! before it added, however long that takes.
 //!
+//! A large command may exceed the limit by more ([`LENT`]). In a series of them, each evicts keys in proportion to
+//! its size ([`BYTES_PER_EVICTION`]), so that they share the work instead of leaving it all to the last.
+//!
 //! The allocator's own end is a limit too: there it gives up its reserve ([`crate::memory`]), and until that can be had again
 //! keys are evicted if the policy has some, else what would grow is refused.
 
@@ -16,6 +19,7 @@ use crate::engine::table::Command;
 use crate::engine::{Engine, SessionId};
 use crate::memory::{Ground, Usage};
 use crate::resp::{Args, Fault};
+use std::ops::Range;
 
 /// The part of `maxmemory` by which it may be passed for the sake of short commands: a sixteenth.
 const SLACK: usize = 16;
@@ -26,6 +30,16 @@ const LENT: usize = 4;
 
 /// How many times the size of a large command has to be free beside it.
 const SPARE: usize = 2;
+
+/// While memory is over the limit, a large command evicts up to one key for this many bytes of its arguments,
+/// beyond its slice.
+const BYTES_PER_EVICTION: usize = 400;
+
+/// Steps in a slice at the default `maxmemory-eviction-tenacity`. After as many, keys are evicted in bulk.
+const DEFAULT_SLICE: usize = 500;
+
+/// The least excess, in bytes, that is evicted in bulk once sampling has not been enough.
+const MIN_BULK: usize = 16 << 10;
 
 /// Bytes from which on keys are not chosen one after the other.
 pub(super) const MANY: usize = 256 << 10;
@@ -52,6 +66,11 @@ pub struct Memory {
     evicting: bool,
     /// By how much memory was over the limit after any slice at the least, since the limit was set or kept.
     left_over: usize,
+    /// The size of the last large command, until the excess is tolerable without it. Its arguments exist twice until the host
+    /// releases the request, and a tick or a pipelined command must not evict for the second copy all at once.
+    duplicated: usize,
+    /// The number of commands that had run before the last large one.
+    last_large: u64,
     /// Since when memory is over the limit (microseconds since 1970), and for how long it was before.
     over_since: Option<i64>,
     over_before: i64,
@@ -60,6 +79,8 @@ pub struct Memory {
     /// The heap that the data is in, and what was moved in it.
     pub(super) ground: Option<&'static dyn Ground>,
     pub(super) moves: Moves,
+    /// The addresses of the host's request buffer.
+    pub(super) pinned: Range<usize>,
     /// Bytes that were free, and wanted in one piece, when that was last not to be had.
     pub(super) in_vain: Option<(usize, usize)>,
     /// The most memory in use since the largest element was measured, and whether that element may be gone.
@@ -86,14 +107,17 @@ impl Default for Memory {
             startup: 0,
             limit: 0,
             unloaded: 0,
-            slice: 500,
+            slice: DEFAULT_SLICE,
             evicting: false,
             left_over: 0,
+            duplicated: 0,
+            last_large: 0,
             over_since: None,
             over_before: 0,
             has_long_forms: false,
             ground: None,
             moves: Moves::default(),
+            pinned: 0..0,
             in_vain: None,
             most_used: 0,
             may_have_shrunk: true,
@@ -187,6 +211,11 @@ impl Memory {
         self.evicting
     }
 
+    /// The excess that may be left to later commands and ticks.
+    fn tolerated(&self) -> usize {
+        self.left_over.max(self.limit / SLACK)
+    }
+
     /// Lets memory stay above its limit for now by the size of a large command, if as much again stays free several times over.
     fn lend(&mut self, size: usize) {
         if self.free_bytes() > SPARE * size {
@@ -265,10 +294,11 @@ impl Engine {
 
     fn hold_to_limit(&mut self, id: SessionId, command: Command, args: Args, grows: bool) -> Result<(), Fault> {
         let is_over = self.excess() > 0 && !self.loading.is_recovering();
-        if is_over && args.size() > MANY {
-            self.memory.lend(args.size());
-        }
-        let room = if is_over { self.make_room() } else { Room::Enough };
+        let room = match args.size() {
+            size if size > MANY => self.make_room_for_large(size, is_over),
+            _ if is_over => self.make_room(0),
+            _ => Room::Enough,
+        };
         let queue = self.session(id).and_then(|session| session.transaction.as_ref());
         // EXEC is refused for what it would run. What is queued takes memory of the program, whatever `maxmemory` says of it.
         let (refused, kept) = match (queue, command.spec.name) {
@@ -285,9 +315,26 @@ impl Engine {
         }
     }
 
-    /// Evicts until memory is within its limit, one slice at most while it is not far above it.
+    /// [`Engine::make_room`] for a command of `size` bytes, which may leave memory further above the limit.
     #[cold]
-    fn make_room(&mut self) -> Room {
+    fn make_room_for_large(&mut self, size: usize, is_over: bool) -> Room {
+        self.memory.duplicated = 0;
+        let commands = self.metrics.stats.commands;
+        let gap = commands.saturating_sub(std::mem::replace(&mut self.memory.last_large, commands));
+        let mut room = Room::Enough;
+        if is_over {
+            self.memory.lend(size);
+            // Where large commands are rare, the slices of the commands between them keep up.
+            let in_slices = usize::try_from(gap).unwrap_or(usize::MAX).saturating_mul(self.memory.slice / 2);
+            room = self.make_room((size / BYTES_PER_EVICTION).saturating_sub(in_slices));
+        }
+        self.memory.duplicated = size.min(self.memory.limit / LENT);
+        room
+    }
+
+    /// Evicts until memory is within its limit, at most one slice and `bulk_keys` further keys while it is not far above it.
+    #[cold]
+    fn make_room(&mut self, mut bulk_keys: usize) -> Room {
         let mut steps = 0;
         let mut excess;
         let room = loop {
@@ -297,9 +344,9 @@ impl Engine {
                 break Room::Enough;
             }
             let none_may_go = !self.may_evict();
-            if steps >= self.memory.slice
-                && (none_may_go || excess <= self.memory.left_over.max(self.memory.limit / SLACK))
-            {
+            // The part of the excess that cannot wait.
+            let urgent = excess.saturating_sub(self.memory.tolerated()).saturating_sub(self.memory.duplicated);
+            if steps >= self.memory.slice && (none_may_go || urgent == 0 && bulk_keys == 0) {
                 break if none_may_go { Room::None } else { Room::Soon };
             }
             // What is gone already comes first: it may be all that is needed.
@@ -312,11 +359,16 @@ impl Engine {
                 // What is evicted would be copied for them first.
                 steps += 1;
             } else if !self.load_eviction_candidates(excess) {
-                // What must go now goes in numbers.
-                let far = excess.saturating_sub(self.memory.left_over.max(self.memory.limit / SLACK));
-                if far > MANY && self.keyspace.evict_many(far) > 0 {
-                    self.settle_changes();
-                    continue;
+                // Sampling chooses better, and suffices if the values are large. Bulk eviction is faster for small ones.
+                if steps >= self.memory.slice.min(DEFAULT_SLICE) {
+                    let (bytes, max_keys) = if bulk_keys > 0 { (excess, bulk_keys) } else { (urgent, usize::MAX) };
+                    let evicted = if bytes > MIN_BULK { self.keyspace.evict_many(bytes, max_keys) } else { 0 };
+                    if evicted > 0 {
+                        bulk_keys = bulk_keys.saturating_sub(evicted);
+                        self.settle_changes();
+                        continue;
+                    }
+                    bulk_keys = 0;
                 }
                 match self.keyspace.evict_one() {
                     0 => break Room::None,
@@ -325,6 +377,9 @@ impl Engine {
             }
         };
         self.memory.evicting = room == Room::Soon;
+        if excess <= self.memory.tolerated() {
+            self.memory.duplicated = 0;
+        }
         self.memory.left_over = excess.min(self.memory.left_over);
         if steps > 0 {
             self.settle_changes();
@@ -334,13 +389,13 @@ impl Engine {
 
     /// Makes room as far as it can, for what grows without being a command; false where there is none.
     pub(crate) fn has_room(&mut self) -> bool {
-        self.excess() == 0 || self.make_room() != Room::None
+        self.excess() == 0 || self.make_room(0) != Room::None
     }
 
     /// A slice of eviction, for a tick; whether more is to be done.
     pub(in crate::engine) fn evict_some(&mut self) -> bool {
         if self.memory.evicting {
-            self.make_room();
+            self.make_room(0);
         }
         self.memory.evicting
     }

@@ -355,7 +355,7 @@ impl Entry {
     }
 
     /// What is remembered of its use, 24 bits: see [`super::access`].
-    #[inline]
+    #[inline(always)]
     pub fn access(&self) -> u32 {
         self.head() >> 8
     }
