@@ -208,6 +208,11 @@ impl Engine {
             lost();
             handled = self.handle(id, command, args, out, (db, resp3));
         }
+        while lacks && handled.as_ref().is_err_and(Fault::is_for_memory) && self.evict_for_retry(command) {
+            out.truncate(start);
+            lost();
+            handled = self.handle(id, command, args, out, (db, resp3));
+        }
         let handled = if lost() { Err(Fault::REPLY_LOST) } else { handled };
         let outcome = match handled {
             Ok(outcome) => outcome,

@@ -29,7 +29,7 @@ mod text;
 
 use crate::catalog::numbers::tick;
 use crate::engine::{Engine, SessionId, Setup};
-use crate::memory::{is_reserve_deferred, leaving};
+use crate::memory::{is_reserve_deferred, leaving, room_for};
 use crate::rdb::file::FileWriter;
 use crate::resp::{Args, Span};
 use js_sys::{Array, Uint8Array};
@@ -356,15 +356,27 @@ pub unsafe extern "C" fn door_request(door: *mut u8, length: usize) -> *mut u8 {
     if held < length {
         let Inner { engine, request, .. } = inner;
         let mut grow = || leaving(length - held, || request.try_reserve_exact(length - held).ok()).is_some();
-        // What is kept of it needs as much again.
-        if !(grow() || engine.make_piece(2 * length) && grow() || engine.make_piece(head + length) && grow()) {
+        if !(grow() || engine.make_piece_for_request(head + length) && grow()) {
             return std::ptr::null_mut();
         }
-        inner.request.resize(head + length, 0);
+        // `resize` writes one byte at a time when optimized for size.
+        // SAFETY: the capacity was reserved above, and the new bytes are initialized before they count.
+        unsafe {
+            inner.request.as_mut_ptr().add(head + held).write_bytes(0, length - held);
+            inner.request.set_len(head + length);
+        }
     } else if held > 8 * REQUEST && length <= REQUEST {
         inner.request.truncate(head + REQUEST);
-        inner.request.shrink_to_fit();
+        // Shrunk in place, it would split the large free chunk that the next large value needs.
+        match room_for(head + REQUEST) {
+            Some(mut moved) => {
+                moved.extend_from_slice(&inner.request);
+                inner.request = moved;
+            }
+            None => inner.request.shrink_to_fit(),
+        }
     }
+    inner.engine.memory.pin(&inner.request);
     inner.lane.shared.base = inner.request.as_ptr() as u32;
     inner.request[head..].as_mut_ptr()
 }
