@@ -52,7 +52,7 @@ pub(crate) const ACCESS_MASK: u32 = 0xFF_FFFF;
 /// Longest string that lies in its entry's block, in bytes. Longer ones have a buffer of their own, so that to move an
 /// entry's parts stays cheap; what that costs in memory is little beside so many bytes. Strings that were written into
 /// have one too, to grow in: a string in a buffer is what Redis calls `raw`.
-const SHORT_MAX: usize = 1024;
+const SHORT_MAX: usize = 4096;
 
 /// The flags' kind of value: an integer's is how many bytes it takes, from 3 on.
 const KIND: u8 = 15;

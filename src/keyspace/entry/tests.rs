@@ -30,7 +30,7 @@ fn an_entry_is_a_pointer_and_its_block_is_what_its_parts_need() {
         (b"-9223372036854775808", NEVER, 4 + 1 + 10 + 8),
         (b"", NEVER, 4 + 1 + 10 + 1),
         (&[b'x'; 300], NEVER, 4 + 1 + 10 + 2 + 300),
-        (&[b'x'; 1025], NEVER, 4 + 1 + 10 + POINTER),
+        (&[b'x'; SHORT_MAX + 1], NEVER, 4 + 1 + 10 + POINTER),
     ] {
         let entry = set(b"key:000000", value, deadline, 0);
         assert_eq!((entry.used(), entry.block_bytes()), (used, class(used)), "{}", value.escape_ascii());
