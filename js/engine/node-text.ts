@@ -1,4 +1,5 @@
 // Moves strings between Node and the engine as UTF-16, which the engine converts. src/wasm/text.rs explains why.
+import { Buffer } from "node:buffer";
 import { LONG, readText, type TextCodec, writeText } from "../resp/text.js";
 import type { InitOutput } from "../wasm/glue.js";
 import { SMALL_REQUEST } from "./door.js";
@@ -20,14 +21,9 @@ const isContinuation = (byte: number): boolean => byte >> 6 === 2;
 
 /**
  * Creates the codec for one engine, unless the engine was built without the conversions.
- * @param wrap creates a Buffer that shares the engine's memory
  * @param scratch returns the address of the request buffer, which is unused while a reply is read
  */
-export function nodeTextCodec(
-  wrap: (memory: ArrayBufferLike) => unknown,
-  exports: InitOutput,
-  scratch: () => number,
-): TextCodec | undefined {
+export function nodeTextCodec(exports: InitOutput, scratch: () => number): TextCodec | undefined {
   const { text_is_ascii: isAscii, text_to_utf16: toUtf16, text_to_utf8: toUtf8 } = exports;
   if (!toUtf8) return undefined;
   let wrapped: Uint8Array | undefined;
@@ -35,7 +31,7 @@ export function nodeTextCodec(
   const bufferOf = (bytes: Uint8Array): RawBuffer => {
     if (bytes !== wrapped) {
       wrapped = bytes;
-      buffer = wrap(bytes.buffer) as RawBuffer;
+      buffer = Buffer.from(bytes.buffer) as unknown as RawBuffer;
     }
     return buffer;
   };

@@ -16,7 +16,8 @@ import { useNodeReader } from "../resp/text.js";
 export * from "../index.js";
 
 useNodeReader(Buffer);
-Door.textCodec = (exports, scratch) => nodeTextCodec((memory) => Buffer.from(memory), exports, scratch);
+// Node 26 converts UTF-8 faster than the engine does.
+if (parseInt(process.versions.node) <= 24 && !process.versions.bun) Door.textCodec = nodeTextCodec;
 
 // To load `crypto` takes two milliseconds, a quarter of what a first reply did. The kernel's randomness is a file, on most systems.
 setSource(() => {

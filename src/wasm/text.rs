@@ -1,10 +1,10 @@
 //! Converts between UTF-8 and UTF-16, sixteen ASCII characters at a time.
 //!
-//! Node copies UTF-16 quickly, but takes several nanoseconds per character to encode or decode UTF-8 that is not ASCII.
+//! Node 20 copies UTF-16 quickly, but takes several nanoseconds per character to encode or decode UTF-8 that is not ASCII.
 //! `js/engine/node-text.ts` therefore copies strings as UTF-16, and calls these exports on the engine's buffers.
 
 use core::arch::wasm32::{
-    i8x16_narrow_i16x8, u16x8_extend_high_u8x16, u16x8_extend_low_u8x16, u16x8_gt, u16x8_splat, u8x16_bitmask,
+    i8x16_narrow_i16x8, u16x8_add_sat, u16x8_extend_high_u8x16, u16x8_extend_low_u8x16, u16x8_splat, u8x16_bitmask,
     u8x16_narrow_i16x8, v128, v128_load, v128_or, v128_store,
 };
 
@@ -56,8 +56,9 @@ pub unsafe extern "C" fn text_to_utf8(mut from: *const u16, units: usize, mut to
                 let (low, high) = (v128_load(from.cast()), v128_load(from.add(LANES / 2).cast()));
                 v128_store(to.cast(), u8x16_narrow_i16x8(low, high));
                 // The narrowed bytes cannot give the mask: units from 0x8000 count as negative, and become 0.
-                let limit = u16x8_splat(0x7F);
-                let mask = u8x16_bitmask(i8x16_narrow_i16x8(u16x8_gt(low, limit), u16x8_gt(high, limit)));
+                // This sum sets the sign of every unit that is not ASCII.
+                let bias = u16x8_splat(0x7F80);
+                let mask = u8x16_bitmask(i8x16_narrow_i16x8(u16x8_add_sat(low, bias), u16x8_add_sat(high, bias)));
                 // A branch, so that the next load does not wait for the mask.
                 if mask == 0 {
                     (from, to) = (from.add(LANES), to.add(LANES));
