@@ -1,26 +1,31 @@
 //! SHA-1 (FIPS 180-4): scripts are called by the hash of their text. Nothing is kept safe by it.
 
-fn mix(state: &mut [u32; 5], block: &[u8]) {
+/// Twenty rounds that share a constant and a function of three words.
+#[inline(always)]
+fn rounds(state: [u32; 5], words: &[u32], constant: u32, function: impl Fn(u32, u32, u32) -> u32) -> [u32; 5] {
+    let [mut a, mut b, mut c, mut d, mut e] = state;
+    for word in words {
+        let next = e.wrapping_add(constant).wrapping_add(*word).wrapping_add(function(b, c, d));
+        (e, d, c, b, a) = (d, c, b.rotate_left(30), a, next.wrapping_add(a.rotate_left(5)));
+    }
+    [a, b, c, d, e]
+}
+
+fn mix(state: &mut [u32; 5], mut block: &[u8]) {
     let mut words = [0u32; 80];
-    for (word, bytes) in words.iter_mut().zip(block.chunks_exact(4)) {
-        *word = u32::from_be_bytes([bytes[0], bytes[1], bytes[2], bytes[3]]);
+    for word in &mut words[..16] {
+        let Some((bytes, rest)) = block.split_first_chunk() else { break };
+        (*word, block) = (u32::from_be_bytes(*bytes), rest);
     }
     for at in 16..80 {
         words[at] = (words[at - 3] ^ words[at - 8] ^ words[at - 14] ^ words[at - 16]).rotate_left(1);
     }
-    let [mut a, mut b, mut c, mut d, mut e] = *state;
-    for (at, word) in words.iter().enumerate() {
-        let (mixed, constant) = match at / 20 {
-            0 => ((b & c) | (!b & d), 0x5a82_7999),
-            1 => (b ^ c ^ d, 0x6ed9_eba1),
-            2 => ((b & c) | (b & d) | (c & d), 0x8f1b_bcdc),
-            _ => (b ^ c ^ d, 0xca62_c1d6u32),
-        };
-        let next = a.rotate_left(5).wrapping_add(mixed).wrapping_add(e).wrapping_add(constant).wrapping_add(*word);
-        (e, d, c, b, a) = (d, c, b.rotate_left(30), a, next);
-    }
-    for (word, value) in state.iter_mut().zip([a, b, c, d, e]) {
-        *word = word.wrapping_add(value);
+    let mixed = rounds(*state, &words[..20], 0x5a82_7999, |b, c, d| (b & c) | (!b & d));
+    let mixed = rounds(mixed, &words[20..40], 0x6ed9_eba1, |b, c, d| b ^ c ^ d);
+    let mixed = rounds(mixed, &words[40..60], 0x8f1b_bcdc, |b, c, d| (b & c) | (b & d) | (c & d));
+    let mixed = rounds(mixed, &words[60..], 0xca62_c1d6, |b, c, d| b ^ c ^ d);
+    for at in 0..5 {
+        state[at] = state[at].wrapping_add(mixed[at]);
     }
 }
 

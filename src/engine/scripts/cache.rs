@@ -1,6 +1,7 @@
 //! The scripts that the machine has, by the SHA-1 of their text. Those that SCRIPT LOAD brought stay; of those that EVAL
 //! brought the last 500 do, or fewer if they are large.
 
+use super::recent::RecentBodies;
 use crate::bytes::sha1_hex;
 use crate::lua::{Machine, Pin, Value};
 use crate::resp::Fault;
@@ -54,10 +55,26 @@ struct Kept {
     used: Option<u64>,
 }
 
+/// The 40 hexadecimal digits of a hash in lower case, packed into words for fast comparison.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Key(u64, u64, u64, u64, u64);
+
+impl Key {
+    fn new(sha: &[u8; 40]) -> Key {
+        let word = |at: usize| {
+            let word = sha[at..].first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes));
+            // Copying bit 6 to bit 5 converts letters to lower case, and turns no other byte into a hexadecimal digit.
+            word | (word & 0x4040_4040_4040_4040) >> 1
+        };
+        Key(word(0), word(8), word(16), word(24), word(32))
+    }
+}
+
 /// See the head of this file.
 #[derive(Default)]
 pub(super) struct Cache {
-    scripts: OrderedMap<[u8; 40], Kept>,
+    scripts: OrderedMap<Key, Kept>,
+    recent: RecentBodies,
     uses: u64,
     evals: usize,
     /// The sum of `compiled` over the evictable scripts.
@@ -104,8 +121,7 @@ impl Cache {
     /// The script of that SHA-1, in any case.
     pub fn find(&mut self, sha: &[u8]) -> Result<Script, Fault> {
         let none = Fault::Text("NOSCRIPT No matching script. Please use EVAL.");
-        let Ok(mut key) = <[u8; 40]>::try_from(sha) else { return Err(none) };
-        key.make_ascii_lowercase();
+        let Ok(key) = sha.try_into().map(Key::new) else { return Err(none) };
         self.uses += 1;
         let kept = self.scripts.get_mut(&key).ok_or(none)?;
         kept.used = kept.used.map(|_| self.uses);
@@ -118,8 +134,7 @@ impl Cache {
 
     /// The flags of a cached script. This does not count as a use.
     pub fn flags(&self, sha: &[u8]) -> Option<u8> {
-        let mut key = <[u8; 40]>::try_from(sha).ok()?;
-        key.make_ascii_lowercase();
+        let key = Key::new(sha.try_into().ok()?);
         self.scripts.get(&key).map(|kept| kept.script.flags)
     }
 
@@ -137,9 +152,14 @@ impl Cache {
         is_request: bool,
     ) -> Result<Script, Fault> {
         let (flags, start) = shebang(source, is_request)?;
-        let sha = sha1_hex(source);
+        let remembered = self.recent.find(source).copied();
+        let sha = remembered.unwrap_or_else(|| sha1_hex(source));
         if let Ok(script) = self.find(&sha) {
-            if let Some(kept) = self.scripts.get_mut(&sha).filter(|kept| !by_eval && kept.used.is_some()) {
+            if by_eval {
+                if remembered.is_none() {
+                    self.recent.insert(source, sha);
+                }
+            } else if let Some(kept) = self.scripts.get_mut(&Key::new(&sha)).filter(|kept| kept.used.is_some()) {
                 kept.used = None;
                 self.evals -= 1;
                 self.eval_bytes -= kept.compiled;
@@ -151,7 +171,7 @@ impl Cache {
             let loaded = machine.load(&source[start..], b"@user_script");
             // The index doubles when it is full.
             let count = self.scripts.len();
-            let index_size = if count.is_power_of_two() { 2 * count * size_of::<([u8; 40], Kept)>() } else { 0 };
+            let index_size = if count.is_power_of_two() { 2 * count * size_of::<(Key, Kept)>() } else { 0 };
             let has_slot = machine.reserve_pin() && crate::memory::is_room_for(2 * index_size);
             match if has_slot { loaded } else { Err(Value::NIL) } {
                 Ok(function) => break (function, machine.used().saturating_sub(before).max(source.len())),
@@ -165,7 +185,7 @@ impl Cache {
         };
         let script = Script { name: sha.as_slice().into(), function: machine.pin(function), flags };
         let used = by_eval.then_some(self.uses);
-        self.scripts.insert(sha, Kept { script: script.clone(), size: source.len(), compiled, used });
+        self.scripts.insert(Key::new(&sha), Kept { script: script.clone(), size: source.len(), compiled, used });
         self.evals += by_eval as usize;
         self.eval_bytes += if by_eval { compiled } else { 0 };
         while self.evals > EVALS || self.evals > 1 && self.eval_bytes > EVAL_BYTES {

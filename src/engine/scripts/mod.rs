@@ -8,6 +8,7 @@ pub(super) mod function_commands;
 mod functions;
 mod library;
 mod outcome;
+mod recent;
 mod slices;
 
 use super::{Call, Engine, Memory, PowerHandler, Session, SessionId};
