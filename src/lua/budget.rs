@@ -37,7 +37,8 @@ impl Heap {
     /// Accounts for an allocation that is about to happen.
     #[inline(never)]
     pub fn take(&mut self, bytes: usize) -> Result<(), Fault> {
-        self.room_for(bytes)?;
+        self.check_limit(bytes)?;
+        self.host_room_for(bytes)?;
         self.count(bytes);
         Ok(())
     }

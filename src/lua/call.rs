@@ -334,6 +334,13 @@ impl Machine {
         if self.heap.used >= self.heap.threshold.get() {
             self.collect_below(self.delivered.0 + self.delivered.1);
         }
+        // The reply of the host, or the values of a resumed coroutine, are already in place.
+        if let ([.., frame], [.., Task::Wait]) = (&self.thread.frames[..], &self.thread.tasks[..]) {
+            let Frame { function, want, entry, .. } = *frame;
+            self.thread.frames.pop();
+            self.thread.tasks.pop();
+            return self.complete(function, self.delivered.1, want, entry);
+        }
         let (Some(frame), Some(task)) = (self.thread.frames.pop(), self.thread.tasks.pop()) else { return Ok(()) };
         let arguments = Arguments { function: frame.function, count: frame.base - frame.function - 1 };
         self.called_by_code = matches!(frame.entry, Entry::Call | Entry::Operation);

@@ -232,6 +232,7 @@ impl Machine {
 
     /// Ends the current program and frees all unreachable objects. The host must have pinned its values. O(n).
     pub fn collect_garbage(&mut self) {
+        self.drop_threads();
         self.stop();
         self.error = Value::NIL;
         self.collect();
@@ -293,6 +294,7 @@ impl Machine {
         let mut roots = vec![self.globals, self.error, self.next_function, self.index_function, Value::thread(MAIN)];
         roots.push(Value::thread(self.current));
         roots.extend_from_slice(&self.events);
+        roots.extend_from_slice(&self.argument_names);
         for root in roots {
             self.mark(root, &mut open);
         }
@@ -335,6 +337,7 @@ impl Machine {
 
     fn sweep(&mut self) {
         let heap = &mut self.heap;
+        heap.spare_arrays.refill(&mut heap.tables);
         heap.used += heap.strings.sweep()
             + heap.tables.sweep(|table| table.held() + size_of_val(table) + OVERHEAD)
             + heap.closures.sweep(|closure| closure.upvalues.len() * 4 + size_of_val(closure) + OVERHEAD)

@@ -173,7 +173,10 @@ impl Machine {
                     Op::GetGlobal => {
                         let environment = self.heap.closures.slots[closure].environment;
                         let (key, table) = (constants[i.c as usize], &self.heap.tables.slots[environment as usize]);
-                        let mut value = table.get(&self.heap.strings, key);
+                        let mut value = match key.is_short() {
+                            true => table.get_short(&self.heap.strings, key),
+                            false => table.get(&self.heap.strings, key),
+                        };
                         if value.is_nil() && table.meta != NONE {
                             save!();
                             match self.index(Value::table(environment), key, None)? {
@@ -201,7 +204,7 @@ impl Machine {
                         check_long!(key);
                         if object.is_table() {
                             let table = self.heap.table(object);
-                            let value = table.get(&self.heap.strings, key);
+                            let value = table.item(key).unwrap_or_else(|| table.get(&self.heap.strings, key));
                             if !value.is_nil() || table.meta == NONE {
                                 r!(i.a) = value;
                                 continue;

@@ -3,11 +3,14 @@
 //! Strings up to [`SHORT`] bytes are kept once, so that they are equal when their values are; longer ones are compared.
 
 use super::arena::{Arena, Mark};
+use super::budget::try_reserve;
 use super::function::{Closure, Proto, Upvalue};
 use super::libraries::Native;
+use super::spare::SpareArrays;
 use super::table::{walk, Hops, Table, NONE};
 use super::thread::Thread;
 use super::value::Value;
+use crate::bytes::{copy_bytes, same};
 use crate::memory;
 use std::cell::Cell;
 use std::rc::Rc;
@@ -37,8 +40,20 @@ pub(crate) const OVERHEAD: usize = 40;
 /// Initial size of the string table.
 const MIN_BUCKETS: usize = 1024;
 
+/// The number of slots that store short strings in an [`Inline`]. An arena fills its lowest slots first, so these hold
+/// the temporary strings of typical scripts, which then need no allocation.
+const INLINE_SLOTS: usize = 1536;
+
+/// The bytes of a short string in one of the first [`INLINE_SLOTS`] slots.
+#[derive(Clone, Copy)]
+struct Inline {
+    length: u8,
+    bytes: [u8; SHORT],
+}
+
 /// A string's bytes.
 pub(crate) struct Text {
+    /// Empty if the bytes are in an [`Inline`].
     bytes: Box<[u8]>,
     /// 0 for a long string whose hash was not needed yet.
     hash: Cell<u32>,
@@ -54,17 +69,22 @@ impl Default for Text {
 /// All strings.
 pub(crate) struct Strings {
     pub texts: Arena<Text>,
+    /// Indexed like `texts`.
+    inline: Vec<Inline>,
     /// The first short string of each chain.
     buckets: Vec<u32>,
     count: usize,
 }
 
 /// The hash of Redis' Lua, which the order of `pairs` shows. O(n): that of a long string is kept once it was needed.
-fn hash(bytes: &[u8]) -> u32 {
-    bytes
-        .iter()
-        .rev()
-        .fold(bytes.len() as u32, |hash, &byte| hash ^ (hash << 5).wrapping_add(hash >> 2).wrapping_add(byte as u32))
+#[inline(always)]
+fn hash(mut bytes: &[u8]) -> u32 {
+    let mut hash = bytes.len() as u32;
+    while let [rest @ .., byte] = bytes {
+        hash ^= (hash << 5).wrapping_add(*byte as u32).wrapping_add(hash >> 2);
+        bytes = rest;
+    }
+    hash
 }
 
 /// Compares two strings, and charges steps for a long common prefix.
@@ -79,20 +99,63 @@ pub(crate) fn compare_bytes(mut a: &[u8], mut b: &[u8]) -> std::cmp::Ordering {
 
 impl Strings {
     fn new() -> Self {
-        Strings { texts: Arena::default(), buckets: vec![NONE; MIN_BUCKETS], count: 0 }
+        Strings { texts: Arena::default(), inline: Vec::new(), buckets: vec![NONE; MIN_BUCKETS], count: 0 }
     }
 
     /// The bytes of a string.
-    #[inline(always)]
+    #[inline]
     pub fn bytes(&self, value: Value) -> &[u8] {
-        &self.texts.slots[value.place() as usize].bytes
+        self.bytes_at(value.place() as usize)
+    }
+
+    /// The bytes of the string in a slot, inlined for hot paths.
+    #[inline(always)]
+    pub fn bytes_at(&self, place: usize) -> &[u8] {
+        let allocated = &self.texts.slots[place].bytes;
+        match self.inline.get(place) {
+            Some(inline) if allocated.is_empty() => inline.bytes.get(..inline.length as usize).unwrap_or_default(),
+            _ => allocated,
+        }
+    }
+
+    /// Adds a short string that is not interned yet, and returns its slot.
+    fn intern(&mut self, hash: u32, bytes: &[u8]) -> Result<u32, Fault> {
+        if self.count == self.buckets.len() {
+            self.rehash(self.count * 2);
+        }
+        let place = self.texts.add(Text { hash: Cell::new(hash), ..Text::default() })?;
+        let index = place as usize;
+        if (self.inline.len()..INLINE_SLOTS).contains(&index) {
+            self.grow_inline(index);
+        }
+        match self.inline.get_mut(index) {
+            Some(inline) => {
+                inline.length = bytes.len() as u8;
+                let target = &mut inline.bytes[..bytes.len()];
+                // SAFETY: both slices have this length, and `target` is borrowed exclusively, so they do not overlap.
+                unsafe { copy_bytes(bytes.as_ptr(), target.as_mut_ptr(), bytes.len()) };
+            }
+            None => self.texts.slots[index].bytes = bytes.into(),
+        }
+        self.link(place);
+        Ok(place)
+    }
+
+    /// Extends `inline` beyond `index`, unless memory is short.
+    #[cold]
+    fn grow_inline(&mut self, index: usize) {
+        let length = (index + 1).next_multiple_of(INLINE_SLOTS / 6);
+        let additional = length - self.inline.len();
+        if try_reserve(&mut self.inline, additional).is_ok() {
+            self.inline.resize(length, Inline { length: 0, bytes: [0; SHORT] });
+        }
     }
 
     pub fn hash(&self, value: Value) -> u32 {
         let text = &self.texts.slots[value.place() as usize];
         if text.hash.get() == 0 {
             walk(text.bytes.len() / 4);
-            text.hash.set(hash(&text.bytes));
+            text.hash.set(hash(self.bytes(value)));
         }
         text.hash.get()
     }
@@ -112,13 +175,14 @@ impl Strings {
         a.len() == b.len() && compare_bytes(a, b).is_eq()
     }
 
+    #[inline(always)]
     fn find(&self, hash: u32, bytes: &[u8]) -> Option<u32> {
         let mut at = self.buckets[hash as usize & (self.buckets.len() - 1)];
         let mut hops = Hops::default();
         while at != NONE {
             hops.count();
             let text = &self.texts.slots[at as usize];
-            if text.hash.get() == hash && crate::bytes::same(&text.bytes, bytes) {
+            if text.hash.get() == hash && same(self.bytes_at(at as usize), bytes) {
                 return Some(at);
             }
             at = text.next;
@@ -161,7 +225,13 @@ impl Strings {
 
     /// Frees unmarked strings and returns the size of the survivors.
     pub fn sweep(&mut self) -> usize {
-        let live = self.texts.sweep(|text| text.bytes.len() + OVERHEAD);
+        let mut live = self.texts.sweep(|text| text.bytes.len() + OVERHEAD);
+        for (index, inline) in self.inline.iter_mut().enumerate() {
+            if matches!(self.texts.marks.get(index), None | Some(Mark::Free)) {
+                inline.length = 0;
+            }
+            live += inline.length as usize;
+        }
         self.rehash((live / OVERHEAD).min(self.texts.slots.len()).next_power_of_two().max(MIN_BUCKETS));
         live
     }
@@ -178,6 +248,7 @@ pub(crate) struct Proxy {
 pub(crate) struct Heap {
     pub strings: Strings,
     pub tables: Arena<Table>,
+    pub spare_arrays: SpareArrays,
     pub closures: Arena<Closure>,
     pub upvalues: Arena<Upvalue>,
     pub threads: Arena<Thread>,
@@ -206,6 +277,7 @@ impl Heap {
         Heap {
             strings: Strings::new(),
             tables: Arena::default(),
+            spare_arrays: SpareArrays::default(),
             closures: Arena::default(),
             upvalues: Arena::default(),
             threads: Arena::default(),
@@ -238,12 +310,7 @@ impl Heap {
             return Ok(Value::short(place, hash));
         }
         self.take(bytes.len() + OVERHEAD)?;
-        if self.strings.count == self.strings.buckets.len() {
-            self.strings.rehash(self.strings.count * 2);
-        }
-        let place = self.strings.texts.add(Text { bytes: bytes.into(), hash: Cell::new(hash), next: NONE })?;
-        self.strings.link(place);
-        Ok(Value::short(place, hash))
+        Ok(Value::short(self.strings.intern(hash, bytes)?, hash))
     }
 
     /// The bytes from `start` to `end` of a string, as one.
@@ -289,8 +356,10 @@ impl Heap {
     pub fn new_table(&mut self, array: usize, nodes: usize) -> Result<u32, Fault> {
         let mut table = Table::default();
         self.take(OVERHEAD + size_of::<Table>() + Table::bytes(array, Table::node_count(nodes)))?;
-        if array | nodes != 0 {
+        if nodes != 0 {
             table.resize(&self.strings, array, nodes);
+        } else if array != 0 {
+            table.array = self.spare_arrays.take(array);
         }
         self.tables.add(table)
     }

@@ -14,6 +14,11 @@ pub(crate) const WINDOW: usize = 256;
 /// Places that are always there behind the arguments of a native.
 pub(crate) const MARGIN: usize = 64;
 
+/// The largest stack, in values, whose allocation is reused by the next program.
+const MAX_REUSED_STACK: usize = 1024;
+/// The same for frames, tasks and open upvalues.
+const MAX_REUSED_FRAMES: usize = 16;
+
 /// The place of the main thread.
 pub(crate) const MAIN: u32 = 0;
 
@@ -78,6 +83,8 @@ pub struct Machine {
     pub(crate) string_meta: u32,
     /// The names of the metamethods, see [`super::operations::Event`].
     pub(crate) events: Vec<Value>,
+    /// The strings `KEYS` and `ARGV`.
+    pub(crate) argument_names: [Value; 2],
     /// Whether a call instruction runs the current native.
     pub(crate) called_by_code: bool,
     /// What a native calls, and what it goes on with.
@@ -121,6 +128,7 @@ impl Machine {
             globals: Value::NIL,
             string_meta: NONE,
             events: Vec::new(),
+            argument_names: [Value::NIL; 2],
             called_by_code: false,
             next_task: Task::None,
             next_call: (0, 0),
@@ -187,23 +195,21 @@ impl Machine {
             return;
         }
         self.thread.stack[0] = function;
-        self.thread.stack[1..=arguments.len()].copy_from_slice(arguments);
+        self.write_stack(1, arguments);
         self.next_call = (0, arguments.len() as u32);
         self.signal = Signal::Begin;
     }
 
     /// Ends what runs, whatever it waits for, and forgets its results.
     pub fn stop(&mut self) {
-        loop {
-            // Closures that outlive the program keep their variables.
-            self.close_upvalues(0);
-            self.heap.give_back(
-                self.thread.stack.len() * size_of::<Value>() + self.thread.frames.capacity() * size_of::<Frame>(),
-            );
-            match std::mem::take(&mut self.thread).resumer {
-                NONE => break,
-                resumer => self.thread = std::mem::take(&mut self.heap.threads.slots[resumer as usize]),
-            }
+        let thread = &self.thread;
+        let frames = thread.frames.capacity().max(thread.tasks.capacity()).max(thread.open.capacity());
+        let has_returned = thread.resumer == NONE && thread.frames.is_empty() && thread.open.is_empty();
+        if has_returned && thread.stack.capacity() <= MAX_REUSED_STACK && frames <= MAX_REUSED_FRAMES {
+            self.heap.give_back(thread.stack.len() * size_of::<Value>());
+            self.thread.reset();
+        } else {
+            self.drop_threads();
         }
         // A call from the host is the first that 5.1 makes to itself.
         self.thread.depth = 1;
@@ -217,6 +223,21 @@ impl Machine {
         self.heap.steps = 0;
         take_walked();
         self.delivered = (0, 0);
+    }
+
+    /// Frees the running thread and the threads that resumed it.
+    pub(crate) fn drop_threads(&mut self) {
+        loop {
+            // Closures that outlive the program keep their variables.
+            self.close_upvalues(0);
+            self.heap.give_back(
+                self.thread.stack.len() * size_of::<Value>() + self.thread.frames.capacity() * size_of::<Frame>(),
+            );
+            match std::mem::take(&mut self.thread).resumer {
+                NONE => break,
+                resumer => self.thread = std::mem::take(&mut self.heap.threads.slots[resumer as usize]),
+            }
+        }
     }
 
     /// Runs what was started for about so many steps.
@@ -248,6 +269,7 @@ impl Machine {
     }
 
     /// The arguments of the host's function that was called.
+    #[inline(always)]
     pub fn arguments(&self) -> &[Value] {
         let (start, count) = self.next_call;
         self.thread.stack.get(start as usize..(start + count) as usize).unwrap_or_default()
@@ -261,8 +283,17 @@ impl Machine {
             self.exhausted();
             return;
         }
-        self.thread.stack[start..start + values.len()].copy_from_slice(values);
+        self.write_stack(start, values);
         self.delivered = (start as u32, values.len() as u32);
+    }
+
+    /// Copies a few values to the stack. `copy_from_slice` would be a call out of the wasm module.
+    #[inline(always)]
+    fn write_stack(&mut self, mut at: usize, values: &[Value]) {
+        for &value in values {
+            self.thread.stack[at] = value;
+            at += 1;
+        }
     }
 
     /// Has the host's function that was called end with an error.
@@ -315,7 +346,7 @@ impl Machine {
     /// The bytes of a string; empty for anything else.
     pub fn bytes(&self, value: Value) -> &[u8] {
         if value.is_string() {
-            self.heap.strings.bytes(value)
+            self.heap.strings.bytes_at(value.place() as usize)
         } else {
             b""
         }
@@ -350,6 +381,23 @@ impl Machine {
         if !bad && self.heap.set(table, key, value).is_err() {
             self.exhausted();
         }
+    }
+
+    /// Like [`Machine::set`] for the integer key `index`.
+    pub fn set_item(&mut self, table: Value, index: usize, value: Value) {
+        if table.is_table() {
+            if let Some(item) = self.heap.table_mut(table).array.get_mut(index.wrapping_sub(1)) {
+                *item = value;
+                return;
+            }
+        }
+        self.set(table, Value::calculated(index as f64), value);
+    }
+
+    /// Sets the globals `KEYS` and `ARGV`, which change with every script.
+    pub fn set_argument_globals(&mut self, [keys, arguments]: [Value; 2]) {
+        self.set(self.globals, self.argument_names[0], keys);
+        self.set(self.globals, self.argument_names[1], arguments);
     }
 
     /// Puts a value under a name.

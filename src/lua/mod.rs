@@ -38,6 +38,7 @@ mod machine;
 mod names;
 mod number;
 mod operations;
+mod spare;
 mod table;
 mod thread;
 mod value;

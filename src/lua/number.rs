@@ -34,6 +34,21 @@ pub(crate) fn power(a: f64, b: f64) -> f64 {
 /// A number as text: blanks around it are fine, what follows a zero byte is not looked at.
 #[inline(never)]
 pub(crate) fn read(text: &[u8]) -> Option<f64> {
+    // Most numbers are integers of up to 15 digits, which a double holds exactly.
+    if (1..16).contains(&text.len()) {
+        let (mut value, mut rest) = (0, text);
+        while let [digit @ b'0'..=b'9', after @ ..] = rest {
+            (value, rest) = (value * 10 + (digit - b'0') as i64, after);
+        }
+        if rest.is_empty() {
+            return Some(value as f64);
+        }
+    }
+    read_any(text)
+}
+
+#[inline(never)]
+fn read_any(text: &[u8]) -> Option<f64> {
     let space = |byte: &u8| matches!(byte, b' ' | 9..=13);
     let mut text = c_text(text);
     while let Some(rest) = text.split_first().filter(|(first, _)| space(first)) {
@@ -41,10 +56,6 @@ pub(crate) fn read(text: &[u8]) -> Option<f64> {
     }
     while let Some(rest) = text.split_last().filter(|(last, _)| space(last)) {
         text = rest.1;
-    }
-    // Most are short integers.
-    if text.len() < 16 && !text.is_empty() && text.iter().all(u8::is_ascii_digit) {
-        return Some(text.iter().fold(0u64, |value, digit| value * 10 + (digit - b'0') as u64) as f64);
     }
     read_start(text).filter(|&(_, length)| length == text.len()).map(|(number, _)| number)
 }

@@ -288,7 +288,7 @@ impl Machine {
         if value.is_number() {
             Some(value.raw_number())
         } else if value.is_string() {
-            let text = self.heap.strings.bytes(value);
+            let text = self.heap.strings.bytes_at(value.place() as usize);
             if value.is_long() {
                 walk(text.len() / 2);
             }
@@ -413,7 +413,7 @@ impl Machine {
     /// Appends a string or a number as text; whether it was one.
     pub(crate) fn push_text(&self, out: &mut Vec<u8>, value: Value) -> bool {
         if value.is_string() {
-            out.extend_from_slice(self.heap.strings.bytes(value));
+            crate::bytes::append(out, self.heap.strings.bytes_at(value.place() as usize));
         } else if value.is_number() {
             number::push(out, value.raw_number());
         } else {

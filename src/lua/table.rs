@@ -149,6 +149,13 @@ impl Table {
         }
     }
 
+    /// The value under `key`, if that is an index into the array.
+    #[inline(always)]
+    pub fn item(&self, key: Value) -> Option<Value> {
+        // Every other type is a NaN, which is no index.
+        self.array.get(index(key.raw_number())? as usize - 1).copied()
+    }
+
     fn get_number(&self, number: f64) -> Value {
         self.find_number(number).map_or(Value::NIL, |at| self.nodes[at].value)
     }
@@ -186,7 +193,7 @@ impl Table {
         let mut hops = Hops::default();
         loop {
             let node = self.nodes.get(at)?;
-            if strings.same(node.key, key) {
+            if node.key == key || key.is_long() && strings.same(node.key, key) {
                 return Some(at);
             }
             hops.count();

@@ -89,6 +89,13 @@ pub(crate) struct Thread {
 }
 
 impl Thread {
+    /// Empties a main thread that has returned, and keeps its allocations for the next program.
+    pub fn reset(&mut self) {
+        debug_assert!(self.tasks.is_empty());
+        self.stack.clear();
+        (self.top, self.status, self.capacity) = (0, Status::Dead, FRAMES);
+    }
+
     /// Bytes that the thread has allocated.
     pub fn size(&self) -> usize {
         self.stack.len() * size_of::<Value>()

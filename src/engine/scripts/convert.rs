@@ -3,6 +3,7 @@
 use crate::bytes::number::parse_f64;
 use crate::lua::{Machine, Value};
 use crate::resp::{is_lost, piece, Args, Fault, Piece, Reply};
+use std::ops::Range;
 
 /// A table that is being filled with the replies that follow.
 struct Filled {
@@ -30,24 +31,21 @@ fn named(machine: &mut Machine, name: &[u8], value: Value) -> Value {
 
 /// Creates the tables of keys and arguments. A script gets them as the globals `KEYS` and `ARGV`.
 pub(super) fn create_arguments(machine: &mut Machine, args: Args, keys: usize, is_function: bool) -> [Value; 2] {
-    let tables = [3..3 + keys, 3 + keys..args.len()].map(|range| {
-        let table = machine.table(range.len(), 0);
-        for (index, at) in range.enumerate() {
-            let value = machine.string(args.at(at));
-            machine.set(table, Value::number((index + 1) as f64), value);
-        }
-        table
-    });
+    let tables = [string_list(machine, args, 3..3 + keys), string_list(machine, args, 3 + keys..args.len())];
     if !is_function && !machine.is_full() {
-        set_argument_globals(machine, tables);
+        machine.set_argument_globals(tables);
     }
     tables
 }
 
-/// Sets `KEYS` and `ARGV`.
-pub(super) fn set_argument_globals(machine: &mut Machine, [keys, arguments]: [Value; 2]) {
-    machine.set_field(machine.globals(), b"KEYS", keys);
-    machine.set_field(machine.globals(), b"ARGV", arguments);
+/// A table with a range of the arguments.
+fn string_list(machine: &mut Machine, args: Args, range: Range<usize>) -> Value {
+    let (table, start) = (machine.table(range.len(), 0), range.start);
+    for at in range {
+        let value = machine.string(args.at(at));
+        machine.set_item(table, at - start + 1, value);
+    }
+    table
 }
 
 /// The value of a whole reply that a command wrote.
@@ -124,7 +122,7 @@ pub(super) fn value_of(machine: &mut Machine, mut reply: &[u8], resp3: bool) -> 
                     filled.left -= 1;
                     match &mut filled.kind {
                         Fill::Array(at) => {
-                            machine.set(filled.table, Value::number(*at as f64), value);
+                            machine.set_item(filled.table, *at, value);
                             *at += 1;
                         }
                         Fill::Map(key @ None) => *key = Some(value),

@@ -3,7 +3,7 @@
 use super::convert::{error, value_of};
 use super::{Run, Script};
 use crate::bytes::number::{push_f64, push_i64};
-use crate::bytes::sha1_hex;
+use crate::bytes::{append, sha1_hex};
 use crate::commands::spec::flags;
 use crate::engine::call::OnWait;
 use crate::engine::effects::{LOG, REPLICAS};
@@ -29,6 +29,10 @@ pub(super) const FUNCTIONS: &[&str] = &[
     "debug",
     "register_function",
 ];
+
+/// The numbers of `call` and `pcall`.
+const CALL: u32 = 0;
+const PCALL: u32 = 1;
 
 /// How many of them scripts find: the last one is for libraries.
 const COMMON: usize = FUNCTIONS.len() - 1;
@@ -122,8 +126,11 @@ const RETAINED: usize = 16 << 10;
 /// An upper bound for the total length of the current call's arguments as strings.
 pub(super) fn argument_size(machine: &Machine) -> usize {
     const MAX_NUMBER_LENGTH: usize = 32;
-    let length = |&value: &Value| if value.is_number() { MAX_NUMBER_LENGTH } else { machine.bytes(value).len() };
-    machine.arguments().iter().map(length).fold(0, usize::saturating_add)
+    let mut size = 0usize;
+    for &value in machine.arguments() {
+        size = size.saturating_add(if value.is_number() { MAX_NUMBER_LENGTH } else { machine.bytes(value).len() });
+    }
+    size
 }
 
 const FEW_FOR_LOG: &str = "ERR redis.log() requires two arguments or more.";
@@ -131,30 +138,41 @@ const FEW_FOR_LOG: &str = "ERR redis.log() requires two arguments or more.";
 impl Engine {
     /// Does what a script called.
     pub(super) fn serve_script(&mut self, machine: &mut Machine, run: &mut Run, words: &mut Words, number: u32) {
+        match number {
+            CALL | PCALL => self.serve_call(machine, run, words, number == CALL),
+            _ => self.serve_utility(machine, run, words, number),
+        }
+        words.trim();
+    }
+
+    /// `redis.call`, which `raises` errors, and `redis.pcall`.
+    #[inline(always)]
+    fn serve_call(&mut self, machine: &mut Machine, run: &mut Run, words: &mut Words, raises: bool) {
+        let answer = match gather(machine, words) {
+            Ok(()) => self.call_from_script(run, words).map_err(|fault| self.count_rejection(words, fault)),
+            Err(text) => Err((Fault::Text(text), false)),
+        };
+        let (value, failed) = match answer {
+            Ok(()) => (
+                machine.build(|machine| value_of(machine, &words.reply, run.resp3)),
+                matches!(words.reply[..], [b'-', ..]),
+            ),
+            Err((fault, is_counted)) => (error(machine, &fault.bytes(), is_counted), true),
+        };
+        match failed && raises {
+            true => machine.raise(value),
+            false => machine.answer(&[value]),
+        }
+        machine.charge(words.reply.len() / 16);
+    }
+
+    /// The functions that run no command.
+    #[inline(never)]
+    fn serve_utility(&mut self, machine: &mut Machine, run: &mut Run, words: &mut Words, number: u32) {
         let name = FUNCTIONS.get(number as usize).copied().unwrap_or_default();
         let given = machine.arguments().len();
         let first = machine.arguments().first().copied().unwrap_or(Value::NIL);
         let answer: Raised = match name {
-            "call" | "pcall" => {
-                let answer = match gather(machine, words) {
-                    Ok(()) => self.call_from_script(run, words).map_err(|fault| self.count_rejection(words, fault)),
-                    Err(text) => Err((Fault::Text(text), false)),
-                };
-                let (value, failed) = match answer {
-                    Ok(()) => (
-                        machine.build(|machine| value_of(machine, &words.reply, run.resp3)),
-                        words.reply.first() == Some(&b'-'),
-                    ),
-                    Err((fault, is_counted)) => (error(machine, &fault.bytes(), is_counted), true),
-                };
-                match failed && name == "call" {
-                    true => machine.raise(value),
-                    false => machine.answer(&[value]),
-                }
-                machine.charge(words.reply.len() / 16);
-                words.trim();
-                return;
-            }
             "error_reply" | "status_reply" if given != 1 || !first.is_string() => {
                 Ok(error(machine, b"ERR wrong number or type of arguments", false))
             }
@@ -211,7 +229,6 @@ impl Engine {
             "breakpoint" => Ok(Value::FALSE),
             _ => Ok(Value::NIL),
         };
-        words.trim();
         match answer {
             Ok(Value::NIL) if name != "breakpoint" => machine.answer(&[]),
             Ok(value) => machine.answer(&[value]),
@@ -322,7 +339,7 @@ fn gather(machine: &mut Machine, words: &mut Words) -> Result<(), &'static str> 
     for &value in machine.arguments() {
         let start = words.bytes.len();
         if value.is_string() {
-            words.bytes.extend_from_slice(machine.bytes(value));
+            append(&mut words.bytes, machine.bytes(value));
         } else if let Some(number) = value.as_number() {
             // Whole numbers never come in the notation of doubles.
             match number as i64 {
@@ -340,11 +357,12 @@ fn gather(machine: &mut Machine, words: &mut Words) -> Result<(), &'static str> 
 /// The command that a script names. Its arity is checked by who runs it.
 fn find_command(table: &Table, args: Args) -> Result<Command, Fault> {
     const UNKNOWN: Fault = Fault::Text("ERR Unknown Redis command called from script");
-    let command =
-        table.find_name(&table.real_name(excerpt(args.at(0)))).filter(|command| !command.spec.name.contains('|'));
-    let command = command.ok_or(UNKNOWN)?;
-    match args.get(1) {
-        Some(sub) if command.has_subcommands => table.find_sub(command.spec, sub).ok_or(UNKNOWN),
-        _ => Ok(command),
+    let Some(command) = table.look_up(&table.real_name(excerpt(args.at(0)))) else { return Err(UNKNOWN) };
+    if !command.is_plain && command.spec.name.contains('|') {
+        return Err(UNKNOWN);
+    }
+    match command.has_subcommands && args.len() > 1 {
+        true => table.find_sub(command.spec, args.at(1)).ok_or(UNKNOWN),
+        false => Ok(*command),
     }
 }

@@ -66,3 +66,30 @@ fn a_library_that_cannot_be_reloaded_is_reported_and_not_dropped() {
     assert_eq!(ask(&mut engine, id, "FUNCTION DELETE a"), "+OK\r\n");
     assert_eq!(ask(&mut engine, id, "FCALL b 0"), ":20000000\r\n");
 }
+
+#[test]
+fn reused_slots_and_arrays_never_show_earlier_values() {
+    let mut engine = engine();
+    let id = engine.open(true);
+    // Each round has more strings than are stored inline, of every short length, and keeps some across a collection.
+    let script = "local kept = {} \
+        local function text(i) return (ARGV[1] .. i .. ('x'):rep(50)):sub(1, i % 45) end \
+        for i = 1, 3000 do local s, t = text(i), {i, i, i} if i % 3 == 0 then kept[i] = s end end \
+        collectgarbage() \
+        for i = 1, 3000 do assert(next({nil, nil, nil}) == nil) assert(i % 3 > 0 or kept[i] == text(i)) end \
+        return #KEYS .. #ARGV .. ARGV[1]";
+    for round in 0..4 {
+        assert_eq!(ask(&mut engine, id, &format!("EVAL \"{script}\" 0 {round}")), format!("$3\r\n01{round}\r\n"));
+    }
+}
+
+#[test]
+fn short_strings_count_toward_the_heap_wherever_they_are_stored() {
+    let mut engine = engine();
+    let id = engine.open(true);
+    let script = "local t = {} for i = 1, 4000 do t[i] = false end \
+        local function used() collectgarbage() return collectgarbage('count') * 1024 end \
+        local before = used() for i = 1, 4000 do t[i] = ('%030d'):format(i) end return (used() - before) / 4000 + 0.5";
+    // 30 bytes and the overhead of an object.
+    assert_eq!(ask(&mut engine, id, &format!("EVAL \"{script}\" 0")), ":70\r\n");
+}

@@ -13,7 +13,7 @@ mod slices;
 
 use super::{Call, Engine, Memory, PowerHandler, Session, SessionId};
 use crate::bytes::number::parse_i64;
-use crate::commands::spec::Spec;
+use crate::commands::spec::{flags, Spec};
 use crate::commands::{Handled, Outcome};
 use crate::keyspace::Keyspace;
 use crate::lua::{self, Machine};
@@ -206,7 +206,7 @@ impl Scripts {
     /// Puts the interpreter back after [`Scripts::take`], and releases the data of a finished script.
     fn put(&mut self, mut interpreter: Box<Interpreter>) {
         if interpreter.paused.is_none() {
-            convert::set_argument_globals(&mut interpreter.machine, [lua::Value::NIL; 2]);
+            interpreter.machine.set_argument_globals([lua::Value::NIL; 2]);
             interpreter.machine.clean_up();
         }
         self.interpreter = Some(interpreter);
@@ -385,7 +385,7 @@ fn count_keys(args: Args) -> Result<usize, Fault> {
 impl Engine {
     fn begin_script(&mut self, scripts: &mut Interpreter, call: &mut Call, script: Script, keys: usize) -> Handled {
         let id = call.session;
-        let is_read_only = call.spec.name.ends_with("_ro");
+        let is_read_only = call.spec.has(flags::READONLY);
         let flags = script.flags | if is_read_only { Script::NO_WRITES } else { 0 };
         let lacks_memory = !self.has_room();
         let Some(session) = self.session(id) else { return Ok(Outcome::Done) };
@@ -411,7 +411,7 @@ impl Engine {
         if self.cluster.is_enabled() && script.flags & Script::NO_CLUSTER != 0 {
             return Err(Fault::Text("ERR Can not run script on cluster, 'no-cluster' flag is set."));
         }
-        let slot = (keys > 0).then(|| crate::bytes::key_slot(call.args.at(3)));
+        let slot = (keys > 0 && self.cluster.is_enabled()).then(|| crate::bytes::key_slot(call.args.at(3)));
         let mut run = Run {
             script,
             spec,

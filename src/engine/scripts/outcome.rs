@@ -32,7 +32,7 @@ impl Interpreter {
             }
             lua::Outcome::Failed(failure) => answer_failure(table, metrics, machine, run, failure, reply),
             lua::Outcome::OutOfMemory => {
-                convert::set_argument_globals(machine, [Value::NIL; 2]);
+                machine.set_argument_globals([Value::NIL; 2]);
                 machine.collect_garbage();
                 if run.has(Script::FUNCTION) {
                     self.functions.release_state(machine, self.environment, &run.script.name);

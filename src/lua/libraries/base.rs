@@ -270,7 +270,7 @@ fn select(machine: &mut Machine, arguments: Arguments) -> Result {
 }
 
 fn tonumber(machine: &mut Machine, arguments: Arguments) -> Result {
-    let base = machine.optional_integer(arguments, 2, 10)? as i32;
+    let base = if arguments.count < 2 { 10 } else { machine.optional_integer(arguments, 2, 10)? as i32 };
     if base == 10 {
         let value = machine.any(arguments, 1)?;
         let number = machine.to_number(value);

@@ -177,6 +177,7 @@ pub(super) fn open(machine: &mut Machine) -> Result<(), Fault> {
         let name = machine.heap.string(name)?;
         machine.events.push(name);
     }
+    machine.argument_names = [machine.heap.string(b"KEYS")?, machine.heap.string(b"ARGV")?];
     machine.globals = Value::table(machine.heap.new_table(0, 0)?);
     base::open(machine)?;
     tables::open(machine)?;
