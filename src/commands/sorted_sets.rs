@@ -287,7 +287,7 @@ commands! {
 }
 
 /// Writes a member.
-#[inline]
+#[cfg_attr(feature = "fast-paths", inline(always))]
 fn write_member(reply: &mut Reply, member: Item) {
     match member {
         Item::Bytes(bytes) => reply.bulk(bytes),
@@ -301,7 +301,7 @@ fn open_entries(reply: &mut Reply, count: usize, scores: bool) {
 }
 
 /// Writes one entry of an array that [`open_entries`] opened.
-#[inline]
+#[cfg_attr(feature = "fast-paths", inline(always))]
 fn write_entry(reply: &mut Reply, member: Item, score: f64, scores: bool) {
     if scores && reply.resp3() {
         reply.array(2);
@@ -313,9 +313,9 @@ fn write_entry(reply: &mut Reply, member: Item, score: f64, scores: bool) {
 }
 
 /// Writes a whole walk.
-fn write_range(reply: &mut Reply, range: Range, scores: bool) {
+fn write_range(reply: &mut Reply, mut range: Range, scores: bool) {
     open_entries(reply, range.len(), scores);
-    for (member, score) in range {
+    while let Some((member, score)) = range.take_one() {
         write_entry(reply, member, score, scores);
     }
 }

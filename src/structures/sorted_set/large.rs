@@ -159,12 +159,13 @@ impl Large {
     }
 
     pub fn cursor(&self, rank: usize) -> Option<Cursor> {
-        Some(self.tree.cursor(&self.tree.find_rank(rank)?))
+        self.tree.cursor(rank)
     }
 
+    #[cfg_attr(feature = "fast-paths", inline(always))]
     pub fn walk(&self, cursor: &mut Cursor, reverse: bool) -> (&[u8], f64) {
         let (score, id) = self.tree.walk(cursor, reverse);
-        (self.members.member(id), score)
+        (self.members.member_inline(id), score)
     }
 
     pub fn take(&mut self, rank: usize, take: impl FnOnce(&[u8], f64)) -> bool {

@@ -132,7 +132,7 @@ impl Members {
             + (self.directory.capacity() + self.open.capacity()) * size_of::<u32>()
     }
 
-    #[inline]
+    #[cfg_attr(feature = "fast-paths", inline(always))]
     fn slot(&self, id: u32) -> &Slot {
         &self.chunks[id as usize / CHUNK].slots[id as usize % CHUNK]
     }
@@ -140,6 +140,12 @@ impl Members {
     /// The member of a live `id`.
     #[inline]
     pub fn member(&self, id: u32) -> &[u8] {
+        self.member_inline(id)
+    }
+
+    /// [`Members::member`], inlined for walks.
+    #[cfg_attr(feature = "fast-paths", inline(always))]
+    pub fn member_inline(&self, id: u32) -> &[u8] {
         slot_member(self.slot(id))
     }
 
@@ -351,7 +357,7 @@ impl Members {
     }
 }
 
-#[inline]
+#[cfg_attr(feature = "fast-paths", inline(always))]
 fn slot_member(slot: &Slot) -> &[u8] {
     match &slot.member {
         Member::Inline { len, bytes } => &bytes[..*len as usize],

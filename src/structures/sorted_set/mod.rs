@@ -447,6 +447,21 @@ pub struct Range<'a> {
     reverse: bool,
 }
 
+impl<'a> Range<'a> {
+    /// [`Iterator::next`] for hot loops: it walks a large set without a call.
+    #[inline(always)]
+    pub fn take_one(&mut self) -> Option<(Item<'a>, f64)> {
+        match &mut self.walk {
+            Walk::Large(large, cursor) if cfg!(feature = "fast-paths") && self.left > 0 => {
+                self.left -= 1;
+                let (member, score) = large.walk(cursor, self.reverse);
+                Some((Item::Bytes(member), score))
+            }
+            _ => self.next(),
+        }
+    }
+}
+
 impl<'a> Iterator for Range<'a> {
     type Item = (Item<'a>, f64);
 

@@ -65,6 +65,7 @@ impl Leaf {
         self.len -= 1;
     }
 
+    #[cfg_attr(feature = "fast-paths", inline(always))]
     fn entry(&self, at: usize) -> Entry {
         (self.scores[at], self.ids[at])
     }
@@ -333,23 +334,30 @@ impl Tree {
 
     /// The place of rank `rank`; `None` past the end. O(log n).
     pub fn find_rank(&self, rank: usize) -> Option<Place> {
+        let mut steps = [(0, 0); DEPTH];
+        let Cursor { leaf, at } = self.descend_to_rank(rank, &mut steps)?;
+        Some(Place { steps, leaf, at, rank })
+    }
+
+    /// Finds the entry of a rank, and records the path to it as far as `steps` has room.
+    fn descend_to_rank(&self, rank: usize, steps: &mut [(u32, u32)]) -> Option<Cursor> {
         if rank >= self.len {
             return None;
         }
-        let mut place = Place { steps: [(0, 0); DEPTH], leaf: self.root, at: 0, rank };
-        let mut rest = rank as u32;
+        let (mut node, mut rest) = (self.root, rank as u32);
         for level in (0..self.height).rev() {
-            let inner = self.inner(place.leaf);
+            let inner = self.inner(node);
             let mut child = 0;
             while rest >= inner.counts[child] {
                 rest -= inner.counts[child];
                 child += 1;
             }
-            place.steps[level] = (place.leaf, child as u32);
-            place.leaf = inner.children[child];
+            if let Some(step) = steps.get_mut(level) {
+                *step = (node, child as u32);
+            }
+            node = inner.children[child];
         }
-        place.at = rest;
-        Some(place)
+        Some(Cursor { leaf: node, at: rest })
     }
 
     /// The entry at a place.
@@ -357,14 +365,14 @@ impl Tree {
         self.leaf(place.leaf).entry(place.at as usize)
     }
 
-    /// Where a walk from `place` starts.
-    pub fn cursor(&self, place: &Place) -> Cursor {
-        Cursor { leaf: place.leaf, at: place.at }
+    /// Where a walk from `rank` starts; `None` past the end. O(log n).
+    pub fn cursor(&self, rank: usize) -> Option<Cursor> {
+        self.descend_to_rank(rank, &mut [])
     }
 
     /// The entry under `cursor`, which then moves one on (or one back when `reverse`). The caller counts:
     /// a cursor must not be read past either end.
-    #[inline]
+    #[cfg_attr(feature = "fast-paths", inline(always))]
     pub fn walk(&self, cursor: &mut Cursor, reverse: bool) -> Entry {
         let leaf = self.leaf(cursor.leaf);
         let entry = leaf.entry(cursor.at as usize);
