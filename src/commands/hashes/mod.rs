@@ -306,28 +306,35 @@ fn hmget(ctx: &mut Context, args: Args) -> Handled {
 }
 
 fn hgetall(ctx: &mut Context, args: Args) -> Handled {
-    let hash = ctx.keys.read_hash(args.at(1))?;
-    ctx.reply.map(hash.map_or(0, Hash::shown));
-    for (field, value) in hash.into_iter().flat_map(Hash::iter) {
-        ctx.reply.bulk(field.bytes(&mut [0; 20]));
-        ctx.reply.bulk(value.bytes(&mut [0; 20]));
-    }
-    Ok(Outcome::Done)
+    write_hash(ctx, args, true, true)
 }
 
 fn hkeys(ctx: &mut Context, args: Args) -> Handled {
-    each(ctx, args, |(field, _)| field)
+    write_hash(ctx, args, true, false)
 }
 
 fn hvals(ctx: &mut Context, args: Args) -> Handled {
-    each(ctx, args, |(_, value)| value)
+    write_hash(ctx, args, false, true)
 }
 
-fn each(ctx: &mut Context, args: Args, part: for<'a> fn((Item<'a>, Item<'a>)) -> Item<'a>) -> Handled {
+/// Replies with the `fields` of a hash, its `values`, or a map of both.
+#[inline(never)]
+fn write_hash(ctx: &mut Context, args: Args, fields: bool, values: bool) -> Handled {
     let hash = ctx.keys.read_hash(args.at(1))?;
-    ctx.reply.array(hash.map_or(0, Hash::shown));
-    for pair in hash.into_iter().flat_map(Hash::iter) {
-        ctx.reply.bulk(part(pair).bytes(&mut [0; 20]));
+    let count = hash.map_or(0, Hash::shown);
+    match fields && values {
+        true => ctx.reply.map(count),
+        false => ctx.reply.array(count),
+    }
+    let Some(hash) = hash else { return Ok(Outcome::Done) };
+    let (mut pairs, mut buffer) = (hash.iter(), [0; 20]);
+    while let Some((field, value)) = pairs.take_one() {
+        if fields {
+            ctx.reply.bulk(field.bytes(&mut buffer));
+        }
+        if values {
+            ctx.reply.bulk(value.bytes(&mut buffer));
+        }
     }
     Ok(Outcome::Done)
 }

@@ -498,6 +498,17 @@ impl Hash {
 /// Iterator over fields and values; see [`Hash::iter`].
 pub struct Iter<'a>(Entries<'a>);
 
+impl<'a> Iter<'a> {
+    /// [`Iterator::next`] for hot loops: it walks a listpack without a call.
+    #[inline(always)]
+    pub fn take_one(&mut self) -> Option<(Item<'a>, Item<'a>)> {
+        match &mut self.0 .0 {
+            Walk::Pack(pack) if cfg!(feature = "fast-paths") => Some((pack.take_one()?, pack.take_one()?)),
+            _ => self.next(),
+        }
+    }
+}
+
 impl<'a> Iterator for Iter<'a> {
     type Item = (Item<'a>, Item<'a>);
 

@@ -536,6 +536,11 @@ impl<'a> Iter<'a> {
         if self.at >= self.bytes.len() {
             return None;
         }
+        #[cfg(feature = "fast-paths")]
+        if let Some(text) = short_text(self.bytes, self.at) {
+            self.at += 1 + text.len() + self.laced as usize;
+            return Some(Item::Bytes(text));
+        }
         let (item, size) = decode(self.bytes, self.at);
         self.at += framed(size, self.laced);
         Some(item)
