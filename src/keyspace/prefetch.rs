@@ -48,6 +48,7 @@ impl Keyspace {
 
     /// Prefetches the entries of `keys`. Their bytes must not change before [`Keyspace::end_prefetch`].
     #[inline(never)]
+    #[allow(clippy::needless_range_loop, clippy::manual_flatten, reason = "a build for size does not inline adapters")]
     pub(crate) fn prefetch(&mut self, db: usize, keys: &[&[u8]]) {
         let (segments, batch) = (&self.databases[db].segments, &mut self.prefetched);
         let count = keys.len().min(PREFETCH_BATCH);

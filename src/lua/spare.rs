@@ -22,9 +22,7 @@ impl SpareArrays {
         let Some(mut array) = self.0.get_mut(length.wrapping_sub(1)).and_then(Vec::pop) else {
             return vec![Value::NIL; length];
         };
-        for item in &mut array {
-            *item = Value::NIL;
-        }
+        array.fill(Value::NIL);
         array
     }
 

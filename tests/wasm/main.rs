@@ -10,8 +10,7 @@ use wasm_bindgen_test::wasm_bindgen_test;
 const NOW: f64 = 1_700_000_000_000.0;
 
 fn open(databases: usize) -> Door {
-    let options = format!(r#"{{"databases":{databases},"memoryLimit":0,"sentinel":false}}"#);
-    Door::new(1, 2, NOW, js_sys::JSON::parse(&options).unwrap()).unwrap()
+    Door::new(1, 2, NOW, databases as f64, 0.0, false)
 }
 
 /// Puts arguments into the shared buffers, as the facade does.

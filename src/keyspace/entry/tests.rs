@@ -65,14 +65,14 @@ fn what_fits_the_block_is_written_where_it_was() {
         assert!(entry.set(Body::string(value), NEVER).is_none());
         assert_eq!((entry.0, text(&entry), entry.access()), (block, value.to_vec(), 9));
     }
-    let mut long = set(b"key", &[b'x'; 5000], NEVER, 0);
+    let mut long = set(b"key", &[b'x'; 10_000], NEVER, 0);
     let (block, buffer) = (long.0, long.buffer().map(|bytes| bytes.as_ptr()));
-    assert!(long.set(Body::string(&[b'y'; 4990]), NEVER).is_none());
+    assert!(long.set(Body::string(&[b'y'; 9990]), NEVER).is_none());
     assert_eq!((long.0, long.buffer().map(|bytes| bytes.as_ptr())), (block, buffer));
-    assert_eq!(text(&long), [b'y'; 4990]);
+    assert_eq!(text(&long), [b'y'; 9990]);
     // Much shorter it must not keep the room.
-    assert!(long.set(Body::string(&[b'z'; 2000]), NEVER).is_some());
-    assert_eq!(long.buffer().map(Vec::capacity), Some(2000));
+    assert!(long.set(Body::string(&[b'z'; 5000]), NEVER).is_some());
+    assert_eq!(long.buffer().map(Vec::capacity), Some(5000));
 }
 
 #[test]
