@@ -9,7 +9,7 @@ const SIZES = (process.env.CACHELET_BENCH_SIZES ?? "100000,1000000,10000000").sp
 /** Elements that one command brings, and commands that are sent at a time. */
 const TOGETHER = 500;
 
-/** Least processor time that a measurement takes, in milliseconds: it is told in steps of ten. */
+/** Least processor time that a measurement takes, in milliseconds. */
 const LEAST = 200;
 const MOST_CALLS = 500_000;
 

@@ -60,10 +60,10 @@ for (const [name, { port }] of Object.entries({ Cachelet: ours, Redis: await red
         const { client } = await begin(t);
         await client.call("SUBSCRIBE", "news");
         client.socket.pause();
-        // `rbp` is the length of the engine's own buffer.
+        // `rbp` is the length of the engine's own buffer. The kernel may have taken part of the message.
         const isOnlyInSocket = async () => {
           await admin.call("PUBLISH", "news", VALUE.slice(0, 100_000));
-          return / rbp=0 obl=0 oll=1 omem=1000\d\d /.test(await admin.call("CLIENT", "LIST", "TYPE", "pubsub"));
+          return / rbp=0 obl=0 oll=1 omem=[1-9]\d{4,5} /.test(await admin.call("CLIENT", "LIST", "TYPE", "pubsub"));
         };
         await until(isOnlyInSocket, { intervalMs: 1, timeoutMs: 10_000 });
       });
