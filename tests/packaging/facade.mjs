@@ -15,7 +15,7 @@ function atStart({ outputFiles, metafile }) {
 }
 
 /** Most bytes, gzipped: 16 KB for the clients, and what reads a database back, keeps it where it may be taken away, and shares it among requests. */
-const BUDGET = 26.5 * 1024;
+const BUDGET = 26 << 10;
 
 const folder = installed();
 const entry = join(folder, "weigh.mjs");
