@@ -63,9 +63,11 @@ export const takenAway =
         (name) => new Promise((done) => (window.indexedDB.deleteDatabase(`cachelet:${name}`).onsuccess = () => done())),
         name,
       );
+    // WebKit lists a database whose creation was aborted, with version 0.
     const exists = (page, name) =>
       page.evaluate(
-        async (name) => (await window.indexedDB.databases()).some((db) => db.name === `cachelet:${name}`),
+        async (name) =>
+          (await window.indexedDB.databases()).some((db) => db.name === `cachelet:${name}` && db.version > 0),
         name,
       );
     const deletions = [
