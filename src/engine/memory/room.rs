@@ -63,7 +63,11 @@ fn growth(entry: &Entry) -> usize {
             });
             64 * list.nodes().len() + 4 * ends.max().unwrap_or(0)
         }
-        ValueRef::Stream(stream) => stream.if_built().log.node_count() + 3 * stream.log.last_node_bytes() + LARGE,
+        ValueRef::Stream(stream) => {
+            // It must be contiguous, although memory is probed in two pieces, and a replay asks for only a third.
+            let records = stream.if_built().idempotency.as_ref().map_or(0, |state| 6 * state.largest_growth());
+            stream.log.node_count() + 3 * stream.log.last_node_bytes() + records + LARGE
+        }
         // Strings ask by themselves, but for one that lies in its entry, which moves.
         ValueRef::Str(_) => entry.block_bytes(),
         // Every allocation of a document can fail safely.

@@ -240,6 +240,16 @@ impl Idempotency {
         count
     }
 
+    /// An upper bound on the largest allocation that [`Idempotency::insert`] can make beyond a chunk of an index. O(1).
+    pub fn largest_growth(&self) -> usize {
+        // No queue is longer than this, because every other producer has a record.
+        let longest = self.len + 1 - self.producers.len();
+        let size = self.retention.size as usize;
+        let queue = (longest + longest / 4).min(size) * size_of::<Record>();
+        // When an index doubles its list of chunks, that takes less than a byte for each producer.
+        queue.max(self.producers.len())
+    }
+
     /// Bytes of heap, including its own box. O(producers / 128).
     pub(super) fn heap_bytes(&self) -> usize {
         size_of::<Self>() + self.producers.heap_bytes() + self.oldest.heap_bytes() + self.bytes
