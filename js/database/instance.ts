@@ -155,7 +155,8 @@ export class Instance {
     if (this.#draining || this.#closed || this.holdsReplies()) return;
     this.#draining = true;
     try {
-      for (let id = this.door.next(); id >= 0; id = this.door.next()) (this.connections.get(id) ?? this.#link(id))?.flush();
+      // Flushing a session can resume its commands, whose writes hold back the output of the others too.
+      for (let id = this.door.next(); id >= 0; id = this.holdsReplies() ? -1 : this.door.next()) (this.connections.get(id) ?? this.#link(id))?.flush();
     } catch (error) {
       if (error instanceof EngineLostError) this.#abandon();
       throw error;
@@ -374,8 +375,15 @@ class Session implements Connection {
       if (bytes.length === 0) break;
       // A piece of a replica's snapshot is short, and a millisecond's work.
       written += Math.max(bytes.length, TURN / 8);
-      door.sent(this.id, bytes.length);
+      const hasResumed = door.sent(this.id, bytes.length);
+      if (hasResumed) this.instance.hasUnsettledInput = true;
       this.#full = !this.transport.write(bytes);
+      // The commands that have just run must reach the log before their replies leave.
+      if (hasResumed && this.instance.holdsReplies() && !this.#full) {
+        this.#full = true;
+        later(() => this.drained(), 1);
+      }
+      if (this.#ended) return;
     }
     if (door.isToClose(this.id)) {
       this.#ended = true;

@@ -528,9 +528,9 @@ export class Door {
     return slab.subarray(slabAt, slabAt + length);
   }
 
-  /** Says that `count` bytes of a session's output were taken. */
-  sent(session: number, count: number): void {
-    this.guard((exports) => exports.door_sent(this.address, session, count));
+  /** Records that `count` bytes of a session's output were taken. Returns true if that resumed its stalled commands. */
+  sent(session: number, count: number): boolean {
+    return this.guard((exports) => exports.door_sent(this.address, session, count) !== 0);
   }
 
   /** Whether a session is to be closed now. */

@@ -73,10 +73,11 @@ impl Engine {
         self.session(id).filter(|session| !session.killed).map_or(&[], |session| &session.out[session.out_sent..])
     }
 
-    /// Says that the host took `count` bytes of a session's output. A session that stood still goes on.
-    pub fn sent(&mut self, id: SessionId, count: usize) {
+    /// Records that the host took `count` bytes of a session's output. Returns true if that resumed a stalled session,
+    /// whose commands may have written data.
+    pub fn sent(&mut self, id: SessionId, count: usize) -> bool {
         let now = self.keyspace.now();
-        let Some(session) = self.session_mut(id) else { return };
+        let Some(session) = self.session_mut(id) else { return false };
         let count = count.min(session.unsent());
         session.active = session.active.max(now);
         session.out_sent += count;
@@ -107,6 +108,7 @@ impl Engine {
             self.go_on(id);
             self.finish();
         }
+        resume
     }
 
     /// Whether the host is to close a session: at once when killed, else when its output is sent.

@@ -480,15 +480,15 @@ pub unsafe extern "C" fn door_output_at(door: *mut u8, session: SessionId) -> *c
     unsafe { at(door) }.engine.output(session).as_ptr()
 }
 
-/// Says that `count` bytes of a session's output were taken.
+/// Records that `count` bytes of a session's output were taken. Returns whether that resumed a stalled session.
 ///
 /// # Safety
 /// See [`door_request`].
 #[no_mangle]
-pub unsafe extern "C" fn door_sent(door: *mut u8, session: SessionId, count: usize) {
+pub unsafe extern "C" fn door_sent(door: *mut u8, session: SessionId, count: usize) -> bool {
     let inner = unsafe { at(door) };
     inner.take_counts();
-    inner.engine.sent(session, count);
+    inner.engine.sent(session, count)
 }
 
 /// Whether a session is to be closed now.

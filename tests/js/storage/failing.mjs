@@ -57,6 +57,31 @@ export const failures = (test) => {
       await db.close();
     });
 
+    test(`${kind}: writes that are pipelined behind a large reply are stored before anyone learns of them`, async (t) => {
+      for (const isSlow of [false, true]) {
+        const disk = make();
+        const db = await open({ storage: disk.storage, config: always });
+        await db.portable().set("large", "x".repeat(1_500_000));
+        const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
+        const isStored = () => [...disk.flushed.values()].some((bytes) => decoder.decode(bytes).includes("precious"));
+        const seen = [];
+        const connect = (news) => {
+          const write = (bytes) => {
+            if (decoder.decode(bytes).includes(news)) seen.push(isStored());
+            if (isSlow) setTimeout(() => connection.drained());
+            return !isSlow;
+          };
+          const connection = db.instance.connect({ write, close() {} }, {});
+          return (text) => connection.receive(encoder.encode(text));
+        };
+        connect("precious")("BLPOP list 0\r\n");
+        connect(":1")("GET large\r\nRPUSH list precious\r\n");
+        await t.until(() => seen.length === 2);
+        t.equal(seen, [true, true]);
+        await db.close();
+      }
+    });
+
     test(`${kind}: a connection whose reply waits for a write that fails is closed instead of answered`, async (t) => {
       const disk = make();
       const db = await open({ storage: disk.storage, config: always });

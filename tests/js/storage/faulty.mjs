@@ -66,6 +66,11 @@ export class Disk {
     };
   }
 
+  /** The objects that are certain to survive a crash. */
+  get flushed() {
+    return this.#flushed;
+  }
+
   /** A number from 0 to `below` - 1, the seed's next. */
   random(below) {
     let state = this.#state;
