@@ -373,7 +373,11 @@ class IndexedStore implements Store {
         // The fence is also something to be flushed, with which what came before is.
         await this.#transact((objects) => this.#fence.protect(objects, () => work(objects), locksOut), durability);
       } catch (error) {
-        if (nameOf(error) !== "ConstraintError") throw failure(this.description, error);
+        if (nameOf(error) !== "ConstraintError") {
+          // Firefox may have stored the guard of the failed write, which the next one would mistake for a takeover.
+          await this.#transact((objects) => this.#fence.check(objects, true)).catch(() => {});
+          throw failure(this.description, error);
+        }
         this.#end(taken(this.description));
         throw this.#why!;
       } finally {

@@ -69,6 +69,34 @@ export const fencing =
       t.equal(outcomes, ["StorageTakenError", "done", "StorageTakenError", "done", "done", "StorageTakenError", ""]);
     });
 
+    using("a write that fails but stores its guard does not look like a takeover", async (t, page) => {
+      await page.evaluate(prepare);
+      const outcomes = await page.evaluate(async () => {
+        const store = await window.adapter("partly stored").open();
+        const put = (name) => window.attempt(() => store.write([{ kind: "put", name, bytes: Uint8Array.of(1) }], true));
+        // Over quota, Firefox fails one request and commits the others.
+        const putAndFail = (name) => {
+          const original = IDBObjectStore.prototype.put;
+          IDBObjectStore.prototype.put = function () {
+            IDBObjectStore.prototype.put = original;
+            Object.defineProperty(this.transaction, "error", { value: new DOMException("full", "QuotaExceededError") });
+            this.transaction.dispatchEvent(new Event("error"));
+          };
+          return put(name);
+        };
+        const results = [await putAndFail("a"), await put("b"), await putAndFail("c"), await putAndFail("d")];
+        results.push(await put("e"), await putAndFail("f"));
+        const successor = await window.adapter("partly stored").open();
+        results.push(await put("g"));
+        return [results.map((result) => result.split(":")[0]), await successor.list("")];
+      });
+      const [failed, taken] = ["StorageError", "StorageTakenError"];
+      t.equal(outcomes, [
+        [failed, "done", failed, failed, "done", failed, taken],
+        ["b", "e"],
+      ]);
+    });
+
     using("a write is one transaction of two requests, and opening with a long log takes few", async (t, page) => {
       const counts = await page.evaluate(async () => {
         let calls = [];
