@@ -212,12 +212,6 @@ const STEPS = {
     for (const path of SOURCE_PAGES) await until(path, async () => (await valueAt(one, path)) === "source");
     await checkSourcePages(one);
   },
-
-  async "a new instance serves the build output after the database is lost"({ db, start }) {
-    await db.call("CONFIG", "RESETSTAT");
-    await db.call("FLUSHALL");
-    await start(checkSourcePages);
-  },
 };
 
 /** Builds the site. Images are often built without access to the cache server, and so is this one. */
@@ -274,6 +268,12 @@ async function visit(folder, served, cacheComponents) {
           await step(name, () => run({ one, other, db, agree, revalidate, start, cacheComponents }));
       }),
     );
+    // The other instances have stopped. Their background writes would leave traces of a journal in the empty database.
+    await step("a new instance serves the build output after the database is lost", async () => {
+      await db.call("CONFIG", "RESETSTAT");
+      await db.call("FLUSHALL");
+      await start(checkSourcePages);
+    });
     await step("a read-only file system is enough", async () => assert.deepEqual(listing(), filesBefore));
   } finally {
     db.socket.destroy();
