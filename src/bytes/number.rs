@@ -136,7 +136,14 @@ fn parse_hex(text: &[u8]) -> Option<f64> {
 }
 
 /// The largest magnitude at which an integral double prints as an integer: 2^62.
-pub const INTEGRAL: f64 = (1u64 << 62) as f64;
+const INTEGRAL: f64 = (1u64 << 62) as f64;
+
+/// The integer that a double equals, if Redis prints it as one. Both zeros give 0.
+#[inline]
+pub fn integral(value: f64) -> Option<i64> {
+    let whole = value as i64;
+    (whole as f64 == value && value.abs() <= INTEGRAL).then_some(whole)
+}
 
 /// Appends a double as Redis 7.4 replies it: few digits that read back the same, integers without a
 /// point, exponents as in `1e+21` and `1e-7`, `inf`, `-inf`, `nan`.
@@ -150,11 +157,10 @@ pub fn push_f64(out: &mut Vec<u8>, value: f64) {
     if value == 0.0 {
         return out.extend_from_slice(if value.is_sign_negative() { b"-0" } else { b"0" });
     }
-    // Integers print as such up to 2^62, half of what an i64 holds (Redis' double2ll).
-    if value.fract() == 0.0 && value.abs() <= INTEGRAL {
-        return push_i64(out, value as i64);
+    match integral(value) {
+        Some(whole) => push_i64(out, whole),
+        None => push_shortest(out, value),
     }
-    push_shortest(out, value);
 }
 
 /// Appends a finite double other than 0 by its fewest digits, also an integer: `1e+8`.

@@ -41,8 +41,22 @@ pub fn same_at_once(a: &[u8], b: &[u8]) -> bool {
                 && read8(a, length - 16) == read8(b, length - 16)
                 && read8(a, length - 8) == read8(b, length - 8)
         }
-        _ => a == b,
+        _ => same_long(a, b),
     }
+}
+
+/// Compares slices of equal length, 16 bytes at a time. They must have at least 16. In wasm, `==` compares single bytes.
+#[inline(never)]
+fn same_long(a: &[u8], b: &[u8]) -> bool {
+    let word = |bytes: &[u8; 16]| u128::from_le_bytes(*bytes);
+    let (mut left, mut right) = (a, b);
+    while let (Some((first, rest)), Some((other, others))) = (left.split_first_chunk(), right.split_first_chunk()) {
+        if word(first) != word(other) {
+            return false;
+        }
+        (left, right) = (rest, others);
+    }
+    a.last_chunk().map(word) == b.last_chunk().map(word)
 }
 
 #[cold]

@@ -15,6 +15,8 @@
 //!
 //! Everything here runs in constant evaluation: a declaration costs nothing at start-up.
 
+use crate::bytes::constant::compare;
+
 /// How one key specification finds its first key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Begin {
@@ -235,17 +237,7 @@ const fn skip_blanks_back(text: &[u8], mut at: usize) -> usize {
 }
 
 const fn equals(text: &[u8], from: usize, to: usize, word: &[u8]) -> bool {
-    if to - from != word.len() {
-        return false;
-    }
-    let mut i = 0;
-    while i < word.len() {
-        if text[from + i] != word[i] {
-            return false;
-        }
-        i += 1;
-    }
-    true
+    compare(text.split_at(to).0.split_at(from).1, word).is_eq()
 }
 
 /// Whether `spec` is one without positions that has these flags.

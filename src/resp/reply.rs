@@ -6,7 +6,7 @@
 //! handlers write in a thousand places and none of them could do anything about it.
 
 use super::Fault;
-use crate::bytes::number::{format_i64, push_f64, push_i64, I64_TEXT, INTEGRAL};
+use crate::bytes::number::{format_i64, integral, push_f64, push_i64, I64_TEXT};
 use crate::bytes::{append, append_array, append_at_once};
 use crate::memory::leaving;
 use std::cell::Cell;
@@ -227,8 +227,7 @@ impl<'a> Reply<'a> {
     /// A double: RESP3's own type, a bulk string in RESP2.
     pub fn double(&mut self, number: f64) {
         // Most scores are integers, which need no temporary buffer. Zero has a sign.
-        let whole = number as i64;
-        if cfg!(feature = "fast-paths") && whole as f64 == number && whole != 0 && number.abs() <= INTEGRAL {
+        if let Some(whole) = integral(number).filter(|&whole| cfg!(feature = "fast-paths") && whole != 0) {
             return if self.resp3 { self.header(b',', whole) } else { self.bulk_int(whole) };
         }
         let mut text = Vec::with_capacity(24);

@@ -17,24 +17,10 @@ pub(super) struct RecentBodies {
     bytes: usize,
 }
 
-/// Compares 16 bytes at a time. In wasm, `==` on slices compares single bytes.
-fn is_equal(mut a: &[u8], mut b: &[u8]) -> bool {
-    if a.len() != b.len() {
-        return false;
-    }
-    while let (Some((first, rest)), Some((other, others))) = (a.split_first_chunk(), b.split_first_chunk()) {
-        if u128::from_le_bytes(*first) != u128::from_le_bytes(*other) {
-            return false;
-        }
-        (a, b) = (rest, others);
-    }
-    same(a, b)
-}
-
 impl RecentBodies {
     /// The hash of `body`, if it is remembered.
     pub fn find(&self, body: &[u8]) -> Option<&[u8; 40]> {
-        self.entries.iter().find(|(known, _)| is_equal(known, body)).map(|(_, sha)| sha)
+        self.entries.iter().find(|(known, _)| same(known, body)).map(|(_, sha)| sha)
     }
 
     /// Remembers a body and evicts the oldest ones. Does nothing if it is too large or memory is short.

@@ -3,7 +3,7 @@
 //! tree would cost.
 
 use super::{Change, LexBound, ScoreBound};
-use crate::bytes::number::{parse_f64, push_f64, I64_TEXT, INTEGRAL};
+use crate::bytes::number::{integral, parse_f64, push_f64, I64_TEXT};
 use crate::memory::{Mover, Relocate};
 use crate::structures::listpack::{Item, Listpack};
 use std::cmp::Ordering;
@@ -164,8 +164,8 @@ pub fn read_score(item: Item<'_>) -> f64 {
 
 /// The entry of a score: an integer where it is one (so that -0 becomes 0, as in Redis), else its shortest text.
 fn write_score(score: f64, text: &mut Vec<u8>) -> Item<'_> {
-    if score.fract() == 0.0 && score.abs() <= INTEGRAL {
-        return Item::Int(score as i64);
+    if let Some(whole) = integral(score) {
+        return Item::Int(whole);
     }
     push_f64(text, score);
     Item::from(&text[..])
