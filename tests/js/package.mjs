@@ -44,6 +44,7 @@ export function installed() {
 /**
  * A folder beside the package with a copy of what of tests/ runs everywhere, laid out as it is there, the recipes, and an `entry.mjs`
  * that exports `main(runtime)`. Words on the command line choose suites; `from` is the entry of the package that they test.
+ * The folder is emptied first, so runs that can overlap need different names.
  */
 export function prepared(name, words = process.argv.slice(2), from = "cachelet") {
   const folder = join(installed(), `suite-${name}`);

@@ -7,7 +7,7 @@ import { launch, name } from "./browser.mjs";
 import { summary } from "./harness.mjs";
 import { entryFor, prepared } from "./package.mjs";
 
-const folder = dirname(prepared("browser"));
+const folder = dirname(prepared(`browser-${name}`));
 const types = { ".mjs": "text/javascript", ".js": "text/javascript", ".wasm": "application/wasm", ".html": "text/html" };
 const map = {
   imports: {
@@ -23,7 +23,7 @@ const map = {
 const page = `<!doctype html><meta charset="utf-8"><link rel="icon" href="data:,"><title>suites</title>
 <script type="importmap">${JSON.stringify(map)}</script>
 <script type="module">
-  import { main } from "/suite-browser/entry.mjs";
+  import { main } from "/suite-browser-${name}/entry.mjs";
   window.outcome = main("${name}");
   window.outcome.then(() => {}, () => {});
 </script>`;

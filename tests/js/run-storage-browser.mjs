@@ -14,7 +14,7 @@ import { fencing } from "./storage/fencing.mjs";
 import { takenAway } from "./storage/taken-away.mjs";
 import { holdSource, serveHold } from "./hold.mjs";
 
-const folder = prepared("storage-browser");
+const folder = prepared(`storage-${name}`);
 const root = mkdtempSync(join(folder, "data-"));
 writeFileSync(
   join(folder, "database.mjs"),

@@ -13,7 +13,7 @@ import { frozen } from "./tabs/frozen.mjs";
 import { tabs } from "./tabs/suite.mjs";
 import { holdSource, serveHold } from "./hold.mjs";
 
-const folder = prepared("tabs", ["none"]);
+const folder = prepared(`tabs-${name}`, ["none"]);
 const root = mkdtempSync(join(folder, "data-"));
 writeFileSync(join(folder, "page.mjs"), readFileSync(new URL("tabs/page.mjs", import.meta.url)));
 writeFileSync(join(folder, "worker.mjs"), readFileSync(new URL("tabs/worker.mjs", import.meta.url)));
