@@ -176,6 +176,21 @@ test("files: the log is compacted during a write loop that never yields", async 
   await reopened.close();
 });
 
+test("files: the log is deleted during small writes while the clock stands still", async (t) => {
+  const directory = temporaryDirectory(t);
+  // In a Worker, the clock advances only after I/O, so no command is followed by a tick.
+  const config = { "auto-aof-rewrite-min-size": 100_000, appendfsync: "no" };
+  const db = await open({ storage: files(directory), config, now: () => Date.UTC(2030, 0) });
+  t.after(() => db.instance.close());
+  let peakBytes = 0;
+  for (let index = 0; index < 5000; index++) {
+    await db.portable().set(`key:${index % 10}`, value(index));
+    if (index % 20 === 0) peakBytes = Math.max(peakBytes, directoryBytes(directory));
+  }
+  assert.ok(peakBytes < MB / 2, `the store grew to ${peakBytes} bytes for 10,000 bytes of data`);
+  await db.close();
+});
+
 /** Fills more than half of the memory with one list. `write` rotates it and counts the rotations, atomically. */
 async function openHotList(t, config) {
   const opened = await openFiles(t, { config: { maxmemory: 0, ...config } });

@@ -39,6 +39,8 @@ pub(super) struct Pace {
     pub at_once: bool,
     /// Bytes of snapshot to encode in order to keep up with the log.
     debt: usize,
+    /// Bytes added to the log that have not yet paid for a deletion.
+    deletion_credit: usize,
     /// No more can be encoded until the queued objects have been stored.
     is_stalled: bool,
 }
@@ -113,7 +115,9 @@ impl Persistence {
         let is_overdue = self.log_exceeds(2) && !self.rewrites.failed;
         self.pace.debt = if is_overdue { self.pace.debt.saturating_add(CATCH_UP * bytes) } else { 0 };
         if self.deletes_alone() {
-            self.deletions = (self.deletions + bytes / BYTES_PER_DELETION).min(self.deletes.len());
+            let credit = self.pace.deletion_credit + bytes;
+            self.deletions = (self.deletions + credit / BYTES_PER_DELETION).min(self.deletes.len());
+            self.pace.deletion_credit = credit % BYTES_PER_DELETION;
         }
     }
 
