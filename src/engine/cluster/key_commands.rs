@@ -25,6 +25,9 @@ const PIECE: usize = 16 << 10;
 /// The bytes that an argument is counted as, in addition to its length.
 const ARGUMENT: usize = 64;
 
+/// The deliveries of a stream's largest group after which their placeholders are trimmed.
+const WINDOW: usize = 4096;
+
 pub(super) type Words<'e> = Vec<Cow<'e, [u8]>>;
 
 /// The one or two arguments for an element of a collection.
@@ -39,8 +42,10 @@ enum Stage {
     // The stages of a stream, after its entries.
     Groups,
     Consumers,
-    Deliveries,
     Released,
+    /// These two alternate, so that the target never holds all placeholders along with all deliveries.
+    Window,
+    Deliveries,
     Trim,
     Placeholders,
     Counters,
@@ -58,6 +63,8 @@ pub(super) struct KeyCursor {
     /// The current consumer group, and the next stream ID. The ID is `None` after the greatest possible one.
     group: usize,
     id: Option<StreamId>,
+    /// The IDs whose deliveries are being sent. The end is exclusive, and the last window has none.
+    window: (StreamId, Option<StreamId>),
     records: RecordCursor,
     /// Estimates of the elements and bytes that remain.
     elements_left: usize,
@@ -111,6 +118,7 @@ impl KeyCursor {
             position: 0,
             group: 0,
             id: Some(StreamId::MIN),
+            window: (StreamId::MIN, None),
             elements_left,
             bytes_left,
             #[cfg(feature = "json")]
@@ -278,6 +286,15 @@ impl KeyCursor {
                 }
                 Some(words)
             }
+            Stage::Window => {
+                self.enter(Stage::Deliveries);
+                let finished = self.window.1;
+                let start = finished.unwrap_or(StreamId::MIN);
+                let largest = stream.groups.iter().max_by_key(|group| group.pending());
+                let end = largest.and_then(|group| Some(group.pending_from(start).nth(WINDOW)?.0));
+                self.window = (start, end.filter(|&end| log.is_empty() || end <= log.first()));
+                finished.map(|limit| vec![text("XTRIM"), key, text("MINID"), id_word(limit)])
+            }
             Stage::Trim => {
                 self.enter(Stage::Placeholders);
                 let [option, limit] =
@@ -301,9 +318,10 @@ impl KeyCursor {
                 let Some(group) = stream.groups.iter().nth(self.group) else {
                     self.enter(match stage {
                         Stage::Groups => Stage::Consumers,
-                        Stage::Consumers => Stage::Deliveries,
-                        Stage::Deliveries => Stage::Released,
-                        Stage::Released => Stage::Trim,
+                        Stage::Consumers => Stage::Released,
+                        Stage::Released => Stage::Window,
+                        Stage::Deliveries if self.window.1.is_some() => Stage::Window,
+                        Stage::Deliveries => Stage::Trim,
                         Stage::Placeholders => Stage::Counters,
                         _ => Stage::Ttl,
                     });
@@ -329,7 +347,10 @@ impl KeyCursor {
                 vec![text("XGROUP"), text("CREATECONSUMER"), key, name, consumer.name().into()]
             }
             Stage::Deliveries => {
-                let (id, delivery) = group.pending_from(self.id?).find(|(_, one)| one.consumer().is_some())?;
+                let (start, end) = self.window;
+                let pending = group.pending_from(self.id?.max(start));
+                let mut in_window = pending.take_while(|&(id, _)| end.is_none_or(|end| id < end));
+                let (id, delivery) = in_window.find(|(_, one)| one.consumer().is_some())?;
                 self.pass(id);
                 let consumer = group.owner(delivery).into();
                 let mut words = vec![text("XCLAIM"), key, name, consumer, text("0"), id_word(id)];
