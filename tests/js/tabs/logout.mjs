@@ -157,7 +157,8 @@ export function logout({ test, app, call, leads, clear }) {
         };
         IDBObjectStore.prototype.delete = function (key) {
           this.transaction.isWipe ||= key === "manifest";
-          if (this.transaction.isWipe && !commits) this.transaction.abort();
+          // Aborting now would make the next request throw, and the leader would go on to erase the store another way.
+          if (this.transaction.isWipe && !commits) this.transaction.commit = this.transaction.abort;
           return remove.call(this, key);
         };
       }, commits);
