@@ -157,12 +157,17 @@ function shuffled(random, items) {
   return range(items.length, () => remaining.splice(random.below(remaining.length), 1)[0]);
 }
 
-for (const plan of range(SEEDS, (offset) => planOf(FIRST_SEED + offset))) {
+const cases = range(SEEDS, (offset) => ({ seed: FIRST_SEED + offset, scenario: CACHELET_SCENARIO }));
+// This migration leaves memory so fragmented that the next snapshot finds no room for a part as long as a frame.
+if (!CACHELET_SEED && !CACHELET_SCENARIO) cases.push({ seed: 8, scenario: "migrate" });
+
+for (const { seed, scenario } of cases) {
+  const plan = planOf(seed);
   const limits = `memoryLimit ${plan.memoryLimit / MB} MB, maxmemory ${plan.maxmemory / MB} MB`;
-  test(`seed ${plan.seed}: ${plan.workload}; ${plan.store}; ${limits}`, async (t) => {
+  test(`seed ${plan.seed}: ${plan.workload}; ${plan.store}; ${limits}${scenario ? `; ${scenario}` : ""}`, async (t) => {
     const subject = new Subject(t, plan);
     await subject.open();
-    for (const name of CACHELET_SCENARIO ? [CACHELET_SCENARIO] : shuffled(plan.random, Object.keys(SCENARIOS))) {
+    for (const name of scenario ? [scenario] : shuffled(plan.random, Object.keys(SCENARIOS))) {
       let stage = `filling before scenario "${name}"`;
       try {
         await subject.fill();

@@ -12,6 +12,9 @@ use std::ops::Range;
 /// A frame ends once it has this many bytes.
 const FRAME: usize = 32 << 10;
 
+/// The shortest part that is tried when memory is fragmented.
+const MIN_PART: usize = 2 << 10;
+
 #[derive(Default)]
 pub(super) struct ChunkWriter {
     /// The current chunk's ID, size and summary, and the number of its parts that have been handed out.
@@ -81,7 +84,7 @@ impl ChunkWriter {
             if self.part.len() == self.part_limit {
                 self.end_part(done);
             }
-            let (count, part) = (bytes.len().min(self.part_limit - self.part.len()), &mut self.part);
+            let (mut count, part) = (bytes.len().min(self.part_limit - self.part.len()), &mut self.part);
             if part.capacity() - part.len() < count {
                 let more = count.max(part.len()).min(self.part_limit - part.len());
                 if leaving(more, || part.try_reserve_exact(more).ok()).is_none() {
@@ -89,7 +92,10 @@ impl ChunkWriter {
                     if !self.part.is_empty() {
                         self.end_part(done);
                     }
-                    reserve_urgently(&mut self.part, count).then_some(())?;
+                    // A part may end anywhere, so fragmented memory only makes the parts shorter.
+                    while !reserve_urgently(&mut self.part, count) {
+                        count = Some(count / 2).filter(|&half| half >= MIN_PART)?;
+                    }
                 }
             }
             self.part.extend_from_slice(&bytes[..count]);
