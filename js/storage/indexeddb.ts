@@ -375,7 +375,7 @@ class IndexedStore implements Store {
       } catch (error) {
         if (nameOf(error) !== "ConstraintError") {
           // Firefox may have stored the guard of the failed write, which the next one would mistake for a takeover.
-          await this.#transact((objects) => this.#fence.check(objects, true)).catch(() => {});
+          if (this.#connection) await this.#transact((objects) => this.#fence.check(objects, true)).catch(() => {});
           throw failure(this.description, error);
         }
         this.#end(taken(this.description));
