@@ -7,7 +7,7 @@ import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { ask, find } from "../../scripts/shell.mjs";
 import { ending, Page } from "./pages.mjs";
-import { sleep } from "../support/wait.mjs";
+import { sleep, until } from "../support/wait.mjs";
 
 // Debian's own: its libraries are not for others.
 const python = "/usr/bin/python3";
@@ -22,10 +22,15 @@ class WebKitPage extends Page {
     this.ask = (method, more) => send(method, { view, ...more });
   }
   navigate(url) {
-    return this.ask("goto", { url });
+    return this.#load("goto", { url });
   }
   reload() {
-    return this.ask("reload");
+    return this.#load("reload");
+  }
+  /** WebKit can report a load as finished before the page's module scripts have run. */
+  async #load(method, more) {
+    await this.ask(method, more);
+    await until(() => this.evaluate(() => document.readyState === "complete"));
   }
   run(source, given) {
     return this.ask("run", { source, given });
