@@ -8,6 +8,7 @@ import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
 import { build } from "esbuild";
 import { pipedIn } from "../js/chromium.mjs";
 import { installed } from "../js/package.mjs";
@@ -17,6 +18,7 @@ import { sleep, until } from "../support/wait.mjs";
 const COMMANDS = Number(process.env.CACHELET_OPERATIONS ?? 1_000_000);
 const MIN_ROUNDS = Number(process.env.CACHELET_ROUNDS ?? 6);
 const FAULTS_PER_ROUND = 8;
+const STEP_TIMEOUT_MS = 120_000;
 
 const random = randomOf(Number(process.env.CACHELET_SEED ?? 1));
 const pick = (list) => list[Math.floor(random() * list.length)];
@@ -40,6 +42,7 @@ const server = createServer(({ url }, response) => {
   response.setHeader("content-type", type).end(body);
 });
 await new Promise((listening) => server.listen(0, "127.0.0.1", listening));
+const origin = `http://127.0.0.1:${server.address().port}`;
 const profile = mkdtempSync(join(tmpdir(), "cachelet-tabs-"));
 const browser = await pipedIn(profile);
 after(async () => {
@@ -50,8 +53,23 @@ after(async () => {
 
 const total = { commands: 0, interrupted: 0, closed: 0, frozen: 0, rounds: 0 };
 
+/** Turns a step that hangs into an error that names the step and lists the Web Locks. */
+async function watched(what, step) {
+  const expired = Symbol();
+  const timeout = new AbortController();
+  const timer = delay(STEP_TIMEOUT_MS, expired, { signal: timeout.signal }).catch(() => {});
+  const result = await Promise.race([step, timer]).finally(() => timeout.abort());
+  if (result !== expired) return result;
+  const locks = browser.page(`${origin}/locks`).then((page) => page.evaluate(() => navigator.locks.query()));
+  const state = JSON.stringify({ ...total, locks: await Promise.race([locks, sleep(5_000, "no answer")]) });
+  throw new Error(`${what} did not finish: ${state}`);
+}
+
 async function openTab(name) {
-  const tab = await browser.page(`http://127.0.0.1:${server.address().port}/`);
+  const page = await watched("Opening a tab", browser.page(`${origin}/`));
+  const tab = {};
+  for (const [method, call] of Object.entries(page))
+    tab[method] = (...args) => watched(`${method}(${args[0] ?? ""})`, call(...args));
   await tab.evaluate((options) => window.join(options), { name, isDeaf: random() < 0.5 });
   return tab;
 }
