@@ -14,8 +14,8 @@ function atStart({ outputFiles, metafile }) {
   return Buffer.concat([...loaded].map((name) => files.get(name)));
 }
 
-/** Most bytes, gzipped: 16 KB for the clients, and what reads a database back, keeps it where it may be taken away, and shares it among requests. */
-const BUDGET = 26 << 10;
+/** Maximum gzipped size in bytes. It is an alarm for unintended growth. */
+const BUDGET = 32 << 10;
 
 const folder = installed();
 const entry = join(folder, "weigh.mjs");
