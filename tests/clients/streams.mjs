@@ -106,7 +106,7 @@ for (const [kind, start] of Object.entries({ Cachelet: cachelet, "Redis 8.8": re
   test(`replicas of ${kind} end with equal streams`, async () => {
     const [master, ours, theirs, inspector] = await Promise.all([start(), cachelet(), redis(), redis()]);
     for (let round = 0; round < ROUNDS / 4; round++) {
-      const generator = new StreamGenerator(1000 + round, false);
+      const generator = new StreamGenerator(1000 + round, start === cachelet);
       for (const command of generator.prelude()) {
         const servers = command[0] === "CONFIG" ? [master, ours, theirs] : [master];
         await Promise.all(servers.map((server) => server.call(...command)));

@@ -178,6 +178,41 @@ for (const loadOnDemand of [false, true]) {
   });
 }
 
+const RETRY = "XREADGROUP GROUP g c STREAMS s 0";
+const DELIVER = ["XGROUP CREATE s g 0 MKSTREAM", "XADD s 1 f v", "XREADGROUP GROUP g c STREAMS s >"];
+
+for (const [store, options] of Object.entries({
+  "the log": { loadOnDemand: false },
+  "a store that loads on demand": { loadOnDemand: true },
+  "a snapshot": { config: { appendonly: "no" } },
+})) {
+  test(`delivery counts and times survive a restart from ${store}, and empty polls write nothing`, async (t) => {
+    const [objects, clock] = [new Map(), { now: START }];
+    const first = start(t, { objects, clock, ...options });
+    DELIVER.forEach(first.run);
+    first.run("BGSAVE");
+    await first.pass(2000);
+    for (let retry = 0; retry < 5; retry++) first.run(RETRY);
+    await first.db.close();
+
+    clock.now += 700;
+    const second = start(t, { objects, clock, ...options });
+    assert.deepEqual(second.run("XPENDING s g - + 1"), [["1-0", "c", 700, 6]]);
+    await second.db.instance.persistence.flush();
+    const stored = copy(objects);
+    for (const id of [">", "1"]) second.run(`XREADGROUP GROUP g c STREAMS s ${id}`);
+    await second.db.close();
+    assert.deepEqual(copy(objects), stored);
+  });
+}
+
+test("instances that share a log agree on delivery counts", async (t) => {
+  const fleet = new Fleet(t);
+  const [first, second] = [await fleet.open(), await fleet.open()];
+  for (const line of [...DELIVER, RETRY, RETRY]) await first.call(...line.split(" "));
+  for (const db of [first, second]) assert.equal((await db.call("XPENDING", "s", "g", "-", "+", 1))[0][3], 3);
+});
+
 test("a checkpoint whose patch has a new command is in format 6", async (t) => {
   const objects = new Map();
   const { run, pass } = start(t, { objects, loadOnDemand: true, config: { "auto-aof-rewrite-min-size": 1000 } });

@@ -172,13 +172,13 @@ pub(super) fn xadd(ctx: &mut Context, args: Args) -> Handled {
         return Err(Fault::Text("ERR The ID specified in XADD must be greater than 0-0"));
     }
     let (key, now, limits) = (args.at(1), ctx.keys.now(), ctx.keys.space().limits.stream);
-    let last = match ctx.keys.stream_mut(key)? {
-        Some(stream) => stream.log.last,
+    let (last, is_new) = match ctx.keys.stream_mut(key)? {
+        Some(stream) => (stream.log.last, false),
         None if options.no_create => {
             ctx.reply.null();
             return Ok(Outcome::Done);
         }
-        None => StreamId::MIN,
+        None => (StreamId::MIN, true),
     };
     let pairs = (0..(args.len() - first) / 2).map(|pair| (args.at(first + pair * 2), args.at(first + pair * 2 + 1)));
     let mut content = [0; 16];
@@ -213,8 +213,7 @@ pub(super) fn xadd(ctx: &mut Context, args: Args) -> Handled {
     let stream = ctx.keys.stream_or_new(key)?;
     let log = &mut stream.log;
     if !log.append(limits, id, pairs.clone()) {
-        let unused = log.added == 0 && log.last == StreamId::MIN;
-        if unused {
+        if is_new {
             ctx.keys.take(key);
         }
         return Err(Fault::Text("ERR Elements are too large to be stored"));

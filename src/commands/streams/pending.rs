@@ -115,7 +115,7 @@ struct Claim {
 }
 
 impl Claim {
-    fn read(args: Args, now: i64) -> Result<Self, Fault> {
+    fn read(args: Args, now: i64, is_repeated: bool) -> Result<Self, Fault> {
         let ids: Vec<StreamId> = args.iter_from(5).map_while(|text| StreamId::parse(text, 0)).collect();
         let mut options = Options::new(args, 5 + ids.len());
         let mut claim = Claim { ids, time: -1, count: None, force: false, just_id: false, last: StreamId::MIN };
@@ -142,7 +142,8 @@ impl Claim {
             }
         }
         // A clock that is ahead, or nonsense, is no reason to refuse: it counts as now.
-        if !(0..=now).contains(&claim.time) {
+        // A replayed effect keeps its time, so that copies of the data agree even if their clocks do not.
+        if claim.time < 0 || claim.time > now && !is_repeated {
             claim.time = now;
         }
         Ok(claim)
@@ -155,7 +156,7 @@ pub(super) fn xclaim(ctx: &mut Context, args: Args) -> Handled {
         return Err(no_group(key, name));
     }
     let least = min_idle(args.at(4), "ERR Invalid min-idle-time argument for XCLAIM")?;
-    let claim = Claim::read(args, now)?;
+    let claim = Claim::read(args, now, ctx.keys.space().is_repeated())?;
     let recording = ctx.keys.space().changes.record_effects;
     let reply = &mut ctx.reply;
     let Some(Stream { log, groups, .. }) = ctx.keys.stream_mut(key)? else { return Err(no_group(key, name)) };

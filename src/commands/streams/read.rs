@@ -272,7 +272,7 @@ pub(super) fn xreadgroup(ctx: &mut Context, args: Args) -> Handled {
             _ => Default::default(),
         };
         retry_at = retry_at.into_iter().chain(next_idle).min();
-        let mut delivered = false;
+        let (mut delivered, mut redelivered) = (false, !idle.is_empty());
         match wanted {
             Wanted::New if !has_new && idle.is_empty() => {}
             Wanted::New => {
@@ -288,7 +288,7 @@ pub(super) fn xreadgroup(ctx: &mut Context, args: Args) -> Handled {
             Wanted::History(after) => {
                 streams += 1;
                 write_key(reply, key);
-                repeat(reply, log, group, consumer, now, *after, reading.most);
+                redelivered = repeat(reply, (log, group, consumer), *after, reading.most, now, &mut effects);
             }
         }
         let (position, has_claimers) = ((group.last, group.entries_read), group.queues_all());
@@ -296,7 +296,7 @@ pub(super) fn xreadgroup(ctx: &mut Context, args: Args) -> Handled {
         if delivered {
             super::groups::note_position(ctx, key, group_name, position);
         }
-        ctx.keys.dirty(u64::from(delivered || !idle.is_empty()));
+        ctx.keys.dirty(u64::from(delivered || redelivered));
         if delivered && has_claimers {
             // Blocked consumers must learn when these entries become idle.
             ctx.keys.wake(key);
@@ -357,15 +357,16 @@ fn deliver(
 }
 
 /// Answers what a consumer has pending after an id, as delivered once more; entries deleted meanwhile without fields.
+/// Returns whether any delivery was counted.
 fn repeat(
     reply: &mut Reply,
-    log: &Log,
-    group: &mut Group,
-    consumer: ConsumerId,
-    now: i64,
+    (log, group, consumer): (&Log, &mut Group, ConsumerId),
     after: StreamId,
     most: usize,
-) {
+    now: i64,
+    effects: &mut GroupEffects,
+) -> bool {
+    let mut redelivered = false;
     let start = after.next().unwrap_or(StreamId::MAX);
     let ids: Vec<StreamId> = group.consumer(consumer).pending_from(start).take(most).collect();
     reply.array(ids.len());
@@ -378,7 +379,11 @@ fn repeat(
         };
         write_entry(reply, entry);
         if let Some(delivery) = group.delivery(id) {
-            group.deliver(id, consumer, now, delivery.count.saturating_add(1));
+            let count = delivery.count.saturating_add(1);
+            group.deliver(id, consumer, now, count);
+            effects.claimed(id, now, count);
+            redelivered = true;
         }
     }
+    redelivered
 }

@@ -39,7 +39,11 @@ fn what_groups_did_is_written_out() {
         "XGROUP CREATECONSUMER s g c; XCLAIM s g c 0 1-1 2-1 TIME 1000 RETRYCOUNT 1 FORCE JUSTID; \
          XGROUP SETID s g 2-1 ENTRIESREAD 2"
     );
-    assert_eq!(effects("XREADGROUP GROUP g c STREAMS s 0"), "");
+    assert_eq!(
+        effects("XREADGROUP GROUP g c STREAMS s 0"),
+        "XCLAIM s g c 0 1-1 2-1 TIME 1000 RETRYCOUNT 2 FORCE JUSTID"
+    );
+    assert_eq!(effects("XREADGROUP GROUP g c STREAMS s 2-1"), "");
     assert_eq!(effects("XREADGROUP GROUP g d BLOCK 0 STREAMS s >"), "XGROUP CREATECONSUMER s g d");
     assert_eq!(effects("XCLAIM s g d 0 1-1 IDLE 400"), "XCLAIM s g d 0 1-1 TIME 600 RETRYCOUNT 3 FORCE JUSTID");
     assert_eq!(effects("XCLAIM s g d 0 9-9 LASTID 3-0"), "XGROUP SETID s g 3-0 ENTRIESREAD 2");
@@ -163,7 +167,8 @@ fn effects_alone_lead_to_the_same_streams() {
                 8 => format!("XDEL {key} {some}"),
                 9 => format!("XGROUP CREATE {key} {group} $ MKSTREAM"),
                 10 => format!("XGROUP SETID {key} {group} {some}"),
-                11..=13 => format!("XREADGROUP GROUP {group} {consumer} COUNT 2 STREAMS {key} >"),
+                11 => format!("XREADGROUP GROUP {group} {consumer} COUNT 3 STREAMS {key} 0"),
+                12..=13 => format!("XREADGROUP GROUP {group} {consumer} COUNT 2 STREAMS {key} >"),
                 14 => format!("XREADGROUP GROUP {group} {consumer} NOACK STREAMS s t > >"),
                 15 => format!("XACK {key} {group} {some}"),
                 16 => format!("XCLAIM {key} {group} {consumer} 0 {some} {top} FORCE LASTID {some}"),

@@ -12,7 +12,7 @@ export class StreamGenerator {
 
   /**
    * @param {number} seed
-   * @param {boolean} readsHistory Whether consumers read their pending entries again, which is not replicated.
+   * @param {boolean} readsHistory Whether consumers read their pending entries again, which Redis does not replicate.
    */
   constructor(seed, readsHistory) {
     this.#state = seed * 7919 + 1;
