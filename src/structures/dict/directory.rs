@@ -1,4 +1,17 @@
 //! The directory of a dict that has outgrown one table.
+//!
+//! The segments are the leaves of a binary trie over the hash. The top levels are flattened into an array, which covers
+//! the whole trie when hashes are evenly spread. They are not when items arrive in scan order, or come from one part of
+//! a scan: a few items can then need very deep segments. The array's size is therefore bounded by the number of items,
+//! and deeper segments are reached through branches. Segments have the same maximum size in either case.
+//!
+//! ```text
+//! entries    00   01   10   11
+//!            |    |     \   /
+//!         branch  C       D
+//!          /  \
+//!         A    B
+//! ```
 
 use super::{full_capacity, item_hash, place, rebuild, relocate, room, shrink, take_any, Keyed, Room};
 use super::{CURSOR_BITS, SEGMENT_ITEMS, TAG_BITS, TRIES};
@@ -6,7 +19,7 @@ use crate::bytes::Rng;
 use crate::memory::Mover;
 use hashbrown::HashTable;
 
-/// The directory has at most 2^26 entries: cursors and tags have bits of their own below.
+/// A segment's prefix has at most this many bits: cursors and tags have bits of their own below.
 const MAX_DEPTH: u32 = 26;
 
 // A tagged cursor must have enough position bits to point at the start of any segment.
@@ -16,6 +29,9 @@ const _: () = assert!(MAX_DEPTH + TAG_BITS <= CURSOR_BITS);
 /// insertions do not split it again.
 const MERGED_ITEMS: usize = SEGMENT_ITEMS / 2;
 
+/// Marks a link that holds the index of a branch. Any other link holds the index of a segment.
+const BRANCH: u32 = 1 << 31;
+
 /// One table: all items whose hash starts with the top `depth` bits of `prefix`.
 #[derive(Clone)]
 pub(super) struct Segment<T> {
@@ -24,15 +40,17 @@ pub(super) struct Segment<T> {
     depth: u32,
 }
 
-/// Segments, and for each value of the hash's top `depth` bits the number of the segment it belongs to.
+/// The segments, and the trie that finds the segment of a hash.
 #[derive(Clone)]
 pub(super) struct Directory<T> {
+    /// A link for each value of the hash's top `depth` bits.
     entries: Vec<u32>,
+    /// A link for each value of the next bit. Merges leave unused branches behind, until [`Directory::reindex`].
+    branches: Vec<[u32; 2]>,
     pub(super) segments: Vec<Segment<T>>,
     pub(super) len: usize,
+    /// At least 1, so that shifts stay below 64.
     depth: u32,
-    /// Segments whose depth is the directory's; none left means that it can be halved.
-    deepest: usize,
     /// The most buckets any segment has had: what `random` draws from.
     widest: usize,
     /// Where `pop_any` and `free_segment` look first.
@@ -44,76 +62,115 @@ impl<T: Keyed> Directory<T> {
     pub(super) fn new(table: HashTable<T>, seed: u64) -> Self {
         let mut directory = Directory {
             len: table.len(),
-            entries: vec![0],
+            entries: vec![0, 0],
+            branches: Vec::new(),
             segments: vec![Segment { table, prefix: 0, depth: 0 }],
-            depth: 0,
-            deepest: 1,
+            depth: 1,
             widest: 0,
             hint: 0,
         };
-        directory.double();
         directory.split(0, seed);
         directory
     }
 
-    /// The entry for a hash. Depth is at least 1 whenever this is called, so the shift is below 64.
+    /// The index of the entry for a hash.
     #[inline(always)]
     fn index(&self, hash: u64) -> usize {
         (hash >> (64 - self.depth)) as usize
     }
 
+    /// The index of the segment for a hash.
+    #[inline(always)]
+    fn segment_of(&self, hash: u64) -> usize {
+        match self.entries[self.index(hash)] {
+            link if link < BRANCH => link as usize,
+            link => self.follow_branches(link, hash),
+        }
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn follow_branches(&self, mut link: u32, hash: u64) -> usize {
+        let mut bits = hash << self.depth;
+        while link >= BRANCH {
+            link = self.branches[(link - BRANCH) as usize][(bits >> 63) as usize];
+            bits <<= 1;
+        }
+        link as usize
+    }
+
     #[inline(always)]
     pub(super) fn table(&self, hash: u64) -> &HashTable<T> {
-        &self.segments[self.entries[self.index(hash)] as usize].table
+        &self.segments[self.segment_of(hash)].table
     }
 
     #[inline(always)]
     pub(super) fn table_mut(&mut self, hash: u64) -> &mut HashTable<T> {
-        let segment = self.entries[self.index(hash)] as usize;
-        &mut self.segments[segment].table
+        let number = self.segment_of(hash);
+        &mut self.segments[number].table
     }
 
-    /// Entries of the segment with that prefix and depth.
-    fn range(&self, prefix: u32, depth: u32) -> std::ops::Range<usize> {
-        let start = ((prefix as u64) << 32 >> (64 - self.depth)) as usize;
-        start..start + (1 << (self.depth - depth))
+    /// Makes all hashes with the prefix of a segment lead to it, and adds the branches that this needs.
+    fn link(&mut self, number: usize) {
+        let Segment { prefix, depth, .. } = self.segments[number];
+        let first = self.index((prefix as u64) << 32);
+        if depth <= self.depth {
+            return self.entries[first..first + (1 << (self.depth - depth))].fill(number as u32);
+        }
+        let mut parent: Option<(usize, usize)> = None;
+        for level in self.depth..=depth {
+            let unused = self.branches.len() as u32;
+            let link = match parent {
+                Some((branch, side)) => &mut self.branches[branch][side],
+                None => &mut self.entries[first],
+            };
+            let old = *link;
+            if level == depth {
+                *link = number as u32;
+                return;
+            }
+            if old < BRANCH {
+                *link = BRANCH + unused;
+            }
+            parent = Some(((*link - BRANCH) as usize, (prefix >> (31 - level) & 1) as usize));
+            if old < BRANCH {
+                self.branches.push([old; 2]);
+            }
+        }
     }
 
-    fn point(&mut self, prefix: u32, depth: u32, segment: usize) {
-        let range = self.range(prefix, depth);
-        self.entries[range].fill(segment as u32);
+    /// Builds the trie again, with `depth` levels in the array. Moves no items.
+    fn reindex(&mut self, depth: u32) {
+        self.depth = depth;
+        self.branches = Vec::new();
+        self.entries = vec![0; 1 << depth];
+        (0..self.segments.len()).for_each(|number| self.link(number));
+    }
+
+    /// The size up to which the array may grow. It shrinks when it has twice as many entries.
+    fn max_entries(&self) -> usize {
+        self.len / 32 + 64
     }
 
     /// Makes a free bucket in the segment of `hash`, or at least a smaller segment.
     pub(super) fn make_room(&mut self, hash: u64, seed: u64) {
-        let number = self.entries[self.index(hash)] as usize;
+        let number = self.segment_of(hash);
         let segment = &mut self.segments[number];
         let capacity = match room(&segment.table) {
             Room::Rebuild(capacity) => capacity,
-            Room::Split => {
-                // The second condition keeps the directory a small part of the whole when hashes are not as
-                // even as they should be: then segments grow instead.
-                let may_double = self.depth < MAX_DEPTH && self.entries.len() * 2 <= self.len / 32 + 64;
-                if segment.depth < self.depth || may_double {
-                    if segment.depth == self.depth {
-                        self.double();
-                    }
-                    return self.split(number, seed);
+            Room::Split if segment.depth < MAX_DEPTH => {
+                if segment.depth >= self.depth && self.entries.len() * 2 <= self.max_entries() {
+                    self.reindex(self.depth + 1);
                 }
-                full_capacity(segment.table.num_buckets()) + 1
+                return self.split(number, seed);
             }
+            Room::Split => full_capacity(segment.table.num_buckets()) + 1,
         };
         rebuild(&mut segment.table, seed, capacity);
         self.widest = self.widest.max(segment.table.num_buckets());
     }
 
-    fn double(&mut self) {
-        self.entries = self.entries.iter().flat_map(|&segment| [segment, segment]).collect();
-        self.depth += 1;
-        self.deepest = 0;
-    }
-
-    /// Splits a segment by the next bit of the hash; its depth is below the directory's.
+    /// Splits a segment by the next bit of the hash.
     fn split(&mut self, number: usize, seed: u64) {
         let segment = &mut self.segments[number];
         segment.depth += 1;
@@ -121,22 +178,22 @@ impl<T: Keyed> Directory<T> {
         let old = std::mem::take(&mut segment.table);
         #[cfg(test)]
         super::tests::moved(old.len());
-        // Room to grow into at once: half of the old is what the smallest table that fits would be full with.
-        let capacity = SEGMENT_ITEMS.max(old.len() / 2);
+        // Either half may receive all items.
+        let capacity = SEGMENT_ITEMS.max(old.len());
         let mut halves = [HashTable::with_capacity(capacity), HashTable::with_capacity(capacity)];
         for item in old {
             let hash = item_hash(seed, &item);
             let half = &mut halves[(hash >> (64 - depth) & 1) as usize];
             place(half, hash, item);
         }
+        for half in &mut halves {
+            shrink(half, seed);
+            self.widest = self.widest.max(half.num_buckets());
+        }
         let [low, high] = halves;
-        self.widest = self.widest.max(low.num_buckets()).max(high.num_buckets());
         segment.table = low;
         self.segments.push(Segment { table: high, prefix, depth });
-        if depth == self.depth {
-            self.deepest += 2;
-        }
-        self.point(prefix, depth, self.segments.len() - 1);
+        self.link(self.segments.len() - 1);
     }
 
     /// Settles the books after a removal. Returns the table when only one is left: no directory is needed.
@@ -145,12 +202,15 @@ impl<T: Keyed> Directory<T> {
         if self.len == 0 {
             return Some(HashTable::new());
         }
-        let number = self.entries[self.index(hash)] as usize;
-        let segment = &mut self.segments[number];
+        if self.entries.len() > 2 * self.max_entries() {
+            self.reindex(self.depth - 1);
+        }
+        let number = self.segment_of(hash);
+        let segment = &self.segments[number];
         if segment.table.len() <= MERGED_ITEMS / 2 {
             let buddy = segment.prefix ^ 1 << (32 - segment.depth);
             let (depth, len) = (segment.depth, segment.table.len());
-            let other = self.entries[self.index((buddy as u64) << 32)] as usize;
+            let other = self.segment_of((buddy as u64) << 32);
             if self.segments[other].depth == depth && len + self.segments[other].table.len() <= MERGED_ITEMS {
                 return self.merge(number, other, seed);
             }
@@ -174,26 +234,20 @@ impl<T: Keyed> Directory<T> {
             return Some(table);
         }
         let segment = &mut self.segments[number];
-        if segment.depth == self.depth {
-            self.deepest -= 2;
-        }
         segment.depth -= 1;
         // Clears the bit that told the two apart.
         segment.prefix &= !(1 << (31 - segment.depth));
         segment.table = table;
-        let (prefix, depth) = (segment.prefix, segment.depth);
-        self.point(prefix, depth, number);
+        self.link(number);
         self.segments.swap_remove(other);
-        if let Some(&Segment { prefix, depth, .. }) = self.segments.get(other) {
-            self.point(prefix, depth, other);
+        if other < self.segments.len() {
+            self.link(other);
         }
         if self.segments.capacity() > 4 * self.segments.len() {
             self.segments.shrink_to(2 * self.segments.len());
         }
-        if self.deepest == 0 {
-            self.depth -= 1;
-            self.entries = self.entries.iter().copied().step_by(2).collect();
-            self.deepest = self.segments.iter().filter(|segment| segment.depth == self.depth).count();
+        if self.branches.len() > 2 * self.segments.len() {
+            self.reindex(self.depth);
         }
         None
     }
@@ -202,6 +256,7 @@ impl<T: Keyed> Directory<T> {
     pub(super) fn relocate_tables(&mut self, seed: u64, mover: &mut Mover) {
         self.segments.iter_mut().for_each(|segment| relocate(&mut segment.table, seed, mover));
         mover.vector(&mut self.entries);
+        mover.vector(&mut self.branches);
         mover.vector(&mut self.segments);
     }
 
@@ -247,16 +302,20 @@ impl<T: Keyed> Directory<T> {
                 return Some((number, index));
             }
         }
-        let (count, first) = (self.segments.len(), rng.below(self.segments.len()));
-        (0..count).map(|step| (first + step) % count).find_map(|number| {
-            let index = self.segments[number].table.iter_buckets().next()?;
-            Some((number, index))
-        })
+        // Most segments are nearly empty, so count up to a random rank instead.
+        let mut rank = rng.below(self.len);
+        for (number, Segment { table, .. }) in self.segments.iter().enumerate() {
+            if rank < table.len() {
+                return Some((number, table.iter_buckets().nth(rank)?));
+            }
+            rank -= table.len();
+        }
+        None
     }
 
     /// The segment that a scan position (below 2^[`CURSOR_BITS`]) lies in, where it starts and where it ends.
     pub(super) fn segment_at(&self, position: u64) -> (&HashTable<T>, u64, u64) {
-        let segment = &self.segments[self.entries[self.index(position << (64 - CURSOR_BITS))] as usize];
+        let segment = &self.segments[self.segment_of(position << (64 - CURSOR_BITS))];
         let start = (segment.prefix as u64) << 32 >> (64 - CURSOR_BITS);
         (&segment.table, start, start + (1 << (CURSOR_BITS - segment.depth)))
     }
@@ -266,6 +325,7 @@ impl<T: Keyed> Directory<T> {
         tables
             + size_of::<Self>()
             + self.entries.capacity() * size_of::<u32>()
+            + self.branches.capacity() * size_of::<[u32; 2]>()
             + self.segments.capacity() * size_of::<Segment<T>>()
     }
 
@@ -274,16 +334,14 @@ impl<T: Keyed> Directory<T> {
     pub(super) fn check(&self, seed: u64) {
         assert_eq!(self.entries.len(), 1 << self.depth);
         assert_eq!(self.len, self.segments.iter().map(|segment| segment.table.len()).sum::<usize>());
-        assert_eq!(self.deepest, self.segments.iter().filter(|segment| segment.depth == self.depth).count());
+        let mut covered = 0;
         for (number, segment) in self.segments.iter().enumerate() {
-            let range = self.range(segment.prefix, segment.depth);
-            assert!(self.entries[range.clone()].iter().all(|&entry| entry as usize == number));
+            let (first, rest) = ((segment.prefix as u64) << 32, u64::MAX >> segment.depth);
+            assert_eq!([first, first + rest / 2, first + rest].map(|hash| self.segment_of(hash)), [number; 3]);
             assert!(segment.table.num_buckets() <= self.widest);
-            for item in &segment.table {
-                assert!(range.contains(&self.index(item_hash(seed, item))));
-            }
+            assert!(segment.table.iter().all(|item| item_hash(seed, item) & !rest == first));
+            covered += 1u64 << (32 - segment.depth);
         }
-        let pointed: usize = self.segments.iter().map(|s| self.range(s.prefix, s.depth).len()).sum();
-        assert_eq!(pointed, self.entries.len());
+        assert_eq!(covered, 1 << 32);
     }
 }

@@ -230,6 +230,95 @@ fn equal_hashes_do_not_deepen_the_directory() {
     assert_eq!(seen.len(), crowd.len());
 }
 
+/// The keys below `count`, in the order in which a scan with this seed returns them.
+fn in_hash_order(seed: u64, count: usize) -> Vec<Vec<u8>> {
+    let mut keys: Vec<Vec<u8>> = (0..count).map(key).collect();
+    keys.sort_by_cached_key(|key| hash_bytes(seed, key));
+    keys
+}
+
+#[test]
+fn skewed_orders_take_linear_work_and_ordinary_memory() {
+    let sorted = in_hash_order(3, 60_000);
+    let slice = |range: std::ops::Range<usize>| sorted[range].iter().collect::<Vec<_>>();
+    let orders = [
+        slice(0..60_000),
+        sorted.iter().rev().collect(),
+        slice(0..600),
+        slice(29_000..32_000),
+        sorted.chunks(6_000).flat_map(|chunk| &chunk[..500]).collect(),
+    ];
+    for (order, keys) in orders.iter().enumerate() {
+        let mut dict: Dict<Vec<u8>> = Dict::new(3);
+        let is_compact = |dict: &Dict<Vec<u8>>, buckets_per_item: usize| {
+            dict.table_bytes() <= (buckets_per_item * dict.len() + 1_024) * (size_of::<Vec<u8>>() + 1)
+        };
+        let moved = moved_by(|| {
+            for (step, &key) in keys.iter().enumerate() {
+                assert!(dict.insert(key.clone()).is_none());
+                assert!(step % 97 != 0 || is_compact(&dict, 3), "order {order}, insertion {step}");
+            }
+        });
+        assert!(moved < 5 * keys.len() + 8 * SEGMENT_ITEMS, "order {order} moved {moved}");
+        check(&dict);
+        let Form::Many(directory) = &dict.form else { panic!("still one table") };
+        assert!(directory.segments.iter().all(|segment| segment.table.capacity() <= SEGMENT_ITEMS));
+
+        for is_reversed in [false, true] {
+            let mut dict = dict.clone();
+            let moved = moved_by(|| {
+                for step in 0..keys.len() {
+                    assert!(dict.remove(keys[if is_reversed { keys.len() - 1 - step } else { step }]).is_some());
+                    assert!(step % 97 != 0 || is_compact(&dict, 8), "order {order}, removal {step}");
+                    if step % (keys.len() / 4) == 0 {
+                        check(&dict);
+                    }
+                }
+            });
+            assert!(moved < 5 * keys.len(), "order {order} moved {moved}");
+            assert_eq!(dict.table_bytes(), 0);
+        }
+    }
+}
+
+#[test]
+fn a_moving_slice_of_the_hash_space_is_scanned_exactly_once() {
+    let sorted = in_hash_order(8, 40_000);
+    let (staying, moving) = sorted.split_at(700);
+    let mut dict: Dict<Vec<u8>> = Dict::new(8);
+    staying.iter().for_each(|key| drop(dict.insert(key.clone())));
+    let (mut cursor, mut seen, mut scans) = (0, HashSet::new(), 0);
+    for (step, key) in moving.iter().enumerate() {
+        dict.insert(key.clone());
+        if step >= 900 {
+            assert!(dict.remove(&moving[step - 900]).is_some());
+        }
+        if step % 100 == 0 {
+            check(&dict);
+            assert!(dict.table_bytes() < 200_000);
+            cursor = dict.scan_tagged(cursor, 150, &mut |item| assert!(seen.insert(item.clone())));
+            if cursor == 0 {
+                assert!(staying.iter().all(|key| seen.contains(key)));
+                seen.clear();
+                scans += 1;
+            }
+        }
+    }
+    assert!(scans > 5);
+}
+
+#[test]
+fn sampling_is_fair_in_a_narrow_slice_of_the_hash_space() {
+    let mut dict: Dict<Vec<u8>> = Dict::new(4);
+    in_hash_order(4, 60_000).into_iter().take(600).for_each(|key| drop(dict.insert(key)));
+    let (mut rng, mut drawn) = (Rng::new(1), HashMap::<&[u8], usize>::new());
+    for _ in 0..600 * 200 {
+        *drawn.entry(dict.random(&mut rng).unwrap()).or_default() += 1;
+    }
+    assert_eq!(drawn.len(), 600);
+    assert!(drawn.values().all(|count| (130..280).contains(count)));
+}
+
 #[test]
 fn chance_is_even() {
     for items in [1usize, 5, 100, 1_000] {

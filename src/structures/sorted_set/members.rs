@@ -183,7 +183,7 @@ impl Members {
         let id = self.add_slot(member, score);
         self.len += 1;
         let mut segment = self.segment_of(hash);
-        if self.segments[segment].table.len() >= SEGMENT && self.segments[segment].depth < DIRECTORY_BITS {
+        if self.segments[segment].table.len() >= SEGMENT && self.may_split(segment) {
             self.split(segment, hash);
             segment = self.segment_of(hash);
         }
@@ -211,6 +211,12 @@ impl Members {
         }
         self.len -= 1;
         self.drop_slot(id);
+    }
+
+    /// Colliding hashes must not make the directory large in relation to the set. Their segment grows instead.
+    fn may_split(&self, segment: usize) -> bool {
+        let depth = self.segments[segment].depth;
+        depth < DIRECTORY_BITS && 2 << depth <= self.directory.len().max(self.len / 8 + 64)
     }
 
     fn split(&mut self, segment: usize, hash: u64) {
