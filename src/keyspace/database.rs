@@ -270,10 +270,14 @@ impl Database {
                 seen += 1;
                 let fields = if timed { entry.value().soonest() } else { NEVER };
                 let next = entry.deadline().min(fields);
-                if next <= now {
-                    due.push(entry.key().into());
-                } else {
+                if next > now {
                     soonest = soonest.min(next);
+                    return;
+                }
+                due.push(entry.key().into());
+                // The key outlives the fields or records that are due. Their removal only reports the next of those.
+                if entry.deadline() > now {
+                    soonest = soonest.min(entry.deadline());
                 }
             });
             if cursor == 0 || seen >= budget {
