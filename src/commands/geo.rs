@@ -52,6 +52,7 @@ crate::commands! {
         flags [WRITE DENYOOM MOVABLEKEYS],
         args "key@RO.access longitude:double latitude:double radius:double unit=(M | KM | FT | MI) [WITHCOORD] [WITHDIST] [WITHHASH] [count-block=(COUNT count:int [ANY])] [order=(ASC | DESC)] [store=(STORE storekey@OW.update | STOREDIST storedistkey@OW.update)]",
         reply "[any] | int",
+        keys_by |args, visit| radius_keys(args, 6, visit),
         run georadius,
     }
     /// Returns the members within a distance of a position.
@@ -68,6 +69,7 @@ crate::commands! {
         flags [WRITE DENYOOM MOVABLEKEYS],
         args "key@RO.access member radius:double unit=(M | KM | FT | MI) [WITHCOORD] [WITHDIST] [WITHHASH] [count-block=(COUNT count:int [ANY])] [order=(ASC | DESC)] [store=(STORE storekey@OW.update | STOREDIST storedistkey@OW.update)]",
         reply "[any] | int",
+        keys_by |args, visit| radius_keys(args, 5, visit),
         run georadiusbymember,
     }
     /// Returns the members within a distance of a member.
@@ -93,6 +95,21 @@ crate::commands! {
         args "destination@OW.update source@RO.access area=(around=(from=(FROMMEMBER member | FROMLONLAT fromlonlat=(longitude:double latitude:double)) by=(circle=(BYRADIUS radius:double unit=(M | KM | FT | MI)) | box=(BYBOX width:double height:double unit=(M | KM | FT | MI)))) | BYPOLYGON polygon=(num-vertices:int longitude:double latitude:double vertex=(longitude:double latitude:double)...)) [order=(ASC | DESC)] [count-block=(COUNT count:int [ANY])] [STOREDIST]",
         reply "int",
         run geosearchstore,
+    }
+}
+
+/// The keys of a command whose options begin at `options`. The last STORE or STOREDIST counts, whereas a key
+/// specification only finds the first of each.
+fn radius_keys(args: Args, options: usize, visit: &mut dyn FnMut(usize, &'static str)) {
+    visit(1, "RO.access");
+    for option in ["store", "storedist"] {
+        let mut at = options;
+        while at + 1 < args.len() {
+            if args.is(at, option) {
+                visit(at + 1, "OW.update");
+            }
+            at += 1 + usize::from(args.is(at, "store") || args.is(at, "storedist"));
+        }
     }
 }
 

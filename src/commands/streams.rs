@@ -231,6 +231,7 @@ commands! {
         since "5.0.0", cost "O(N log M) for N entries returned, M being the pending entries", flags [WRITE BLOCKING MOVABLEKEYS],
         args "GROUP group-block=(group consumer) [COUNT count:int] [BLOCK milliseconds:int] [CLAIM min-idle-time:int] [NOACK] STREAMS streams=(key@RO.access... id...)",
         reply "{[[bytes [bytes]?]]}?",
+        keys_by read::xreadgroup_keys,
         marks [GATHERS KEEPS],
         run xreadgroup,
     }

@@ -135,6 +135,26 @@ test("commands over the whole keyspace, undeclared keys and exports see every ke
   );
 });
 
+test("keys after a repeated option, or after a name that looks like an option, are loaded", () => {
+  const place = filled.copy();
+  let db = place.wake();
+  db.call("GEOADD", "places", 1, 1, "here");
+  db.call("XGROUP", "CREATE", "events", "group", 0, "MKSTREAM");
+  db.call("XADD", "events", "1-1", "field", "value");
+  db.call("SAVE");
+  for (let index = 0; index < 8; index++) {
+    const command = index % 2 ? ["GEORADIUS", "places", 1, 1] : ["GEORADIUSBYMEMBER", "places", "here"];
+    const option = index < 4 ? "STORE" : "STOREDIST";
+    db = place.wake();
+    assert.equal(db.call(...command, 10, "km", option, "places", option, `key:${index}`), 1);
+    assert.equal(db.type(`key:${index}`), "zset");
+  }
+  const read = ["XREADGROUP", "COUNT", 1, "GROUP", "group", "streams", "STREAMS", "events", ">"];
+  db = place.wake();
+  assert.deepEqual(db.call("COMMAND", "GETKEYS", ...read), ["events"]);
+  assert.match(JSON.stringify(db.call(...read)), /1-1/);
+});
+
 test("renames across the keyspace do not slow down the next open", async () => {
   const place = filled.copy();
   const db = place.wake();

@@ -57,6 +57,18 @@ pub(super) fn write_entries<'a>(
     reply.fill_array(mark, count);
 }
 
+/// The keys of XREADGROUP. Its key specification would mistake a group or consumer named "streams" for the keyword.
+pub(super) fn xreadgroup_keys(args: Args, visit: &mut dyn FnMut(usize, &'static str)) {
+    const EARLIEST_KEYWORD: usize = 4;
+    let mut at = 1;
+    while at < args.len() {
+        if at >= EARLIEST_KEYWORD && args.is(at, "streams") {
+            return (0..(args.len() - 1 - at) / 2).for_each(|key| visit(at + 1 + key, "RO.access"));
+        }
+        at += if args.is(at, "group") { 3 } else { 1 };
+    }
+}
+
 /// The options of XREAD and XREADGROUP.
 struct Reading<'a> {
     group: Option<(&'a [u8], &'a [u8])>,
