@@ -343,7 +343,7 @@ fn gather(machine: &mut Machine, words: &mut Words) -> Result<(), &'static str> 
         } else if let Some(number) = value.as_number() {
             // Whole numbers never come in the notation of doubles.
             match number as i64 {
-                whole if whole as f64 == number && whole.abs() < 1 << 62 => push_i64(&mut words.bytes, whole),
+                whole if whole as f64 == number && whole.unsigned_abs() < 1 << 62 => push_i64(&mut words.bytes, whole),
                 _ => push_f64(&mut words.bytes, number),
             }
         } else {
