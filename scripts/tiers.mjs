@@ -16,6 +16,7 @@ const TEST_FILES = {
   packaging: /^[^_].*\.mjs$/,
   projects: /^run\.mjs$/,
   scripts: /^[^_].*\.mjs$/,
+  simulator: /\.test\.mjs$/,
   soak: /^(?:main|chains|endurance|memory|reconnection|resync|tabs)\.mjs$/,
 };
 

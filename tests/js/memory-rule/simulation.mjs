@@ -2,8 +2,10 @@
 // writes, and a failure repeats exactly.
 import assert from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
-import { open } from "../../../dist/platform/node.js";
 import { sleep } from "../../support/wait.mjs";
+import { built } from "./build.mjs";
+
+const { open } = await built("platform/node.js");
 
 const STEP_MS = 10;
 

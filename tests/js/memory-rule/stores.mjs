@@ -3,10 +3,12 @@ import { mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
-import { files } from "../../../dist/storage/files.js";
-import { check } from "../../../dist/storage/internal/contract.js";
-import { memory } from "../../../dist/storage/memory.js";
+import { built } from "./build.mjs";
 import { MB } from "./values.mjs";
+
+const { files } = await built("storage/files.js");
+const { check } = await built("storage/internal/contract.js");
+const { memory } = await built("storage/memory.js");
 
 /** A directory that is removed when the test ends. */
 export function temporaryDirectory(t) {

@@ -48,7 +48,7 @@ const STREAM_IDS = ["0", "0-0", "0-1", "1-1", "1-2", "2-1", "5-0", "5-3", "7", "
 const STREAM_ODD = ["-", "+", "$", ">", "(1-1", "(5", "5-*", "18446744073709551615-18446744073709551615", "18446744073709551616", "abc", "1-", "-1-1", "1-1-1", ""];
 const FAR = 4102444800; // 2100: no run lasts that long
 
-const KEYS = { string: ["s1", "s2", "s3"], list: ["l1", "l2", "l3"], hash: ["h1", "h2"], set: ["e1", "e2", "e3"], "sorted-set": ["z1", "z2", "z3"], stream: ["x1", "x2", "x3"], geo: ["g1", "g2"], bitmap: ["b1", "b2", "s1"], hyperloglog: ["p1", "p2", "p3"] };
+export const KEYS = { string: ["s1", "s2", "s3"], list: ["l1", "l2", "l3"], hash: ["h1", "h2"], set: ["e1", "e2", "e3"], "sorted-set": ["z1", "z2", "z3"], stream: ["x1", "x2", "x3"], geo: ["g1", "g2"], bitmap: ["b1", "b2", "s1"], hyperloglog: ["p1", "p2", "p3"] };
 const ALL_KEYS = [...Object.values(KEYS).flat(), "none", "", "\xff\x00{t}"];
 
 /** Arguments without the options that have a token which is not among `tokens`. What must be given stays: not every server

@@ -8,15 +8,15 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { explainBy, Parted, used } from "./compare.mjs";
-import { FREE, INTENDED, KEPT, LEFT_OUT, LEFT_OUT_TOKENS } from "./differences.mjs";
+import { FREE, INTENDED } from "./differences.mjs";
 import { escape } from "./frames.mjs";
 import { further } from "./further.mjs";
-import { declarations, Generator } from "./generate.mjs";
+import { Generator } from "./generate.mjs";
+import { knownCommands } from "./known.mjs";
 import { CONTROL, Difference, Lockstep, nextSteps } from "./lockstep.mjs";
 import { anew, compareRepeated, logged, repeated } from "./repeated.mjs";
 import { startRedis } from "./server.mjs";
 import { Ours, Theirs } from "./sides.mjs";
-import { encode } from "./transcript.mjs";
 
 /** Where failing sequences go, as transcripts. */
 const FOUND = fileURLToPath(new URL("../../../target/oracle", import.meta.url));
@@ -50,7 +50,7 @@ export async function oracle({ commands, seed, length = 150, program, say = cons
   const findings = new Map();
   let sequences = 0;
   try {
-    const known = await shared(theirs);
+    const known = await knownCommands(theirs);
     const names = [...known.keys()];
     const generator = new Generator(known, adapt);
     while (lockstep.ran < commands && findings.size < stopAfter) {
@@ -71,37 +71,6 @@ export async function oracle({ commands, seed, length = 150, program, say = cons
     await redis.stop();
   }
 }
-
-/** The commands that both know and that are generated. */
-async function shared(theirs) {
-  await theirs.open(1);
-  const known = new Map();
-  for (const { name } of declarations) {
-    if (!KEPT.has(name) && LEFT_OUT.some(({ match }) => match.test(name))) continue;
-    const info = await theirs.ask(0, encode(["COMMAND", "INFO", name]));
-    if (!info.items[0].items) continue;
-    const [container, subcommand] = name.split("|");
-    const docs = under(await theirs.ask(0, encode(["COMMAND", "DOCS", container])), container);
-    const tokens = tokensOf(subcommand ? under(under(docs, "subcommands"), name) : docs);
-    for (const { token } of LEFT_OUT_TOKENS) tokens.delete(token);
-    known.set(name, tokens);
-  }
-  return known;
-}
-
-/** The tokens in a server's documentation of a command, a flat map of names and values: options of later versions are not
- *  among them. */
-function tokensOf(docs, tokens = new Set()) {
-  for (let i = 0; i + 1 < docs.items.length; i += 2) {
-    const [name, value] = [docs.items[i].body, docs.items[i + 1]];
-    if (name === "token") tokens.add(value.body.toUpperCase());
-    else if (name === "arguments") for (const argument of value.items) tokensOf(argument, tokens);
-  }
-  return tokens;
-}
-
-/** What stands under a name in a flat map. */
-const under = (map, name) => map.items[map.items.findIndex((item) => item.body === name) + 1];
 
 async function prepare(lockstep, { thresholds, resp, events }) {
   await lockstep.begin(resp);

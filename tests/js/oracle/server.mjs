@@ -11,18 +11,19 @@ import { freePort } from "../ports.mjs";
 import { Connection } from "./player.mjs";
 import { sleep } from "../../support/wait.mjs";
 
-/** Starts redis-server, or one that takes its options, and waits until it answers; { port, name, version, clock, stop() }.
+/** Starts redis-server, or one that takes its options, and waits until it answers; { port, name, version, clock, directory, stop() }.
  *  With `frozen`, its clock moves only through `clock.advance()`. */
-export async function startRedis(program = redisProgram("redis-server"), { frozen = false } = {}) {
+export async function startRedis(program = redisProgram("redis-server"), { frozen = false, options = [] } = {}) {
   const directory = await mkdtemp(join(tmpdir(), "oracle-"));
   const clock = frozen ? new FakeClock(directory, 1_700_000_000_000) : undefined;
   const port = await freePort();
   const child = spawn(program, ["--port", port, "--bind", "127.0.0.1", "--save", "", "--appendonly", "no",
-    "--enable-debug-command", "yes", "--dir", directory, "--loglevel", "warning"].map(String),
+    "--enable-debug-command", "yes", "--dir", directory, "--loglevel", "warning", ...options].map(String),
   { stdio: ["ignore", "ignore", "inherit"], env: clock?.env });
   const gone = once(child, "exit");
   const stop = async () => {
-    child.kill("SIGTERM");
+    // It has nothing to save, and would ignore SIGTERM during a long command.
+    child.kill("SIGKILL");
     await gone;
     await rm(directory, { recursive: true, force: true });
   };
@@ -37,7 +38,7 @@ export async function startRedis(program = redisProgram("redis-server"), { froze
       const name = /server_name:(\S+)/.exec(text)?.[1] ?? "redis";
       const version = new RegExp(`${name}_version:(\\S+)`).exec(text)?.[1];
       await connection.close();
-      return { port, name, version, clock, stop };
+      return { port, name, version, clock, directory, stop };
     } catch {
       await sleep(20);
     }

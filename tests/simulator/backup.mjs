@@ -1,0 +1,16 @@
+// Imports an exported file into a new database.
+import { built } from "../js/memory-rule/build.mjs";
+import { contentsOf } from "./contents.mjs";
+import { DATABASES } from "./data.mjs";
+import { EngineConnection } from "./wire.mjs";
+
+const { importRdb } = await built("redis-files/index.js");
+
+/** The contents of the RDB file `chunks`, loaded within `memoryLimit` unless that is 0. */
+export async function contentsOfBackup(simulation, chunks, { memoryLimit = 0, ...options }) {
+  const db = await simulation.open({ databases: DATABASES, ...(memoryLimit > 0 && { memoryLimit }) });
+  await importRdb(db, chunks);
+  const contents = await contentsOf(new EngineConnection(db), options);
+  db.instance.close();
+  return contents;
+}

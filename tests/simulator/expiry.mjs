@@ -1,0 +1,149 @@
+// Follows the clock, and checks that nothing is readable after its deadline.
+//
+// The model loses keys and fields as soon as they are due. The database and Redis keep them until a command or the
+// background cycle reclaims them, so commands also run while expired data is still in memory.
+import { batches } from "./data.mjs";
+import { excerpt, Failure } from "./failure.mjs";
+import { ask, askAll } from "./wire.mjs";
+
+/** Background expiration has this many rounds to reclaim what is due. */
+const MAX_ROUNDS = 1000;
+const ROUND_MS = 100;
+
+/** Reads each target, and returns the first one that is there. */
+async function findReadable(connection, targets) {
+  for (const part of batches(targets, 100)) {
+    const reads = part.flatMap(({ db, key, fields }) =>
+      (fields ? [...batches(fields, 200)].map((some) => ["HMGET", key, ...some]) : [["EXISTS", key]]).map((argv) => ({
+        db,
+        argv,
+      })),
+    );
+    for (const some of batches(reads, reads.length > part.length ? 1 : 100)) {
+      const replies = await connection.send(some.flatMap(({ db, argv }) => [["SELECT", String(db)], argv]));
+      const at = some.findIndex(({ argv }, index) => {
+        const { value } = replies[2 * index + 1];
+        return argv[0] === "EXISTS" ? value !== "0" : value.some((item) => item !== null);
+      });
+      if (at >= 0) return some[at].argv;
+    }
+  }
+  return undefined;
+}
+
+export class Expiry {
+  #world;
+  /** Expired keys and fields that may still be in memory. */
+  #due = [];
+
+  constructor(world) {
+    this.#world = world;
+  }
+
+  /** Moves the model and Redis to the simulation's time. */
+  async follow() {
+    const { simulation, model, redis } = this.#world;
+    if (model.now === simulation.now) return;
+    let due;
+    // In the very millisecond of its deadline, Redis' background cycle deletes a field that commands still see.
+    while ((due = await model.dueBy(simulation.now)).latest === simulation.now) simulation.now++;
+    await model.delete(due.targets);
+    this.#due = this.#due.concat(due.targets);
+    this.#world.count("expired keys and hashes", due.targets.length);
+    model.now = simulation.now;
+    if (redis) redis.now = simulation.now;
+  }
+
+  /** Whether a request can meet expired data that has not been reclaimed. */
+  affects(request) {
+    return this.#due.some(({ key, fields }) => request.usesOtherKeys || (fields && request.keyNames.includes(key)));
+  }
+
+  /** Settles before a request whose effect on expired data could not be followed. */
+  async prepare(request) {
+    const isFollowed = request.commands.length === 1 && !request.usesOtherKeys && !this.#world.isShared;
+    if (this.#due.length > 0 && !isFollowed) await this.settle();
+  }
+
+  /**
+   * Reads everything that has expired, which also reclaims it. `copy` is a connection to a replica, which must hide the
+   * same data before it hears from its master.
+   */
+  async settle(copy) {
+    await this.follow();
+    const world = this.#world;
+    const { subject, model, redis } = world;
+    if (this.#due.length === 0) return;
+    const due = await this.#stillMissing(this.#due.splice(0));
+    const readable = await findReadable(subject.control, due);
+    if (readable) throw new Failure(`readable after its deadline: ${readable[0]}`, excerpt(readable.join(" ")));
+    if (redis)
+      await askAll(
+        redis.control,
+        due.flatMap(({ db, key, fields }) => [
+          ["SELECT", db],
+          ["EXISTS", key],
+          ...(fields ? [["EVAL", "redis.pcall('HRANDFIELD', KEYS[1])", 1, key]] : []),
+        ]),
+      );
+    await world.absorbEvictions("expiration");
+  }
+
+  /** Leaves out the keys and fields that have been written again. */
+  async #stillMissing(targets) {
+    const { model } = this.#world;
+    const types = await model.askEach(targets, (key) => ["TYPE", key]);
+    const missing = [];
+    for (const [at, target] of targets.entries()) {
+      if (types[at] === "none") missing.push(target, ...(target.fields ? [{ ...target, fields: undefined }] : []));
+      else if (types[at] === "hash" && target.fields) {
+        await ask(model.control, "SELECT", target.db);
+        const times = await askAll(
+          model.control,
+          [...batches(target.fields, Infinity)].map((part) => ["HTTL", target.key, "FIELDS", part.length, ...part]),
+        );
+        const flat = times.flat();
+        missing.push({ ...target, fields: target.fields.filter((_, index) => flat[index] === "-2") });
+      }
+    }
+    return missing;
+  }
+
+  /** Checks that background work alone reclaims the expired keys and fields. */
+  async awaitReclamation() {
+    const { simulation, subject, model, isShared } = this.#world;
+    await this.follow();
+    if (this.#due.length === 0 || isShared) return;
+    const sizes = async (connection) => {
+      const keyspace = await ask(connection, "INFO", "keyspace");
+      const hashes = this.#due.filter(({ fields }) => fields);
+      const replies =
+        hashes.length === 0
+          ? []
+          : await connection.send(
+              hashes.flatMap(({ db, key }) => [
+                ["SELECT", String(db)],
+                ["HLEN", key],
+              ]),
+            );
+      const total = (numbers) => numbers.reduce((sum, number) => sum + (Number(number) || 0), 0);
+      return [
+        total([...keyspace.matchAll(/:keys=(\d+)/g)].map(([, keys]) => keys)),
+        total(replies.map(({ frame }) => frame.head)),
+      ];
+    };
+    const expected = await sizes(model.control);
+    for (let round = 0; ; round++) {
+      simulation.now += ROUND_MS;
+      await simulation.step();
+      this.#world.replica?.deliver();
+      const actual = await sizes(subject.control);
+      if (actual.every((size, at) => size <= expected[at])) return;
+      if (round === MAX_ROUNDS)
+        throw new Failure(
+          "expired data is not reclaimed",
+          `There are ${actual} keys and fields instead of ${expected}`,
+        );
+    }
+  }
+}

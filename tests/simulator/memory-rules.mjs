@@ -1,0 +1,95 @@
+// When the database may evict keys or refuse a request. The bounds are generous, so that they hold for any reasonable
+// implementation, but they never depend on the size of the keys that a command only reads.
+import { MB } from "../js/memory-rule/values.mjs";
+import { Failure, kilobytes } from "./failure.mjs";
+
+/**
+ * What a request takes in the model, in bytes.
+ * @typedef {object} Cost
+ * @property {number} request
+ * @property {number} reply
+ * @property {number} elements the number of arguments and reply elements
+ * @property {number} result the growth of the data, or the size of the values that it stores
+ * @property {number} copied the size of values that are documented to need a copy, such as a string that grows
+ * @property {number} named the size of the keys that it names
+ */
+
+/** @type {Cost} */
+export const NO_COST = { request: 0, reply: 0, elements: 0, result: 0, copied: 0, named: 0 };
+
+/** A buffer that doubles holds three times its contents while it moves, and the log holds another copy. */
+const COPIES = 4;
+const BYTES_PER_ELEMENT = 64;
+
+/** Buffers and the simulator's own commands, which count toward `maxmemory`. */
+const MAXMEMORY_SLACK = 192 << 10;
+
+/** The stack, static data, the emergency reserve and fragmentation, which `used_memory` does not include. */
+const unusable = (memoryLimit) => 1.25 * MB + memoryLimit / 16;
+
+export class MemoryRules {
+  /** Writes leave room for a copy of the largest element. */
+  largestElement = 0;
+
+  /** `report` takes each Failure. The run goes on, because all sides still have the same data. */
+  constructor({ memoryLimit, maxmemory, policy }, report) {
+    Object.assign(this, { memoryLimit, maxmemory, policy, report });
+  }
+
+  /** By how much a request may exceed `memoryLimit` when `used` bytes are in use. */
+  #overLimit(used, { request, reply, elements, result, copied }) {
+    if (this.memoryLimit === 0) return -Infinity;
+    const needed = COPIES * (request + reply + result) + BYTES_PER_ELEMENT * elements + 2 * copied;
+    return used + needed + 2 * this.largestElement + unusable(this.memoryLimit) - this.memoryLimit;
+  }
+
+  #overMaxmemory(used, added) {
+    return this.maxmemory === 0 ? -Infinity : used + added + MAXMEMORY_SLACK - this.maxmemory;
+  }
+
+  #describe(used, { request, reply, result }) {
+    const sizes = Object.entries({ "in use": used, request, reply, result });
+    return sizes.map(([name, bytes]) => `${name} ${kilobytes(bytes)}`).join(", ");
+  }
+
+  /** Whether a refusal is justified whatever the request would have done. */
+  isFull(used, request) {
+    if (this.policy.startsWith("allkeys")) return false;
+    const mayGrow = request.hasFlag("denyoom") || request.form !== "plain";
+    if (mayGrow && this.#overMaxmemory(used, 2 * request.bytes) > 0) return true;
+    return this.#overLimit(used, { ...NO_COST, request: request.bytes }) > 0;
+  }
+
+  /** Checks an OOM reply for which {@link isFull} is false. `baseline` is the memory in use that is not data. */
+  checkRefusal(request, used, baseline, cost) {
+    const fits = (bytes) =>
+      this.#overLimit(bytes, cost) <= 0 &&
+      (this.#overMaxmemory(
+        bytes,
+        2 * cost.request + (request.wire.length > 1 || request.form !== "plain" ? cost.result : 0),
+      ) <= 0 ||
+        (request.form === "plain" && !request.hasFlag("denyoom")));
+    const report = (kind) => this.report(new Failure(`${kind}: ${request.label}`, this.#describe(used, cost)));
+    if (fits(used)) report("OOM with enough free memory");
+    else if (this.policy.startsWith("allkeys") && fits(baseline + cost.named))
+      report("OOM although eviction would make room");
+  }
+
+  /** Checks the eviction of keys of these `sizes`. With `isRefused`, the request failed nevertheless. */
+  checkEviction(label, used, cost, sizes, isRefused = false) {
+    const counted = isRefused ? NO_COST : cost;
+    const added = 2 * counted.request + counted.result + BYTES_PER_ELEMENT * counted.elements;
+    const allowed = Math.max(this.#overMaxmemory(used, added), this.#overLimit(used, counted));
+    const total = sizes.reduce((sum, size) => sum + size, 0);
+    // The last victim can be much larger than the memory that was still missing.
+    const excess = total - sizes.reduce((a, b) => Math.max(a, b), 0);
+    if (this.policy !== "noeviction" && allowed > 0 && excess <= 1.25 * allowed) return;
+    const kind = isRefused
+      ? "eviction for a refused request"
+      : allowed > 0
+        ? "excessive eviction"
+        : "needless eviction";
+    const message = `${sizes.length} keys of ${kilobytes(total)} were evicted: ${this.#describe(used, cost)}`;
+    this.report(new Failure(`${kind}: ${label}`, message));
+  }
+}

@@ -1,0 +1,244 @@
+// Turns a seed into settings and a list of steps. Steps do not depend on each other's results, so any subset can run.
+import { STORES } from "../js/memory-rule/stores.mjs";
+import { MB, range } from "../js/memory-rule/values.mjs";
+import { CommandGenerator, DATA_COMMANDS, declarationOf, DURATIONS_MS, KEYS_BY_GROUP, tokensOf } from "./commands.mjs";
+import { JSON_SHAPES, ORDERS } from "./data.mjs";
+import { Random } from "./random.mjs";
+
+/**
+ * @typedef {object} Settings
+ * @property {number} seed
+ * @property {number} memoryLimit 0 for none
+ * @property {number} maxmemory 0 for none
+ * @property {string} policy
+ * @property {string} store "none", "on demand", "shared log" or a key of STORES
+ * @property {number | null} replicaLimit the replica's `memoryLimit`, or null for no replica
+ * @property {"redis" | "redis8" | null} reference
+ * @property {"socket" | "in-process"} transport
+ * @property {2 | 3} resp
+ * @property {Record<string, string | number>} config further parameters of the database under test
+ *
+ * @typedef {{ kind: string } & Record<string, any>} Step steps.mjs runs each kind
+ * @typedef {{ settings: Settings, steps: Step[] }} Plan
+ */
+
+const POLICIES = ["lru", "lfu", "lrm", "random"].flatMap((name) => [`allkeys-${name}`, `volatile-${name}`]);
+POLICIES.push("volatile-ttl", "allkeys-lru", "allkeys-lru");
+
+/** Consecutive seeds take turns through the command table, this many commands at a time. */
+const FEATURED_COMMANDS = 4;
+
+/** The amount of data for seeds without any limit. */
+const UNLIMITED_CAPACITY = 16 * MB;
+
+/** About how many bytes an element takes beyond its contents. */
+const OVERHEAD = { string: 0, bitmap: 0, list: 4, stream: 20, set: 24, hash: 48, json: 40 };
+const overheadOf = (group) => OVERHEAD[group] ?? 64;
+
+/** These bound the time that a seed takes. */
+const MAX_ELEMENTS_PER_KEY = 250_000;
+const MAX_ELEMENTS_PER_SEED = 400_000;
+const MAX_KEYS_PER_STEP = 3000;
+
+function settingsOf(seed, random, featured) {
+  const megabytes = Number(random.weighted({ 4: 15, 6: 15, 8: 30, 12: 12, 16: 12, 32: 8, 96: 3, 0: 5 }));
+  const memoryLimit = megabytes * MB;
+  const share = megabytes === 96 ? 0.5 : random.pick([0, 0, 0.5, 0.5, 0.75]);
+  const store = random.weighted({ none: 30, files: 15, "on demand": 20, "shared log": 12, other: 20 });
+  const isShared = store === "shared log";
+  const replicaShare = random.pick([1, 1, 0.5]);
+  const needsRedis8 = featured.some(({ since, group }) => parseInt(since) >= 8 && group !== "json");
+  return {
+    seed,
+    memoryLimit,
+    maxmemory: share * (memoryLimit || UNLIMITED_CAPACITY),
+    policy: random.percent(30) ? "noeviction" : random.pick(POLICIES),
+    store: store === "other" ? random.pick(Object.keys(STORES)) : store,
+    replicaLimit: random.percent(30) ? (isShared ? 1 : replicaShare) * memoryLimit : null,
+    reference: random.percent(12) ? null : needsRedis8 || random.percent(25) ? "redis8" : "redis",
+    transport: isShared || random.percent(30) ? "in-process" : "socket",
+    resp: isShared ? 3 : random.pick([2, 3]),
+    config: isShared || random.percent(60) ? {} : { "auto-aof-rewrite-min-size": random.pick(["16kb", "256kb"]) },
+  };
+}
+
+/** Generates the steps of one seed. Each method named like a kind of step returns one. */
+class Planner {
+  #elements = 0;
+  #keys = 0;
+
+  constructor(random, settings, groups, generator) {
+    Object.assign(this, { random, settings, groups, generator });
+    this.capacity = settings.memoryLimit || UNLIMITED_CAPACITY;
+    // Keys with the same element size have members in common.
+    this.sizes = range(2, () => random.pick([0, 8, 8, 20, random.logUniform(8, 1000), random.logUniform(8, MB / 4)]));
+    this.ttlPercent = random.pick([0, 20, 70]);
+    this.compoundPercent = random.pick([0, 10, 40]);
+  }
+
+  #ttl() {
+    return this.random.percent(this.ttlPercent) ? this.random.pick(DURATIONS_MS) : 0;
+  }
+
+  fill(group = this.random.pick(this.groups)) {
+    const { random } = this;
+    const size = random.pick([this.sizes[0], ...this.sizes]);
+    const elementBytes = (size || 4) + overheadOf(group);
+    // Uniform over all orders of magnitude, plus as many draws again from the largest few, where limits matter.
+    const bytes = random.logUniform(random.percent(50) ? 1 : this.capacity / 32, this.capacity / 2);
+    const isString = overheadOf(group) === 0;
+    const allowed = Math.min(MAX_ELEMENTS_PER_KEY, Math.max(200, MAX_ELEMENTS_PER_SEED - this.#elements));
+    const count = Math.min(Math.ceil(bytes / elementBytes), group === "stream" ? allowed >> 3 : allowed);
+    if (!isString) this.#elements += count * (group === "stream" ? 8 : 1);
+    const step = {
+      kind: "fill",
+      group,
+      key: random.pick(KEYS_BY_GROUP[group]),
+      count,
+      size,
+      first: random.pick([0, 0, count >> 1, count]),
+      order: group === "stream" ? "sorted" : random.pick(group === "json" ? JSON_SHAPES : Object.keys(ORDERS)),
+      batch: Math.ceil(count / random.logUniform(count > 20 ? 4 : 1, 40)),
+      ttl: this.#ttl(),
+    };
+    if (group === "hash" && this.ttlPercent > 0) step.fieldTtls = range(random.below(4), () => this.#ttl());
+    if (group === "stream") step.pending = random.pick([0, count >> 1, count]);
+    this.generator.fills.set(step.key, step);
+    return step;
+  }
+
+  /** Many keys of one size. Together they take up to a little more than the database can hold. */
+  populate() {
+    const { random, settings } = this;
+    const bytes = (settings.maxmemory || this.capacity) * random.pick([0.05, 0.3, 0.5, 0.8, 1.1]);
+    const size = random.logUniform(Math.ceil(bytes / MAX_KEYS_PER_STEP / 2), 100_000);
+    const count = Math.min(Math.ceil(bytes / (size + 60)), MAX_KEYS_PER_STEP);
+    const prefix = random.pick(["key:", "key:", "{tag}:"]);
+    const first = this.#keys;
+    this.#keys += count;
+    this.generator.otherKeys.push(...range(4, () => prefix + (first + random.below(count))));
+    const ttl = settings.policy.startsWith("volatile") && random.percent(80) ? 10 * DURATIONS_MS.at(-1) : this.#ttl();
+    const group = random.pick(["string", "string", "string", "list", "hash"]);
+    return { kind: "populate", group, prefix, first, count, size, ttl };
+  }
+
+  /** Feeds the elements of a key back to the engine, in the order in which the engine returns them. */
+  transfer() {
+    const { random } = this;
+    const fills = [...this.generator.fills.values()];
+    const { key, group, count } = random.pick(fills);
+    return {
+      kind: "transfer",
+      from: key,
+      to: random.pick(KEYS_BY_GROUP[group].filter((other) => other !== key && !other.startsWith("zl"))),
+      via: random.pick(["SCAN", "SCAN", "SPOP", "DUMP"]),
+      action: random.pick(["copy", "copy", "copy", "move", "remove"]),
+      count: Math.ceil(count * random.pick([1, 1, 0.9, 0.5, 0.1])),
+      reversed: random.percent(20),
+    };
+  }
+
+  request(name) {
+    const { random, generator } = this;
+    const next = () => generator.named(name ?? random.pick(generator.commands).name);
+    const first = next();
+    // Inside a transaction, a blocking command returns at once.
+    const blocks = (argv) =>
+      declarationOf(argv).flags.includes("blocking") &&
+      (!/^x/i.test(argv[0]) || argv.some((arg) => /^block$/i.test(arg)));
+    // The members that SPOP chooses can be mirrored only between requests.
+    const standsAlone = (argv) => /^(?:spop|select)$/i.test(argv[0]);
+    if (standsAlone(first) || !random.percent(this.compoundPercent))
+      return { kind: "request", form: blocks(first) ? "multi" : "plain", commands: [first] };
+    const commands = [first, ...range(random.below(4), next).filter((argv) => !standsAlone(argv))];
+    const form = commands.some(blocks) ? "multi" : random.pick(["multi", "multi", "eval", "fcall"]);
+    return { kind: "request", form, commands };
+  }
+
+  clock() {
+    const { random } = this;
+    const ms = random.pick(DURATIONS_MS.slice(0, random.pick([3, 5, 7]))) + random.pick([-1, 1, 1]);
+    return { kind: "clock", ms, expiry: random.pick(["lazy", "lazy", "read", "active"]) };
+  }
+
+  #downtime() {
+    return this.random.pick([0, this.random.pick(DURATIONS_MS) + 1]);
+  }
+
+  restart() {
+    // Comparing loads every key, so a database that loads on demand is often left as it opened.
+    const compare = this.settings.store !== "on demand" || this.random.percent(40);
+    return { kind: "restart", downtime: this.#downtime(), compare };
+  }
+
+  backup() {
+    return { kind: "backup", delay: this.#downtime() };
+  }
+
+  save() {
+    return { kind: "save", command: this.random.pick(["SAVE", "BGSAVE", "BGREWRITEAOF"]) };
+  }
+
+  background() {
+    return { kind: "background", rounds: this.random.logUniform(1, 30) };
+  }
+
+  replica() {
+    return { kind: "replica", action: this.random.pick(["compare", "compare", "disconnect", "replace"]) };
+  }
+}
+
+/**
+ * @param {number} seed
+ * @param {Record<string, { known: Map<string, Set<string>>, adapt?: Function }>} references what each server supports
+ * @returns {Plan}
+ */
+export function planOf(seed, references) {
+  const random = new Random(seed);
+  const featured = range(
+    FEATURED_COMMANDS,
+    (at) => DATA_COMMANDS[(seed * FEATURED_COMMANDS + at) % DATA_COMMANDS.length],
+  );
+  const settings = settingsOf(seed, random, featured);
+  const types = Object.keys(KEYS_BY_GROUP);
+  const extraGroups = range(1 + random.below(2), () => random.pick([...types, "set", "hash", "hash", "sorted-set"]));
+  const groups = [...featured.map(({ group }) => group), ...extraGroups].filter((group) => types.includes(group));
+  const some = (count, matches) => random.shuffled(DATA_COMMANDS.filter(matches)).slice(0, count);
+  const subset = [
+    ...featured,
+    ...[...new Set(groups)].flatMap((name) => some(2 + random.below(5), ({ group }) => group === name)),
+    ...some(random.below(5), ({ group }) => group === "generic"),
+    ...some(random.pick([0, 0, 0, 1]), ({ group }) => !types.includes(group)),
+  ];
+  const { known, adapt } = references[settings.reference] ?? {};
+  const tokens = new Map(
+    subset.map((command) => [command.name, known?.get(command.name) ?? new Set(tokensOf(command))]),
+  );
+  const maxBytes = Math.min((settings.memoryLimit || UNLIMITED_CAPACITY) * 1.1, 40 * MB);
+  const generator = new CommandGenerator(tokens, adapt, { random, maxBytes, rereads: random.percent(40) });
+  const planner = new Planner(random, settings, [...new Set(groups)], generator);
+
+  const hasStore = settings.store !== "none";
+  const weights = {
+    request: 100,
+    fill: random.pick([3, 6]),
+    populate: random.pick([0, 0.5]),
+    transfer: random.pick([0, 1, 4]),
+    clock: random.pick([0, 3, 10]),
+    background: random.pick([0, 3]),
+    backup: random.pick([0, 1]),
+    restart: hasStore ? random.pick([1, 3]) : 0,
+    save: hasStore ? random.pick([0, 2]) : 0,
+    replica: settings.replicaLimit === null ? 0 : 1.5,
+  };
+  const steps = [
+    ...(random.percent(60) ? [planner.populate()] : []),
+    ...planner.groups.flatMap((group) => range(1 + random.below(2), () => planner.fill(group))),
+    ...featured.map(({ name }) => planner.request(name)),
+    ...range(random.pick([60, 120, 200]), () => planner[random.weighted(weights)]()),
+    { kind: "compare" },
+    ...(settings.replicaLimit === null ? [] : [{ kind: "replica", action: "compare" }]),
+    hasStore ? { ...planner.restart(), compare: true } : planner.backup(),
+  ];
+  return { settings, steps };
+}

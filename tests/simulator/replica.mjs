@@ -1,0 +1,68 @@
+// A replica of the database under test, which may have less memory than its master.
+import { connectReplica } from "../js/memory-rule/link.mjs";
+import { contentsOf } from "./contents.mjs";
+import { Failure } from "./failure.mjs";
+import { limitsOf } from "./subject.mjs";
+import { ask, EngineConnection, infoOf } from "./wire.mjs";
+
+/** How long a replica has to catch up, in simulated time. */
+const CATCH_UP_MS = 120_000;
+
+/** A delay that doubles from 2 seconds allows 6 attempts in that time, after 3 that follow each other at once. */
+const MAX_CONNECTIONS = 15;
+
+export class Replica {
+  #simulation;
+  #subject;
+  #settings;
+  #db;
+  #connections = 0;
+
+  constructor(simulation, subject, settings) {
+    [this.#simulation, this.#subject, this.#settings] = [simulation, subject, settings];
+  }
+
+  /** Replaces the replica with an empty one. */
+  async open() {
+    this.#db?.instance.close();
+    this.deliver?.();
+    const limits = limitsOf({ ...this.#settings, memoryLimit: this.#settings.replicaLimit });
+    const { instance } = (this.#db = await this.#simulation.open(limits));
+    this.control = new EngineConnection(this.#db);
+    // The master is a new instance after each restart.
+    const master = { connect: (...args) => (this.#connections++, this.#subject.db.instance.connect(...args)) };
+    this.deliver = connectReplica({ instance, call: (...args) => this.#db.call(...args) }, { instance: master });
+  }
+
+  async disconnect() {
+    await ask(this.control, "CLIENT", "KILL", "TYPE", "master");
+  }
+
+  /** Returns false if it has less memory than the master and visibly stays disconnected. */
+  async catchUp() {
+    const simulation = this.#simulation;
+    const [deadline, connections] = [simulation.now + CATCH_UP_MS, this.#connections];
+    let replica;
+    while (simulation.now < deadline) {
+      this.deliver();
+      replica = await infoOf(this.control, "replication");
+      const master = await infoOf(this.#subject.control, "replication");
+      const isUp = replica("master_link_status") === "up";
+      if (isUp && ["master_replid", "master_repl_offset"].every((name) => replica(name) === master(name))) return true;
+      if (this.#connections - connections > MAX_CONNECTIONS)
+        throw new Failure(
+          "reconnection storm",
+          `${MAX_CONNECTIONS} connections within ${CATCH_UP_MS - (deadline - simulation.now)} ms`,
+        );
+      if (master("connected_slaves") === "0") simulation.now += 200;
+      await simulation.step();
+    }
+    const [status, error] = [replica("master_link_status"), replica("master_sync_last_error")];
+    if (this.#settings.replicaLimit < this.#settings.memoryLimit && status === "down" && error) return false;
+    throw new Failure("replica does not catch up", `The link is ${status}, and the last error is: ${error}`);
+  }
+
+  contents(options) {
+    return contentsOf(this.control, options);
+  }
+}

@@ -1,0 +1,37 @@
+// The simulator's fixed seeds. main.mjs runs others.
+//
+// needs: redis-server, redis8-server, libfaketime
+import assert from "node:assert/strict";
+import { after, test } from "node:test";
+import { range } from "../js/memory-rule/values.mjs";
+import { DATA_COMMANDS, declarationOf } from "./commands.mjs";
+import { describeFailure, shrink } from "./shrink.mjs";
+import { Supervisor } from "./supervisor.mjs";
+
+const SEEDS = range(64, (at) => at + 1);
+
+/** Only the first failure is shrunk, so that a broken build does not hold up the run. */
+let shrinkMs = 20_000;
+
+const supervisor = new Supervisor();
+after(() => supervisor.stop());
+
+test("the seeds generate every data command", async () => {
+  const missing = new Set(DATA_COMMANDS.map(({ name }) => name));
+  for (const seed of SEEDS) {
+    for (const { commands = [] } of (await supervisor.plan(seed)).steps)
+      for (const argv of commands) missing.delete(declarationOf(argv).name);
+  }
+  assert.deepEqual([...missing], []);
+});
+
+for (const seed of SEEDS) {
+  test(`seed ${seed}`, async () => {
+    const plan = await supervisor.plan(seed);
+    const [failure] = (await supervisor.run(plan)).failures;
+    if (!failure) return;
+    const report = describeFailure(await shrink(supervisor, plan, failure, shrinkMs));
+    shrinkMs = 0;
+    assert.fail(`${report}\nReplay: node tests/simulator/main.mjs --seed ${seed}`);
+  });
+}

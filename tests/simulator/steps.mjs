@@ -1,0 +1,176 @@
+// Runs each kind of step that plan.mjs generates.
+import { contentsOfBackup } from "./backup.mjs";
+import { batches, expand, fillPipelines, populatePipelines } from "./data.mjs";
+import { Failure, kilobytes } from "./failure.mjs";
+import { ask } from "./wire.mjs";
+
+/** Filling stops after this many pipelines that a limit has interfered with. */
+const MAX_REFUSALS = 3;
+
+/** LCS takes time and memory for the product of its inputs' lengths, in Redis too. */
+const MAX_LCS_CELLS = 50_000;
+
+const COLLECTIONS = {
+  set: { scan: "SSCAN", add: "SADD", remove: "SREM", width: 1 },
+  hash: { scan: "HSCAN", add: "HSET", remove: "HDEL", width: 2 },
+  zset: { scan: "ZSCAN", add: "ZADD", remove: "ZREM", width: 2 },
+};
+
+async function sendAll(world, pipelines) {
+  let refusals = 0;
+  for (const commands of pipelines) {
+    const keys = [...new Set(commands.map((argv) => argv[{ XGROUP: 2, XREADGROUP: 7 }[argv[0]] ?? 1]))];
+    if (!(await world.send(commands, { keys })) && ++refusals === MAX_REFUSALS) return;
+  }
+}
+
+/** The database's own payload for a key, or the model's if there is no memory for it. */
+async function payloadOf(world, key) {
+  await world.expiry.settle();
+  const [reply] = (await world.send([["DUMP", key]])) ?? [];
+  return (reply ? reply.value : await ask(world.model.client, "DUMP", key)) ?? "no payload";
+}
+
+async function isTooSlow({ model }, [name, ...keys]) {
+  if (!/^lcs$/i.test(name) || keys.length < 2) return false;
+  const lengths = await model.client.send(keys.slice(0, 2).map((key) => ["STRLEN", key]));
+  return lengths.reduce((cells, { frame }) => cells * (1 + (Number(frame.head) || 0)), 1) > MAX_LCS_CELLS;
+}
+
+/** Up to `count` elements of a collection, in the order in which the database returns them. */
+async function elementsOf(world, { from, via, count }, type) {
+  const { scan: command, width } = COLLECTIONS[type];
+  const size = Math.max(
+    1,
+    Math.min(2000, Math.floor((count * 50_000) / (await world.model.sizes([{ db: world.selected, key: from }]))[0])),
+  );
+  const elements = [];
+  for (let cursor = "0"; elements.length < count;) {
+    const pops = via === "SPOP" && type === "set";
+    const [reply] =
+      (await world.send([pops ? ["SPOP", from, String(size)] : [command, from, cursor, "COUNT", String(size)]])) ?? [];
+    if (!reply) break;
+    const page = pops ? reply.value : reply.value[1];
+    for (let at = 0; at < page.length; at += width) elements.push(page.slice(at, at + width));
+    if (pops ? page.length === 0 : (cursor = reply.value[0]) === "0") break;
+  }
+  return { elements, size };
+}
+
+export const STEPS = {
+  async request(world, { form, commands }) {
+    const extraKeys = [];
+    const expanded = [];
+    for (const argv of commands) {
+      const args = [];
+      for (const arg of argv) {
+        const [, source] = /^<dump:(.*)>$/s.exec(arg) ?? [];
+        if (source !== undefined) extraKeys.push(source);
+        args.push(source === undefined ? expand(arg, world.simulation.now) : await payloadOf(world, source));
+      }
+      if (!(await isTooSlow(world, args)) && !(commands.length > 1 && /^lcs$/i.test(args[0]))) expanded.push(args);
+    }
+    if (expanded.length > 0) await world.send(expanded, { form, extraKeys });
+  },
+
+  async fill(world, step) {
+    await world.send([["DEL", step.key]]);
+    await sendAll(world, fillPipelines(step));
+    if (step.ttl) await world.send([["PEXPIRE", step.key, String(step.ttl)]]);
+  },
+
+  populate: (world, step) => sendAll(world, populatePipelines(step)),
+
+  async transfer(world, step) {
+    const { from, to, via, action, reversed } = step;
+    await world.expiry.settle();
+    const type = await ask(world.model.client, "TYPE", from);
+    if (via === "DUMP" || !(type in COLLECTIONS))
+      return STEPS.request(world, { form: "plain", commands: [["RESTORE", to, "0", `<dump:${from}>`, "REPLACE"]] });
+    const { add, remove } = COLLECTIONS[type];
+    const { elements, size } = await elementsOf(world, step, type);
+    if (reversed) elements.reverse();
+    if (action !== "remove") await world.send([["DEL", to]]);
+    const pipelines = [...batches(elements, size)].flatMap((part) => [
+      ...(action === "remove"
+        ? []
+        : [[[add, to, ...part.flatMap((element) => (type === "zset" ? element.toReversed() : element))]]]),
+      ...(action === "copy" ? [] : [[[remove, from, ...part.map(([name]) => name)]]]),
+    ]);
+    await sendAll(world, pipelines);
+  },
+
+  async clock(world, { ms, expiry }) {
+    world.simulation.now += ms;
+    await world.expiry.follow();
+    if (expiry === "active") await world.expiry.awaitReclamation();
+    if (expiry !== "lazy" || world.isShared) await world.expiry.settle();
+    await world.absorbEvictions("background work");
+  },
+
+  async background(world, { rounds }) {
+    for (let round = 0; round < rounds; round++) {
+      await world.simulation.step();
+      world.replica?.deliver();
+    }
+    await world.expiry.settle();
+    await world.absorbEvictions("background work");
+  },
+
+  async save(world, { command }) {
+    const started = world.simulation.now;
+    await world.subject.save(command);
+    if (world.simulation.now !== started) await world.expiry.settle();
+    await world.absorbEvictions(command);
+  },
+
+  async restart(world, { downtime, compare }) {
+    await world.absorbEvictions("background work");
+    await world.subject.close();
+    world.simulation.now += downtime;
+    await world.expiry.follow();
+    await world.openSubject();
+    world.history.isReloaded = true;
+    await world.absorbEvictions("restart");
+    await world.expiry.settle();
+    if (compare) await world.compare("restart");
+  },
+
+  async backup(world, { delay }) {
+    const { simulation, settings } = world;
+    const chunks = await world.subject.export().catch((error) => {
+      if (!/out of memory|OOM/.test(error.message)) throw error;
+      world.report(new Failure("export runs out of memory", `${error.message}, with ${kilobytes(world.used)} in use`));
+    });
+    if (!chunks) return world.absorbEvictions("export");
+    // An import has no guarantee to fit where the data only just did.
+    const memoryLimit = world.used < settings.memoryLimit / 2 ? settings.memoryLimit : 0;
+    simulation.now += delay;
+    await world.expiry.follow();
+    const expected = { contents: (options) => contentsOfBackup(simulation, chunks, { ...options, memoryLimit }) };
+    await world.compare("backup", expected);
+    await world.expiry.settle();
+  },
+
+  async replica(world, { action }) {
+    const { replica, simulation } = world;
+    if (action === "disconnect") return replica.disconnect();
+    if (action === "replace") return replica.open();
+    // Time passes while it catches up, so more keys can expire or be evicted.
+    for (let time; time !== simulation.now || (await world.absorbEvictions("replication")) > 0;) {
+      await world.expiry.settle();
+      time = simulation.now;
+      if (await replica.catchUp()) continue;
+      world.count("replicas that stayed disconnected");
+      await world.expiry.settle();
+      return world.absorbEvictions("replication");
+    }
+    await world.compare("replica", replica);
+  },
+
+  async compare(world) {
+    await world.expiry.settle();
+    await world.compare("contents");
+    await world.redis?.compare(world.model);
+  },
+};

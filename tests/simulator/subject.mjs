@@ -1,0 +1,71 @@
+// The database under test: one engine with the seed's limits and store.
+import assert from "node:assert/strict";
+import { built } from "../js/memory-rule/build.mjs";
+import { STORES } from "../js/memory-rule/stores.mjs";
+import { contentsOf } from "./contents.mjs";
+import { DATABASES } from "./data.mjs";
+import { ask, EngineConnection, InProcessConnection } from "./wire.mjs";
+
+const { exportRdb } = await built("redis-files/index.js");
+
+/** The options for the limits of a seed. */
+export const limitsOf = ({ memoryLimit, maxmemory, policy, config }) => ({
+  databases: DATABASES,
+  ...(memoryLimit > 0 && { memoryLimit }),
+  config: { maxmemory, "maxmemory-policy": policy, ...config },
+});
+
+export class Subject {
+  #simulation;
+  #settings;
+  #options;
+  #listener;
+
+  constructor(t, simulation, settings) {
+    this.#simulation = simulation;
+    this.#settings = settings;
+    this.#options = limitsOf(settings);
+    this.#options.config["notify-keyspace-events"] = "Ee";
+    const { store, seed } = settings;
+    if (store === "on demand") Object.assign(this.#options, { storage: STORES.memory(t), loadOnDemand: true });
+    else if (store !== "none") this.#options.storage = STORES[store](t);
+    if (store !== "none") this.#options.config.appendfsync = seed % 2 ? "no" : "everysec";
+  }
+
+  async open() {
+    const db = (this.db = await this.#simulation.open(this.#options));
+    assert.deepEqual(db.recovered?.lost ?? [], []);
+    const connect = () => new EngineConnection(db, (isAnswered) => this.#simulation.until("a reply", isAnswered));
+    this.client = this.#settings.transport === "socket" ? connect() : new InProcessConnection(db);
+    this.control = connect();
+    this.#listener = connect();
+    await ask(this.#listener, "PSUBSCRIBE", "__keyevent@*:evicted");
+  }
+
+  close() {
+    return this.#simulation.close(this.db);
+  }
+
+  /** The keys that were reported as evicted since the last call. */
+  takeEvicted() {
+    return this.#listener.take().map(({ value: [, , channel, key] }) => ({ db: Number(/\d+/.exec(channel)), key }));
+  }
+
+  /** Converts replies of the model to the form that {@link client} returns. */
+  normalize(replies) {
+    return replies;
+  }
+
+  contents(options) {
+    return contentsOf(this.control, options);
+  }
+
+  async export() {
+    return [...exportRdb(this.db)];
+  }
+
+  async save(command) {
+    const [reply] = await this.control.send([[command]]);
+    assert.ok(!reply.isError || /in progress|Another child/.test(reply.text), `${command}: ${reply.text}`);
+  }
+}

@@ -1,0 +1,338 @@
+// Keeps the database under test, the model and Redis in step, and checks each request.
+//
+// The database runs a request first. The model and Redis then repeat what it accepted, and delete what it evicted.
+// Where a limit or a known difference leaves a key's contents open, the key is deleted on all three.
+import { Simulation } from "../js/memory-rule/simulation.mjs";
+import { hasMixedScores } from "../js/oracle/differences.mjs";
+import { explainBy } from "../js/oracle/compare.mjs";
+import { assertContents, contentsOf, scan } from "./contents.mjs";
+import { batches, DATABASES } from "./data.mjs";
+import { Expiry } from "./expiry.mjs";
+import { Failure } from "./failure.mjs";
+import { MemoryRules, NO_COST } from "./memory-rules.mjs";
+import { deletions, everywhere, Model } from "./model.mjs";
+import { Redis } from "./redis.mjs";
+import { Replica } from "./replica.mjs";
+import { compareReplies } from "./replies.mjs";
+import { LIBRARY, Request } from "./request.mjs";
+import { SecondInstance, SharedSubject } from "./shared-subject.mjs";
+import { Subject } from "./subject.mjs";
+import { ask, askAll, infoOf } from "./wire.mjs";
+
+const OUT_OF_MEMORY = /^-(?:OOM|ERR Insufficient memory)|^-.*(?:not enough memory|OOM command not allowed)/;
+const isOutOfMemory = ({ text }) => OUT_OF_MEMORY.test(text.slice(0, 300));
+
+/** An exclusive snapshot pauses writes, and an in-process client cannot wait. */
+const isRefusal = (reply) => isOutOfMemory(reply) || reply.text.startsWith("-TRYAGAIN");
+
+const sum = (numbers) => numbers.reduce((total, number) => total + number, 0);
+
+function countLines(text) {
+  let count = 0;
+  for (let at = text.indexOf("\n"); at >= 0; at = text.indexOf("\n", at + 1)) count++;
+  return count;
+}
+
+export class World {
+  /** The database that the client has selected. */
+  selected = 0;
+  /** What replies may depend on: see `compareReplies`. */
+  history = { isReloaded: false, hasReread: false };
+  /** `used_memory` after the last request. */
+  used = 0;
+  #evictions = 0;
+  #t;
+  #scratch;
+
+  /** `statistics` counts what the run has exercised. `report` takes the failures after which it can go on. */
+  static async open(t, settings, { servers, statistics, report }) {
+    const world = new World();
+    const simulation = new Simulation(t, settings.seed);
+    const isShared = settings.store === "shared log";
+    const subject = new (isShared ? SharedSubject : Subject)(t, simulation, settings);
+    Object.assign(world, {
+      settings,
+      statistics,
+      simulation,
+      subject,
+      isShared,
+      report,
+      rules: new MemoryRules(settings, report),
+    });
+    world.#t = t;
+    world.model = new Model(t, simulation.now);
+    world.expiry = new Expiry(world);
+    explainBy([]);
+    if (settings.reference) world.redis = await Redis.open(t, servers[settings.reference], simulation.now);
+    await world.openSubject();
+    for (const side of [world.model, world.redis]) if (side) await ask(side.client, "HELLO", settings.resp);
+    for (const side of [subject, world.model, world.redis])
+      if (side) await ask(side.control, "FUNCTION", "LOAD", LIBRARY);
+    if (settings.replicaLimit !== null) {
+      world.replica = isShared ? new SecondInstance(subject) : new Replica(simulation, subject, settings);
+      await world.replica.open();
+    }
+    return world;
+  }
+
+  count(name, amount = 1) {
+    this.statistics[name] = (this.statistics[name] ?? 0) + amount;
+  }
+
+  async openSubject() {
+    await this.subject.open();
+    this.#evictions = 0;
+    if (!this.isShared) await ask(this.subject.client, "HELLO", this.settings.resp);
+    await ask(this.subject.client, "SELECT", this.selected);
+  }
+
+  /** Runs commands on all sides. Returns the database's replies, or undefined if a limit interfered. */
+  async send(commands, { form = "plain", keys, extraKeys = [] } = {}) {
+    const named = keys?.map((name) => ({ name })) ?? (await this.model.keysOf(commands));
+    const request = new Request(commands, form, [...named, ...extraKeys.map((name) => ({ name }))]);
+    await this.expiry.prepare(request);
+    this.#note(request);
+    const { used, subject, simulation } = this;
+    const started = simulation.now;
+    const replies = await subject.client.send(request.wire);
+    const reported = subject.takeEvicted();
+    const later = await this.#observe(reported.length);
+    // Otherwise the keys were evicted before the request ran, or it makes no difference.
+    const isUsed = ({ key }) => request.usesOtherKeys || request.keyNames.includes(key);
+    let isOpen =
+      reported.some(isUsed) || later.isUnordered || simulation.now !== started || this.#isUnspecified(request);
+
+    const victims = [...reported, ...later.victims];
+    const sizes = await this.model.sizes(victims);
+    const refused = form === "plain" ? replies.map(isRefusal) : commands.map(() => this.#failedAsWhole(replies));
+    const failedInside =
+      form !== "plain" && !refused[0] && [replies.at(-1), ...(replies.at(-1).frame.items ?? [])].some(isRefusal);
+    const lacksMemory = failedInside || (refused.includes(true) && replies.some(isOutOfMemory));
+    isOpen ||= failedInside;
+
+    let cost = NO_COST;
+    const fullest = Math.max(used, this.used);
+    const checksRefusal = lacksMemory && !this.rules.isFull(fullest, request);
+    if (checksRefusal || victims.length > 0) cost = await this.#costOf(request);
+    if (victims.length > 0)
+      this.rules.checkEviction(request.label, used, cost, sizes, !refused.includes(false) && form === "plain");
+    if (checksRefusal) this.rules.checkRefusal(request, fullest, await this.#baseline(used), cost);
+    this.count("refusals", Number(lacksMemory));
+
+    const accepted = form === "plain" && refused.includes(true) ? request.only((at) => !refused[at]) : request;
+    if (refused.includes(false)) {
+      const own = form === "plain" ? replies.filter((_, at) => !refused[at]) : replies;
+      isOpen = !(await this.#mirror(accepted, own, isOpen));
+    }
+    await this.#forget(victims);
+    if (isOpen && request.writes) await this.discard(request.keyNames, request.usesOtherKeys && failedInside);
+    else if (refused.includes(true) && request.writes) await this.#checkUnchanged(request);
+    if (simulation.now !== started) await this.expiry.settle();
+    await this.redis?.converge(this.model, request.keyNames);
+    // The replica lags by a varying number of requests.
+    if ((this.statistics.requests + this.settings.seed) % 7 < 3) this.replica?.deliver();
+    return isOpen || refused.includes(true) ? undefined : replies;
+  }
+
+  #note({ commands, names }) {
+    this.count("requests");
+    for (const [at, argv] of commands.entries()) {
+      if (
+        names[at] === "xreadgroup" &&
+        argv.slice(argv.findIndex((arg) => /^streams$/i.test(arg))).some((arg) => /^\d/.test(arg))
+      )
+        this.history.hasReread = true;
+    }
+  }
+
+  /** Whether a transaction was discarded for lack of memory. A script can always have written before it failed. */
+  #failedAsWhole(replies) {
+    return (
+      replies.length > 1 &&
+      replies.at(-1).text.startsWith("-EXECABORT") &&
+      replies.some((reply) => isRefusal(reply) || / OOM /.test(reply.text))
+    );
+  }
+
+  /** Whether the effect depends on how a value is laid out in memory. */
+  #isUnspecified({ commands, names }) {
+    return commands.some(
+      (argv, at) =>
+        (/^z(?:remrangebylex|rangestore)$/.test(names[at]) && hasMixedScores(argv)) ||
+        (this.history.isReloaded && /^x(?:add|trim)$/.test(names[at]) && argv.includes("~")),
+    );
+  }
+
+  /** Repeats an accepted request on the model and on Redis. Returns whether all three still have the same data. */
+  async #mirror(request, replies, isOpen) {
+    const { model, redis, subject } = this;
+    if (request.writes && replies.some((reply) => !reply.isError))
+      for (const argv of request.commands)
+        for (const arg of argv) this.rules.largestElement = Math.max(this.rules.largestElement, arg.length);
+    if (request.names[0] === "spop" && !replies[0].isError && !isOpen) return this.#mirrorPop(request, replies[0]);
+    const expected = await model.run(request);
+    const real = await redis?.run(request);
+    if (request.names[0] === "select" && !expected[0].isError) this.selected = Number(request.commands[0][1]);
+    for (const [at, name] of request.names.entries())
+      if (request.form === "plain" && !expected[at].isError) this.count(`command ${name}`);
+    if (isOpen) return false;
+    const verdict = compareReplies("wrong reply", request, replies, subject.normalize(expected), this.history);
+    const realVerdict = real ? compareReplies("reply differs from Redis", request, expected, real) : "same";
+    this.count("compared with Redis", Number(real !== undefined));
+    if (this.expiry.affects(request)) {
+      // Some commands see expired fields until they are reclaimed. That is allowed where Redis does the same.
+      if (
+        verdict instanceof Failure &&
+        real &&
+        compareReplies("", request, replies, real, this.history) instanceof Failure
+      )
+        throw verdict;
+      return verdict === "same" && realVerdict === "same";
+    }
+    for (const result of [verdict, realVerdict]) if (result instanceof Failure) throw result;
+    if (realVerdict === "parted") redis.diverge(request.keyNames);
+    return verdict === "same";
+  }
+
+  /** SPOP chooses at random, so the others remove the members that it returned. */
+  async #mirrorPop(request, reply) {
+    const [, key, count = "1"] = request.commands[0];
+    const members = [reply.value ?? []].flat();
+    const size = Number(await ask(this.model.client, "SCARD", key));
+    let removed = 0;
+    for (const part of batches(members, Infinity)) {
+      const removal = new Request([["SREM", key, ...part]], "plain", request.keys);
+      removed += Number((await this.model.run(removal))[0].value);
+      await this.redis?.run(removal);
+    }
+    this.count("command spop");
+    if (removed === members.length && removed === Math.min(size, Number(count))) return true;
+    throw new Failure(
+      "wrong reply: SPOP",
+      `It returned ${members.length} members, ${removed} of them among the set's ${size}`,
+    );
+  }
+
+  /** Runs a request on a copy of its keys, to measure what it takes without a limit. */
+  async #costOf(request) {
+    const { model } = this;
+    const targets = everywhere(request.keyNames);
+    const sizes = await model.sizes(targets);
+    let side = model;
+    if (request.writes) {
+      side = this.#scratch ??= new Model(this.#t, model.now);
+      side.now = model.now;
+      await askAll(side.client, [
+        ["HELLO", this.settings.resp],
+        ["SELECT", this.selected],
+        ["FLUSHALL", "SYNC"],
+        ["FUNCTION", "LOAD", "REPLACE", LIBRARY],
+      ]);
+      const patternKeys = request.usesOtherKeys ? ["s1", "s2", "s3", "h1", "h2"] : [];
+      await model.copyTo(side, [...new Set([...request.keyNames, ...patternKeys])]);
+    }
+    const before = await side.usedMemory();
+    const replies = request.names[0] === "select" ? [] : await side.run(request);
+    const growth = (await side.usedMemory()) - before;
+    const stored = everywhere(request.keys.filter(({ isOverwritten }) => isOverwritten).map(({ name }) => name));
+    const types = await side.askEach(targets, (key) => ["TYPE", key]);
+    const copied = sizes.filter((_, at) => this.isShared || types[at] === "string");
+    return {
+      request: request.bytes,
+      reply: sum(replies.map(({ text }) => text.length)),
+      elements: request.argumentCount + sum(replies.map(({ text }) => countLines(text))) / 2,
+      result: Math.max(0, growth, sum(await side.sizes(stored))),
+      copied: request.writes ? sum(copied) : 0,
+      named: sum(sizes),
+    };
+  }
+
+  /** The part of `used` that eviction cannot free. */
+  async #baseline(used) {
+    const info = await infoOf(this.model.control, "memory");
+    return Math.max(0, used - Number(info("used_memory_dataset"))) + Number(info("used_memory_startup"));
+  }
+
+  async #checkUnchanged(request) {
+    // A large pipeline would make this too slow. The next comparison of all contents covers it.
+    if (request.keyNames.length > 8 || this.expiry.affects(request) || this.isShared) return;
+    const options = { keys: request.keyNames, hasFieldTtls: await this.model.hasFieldTtls() };
+    const actual = await this.subject.contents(options);
+    if ((await this.absorbEvictions("comparison")) > 0) return;
+    const expected = await contentsOf(this.model.control, options);
+    assertContents(`refused ${request.label} changed data`, actual, expected, { ignored: this.ignoredAspects });
+  }
+
+  /** As in Redis, the log does not record that a consumer has read its pending entries again. */
+  get ignoredAspects() {
+    return this.history.hasReread ? ["delivery counts"] : [];
+  }
+
+  /**
+   * Lets eviction finish, and updates {@link used}. Returns the victims beyond the `known` ones. With `isUnordered`,
+   * some were not reported, and may have been evicted at any time.
+   */
+  async #observe(known = 0) {
+    const victims = [];
+    let [total, previous] = [this.#evictions, -1];
+    while (total !== previous) {
+      const info = await infoOf(this.subject.control, "memory", "stats");
+      [previous, total, this.used] = [total, Number(info("evicted_keys")), Number(info("used_memory"))];
+      for (const victim of this.subject.takeEvicted()) victims.push(victim);
+    }
+    const isUnordered = total - this.#evictions > known + victims.length;
+    this.count("evicted keys", Math.max(0, total - this.#evictions));
+    this.#evictions = total;
+    return { victims: isUnordered ? await this.#missingKeys() : victims, isUnordered };
+  }
+
+  async #missingKeys() {
+    const missing = [];
+    for (let db = 0; db < DATABASES; db++) {
+      for (const side of [this.subject, this.model]) await ask(side.control, "SELECT", db);
+      const keys = new Set(await ask(this.model.control, "KEYS", "*"));
+      for await (const page of scan(this.subject.control, ["SCAN"])) for (const key of page) keys.delete(key);
+      for (const key of keys) missing.push({ db, key });
+    }
+    return missing;
+  }
+
+  async #forget(victims) {
+    await this.model.delete(victims);
+    await this.redis?.delete(victims);
+  }
+
+  /** Checks and mirrors the evictions that no request caused. Returns their number. */
+  async absorbEvictions(label) {
+    const { used } = this;
+    const { victims } = await this.#observe();
+    if (victims.length === 0) return 0;
+    const sizes = await this.model.sizes(victims);
+    this.rules.checkEviction(label, Math.max(used, this.used), NO_COST, sizes);
+    await this.#forget(victims);
+    return victims.length;
+  }
+
+  /** Deletes the keys with these names on all sides, or with `all`, every key. */
+  async discard(keys, all = false) {
+    this.count("discards");
+    const targets = everywhere(keys);
+    if (all) for (const [id] of await this.model.contents()) targets.push({ db: Number(id[0]), key: id.slice(2) });
+    const started = this.simulation.now;
+    await askAll(this.subject.control, [...deletions(targets), ...(all ? [["FLUSHALL"]] : [])]);
+    await this.#forget(targets);
+    await this.absorbEvictions("DEL");
+    if (this.simulation.now !== started) await this.expiry.settle();
+  }
+
+  /** Checks that `copy`, which has a `contents` method, equals the model. Reading the database itself can evict keys. */
+  async compare(what, copy = this.subject) {
+    const actual = await copy.contents({ hasFieldTtls: await this.model.hasFieldTtls() });
+    const before = await this.model.contents();
+    await this.absorbEvictions("comparison");
+    const after = await this.model.contents();
+    const evicted = new Set([...before.keys()].filter((id) => !after.has(id)).map((id) => id.slice(2)));
+    assertContents(what, actual, before, { ignored: this.ignoredAspects, skips: (key) => evicted.has(key) });
+    this.count("comparisons");
+  }
+}
