@@ -88,6 +88,13 @@ export class Arrivals {
     return role[0] === "slave" ? Number(role[4]) : Infinity;
   }
 
+  /** Why replication has failed, if it has. */
+  get lastError(): string | undefined {
+    if (this.#instance.closed) return undefined;
+    const info = this.#instance.door.call(this.#session, ["INFO", "replication"], false) as string;
+    return /^master_sync_last_error:(.*)/m.exec(info)?.[1];
+  }
+
   /** Has a link that is not to stay there for a while. */
   keep(ms = STAY): void {
     const { door } = this.#instance;
@@ -110,13 +117,13 @@ export class Arrivals {
   async first({ host, port = DEFAULT_PORT }: RedisUrl, db: Cachelet): Promise<void> {
     const hasData = db.recovered?.found ?? false;
     await this.reached(0, PATIENCE).catch((error: unknown) => {
-      if (!hasData)
-        throw new Error(
-          `the master at ${host}:${port} sent no data within ${PATIENCE / 1000} seconds. Check the replicaOf address and credentials`,
-          {
-            cause: error,
-          },
-        );
+      if (hasData) return;
+      const { lastError } = this;
+      throw new Error(
+        `the master at ${host}:${port} sent no data within ${PATIENCE / 1000} seconds. Check the replicaOf address and credentials` +
+          (lastError ? `. Last error: ${lastError}` : ""),
+        { cause: error },
+      );
     });
   }
 

@@ -20,6 +20,8 @@ import { type Arg, concat, Decoder, encodeCommand } from "../resp/codec.js";
 import { afterFirstFrame } from "../resp/frames.js";
 import type { RedisUrl } from "../resp/url.js";
 import { encodeReply } from "../resp/encode-reply.js";
+import { warnOnce } from "../errors/options.js";
+import type { SettingsTable } from "./object/settings-table.js";
 
 /** What stands in the place of an address where the master is not called, but calls. */
 const FEED = "feed";
@@ -29,6 +31,33 @@ const TURN = 60_000;
 
 /** The first byte of an error reply. */
 const ERROR = 0x2d;
+
+/**
+ * Stores the replica's recent failures, and restores those from before it woke. The object hibernates between attempts, so the
+ * delay would otherwise never grow. Returns whether there were any.
+ */
+function persistBackoff(instance: Instance, arrivals: Arrivals, table: SettingsTable): boolean {
+  const { door, heard } = instance;
+  const restored = table.read("replica")[0]?.value;
+  let stored: string | undefined = restored;
+  instance.heard = () => {
+    heard?.();
+    const value = instance.closed ? stored : door.rarely((engine) => engine.save_backoff());
+    if (value === stored) return;
+    stored = value;
+    const { lastError } = arrivals;
+    if (lastError) warnOnce(`replication has stopped and will be retried: ${lastError}`);
+    try {
+      if (value === undefined) table.delete("replica", "backoff");
+      else table.put({ kind: "replica", name: "backoff", value, classValue: null });
+    } catch (error) {
+      warnOnce(`failed to store the replica's retry delay: ${String(error)}`);
+    }
+  };
+  if (restored === undefined) return false;
+  instance.work(() => door.rarely((engine) => engine.restore_backoff(restored)));
+  return true;
+}
 
 /** What an object is that follows a master. */
 export class Following {
@@ -56,18 +85,20 @@ export class Following {
   };
 
   /** Resolves when there is data, where it can be asked for. */
-  async begin(db: Cachelet): Promise<void> {
+  async begin(db: Cachelet, table: SettingsTable): Promise<void> {
     const { instance } = db;
     const master = this.#master;
     this.#instance = instance;
     this.#arrivals = new Arrivals(instance, true);
+    const hasFailed = persistBackoff(instance, this.#arrivals, table);
     if (!master) return;
     // Idle connections would keep the object awake.
     const pool = new Pool({ ...serverEndpoint(instance.dial!, master, {}), idleTimeout: () => 0 });
     this.#another = () => new ReplicaExecutor(instance, new SessionExecutor(pool), this.#arrivals);
     executors.set(instance, this.#another);
     this.#executor = this.#another();
-    if (!db.recovered?.found) await this.#arrivals.first(master, db);
+    // After a failure, the next attempt may be minutes away. Until then, reads fail with MASTERDOWN.
+    if (!db.recovered?.found && !hasFailed) await this.#arrivals.first(master, db);
   }
 
   /** Resolves when the turn that has begun is over. */

@@ -66,11 +66,6 @@ impl EffectStream {
         self.depth += 1;
     }
 
-    /// Whether a unit is open inside another.
-    pub(crate) fn is_inside_unit(&self) -> bool {
-        self.depth > 1
-    }
-
     /// Ends what [`EffectStream::begin_unit`] began. The unit is whole with the last end.
     pub(super) fn end_unit(&mut self, persist: &mut Persistence, replication: &mut Replication) {
         self.depth -= 1;

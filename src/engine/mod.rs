@@ -36,6 +36,7 @@ mod monitor;
 mod output;
 mod persistence;
 mod pubsub;
+mod replay;
 mod replication;
 mod scripts;
 mod sentinel;

@@ -13,6 +13,7 @@
 //! draft, the host may keep a savepoint across commits. It then replays those commits after a rollback.
 
 use super::call::OnWait;
+use super::replay::Replayed;
 use super::session::{Blocked, Transaction};
 use super::{Command, Engine, SessionId, Unit};
 use crate::bytes::Rng;
@@ -216,20 +217,24 @@ impl Engine {
         if is_replay && command.spec.has(flags::PUBSUB) {
             return Ok(());
         }
-        if self.check_replay_memory(id, command, args).is_err() {
-            self.keyspace.give_up_cuts();
-            self.check_replay_memory(id, command, args).map_err(|_| Fault::NO_MEMORY)?;
-        }
-        command.waive_growth_check();
         let mut out = Vec::new();
-        self.run_inside(id, command, args, &mut out, OnWait::Refuse);
-        let Some(error) = out.strip_prefix(b"-") else { return Ok(()) };
-        // Nobody reads the reply, and a command that failed halfway on a corrupt HyperLogLog fails there again. Any other
-        // error means that this engine lacks a change which its writer has, for example because of a newer option.
-        if error.starts_with(&Fault::REPLY_LOST.bytes()) || error.starts_with(b"INVALIDOBJ") {
-            return Ok(());
+        // The copies of savepoints and snapshots make way for the second attempt.
+        for _ in 0..2 {
+            if self.check_replay_memory(id, command, args).is_ok() {
+                command.waive_growth_check();
+                match self.replay_effect(id, command, args, &mut out, OnWait::Refuse) {
+                    Replayed::NoMemory => {}
+                    // A command that failed halfway on a corrupt HyperLogLog fails there again. Any other error means that
+                    // this engine lacks a change which its writer has, for example because of a newer option.
+                    Replayed::Failed(error) if !error.starts_with(b"INVALIDOBJ") => {
+                        return Err(Fault::made([error, b" (in '", command.spec.name.as_bytes(), b"')"].concat()));
+                    }
+                    _ => return Ok(()),
+                }
+            }
+            self.keyspace.give_up_cuts();
         }
-        Err(Fault::made([error.trim_ascii_end(), b" (in '", command.spec.name.as_bytes(), b"')"].concat()))
+        Err(Fault::NO_MEMORY)
     }
 
     /// When a draft is needed to serve or time out a blocked client, in milliseconds since 1970.

@@ -52,4 +52,15 @@ impl Door {
     pub fn follow_in_turns(&mut self, millis: f64) {
         self.inner.engine.replication.follow_in_turns(millis as i64);
     }
+
+    /// A replica's recent failures, for a host that outlives this engine. `undefined` if there are none.
+    pub fn save_backoff(&self) -> Option<String> {
+        self.inner.engine.replication.save_backoff()
+    }
+
+    /// Restores what `save_backoff` returned.
+    pub fn restore_backoff(&mut self, state: &str) {
+        let engine = &mut self.inner.engine;
+        engine.replication.restore_backoff(&engine.keyspace, state);
+    }
 }

@@ -50,6 +50,16 @@ export class Calls extends Replica {
   cacheletReplicaOf = this.env.MASTER;
   cacheletCatchUp = 2;
 }
+export class Small extends Replica {
+  cacheletReplicaOf = this.env.LARGE;
+  cacheletCatchUp = 0.05;
+  memoryLimit = "8mb";
+  rows() {
+    const { sql } = this.ctx.storage;
+    const hasTable = sql.exec("SELECT 1 FROM sqlite_master WHERE name = 'cachelet_settings'").toArray().length > 0;
+    return hasTable ? sql.exec("SELECT 1 FROM cachelet_settings WHERE kind = 'replica'").toArray().length : 0;
+  }
+}
 export class Fed extends Replica {
   cacheletReplicaOf = "feed";
   token = this.env.TOKEN;
@@ -140,17 +150,21 @@ class Gate {
 }
 
 const port = await freePort();
-let master, gate, miniflare;
+let master, large, gate, miniflare;
 
 before(async () => {
-  master = await redis();
+  [master, large] = await Promise.all([redis(), redis("--repl-diskless-sync-delay", 0)]);
   await master.call("CONFIG", "SET", "requirepass", "se:cret");
   await master.call("MSET", "a", "1", "n", "0");
   gate = await Gate.open(master.port);
   miniflare = startWorker(await bundleWorker(source), {
     port,
-    bindings: { TOKEN, MASTER: `redis://:${encodeURIComponent("se:cret")}@127.0.0.1:${gate.port}` },
-    durableObjects: { CALLS: "Calls", FED: "Fed" },
+    bindings: {
+      TOKEN,
+      MASTER: `redis://:${encodeURIComponent("se:cret")}@127.0.0.1:${gate.port}`,
+      LARGE: `redis://127.0.0.1:${large.port}`,
+    },
+    durableObjects: { CALLS: "Calls", FED: "Fed", SMALL: "Small" },
   });
   await miniflare.ready;
 });
@@ -308,4 +322,27 @@ test("a feed brings what the master has, also to an object that slept, and goes 
   });
   await master.call("SET", "a", "7");
   await feeding({ CACHELET_TOKEN: TOKEN }, () => has("FED", "a", "7"));
+});
+
+test("an object that runs out of memory remembers its failures across restarts, and recovers", async () => {
+  const info = () => ask("SMALL/call", "INFO", "replication");
+  await large.call("SET", "a", "1");
+  await has("SMALL", "a", "1");
+  await large.call("SETRANGE", "huge", 20 << 20, "x");
+  await large.call("DEL", "huge");
+  await large.call("SET", "a", "2");
+  await until("it fails", async () => /master_sync_last_error:.*'setrange'/.test(await info()));
+  // An object that forgot its failures would ask for the same command forever.
+  await until(
+    "it has the later write",
+    async () => {
+      await assert.rejects(ask("SMALL/fall"));
+      await sleep(100);
+      return (await ask("SMALL/read", "a"))[0] === "2";
+    },
+    { intervalMs: 100 },
+  );
+  assert.equal((await syncs(large))[0], 2);
+  assert.equal(await ask("SMALL/rows"), 1);
+  assert.doesNotMatch(await info(), /master_sync_last_error/);
 });

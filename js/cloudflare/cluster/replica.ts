@@ -8,6 +8,7 @@
 import type { Instance } from "../../database/instance.js";
 import { type SlotExport, Slots } from "../../database/slots.js";
 import type { Arg } from "../../engine/types.js";
+import { warnOnce } from "../../errors/options.js";
 import { ExportProgress } from "./export-progress.js";
 import type { Region } from "./regions.js";
 import { EngineSlots } from "./slots.js";
@@ -140,7 +141,10 @@ export class ReadReplica {
     if (this.#isPulling || Date.now() < this.#retryAt) return;
     this.#isPulling = true;
     // Nobody waits for this. Where it fails, reads go to the shard, and its errors reach their callers.
-    const isWhole = await this.#pullAll().catch(() => false);
+    const isWhole = await this.#pullAll().catch((error: unknown) => {
+      warnOnce(`the read replica of shard ${this.#index} cannot catch up, so reads go to the shard: ${String(error)}`);
+      return false;
+    });
     this.#isPulling = false;
     if (isWhole) this.#failures = 0;
     else this.#retryAt = Date.now() + Math.min(RETRY * 2 ** this.#failures++, LONGEST_RETRY);

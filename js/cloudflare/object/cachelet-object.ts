@@ -117,7 +117,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
       ctx.blockConcurrencyWhile = blockConcurrencyWhile;
       await this.#alarms.load();
       this.#open();
-      await this.#following?.begin(this.db);
+      await this.#following?.begin(this.db, this.#table);
     });
     ctx.blockConcurrencyWhile = <T>(work: () => Promise<T>) =>
       blockConcurrencyWhile.call(ctx, async () => {

@@ -4,6 +4,7 @@
 //   parameter   maxmemory          16777216                    the class's value at the time, or NULL
 //   user        ann                on #<SHA-256> ~* +@all      for `default`, the hash of the class's requirepass
 //   alarm       application        the time, or Infinity       NULL
+//   replica     backoff            the engine's state          NULL
 //
 // Each row also has the version of its format.
 import { StorageError } from "../../errors/index.js";
@@ -23,7 +24,7 @@ const UPSERT = `INSERT INTO cachelet_settings (kind, name, value, class_value, v
   ON CONFLICT DO UPDATE SET value = ?3, class_value = ?4 WHERE value IS NOT ?3 OR class_value IS NOT ?4`;
 
 export interface SettingRow {
-  readonly kind: "parameter" | "user" | "alarm";
+  readonly kind: "parameter" | "user" | "alarm" | "replica";
   readonly name: string;
   readonly value: string;
   readonly classValue: string | null;

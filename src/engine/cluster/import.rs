@@ -6,6 +6,7 @@ use super::ClusterNode;
 use crate::bytes::{key_slot, SlotSet};
 use crate::commands::spec::flags;
 use crate::engine::call::OnWait;
+use crate::engine::replay::Replayed;
 use crate::engine::table::Run;
 use crate::engine::{Command, Engine, SessionId};
 use crate::keyspace::Keyspace;
@@ -105,9 +106,11 @@ impl Engine {
             return Ok(());
         }
         command.waive_growth_check();
-        let mut out = Vec::new();
-        self.run_inside(batch.session, command, args, &mut out, OnWait::Refuse);
-        out.strip_prefix(b"-").map_or(Ok(()), |text| Err(Fault::made(text.trim_ascii_end())))
+        match self.replay_effect(batch.session, command, args, &mut Vec::new(), OnWait::Refuse) {
+            Replayed::NoMemory => Err(Fault::NO_MEMORY),
+            Replayed::Failed(error) => Err(Fault::made(error)),
+            Replayed::Applied | Replayed::Blocked => Ok(()),
+        }
     }
 
     /// Like the check for clients, but data that fit on the source also fits on a target with the same limits.

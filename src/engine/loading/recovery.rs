@@ -3,6 +3,7 @@
 use crate::commands::left_out;
 use crate::engine::call::OnWait;
 use crate::engine::effects::{LOG, REPLICAS};
+use crate::engine::replay::Replayed;
 use crate::engine::replication::ErrorBehavior;
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::Keyspace;
@@ -118,22 +119,18 @@ impl Engine {
             _ => Failure::Corrupt(fault.text().trim_start_matches("ERR ").into()),
         })?;
         self.check_replay_memory(id, command, args).map_err(Failure::NoMemory)?;
-        let mut out = Vec::new();
-        if !self.run_inside(id, command, args, &mut out, OnWait::Leave) {
-            return Err(Failure::Corrupt(format!("blocking command '{}' in the log", name())));
+        command.waive_growth_check();
+        match self.replay_effect(id, command, args, &mut Vec::new(), OnWait::Leave) {
+            Replayed::NoMemory => Err(Failure::NoMemory(args.size().max(self.memory.last_missed()))),
+            Replayed::Blocked => Err(Failure::Corrupt(format!("blocking command '{}' in the log", name()))),
+            // MOVE, COPY and SWAPDB name a second database.
+            Replayed::Failed(error) if error.starts_with(&Fault::DbIndex.bytes()) => Err(Failure::Databases),
+            Replayed::Failed(_) if self.replication.settings.on_error == ErrorBehavior::Panic => {
+                Err(Failure::Corrupt(format!("'{}' in the log failed (propagation-error-behavior)", name())))
+            }
+            // Other errors are expected: a command that failed halfway, as PFADD does on a corrupt value, fails again.
+            Replayed::Failed(_) | Replayed::Applied => Ok(()),
         }
-        // MOVE, COPY and SWAPDB name a second database.
-        if out.strip_prefix(b"-").is_some_and(|error| error.starts_with(&Fault::DbIndex.bytes())) {
-            return Err(Failure::Databases);
-        }
-        // Other errors are expected: a command that failed halfway, as PFADD does on a corrupt value, fails again.
-        if out.strip_prefix(b"-").is_some_and(|error| error.starts_with(&Fault::NO_MEMORY.bytes())) {
-            return Err(Failure::NoMemory(args.size().max(self.memory.last_missed())));
-        }
-        if out.starts_with(b"-") && self.replication.settings.on_error == ErrorBehavior::Panic {
-            return Err(Failure::Corrupt(format!("'{}' in the log failed (propagation-error-behavior)", name())));
-        }
-        Ok(())
     }
 }
 

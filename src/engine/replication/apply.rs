@@ -2,20 +2,38 @@
 //!
 //! Where there is a log, what came at once is one unit of it, which ends with the place in the stream: after a restart the replica
 //! goes on from there.
+//!
+//! The offset moves only past what has been applied in full. If memory runs out, the replica disconnects and later asks
+//! for the same command again. If that happens within a transaction, the data is in a state that the master never had,
+//! and is discarded before any client, replica or store can see it.
 
+use super::errors::printable;
 use super::{Backlog, HistoryId, Replication, IS_HERE};
 use crate::bytes::number::parse_i64;
 use crate::engine::call::OnWait;
-use crate::engine::{Engine, SessionId};
+use crate::engine::replay::Replayed;
+use crate::engine::{Command, Engine, SessionId};
 use crate::keyspace::Keyspace;
 use crate::memory::is_room_for;
 use crate::persist::Persistence;
-use crate::resp::{Args, Fault, Parsed, Parser};
+use crate::resp::{Args, Parsed, Parser};
 
 /// Most bytes of an argument: places of arguments have 32 bits.
 const LONGEST: usize = (1 << 31) - 1;
 
-const NO_MEMORY: &str = "MASTER <-> REPLICA: out of memory for the replication stream";
+/// Bytes of input that are taken at a time while memory is short.
+const SLICE: usize = 16 << 10;
+
+/// An empty input buffer that is larger than this is freed.
+const KEPT_BUFFER: usize = 256 << 10;
+
+pub(super) const NO_BUFFER: &str = "Out of memory for the replication stream";
+
+const INVALID: &str = "Protocol error in the replication stream";
+
+fn no_memory_for(name: &[u8]) -> String {
+    format!("Out of memory for the master's command '{}'", printable(name).to_ascii_lowercase())
+}
 
 /// Names the place in the stream among a log's effects.
 pub(super) const POSITION: &[u8] = b"position";
@@ -54,17 +72,24 @@ impl Engine {
             self.kill(id);
             return self.replication.lose_master(&self.config, id, self.keyspace.now());
         }
+        let Some(session) = self.session(id).filter(|session| !session.killed) else { return };
+        let (buffer, length) = (session.pending.capacity(), session.pending.len() + input.len());
+        if length > buffer && !is_room_for(2 * length) {
+            if input.len() > SLICE {
+                return input.chunks(SLICE).for_each(|slice| self.apply_stream(id, slice));
+            }
+            if !self.make_piece(2 * length) {
+                return self.give_up_link(id, NO_BUFFER);
+            }
+        }
         let Some(session) = self.session_mut(id) else { return };
         let mut pending = std::mem::take(&mut session.pending);
         let mut parser = session.parser.take().unwrap_or_default();
-        if !is_room_for(2 * (pending.len() + input.len())) {
-            return self.refuse_stream(id);
-        }
         pending.extend_from_slice(input);
         let scanned = self.replication.master.as_ref().map_or(0, |master| master.scanned);
         // What is before `done` was applied. Between it and `at` stands a transaction whose end has not come.
         let (mut done, mut at, mut failure) = (0, scanned, None);
-        let mut out = Vec::new();
+        let (mut out, mut is_torn) = (Vec::new(), false);
         self.keyspace.holds_expiry = true;
         self.effects.begin_unit();
         while self.session(id).is_some_and(|session| !session.killed) {
@@ -81,43 +106,52 @@ impl Engine {
                     let args = parser.args(&pending[at..]);
                     let (opens, closes) = (args.is(0, "multi"), args.is(0, "exec"));
                     let is_inside = at > done || opens;
-                    if !is_inside && !self.apply(id, args, &mut out) {
-                        failure = Some(NO_MEMORY);
+                    if is_inside && !closes {
+                        at += length;
+                        continue;
+                    }
+                    let changes = self.persist.changes;
+                    let applied = match is_inside {
+                        true => self.apply_transaction(id, &pending[done..at], &mut out),
+                        false => self.apply(id, args, false, &mut out),
+                    };
+                    if let Err(reason) = applied {
+                        (failure, is_torn) = (Some(reason), self.persist.changes != changes);
                         break;
                     }
                     at += length;
-                    if is_inside && !closes {
-                        continue;
-                    }
-                    if is_inside {
-                        self.apply_transaction(id, &pending[done..at], &mut out);
-                    }
                 }
                 Err(_) => {
-                    failure = Some("MASTER <-> REPLICA: protocol error in the replication stream");
+                    failure = Some(INVALID.into());
                     break;
                 }
             }
+            // A transaction that fails may have selected another database.
+            self.replication.database = self.session(id).map_or(0, |session| session.db);
             self.pass_on(&pending[done..at]);
             done = at;
         }
         self.keyspace.holds_expiry = false;
         pending.drain(..done);
+        if pending.is_empty() && pending.capacity() > KEPT_BUFFER {
+            pending = Vec::new();
+        }
         if let Some(master) = &mut self.replication.master {
             (master.scanned, master.told) = (at - done, Some(master.heard));
+            if done > 0 {
+                master.backoff.advance(self.keyspace.now());
+            }
         }
-        self.replication.database = self.session(id).map_or(0, |session| session.db);
-        if done > 0 {
+        if is_torn {
+            self.discard_torn_data();
+        } else if done > 0 {
             self.log_position(self.replication.history());
         }
         self.effects.end_unit(&mut self.persist, &mut self.replication);
-        if let Some(session) = self.session_mut(id).filter(|session| !session.killed) {
+        if let Some(reason) = failure {
+            self.give_up_link(id, &reason);
+        } else if let Some(session) = self.session_mut(id).filter(|session| !session.killed) {
             (session.pending, session.parser) = (pending, Some(parser));
-        }
-        if let Some(failure) = failure {
-            self.config.warn(failure);
-            self.kill(id);
-            self.replication.lose_master(&self.config, id, self.keyspace.now());
         }
         self.serve_waits();
     }
@@ -208,43 +242,55 @@ impl Engine {
         }
     }
 
-    /// Applies the commands from MULTI to EXEC as one unit.
-    fn apply_transaction(&mut self, id: SessionId, bytes: &[u8], out: &mut Vec<u8>) {
-        let (mut parser, mut at) = (Parser::default(), 0);
-        self.effects.begin_unit();
-        while let Ok(Parsed::Request(length) | Parsed::Nothing(length)) = parser.next(&bytes[at..], LONGEST, true) {
-            let args = parser.args(&bytes[at..]);
-            if args.len() > 0 && !args.is(0, "multi") && !args.is(0, "exec") {
-                self.apply(id, args, out);
+    /// Applies the commands from MULTI up to EXEC. An error says why the rest of them was not applied.
+    fn apply_transaction(&mut self, id: SessionId, mut bytes: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
+        let (mut parser, changes) = (Parser::default(), self.persist.changes);
+        while !bytes.is_empty() {
+            // These bytes have been parsed before, so only memory can be lacking.
+            let Ok(parsed @ (Parsed::Request(length) | Parsed::Nothing(length))) = parser.next(bytes, LONGEST, true)
+            else {
+                return Err(NO_BUFFER.into());
+            };
+            if matches!(parsed, Parsed::Request(_)) && !parser.args(bytes).is(0, "multi") {
+                self.apply(id, parser.args(bytes), self.persist.changes != changes, out)?;
             }
-            at += length;
+            bytes = &bytes[length..];
         }
-        self.effects.end_unit(&mut self.persist, &mut self.replication);
+        Ok(())
     }
 
-    /// Hangs up where there is no memory for what the master sends: it is asked again for the same.
-    pub(super) fn refuse_stream(&mut self, id: SessionId) {
-        self.config.warn(NO_MEMORY);
-        self.kill(id);
-        self.replication.lose_master(&self.config, id, self.keyspace.now());
+    /// Discards data that has only a part of a transaction. The log gets this in the same unit as that part.
+    #[cold]
+    fn discard_torn_data(&mut self) {
+        self.config.warn("MASTER <-> REPLICA: Discarding all data, because a transaction was applied only in part");
+        self.keyspace.give_up_cuts();
+        self.run_here(&[b"FLUSHALL", b"SYNC"]);
+        if !self.keyspace.libraries.is_empty() {
+            self.run_here(&[b"FUNCTION", b"FLUSH"]);
+        }
+        self.forget_history();
+        self.log_position(NONE);
     }
 
-    /// Applies one command, whose reply is nobody's; false, and nothing done, where there is no memory for it.
-    fn apply(&mut self, id: SessionId, args: Args, out: &mut Vec<u8>) -> bool {
+    /// Applies one command. An error says why it must be received again. `must_finish` says that its transaction has
+    /// already changed data.
+    fn apply(&mut self, id: SessionId, args: Args, must_finish: bool, out: &mut Vec<u8>) -> Result<(), String> {
         if args.is(0, "ping") {
-            return true;
+            return Ok(());
         }
         if args.is(0, "replconf") {
             if args.is(1, "getack") {
                 self.replication.report(&mut self.sessions, &self.persist, self.keyspace.now());
             }
-            return true;
+            return Ok(());
         }
         if let Some(applied) = self.apply_slot_command(args) {
-            if let Err(fault) = applied {
-                self.fail_command(args.at(0), &fault.bytes());
+            match applied {
+                Err(fault) if fault.code() == "OOM" => return Err(no_memory_for(args.at(0))),
+                Err(fault) => self.fail_command(args.at(0), &fault.bytes()),
+                Ok(()) => {}
             }
-            return true;
+            return Ok(());
         }
         let command = match self.find(args) {
             Ok(command) => command,
@@ -252,23 +298,35 @@ impl Engine {
                 // The rest of this error quotes the arguments, which do not belong in the log.
                 let (error, unknown) = (fault.bytes(), &b"ERR unknown command"[..]);
                 self.fail_command(args.at(0), if error.starts_with(unknown) { unknown } else { &error });
-                return true;
+                return Ok(());
             }
         };
-        // Half a transaction is none: of that it was asked for all at once.
-        if !self.effects.is_inside_unit() && self.check_room(id, command, args).is_err() {
-            return false;
+        let changes = self.persist.changes;
+        let is_done = self.check_room(id, command, args).is_ok() && self.run_replicated(id, command, args, out)
+            || must_finish
+                && self.persist.changes == changes
+                && self.has_last_room(id, command, args)
+                && self.run_replicated(id, command, args, out);
+        is_done.then_some(()).ok_or_else(|| no_memory_for(command.spec.name.as_bytes()))
+    }
+
+    /// Whether a command fits once snapshots have been given up, and without the memory that writes normally leave free.
+    /// Both cost less than discarding the data.
+    #[cold]
+    fn has_last_room(&mut self, id: SessionId, command: Command, args: Args) -> bool {
+        self.keyspace.give_up_cuts();
+        command.waive_growth_check();
+        self.persist.is_room_in_log(args.size() + 16 * args.len())
+            && self.check_replay_memory(id, command, args).is_ok()
+    }
+
+    /// Runs a command from the master. Returns false if memory ran out.
+    fn run_replicated(&mut self, id: SessionId, command: Command, args: Args, out: &mut Vec<u8>) -> bool {
+        let replayed = self.replay_effect(id, command, args, out, OnWait::Leave);
+        if let Replayed::Failed(error) = replayed {
+            self.fail_command(command.spec.name.as_bytes(), error);
         }
-        out.clear();
-        self.run_inside(id, command, args, out, OnWait::Leave);
-        if let Some(error) = out.strip_prefix(b"-") {
-            // The need of a JSON write is known only when it runs. It has changed nothing, so it can be received again.
-            if error.starts_with(&Fault::NO_MEMORY.bytes()) && !self.effects.is_inside_unit() {
-                return false;
-            }
-            self.fail_command(command.spec.name.as_bytes(), error.trim_ascii_end());
-        }
-        true
+        replayed != Replayed::NoMemory
     }
 
     fn fail_command(&mut self, name: &[u8], error: &[u8]) {

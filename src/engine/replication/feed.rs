@@ -56,6 +56,11 @@ impl Engine {
         if !self.replication.master.as_ref().is_some_and(|master| master.calls) {
             return Err(Fault::Text("ERR This server does not accept a feed. Run REPLICAOF feed 0 first"));
         }
+        if self.replication.master.as_ref().is_some_and(|master| master.backoff.until > self.keyspace.now()) {
+            // A feed exits at an error reply, but connects again with growing delays if it is disconnected.
+            self.kill(id);
+            return Ok(());
+        }
         self.hang_up();
         self.replication.become_link(&mut self.sessions, id, self.keyspace.now());
         self.replication.introduce(&mut self.sessions, &self.config, id);

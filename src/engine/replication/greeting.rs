@@ -51,8 +51,9 @@ impl Replication {
         let (history, offset) = (self.history(), (self.offset + 1).to_string());
         // Without a backlog nothing was counted.
         let counts = self.backlog.is_some();
+        let wants_snapshot = self.master.as_ref().is_some_and(|master| master.backoff.wants_snapshot());
         let hands_over = self.failover.is_some();
-        match counts {
+        match counts && !wants_snapshot {
             true if hands_over => sessions.send_command(id, &[b"PSYNC", &history, offset.as_bytes(), b"FAILOVER"]),
             true => sessions.send_command(id, &[b"PSYNC", &history, offset.as_bytes()]),
             false => sessions.send_command(id, &[b"PSYNC", b"?", b"-1"]),

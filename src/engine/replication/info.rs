@@ -2,7 +2,7 @@
 
 use super::replica::Stage;
 use super::HistoryId;
-use super::{Replication, IS_HERE};
+use super::{Contents, Replication, IS_HERE};
 use crate::bytes::decimal::Fixed;
 use crate::commands::{Handled, Outcome};
 use crate::engine::metrics::Section;
@@ -50,10 +50,14 @@ pub(in crate::engine) fn info(engine: &Engine, out: &mut Section) {
         if !is_up {
             out.line("master_link_down_since_seconds", (now - master.down_since) / 1000);
         }
-        if let Some(reason) = &master.last_error {
+        if let Some(reason) = &master.backoff.error {
             out.line("master_sync_last_error", reason);
         }
-        out.line("slave_priority", settings.priority);
+        if master.backoff.until > now {
+            out.line("master_sync_retry_in_seconds", (master.backoff.until - now + 999) / 1000);
+        }
+        // Sentinel never promotes a replica with the priority 0.
+        out.line("slave_priority", if replication.contents == Contents::Intact { settings.priority } else { 0 });
         out.line("slave_read_only", settings.is_read_only as u8);
         out.line("replica_announced", settings.is_announced as u8);
     }

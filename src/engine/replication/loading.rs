@@ -4,7 +4,7 @@ use super::apply::NONE;
 use super::errors::printable;
 use super::replica::Stage;
 use super::Replication;
-use super::{Backlog, HistoryId};
+use super::{Backlog, Contents, HistoryId};
 use crate::bytes::number::parse_i64;
 use crate::engine::Engine;
 use crate::keyspace::{Changes, Keyspace};
@@ -109,15 +109,31 @@ impl Engine {
             self.keyspace.flush(db, false);
         }
         self.settle_changes();
+        self.forget_history();
+        true
+    }
+
+    /// Must follow when the data has been discarded. Only a full synchronization can continue from here.
+    pub(super) fn forget_history(&mut self) {
         self.cut_followers();
-        // The remaining state belongs to no replication history.
-        (self.replication.backlog, self.replication.id) = (None, None);
+        let replication = &mut self.replication;
+        (replication.backlog, replication.id, replication.before) = (None, None, None);
         // An empty replica must neither be advertised nor promoted.
-        self.replication.offset = 0;
-        if let Some(master) = &mut self.replication.master {
+        replication.offset = 0;
+        if replication.contents == Contents::Intact {
+            replication.contents = Contents::Discarded;
+        }
+        if let Some(master) = &mut replication.master {
             master.told = None;
         }
-        true
+    }
+
+    /// Starts a new log with a snapshot, after a change that no effect describes.
+    pub(super) fn restart_log(&mut self) {
+        if self.persist.log.is_some() {
+            self.set_append_log(false);
+            self.set_append_log(true);
+        }
     }
 
     /// Continues to load the snapshot. Returns the input that follows it, or the reason why it cannot be loaded.
@@ -164,11 +180,7 @@ impl Engine {
         self.scripts.detach();
         self.metrics.last_rdb_load = Some((loading.reader.report.keys, loading.reader.report.expired));
         self.scripts.ready_functions(&mut self.keyspace, &self.memory);
-        // A log tells what changed, and this no command did: it begins anew, with a snapshot.
-        if self.persist.log.is_some() {
-            self.set_append_log(false);
-            self.set_append_log(true);
-        }
+        self.restart_log();
         self.settle_changes();
         self.cut_followers();
         let replication = &mut self.replication;

@@ -12,6 +12,7 @@
 
 mod apply;
 mod backlog;
+mod backoff;
 mod durability;
 mod errors;
 mod failover;
@@ -160,6 +161,17 @@ impl Default for Settings {
 /// Whether this build replicates. Where it does not, what follows from having a master or followers is never asked for, and so left out.
 const IS_HERE: bool = cfg!(feature = "replication");
 
+/// Whether a replica still has its data. One that has none must not be promoted.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum Contents {
+    #[default]
+    Intact,
+    /// The data was discarded, and a snapshot is about to replace it.
+    Discarded,
+    /// The data was discarded, and replication has failed. Reads are refused, because every key would seem to be missing.
+    Lost,
+}
+
 /// Where a server stands in replication.
 #[derive(Default)]
 pub struct Replication {
@@ -191,6 +203,7 @@ pub struct Replication {
     last_check: i64,
     /// The offset says nothing about the current master's data, which has yet to arrive.
     is_unsynchronized: bool,
+    contents: Contents,
     warnings: errors::Warnings,
     failover: Option<failover::Failover>,
     /// When the last follower left, in milliseconds since 1970.
@@ -360,9 +373,14 @@ impl Replication {
         self.check_stale()
     }
 
-    /// Fails on a replica that has lost its master and is configured not to serve stale data.
+    /// Fails on a replica that has lost its master and is configured not to serve stale data, or has no data to serve.
     pub(super) fn check_stale(&self) -> Result<(), Fault> {
         let Replication { master, settings, .. } = self;
+        if IS_HERE && self.contents == Contents::Lost {
+            return Err(Fault::Text(
+                "MASTERDOWN This replica has no data until it has synchronized. See master_sync_last_error in INFO replication",
+            ));
+        }
         if !settings.serves_stale && master.as_ref().is_some_and(|master| !master.is_connected()) {
             return Err(Fault::Text(
                 "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.",

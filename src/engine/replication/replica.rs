@@ -7,26 +7,18 @@
 //!   +-----------------------------------+------------------------------+   whenever the link ends; tried again later
 //! ```
 
-use super::apply::NONE;
+use super::apply::{NONE, NO_BUFFER};
+use super::backoff::{Backoff, Failure, RETRY_MS};
 use super::durability::DurableOffset;
 use super::errors::printable;
 use super::loading::Loading;
-use super::{HistoryId, Replication, StreamWriter, IS_HERE};
+use super::{Contents, HistoryId, Replication, StreamWriter, IS_HERE};
 use crate::bytes::number::parse_i64;
 use crate::engine::session::Purpose;
 use crate::engine::{Config, Engine, SessionId, Sessions};
 use crate::keyspace::Keyspace;
 use crate::memory::is_room_for;
 use crate::persist::Persistence;
-
-/// Milliseconds until a master that could not be reached is called again.
-const RETRY: i64 = 1000;
-
-/// The longest delay after failed full synchronizations, each of which costs the master a snapshot.
-const MAX_BACKOFF_MS: i64 = 300_000;
-
-/// How many transfers in a row may be interrupted before the delay grows. A master that is short of memory needs three.
-const FREE_INTERRUPTIONS: u32 = 3;
 
 /// Milliseconds between two reports of what was applied.
 pub(super) const REPORT: i64 = 1000;
@@ -63,11 +55,7 @@ pub(super) struct Master {
     pub(super) stage: Stage,
     /// When it is called next, while there is no link.
     pub(super) retry_at: i64,
-    /// Consecutive full synchronizations that did not complete, and the time until which they delay the next attempt.
-    failed_syncs: u32,
-    pub(super) backoff_until: i64,
-    /// Why the last attempt to synchronize failed.
-    pub(super) last_error: Option<String>,
+    pub(super) backoff: Backoff,
     durable: DurableOffset,
     next_report: i64,
     report_interval: i64,
@@ -106,9 +94,7 @@ impl Master {
             link: None,
             stage: Stage::Away,
             retry_at: if calls { i64::MAX } else { now },
-            failed_syncs: 0,
-            backoff_until: 0,
-            last_error: None,
+            backoff: Backoff::default(),
             durable: DurableOffset::default(),
             next_report: i64::MAX,
             report_interval: REPORT,
@@ -142,18 +128,14 @@ impl Master {
         matches!(self.stage, Stage::Sizing | Stage::Snapshot(_))
     }
 
-    /// Logs why an attempt to synchronize failed. A failed full synchronization doubles the delay before the next one,
-    /// once more than `tolerated` have failed in a row.
-    fn fail(&mut self, config: &Config, reason: &str, tolerated: u32, now: i64) {
-        let mut delay = RETRY;
-        if self.is_syncing() {
-            self.failed_syncs = self.failed_syncs.saturating_add(1);
-            delay = (RETRY << self.failed_syncs.saturating_sub(tolerated).min(16)).min(MAX_BACKOFF_MS);
-            self.backoff_until = now + delay;
-        }
+    /// Logs why replication failed, and delays the next attempt.
+    fn fail(&mut self, config: &Config, failure: Failure, reason: &str, now: i64) {
         let reason = printable(reason.as_bytes());
+        let delay = self.backoff.fail(failure, reason.clone(), now);
         config.warn(&format!("MASTER <-> REPLICA sync failed: {reason}. Next attempt in {} s", delay / 1000));
-        self.last_error = Some(reason);
+        if self.is_connected() {
+            self.down_since = now;
+        }
         // The link is of no further use, and its end must not count as another failure.
         self.stage = Stage::Greeting;
     }
@@ -212,7 +194,10 @@ impl Replication {
             master.down_since = now;
         }
         if master.is_syncing() {
-            master.fail(config, "The connection was lost before the snapshot was complete", FREE_INTERRUPTIONS, now);
+            master.fail(config, Failure::Transfer, "The connection was lost before the snapshot was complete", now);
+        }
+        if self.contents == Contents::Discarded {
+            self.contents = Contents::Lost;
         }
         let pause = self.pause;
         let retry_at = match was_connected {
@@ -220,9 +205,9 @@ impl Replication {
             _ if pause > 0 && now >= master.wanted_until => now + pause,
             // One that was there is called at once.
             true => now + 1,
-            false => now + RETRY,
+            false => now + RETRY_MS,
         };
-        master.leave(retry_at.max(master.backoff_until));
+        master.leave(retry_at.max(master.backoff.until));
         if was_connected {
             config.notice("Connection with master lost");
         }
@@ -231,7 +216,24 @@ impl Replication {
     /// Cancels the delay before the next attempt to connect to the master.
     pub(in crate::engine) fn retry_now(&mut self, now: i64) {
         if let Some(master) = self.master.as_mut().filter(|master| IS_HERE && !master.calls) {
-            (master.retry_at, master.backoff_until) = (now, 0);
+            (master.retry_at, master.backoff.until) = (now, 0);
+        }
+    }
+
+    /// The recent failures as a string, for a host whose engine may not live until the next attempt.
+    pub fn save_backoff(&self) -> Option<String> {
+        self.master.as_ref().filter(|_| IS_HERE)?.backoff.encode()
+    }
+
+    /// Restores what [`Replication::save_backoff`] returned. Call it after the data has been loaded.
+    pub fn restore_backoff(&mut self, keyspace: &Keyspace, text: &str) {
+        let Some(master) = self.master.as_mut().filter(|_| IS_HERE) else {
+            return;
+        };
+        master.backoff = Backoff::decode(text, keyspace.now()).unwrap_or_default();
+        master.retry_at = master.retry_at.max(master.backoff.until);
+        if self.backlog.is_none() && (0..keyspace.databases()).all(|db| keyspace.database(db).is_empty()) {
+            self.contents = Contents::Lost;
         }
     }
 
@@ -264,12 +266,12 @@ impl Replication {
             // process has exited. The report below is often too early.
             master.report_interval = if is_after_snapshot { FIRST_REPORT_INTERVAL } else { REPORT };
             (master.stage, master.scanned, master.told) = (Stage::Stream, 0, Some(now));
-            (master.failed_syncs, master.backoff_until, master.last_error) = (0, 0, None);
+            master.backoff.connect(is_after_snapshot, now);
             if is_after_snapshot {
                 master.durable = DurableOffset::default();
             }
         }
-        self.is_unsynchronized = false;
+        (self.is_unsynchronized, self.contents) = (false, Contents::Intact);
         // As in Redis: a database that is not here is not selected.
         if self.database >= keyspace.databases() {
             config.notice(&format!(
@@ -327,6 +329,11 @@ impl Engine {
         self.hang_up();
         self.replication.set_master(None);
         self.replication.is_unsynchronized = false;
+        if std::mem::take(&mut self.replication.contents) != Contents::Intact {
+            self.config.warn("== CRITICAL == This replica was promoted without data, because it had not synchronized");
+            // The log may still hold the data that was discarded.
+            self.restart_log();
+        }
         self.log_position(NONE);
         self.replication.begin_history(self.keyspace.now_us());
         if self.replication.backlog.is_some() {
@@ -377,9 +384,9 @@ impl Engine {
         let timeout = self.replication.settings.timeout * 1000;
         let waits_for_store = self.replication.waits_for_store(&self.config, &self.persist, now);
         let Some(master) = &mut self.replication.master else { return };
-        master.next_look = now + RETRY;
+        master.next_look = now + RETRY_MS;
         match (master.link, &master.stage) {
-            (None, _) if now >= master.retry_at && waits_for_store => master.retry_at = now + RETRY,
+            (None, _) if now >= master.retry_at && waits_for_store => master.retry_at = now + RETRY_MS,
             (None, _) if now >= master.retry_at => {
                 master.heard = now;
                 master.stage = Stage::Greeting;
@@ -473,7 +480,7 @@ impl Engine {
         let Some(master) = self.replication.master.as_mut().filter(|master| master.link == Some(id)) else { return };
         master.heard = now;
         if !is_room_for(2 * (master.held.len() + input.len())) {
-            return self.refuse_stream(id);
+            return self.give_up_link(id, NO_BUFFER);
         }
         master.held.extend_from_slice(input);
     }
@@ -492,11 +499,16 @@ impl Engine {
         self.begin_snapshots();
     }
 
-    /// Ends an attempt to synchronize that cannot succeed.
-    fn give_up_link(&mut self, id: SessionId, reason: &str) {
+    /// Disconnects from the master because of a failure.
+    pub(super) fn give_up_link(&mut self, id: SessionId, reason: &str) {
         self.kill(id);
         if let Some(master) = self.replication.master.as_mut().filter(|master| master.link == Some(id)) {
-            master.fail(&self.config, reason, 0, self.keyspace.now());
+            let failure = match master.stage {
+                Stage::Stream => Failure::Stream,
+                _ if master.is_syncing() => Failure::Snapshot,
+                _ => Failure::Handshake,
+            };
+            master.fail(&self.config, failure, reason, self.keyspace.now());
         }
         self.replication.lose_master(&self.config, id, self.keyspace.now());
     }

@@ -2,10 +2,17 @@
 
 use crate::bytes::crc16::SLOTS;
 use crate::bytes::number::parse_i64;
-use crate::bytes::SlotSet;
+use crate::bytes::{key_slot, SlotSet};
 use crate::engine::Engine;
 use crate::keyspace::SEGMENTS;
+use crate::memory::is_room_for;
 use crate::resp::{Args, Fault};
+
+/// How many keys are deleted between two checks of memory.
+const BATCH: usize = 1024;
+
+/// The most bytes that recording a deletion takes, apart from copies of the key.
+const DELETION_BYTES: usize = 192;
 
 /// Reads the slot number at `at`.
 fn slot(args: Args, at: usize) -> Result<u16, Fault> {
@@ -41,10 +48,22 @@ impl Engine {
     }
 
     fn delete_slots(&mut self, slots: &SlotSet) -> Result<(), Fault> {
+        self.load_slots(slots)?;
         for segment in (0..SEGMENTS).filter(|&segment| slots.has_some(segment, SEGMENTS)) {
-            self.load_segment(segment)?;
-            self.keyspace.delete_unheard(segment, slots, usize::MAX);
-            self.settle_changes();
+            loop {
+                let entries = self.keyspace.database(0).segment(segment);
+                let batch = entries.filter(|entry| slots.has(key_slot(entry.key()))).take(BATCH);
+                let (count, bytes) = batch.fold((0, 0), |(count, bytes), entry| (count + 1, bytes + entry.key().len()));
+                if count == 0 {
+                    break;
+                }
+                let need = 3 * bytes + count * DELETION_BYTES;
+                if !self.persist.is_room_in_log(bytes + 16 * count) || !is_room_for(need) && !self.make_piece(need) {
+                    return Err(Fault::NO_MEMORY);
+                }
+                self.keyspace.delete_unheard(segment, slots, count);
+                self.settle_changes();
+            }
         }
         Ok(())
     }

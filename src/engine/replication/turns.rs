@@ -17,7 +17,7 @@ impl Replication {
         let Some(master) = &mut self.master else { return };
         master.wanted_until = now + millis;
         if master.link.is_none() && !master.calls {
-            master.retry_at = master.retry_at.min(now).max(master.backoff_until);
+            master.retry_at = master.retry_at.min(now).max(master.backoff.until);
         }
     }
 

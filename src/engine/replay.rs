@@ -1,0 +1,56 @@
+//! Runs an effect that was recorded elsewhere: in a log, by a master, or by the source of a slot migration.
+//!
+//! Nobody reads the reply, but the caller must know whether the data now has the change. Any command can run out of memory.
+
+use super::call::OnWait;
+use super::{Command, Engine, SessionId};
+use crate::commands::spec::flags;
+use crate::resp::{lost, Args, Fault};
+
+/// Bytes that are reserved for the reply, so that there is room for an error about memory.
+const ERROR_BYTES: usize = 256;
+
+/// The result of replaying an effect.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Replayed<'a> {
+    Applied,
+    /// It was not applied, and can be replayed again. Only a script may have made some of its changes.
+    NoMemory,
+    /// It returned this error, which has nothing to do with memory.
+    Failed(&'a [u8]),
+    /// It would have to wait.
+    Blocked,
+}
+
+impl Engine {
+    /// Replays an effect whose memory has been checked. `out` is a buffer for the reply.
+    pub(super) fn replay_effect<'a>(
+        &mut self,
+        id: SessionId,
+        command: Command,
+        args: Args,
+        out: &'a mut Vec<u8>,
+        on_wait: OnWait,
+    ) -> Replayed<'a> {
+        out.clear();
+        out.reserve(ERROR_BYTES);
+        lost();
+        let changes = self.persist.changes;
+        if !self.run_inside(id, command, args, out, on_wait) {
+            return Replayed::Blocked;
+        }
+        let error = out.strip_prefix(b"-").map(<[u8]>::trim_ascii_end);
+        if lost() || error.is_some_and(|error| error.starts_with(&Fault::REPLY_LOST.bytes())) {
+            // The missing reply may have been a refusal. A write that has counted a change was not refused.
+            let is_applied = self.persist.changes != changes || !command.spec.has(flags::WRITE);
+            return if is_applied { Replayed::Applied } else { Replayed::NoMemory };
+        }
+        // FUNCTION LOAD reports the errors of Lua.
+        let is_lua_memory = |error: &[u8]| command.spec.group == "scripting" && error.ends_with(b"not enough memory");
+        match error {
+            None => Replayed::Applied,
+            Some(error) if error.starts_with(b"OOM") || is_lua_memory(error) => Replayed::NoMemory,
+            Some(error) => Replayed::Failed(error),
+        }
+    }
+}
