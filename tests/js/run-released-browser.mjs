@@ -43,8 +43,8 @@ async function callInPage(entry, ...args) {
   }
 }
 
-for (const { name, directory, expected } of STORE_SETS) {
-  for (const kind of ["indexeddb", "opfs"]) {
+for (const { name, directory, isSynchronous, expected } of STORE_SETS) {
+  for (const kind of isSynchronous ? ["opfs"] : ["indexeddb", "opfs"]) {
     check(`${name}: ${kind}`, () =>
       callInPage(helper("stores-in-browser.mjs"), kind, { dump: readJson(join(directory, `${kind}.json`)), expected }),
     );

@@ -1,6 +1,7 @@
 // Opens the data that earlier releases wrote (tests/released) with the current package, in Node, Deno and workerd.
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { describe } from "node:test";
 import { STEPS } from "../released/steps.mjs";
 import { freePort } from "./ports.mjs";
 import { check } from "./released/check.mjs";
@@ -14,24 +15,26 @@ const inNode = await load(onDisk);
 /** Starts workerd for a single request, so that nothing survives in memory. */
 const requestOnce = (entry, state, path, body) => withWorker(entry, { state }, (request) => request(path, body));
 
-for (const { name, directory, exports, expected } of STORE_SETS) {
+for (const { name, directory, exports, isSynchronous, expected } of STORE_SETS) {
   const files = () => copyStore(join(directory, "files"));
   const dump = (kind) => readJson(join(directory, `${kind}.json`));
 
   check(`${name}: files, in Node`, () => inNode.verifyFiles(files(), expected));
   check(`${name}: files, in Deno`, () => callIn("Deno", onDisk, "verifyFiles", files(), expected));
-  check(`${name}: deno-kv`, () =>
-    callIn("Deno", onDisk, "verifyDenoKV", join(emptyDirectory(), "kv.db"), dump("deno-kv"), expected),
-  );
+  if (!isSynchronous)
+    check(`${name}: deno-kv`, () =>
+      callIn("Deno", onDisk, "verifyDenoKV", join(emptyDirectory(), "kv.db"), dump("deno-kv"), expected),
+    );
   for (const file of exports) check(`${name}: ${file}`, () => inNode.verifyExport(join(directory, file), expected));
 
   // One test for both stores, because starting workerd takes most of the time.
-  check(`${name}: durable-object and workers-kv`, async () => {
+  const kinds = isSynchronous ? ["durable-object"] : ["durable-object", "workers-kv"];
+  check(`${name}: ${kinds.join(" and ")}`, async () => {
     const state = emptyDirectory();
     const problems = [];
     const run = (worker, bodyFor) =>
       withWorker(helper(worker), { state }, async (request) => {
-        for (const kind of ["durable-object", "workers-kv"]) {
+        for (const kind of kinds) {
           problems.push(...(await request(`/${kind}`, bodyFor(kind))).map((line) => `${kind}: ${line}`));
         }
       });
@@ -82,34 +85,52 @@ for (const name of ["plain", "on-demand"]) {
   }
 }
 
-const scenario = (name) => fixture("05911d7/scenarios", `${name}.mjs`);
-const recorded = readJson(fixture("05911d7/recorded.json"));
+const scenario = (release, name) => fixture(release, "scenarios", `${name}.mjs`);
+const recorded = (release) => readJson(fixture(release, "recorded.json"));
 
-check("05911d7: cache, Keyv, unstorage, Next.js and Hono entries", () =>
-  callIn("Node", scenario("entries"), "verify", store("05911d7", "entries"), recorded.entries),
-);
+const SCENARIO_RELEASES = ["05911d7", "371eb1d"];
 
-check("05911d7: openCluster directory", () =>
-  callIn("Node", scenario("threads"), "verify", store("05911d7", "threads")),
-);
+for (const release of SCENARIO_RELEASES) {
+  check(`${release}: cache, Keyv, unstorage, Next.js and Hono entries`, () =>
+    callIn("Node", scenario(release, "entries"), "verify", store(release, "entries"), recorded(release).entries),
+  );
 
-check("05911d7: master and replica directories", () =>
-  callIn("Node", scenario("replication"), "verify", store("05911d7", "replication")),
-);
+  check(`${release}: openCluster directory`, () =>
+    callIn("Node", scenario(release, "threads"), "verify", store(release, "threads")),
+  );
+}
 
-check("05911d7: --workers directory", async () => {
-  const directory = store("05911d7", "workers");
-  // Workers may dial the stored ports before they learn the new ones. Substitute unused ports that this test has reserved.
-  const unused = await freePort(3);
-  for (const worker of readdirSync(directory)) {
-    const path = join(directory, worker, "nodes.conf");
-    const substitute = (_, port) => `:${unused + (port % 3)}@${unused + (port % 3) + 10_000}`;
-    writeFileSync(path, readFileSync(path, "utf8").replace(/:(\d+)@\d+/g, substitute));
+// These tests run at once, because they mostly wait for timers. Both releases wrote the stores with 05911d7's scenarios.
+describe("replicas and workers", { concurrency: true }, () => {
+  for (const release of SCENARIO_RELEASES) {
+    check(`${release}: master and replica directories`, () =>
+      callIn("Node", scenario("05911d7", "replication"), "verify", store(release, "replication")),
+    );
+
+    check(`${release}: --workers directory`, async () => {
+      const directory = store(release, "workers");
+      // Workers may dial the stored ports before they learn the new ones. Substitute unused ports that this test has reserved.
+      const unused = await freePort(3);
+      for (const worker of readdirSync(directory)) {
+        const path = join(directory, worker, "nodes.conf");
+        const substitute = (_, port) => `:${unused + (port % 3)}@${unused + (port % 3) + 10_000}`;
+        writeFileSync(path, readFileSync(path, "utf8").replace(/:(\d+)@\d+/g, substitute));
+      }
+      return callIn(
+        "Node",
+        scenario("05911d7", "workers"),
+        "verify",
+        directory,
+        cli,
+        await freePort(3),
+        recorded(release).workers,
+      );
+    });
   }
-  return callIn("Node", scenario("workers"), "verify", directory, cli, await freePort(3), recorded.workers);
 });
 
 check("05911d7: Durable Object cluster", async () => {
+  const worker = scenario("05911d7", "object-cluster");
   const state = emptyDirectory();
   await requestOnce(
     helper("restore-worker.mjs"),
@@ -118,7 +139,24 @@ check("05911d7: Durable Object cluster", async () => {
     readJson(fixture("05911d7/stores/object-cluster.json")),
   );
   return [
-    ...(await requestOnce(scenario("object-cluster"), state, "/verify-and-reshard", recorded.objectCluster)),
-    ...(await requestOnce(scenario("object-cluster"), state, "/verify-resharded", {})),
+    ...(await requestOnce(worker, state, "/verify-and-reshard", recorded("05911d7").objectCluster)),
+    ...(await requestOnce(worker, state, "/verify-resharded", {})),
   ];
 });
+
+check("371eb1d: Durable Object settings and cluster", async () => {
+  const state = emptyDirectory();
+  await requestOnce(helper("restore-worker.mjs"), state, "/cluster", readJson(fixture("371eb1d/stores/objects.json")));
+  return requestOnce(scenario("371eb1d", "objects"), state, "/verify", recorded("371eb1d").objects);
+});
+
+const inDeno = (name, file, ...args) =>
+  callIn("Deno", scenario("371eb1d", "deno"), name, fixture("371eb1d/stores", file), ...args);
+
+check("371eb1d: cachelet/deno", () =>
+  inDeno("verify", "shared.json.br", readJson(fixture("371eb1d/shared-contents.json"))),
+);
+
+check("371eb1d: cachelet/deno opens a snapshot with a hash of 100,000 fields", () =>
+  inDeno("verifyLargeHash", "shared-large-hash.json.br"),
+);

@@ -2,6 +2,7 @@
 // current package in Node, Deno and workerd and on the command line.
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { describe } from "node:test";
 import { open } from "cachelet";
 import { serve } from "cachelet/server";
 import { freePort } from "./ports.mjs";
@@ -54,26 +55,34 @@ for (const release of RELEASES) {
     ]);
   }
   check(`${release}: in workerd`, () => runWorker(release, replies));
+}
+
+const checkCommandLine = (release) =>
   check(`${release}: command line`, async () => {
     const { commandLine } = await load(fixture(release, "programs/cli.mjs"));
     return commandLine(cli, emptyDirectory(), { freePort, certificate });
   });
-}
 
-check("05911d7: libraries and frameworks", () => runProgram("Node", "05911d7", "libraries"));
+// The first release's program blocks the event loop. The others run at once, because they mostly wait for timers.
+checkCommandLine(RELEASES[0]);
+describe("later command lines", { concurrency: true }, () => RELEASES.slice(1).forEach(checkCommandLine));
 
 check("05911d7: TLS and Unix sockets", () =>
   runProgram("Node", "05911d7", "sockets", emptyDirectory(), certificate, selfSigned()),
 );
 
-for (const [how, entries] of Object.entries(readJson(fixture("05911d7/exports.json")))) {
-  check(`05911d7: export names for ${how}`, async () => {
-    const { exportedAmong } = await load(helper("export-names.mjs"));
-    const problems = [];
-    for (const [entry, names] of Object.entries(entries)) {
-      const current = await exportedAmong(names, how, entry);
-      problems.push(...names.filter((name) => !current.includes(name)).map((name) => `${entry} lacks ${name}`));
-    }
-    return problems;
-  });
+for (const release of RELEASES.slice(1)) {
+  check(`${release}: libraries and frameworks`, () => runProgram("Node", release, "libraries"));
+
+  for (const [how, entries] of Object.entries(readJson(fixture(release, "exports.json")))) {
+    check(`${release}: export names for ${how}`, async () => {
+      const { exportedAmong } = await load(helper("export-names.mjs"));
+      const problems = [];
+      for (const [entry, names] of Object.entries(entries)) {
+        const current = await exportedAmong(names, how, entry);
+        problems.push(...names.filter((name) => !current.includes(name)).map((name) => `${entry} lacks ${name}`));
+      }
+      return problems;
+    });
+  }
 }

@@ -80,6 +80,7 @@ const object = (flat) => Object.fromEntries(pairs(flat).filter(([name]) => !ASID
 
 const readers = {
   string: (call, key) => call("GET", key),
+  "ReJSON-RL": (call, key) => call("JSON.GET", key),
   list: (call, key) => call("LRANGE", key, 0, -1),
   set: async (call, key) => (await call("SMEMBERS", key)).sort(),
   zset: async (call, key) => pairs(await call("ZRANGE", key, 0, -1, "WITHSCORES")),

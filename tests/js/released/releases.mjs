@@ -1,13 +1,25 @@
 // The fixtures to test. They are listed instead of discovered, so that a missing file fails a test.
+import { replies } from "../../released/371eb1d/scenarios/data.mjs";
 import { fixture, readJson } from "./workspace.mjs";
 
 /** Releases with declarations and programs. */
-export const RELEASES = ["653a8b7", "05911d7"];
+export const RELEASES = ["653a8b7", "05911d7", "371eb1d"];
 
 const contents = readJson(fixture("05911d7/contents.json"));
 const functions = { in_snapshot: "snapshot", replaced: "new", added: "added" };
 
-/** Directories with one store of each kind. `expected` is described in verify-store.mjs. */
+const format6 = {
+  format: 6,
+  hasLog: true,
+  contents: readJson(fixture("371eb1d/contents.json")),
+  functions,
+  replies: replies("new:"),
+};
+
+/**
+ * Directories with one store of each kind, or with `isSynchronous`, of each synchronous kind. `expected` is described
+ * in verify-store.mjs.
+ */
 export const STORE_SETS = [
   {
     name: "653a8b7",
@@ -32,5 +44,18 @@ export const STORE_SETS = [
     directory: fixture("6d9d90a/stores"),
     exports: [],
     expected: { format: 4, hasLog: true, contents, functions },
+  },
+  {
+    name: "371eb1d",
+    directory: fixture("371eb1d/stores/plain"),
+    exports: ["dump.rdb", "appendonly.aof"],
+    expected: format6,
+  },
+  {
+    name: "371eb1d, on demand",
+    directory: fixture("371eb1d/stores/on-demand"),
+    exports: [],
+    isSynchronous: true,
+    expected: { ...format6, loadOnDemand: true },
   },
 ];

@@ -11,7 +11,7 @@ export class Cache extends DurableObject {
     for (const [name, { schema, records }] of Object.entries(tables)) {
       sql.exec(schema);
       for (const row of records) {
-        const values = row.map((cell) => (typeof cell === "object" ? unpacked(cell) : cell));
+        const values = row.map((cell) => (cell !== null && typeof cell === "object" ? unpacked(cell) : cell));
         sql.exec(`INSERT INTO ${name} VALUES (${values.map(() => "?")})`, ...values);
       }
     }

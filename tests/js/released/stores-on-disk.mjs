@@ -5,7 +5,7 @@ import { denoKV } from "cachelet/storage/deno-kv";
 import { files } from "cachelet/storage/files";
 import { contentsOf, leftAt } from "../../released/read.mjs";
 import { differences, unpacked } from "../../released/steps.mjs";
-import { verifyFunctions, verifyPosition, verifyStore, withDatabase } from "./verify-store.mjs";
+import { verifyFunctions, verifyPosition, verifyReplies, verifyStore, withDatabase } from "./verify-store.mjs";
 
 export const verifyFiles = (path, expected) => verifyStore(() => files(path), expected);
 
@@ -18,10 +18,14 @@ export async function verifyDenoKV(path, { records }, expected) {
   return verifyStore(() => denoKV(path), expected);
 }
 
-export const verifyExport = (path, { contents, functions }) =>
+export const verifyExport = (path, { contents, functions, replies }) =>
   withDatabase({}, async (db) => {
     await importRdb(db, readFileSync(path));
-    return [...differences(await contentsOf(db), leftAt(contents, Date.now())), ...verifyFunctions(db, functions)];
+    return [
+      ...differences(await contentsOf(db), leftAt(contents, Date.now())),
+      ...verifyFunctions(db, functions),
+      ...verifyReplies(db, replies),
+    ];
   });
 
 /** The last of 100 RPUSH commands is truncated. */

@@ -1,0 +1,12 @@
+import type { Connection, ConnectionEvents, Exchange } from "./endpoint.js";
+export interface Channel {
+    send(bytes: Uint8Array, batch?: readonly Exchange[]): void;
+    close(abort: boolean): void;
+}
+export type OpenChannel = (onData: (bytes: Uint8Array) => void) => Channel;
+export declare class RespConnection implements Connection {
+    constructor(events: ConnectionEvents, open: OpenChannel);
+    get isBusy(): boolean;
+    send(batch: readonly Exchange[]): void;
+    close(abort: boolean): void;
+}

@@ -1,0 +1,10 @@
+import { AsyncClient } from "cachelet";
+import { type ReadCacheOptions } from "./read-cache/options.js";
+export type { CacheletStub } from "./endpoint.js";
+export interface ObjectClientOptions {
+    commandTimeout?: number;
+    locationHint?: string;
+    readCache?: ReadCacheOptions;
+}
+export declare function cacheletClient(namespace: unknown, name: string | object, options?: ObjectClientOptions): AsyncClient;
+export declare function cacheletClient(stub: unknown): AsyncClient;

@@ -1,0 +1,4 @@
+export * from "./durable-object-client.js";
+export { CacheletObject } from "./object/cachelet-object.js";
+export type { ObjectContext } from "./object/context.js";
+export type { RpcReply } from "./object/replies.js";

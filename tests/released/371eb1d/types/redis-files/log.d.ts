@@ -1,0 +1,19 @@
+import type { Door } from "../engine/door.js";
+export declare class ImportError extends Error {
+    readonly name = "ImportError";
+}
+export interface Log {
+    commands: number;
+    functions: number;
+    cut: {
+        at: number;
+        bytes: number;
+    } | undefined;
+}
+export declare class LogReader {
+    readonly door: Door;
+    readonly session: number;
+    constructor(door: Door, session: number, offset: number);
+    feed(bytes: Uint8Array): void;
+    end(): Log;
+}

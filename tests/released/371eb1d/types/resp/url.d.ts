@@ -1,0 +1,11 @@
+export interface RedisUrl {
+    host: string;
+    port: number | undefined;
+    user: string;
+    password: string;
+    database: number | undefined;
+    tls: boolean;
+}
+export declare const DEFAULT_PORT = 6379;
+export declare function parseRedisUrl(text: string): RedisUrl | undefined;
+export declare const invalidUrl: (text: string, expected?: string) => string;

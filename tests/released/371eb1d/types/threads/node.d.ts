@@ -1,0 +1,4 @@
+import { AsyncClient } from "cachelet";
+import { type ClusterOptions } from "./index.js";
+export type { ClusterOptions } from "./index.js";
+export declare function openCluster(options: ClusterOptions): Promise<AsyncClient>;
