@@ -21,6 +21,9 @@ export const declarationOf = ([first, second = ""]) =>
 
 export const tokensOf = ({ token, arguments: inner = [] }) => [token ?? [], inner.flatMap(tokensOf)].flat();
 
+export const changesTtl = ({ name, flags, syntax }) =>
+  flags.includes("write") && /seconds|persist|rename|copy|move/i.test(`${name} ${syntax}`);
+
 /** TTLs and clock jumps share these durations, so that deadlines pass in every order. */
 export const DURATIONS_MS = [5, 50, 1000, 3000, 20_000, 600_000, 86_400_000];
 

@@ -2,6 +2,8 @@
 //
 // The model loses keys and fields as soon as they are due. The database and Redis keep them until a command or the
 // background cycle reclaims them, so commands also run while expired data is still in memory.
+import { isDeepStrictEqual } from "node:util";
+import { assertContents, contentsOf } from "./contents.mjs";
 import { batches } from "./data.mjs";
 import { excerpt, Failure } from "./failure.mjs";
 import { ask, askAll } from "./wire.mjs";
@@ -61,7 +63,8 @@ export class Expiry {
 
   /** Settles before a request whose effect on expired data could not be followed. */
   async prepare(request) {
-    const isFollowed = request.commands.length === 1 && !request.usesOtherKeys && !this.#world.isShared;
+    const isFollowed =
+      request.commands.length === 1 && !request.usesOtherKeys && !this.#world.isShared && request.names[0] !== "spop";
     if (this.#due.length > 0 && !isFollowed) await this.settle();
   }
 
@@ -72,11 +75,18 @@ export class Expiry {
   async settle(copy) {
     await this.follow();
     const world = this.#world;
-    const { subject, model, redis } = world;
+    const { subject, redis } = world;
     if (this.#due.length === 0) return;
-    const due = await this.#stillMissing(this.#due.splice(0));
-    const readable = await findReadable(subject.control, due);
-    if (readable) throw new Failure(`readable after its deadline: ${readable[0]}`, excerpt(readable.join(" ")));
+    const expired = await this.#stillMissing(this.#due.splice(0));
+    const hashes = expired.filter(({ isLast }) => isLast).map(({ db, key }) => ({ db, key }));
+    const due = [...expired, ...hashes];
+    for (const connection of copy ? [copy, subject.control] : [subject.control]) {
+      // As in Redis, a replica keeps a hash whose fields have all expired.
+      const readable = await findReadable(connection, connection === copy ? expired : due);
+      const where = connection === copy ? " on the replica" : "";
+      if (readable)
+        throw new Failure(`readable after its deadline${where}: ${readable[0]}`, excerpt(readable.join(" ")));
+    }
     if (redis)
       await askAll(
         redis.control,
@@ -89,13 +99,31 @@ export class Expiry {
     await world.absorbEvictions("expiration");
   }
 
+  /**
+   * A write to a hash with expired fields may act as if they were gone, like the model, or like Redis, where for example
+   * the key keeps its TTL. The other side then follows the database.
+   */
+  async reconcile(keys) {
+    const { subject, model, redis, ignoredAspects } = this.#world;
+    await this.settle();
+    const [actual, ideal] = [await subject.contents({ keys }), await contentsOf(model.control, { keys })];
+    const real = redis?.has(keys) ? await contentsOf(redis.control, { keys }) : undefined;
+    if (isDeepStrictEqual(actual, ideal)) {
+      if (!isDeepStrictEqual(real, ideal)) redis?.diverge(keys);
+    } else if (!real || (await this.#world.absorbEvictions("comparison")) > 0) await this.#world.discard(keys);
+    else {
+      assertContents("write to a hash with expired fields", actual, real, { ignored: ignoredAspects });
+      await model.copyFrom(redis.control, keys);
+    }
+  }
+
   /** Leaves out the keys and fields that have been written again. */
   async #stillMissing(targets) {
     const { model } = this.#world;
     const types = await model.askEach(targets, (key) => ["TYPE", key]);
     const missing = [];
     for (const [at, target] of targets.entries()) {
-      if (types[at] === "none") missing.push(target, ...(target.fields ? [{ ...target, fields: undefined }] : []));
+      if (types[at] === "none") missing.push({ ...target, isLast: target.fields !== undefined });
       else if (types[at] === "hash" && target.fields) {
         await ask(model.control, "SELECT", target.db);
         const times = await askAll(

@@ -98,7 +98,11 @@ export class Model {
       commands.map((argv) => ["COMMAND", "GETKEYSANDFLAGS", ...argv.map(shorten)]),
     );
     const keys = replies.flatMap((reply) => (reply.isError ? [] : reply.value));
-    return keys.map(([name, flags]) => ({ name, isOverwritten: flags.includes("OW") }));
+    return keys.map(([name, flags]) => ({
+      name,
+      isOverwritten: flags.includes("OW"),
+      isModified: flags.includes("RW"),
+    }));
   }
 
   async hasFieldTtls() {
@@ -123,15 +127,20 @@ export class Model {
     return result;
   }
 
-  /** Copies the keys with these names to another model. */
-  async copyTo(other, keys) {
-    const targets = everywhere(keys);
-    const payloads = await this.askEach(targets, (key) => ["DUMP", key]);
-    for (const [at, { db, key }] of targets.entries())
-      if (payloads[at] !== null)
-        await askAll(other.control, [
+  /** Replaces the keys with these names by those of another server. */
+  async copyFrom(connection, keys) {
+    await this.delete(everywhere(keys));
+    for (const { db, key } of everywhere(keys)) {
+      const [, payload, deadline] = await askAll(connection, [
+        ["SELECT", db],
+        ["DUMP", key],
+        ["PEXPIRETIME", key],
+      ]);
+      if (payload !== null)
+        await askAll(this.control, [
           ["SELECT", db],
-          ["RESTORE", key, 0, payloads[at]],
+          ["RESTORE", key, deadline < 0 ? 0 : deadline, payload, "ABSTTL"],
         ]);
+    }
   }
 }

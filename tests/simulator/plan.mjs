@@ -1,7 +1,15 @@
 // Turns a seed into settings and a list of steps. Steps do not depend on each other's results, so any subset can run.
 import { STORES } from "../js/memory-rule/stores.mjs";
 import { MB, range } from "../js/memory-rule/values.mjs";
-import { CommandGenerator, DATA_COMMANDS, declarationOf, DURATIONS_MS, KEYS_BY_GROUP, tokensOf } from "./commands.mjs";
+import {
+  changesTtl,
+  CommandGenerator,
+  DATA_COMMANDS,
+  declarationOf,
+  DURATIONS_MS,
+  KEYS_BY_GROUP,
+  tokensOf,
+} from "./commands.mjs";
 import { JSON_SHAPES, ORDERS } from "./data.mjs";
 import { Random } from "./random.mjs";
 
@@ -67,12 +75,14 @@ class Planner {
   #elements = 0;
   #keys = 0;
 
-  constructor(random, settings, groups, generator) {
+  constructor(random, settings, groups, generator, isAboutExpiry) {
     Object.assign(this, { random, settings, groups, generator });
     this.capacity = settings.memoryLimit || UNLIMITED_CAPACITY;
     // Keys with the same element size have members in common.
     this.sizes = range(2, () => random.pick([0, 8, 8, 20, random.logUniform(8, 1000), random.logUniform(8, MB / 4)]));
-    this.ttlPercent = random.pick([0, 20, 70]);
+    this.ttlPercent = random.pick(isAboutExpiry ? [50, 90] : [0, 0, 20, 70]);
+    this.largeKeyPercent = isAboutExpiry ? 0 : 50;
+    this.maxKeyBytes = isAboutExpiry ? random.pick([500, 50_000, 500_000]) : this.capacity / 2;
     this.compoundPercent = random.pick([0, 10, 40]);
   }
 
@@ -85,7 +95,7 @@ class Planner {
     const size = random.pick([this.sizes[0], ...this.sizes]);
     const elementBytes = (size || 4) + overheadOf(group);
     // Uniform over all orders of magnitude, plus as many draws again from the largest few, where limits matter.
-    const bytes = random.logUniform(random.percent(50) ? 1 : this.capacity / 32, this.capacity / 2);
+    const bytes = random.logUniform(random.percent(this.largeKeyPercent) ? this.capacity / 32 : 1, this.maxKeyBytes);
     const isString = overheadOf(group) === 0;
     const allowed = Math.min(MAX_ELEMENTS_PER_KEY, Math.max(200, MAX_ELEMENTS_PER_SEED - this.#elements));
     const count = Math.min(Math.ceil(bytes / elementBytes), group === "stream" ? allowed >> 3 : allowed);
@@ -142,16 +152,17 @@ class Planner {
     const { random, generator } = this;
     const next = () => generator.named(name ?? random.pick(generator.commands).name);
     const first = next();
-    // Inside a transaction, a blocking command returns at once.
+    // A blocking command returns at once in a transaction or script. The async client would run it outside a raw MULTI.
+    const nonBlocking = this.settings.store === "shared log" ? "eval" : "multi";
     const blocks = (argv) =>
       declarationOf(argv).flags.includes("blocking") &&
       (!/^x/i.test(argv[0]) || argv.some((arg) => /^block$/i.test(arg)));
     // The members that SPOP chooses can be mirrored only between requests.
     const standsAlone = (argv) => /^(?:spop|select)$/i.test(argv[0]);
     if (standsAlone(first) || !random.percent(this.compoundPercent))
-      return { kind: "request", form: blocks(first) ? "multi" : "plain", commands: [first] };
+      return { kind: "request", form: blocks(first) ? nonBlocking : "plain", commands: [first] };
     const commands = [first, ...range(random.below(4), next).filter((argv) => !standsAlone(argv))];
-    const form = commands.some(blocks) ? "multi" : random.pick(["multi", "multi", "eval", "fcall"]);
+    const form = commands.some(blocks) ? nonBlocking : random.pick(["multi", "multi", "eval", "fcall"]);
     return { kind: "request", form, commands };
   }
 
@@ -184,7 +195,11 @@ class Planner {
   }
 
   replica() {
-    return { kind: "replica", action: this.random.pick(["compare", "compare", "disconnect", "replace"]) };
+    return {
+      kind: "replica",
+      action: this.random.pick(["compare", "compare", "disconnect", "replace"]),
+      delay: this.#downtime(),
+    };
   }
 }
 
@@ -204,8 +219,13 @@ export function planOf(seed, references) {
   const extraGroups = range(1 + random.below(2), () => random.pick([...types, "set", "hash", "hash", "sorted-set"]));
   const groups = [...featured.map(({ group }) => group), ...extraGroups].filter((group) => types.includes(group));
   const some = (count, matches) => random.shuffled(DATA_COMMANDS.filter(matches)).slice(0, count);
+  // Seeds that concentrate on expiration have smaller keys, so they can take more steps.
+  const isAboutExpiry = random.percent(35);
+  if (isAboutExpiry) groups.push("hash");
   const subset = [
     ...featured,
+    ...some(isAboutExpiry ? 3 : 0, (command) => command.group === "generic" && changesTtl(command)),
+    ...some(isAboutExpiry ? 4 : 0, (command) => command.group === "hash" && changesTtl(command)),
     ...[...new Set(groups)].flatMap((name) => some(2 + random.below(5), ({ group }) => group === name)),
     ...some(random.below(5), ({ group }) => group === "generic"),
     ...some(random.pick([0, 0, 0, 1]), ({ group }) => !types.includes(group)),
@@ -216,28 +236,28 @@ export function planOf(seed, references) {
   );
   const maxBytes = Math.min((settings.memoryLimit || UNLIMITED_CAPACITY) * 1.1, 40 * MB);
   const generator = new CommandGenerator(tokens, adapt, { random, maxBytes, rereads: random.percent(40) });
-  const planner = new Planner(random, settings, [...new Set(groups)], generator);
+  const planner = new Planner(random, settings, [...new Set(groups)], generator, isAboutExpiry);
 
   const hasStore = settings.store !== "none";
   const weights = {
     request: 100,
-    fill: random.pick([3, 6]),
-    populate: random.pick([0, 0.5]),
+    fill: isAboutExpiry ? 12 : random.pick([3, 6]),
+    populate: isAboutExpiry ? 0 : random.pick([0, 0.5]),
     transfer: random.pick([0, 1, 4]),
-    clock: random.pick([0, 3, 10]),
+    clock: random.pick(isAboutExpiry ? [8, 20] : [0, 3]),
     background: random.pick([0, 3]),
     backup: random.pick([0, 1]),
-    restart: hasStore ? random.pick([1, 3]) : 0,
+    restart: hasStore ? random.pick(isAboutExpiry ? [2, 5] : [0.5, 2]) : 0,
     save: hasStore ? random.pick([0, 2]) : 0,
     replica: settings.replicaLimit === null ? 0 : 1.5,
   };
   const steps = [
-    ...(random.percent(60) ? [planner.populate()] : []),
+    ...(random.percent(isAboutExpiry ? 15 : 65) ? [planner.populate()] : []),
     ...planner.groups.flatMap((group) => range(1 + random.below(2), () => planner.fill(group))),
     ...featured.map(({ name }) => planner.request(name)),
-    ...range(random.pick([60, 120, 200]), () => planner[random.weighted(weights)]()),
+    ...range(random.pick([60, 120, 200]) * (isAboutExpiry ? 2 : 1), () => planner[random.weighted(weights)]()),
     { kind: "compare" },
-    ...(settings.replicaLimit === null ? [] : [{ kind: "replica", action: "compare" }]),
+    ...(settings.replicaLimit === null ? [] : [{ kind: "replica", action: "compare", delay: 0 }]),
     hasStore ? { ...planner.restart(), compare: true } : planner.backup(),
   ];
   return { settings, steps };

@@ -30,9 +30,7 @@ export class Redis {
 
   /** Returns the replies, or undefined if they cannot be compared. */
   async run(request) {
-    const isComparable =
-      request.names.every((name) => this.#server.known.has(name)) &&
-      !request.keyNames.some((key) => this.#divergent.has(key));
+    const isComparable = request.names.every((name) => this.#server.known.has(name)) && this.has(request.keyNames);
     if (!isComparable && request.writes) this.diverge(request.keyNames);
     // Commands such as SWAPDB have to run in any case.
     if (!isComparable && !request.declarations.some(({ keys }) => keys.length === 0)) return undefined;
@@ -40,6 +38,11 @@ export class Redis {
     if (!isComplete && request.writes) this.diverge(request.keyNames);
     const replies = await this.client.send(request.wire);
     return isComplete ? replies : undefined;
+  }
+
+  /** Whether it has these keys as the model does. */
+  has(keys) {
+    return !keys.some((key) => this.#divergent.has(key));
   }
 
   diverge(keys) {

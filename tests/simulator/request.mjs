@@ -26,7 +26,7 @@ export class Request {
   /**
    * @param {string[][]} commands
    * @param {keyof FORMS} form
-   * @param {{ name: string, isOverwritten?: boolean }[]} keys the keys that the commands name
+   * @param {{ name: string, isOverwritten?: boolean, isModified?: boolean }[]} keys the keys that the commands name
    */
   constructor(commands, form, keys) {
     Object.assign(this, { commands, form, keys });

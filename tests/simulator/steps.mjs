@@ -1,7 +1,7 @@
 // Runs each kind of step that plan.mjs generates.
 import { contentsOfBackup } from "./backup.mjs";
 import { batches, expand, fillPipelines, populatePipelines } from "./data.mjs";
-import { Failure, kilobytes } from "./failure.mjs";
+
 import { ask } from "./wire.mjs";
 
 /** Filling stops after this many pipelines that a limit has interfered with. */
@@ -125,8 +125,7 @@ export const STEPS = {
   },
 
   async restart(world, { downtime, compare }) {
-    await world.absorbEvictions("background work");
-    await world.subject.close();
+    await world.closeSubject();
     world.simulation.now += downtime;
     await world.expiry.follow();
     await world.openSubject();
@@ -138,10 +137,7 @@ export const STEPS = {
 
   async backup(world, { delay }) {
     const { simulation, settings } = world;
-    const chunks = await world.subject.export().catch((error) => {
-      if (!/out of memory|OOM/.test(error.message)) throw error;
-      world.report(new Failure("export runs out of memory", `${error.message}, with ${kilobytes(world.used)} in use`));
-    });
+    const chunks = await world.subject.export().catch((error) => world.reportFailedExport(error));
     if (!chunks) return world.absorbEvictions("export");
     // An import has no guarantee to fit where the data only just did.
     const memoryLimit = world.used < settings.memoryLimit / 2 ? settings.memoryLimit : 0;
@@ -152,7 +148,7 @@ export const STEPS = {
     await world.expiry.settle();
   },
 
-  async replica(world, { action }) {
+  async replica(world, { action, delay }) {
     const { replica, simulation } = world;
     if (action === "disconnect") return replica.disconnect();
     if (action === "replace") return replica.open();
@@ -166,6 +162,8 @@ export const STEPS = {
       return world.absorbEvictions("replication");
     }
     await world.compare("replica", replica);
+    simulation.now += delay;
+    await world.expiry.settle(replica.control);
   },
 
   async compare(world) {

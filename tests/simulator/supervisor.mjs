@@ -9,7 +9,7 @@ import { DATABASES } from "./data.mjs";
 import { planOf } from "./plan.mjs";
 
 /** A step that takes this long counts as a hang. The slowest ones take a few seconds. */
-const HANG_MS = 90_000;
+const HANG_MS = 60_000;
 
 /**
  * @typedef {{ kind: string, message: string, index: number }} FailedStep

@@ -1,4 +1,5 @@
 // RESP connections to an engine and to Redis. Arguments and replies are latin1 strings, as in the oracle.
+import assert from "node:assert/strict";
 import { once } from "node:events";
 import net from "node:net";
 import { frameAt } from "../js/oracle/frames.mjs";
@@ -36,6 +37,7 @@ export class Reply {
 /** An error reply to one of the simulator's own commands. */
 export class UnexpectedReply extends Error {}
 
+const MAX_TICKS = 10_000;
 const CHILDREN_PER_ITEM = { "*": 1, "~": 1, ">": 1, "%": 2 };
 
 /** Splits a stream into replies. Unlike the oracle's reader, it takes linear time for replies of many megabytes. */
@@ -74,12 +76,14 @@ class ReplyReader {
 /** A session of an engine, attached as a socket would be. */
 export class EngineConnection {
   #reader = new ReplyReader();
+  #instance;
   #session;
   #wait;
   #isClosed = false;
 
   /** `wait(condition)` runs background work until a postponed command has been answered. */
-  constructor(db, wait) {
+  constructor(db, wait = () => assert.fail("A command got no reply")) {
+    this.#instance = db.instance;
     const write = (bytes) => (this.#reader.read(bytes), (this.hasWritten = true));
     this.#session = db.instance.connect({ write, close: () => (this.#isClosed = true) });
     this.#wait = wait;
@@ -106,6 +110,10 @@ export class EngineConnection {
       if (this.#reader.replies.length < commands.length) this.#drain();
       return this.#isClosed || this.#reader.replies.length >= commands.length;
     };
+    // A long script continues in ticks, for which no time has to pass.
+    const { door } = this.#instance;
+    for (let ticks = 0; !isAnswered() && door.nextTick() <= door.now() && ticks < MAX_TICKS; ticks++)
+      this.#instance.tick();
     if (!isAnswered()) await this.#wait(isAnswered);
     if (this.#isClosed) throw new Failure("connection closed", `The last reply was ${this.take().at(-1)?.text}`);
     return this.#reader.replies.splice(0);

@@ -8,7 +8,7 @@ import { explainBy } from "../js/oracle/compare.mjs";
 import { assertContents, contentsOf, scan } from "./contents.mjs";
 import { batches, DATABASES } from "./data.mjs";
 import { Expiry } from "./expiry.mjs";
-import { Failure } from "./failure.mjs";
+import { excerpt, Failure, kilobytes } from "./failure.mjs";
 import { MemoryRules, NO_COST } from "./memory-rules.mjs";
 import { deletions, everywhere, Model } from "./model.mjs";
 import { Redis } from "./redis.mjs";
@@ -19,7 +19,8 @@ import { SecondInstance, SharedSubject } from "./shared-subject.mjs";
 import { Subject } from "./subject.mjs";
 import { ask, askAll, infoOf } from "./wire.mjs";
 
-const OUT_OF_MEMORY = /^-(?:OOM|ERR Insufficient memory)|^-.*(?:not enough memory|OOM command not allowed)/;
+const OUT_OF_MEMORY =
+  /^-(?:OOM|ERR Insufficient memory)|^-.*(?:not enough memory|OOM command not allowed|script exceeded its memory limit|reply exceeds the size limit)/;
 const isOutOfMemory = ({ text }) => OUT_OF_MEMORY.test(text.slice(0, 300));
 
 /** An exclusive snapshot pauses writes, and an in-process client cannot wait. */
@@ -86,15 +87,23 @@ export class World {
     await ask(this.subject.client, "SELECT", this.selected);
   }
 
+  async closeSubject() {
+    await this.absorbEvictions("background work");
+    await this.subject.close();
+    await this.#absorb("close()", this.used, this.subject.takeEvicted());
+  }
+
   /** Runs commands on all sides. Returns the database's replies, or undefined if a limit interfered. */
   async send(commands, { form = "plain", keys, extraKeys = [] } = {}) {
-    const named = keys?.map((name) => ({ name })) ?? (await this.model.keysOf(commands));
+    const named = keys?.map((name) => ({ name, isModified: true })) ?? (await this.model.keysOf(commands));
     const request = new Request(commands, form, [...named, ...extraKeys.map((name) => ({ name }))]);
     await this.expiry.prepare(request);
     this.#note(request);
     const { used, subject, simulation } = this;
     const started = simulation.now;
     const replies = await subject.client.send(request.wire);
+    if (form === "multi" && isOutOfMemory(replies[0]) && !replies.slice(1, -1).every(isRefusal))
+      throw new Failure("MULTI is refused, but its commands run", excerpt(replies.map(({ text }) => text).join("")));
     const reported = subject.takeEvicted();
     const later = await this.#observe(reported.length);
     // Otherwise the keys were evicted before the request ran, or it makes no difference.
@@ -127,6 +136,7 @@ export class World {
     await this.#forget(victims);
     if (isOpen && request.writes) await this.discard(request.keyNames, request.usesOtherKeys && failedInside);
     else if (refused.includes(true) && request.writes) await this.#checkUnchanged(request);
+    else if (request.writes && this.expiry.affects(request)) await this.expiry.reconcile(request.keyNames);
     if (simulation.now !== started) await this.expiry.settle();
     await this.redis?.converge(this.model, request.keyNames);
     // The replica lags by a varying number of requests.
@@ -187,7 +197,7 @@ export class World {
         compareReplies("", request, replies, real, this.history) instanceof Failure
       )
         throw verdict;
-      return verdict === "same" && realVerdict === "same";
+      return true;
     }
     for (const result of [verdict, realVerdict]) if (result instanceof Failure) throw result;
     if (realVerdict === "parted") redis.diverge(request.keyNames);
@@ -229,17 +239,23 @@ export class World {
         ["FUNCTION", "LOAD", "REPLACE", LIBRARY],
       ]);
       const patternKeys = request.usesOtherKeys ? ["s1", "s2", "s3", "h1", "h2"] : [];
-      await model.copyTo(side, [...new Set([...request.keyNames, ...patternKeys])]);
+      await side.copyFrom(model.control, [...new Set([...request.keyNames, ...patternKeys])]);
     }
     const before = await side.usedMemory();
     const replies = request.names[0] === "select" ? [] : await side.run(request);
     const growth = (await side.usedMemory()) - before;
     const stored = everywhere(request.keys.filter(({ isOverwritten }) => isOverwritten).map(({ name }) => name));
     const types = await side.askEach(targets, (key) => ["TYPE", key]);
-    const copied = sizes.filter((_, at) => this.isShared || types[at] === "string");
+    // A shared database keeps a copy for rollback. A string moves when it grows, and so does a collection's hash table.
+    const grows = ({ key }) =>
+      request.hasFlag("denyoom") && request.keys.some(({ name, isModified }) => name === key && isModified);
+    const share = (at) =>
+      this.isShared ? 1 : !grows(targets[at]) ? 0 : ({ string: 1, set: 0.25, hash: 0.25, zset: 0.25 }[types[at]] ?? 0);
+    const copied = sizes.map((size, at) => size * share(at));
     return {
       request: request.bytes,
-      reply: sum(replies.map(({ text }) => text.length)),
+      // Scripts have a limit of their own.
+      reply: replies.some(isOutOfMemory) ? Infinity : sum(replies.map(({ text }) => text.length)),
       elements: request.argumentCount + sum(replies.map(({ text }) => countLines(text))) / 2,
       result: Math.max(0, growth, sum(await side.sizes(stored))),
       copied: request.writes ? sum(copied) : 0,
@@ -306,9 +322,12 @@ export class World {
   async absorbEvictions(label) {
     const { used } = this;
     const { victims } = await this.#observe();
+    return this.#absorb(label, Math.max(used, this.used), victims);
+  }
+
+  async #absorb(label, used, victims) {
     if (victims.length === 0) return 0;
-    const sizes = await this.model.sizes(victims);
-    this.rules.checkEviction(label, Math.max(used, this.used), NO_COST, sizes);
+    this.rules.checkEviction(label, used, NO_COST, await this.model.sizes(victims));
     await this.#forget(victims);
     return victims.length;
   }
@@ -325,11 +344,20 @@ export class World {
     if (this.simulation.now !== started) await this.expiry.settle();
   }
 
+  /** Reports an export that ran out of memory, and throws any other error. */
+  reportFailedExport(error) {
+    if (!/^(?:Range|Transfer)Error: .*(?:out of memory for the next chunk|OOM)/.test(String(error))) throw error;
+    const kind = `export${this.isShared ? " through a client" : ""} runs out of memory`;
+    this.report(new Failure(kind, `${error.message}, with ${kilobytes(this.used)} in use`));
+  }
+
   /** Checks that `copy`, which has a `contents` method, equals the model. Reading the database itself can evict keys. */
   async compare(what, copy = this.subject) {
-    const actual = await copy.contents({ hasFieldTtls: await this.model.hasFieldTtls() });
+    const options = { hasFieldTtls: await this.model.hasFieldTtls() };
+    const actual = await copy.contents(options).catch((error) => this.reportFailedExport(error));
     const before = await this.model.contents();
     await this.absorbEvictions("comparison");
+    if (!actual) return;
     const after = await this.model.contents();
     const evicted = new Set([...before.keys()].filter((id) => !after.has(id)).map((id) => id.slice(2)));
     assertContents(what, actual, before, { ignored: this.ignoredAspects, skips: (key) => evicted.has(key) });
