@@ -100,3 +100,20 @@ fn a_feed_that_breaks_is_followed_on_when_it_comes_back() {
     assert_eq!(net.digest(0), net.digest(1));
     assert_eq!(net.servers[0].replication.syncs, [1, 1, 0]);
 }
+
+#[test]
+fn a_feed_is_disconnected_while_its_replica_backs_off() {
+    let mut net = Net::new(2, 1);
+    net.ask(1, "REPLICAOF feed 0");
+    let session = feed(&mut net);
+    net.servers[1].receive(session, b"*1\r\n$x\r\n");
+    net.settle();
+    net.ask(0, "SET a 1");
+    feed(&mut net);
+    assert!(net.ask(1, "INFO replication").contains("master_sync_last_error:Protocol error"));
+    assert_eq!(net.servers[0].replication.syncs, [1, 0, 0]);
+    net.pass(1000);
+    feed(&mut net);
+    assert_eq!(net.digest(0), net.digest(1));
+    assert!(!net.ask(1, "INFO replication").contains("master_sync_last_error"));
+}
