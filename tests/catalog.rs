@@ -35,6 +35,9 @@ const DIFFERENCES: &[(&str, &str, &str)] = &[
     ("lcs", "arguments", "one key specification for each key"),
 ];
 
+/// Commands that only Cachelet has.
+const OWN: &[&str] = &["dumppart", "dumpupto"];
+
 fn root() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR"))
 }
@@ -190,7 +193,7 @@ fn declarations_agree_with_the_facts_of_a_server() {
     for command in table.commands() {
         match known.get(command.spec.name) {
             Some(fact) => found.extend(differences(&table, command.spec, fact)),
-            None if is_newer(command.spec.since) => {}
+            None if is_newer(command.spec.since) || OWN.contains(&command.spec.name) => {}
             None => found.push(format!("{}: no such command is known", command.spec.name)),
         }
     }

@@ -432,6 +432,7 @@ export class Door {
       const length = exports.door_file(this.address, step, least, this.now());
       this.view();
       if (length === NO_ROOM) throw new RangeError("out of memory for the next chunk of the file");
+      if (length === NO_ROOM - 1) throw new RangeError("a large key was written during its export, and its previous value could not be kept");
       const at = exports.door_reply(this.address) >>> 0;
       return this.bytes.slice(at, at + length);
     });

@@ -120,6 +120,12 @@ export const FILE_PIECE = 7;
 /** Makes the file that has just begun skip and count the keys of unsupported types. */
 export const FILE_SKIP = 8;
 
+/** Ends an export early. */
+export const FILE_CANCEL = 9;
+
+/** Returns the next commands that rebuild a large key. The request is its database as a `u32` LE, and its name. */
+export const FILE_COMMANDS = 10;
+
 // What `door_tick` answers in place of a time.
 
 /** Not before something else happens. */

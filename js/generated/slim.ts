@@ -55,6 +55,8 @@ export type LeftOut =
   | "clusterSlots"
   | "clusterSyncslots"
   | "dump"
+  | "dumppart"
+  | "dumpupto"
   | "eval"
   | "evalRo"
   | "eval_ro"

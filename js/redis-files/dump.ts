@@ -1,49 +1,7 @@
-// Reads the keys and function libraries of any server or client, with SCAN, DUMP and FUNCTION LIST.
-import { ReplyError } from "../errors/index.js";
-import { isBytes } from "../resp/bytes.js";
-import type { Arg, Reply } from "../resp/codec.js";
-import { readText } from "../resp/text.js";
-
-/** A key with its DUMP payload. `expireAt` is in milliseconds since 1970, or "0" for no expiration. */
-export interface Item {
-  db: number;
-  key: Uint8Array;
-  expireAt: string;
-  payload: Uint8Array;
-}
-
-export type Batches = AsyncIterable<Item[]> | Iterable<Item[]>;
-
-/** The source code of function libraries, by name. */
-export type Libraries = Map<string, Uint8Array>;
-
-/** Runs commands in database `db`. Strings in the replies are bytes, and errors are among the replies. */
-export interface Runner {
-  run(db: number, commands: readonly Arg[][]): Promise<Reply[]>;
-}
-
-/** Data could not be copied completely. */
-export class TransferError extends Error {
-  override readonly name = "TransferError";
-}
-
-/** The size of a batch. A single value may exceed the number of bytes. */
-export const BATCH_KEYS = 500;
-export const BATCH_BYTES = 4 << 20;
-
-export const textOf = (reply: Reply | undefined): string =>
-  isBytes(reply) ? readText(reply, 0, reply.length) : String(reply);
-
-/** Names a key in a message. */
-export const describeKey = ({ db, key }: Pick<Item, "db" | "key">): string =>
-  `key ${JSON.stringify(textOf(key.subarray(0, 128)))} of database ${db}`;
-
-/** Runs one command, and throws if the reply is an error. */
-export async function ask(runner: Runner, db: number, ...args: Arg[]): Promise<Reply> {
-  const [reply] = await runner.run(db, [args]);
-  if (reply instanceof ReplyError) throw new TransferError(`${args[0]}: ${reply.message}`, { cause: reply });
-  return reply!;
-}
+// Lists the keys and function libraries of any server or client, with SCAN and FUNCTION LIST.
+import type { Reply } from "../resp/codec.js";
+import { ask, BATCH_KEYS, type Item, type Libraries, type Runner, textOf, TransferError } from "./items.js";
+import { PartReader, type ReadOptions, WholeReader } from "./values.js";
 
 /** The number of keys in each database that an INFO reply lists. */
 export function keyspaceOf(info: Reply): Map<number, number> {
@@ -91,18 +49,16 @@ function nameOf(db: number, key: Uint8Array): string {
   return parts.join("");
 }
 
-export interface ScanOptions {
+export interface ScanOptions extends ReadOptions {
   seen?: SeenKeys;
   /** Selects the keys to read. */
   accepts?(key: Uint8Array): boolean;
-  /** Returns true to skip a key that could not be read, instead of failing. */
-  skips?(error: ReplyError): boolean;
 }
 
 /** Yields every key that exists throughout the scan exactly once. Keys written meanwhile may or may not be included. */
 export async function* scanKeys(runner: Runner, options: ScanOptions = {}): AsyncGenerator<Item[]> {
-  const { seen = new SeenKeys(), accepts = () => true, skips } = options;
-  const reader = new ValueReader(runner, skips);
+  const { seen = new SeenKeys(), accepts = () => true } = options;
+  const reader = new ((await isCachelet(runner)) ? PartReader : WholeReader)(runner, options);
   for (const db of (await countKeys(runner)).keys()) {
     let cursor = "0";
     do {
@@ -114,47 +70,9 @@ export async function* scanKeys(runner: Runner, options: ScanOptions = {}): Asyn
   }
 }
 
-/** Fetches values in batches, whose length adapts to the size of the previous values. */
-class ValueReader {
-  #batchLength = 16;
-  /** Servers before 7.0 only have PTTL. */
-  #expiryCommand = "PEXPIRETIME";
-
-  constructor(
-    readonly runner: Runner,
-    readonly skips: ScanOptions["skips"],
-  ) {}
-
-  async *read(db: number, keys: readonly Uint8Array[]): AsyncGenerator<Item[]> {
-    for (let at = 0; at < keys.length;) {
-      const batch = keys.slice(at, at + this.#batchLength);
-      const items = await this.#fetch(db, batch);
-      yield items;
-      at += batch.length;
-      const bytes = items.reduce((sum, { payload }) => sum + payload.length, 1);
-      const fitting = Math.floor((BATCH_BYTES * batch.length) / bytes);
-      this.#batchLength = Math.max(1, Math.min(BATCH_KEYS, 4 * this.#batchLength, fitting));
-    }
-  }
-
-  async #fetch(db: number, keys: readonly Uint8Array[]): Promise<Item[]> {
-    const commands = keys.flatMap((key) => ["DUMP", this.#expiryCommand].map((name) => [name, key]));
-    const replies = await this.runner.run(db, commands);
-    const isRelative = this.#expiryCommand === "PTTL";
-    if (!isRelative && replies[1] instanceof ReplyError && /^(?:ERR unknown|NOPERM)/.test(replies[1].message)) {
-      this.#expiryCommand = "PTTL";
-      return this.#fetch(db, keys);
-    }
-    const now = isRelative ? BigInt(Date.now()) : 0n;
-    return keys.flatMap((key, at) => {
-      const [payload, expiry] = [replies[2 * at], replies[2 * at + 1]];
-      const error = [payload, expiry].find((reply) => reply instanceof ReplyError);
-      if (error && !this.skips?.(error)) throw new TransferError(`${describeKey({ db, key })}: ${error.message}`);
-      if (error || !isBytes(payload) || expiry === -2) return [];
-      return [{ db, key, payload, expireAt: expiry === -1 ? "0" : String(now + BigInt(expiry as number)) }];
-    });
-  }
-}
+/** Whether a server is Cachelet, of any release. */
+export const isCachelet = async (runner: Runner): Promise<boolean> =>
+  /^cachelet_version:/m.test(textOf(await ask(runner, 0, "INFO", "server")));
 
 export const LIST_LIBRARIES = ["FUNCTION", "LIST", "WITHCODE"];
 

@@ -2,8 +2,12 @@
 import { traitsOf } from "../client/backend.js";
 import type { AsyncClient } from "../client/portable.js";
 import { ReplyError } from "../errors/index.js";
-import { addLibraries, ask, LIST_LIBRARIES, type Runner, scanKeys } from "./dump.js";
+import { addLibraries, LIST_LIBRARIES, scanKeys } from "./dump.js";
+import { ask, type Runner } from "./items.js";
 import { toRdb } from "./writer.js";
+
+/** The caller may be a Worker with 128 MB, so a value beyond this size is passed on as it arrives. */
+const BUFFER_BYTES = 8 << 20;
 
 export async function* exportClient(db: AsyncClient<unknown>): AsyncGenerator<Uint8Array, void, undefined> {
   // Such a client reaches only one node of a cluster, and its SCAN could continue on another server after a failover.
@@ -22,7 +26,7 @@ export async function* exportClient(db: AsyncClient<unknown>): AsyncGenerator<Ui
       if (!error.message.includes("ERR unknown command")) throw error;
       return [];
     });
-    yield* toRdb(scanKeys(runner), addLibraries(new Map(), listed));
+    yield* toRdb(scanKeys(runner, { bufferBytes: BUFFER_BYTES }), addLibraries(new Map(), listed));
   } finally {
     await client.close();
   }

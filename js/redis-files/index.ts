@@ -6,7 +6,7 @@ import type { AsyncClient } from "../client/portable.js";
 import type { Instance } from "../database/instance.js";
 import { concat, Decoder, type Reply } from "../resp/codec.js";
 import { readText } from "../resp/text.js";
-import { FILE_BEGIN, FILE_END, FILE_EXPORT, FILE_FEED, FILE_FOUND, FILE_LAST, FILE_PIECE, FILE_REPLACE, FILE_SKIP } from "../generated/numbers.js";
+import { FILE_BEGIN, FILE_CANCEL, FILE_END, FILE_EXPORT, FILE_FEED, FILE_FOUND, FILE_LAST, FILE_PIECE, FILE_REPLACE, FILE_SKIP } from "../generated/numbers.js";
 import { exportClient } from "./export-client.js";
 import { ImportError, LogReader } from "./log.js";
 
@@ -242,7 +242,7 @@ export function importRdbSync(db: Cachelet, source: Uint8Array | Iterable<Uint8A
 const exports = new WeakMap<Instance, object>();
 
 /**
- * Writes all databases of `db` as an RDB file, in pieces of 64 KB or of a large value: redis-server 7.0 and later load it; 7.4 and
+ * Writes all databases of `db` as an RDB file, in pieces of about 64 KB: redis-server 7.0 and later load it; 7.4 and
  * later, where hashes have fields that expire. Taken without letting others run in between, it is of one instant; otherwise every
  * key is whole and there once, and those that are written meanwhile are as they were before or after.
  */
@@ -264,10 +264,14 @@ function* exportInstance(instance: Instance): Generator<Uint8Array, void, undefi
   exports.set(instance, mine);
   instance.door.rarely((engine) => engine.load_all());
   instance.door.file(FILE_EXPORT);
-  for (;;) {
-    const piece = instance.door.file(FILE_PIECE, undefined, BLOCK);
-    if (piece.length === 0) return;
-    yield piece;
-    if (exports.get(instance) !== mine) throw new Error("export cancelled because another export of this database started");
+  try {
+    for (;;) {
+      const piece = instance.door.file(FILE_PIECE, undefined, BLOCK);
+      if (piece.length === 0) return;
+      yield piece;
+      if (exports.get(instance) !== mine) throw new Error("export cancelled because another export of this database started");
+    }
+  } finally {
+    if (exports.get(instance) === mine && !instance.closed) instance.door.file(FILE_CANCEL);
   }
 }

@@ -1,9 +1,10 @@
 // Writes an RDB file from DUMP payloads, which already hold values in the file's encoding. No value is decoded.
 //
 //   REDIS0010  FA "ctime" text  { FE database  { [FC ms, 8 bytes]  type  key  value } }  { F5 library }  FF  CRC, 8 bytes
+import { isBytes } from "../resp/bytes.js";
 import { concat } from "../resp/codec.js";
 import { encode } from "../resp/text.js";
-import { type Batches, describeKey, type Item, type Libraries, TransferError } from "./dump.js";
+import { type Batches, describeKey, type Item, type Libraries, TransferError } from "./items.js";
 
 /** A payload ends with its RDB version in two bytes and a checksum in eight. */
 const TRAILER = 10;
@@ -48,10 +49,21 @@ export async function* toRdb(batches: Batches, libraries: Libraries): AsyncGener
     for (const item of items) {
       const { db, key, expireAt, payload } = item;
       if (version === undefined) put(...header((version = versionOf(item))));
-      checkType(item, version);
       if (db !== selected) put(Uint8Array.of(SELECT), length((selected = db)));
       if (expireAt !== "0") put(Uint8Array.of(EXPIRE_MS), littleEndian(BigInt(expireAt)));
-      put(payload.subarray(0, 1), ...string(key), payload.subarray(1, -TRAILER));
+      // The key stands between the type and the value.
+      const putFirst = (bytes: Uint8Array) => {
+        checkType(item, bytes[0]!, version!);
+        put(bytes.subarray(0, 1), ...string(key), bytes.subarray(1));
+      };
+      if (isBytes(payload)) putFirst(payload.subarray(0, -TRAILER));
+      else {
+        let count = 0;
+        for await (const part of payload.parts) {
+          (count++ === 0 ? putFirst : put)(part);
+          if (size >= CHUNK_BYTES) yield takeChunk();
+        }
+      }
       if (size >= CHUNK_BYTES) yield takeChunk();
     }
   }
@@ -62,16 +74,27 @@ export async function* toRdb(batches: Batches, libraries: Libraries): AsyncGener
   yield sum.bytes();
 }
 
+/** The complete DUMP payload of a key. */
+export async function payloadOf({ payload }: Item): Promise<Uint8Array> {
+  if (isBytes(payload)) return payload;
+  const parts: Uint8Array[] = [];
+  for await (const part of payload.parts) parts.push(part);
+  parts.push(Uint8Array.of(payload.version, payload.version >> 8));
+  const sum = new Sum();
+  for (const part of parts) sum.add(part);
+  return concat([...parts, sum.bytes()]);
+}
+
 function versionOf(item: Item): number {
   const { payload } = item;
+  if (!isBytes(payload)) return payload.version;
   if (payload.length <= TRAILER) throw new TransferError(`${describeKey(item)}: DUMP returned an invalid payload`);
   return payload.at(-TRAILER)! | (payload.at(1 - TRAILER)! << 8);
 }
 
 /** Throws if a value would be misread in a file of this version. */
-function checkType(item: Item, fileVersion: number): void {
+function checkType(item: Item, type: number, fileVersion: number): void {
   const isSameFamily = versionOf(item) >= VALKEY_VERSION === fileVersion >= VALKEY_VERSION;
-  const type = item.payload[0]!;
   if (type >= FIRST_OPCODE) throw new TransferError(`${describeKey(item)} has module metadata. Export with --aof`);
   if (type > LAST_COMMON_TYPE && !isSameFamily)
     throw new TransferError(`${describeKey(item)}: one RDB file cannot mix Redis and Valkey values. Export with --aof`);

@@ -112,6 +112,10 @@ numbers! {
         PIECE = 7,
         /// Makes the file that has just begun skip and count the keys of unsupported types.
         SKIP = 8,
+        /// Ends an export early.
+        CANCEL = 9,
+        /// Returns the next commands that rebuild a large key. The request is its database as a `u32` LE, and its name.
+        COMMANDS = 10,
     }
     /// What `door_tick` answers in place of a time.
     tick: i32 {

@@ -41,6 +41,11 @@ impl EffectStream {
         self.host.as_ref().map_or(0, |kept| kept.bytes)
     }
 
+    /// Whether the host takes the effects.
+    pub(super) fn has_host(&self) -> bool {
+        self.host.is_some()
+    }
+
     /// The effects since the last call, in units.
     pub fn take(&mut self) -> Vec<Unit> {
         let Some(kept) = &mut self.host else { return Vec::new() };

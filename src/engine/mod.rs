@@ -9,6 +9,7 @@
 
 mod acl;
 mod admission;
+mod backup;
 mod blocking;
 mod call;
 mod client;
@@ -53,7 +54,7 @@ mod wait;
 
 pub use acl::{Acl, Entropy};
 pub use call::Call;
-pub use cluster::ClusterNode;
+pub use cluster::{ClusterNode, Rebuild};
 pub use config::{read_directives, Config, Directive};
 pub use connection::REDIS_VERSION;
 pub use effects::{EffectStream, Unit};
@@ -102,6 +103,7 @@ crate::families! { PowerHandler;
     memory::TABLE,
     wait::TABLE,
     persistence::TABLE,
+    "dump" backup::TABLE,
     "replication" replication::TABLE,
     "cluster" cluster::TABLE,
     "cluster" cluster::GENERIC,

@@ -23,6 +23,8 @@ impl Engine {
         self.sweep_sessions();
         self.time_out_waits();
         self.limit_tracking();
+        let now = self.keyspace.now();
+        self.keyspace.tracker.readings.expire(now);
         let mut more = self.expire_for_tick();
         more |= self.evict_some();
         self.settle_changes();
@@ -67,6 +69,7 @@ impl Engine {
             expiry,
             garbage,
             self.waits.next_deadline(),
+            self.keyspace.tracker.readings.next_deadline(),
             self.tracking.eviction_delay(self.expiry.interval()).map(|delay| now + delay),
             self.sessions.next_sweep(),
             self.pauses.next_deadline(),

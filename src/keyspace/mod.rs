@@ -16,6 +16,7 @@ mod lazy_free;
 mod local_expiry;
 #[cfg(feature = "fast-paths")]
 mod prefetch;
+mod readings;
 mod streams;
 mod tracker;
 mod unloaded;
@@ -32,6 +33,7 @@ pub use export::{ExportId, Next};
 pub use keys::{Expiry, Keys};
 #[cfg(feature = "fast-paths")]
 pub use prefetch::PREFETCH_BATCH;
+pub use readings::{Part, PartEncoder, ReadCursor, ReadError, Readings};
 pub use tracker::{Cut, Lost, Tracker};
 pub use unloaded::{position_of, Change, Summary};
 pub use value::{Str, StrRef, Value, ValueRef};
@@ -308,6 +310,7 @@ impl Keyspace {
         if a != b {
             self.note_whole(a);
             self.note_whole(b);
+            [a, b].into_iter().for_each(|db| self.save_readings(db, None));
             self.will_write_all();
             self.meter_key(None);
             self.databases.swap(a, b);
@@ -322,6 +325,7 @@ impl Keyspace {
     pub fn flush(&mut self, index: usize, lazily: bool) -> usize {
         self.flushes += 1;
         self.note_whole(index);
+        self.save_readings(index, None);
         self.will_write_all();
         self.meter_key(None);
         self.tracker.emptied(index);

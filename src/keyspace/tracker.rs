@@ -8,6 +8,7 @@
 use super::database::Place;
 use super::entry::Entry;
 use super::export::Export;
+use super::readings::Readings;
 use super::unloaded::Meter;
 use super::{Keyspace, SEGMENTS};
 use crate::bytes::hash_bytes;
@@ -27,6 +28,9 @@ const UNLOADED: u16 = 1 << 9;
 
 /// The flag of a segment that the next snapshot must rewrite, even if it is only a checkpoint.
 const PINNED: u16 = 1 << 10;
+
+/// The flag of a segment in which a value may be being read in parts.
+const BEING_READ: u16 = 1 << 11;
 
 /// Above this size, the estimate of a copy's size is accurate to within an eighth.
 const LARGE_COPY: usize = 1 << 20;
@@ -87,6 +91,8 @@ pub struct Tracker {
     /// Bytes of what is kept for all of them now.
     held: usize,
     pub(super) exports: Vec<Export>,
+    /// The values that are being read in parts.
+    pub readings: Readings,
     /// How often a database was emptied or exchanged.
     pub(crate) wholes: u32,
     /// Measures writes, in a database that loads on demand.
@@ -167,6 +173,10 @@ impl Tracker {
         self.set_flag(position, PINNED, is_pinned);
     }
 
+    pub(super) fn set_being_read(&mut self, position: usize, is_being_read: bool) {
+        self.set_flag(position, BEING_READ, is_being_read);
+    }
+
     /// Whether a cut has not read the segment at `position` yet.
     pub fn wants(&self, cut: Cut, position: usize) -> bool {
         self.flags[position] & cut.flag() != 0
@@ -187,9 +197,9 @@ impl Tracker {
         self.kept[cut.0].bytes
     }
 
-    /// Bytes that are kept for cuts now. They do not count towards `maxmemory`: evictions would make more of them.
+    /// Bytes that are kept for cuts and readings now. They do not count towards `maxmemory`: evictions would make more of them.
     pub fn held(&self) -> usize {
-        self.held + self.kept.iter().map(|kept| kept.entries.heap_bytes()).sum::<usize>()
+        self.held + self.readings.held() + self.kept.iter().map(|kept| kept.entries.heap_bytes()).sum::<usize>()
     }
 
     /// Drops what is kept for a cut.
@@ -363,7 +373,7 @@ impl Keyspace {
             tracker.drop_kept(cut);
             tracker.kept[cut.0].lost = Some(Lost::Memory);
         }
-        !open.is_empty()
+        tracker.readings.give_up() || !open.is_empty()
     }
 
     /// Whether a cut still has the segment that was at `position` when it began.
@@ -427,6 +437,9 @@ impl Keyspace {
     fn keep(&mut self, position: usize, place: Place, key: &[u8]) {
         assert!(!self.tracker.is_unloaded(position), "the key is not loaded");
         self.meter_key(Some((position, place)));
+        if self.tracker.flags[position] & BEING_READ != 0 {
+            self.save_readings_of(position, key);
+        }
         let Tracker { flags, kept, held, exports, .. } = &mut self.tracker;
         flags[position] |= WRITTEN;
         if flags[position] & NOTED != 0 {

@@ -3,7 +3,8 @@
 use super::{enter, scratch, Inner};
 use crate::catalog::numbers::file as step;
 use crate::engine::SessionId;
-use crate::rdb::file::FileWriter;
+use crate::rdb::file::{ExportError, LiveWriter};
+use crate::rdb::UNIT;
 use crate::resp::Reply;
 
 /// One [`step`]. The reply is RESP3, but for pieces of an export, which are answered as they are. [`step::FEED`] answers null while RDB
@@ -17,28 +18,34 @@ use crate::resp::Reply;
 pub unsafe extern "C" fn door_file(door: *mut u8, number: u32, count: usize, now: f64) -> usize {
     let inner = unsafe { enter(door, now) };
     match inner.file(number, count) {
-        true => inner.reply.len(),
-        false => NO_ROOM,
+        Ok(()) => inner.reply.len(),
+        Err(ExportError::NoMemory) => NO_ROOM,
+        Err(ExportError::Changed) => CHANGED,
     }
 }
 
 /// The length of a piece that there is no memory for.
 const NO_ROOM: usize = usize::MAX;
 
+/// The length of a piece that is missing because of [`ExportError::Changed`].
+const CHANGED: usize = usize::MAX - 1;
+
 impl Inner {
-    /// Does a step; false where memory has no room for it.
-    fn file(&mut self, number: u32, count: usize) -> bool {
+    /// Does a step.
+    fn file(&mut self, number: u32, count: usize) -> Result<(), ExportError> {
         let engine = &mut self.engine;
         let mut reply = Reply::new(&mut self.reply, true);
         match number {
-            step::BEGIN | step::REPLACE | step::EXPORT if engine.load_all().is_err() => return false,
+            step::BEGIN | step::REPLACE | step::EXPORT if engine.load_all().is_err() => {
+                return Err(ExportError::NoMemory)
+            }
             step::BEGIN | step::REPLACE => engine.begin_import(count as SessionId, number == step::REPLACE),
             step::FEED | step::LAST => {
                 match engine.import(scratch(&self.request, &self.lane, count), number == step::LAST) {
                     Ok(None) => {}
                     Ok(Some(rest)) => {
                         reply.bulk(&rest);
-                        return true;
+                        return Ok(());
                     }
                     Err(damage) => {
                         let key = engine.loading.reader().and_then(|reader| reader.key());
@@ -48,12 +55,12 @@ impl Inner {
                             reply.int(db as i64);
                             reply.bulk(key);
                         }
-                        return true;
+                        return Ok(());
                     }
                 }
             }
             step::FOUND => {
-                let Some(report) = engine.loading.reader().map(|reader| &reader.report) else { return true };
+                let Some(report) = engine.loading.reader().map(|reader| &reader.report) else { return Ok(()) };
                 reply.array(7);
                 for figure in [report.version as u64, report.keys, report.expired, report.empty, report.functions] {
                     reply.int(figure as i64);
@@ -65,23 +72,34 @@ impl Inner {
                     reply.bulk(name.as_bytes());
                     reply.int(*count as i64);
                 }
-                return true;
+                return Ok(());
             }
             step::SKIP => engine.skip_unsupported_keys(),
             step::END => engine.end_import(),
-            step::EXPORT => self.export = Some(FileWriter::default()),
+            step::EXPORT | step::CANCEL => {
+                let next = (number == step::EXPORT).then(LiveWriter::default);
+                if let Some(previous) = std::mem::replace(&mut self.export, next) {
+                    previous.cancel(&mut engine.keyspace);
+                }
+            }
+            step::COMMANDS => {
+                self.reply.clear();
+                if let Some((db, key)) = scratch(&self.request, &self.lane, count).split_first_chunk() {
+                    let db = u32::from_le_bytes(*db) as usize;
+                    self.rebuild.write(&engine.keyspace, db, key, UNIT, &mut self.reply);
+                }
+                return Ok(());
+            }
             _ => {
-                let piece =
-                    self.export.as_mut().map_or(Some(Vec::new()), |export| export.next(&engine.keyspace, count));
-                let Some(piece) = piece else { return false };
-                if piece.is_empty() {
+                let export = self.export.as_mut();
+                self.reply = export.map_or(Ok(Vec::new()), |export| export.next(&mut engine.keyspace, count))?;
+                if self.reply.is_empty() {
                     self.export = None;
                 }
-                self.reply = piece;
-                return true;
+                return Ok(());
             }
         }
         reply.null();
-        true
+        Ok(())
     }
 }

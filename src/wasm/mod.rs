@@ -30,7 +30,7 @@ mod text;
 use crate::catalog::numbers::tick;
 use crate::engine::{Engine, SessionId, Setup};
 use crate::memory::{is_reserve_deferred, leaving, room_for};
-use crate::rdb::file::FileWriter;
+use crate::rdb::file::LiveWriter;
 use crate::resp::{Args, Span};
 use js_sys::{Array, Uint8Array};
 use lane::Lane;
@@ -61,7 +61,9 @@ struct Inner {
     /// What is to be done for the store; see [`storage`].
     wants: u32,
     /// The export that is under way.
-    export: Option<FileWriter>,
+    export: Option<LiveWriter>,
+    /// The key whose commands the host is collecting.
+    rebuild: crate::engine::Rebuild,
     lane: Lane,
 }
 
@@ -119,6 +121,7 @@ impl Door {
             recovery: None,
             wants: 0,
             export: None,
+            rebuild: Default::default(),
             lane,
         }));
         inner.engine.set_memory_source(Some(allocator::usage));

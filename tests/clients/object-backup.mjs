@@ -6,16 +6,21 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { until } from "../support/wait.mjs";
 import { bundleWorker, startWorker } from "../support/workerd.mjs";
+import { addLargeKey, addSmallKeys, fileOf, infoField, MB, stateOfFile } from "./_large-keys.mjs";
 import { folder } from "./_redis.mjs";
 import { root } from "./_server.mjs";
 import { fails, run, sampleFile, summaryOf } from "./_transfer.mjs";
 
 const source = `
-import { CacheletObject, cluster } from "cachelet/durable-object";
+import { cacheletClient, CacheletObject, cluster } from "cachelet/durable-object";
 import { exportRdb } from "cachelet/rdb";
 
 export class Cache extends CacheletObject {
   token = "secret";
+}
+
+export class Lru extends Cache {
+  config = { "maxmemory-policy": "allkeys-lru" };
 }
 
 /** The resize to perform before a later WebSocket opens, which is in the middle of a transfer. */
@@ -26,6 +31,8 @@ export default {
     const { pathname, searchParams } = new URL(request.url);
     const cache = cluster(env.CACHE, { shards: 3, token: "secret" });
     if (pathname === "/single") return env.CACHE.getByName("single").fetch(request);
+    if (pathname === "/lru") return env.LRU.getByName("lru").fetch(request);
+    if (pathname === "/lru-info") return new Response(await cacheletClient(env.LRU.getByName("lru")).info());
     if (pathname === "/status") return Response.json(await cache.status());
     if (pathname === "/rdb") return new Response(new Blob(await Array.fromAsync(exportRdb(cache))));
     if (pathname === "/plan") {
@@ -43,7 +50,7 @@ export default {
 
 const wasm = readFileSync(join(root, "dist/wasm/cachelet.wasm"));
 const worker = startWorker(await bundleWorker(source, { directory: root, wasm }), {
-  durableObjects: { CACHE: "Cache" },
+  durableObjects: { CACHE: "Cache", LRU: "Lru" },
 });
 after(() => worker.dispose());
 const url = await worker.ready;
@@ -93,4 +100,19 @@ test("a single object with several databases", async () => {
   await transfer("import", sample, "-u", single);
   await transfer("export", backup, "-u", single);
   assert.deepEqual(summaryOf(backup), summaryOf(sample));
+});
+
+test("an object with 10,000 keys and a hash of 25 MB evicts nothing", async () => {
+  const [sample, backup] = ["sample.rdb", "backup.rdb"].map((name) => join(folder(), name));
+  writeFileSync(
+    sample,
+    fileOf((db) => (addSmallKeys(db, 10_000), addLargeKey(db, "hash", 25 * MB))),
+  );
+  const target = `ws://${url.host}/lru`;
+  assert.match(await transfer("import", sample, "-u", target), /10001 keys imported/);
+  assert.match(await transfer("export", backup, "-u", target), /10001 keys/);
+  assert.deepEqual(stateOfFile(backup), stateOfFile(sample));
+  const info = await (await fetch(new URL("/lru-info", url))).text();
+  assert.deepEqual([infoField(info, "maxmemory"), infoField(info, "evicted_keys")], [48 * MB, 0]);
+  assert.ok(infoField(info, "used_memory_peak") < infoField(info, "used_memory") + 8 * MB, info);
 });

@@ -13,7 +13,15 @@ import { encode } from "../../resp/text.js";
 import type { Store } from "../../storage/adapter.js";
 import { files } from "../../storage/files.js";
 import { UsageError } from "../options.js";
-import { fromDatabase, type Item, librariesIn, restoreLibraries, save, toDatabase } from "../transfer/copy.js";
+import {
+  BUFFERED,
+  fromDatabase,
+  type Item,
+  librariesIn,
+  restoreLibraries,
+  save,
+  toDatabase,
+} from "../transfer/copy.js";
 import type { WorkerDirectory } from "../transfer/layout.js";
 import { isMyself, parseNodes, slotOwners } from "../transfer/nodes.js";
 import { NOTICE, WARNING } from "./log.js";
@@ -135,7 +143,7 @@ async function writeLayout(staging: string, path: string, parts: readonly Part[]
       try {
         const libraries = librariesIn(db);
         if (libraries) for (const target of targets) target.call(...restoreLibraries(libraries, true));
-        for (const items of fromDatabase(db)) {
+        for await (const items of fromDatabase(db, undefined, BUFFERED)) {
           const batches = targets.map((): Item[] => []);
           for (const item of items) {
             if (item.db !== 0) throw new UsageError(otherDatabase(path, item.db));
@@ -144,7 +152,7 @@ async function writeLayout(staging: string, path: string, parts: readonly Part[]
             if (claim === "obsolete") obsolete++;
             else if (claim === "owns" || !targets[index]!.call("EXISTS", item.key)) batches[index]!.push(item);
           }
-          batches.forEach((batch, index) => toDatabase(targets[index]!, [batch]));
+          for (const [index, batch] of batches.entries()) await toDatabase(targets[index]!, batch);
         }
       } finally {
         db.instance.close();

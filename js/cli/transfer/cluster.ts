@@ -1,9 +1,10 @@
 // Reads and writes all masters of a Redis Cluster, including while slots move.
 import { isIP } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { keySlot } from "../../client/scatter.js";
+import { keySlot, keysOf } from "../../client/scatter.js";
 import { ReplyError } from "../../errors/index.js";
-import { ask, type Item, scanKeys, SeenKeys, textOf, TransferError } from "../../redis-files/dump.js";
+import { scanKeys, SeenKeys } from "../../redis-files/dump.js";
+import { ask, type Item, textOf, TransferError } from "../../redis-files/items.js";
 import type { Arg, Reply } from "../../resp/codec.js";
 import { Connection, type ConnectionOptions } from "./connection.js";
 import { isMyself, type NodeInfo, parseNodes, slotOwners } from "./nodes.js";
@@ -119,18 +120,20 @@ export class Cluster {
     return { masters, version: versions.sort().join(), problem };
   }
 
-  /** Runs commands whose first argument is their key, each at the master that serves it. */
+  /** Runs commands that have a key, each at the master that serves it. */
   async run(db: number, commands: readonly Arg[][]): Promise<Reply[]> {
     const owners = (this.#owners ??= slotOwners(await this.#connectAll(({ slots }) => slots.length > 0)).map(
       (master) => master?.connection,
     ));
-    const requests = commands.map((args): Request => ({ args, slot: keySlot(args[1]!), reply: null }));
+    const requests = commands.map((args): Request => {
+      const key = args[keysOf(args)[0]!]!;
+      return { args, key, slot: keySlot(key), reply: null };
+    });
     const deadline = Date.now() + this.#waitMs;
     for (let pending = requests, retries = 0; ; retries++) {
       await sendAll(db, pending, ({ asked, slot }) => asked ?? owners[slot] ?? this.#seed);
-      pending = pending.filter(
-        ({ reply }) => reply instanceof ReplyError && [...REDIRECTS, "CLUSTERDOWN"].includes(reply.code),
-      );
+      checkOrder(pending);
+      pending = pending.filter(mustRetry);
       if (pending.length === 0) return requests.map(({ reply }) => reply);
       if (retries >= IMMEDIATE_RETRIES) {
         if (Date.now() >= deadline) throw new TransferError((pending[0]!.reply as ReplyError).message);
@@ -180,10 +183,23 @@ export class Cluster {
 
 interface Request {
   readonly args: Arg[];
+  readonly key: Arg;
   readonly slot: number;
   /** The node that an ASK redirect named. */
   asked?: Connection | undefined;
   reply: Reply;
+}
+
+const mustRetry = ({ reply }: Request): boolean =>
+  reply instanceof ReplyError && [...REDIRECTS, "CLUSTERDOWN"].includes(reply.code);
+
+/** Throws if a retry would run a command after a later one on the same key, which could reorder a list. */
+function checkOrder(requests: readonly Request[]): void {
+  const refused = new Map<Arg, ReplyError>();
+  for (const request of requests) {
+    if (mustRetry(request)) refused.set(request.key, request.reply as ReplyError);
+    else if (refused.has(request.key)) throw new TransferError(refused.get(request.key)!.message);
+  }
 }
 
 /** Sends one pipeline to each node, and stores the replies in the requests. */

@@ -1,6 +1,6 @@
 // A connection for import and export: RESP over TCP, or over WebSocket for Durable Objects.
 import { ReplyError } from "../../errors/index.js";
-import { ask, type Runner, textOf, TransferError } from "../../redis-files/dump.js";
+import { ask, type Runner, textOf, TransferError } from "../../redis-files/items.js";
 import { type Arg, encodeCommands, type Reply } from "../../resp/codec.js";
 import { type Node, nodeReader } from "../../resp/nodes.js";
 import { ReplyQueue } from "../../resp/reply-queue.js";

@@ -1,19 +1,25 @@
 // Copies keys and function libraries out of and into in-process databases, and encodes them as commands.
 import type { Cachelet } from "../../client/client.js";
+import { ReplyError } from "../../errors/index.js";
+import { addLibraries, keyspaceOf, LIST_LIBRARIES } from "../../redis-files/dump.js";
+import { importRdb } from "../../redis-files/index.js";
 import {
-  addLibraries,
-  BATCH_BYTES,
+  ask,
   BATCH_KEYS,
   type Batches,
   describeKey,
   type Item,
-  keyspaceOf,
   type Libraries,
-  LIST_LIBRARIES,
+  type Runner,
   textOf,
   TransferError,
-} from "../../redis-files/dump.js";
-import { type Arg, encodeCommand, encodeCommands } from "../../resp/codec.js";
+} from "../../redis-files/items.js";
+import { PartReader, type ReadOptions } from "../../redis-files/values.js";
+import { toRdb } from "../../redis-files/writer.js";
+import { isBytes } from "../../resp/bytes.js";
+import { type Arg, encodeCommand, encodeCommands, type Reply } from "../../resp/codec.js";
+import { openStaging } from "./directory.js";
+import { batchesOf, encodedCommands, expiryCommand, temporaryName } from "./large-key.js";
 
 export type { Item };
 
@@ -23,58 +29,75 @@ export const isUnsupportedType = ({ message }: Error): boolean => /^unsupported 
 /** The databases that have keys. */
 export const databasesIn = (db: Cachelet): number[] => [...keyspaceOf(db.call("INFO", "keyspace")).keys()];
 
-/** Yields the keys that `accepts` selects. Each batch belongs to one database. */
-export function* fromDatabase(db: Cachelet, accepts: (key: Uint8Array) => boolean = () => true): Generator<Item[]> {
+/** Opens a session of an in-process database. */
+function sessionOf(db: Cachelet): Runner & { close(): void } {
   const client = db.client().binary();
+  const call = (args: Arg[]): Reply => {
+    try {
+      return client.call(...(args as [Arg, ...Arg[]]));
+    } catch (error) {
+      if (error instanceof ReplyError) return error;
+      throw error;
+    }
+  };
+  return {
+    run(index, commands) {
+      const selected = call(["SELECT", index]);
+      return Promise.resolve(commands.map((args) => (selected instanceof ReplyError ? selected : call(args))));
+    },
+    close: () => void client.close(),
+  };
+}
+
+/**
+ * Yields the keys that `accepts` selects. Each batch belongs to one database. A large value is read as it is consumed,
+ * unless `options` say otherwise.
+ */
+export async function* fromDatabase(
+  db: Cachelet,
+  accepts: (key: Uint8Array) => boolean = () => true,
+  options: ReadOptions = { bufferBytes: 0 },
+): AsyncGenerator<Item[]> {
+  const session = sessionOf(db);
+  const reader = new PartReader(session, options);
   try {
     for (const index of databasesIn(db)) {
-      client.call("SELECT", index);
       let cursor = "0";
       do {
-        const [next, keys] = client.call("SCAN", cursor, "COUNT", BATCH_KEYS) as [Uint8Array, Uint8Array[]];
-        let items: Item[] = [];
-        let bytes = 0;
-        for (const key of keys.filter(accepts)) {
-          const expireAt = String(client.call("PEXPIRETIME", key));
-          const payload = client.call("DUMP", key) as Uint8Array | null;
-          if (payload === null) continue;
-          items.push({ db: index, key, expireAt: expireAt === "-1" ? "0" : expireAt, payload });
-          bytes += payload.length;
-          if (bytes < BATCH_BYTES) continue;
-          yield items;
-          [items, bytes] = [[], 0];
-        }
-        if (items.length > 0) yield items;
+        const [next, keys] = (await ask(session, index, "SCAN", cursor, "COUNT", BATCH_KEYS)) as [Reply, Uint8Array[]];
+        yield* reader.read(index, keys.filter(accepts));
         cursor = textOf(next);
       } while (cursor !== "0");
+    }
+  } finally {
+    session.close();
+  }
+}
+
+/** Makes {@link fromDatabase} yield values that can be used later, and more than once. */
+export const BUFFERED: ReadOptions = { bufferBytes: Infinity };
+
+/** Restores keys over those with the same names. */
+export async function toDatabase(db: Cachelet, items: readonly Item[]): Promise<void> {
+  const client = db.client();
+  let selected = 0;
+  try {
+    for (const item of items) {
+      try {
+        if (item.db !== selected) client.call("SELECT", (selected = item.db));
+        if (isBytes(item.payload)) client.call(...restoreCommand(item, item.payload, true));
+        else await importLarge(db, item);
+      } catch (error) {
+        throw new TransferError(`${describeKey(item)}: ${(error as Error).message}`);
+      }
     }
   } finally {
     client.close();
   }
 }
 
-/** Restores keys over those with the same names, and returns their number. */
-export function toDatabase(db: Cachelet, batches: Iterable<Item[]>): number {
-  const client = db.client();
-  let count = 0;
-  let selected = 0;
-  try {
-    for (const items of batches) {
-      for (const item of items) {
-        try {
-          if (item.db !== selected) client.call("SELECT", (selected = item.db));
-          client.call(...restoreCommand(item, true));
-        } catch (error) {
-          throw new TransferError(`${describeKey(item)}: ${(error as Error).message}`);
-        }
-        count++;
-      }
-    }
-  } finally {
-    client.close();
-  }
-  return count;
-}
+/** An RDB file is decoded in pieces, which the payload of RESTORE is not. */
+const importLarge = (db: Cachelet, item: Item) => importRdb(db, toRdb([[item]], new Map()), { replace: true });
 
 /** Writes a snapshot. The reply to a failed SAVE gives no reason, so the store is asked for it. */
 export async function save(db: Cachelet): Promise<void> {
@@ -109,7 +132,7 @@ export const restoreLibraries = (dump: Uint8Array, replace: boolean): Arg[] => [
 
 const replacing = (replace: boolean) => (replace ? ["REPLACE"] : []);
 
-export function restoreCommand({ key, expireAt, payload }: Item, replace: boolean): Arg[] {
+export function restoreCommand({ key, expireAt }: Item, payload: Uint8Array, replace: boolean): Arg[] {
   return ["RESTORE", key, expireAt, payload, "ABSTTL", ...replacing(replace)];
 }
 
@@ -124,7 +147,29 @@ export async function* toLog(batches: Batches, libraries: Libraries): AsyncGener
   for await (const items of batches) {
     if (items.length === 0) continue;
     if (items[0]!.db !== selected) yield encodeCommand(["SELECT", (selected = items[0]!.db)]);
-    yield encodeCommands(items.map((item) => restoreCommand(item, false)));
+    const small = items.flatMap((item) => (isBytes(item.payload) ? [restoreCommand(item, item.payload, false)] : []));
+    yield encodeCommands(small);
+    for (const item of items) if (!isBytes(item.payload)) yield* largeKeyToLog(item);
   }
   yield encodeCommands(loadCommands(libraries, false));
+}
+
+/** The key gets its name last, so that a truncated file does not leave a part of it under that name. */
+async function* largeKeyToLog(item: Item): AsyncGenerator<Uint8Array> {
+  const staging = await openStaging(1);
+  try {
+    const copy = { ...item, db: 0, expireAt: "0" };
+    await importLarge(staging, copy);
+    const pieces = encodedCommands(staging, copy);
+    if (pieces.length === 0) {
+      const payload = staging.binary().call("DUMP", item.key) as Uint8Array | null;
+      if (payload) yield encodeCommand(restoreCommand(item, payload, false));
+      return;
+    }
+    const name = temporaryName(item.key);
+    for (const batch of batchesOf(pieces, name)) yield encodeCommands(batch);
+    yield encodeCommands([expiryCommand(name, item), ["RENAME", name, item.key]]);
+  } finally {
+    await staging.close();
+  }
 }

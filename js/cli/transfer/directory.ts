@@ -4,7 +4,7 @@ import { join, resolve } from "node:path";
 import type { Cachelet } from "../../client/client.js";
 import type { OpenOptions } from "../../client/open.js";
 import { StorageTakenError } from "../../errors/index.js";
-import { TransferError } from "../../redis-files/dump.js";
+import { TransferError } from "../../redis-files/items.js";
 import type { Storage, Store } from "../../storage/adapter.js";
 import { files } from "../../storage/files.js";
 import { isName } from "../../storage/internal/contract.js";
@@ -26,7 +26,7 @@ async function open(options: OpenOptions): Promise<Cachelet> {
 }
 
 /** An in-memory database for the contents of a file. */
-export const openStaging = (): Promise<Cachelet> => open({ databases: FILE_DATABASES });
+export const openStaging = (databases = FILE_DATABASES): Promise<Cachelet> => open({ databases });
 
 async function openStore(storage: Storage, minDatabases: number): Promise<Cachelet> {
   const counts = DATABASE_COUNTS.filter((count) => count >= minDatabases);

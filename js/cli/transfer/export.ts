@@ -3,21 +3,14 @@ import { existsSync } from "node:fs";
 import type { Cachelet } from "../../client/client.js";
 import { keySlot } from "../../client/scatter.js";
 import { ReplyError } from "../../errors/index.js";
-import {
-  addLibraries,
-  type Batches,
-  type Item,
-  type Libraries,
-  LIST_LIBRARIES,
-  SeenKeys,
-  TransferError,
-} from "../../redis-files/dump.js";
+import { addLibraries, LIST_LIBRARIES, SeenKeys } from "../../redis-files/dump.js";
+import { type Batches, type Item, type Libraries, TransferError } from "../../redis-files/items.js";
 import { exportRdb } from "../../redis-files/index.js";
 import { toRdb } from "../../redis-files/writer.js";
 import { usage } from "../client/connection.js";
 import type { Options } from "./arguments.js";
 import type { Connection } from "./connection.js";
-import { fromDatabase, listLibraries, toLog } from "./copy.js";
+import { BUFFERED, fromDatabase, listLibraries, toLog } from "./copy.js";
 import { clusterIn, openForExport, type StoppedCluster, watchUnused } from "./directory.js";
 import { layoutOf } from "./layout.js";
 import { checkDestination, writeOutput } from "./output.js";
@@ -140,7 +133,8 @@ async function* keysOfWorkers(cluster: StoppedCluster, libraries: Libraries, opt
       }
       const { importing } = worker.node;
       if (importing.length > 0)
-        for (const items of fromDatabase(db, (key) => importing.includes(keySlot(key)))) migrated.push(items);
+        for await (const items of fromDatabase(db, (key) => importing.includes(keySlot(key)), BUFFERED))
+          migrated.push(items);
     } finally {
       await db.close();
     }

@@ -5,12 +5,17 @@ import { statSync } from "node:fs";
 import type { Cachelet } from "../../client/client.js";
 import { keySlot } from "../../client/scatter.js";
 import { ReplyError } from "../../errors/index.js";
-import { type Batches, describeKey, TransferError } from "../../redis-files/dump.js";
+import { isCachelet } from "../../redis-files/dump.js";
 import { ImportError, importParts } from "../../redis-files/index.js";
+import { describeKey, type Item, TransferError } from "../../redis-files/items.js";
+import { payloadOf } from "../../redis-files/writer.js";
+import { isBytes } from "../../resp/bytes.js";
+import type { Arg, Reply } from "../../resp/codec.js";
 import { usage } from "../client/connection.js";
 import type { Options } from "./arguments.js";
 import type { Connection } from "./connection.js";
 import {
+  BUFFERED,
   databasesIn,
   fromDatabase,
   isUnsupportedType,
@@ -23,6 +28,7 @@ import {
   toDatabase,
 } from "./copy.js";
 import { clusterIn, openForImport, openStaging, type StoppedCluster } from "./directory.js";
+import { CLOCK_MARGIN_MS, encodedCommands, sendLargeKey } from "./large-key.js";
 import { type DataFile, dataFiles } from "./log-files.js";
 import { warn, watchBytes, watchKeys } from "./report.js";
 import { connectServer, infoOf, type Server, totalKeys } from "./server.js";
@@ -32,8 +38,8 @@ const MAX_LISTED = 10;
 
 const DEFAULT_DATABASES = 16;
 
-/** Allows for a server whose clock is ahead, when a key that is about to expire is missing. */
-const CLOCK_MARGIN_MS = 60_000;
+/** Allows for a value that takes more memory on the target than in the staging database. */
+const SIZE_MARGIN = 1.5;
 
 /** Returns the exit code. */
 export async function runImport(options: Options): Promise<number> {
@@ -109,7 +115,7 @@ async function importIntoStore({ options, opened, read }: Job): Promise<number> 
   else {
     const file = await read();
     for await (const items of watchKeys(fromDatabase(file), `into ${storage}`, keysIn(file), options))
-      toDatabase(db, [items]);
+      await toDatabase(db, items);
     loadLibraries(file, db);
   }
   await save(db);
@@ -134,10 +140,14 @@ async function importIntoWorkers({ workers, owners }: StoppedCluster, { options,
   const other = databasesIn(file).find((index) => index !== 0);
   if (other !== undefined) usage(`the file has keys in database ${other}, but a cluster has only database 0`);
 
-  for await (const items of watchKeys(fromDatabase(file), `into ${storage}`, keysIn(file), options)) {
+  const batches = fromDatabase(file, undefined, BUFFERED);
+  for await (const items of watchKeys(batches, `into ${storage}`, keysIn(file), options)) {
     const ownerIds = items.map(({ key }) => owners[keySlot(key)]!.node.id);
     for (const { worker, db } of targets)
-      toDatabase(db, [items.filter((_, at) => ownerIds[at] === worker.node.id || ownerIds[at] === worker.node.master)]);
+      await toDatabase(
+        db,
+        items.filter((_, at) => ownerIds[at] === worker.node.id || ownerIds[at] === worker.node.master),
+      );
   }
   for (const { db } of targets) loadLibraries(file, db);
   for (const { worker, db } of targets) {
@@ -162,7 +172,7 @@ async function importIntoServer({ options, read }: Job): Promise<number> {
     const outcome: Outcome = { imported: 0, rejected: 0, messages: [] };
     const total = keysIn(file);
     try {
-      await sendKeys(server, watchKeys(fromDatabase(file), `into ${server.name}`, total, options), options, outcome);
+      await sendKeys(server, file, options, outcome);
       await sendLibraries(await server.masters(), file, options, outcome);
     } catch (error) {
       const state = `${server.name} confirmed ${outcome.imported} of ${total} keys`;
@@ -192,13 +202,28 @@ function reject(outcome: Outcome, subject: string, error: ReplyError): void {
   if (++outcome.rejected <= MAX_LISTED) outcome.messages.push(`${subject}: ${error.message}`);
 }
 
-async function sendKeys(server: Server, batches: Batches, { replace }: Options, outcome: Outcome): Promise<void> {
+async function sendKeys(server: Server, file: Cachelet, options: Options, outcome: Outcome): Promise<void> {
+  const masters = await server.masters();
+  // Redis takes a value of any size at once, and older versions lack some of the commands that rebuild one.
+  const splitsKeys = await isCachelet(masters[0]!);
+  const send = async (items: Item[]): Promise<(Reply | undefined)[]> => {
+    const [first] = items as [Item];
+    const pieces = splitsKeys && !isBytes(first.payload) ? encodedCommands(file, first) : [];
+    if (pieces.length > 0) {
+      const deletesFirst = options.replace && !(await hasRoomFor(masters[0]!, file, first));
+      const error = await sendLargeKey(server, first, pieces, { replace: options.replace, deletesFirst });
+      // A user who may only run RESTORE can still import a value that the server has room for.
+      if (error?.code !== "NOPERM") return [error];
+    }
+    const commands: Arg[][] = [];
+    for (const item of items) commands.push(restoreCommand(item, await payloadOf(item), options.replace));
+    return server.run(first.db, commands);
+  };
   let sending = Promise.resolve();
-  for await (const items of batches) {
+  for await (const items of watchKeys(fromDatabase(file), `into ${server.name}`, keysIn(file), options)) {
     // One batch is in transit while the next is prepared.
     await sending;
-    const commands = items.map((item) => restoreCommand(item, replace));
-    sending = server.run(items[0]!.db, commands).then((replies) => {
+    sending = send(items).then((replies) => {
       for (const [at, reply] of replies.entries()) {
         if (reply instanceof ReplyError) reject(outcome, describeKey(items[at]!), reply);
         else outcome.imported++;
@@ -206,8 +231,24 @@ async function sendKeys(server: Server, batches: Batches, { replace }: Options, 
     });
     // The next `await` reports a failure.
     sending.catch(() => {});
+    // A large value is alone in its batch, and can only be read until the next batch is requested.
+    if (!isBytes(items[0]!.payload)) await sending;
   }
   await sending;
+}
+
+/** Whether a server can hold a key in addition to its current data. In a cluster, INFO may describe another node. */
+async function hasRoomFor(master: Connection, file: Cachelet, { db, key }: Item): Promise<boolean> {
+  if ((await infoOf(master, "cluster")).get("cluster_enabled") === "1") return false;
+  const info = await infoOf(master, "memory");
+  const limit = Math.min(Number(info.get("maxmemory")) || Infinity, Number(info.get("total_system_memory")));
+  const client = file.client();
+  try {
+    client.call("SELECT", db);
+    return Number(info.get("used_memory")) + SIZE_MARGIN * Number(client.call("MEMORY", "USAGE", key)) <= limit;
+  } finally {
+    client.close();
+  }
 }
 
 async function sendLibraries(masters: Connection[], file: Cachelet, options: Options, outcome: Outcome): Promise<void> {
@@ -223,7 +264,7 @@ async function checkNotEvicted(server: Server, masters: readonly Connection[], f
   if (!memories.some((info) => Number(info.get("maxmemory")) > 0 && info.get("maxmemory_policy") !== "noeviction"))
     return;
   let missing = 0;
-  for (const items of fromDatabase(file)) {
+  for await (const items of fromDatabase(file)) {
     const lasting = items.filter(({ expireAt }) => expireAt === "0" || Number(expireAt) > Date.now() + CLOCK_MARGIN_MS);
     const commands = lasting.map(({ key }) => ["EXISTS", key]);
     missing += (await server.run(items[0]!.db, commands)).filter((reply) => reply === 0).length;

@@ -1,5 +1,5 @@
 // Messages and progress lines of import and export.
-import type { Batches, Item } from "../../redis-files/dump.js";
+import type { Batches, Item } from "../../redis-files/items.js";
 import type { Options } from "./arguments.js";
 import { watched } from "./progress.js";
 

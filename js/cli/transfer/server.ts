@@ -1,10 +1,11 @@
 // The running server that an import or export addresses: a single one, or every master of a cluster.
-import { ask, countKeys, type Item, type Runner, scanKeys, textOf, TransferError } from "../../redis-files/dump.js";
+import { countKeys, scanKeys } from "../../redis-files/dump.js";
+import { ask, type Item, type Runner, textOf, TransferError } from "../../redis-files/items.js";
 import type { Reply } from "../../resp/codec.js";
 import { Cluster } from "./cluster.js";
 import { Connection, type ConnectionOptions } from "./connection.js";
 
-/** `run` takes commands whose first argument is their key. */
+/** `run` takes commands that have a key. */
 export interface Server extends Runner {
   readonly name: string;
   masters(): Promise<Connection[]>;

@@ -1,6 +1,6 @@
 // The entry points of `cachelet import` and `cachelet export`.
 import { StorageError } from "../../errors/index.js";
-import { TransferError } from "../../redis-files/dump.js";
+import { TransferError } from "../../redis-files/items.js";
 import { ImportError } from "../../redis-files/index.js";
 import { UsageError } from "../options.js";
 import { HELP, parseArguments } from "./arguments.js";

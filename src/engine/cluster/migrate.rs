@@ -15,10 +15,17 @@ use crate::engine::session::KeptArgs;
 use crate::engine::session::{ClientRef, Purpose, ASKED};
 use crate::engine::{Call, Engine, SessionId};
 use crate::keyspace::Keyspace;
+use crate::memory::leaving;
+use crate::rdb::try_dump;
 use crate::resp::{Args, Ending, Fault, Reply};
 
 /// Milliseconds where none are given.
 const TIMEOUT: i64 = 1000;
+
+/// An upper bound on the bytes of a RESTORE command besides its key and payload.
+const FRAMING: usize = 128;
+
+const TOO_LARGE: Fault = Fault::Text("OOM not enough memory to serialize the keys for MIGRATE");
 
 /// Keys on their way to another server.
 pub(super) struct Migration {
@@ -107,10 +114,9 @@ pub(super) fn migrate(engine: &mut Engine, mut call: Call) -> Handled {
         return Err(Fault::Text("ERR MIGRATE blocks, so it is not allowed in transactions or scripts"));
     }
     let Some(port) = port else { return Err(Fault::Text("IOERR error or timeout writing to target instance")) };
-    let client = engine.caller(&call).client_id;
-    let link = engine.open_link(host, port, Purpose::Migration(ClientRef { session: call.session, client }));
+    // The link is opened last, so that nothing is sent unless all values fit in memory.
     let mut migration = Migration {
-        link,
+        link: call.session,
         db: own_db,
         awaited: Vec::new(),
         read: 0,
@@ -128,8 +134,11 @@ pub(super) fn migrate(engine: &mut Engine, mut call: Call) -> Handled {
     write_command(&mut out, &[b"SELECT", db.to_string().as_bytes()]);
     migration.awaited.push(None);
     for key in keys {
-        migration.send_key(&mut engine.keyspace, &mut out, key, options.replaces);
+        migration.send_key(&mut engine.keyspace, &mut out, key, options.replaces)?;
     }
+    let client = engine.caller(&call).client_id;
+    let link = engine.open_link(host, port, Purpose::Migration(ClientRef { session: call.session, client }));
+    migration.link = link;
     if let Some(session) = engine.session_mut(link) {
         session.out = out;
     }
@@ -145,19 +154,31 @@ pub(super) fn write_command(out: &mut Vec<u8>, words: &[&[u8]]) {
 }
 
 impl Migration {
-    /// Writes the command that makes a key at the other server; false where there is no such key.
-    fn send_key(&mut self, keyspace: &mut Keyspace, out: &mut Vec<u8>, key: &[u8], replaces: bool) -> bool {
-        let now = keyspace.now();
+    /// Writes the command that creates a key on the target. Returns false if there is no such key.
+    fn send_key(
+        &mut self,
+        keyspace: &mut Keyspace,
+        out: &mut Vec<u8>,
+        key: &[u8],
+        replaces: bool,
+    ) -> Result<bool, Fault> {
+        let (now, sent) = (keyspace.now(), out.len());
         let is_clustered = keyspace.is_clustered;
         let mut keys = keyspace.keys(self.db);
-        let Some(entry) = keys.peek(key) else { return false };
+        let Some(entry) = keys.peek(key) else { return Ok(false) };
         let ttl = entry.expire_at().map_or(0, |at| (at - now).max(1)).to_string();
-        let payload = crate::rdb::dump(entry.value());
+        let payload = try_dump(entry.value(), usize::MAX).ok_or(TOO_LARGE)?;
+        let size = payload.len() + key.len() + FRAMING;
+        if out.capacity() - out.len() < size {
+            let mut grow = |more: usize| leaving(out.len() + more, || out.try_reserve_exact(more).ok());
+            // Growing by more than is needed keeps the time linear for many keys.
+            grow(size.max(sent / 2)).or_else(|| grow(size)).ok_or(TOO_LARGE)?;
+        }
         let name: &[u8] = if is_clustered { b"RESTORE-ASKING" } else { b"RESTORE" };
         let words = [name, key, ttl.as_bytes(), &payload, b"REPLACE"];
         write_command(out, &words[..if replaces { 5 } else { 4 }]);
         self.awaited.push(Some((key.into(), *keyspace.version(key))));
-        true
+        Ok(true)
     }
 
     /// Has the other server follow what became of keys here after they were sent.
@@ -165,14 +186,19 @@ impl Migration {
         for (key, version) in std::mem::take(&mut self.arrived) {
             if *keyspace.version(&key) == version {
                 self.arrived.push((key, version));
-            } else if !self.send_key(keyspace, out, &key, true) {
+                continue;
+            }
+            // A key whose new value does not fit stays here, and the target drops the outdated one.
+            let sent = self.send_key(keyspace, out, &key, true);
+            if !matches!(sent, Ok(true)) {
                 if keyspace.is_clustered {
                     write_command(out, &[b"ASKING"]);
                     self.awaited.push(None);
                 }
                 write_command(out, &[b"DEL", &key]);
                 let version = *keyspace.version(&key);
-                self.awaited.push(Some((key, version)));
+                self.awaited.push(sent.is_ok().then_some((key, version)));
+                self.fault = self.fault.take().or(sent.err());
             }
         }
     }
@@ -237,7 +263,11 @@ impl Engine {
                 let mut out = Vec::new();
                 migration.send_changes(&mut self.keyspace, &mut out);
                 if let Some(session) = self.sessions.get_mut(id).filter(|_| !out.is_empty()) {
-                    session.out.extend_from_slice(&out);
+                    // Every command has been answered, so there is normally no output to copy a large value behind.
+                    match session.out.is_empty() {
+                        true => session.out = out,
+                        false => session.out.extend_from_slice(&out),
+                    }
                     self.sessions.list(id);
                 }
             }

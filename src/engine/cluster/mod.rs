@@ -13,6 +13,9 @@ mod key_commands;
 mod record_commands;
 mod migrate;
 mod moves;
+mod rebuild;
+
+pub use rebuild::Rebuild;
 
 use super::{Call, Engine, PowerHandler};
 use crate::bytes::crc16::SLOTS;

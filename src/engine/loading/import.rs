@@ -17,7 +17,8 @@ impl Engine {
         self.loading.loader = Some(session);
         // Engines that share a log must hold the same keys, including expired ones.
         let reader = if self.shared.is_enabled() { FileReader::for_replicas() } else { FileReader::new(replaces) };
-        self.loading.import = Some(Box::new(Import { replaces, reader }));
+        let has_stopped_log = self.loading.import.as_ref().is_some_and(|import| import.has_stopped_log);
+        self.loading.import = Some(Box::new(Import { replaces, reader, has_stopped_log }));
     }
 
     /// Makes the current file of an import skip and count the keys of unsupported types.
@@ -30,9 +31,15 @@ impl Engine {
     /// Hands in the next bytes of an RDB file; see [`FileReader::feed`].
     pub fn import(&mut self, bytes: &[u8], last: bool) -> Result<Option<Vec<u8>>, Damage> {
         let Some(import) = &mut self.loading.import else { return Ok(None) };
+        // A host that takes the effects has no snapshot to fall back on.
+        import.reader.may_omit_effects = !self.effects.has_host();
         let read = import.reader.feed(bytes, last, &mut self.keyspace);
         let (offset, replaces) = (import.reader.offset(), import.replaces);
-        for code in std::mem::take(&mut import.reader.libraries) {
+        let libraries = std::mem::take(&mut import.reader.libraries);
+        if std::mem::take(&mut import.reader.has_omitted_effect) {
+            self.break_effect_stream();
+        }
+        for code in libraries {
             if cfg!(not(feature = "scripts")) {
                 return Err(Damage::new(offset, Kind::Lacks("functions")));
             }
@@ -43,16 +50,36 @@ impl Engine {
             self.record(0, None);
         }
         self.settle_changes();
-        if read.is_ok() && !self.has_room() {
+        // The value that is being replaced is freed once its successor is complete, so nothing is evicted for having both.
+        let current = self.loading.reader().and_then(FileReader::key);
+        let is_replacing = current.is_some_and(|(db, key)| self.keyspace.find(db, key).is_some());
+        if read.is_ok() && !is_replacing && !self.has_room() {
             return Err(Damage::new(offset, Kind::NoMemory));
         }
         read
+    }
+
+    /// Ends the log and the replication stream, which lack a key. Both continue from a snapshot, which is written in
+    /// pieces. Until then the store keeps the previous state, so a crash cannot leave a part of that key.
+    #[cold]
+    fn break_effect_stream(&mut self) {
+        if let Some(import) = self.loading.import.as_mut().filter(|_| self.persist.log.is_some()) {
+            import.has_stopped_log = true;
+            self.set_append_log(false);
+        }
+        if self.replication.writes() {
+            self.replication.renew_history(self.keyspace.now_us());
+            self.cut_followers();
+        }
     }
 
     /// Ends the import, and with it what is due by now. Nothing happens when none is under way.
     pub fn end_import(&mut self) {
         if let Some(import) = self.loading.import.take() {
             self.metrics.last_rdb_load = Some((import.reader.report.keys, import.reader.report.expired));
+            if import.has_stopped_log {
+                self.set_append_log(true);
+            }
         }
         self.loading.loader = None;
 

@@ -20,6 +20,8 @@ struct Import {
     /// Whether imported keys and libraries replace existing ones.
     replaces: bool,
     reader: FileReader,
+    /// The log was turned off for a large value. It restarts with a snapshot when the import ends.
+    has_stopped_log: bool,
 }
 
 /// Which session, if any, has the keyspace to itself in order to load data.

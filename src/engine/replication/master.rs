@@ -287,7 +287,7 @@ impl Engine {
     }
 
     /// Closes the connections of all followers: they come back and ask again.
-    pub(super) fn cut_followers(&mut self) {
+    pub(in crate::engine) fn cut_followers(&mut self) {
         for id in self.replication.followers.clone() {
             self.kill(id);
         }

@@ -17,13 +17,16 @@
 //! ```
 //!
 //! [`FileReader`] takes a file in pieces of any size, [`FileWriter`] gives one out in pieces: the reader holds at most one
-//! element, and the writer one piece of a cut or one segment of the live keyspace.
+//! element, and the writer one piece of a cut or one segment of the live keyspace. [`LiveWriter`] is for exports, and holds
+//! one piece whatever the size of a segment or a value.
 
+mod live;
 mod read;
 #[cfg(test)]
 mod tests;
 mod write;
 
+pub use live::{ExportError, LiveWriter};
 pub use read::{FileReader, Report};
 pub use write::FileWriter;
 

@@ -17,6 +17,9 @@ const CHECKED: u16 = 5;
 /// Longest string or nested encoding that is waited for, in bytes: none of ours is longer.
 const LONGEST: u64 = 1 << 31;
 
+/// A value whose encoding is longer than this is not copied into an effect, if the reader's owner can do without.
+const MAX_EFFECT: usize = 512 << 10;
+
 /// The most names of modules or types in a report. Only a corrupt file has more.
 const MAX_NAMES: usize = 256;
 
@@ -50,6 +53,12 @@ pub struct FileReader {
     pub libraries: Vec<Box<[u8]>>,
     /// Whether arrays and values of unknown modules are skipped. Otherwise they are an error.
     pub skips_unsupported: bool,
+    /// Whether large values may be stored without an effect, which would take several copies of them.
+    pub may_omit_effects: bool,
+    /// Set when that has happened. The owner must then replace its log and its replicas' data with a snapshot.
+    pub has_omitted_effect: bool,
+    /// The current value is too large for an effect.
+    is_large: bool,
     replaces: bool,
     /// Unparsed input, and its offset in the file.
     input: Input,
@@ -267,6 +276,7 @@ impl FileReader {
                 // The key is copied again when it is stored.
                 reader.reserve(self.word.len())?;
                 (self.in_value, self.decoder) = (true, Some(Decoder::new(kind, reader)));
+                self.is_large = false;
                 self.payload.clear();
                 self.payload.push(kind);
             }
@@ -285,7 +295,10 @@ impl FileReader {
             reader.rewind(from);
             return self.skip_value(kind, reader).inspect_err(|_| reader.rewind(from));
         }
-        if space.changes.record_effects {
+        if self.may_omit_effects && !self.is_large && self.payload.len() + reader.position() - from > MAX_EFFECT {
+            (self.is_large, self.payload) = (true, vec![kind]);
+        }
+        if space.changes.record_effects && !self.is_large {
             let read = &bytes[from..reader.position()];
             // The finished payload is copied into an effect, and from there into the log.
             let copies = if value.is_ok() { 4 * (self.payload.len() + read.len()) } else { 0 };
@@ -322,7 +335,7 @@ impl FileReader {
         let (db, key) = (self.db, &self.word[..]);
         // Replicas and earlier releases may not know the types of later versions, which most values do not need.
         let is_late = self.payload[0] > types::STREAM_LISTPACKS_3 && self.report.version > 12;
-        let rewritten = (is_late && space.changes.record_effects).then(|| dump(value.view()));
+        let rewritten = (is_late && space.changes.record_effects && !self.is_large).then(|| dump(value.view()));
         let mut keys = space.keys(db);
         if !keys.put_until(key, value, expire_at.map_or(Expiry::Never, Expiry::At)) && !self.replaces {
             return false;
@@ -334,7 +347,9 @@ impl FileReader {
         let changes = &mut space.changes;
         changes.dirty += 1;
         changes.touch(db, key);
-        if changes.record_effects {
+        if changes.record_effects && self.is_large {
+            self.has_omitted_effect = true;
+        } else if changes.record_effects {
             let mut payload = std::mem::take(&mut self.payload);
             match rewritten {
                 Some(rewritten) => payload = rewritten,

@@ -53,8 +53,8 @@ pub struct FileWriter {
 }
 
 /// Writes the items that precede a value.
-#[derive(Default)]
-struct KeyHeaders {
+#[derive(Clone, Default)]
+pub(super) struct KeyHeaders {
     /// The database that was selected last.
     selected: Option<usize>,
     /// Omit LRU and LFU data.
@@ -62,7 +62,7 @@ struct KeyHeaders {
 }
 
 impl KeyHeaders {
-    fn write(&mut self, writer: &mut Writer, space: &Keyspace, db: usize, entry: &Entry) {
+    pub(super) fn write(&mut self, writer: &mut Writer, space: &Keyspace, db: usize, entry: &Entry) {
         if self.selected.replace(db) != Some(db) {
             writer.byte(ops::SELECT);
             writer.length(db as u64);
@@ -218,6 +218,13 @@ impl FileWriter {
             }
         }
         Some(Piece::Last)
+    }
+
+    /// A writer that holds the header of an export, including its function libraries.
+    pub(super) fn begin_file(space: &Keyspace) -> Writer {
+        let mut file = FileWriter::default();
+        file.header(space);
+        file.writer
     }
 
     /// The header, and when the file was written.

@@ -69,6 +69,7 @@ export const LEFT_OUT = [
   { match: /^(failover|migrate|psync|replconf|replicaof|slaveof|sync)$/, reason: "they have servers call others; tests/clients/replication.mjs has them" },
   { match: /^(asking|readonly|readwrite|cluster|module)(\||$)/, reason: "there is no cluster and no module; tests/clients/parity.mjs compares what is answered" },
   { match: /^(function(\|.*)?|fcall|fcall_ro)$/, reason: "they need libraries; tests/transcripts/functions.transcript has them" },
+  { match: /^(dumppart|dumpupto)$/, reason: "only Cachelet has them; tests/js/run-large-backups.mjs checks them" },
   { match: /^json\./, reason: "tests/js/run-json-oracle.mjs compares them with RedisJSON" },
   { match: /^(eval|evalsha|script)/, reason: "programs are compared by the suite of Lua" },
   { match: /^(object|xgroup|xinfo|pubsub)$/, reason: "a container; its subcommands are generated" },

@@ -52,7 +52,8 @@ export default (test) => {
     for (const [name, arity, flags, , , , , , keys] of commands) {
       const words = name.split("|");
       const [{ error }] = await post("/pipeline", [[...words, ...Array(Math.abs(arity) - words.length).fill("0")]]);
-      const isRead = [...flags].includes("readonly") && ([...keys].length > 0 || name.endsWith("|help"));
+      // DUMPPART leaves state on the server.
+      const isRead = [...flags].includes("readonly") && [...keys].length > 0 && name !== "dumppart";
       if (!name.endsWith("|help")) t.equal(isRefused(error), !isRead && !others.includes(name), `${name}: ${error}`);
     }
   });

@@ -1,0 +1,139 @@
+// Sends a large key as ordinary commands of bounded size, so that the target never holds it twice.
+//
+// The commands build a temporary key, which is renamed once it is complete. On a server it has a TTL, so an interrupted
+// import cleans up after itself.
+import { createHash, randomInt } from "node:crypto";
+import type { Cachelet } from "../../client/client.js";
+import { keySlot, keysOf } from "../../client/scatter.js";
+import { ReplyError } from "../../errors/index.js";
+import { FILE_COMMANDS } from "../../generated/numbers.js";
+import { ask, type Item, type Runner, textOf } from "../../redis-files/items.js";
+import { type Arg, concat, Decoder, type Reply } from "../../resp/codec.js";
+import { encode } from "../../resp/text.js";
+
+/** The commands of one request have about this many bytes. */
+const BATCH_BYTES = 512 << 10;
+
+/** The temporary key expires this long after the last request. */
+const TEMPORARY_TTL_MS = 120_000;
+
+/** Allows for a server whose clock is ahead, when a key that is about to expire is missing. */
+export const CLOCK_MARGIN_MS = 60_000;
+
+/** A temporary name starts with this much of the key, so that ACL key patterns usually match it. */
+const PREFIX_BYTES = 64;
+
+const LOST =
+  "ERR the incomplete key was evicted, expired or overwritten on the target. Raise maxmemory, and run one import at a time";
+const EXISTS = "BUSYKEY Target key name already exists.";
+
+/** A name in the key's hash slot. It is always the same, so a repeated import replaces what the last one left behind. */
+export function temporaryName(key: Uint8Array): Uint8Array {
+  const digest = createHash("sha256").update(key).digest("hex").slice(0, 16);
+  const [prefix, slot] = [concat([key.subarray(0, PREFIX_BYTES), encode(`:importing:${digest}:`)]), keySlot(key)];
+  for (let number = 0; ; number++) {
+    const name = concat([prefix, encode(String(number))]);
+    if (keySlot(name) === slot) return name;
+  }
+}
+
+/**
+ * The commands that rebuild a key of `source` without its TTL, encoded, or none if it is missing or too small to split.
+ * They are collected without yielding, because a field that expired in between would change the key.
+ */
+export function encodedCommands(source: Cachelet, { db, key }: Pick<Item, "db" | "key">): Uint8Array[] {
+  const request = concat([new Uint8Array(Uint32Array.of(db).buffer), key]);
+  const pieces: Uint8Array[] = [];
+  for (let piece; (piece = source.instance.door.file(FILE_COMMANDS, request)).length > 0;) pieces.push(piece);
+  return pieces;
+}
+
+/** Decodes the result of {@link encodedCommands} into batches for the key `name`. The first batch is one command. */
+export function* batchesOf(pieces: readonly Uint8Array[], name: Uint8Array): Generator<Arg[][]> {
+  let [batch, bytes]: [Arg[][], number] = [[], BATCH_BYTES];
+  for (const piece of pieces) {
+    const decoder = new Decoder().reset(piece);
+    decoder.binary = true;
+    while (decoder.at < piece.length) {
+      const start = decoder.at;
+      const args = decoder.read() as Uint8Array[];
+      if (textOf(args[0]) === "PEXPIREAT") continue;
+      args[keysOf(args)[0]!] = name;
+      batch.push(args);
+      if ((bytes += decoder.at - start) < BATCH_BYTES) continue;
+      yield batch;
+      [batch, bytes] = [[], 0];
+    }
+  }
+  if (batch.length > 0) yield batch;
+}
+
+/** Gives the complete temporary key the TTL of the real one. */
+export const expiryCommand = (name: Uint8Array, { expireAt }: Item): Arg[] =>
+  expireAt === "0" ? ["PERSIST", name] : ["PEXPIREAT", name, expireAt];
+
+export interface SendOptions {
+  replace: boolean;
+  /** Deletes the key that is replaced first, because the target has no room for both values. */
+  deletesFirst: boolean;
+}
+
+/** Returns the error with which the target refused the key, if it did. The temporary key is then deleted. */
+export async function sendLargeKey(
+  target: Runner,
+  item: Item,
+  pieces: readonly Uint8Array[],
+  options: SendOptions,
+): Promise<ReplyError | undefined> {
+  const name = temporaryName(item.key);
+  try {
+    await build(target, item, name, pieces, options);
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof ReplyError)) throw error;
+    await target.run(item.db, [["UNLINK", name]]);
+    return error;
+  }
+}
+
+async function build(
+  target: Runner,
+  item: Item,
+  name: Uint8Array,
+  pieces: readonly Uint8Array[],
+  { replace, deletesFirst }: SendOptions,
+): Promise<void> {
+  const { db, key, expireAt } = item;
+  const run = async (...commands: Arg[][]): Promise<Reply[]> => {
+    const replies = await target.run(db, commands);
+    const error = replies.find((reply) => reply instanceof ReplyError);
+    if (error) throw error;
+    return replies;
+  };
+  await run(["UNLINK", name]);
+  if (deletesFirst) await run(["UNLINK", key]);
+  // If the key is evicted, the next command recreates a fragment of it. The expiration time exposes that, because a
+  // fragment has none. Its random part also exposes another import of the same key.
+  const readDeadline = ["PEXPIRETIME", name];
+  let deadline: Reply | undefined = -1;
+  for (const batch of batchesOf(pieces, name)) {
+    const renew = ["PEXPIRE", name, TEMPORARY_TTL_MS + randomInt(TEMPORARY_TTL_MS / 4)];
+    const [found, , renewed] = (await run(...batch, readDeadline, renew, readDeadline)).slice(-3);
+    if (found !== deadline || renewed === -2) throw new ReplyError(LOST);
+    deadline = renewed;
+  }
+  const commands = [readDeadline, expiryCommand(name, item), [replace ? "RENAME" : "RENAMENX", name, key]];
+  const [found, expiry, renamed] = await target.run(db, commands);
+  const error = [found, expiry].find((reply) => reply instanceof ReplyError);
+  if (error) throw error;
+  if (found !== deadline) {
+    if (renamed !== 0 && !(renamed instanceof ReplyError)) await ask(target, db, "UNLINK", key);
+    throw new ReplyError(LOST);
+  }
+  if (renamed === 0) throw new ReplyError(EXISTS);
+  if (!(renamed instanceof ReplyError)) return;
+  const hasExpired = expireAt !== "0" && Number(expireAt) <= Date.now() + CLOCK_MARGIN_MS;
+  if (!hasExpired || !renamed.message.includes("no such key")) throw renamed;
+  // Like RESTORE with a time in the past.
+  if (replace) await run(["UNLINK", key]);
+}

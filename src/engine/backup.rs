@@ -1,0 +1,134 @@
+//! The commands with which `cachelet export` reads values of any size in replies of bounded size.
+//!
+//! ```text
+//! DUMPUPTO key 4096      ->  [payload, expiration time], or the size of a larger value
+//! DUMPPART key 0         ->  [cursor, type and first bytes, expiration time, RDB version]
+//! DUMPPART key cursor    ->  [cursor, next bytes]                   until the cursor is 0
+//! ```
+//!
+//! The parts form a DUMP payload without its version and checksum. Their state belongs to the keyspace and not to a
+//! session, so a client may reconnect between two parts. Neither command counts as a use of the key.
+
+use super::{Call, Engine, PowerHandler};
+use crate::bytes::number::parse_i64;
+use crate::commands::{Handled, Outcome};
+use crate::keyspace::ReadError;
+use crate::rdb::{estimated_size, part_encoder, try_dump, type_and_version, UNIT};
+use crate::resp::Fault;
+
+/// The size of a part, which is also the most that DUMPUPTO returns.
+const MAX_PART: usize = 1 << 20;
+const MIN_PART: usize = UNIT / 4;
+
+/// A part takes at most this fraction of the memory that is left.
+const PART_SHARE: usize = 8;
+
+crate::commands! {
+    /// The commands for backups.
+    pub static TABLE: PowerHandler, group "generic";
+
+    /// Serializes the next part of a value, for cachelet export.
+    "dumppart" {
+        since "7.4.0", cost "O(N) for N bytes of the part", flags [READONLY NOSCRIPT],
+        args "key@RO.access cursor:int",
+        reply "any",
+        tips "nondeterministic_output",
+        marks [NO_METHOD],
+        run dump_part,
+    }
+    /// Serializes a small value or reports the size of a large one, for cachelet export.
+    "dumpupto" {
+        since "7.4.0", cost "O(N) for N bytes of the reply", flags [READONLY NOSCRIPT],
+        args "key@RO.access max-bytes:int",
+        reply "any",
+        tips "nondeterministic_output",
+        marks [NO_METHOD],
+        run dump_up_to,
+    }
+}
+
+/// The most bytes of a value in one reply. Replies count towards `maxmemory`, so they shrink as it gets near.
+fn part_size(engine: &Engine) -> usize {
+    let Some(usage) = engine.memory.usage() else { return MAX_PART };
+    let below_maxmemory = match engine.memory.limit() {
+        0 => usize::MAX,
+        limit => (limit + engine.keyspace.tracker.held()).saturating_sub(usage.used),
+    };
+    (usage.free().min(below_maxmemory) / PART_SHARE).clamp(MIN_PART, MAX_PART)
+}
+
+fn count(argument: &[u8]) -> Result<u64, Fault> {
+    parse_i64(argument).and_then(|number| u64::try_from(number).ok()).ok_or(Fault::NotInteger)
+}
+
+fn dump_up_to(engine: &mut Engine, mut call: Call) -> Handled {
+    let (key, db) = (call.args.at(1), engine.caller(&call).db);
+    let limit = count(call.args.at(2))?.min(part_size(engine) as u64) as usize;
+    let mut keys = engine.keyspace.keys(db);
+    let mut reply = call.reply();
+    let Some(entry) = keys.peek(key) else {
+        reply.null();
+        return Ok(Outcome::Done);
+    };
+    let size = estimated_size(entry);
+    match (size <= limit).then(|| try_dump(entry.value(), limit)).flatten() {
+        Some(payload) => {
+            reply.array(2);
+            reply.bulk(&payload);
+            reply.int(entry.expire_at().unwrap_or(-1));
+        }
+        None => reply.int(size as i64),
+    }
+    Ok(Outcome::Done)
+}
+
+fn dump_part(engine: &mut Engine, mut call: Call) -> Handled {
+    let (key, mut cursor, limit) = (call.args.at(1), count(call.args.at(2))?, part_size(engine));
+    let session = engine.caller(&call);
+    let db = session.db;
+    // A reading can hold memory and displace another one. Read-only sessions cannot list keys to export them anyway.
+    if session.is_read_only {
+        return Err(Fault::Text("NOPERM A read-only session cannot run the 'dumppart' command"));
+    }
+    let mut header = None;
+    if cursor == 0 {
+        let mut keys = engine.keyspace.keys(db);
+        header = keys.peek(key).map(|entry| (type_and_version(entry.value()), entry.expire_at()));
+        let Some(begun) = header.and_then(|_| engine.keyspace.begin_reading(db, key, part_encoder())) else {
+            call.reply().null();
+            return Ok(Outcome::Done);
+        };
+        cursor = begun;
+    }
+    let mut read = |limit| engine.keyspace.read_part((db, key), cursor, limit).map_err(fault_of);
+    let part = match read(limit)? {
+        // Free memory may be too fragmented for a large part.
+        None => read(MIN_PART)?,
+        part => part,
+    };
+    let Some((mut part, next)) = part else {
+        engine.keyspace.tracker.readings.end(cursor);
+        return Err(Fault::NO_MEMORY);
+    };
+    let mut reply = call.reply();
+    reply.array(if header.is_some() { 4 } else { 2 });
+    reply.bulk(next.to_string().as_bytes());
+    if let Some(((kind, _), _)) = header {
+        part.bytes.insert(0, kind);
+    }
+    reply.bulk(&part.bytes);
+    if let Some(((_, version), expire_at)) = header {
+        reply.int(expire_at.unwrap_or(-1));
+        reply.int(version.into());
+    }
+    Ok(Outcome::Done)
+}
+
+fn fault_of(error: ReadError) -> Fault {
+    Fault::Text(match error {
+        ReadError::Unknown => "NOCURSOR The cursor is unknown or has expired. Start again with cursor 0",
+        ReadError::NoMemory => {
+            "OOM The key was written while it was being exported, and there is no memory to keep its previous value"
+        }
+    })
+}

@@ -1,0 +1,152 @@
+//! Writes a keyspace to a file while commands run between the pieces, without a copy of any key that is not written.
+
+use super::super::parts::reserve_piece;
+use super::super::{crc64, estimated_size, part_encoder, Progress, Writer, UNIT};
+use super::ops;
+use super::write::{FileWriter, KeyHeaders};
+use crate::keyspace::{Entry, Keyspace, ReadCursor, SEGMENTS};
+use crate::memory::room_for;
+
+/// Why a file cannot be continued.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ExportError {
+    /// There is no memory for the next piece.
+    NoMemory,
+    /// A key was written while its value was incomplete in the file, and the rest of that value is not available.
+    Changed,
+}
+
+/// Writes every key once, each in a state that it really had. Without writes in between, that is one instant.
+#[derive(Default)]
+pub struct LiveWriter {
+    writer: Writer,
+    keys: KeyHeaders,
+    sum: u64,
+    has_header: bool,
+    is_complete: bool,
+    /// The database, segment and hash position at which the walk continues.
+    walk: (usize, usize, u64),
+    /// Keys that the walk has passed but that did not fit into their piece, and their database.
+    queue: Vec<Vec<u8>>,
+    db: usize,
+    /// The key whose value is incomplete in the file.
+    current: Option<(Vec<u8>, ReadCursor)>,
+}
+
+fn is_live(space: &Keyspace, entry: &Entry) -> bool {
+    entry.expire_at().is_none_or(|at| at > space.now())
+}
+
+impl LiveWriter {
+    /// The next piece, of about `limit` bytes, or an empty one at the end. An error is final.
+    pub fn next(&mut self, space: &mut Keyspace, limit: usize) -> Result<Vec<u8>, ExportError> {
+        if !std::mem::replace(&mut self.has_header, true) {
+            self.writer = FileWriter::begin_file(space);
+        }
+        let mut is_last = false;
+        while !self.is_complete && self.writer.bytes().len() < limit {
+            if let Some((key, cursor)) = self.current.take() {
+                self.continue_value(space, key, cursor, limit)?;
+            } else if let Some(key) = self.queue.pop() {
+                self.begin_value(space, key)?;
+            } else if self.walk.0 < space.databases() {
+                self.walk_on(space, limit).ok_or(ExportError::NoMemory)?;
+            } else {
+                self.writer.byte(ops::EOF);
+                (self.is_complete, is_last) = (true, true);
+            }
+        }
+        self.sum = crc64(self.sum, self.writer.bytes());
+        if is_last {
+            self.writer.raw(&self.sum.to_le_bytes());
+        }
+        Ok(self.writer.take())
+    }
+
+    /// Releases what the keyspace holds for an unfinished file.
+    pub fn cancel(self, space: &mut Keyspace) {
+        if let Some((_, cursor)) = self.current {
+            space.tracker.readings.end(cursor);
+        }
+    }
+
+    /// Writes the small keys of the next hash table while the piece has room, and queues the others.
+    fn walk_on(&mut self, space: &Keyspace, limit: usize) -> Option<()> {
+        let (db, segment, from) = self.walk;
+        let (entries, next) = space.entries_from(db, segment, from);
+        let mut queue = Vec::new();
+        for entry in entries.into_iter().filter(|entry| is_live(space, entry)) {
+            if self.writer.bytes().len() >= limit || !self.write_small(space, db, entry)? {
+                let mut key = room_for(entry.key().len())?;
+                key.extend_from_slice(entry.key());
+                queue.push(key);
+            }
+        }
+        (self.queue, self.db) = (queue, db);
+        self.walk = match next {
+            Some(next) => (db, segment, next),
+            None if segment + 1 == SEGMENTS || space.database(db).is_empty() => (db + 1, 0, 0),
+            None => (db, segment + 1, 0),
+        };
+        Some(())
+    }
+
+    /// Writes a key unless its value is large. Returns whether it did, or `None` if there is no memory.
+    fn write_small(&mut self, space: &Keyspace, db: usize, entry: &Entry) -> Option<bool> {
+        if estimated_size(entry) > UNIT / 2 {
+            return Some(false);
+        }
+        self.reserve(entry)?;
+        let (start, keys) = (self.writer.bytes().len(), self.keys.clone());
+        self.keys.write(&mut self.writer, space, db, entry);
+        // The size is only an estimate.
+        let limit = self.writer.bytes().len() + UNIT / 2;
+        let is_whole = self.writer.value_piece(entry.value(), &mut Progress::default(), limit);
+        if !is_whole {
+            self.writer.buffer().truncate(start);
+            self.keys = keys;
+        }
+        Some(is_whole)
+    }
+
+    /// Reserves ahead, so that a piece of many small keys is not moved for each of them.
+    fn reserve(&mut self, entry: &Entry) -> Option<()> {
+        let (out, needed) = (self.writer.buffer(), entry.key().len() + UNIT / 2);
+        let has_room = out.capacity() - out.len() >= needed + 2 * UNIT;
+        (has_room || reserve_piece(out, needed + 2 * UNIT).or_else(|| reserve_piece(out, needed)).is_some())
+            .then_some(())
+    }
+
+    fn begin_value(&mut self, space: &mut Keyspace, key: Vec<u8>) -> Result<(), ExportError> {
+        let Some(entry) = space.find(self.db, &key).filter(|entry| is_live(space, entry)) else { return Ok(()) };
+        if !self.write_small(space, self.db, entry).ok_or(ExportError::NoMemory)? {
+            self.reserve(entry).ok_or(ExportError::NoMemory)?;
+            self.keys.write(&mut self.writer, space, self.db, entry);
+            self.current = space.begin_reading(self.db, &key, part_encoder()).map(|cursor| (key, cursor));
+        }
+        Ok(())
+    }
+
+    fn continue_value(
+        &mut self,
+        space: &mut Keyspace,
+        key: Vec<u8>,
+        cursor: ReadCursor,
+        limit: usize,
+    ) -> Result<(), ExportError> {
+        let limit = (limit - self.writer.bytes().len()).min(UNIT);
+        let read = space.read_part((self.db, &key), cursor, limit).map_err(|_| ExportError::Changed)?;
+        let Some((part, next)) = read else {
+            self.current = Some((key, cursor));
+            return Err(ExportError::NoMemory);
+        };
+        self.current = (!part.is_last).then_some((key, next));
+        if self.writer.bytes().is_empty() {
+            *self.writer.buffer() = part.bytes;
+        } else {
+            reserve_piece(self.writer.buffer(), part.bytes.len()).ok_or(ExportError::NoMemory)?;
+            self.writer.raw(&part.bytes);
+        }
+        Ok(())
+    }
+}

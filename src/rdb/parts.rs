@@ -1,0 +1,80 @@
+//! Encodes values for backups and MIGRATE, where running out of memory must be an error.
+
+use super::{seal, version_for, Progress, Writer, DUMPS, FOOTER, UNIT};
+use crate::keyspace::{Entry, Part, PartEncoder, ValueRef};
+use crate::memory::{certainly_fits, leaving, reserve_urgently};
+
+/// Elements from which the size of a large set is estimated.
+const SAMPLES: usize = 16;
+
+/// The most by which a piece exceeds its limit.
+const EXCESS: usize = UNIT + UNIT / 8;
+
+/// Makes room for `limit` more bytes and the excess of a piece. A small piece may use the allocator's reserve, so that a
+/// full database can still be exported.
+pub(super) fn reserve_piece(out: &mut Vec<u8>, limit: usize) -> Option<()> {
+    let more = limit + EXCESS;
+    if out.capacity() - out.len() >= more || certainly_fits(2 * (out.len() + more)) {
+        return Some(());
+    }
+    match out.len() + limit <= 2 * UNIT {
+        true => reserve_urgently(out, more).then_some(()),
+        false => leaving(more, || out.try_reserve_exact(more).ok()),
+    }
+}
+
+/// Lends the compressor of DUMP to `work`, and returns what it wrote.
+fn with_writer<T>(work: impl FnOnce(&mut Writer) -> Option<T>) -> Option<(Vec<u8>, T)> {
+    DUMPS.with_borrow_mut(|writer| {
+        let result = work(writer);
+        let bytes = writer.take();
+        result.map(|result| (bytes, result))
+    })
+}
+
+/// An encoder of a value without its type. The value must be the same at every call.
+pub fn part_encoder() -> PartEncoder {
+    let mut progress = Progress::default();
+    Box::new(move |value, limit| {
+        let (bytes, is_last) = with_writer(|writer| {
+            reserve_piece(writer.buffer(), limit)?;
+            Some(writer.value_piece(value, &mut progress, limit))
+        })?;
+        Some(Part { bytes, is_last })
+    })
+}
+
+/// The RDB type of a value, and the oldest version that has it.
+pub fn type_and_version(value: ValueRef) -> (u8, u16) {
+    let mut writer = Writer::new();
+    writer.kind(value);
+    (writer.bytes()[0], version_for(writer.bytes()[0]))
+}
+
+/// About the larger of a value's size in memory and its uncompressed encoding.
+pub fn estimated_size(entry: &Entry) -> usize {
+    match entry.value() {
+        #[cfg(feature = "json")]
+        ValueRef::Json(document) => entry.footprint(SAMPLES).max(document.size().text),
+        _ => entry.footprint(SAMPLES),
+    }
+}
+
+/// The DUMP payload of a value, unless it has more than about `limit` bytes or does not fit in memory.
+pub fn try_dump(value: ValueRef, limit: usize) -> Option<Vec<u8>> {
+    let (mut payload, ()) = with_writer(|writer| {
+        let mut progress = Progress::default();
+        writer.kind(value);
+        loop {
+            // The buffer grows by half, so that copying takes linear time.
+            let length = writer.bytes().len();
+            let more = (length / 2).max(UNIT).min(limit.checked_sub(length).filter(|&left| left > 0)?);
+            reserve_piece(writer.buffer(), more + FOOTER)?;
+            if writer.value_piece(value, &mut progress, length + more) {
+                return Some(());
+            }
+        }
+    })?;
+    seal(&mut payload);
+    Some(payload)
+}
