@@ -110,13 +110,18 @@ export function* fillPipelines({ group, key, count, size, first, order, batch, f
   }
 }
 
-/** The pipelines that create the many keys of a `populate` step. */
-export function* populatePipelines({ group, prefix, first, count, size, ttl }) {
+/** The pipelines that create the many keys of a `populate` step. Each key and field draws its TTL from `ttls`. */
+export function* populatePipelines({ group, prefix, first, count, size, ttls }) {
+  const random = new Random(first);
   const write = (index) => {
-    const key = prefix + index;
-    if (group === "string") return [["SET", key, bytes(index, size), ...(ttl ? ["PX", String(ttl + index)] : [])]];
-    const commands = ADD[group](key, range(4), size >> 2);
-    return ttl ? [...commands, ["PEXPIRE", key, String(ttl + index)]] : commands;
+    const [key, ttl] = [prefix + index, random.pick(ttls)];
+    if (group === "string") return [["SET", key, bytes(index, size), ...(ttl ? ["PX", String(ttl)] : [])]];
+    const fields = group === "hash" ? range(4, (at) => [member(at, fieldSize(size >> 2)), random.pick(ttls)]) : [];
+    const expirations = fields
+      .filter(([, ms]) => ms)
+      .map(([field, ms]) => ["HPEXPIRE", key, String(ms), "FIELDS", "1", field]);
+    if (ttl) expirations.push(["PEXPIRE", key, String(ttl)]);
+    return [...ADD[group](key, range(4), size >> 2), ...random.shuffled(expirations)];
   };
   const indexes = range(count, (at) => first + at);
   for (const part of batches(indexes, Math.ceil(Math.min(100, 100_000 / size)))) yield part.flatMap(write);

@@ -12,8 +12,7 @@ import { ask, askAll } from "./wire.mjs";
 const MAX_ROUNDS = 1000;
 const ROUND_MS = 100;
 
-/** Reads each target, and returns the first one that is there. */
-async function findReadable(connection, targets) {
+async function assertUnreadable(connection, targets, where = "") {
   for (const part of batches(targets, 100)) {
     const reads = part.flatMap(({ db, key, fields }) =>
       (fields ? [...batches(fields, 200)].map((some) => ["HMGET", key, ...some]) : [["EXISTS", key]]).map((argv) => ({
@@ -27,10 +26,14 @@ async function findReadable(connection, targets) {
         const { value } = replies[2 * index + 1];
         return argv[0] === "EXISTS" ? value !== "0" : value.some((item) => item !== null);
       });
-      if (at >= 0) return some[at].argv;
+      if (at < 0) continue;
+      const { argv } = some[at];
+      throw new Failure(
+        `readable after its deadline${where}: ${argv[0]}`,
+        `${excerpt(argv.join(" "))} returns ${excerpt(replies[2 * at + 1].text)}`,
+      );
     }
   }
-  return undefined;
 }
 
 export class Expiry {
@@ -78,24 +81,18 @@ export class Expiry {
     const { subject, redis } = world;
     if (this.#due.length === 0) return;
     const expired = await this.#stillMissing(this.#due.splice(0));
-    const hashes = expired.filter(({ isLast }) => isLast).map(({ db, key }) => ({ db, key }));
-    const due = [...expired, ...hashes];
-    for (const connection of copy ? [copy, subject.control] : [subject.control]) {
-      // As in Redis, a replica keeps a hash whose fields have all expired.
-      const readable = await findReadable(connection, connection === copy ? expired : due);
-      const where = connection === copy ? " on the replica" : "";
-      if (readable)
-        throw new Failure(`readable after its deadline${where}: ${readable[0]}`, excerpt(readable.join(" ")));
-    }
-    if (redis)
-      await askAll(
-        redis.control,
-        due.flatMap(({ db, key, fields }) => [
-          ["SELECT", db],
-          ["EXISTS", key],
-          ...(fields ? [["EVAL", "redis.pcall('HRANDFIELD', KEYS[1])", 1, key]] : []),
-        ]),
-      );
+    if (copy) await assertUnreadable(copy, expired, " on the replica");
+    await assertUnreadable(subject.control, expired);
+    // A hash exists until its last field is reclaimed, which HRANDFIELD does for all of them.
+    const reclaim = expired.flatMap(({ db, key, fields }) => [
+      ["SELECT", String(db)],
+      [fields ? "HRANDFIELD" : "EXISTS", key],
+    ]);
+    if (reclaim.length > 0) for (const side of [subject, redis]) await side?.control.send(reclaim);
+    await assertUnreadable(
+      subject.control,
+      expired.filter(({ isLast }) => isLast).map(({ db, key }) => ({ db, key })),
+    );
     await world.absorbEvictions("expiration");
   }
 
@@ -165,9 +162,11 @@ export class Expiry {
       simulation.now += ROUND_MS;
       await simulation.step();
       this.#world.replica?.deliver();
+      // Looking at a hash reclaims some of its fields too.
+      if (round % 3 < 2) continue;
       const actual = await sizes(subject.control);
       if (actual.every((size, at) => size <= expected[at])) return;
-      if (round === MAX_ROUNDS)
+      if (round >= MAX_ROUNDS)
         throw new Failure(
           "expired data is not reclaimed",
           `There are ${actual} keys and fields instead of ${expected}`,

@@ -74,9 +74,10 @@ function settingsOf(seed, random, featured) {
 class Planner {
   #elements = 0;
   #keys = 0;
+  #jump = -1;
 
   constructor(random, settings, groups, generator, isAboutExpiry) {
-    Object.assign(this, { random, settings, groups, generator });
+    Object.assign(this, { random, settings, groups, generator, isAboutExpiry });
     this.capacity = settings.memoryLimit || UNLIMITED_CAPACITY;
     // Keys with the same element size have members in common.
     this.sizes = range(2, () => random.pick([0, 8, 8, 20, random.logUniform(8, 1000), random.logUniform(8, MB / 4)]));
@@ -121,15 +122,22 @@ class Planner {
   populate() {
     const { random, settings } = this;
     const bytes = (settings.maxmemory || this.capacity) * random.pick([0.05, 0.3, 0.5, 0.8, 1.1]);
-    const size = random.logUniform(Math.ceil(bytes / MAX_KEYS_PER_STEP / 2), 100_000);
-    const count = Math.min(Math.ceil(bytes / (size + 60)), MAX_KEYS_PER_STEP);
+    const group = random.pick(
+      this.isAboutExpiry ? ["string", "hash", "hash"] : ["string", "string", "string", "list", "hash"],
+    );
+    const maxCount = group === "string" ? MAX_KEYS_PER_STEP : MAX_KEYS_PER_STEP / 4;
+    const size = random.logUniform(
+      this.isAboutExpiry ? 1 : Math.ceil(bytes / maxCount / 2),
+      this.isAboutExpiry ? 1000 : 100_000,
+    );
+    const count = this.isAboutExpiry ? random.logUniform(5, 200) : Math.min(Math.ceil(bytes / (size + 60)), maxCount);
     const prefix = random.pick(["key:", "key:", "{tag}:"]);
     const first = this.#keys;
     this.#keys += count;
     this.generator.otherKeys.push(...range(4, () => prefix + (first + random.below(count))));
-    const ttl = settings.policy.startsWith("volatile") && random.percent(80) ? 10 * DURATIONS_MS.at(-1) : this.#ttl();
-    const group = random.pick(["string", "string", "string", "list", "hash"]);
-    return { kind: "populate", group, prefix, first, count, size, ttl };
+    const isEvictable = settings.policy.startsWith("volatile") && !this.isAboutExpiry && random.percent(80);
+    const ttls = isEvictable ? [10 * DURATIONS_MS.at(-1)] : range(4, () => this.#ttl());
+    return { kind: "populate", group, prefix, first, count, size, ttls };
   }
 
   /** Feeds the elements of a key back to the engine, in the order in which the engine returns them. */
@@ -152,24 +160,25 @@ class Planner {
     const { random, generator } = this;
     const next = () => generator.named(name ?? random.pick(generator.commands).name);
     const first = next();
-    // A blocking command returns at once in a transaction or script. The async client would run it outside a raw MULTI.
-    const nonBlocking = this.settings.store === "shared log" ? "eval" : "multi";
+    // Inside a transaction, a blocking command returns at once.
     const blocks = (argv) =>
       declarationOf(argv).flags.includes("blocking") &&
       (!/^x/i.test(argv[0]) || argv.some((arg) => /^block$/i.test(arg)));
     // The members that SPOP chooses can be mirrored only between requests.
     const standsAlone = (argv) => /^(?:spop|select)$/i.test(argv[0]);
     if (standsAlone(first) || !random.percent(this.compoundPercent))
-      return { kind: "request", form: blocks(first) ? nonBlocking : "plain", commands: [first] };
+      return { kind: "request", form: blocks(first) ? "multi" : "plain", commands: [first] };
     const commands = [first, ...range(random.below(4), next).filter((argv) => !standsAlone(argv))];
-    const form = commands.some(blocks) ? nonBlocking : random.pick(["multi", "multi", "eval", "fcall"]);
+    const form = commands.some(blocks) ? "multi" : random.pick(["multi", "multi", "eval", "fcall"]);
     return { kind: "request", form, commands };
   }
 
   clock() {
     const { random } = this;
-    const ms = random.pick(DURATIONS_MS.slice(0, random.pick([3, 5, 7]))) + random.pick([-1, 1, 1]);
-    return { kind: "clock", ms, expiry: random.pick(["lazy", "lazy", "read", "active"]) };
+    // Jumps mostly grow, so that deadlines pass one after another instead of all at once.
+    this.#jump = random.percent(70) ? (this.#jump + 1) % DURATIONS_MS.length : random.below(3);
+    const ms = DURATIONS_MS[this.#jump] + random.pick([-1, 1, 1]);
+    return { kind: "clock", ms, expiry: random.pick(["lazy", "lazy", "read", "active", "active"]) };
   }
 
   #downtime() {
@@ -242,7 +251,7 @@ export function planOf(seed, references) {
   const weights = {
     request: 100,
     fill: isAboutExpiry ? 12 : random.pick([3, 6]),
-    populate: isAboutExpiry ? 0 : random.pick([0, 0.5]),
+    populate: isAboutExpiry ? 1 : random.pick([0, 0.5]),
     transfer: random.pick([0, 1, 4]),
     clock: random.pick(isAboutExpiry ? [8, 20] : [0, 3]),
     background: random.pick([0, 3]),
@@ -252,7 +261,7 @@ export function planOf(seed, references) {
     replica: settings.replicaLimit === null ? 0 : 1.5,
   };
   const steps = [
-    ...(random.percent(isAboutExpiry ? 15 : 65) ? [planner.populate()] : []),
+    ...(random.percent(70) ? [planner.populate()] : []),
     ...planner.groups.flatMap((group) => range(1 + random.below(2), () => planner.fill(group))),
     ...featured.map(({ name }) => planner.request(name)),
     ...range(random.pick([60, 120, 200]) * (isAboutExpiry ? 2 : 1), () => planner[random.weighted(weights)]()),

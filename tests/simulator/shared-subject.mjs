@@ -3,7 +3,7 @@ import { built } from "../js/memory-rule/build.mjs";
 import { FakeKv } from "../support/fake-kv.mjs";
 import { contentsOfBackup } from "./backup.mjs";
 import { limitsOf } from "./subject.mjs";
-import { Reply } from "./wire.mjs";
+import { OVERSIZED, Reply } from "./wire.mjs";
 
 const { openShared } = await built("deno/index.js");
 const { loadEngine } = await built("platform/node.js");
@@ -24,15 +24,30 @@ function respOf(value) {
   return `%${entries.length}\r\n${entries.flat().map(respOf).join("")}`;
 }
 
+function errorReply(error) {
+  if (error.message.startsWith("out of memory for a request")) return new Error(OVERSIZED.slice(1));
+  if (error.name !== "ReplyError") throw error;
+  return error;
+}
+
 function connectionTo(db) {
   const client = db.client().binary();
-  const call = (argv) =>
-    client.call(argv[0], ...argv.slice(1).map((arg) => Buffer.from(arg, "latin1"))).catch((error) => {
-      if (error.message.startsWith("out of memory for a request")) return new Error(`OOM ${error.message}`);
-      if (error.name !== "ReplyError") throw error;
-      return error;
-    });
-  return { send: async (commands) => (await Promise.all(commands.map(call))).map((value) => new Reply(respOf(value))) };
+  const argsOf = ([name, ...args]) => [name, ...args.map((arg) => Buffer.from(arg, "latin1"))];
+  async function transaction(commands) {
+    const multi = client.multi();
+    for (const argv of commands.slice(1, -1)) multi.call(...argsOf(argv));
+    const result = await multi.exec({ keepErrors: true }).catch(errorReply);
+    // The client returns only EXEC's reply, and the first error of a queued command.
+    const isAborted = result instanceof Error;
+    const queued = isAborted ? (result.cause ?? result) : "QUEUED";
+    const last = isAborted ? new Error("EXECABORT Transaction discarded because of previous errors.") : result;
+    return ["OK", ...commands.slice(2).map(() => queued), last];
+  }
+  const pipeline = (commands) => Promise.all(commands.map((argv) => client.call(...argsOf(argv)).catch(errorReply)));
+  return {
+    send: async (commands) =>
+      (await (commands[0][0] === "MULTI" ? transaction : pipeline)(commands)).map((value) => new Reply(respOf(value))),
+  };
 }
 
 export class SharedSubject {
@@ -68,6 +83,12 @@ export class SharedSubject {
   }
 
   normalize(replies) {
+    if (replies.at(-1).text.startsWith("-EXECABORT"))
+      replies = [...replies].fill(
+        replies.find(({ isError }) => isError),
+        1,
+        -1,
+      );
     const decoder = Object.assign(new Decoder(), { binary: true });
     return replies.map(({ text }) => new Reply(respOf(decoder.reset(Buffer.from(text, "latin1")).read())));
   }

@@ -37,6 +37,9 @@ export class Reply {
 /** An error reply to one of the simulator's own commands. */
 export class UnexpectedReply extends Error {}
 
+/** Stands for the RangeError of an in-process client. */
+export const OVERSIZED = "-OOM out of memory for a request";
+
 const MAX_TICKS = 10_000;
 const CHILDREN_PER_ITEM = { "*": 1, "~": 1, ">": 1, "%": 2 };
 
@@ -137,13 +140,22 @@ export class InProcessConnection {
       this.#instance.work(() => (reply = new Reply(this.#instance.door.callRaw(this.#session, args))));
     } catch (error) {
       if (!error.message.startsWith("out of memory for a request")) throw error;
-      return new Reply(`-OOM ${error.message}\r\n`);
+      return new Reply(`${OVERSIZED}\r\n`);
     }
     return reply;
   }
 
   async send(commands) {
-    return commands.map((argv) => this.#call(argv));
+    const replies = [];
+    for (const argv of commands) {
+      const isQueued = commands[0][0] === "MULTI" && replies.length > 0;
+      // The engine has not seen an oversized command, so it is up to the client to abandon the transaction.
+      if (isQueued && replies.some(({ text }) => text.startsWith(OVERSIZED))) {
+        if (argv[0] === "EXEC") this.#call(["DISCARD"]);
+        replies.push(new Reply(argv[0] === "EXEC" ? "-EXECABORT\r\n" : `${OVERSIZED}\r\n`));
+      } else replies.push(this.#call(argv));
+    }
+    return replies;
   }
 }
 

@@ -191,8 +191,10 @@ export class World {
     this.count("compared with Redis", Number(real !== undefined));
     if (this.expiry.affects(request)) {
       // Some commands see expired fields until they are reclaimed. That is allowed where Redis does the same.
+      // HLEN can be anything in between, because each access reclaims only some of them.
       if (
         verdict instanceof Failure &&
+        request.names[0] !== "hlen" &&
         real &&
         compareReplies("", request, replies, real, this.history) instanceof Failure
       )
