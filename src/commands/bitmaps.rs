@@ -10,11 +10,11 @@ mod scan;
 #[cfg(test)]
 mod tests;
 
-use super::strings::{grow, growth_limit};
+use super::strings::grow;
 use super::{Context, DataHandler, Handled, Outcome};
 use crate::bytes::number::{parse_i64, I64_TEXT};
+use crate::commands::Room;
 use crate::keyspace::{Class, Keys, Str, Value};
-use crate::memory::room_for;
 use crate::resp::{Args, Fault};
 use combine::bitop;
 use fields::{bitfield, bitfield_ro};
@@ -89,19 +89,26 @@ fn checked_offset(offset: i64, limit: usize) -> Result<u64, Fault> {
 
 /// Has `work` done on the bytes of a string that reaches at least as far as bit `last`; what it lacks of that, all
 /// of it where there is no key, is added as zeros. `work` is told whether something was.
-fn with_room<T>(keys: &mut Keys, key: &[u8], last: u64, work: impl FnOnce(&mut [u8], bool) -> T) -> Result<T, Fault> {
+fn with_room<T>(
+    keys: &mut Keys,
+    room: &mut dyn Room,
+    key: &[u8],
+    last: u64,
+    work: impl FnOnce(&mut [u8], bool) -> T,
+) -> Result<T, Fault> {
     let length = usize::try_from((last >> 3) + 1).map_err(|_| Fault::NO_MEMORY)?;
-    let growth = growth_limit(keys);
+    let is_logged = keys.records_effects();
     if let Some(held) = keys.string_mut(key)? {
         let bytes = held.into_bytes();
         let short = bytes.len() < length;
         if short {
-            grow(bytes, length, growth)?;
+            grow(bytes, length, room, is_logged)?;
             bytes.resize(length, 0);
         }
         return Ok(work(bytes, short));
     }
-    let mut bytes = room_for(length).ok_or(Fault::NO_MEMORY)?;
+    let mut bytes = Vec::new();
+    grow(&mut bytes, length, room, is_logged)?;
     bytes.resize(length, 0);
     let done = work(&mut bytes, true);
     keys.put(key, Value::Str(Str::Growing(bytes)));
@@ -117,7 +124,7 @@ fn setbit(ctx: &mut Context, args: Args) -> Handled {
         _ => return Err(BAD_BIT),
     };
     let mask = 0x80 >> (offset & 7);
-    let (was, changed) = with_room(&mut ctx.keys, key, offset, |bytes, longer| {
+    let (was, changed) = with_room(&mut ctx.keys, ctx.room, key, offset, |bytes, longer| {
         let byte = &mut bytes[(offset >> 3) as usize];
         let was = *byte & mask != 0;
         *byte = if on { *byte | mask } else { *byte & !mask };

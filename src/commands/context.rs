@@ -1,6 +1,8 @@
 //! What a data command works with, and what it may ask for.
 
+use super::size::Size;
 use crate::keyspace::Keys;
+use crate::memory::{note_shortage, Need};
 use crate::resp::{Args, Fault, Reply};
 
 /// The surroundings of one run of a data command.
@@ -15,6 +17,53 @@ pub struct Context<'e> {
     pub databases: usize,
     /// Whether a script called the command.
     pub in_script: bool,
+    /// Checks for memory beyond the command's arguments.
+    pub room: &'e mut dyn Room,
+}
+
+impl Context<'_> {
+    /// Checks for the memory of a write that changes data while it writes a reply of up to `reply` bytes.
+    pub fn reserve_with_reply(&mut self, need: &mut Need, reply: usize) -> Result<(), Fault> {
+        if let Err(fault) = self.reply.reserve(reply) {
+            note_shortage(need.clone(), 0);
+            return Err(fault);
+        }
+        if self.room.reserve(need).is_err() {
+            // The next attempt needs both at once.
+            self.reply.release();
+            note_shortage(need.piece(reply.saturating_add(256)).clone(), 0);
+            return Err(Fault::NO_MEMORY);
+        }
+        Ok(())
+    }
+}
+
+/// Lets a command check for memory that it would otherwise allocate without being able to fail.
+pub trait Room {
+    /// Succeeds if the command can allocate all of `need`. Otherwise the command must return the error without having
+    /// changed anything. The engine then makes room and runs it again, if that is possible.
+    fn reserve(&mut self, need: &Need) -> Result<(), Fault>;
+
+    /// The bytes that the engine uses, or 0 if that is not known.
+    fn used(&self) -> usize {
+        0
+    }
+
+    /// Adds the memory for effects with this many words and bytes, which the command makes with [`Keys::effect`].
+    fn add_effects(&self, _need: &mut Need, _size: Size) {}
+}
+
+/// The [`Room`] of a command that runs outside the engine's admission, and records no effects.
+pub struct PlainRoom;
+
+impl Room for PlainRoom {
+    fn reserve(&mut self, need: &Need) -> Result<(), Fault> {
+        if need.fits() {
+            return Ok(());
+        }
+        note_shortage(need.clone(), 0);
+        Err(Fault::NO_MEMORY)
+    }
 }
 
 /// What a handler leaves for the engine to do.

@@ -1,9 +1,9 @@
 //! Values as bytes: DUMP hands one out, RESTORE takes one in. The bytes are Redis' own ([`crate::rdb`]), so that
 //! keys move between Cachelet and a server either way.
 
-use super::{int, Context, DataHandler, Handled, Options, Outcome};
+use super::{int, Context, DataHandler, Handled, Options, Outcome, Size};
 use crate::keyspace::Class;
-use crate::memory::has_piece;
+use crate::memory::{grow_buffer, note_progress, Need};
 use crate::rdb;
 use crate::resp::{Args, Fault};
 
@@ -17,7 +17,6 @@ crate::commands! {
         args "key@RO.access",
         reply "raw?",
         tips "nondeterministic_output",
-        marks [GATHERS],
         run dump,
     }
     /// Creates a key from a DUMP payload.
@@ -27,6 +26,7 @@ crate::commands! {
         args "key@OW.update ttl:int serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds:int] [FREQ frequency:int]",
         reply "ok",
         also "dangerous",
+        marks [BUILDS],
         run restore,
     }
     /// Creates a key from a DUMP payload in a slot that is being imported.
@@ -36,14 +36,18 @@ crate::commands! {
         reply "ok",
         also "keyspace dangerous",
         group "server",
-        marks [NO_METHOD],
+        marks [BUILDS NO_METHOD],
         run restore,
     }
 }
 
 fn dump(ctx: &mut Context, args: Args) -> Handled {
     match ctx.keys.read(args.at(1)) {
-        Some(value) => ctx.reply.bulk(&rdb::dump(value)),
+        Some(value) => {
+            let mark = ctx.reply.defer();
+            rdb::dump_in_pieces(value, &mut |piece| ctx.reply.raw(piece)).ok_or(Fault::NO_MEMORY)?;
+            ctx.reply.fill_bulk(mark);
+        }
         None => ctx.reply.null(),
     }
     Ok(Outcome::Done)
@@ -95,13 +99,16 @@ fn restore(ctx: &mut Context, args: Args) -> Handled {
         return Err(Fault::Text("ERR Invalid TTL value, must be >= 0"));
     }
     let body = rdb::open(payload).ok_or(Fault::Text("ERR DUMP payload version or checksum are wrong"))?;
-    let version = rdb::version_of(payload);
+    let (version, before) = (rdb::version_of(payload), ctx.room.used());
     let value = rdb::restore_version(body, version, &ctx.keys.space().limits).map_err(|damage| match &damage.kind {
         kind if kind.is_unsupported() => Fault::made(format!("ERR Bad data format: {kind}")),
-        rdb::Kind::NoMemory => Fault::NO_MEMORY,
+        rdb::Kind::NoMemory => {
+            note_progress(damage.offset as usize, body.len());
+            Fault::NO_MEMORY
+        }
         _ => Fault::Text("ERR Bad data format"),
     })?;
-    let now = ctx.keys.now();
+    let (now, cost) = (ctx.keys.now(), ctx.room.used().saturating_sub(before).max(1));
     // As in Redis a sum past 64 bits comes round to the distant past.
     let expire_at = (ttl > 0).then(|| if options.absolute { ttl } else { ttl.wrapping_add(now) });
     if expire_at.is_some_and(|at| ctx.keys.is_past(at)) {
@@ -113,16 +120,30 @@ fn restore(ctx: &mut Context, args: Args) -> Handled {
     }
     // Replicas and earlier releases may not know a later version, which most values do not need.
     let is_rewritten = version > rdb::WRITTEN_FIELDS && ctx.keys.space().changes.record_effects;
-    if is_rewritten && !has_piece(3 * payload.len()) {
-        return Err(Fault::NO_MEMORY);
+    let mut rewritten = None;
+    if is_rewritten {
+        let (mut payload, mut is_complete) = (Vec::new(), true);
+        let append = &mut |piece: &[u8]| {
+            is_complete = is_complete && grow_buffer(&mut payload, piece.len());
+            payload.extend_from_slice(if is_complete { piece } else { &[] });
+        };
+        rdb::dump_in_pieces(value.view(), append).filter(|()| is_complete).ok_or(Fault::NO_MEMORY)?;
+        rewritten = Some(payload);
     }
-    let rewritten = is_rewritten.then(|| rdb::dump(value.view()));
+    // The value is allocated already. This checks that it leaves enough memory, also for its effect.
+    let (mut need, length) = (Need::storing(cost), rewritten.as_deref().unwrap_or(payload).len());
+    let is_copied = is_rewritten || expire_at.is_some() && !options.absolute;
+    ctx.room.add_effects(
+        &mut need,
+        Size { count: args.len() + 1, bytes: args.size() - payload.len() + length, longest: length },
+    );
+    ctx.room.reserve(&need)?;
     let replaced = ctx.keys.vacate(key);
     ctx.keys.put(key, value);
     if expire_at.is_some() {
         ctx.keys.set_expiry(key, expire_at);
     }
-    if is_rewritten || expire_at.is_some() && !options.absolute {
+    if is_copied {
         let at = expire_at.unwrap_or(0).to_string();
         let mut argv: Vec<&[u8]> = vec![b"RESTORE", key, at.as_bytes(), rewritten.as_deref().unwrap_or(payload)];
         argv.extend(args.iter_from(4));

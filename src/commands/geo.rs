@@ -60,7 +60,6 @@ crate::commands! {
         since "3.2.10", cost "O(N + log M) for N members in the square around the circle, M in all", flags [READONLY],
         args "key@RO.access longitude:double latitude:double radius:double unit=(M | KM | FT | MI) [WITHCOORD] [WITHDIST] [WITHHASH] [count-block=(COUNT count:int [ANY])] [order=(ASC | DESC)]",
         reply "[any]",
-        marks [GATHERS],
         run georadius_ro,
     }
     /// Returns or stores the members within a distance of a member.
@@ -77,7 +76,6 @@ crate::commands! {
         since "3.2.10", cost "O(N + log M) for N members in the square around the circle, M in all", flags [READONLY],
         args "key@RO.access member radius:double unit=(M | KM | FT | MI) [WITHCOORD] [WITHDIST] [WITHHASH] [count-block=(COUNT count:int [ANY])] [order=(ASC | DESC)]",
         reply "[any]",
-        marks [GATHERS],
         run georadiusbymember_ro,
     }
     /// Returns the members in a circle or a box around a member or a position, or in a polygon.
@@ -85,7 +83,6 @@ crate::commands! {
         since "6.2.0", cost "O(N + log M) for N members in the square around the area, M in all", flags [READONLY],
         args "key@RO.access area=(around=(from=(FROMMEMBER member | FROMLONLAT fromlonlat=(longitude:double latitude:double)) by=(circle=(BYRADIUS radius:double unit=(M | KM | FT | MI)) | box=(BYBOX width:double height:double unit=(M | KM | FT | MI)))) | BYPOLYGON polygon=(num-vertices:int longitude:double latitude:double vertex=(longitude:double latitude:double)...)) [order=(ASC | DESC)] [count-block=(COUNT count:int [ANY])] [WITHCOORD] [WITHDIST] [WITHHASH]",
         reply "[any]",
-        marks [GATHERS],
         run geosearch,
     }
     /// Stores the result of a GEOSEARCH and returns its size.

@@ -374,6 +374,8 @@ fn copy(ctx: &mut Context, args: Args) -> Handled {
         false
     } else {
         let expiry = ctx.keys.expiry(source).flatten();
+        let need = ctx.keys.peek(source).map(Entry::need_to_copy).unwrap_or_default();
+        ctx.room.reserve(&need)?;
         let value = ctx.keys.peek(source).map(Entry::to_value);
         value.is_some_and(|value| {
             let mut keys = ctx.keys.other(db);

@@ -24,6 +24,14 @@
 //! `ctx.keys.effect(&[b"SREM", key, member])` with what would. A blocking command first tries; if there is nothing,
 //! it returns `Ok(Outcome::Wait(…))` and is run again, from the start, once one of its keys was written.
 //!
+//! # Memory
+//! The engine checks beforehand that the arguments can be stored. Any other memory must follow the size of the result,
+//! not of the input keys, and the handler checks for it before it changes anything:
+//!
+//! - Write the reply directly. A write that returns data calls `ctx.reply.check()` or `ctx.reply.reserve()` first.
+//! - Collect references to elements with the `gather` module, whose allocations can fail.
+//! - Call `ctx.room.reserve()` for a new value, and for effects that are larger than the arguments.
+//!
 //! # Reply shapes
 //! `ok`, `int`, `big` (an integer beyond 2^53), `bytes`, `raw` (bytes that are no text), `double`, `bool`, `simple`, `any`; `?` behind one
 //! allows null; `[x]` an array, `[x y]` a tuple, `{x}` a map from bytes to x, `<x>` a set; `a | b` either; `a | word: b` the
@@ -33,6 +41,7 @@
 pub mod spec;
 pub mod bitmaps;
 mod context;
+mod gather;
 pub mod dump;
 pub mod geo;
 pub mod grammar;
@@ -51,6 +60,7 @@ pub mod keys;
 pub mod lists;
 mod scan;
 pub mod sets;
+mod size;
 pub mod sort;
 pub mod sorted_sets;
 pub mod streams;
@@ -59,8 +69,10 @@ pub mod strings;
 mod testing;
 
 pub use context::{
-    database, deadline, double, int, int_in, Context, DataHandler, Handled, Options, Outcome, TimeoutReply, Wait,
+    database, deadline, double, int, int_in, Context, DataHandler, Handled, Options, Outcome, PlainRoom, Room,
+    TimeoutReply, Wait,
 };
+pub use size::Size;
 
 /// The families that a build may leave out: how their commands begin that a log can have, what a person calls them, whether this build
 /// has them.

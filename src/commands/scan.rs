@@ -3,7 +3,7 @@
 use super::{int, Handled, Options, Outcome};
 use crate::bytes::number::parse_i64;
 use crate::bytes::{c_text, glob};
-use crate::resp::{Args, Fault, Reply};
+use crate::resp::{Args, Fault, Mark, Reply};
 
 /// What a command of the SCAN family iterates over, which decides its options.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,13 +68,13 @@ impl<'a> ScanOptions<'a> {
     }
 }
 
-/// Answers a cursor, and `count` elements that are written already. Scans write them aside: the cursor, which comes first, is known
-/// only in the end, and a list of them could need more memory than there is.
-pub fn answer(reply: &mut Reply, next: u64, count: usize, elements: &[u8]) -> Handled {
-    reply.array(2);
-    reply.bulk(next.to_string().as_bytes());
-    reply.array(count);
-    reply.raw(elements);
+/// Completes a reply whose `count` elements were written since the mark, by putting the cursor before them.
+pub fn answer(reply: &mut Reply, mark: Mark, next: u64, count: usize) -> Handled {
+    reply.insert(mark, &mut |reply| {
+        reply.array(2);
+        reply.bulk(next.to_string().as_bytes());
+        reply.array(count);
+    });
     Ok(Outcome::Done)
 }
 

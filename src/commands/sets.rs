@@ -4,10 +4,12 @@ mod algebra;
 #[cfg(test)]
 mod tests;
 
+use super::gather::{gather, reply_need};
 use super::scan::{answer, cursor, ScanOptions, Scanned};
-use super::{int, Context, DataHandler, Handled, Outcome};
+use super::{int, Context, DataHandler, Handled, Outcome, Room, Size};
 use crate::bytes::number::I64_TEXT;
-use crate::keyspace::{Class, Value};
+use crate::keyspace::{Class, Entry, Keys, Value, ValueRef};
+use crate::memory::{note_shortage, Need, UNCHECKED};
 use crate::resp::{Args, Fault, Reply};
 use crate::structures::listpack::Item;
 use crate::structures::set::{Limits, Set};
@@ -74,7 +76,6 @@ crate::commands! {
         args "key@RW.access.delete [count:int]",
         reply "bytes? | count: <bytes>",
         tips "nondeterministic_output",
-        marks [GATHERS],
         run spop,
     }
     /// Returns random members of a set. A negative count allows duplicates.
@@ -91,7 +92,6 @@ crate::commands! {
         args "key@RO.access...",
         reply "<bytes>",
         tips "nondeterministic_output_order",
-        marks [GATHERS],
         run sinter,
     }
     /// Returns the size of the intersection of the given sets.
@@ -99,7 +99,6 @@ crate::commands! {
         since "7.0.0", cost "O(N*M) for M sets and N members of the smallest", flags [READONLY MOVABLEKEYS],
         args "numkeys:int key@RO.access... [LIMIT limit:int]",
         reply "int",
-        marks [GATHERS],
         run sintercard,
     }
     /// Stores the intersection of the given sets and returns its size.
@@ -115,7 +114,6 @@ crate::commands! {
         args "key@RO.access...",
         reply "<bytes>",
         tips "nondeterministic_output_order",
-        marks [GATHERS],
         run sunion,
     }
     /// Stores the union of the given sets and returns its size.
@@ -131,7 +129,6 @@ crate::commands! {
         args "key@RO.access...",
         reply "<bytes>",
         tips "nondeterministic_output_order",
-        marks [GATHERS],
         run sdiff,
     }
     /// Stores the difference between the first set and the others and returns its size.
@@ -290,18 +287,54 @@ fn spop(ctx: &mut Context, args: Args) -> Handled {
     }
     let key = args.at(1);
     let mut rng = ctx.keys.space().rng.clone();
-    let popped = ctx.keys.set_mut(key)?.and_then(|set| set.pop_random(&mut rng));
+    let Some(member) = peek(&mut ctx.keys, key)?.and_then(|set| set.random(&mut rng)) else {
+        ctx.reply.null();
+        return Ok(Outcome::Done);
+    };
+    bulk(&mut ctx.reply, member);
+    let size = Size { count: 1, bytes: member.len(), longest: member.len() };
+    reserve_popped(ctx.room, &ctx.reply, key, size)?;
+    let member = member.to_vec();
     ctx.keys.space().rng = rng;
-    match popped {
-        Some(member) => {
-            ctx.reply.bulk(&member);
-            ctx.keys.modified(key, Class::SET, "spop");
-            ctx.keys.effect(&[b"SREM", key, &member]);
-            ctx.keys.remove_if_empty(key);
-        }
-        None => ctx.reply.null(),
+    if let Some(set) = ctx.keys.set_mut(key)? {
+        set.remove(&member);
     }
+    ctx.keys.modified(key, Class::SET, "spop");
+    if ctx.keys.records_effects() {
+        ctx.keys.owned_effect(vec![b"SREM"[..].into(), key.into(), member.into()]);
+    }
+    ctx.keys.remove_if_empty(key);
     Ok(Outcome::Done)
+}
+
+/// The set at `key`, without counting this as a use.
+fn peek<'k>(keys: &'k mut Keys, key: &[u8]) -> Result<Option<&'k Set>, Fault> {
+    match keys.peek(key).map(Entry::value) {
+        Some(ValueRef::Set(set)) => Ok(Some(set)),
+        Some(_) => Err(Fault::WrongType),
+        None => Ok(None),
+    }
+}
+
+/// The memory for copies of the popped members, which also serve as the effect.
+fn need_to_pop(room: &dyn Room, key: &[u8], members: Size) -> Need {
+    let (mut need, mut words) = (Need::default(), members);
+    words.add_many(2 * (members.count / EFFECT_MEMBERS + 1), key.len().max(4));
+    room.add_effects(&mut need, words);
+    if need.effect_bytes == 0 {
+        need.blocks(words.with(24), words.longest);
+    }
+    need
+}
+
+/// Checks that the reply is complete, and that there is memory to pop these members.
+fn reserve_popped(room: &mut dyn Room, reply: &Reply, key: &[u8], members: Size) -> Result<(), Fault> {
+    reply.check().inspect_err(|_| note_shortage(need_to_pop(room, key, members), 0))?;
+    if members.with(24) + key.len() <= UNCHECKED / 16 {
+        return Ok(());
+    }
+    let need = need_to_pop(room, key, members);
+    room.reserve(&need).inspect_err(|_| note_shortage(need.clone().add(&reply_need(members, 16)).clone(), 0))
 }
 
 fn spop_many(ctx: &mut Context, args: Args) -> Handled {
@@ -309,8 +342,8 @@ fn spop_many(ctx: &mut Context, args: Args) -> Handled {
     let (key, count) = (args.at(1), super::int_in(args.at(2), 0..=i64::MAX, NOT_POSITIVE)?);
     let count = usize::try_from(count).unwrap_or(usize::MAX);
     let mut rng = ctx.keys.space().rng.clone();
-    let recording = ctx.keys.space().changes.record_effects;
-    let Some(set) = ctx.keys.set_mut(key)?.filter(|_| count > 0) else {
+    let Some(set) = peek(&mut ctx.keys, key)?.filter(|_| count > 0) else {
+        ctx.keys.set_mut(key)?;
         ctx.reply.set(0);
         return Ok(Outcome::Done);
     };
@@ -318,28 +351,38 @@ fn spop_many(ctx: &mut Context, args: Args) -> Handled {
     if count >= size {
         ctx.reply.set(size);
         set.iter().for_each(|member| bulk(&mut ctx.reply, member));
+        ctx.reply.check()?;
         ctx.keys.notify(key, Class::SET, "spop");
         ctx.keys.delete(key);
         ctx.keys.dirty(size as u64 - 1);
         ctx.keys.effect(&[b"DEL", key]);
         return Ok(Outcome::Done);
     }
+    let destination = |members| need_to_pop(&*ctx.room, key, members).add(&reply_need(members, 0)).clone();
+    let (chosen, members) = gather(
+        &mut |push| set.random_distinct(&mut rng, count, &mut |member| push(member, member.len())),
+        &destination,
+    )?;
     ctx.reply.set(count);
-    let mut popped: Vec<Vec<u8>> = Vec::new();
-    set.pop_many(&mut rng, count, &limits, &mut |member| {
-        bulk(&mut ctx.reply, member);
-        if recording {
-            popped.push(member.to_vec());
-        }
-    });
+    chosen.iter().for_each(|&member| bulk(&mut ctx.reply, member));
+    reserve_popped(ctx.room, &ctx.reply, key, members)?;
+    let effect = |members: &[Item]| -> Vec<Box<[u8]>> {
+        let members = members.iter().map(|member| member.to_vec().into());
+        [b"SREM"[..].into(), key.into()].into_iter().chain(members).collect()
+    };
+    let effects: Vec<_> = chosen.chunks(EFFECT_MEMBERS).map(effect).collect();
+    drop(chosen);
     ctx.keys.space().rng = rng;
+    if let Some(set) = ctx.keys.set_mut(key)? {
+        effects.iter().flat_map(|words| &words[2..]).for_each(|member| _ = set.remove(member));
+        // Redis builds a new set if few members are left.
+        if set.len() <= count / 5 {
+            set.shrink_encoding(&limits);
+        }
+    }
     ctx.keys.modified(key, Class::SET, "spop");
     ctx.keys.dirty(count as u64 - 1);
-    for members in popped.chunks(EFFECT_MEMBERS) {
-        let mut argv: Vec<&[u8]> = vec![b"SREM", key];
-        argv.extend(members.iter().map(Vec::as_slice));
-        ctx.keys.effect(&argv);
-    }
+    effects.into_iter().for_each(|words| ctx.keys.owned_effect(words));
     Ok(Outcome::Done)
 }
 
@@ -378,7 +421,9 @@ fn srandmember(ctx: &mut Context, args: Args) -> Handled {
             // A compact form has no quick way to its nth member: lay them out once.
             let members: Vec<Item> = match set {
                 Set::Table(_) => Vec::new(),
-                compact => compact.iter().collect(),
+                compact => {
+                    gather(&mut |push| compact.iter().for_each(|member| push(member, 0)), &|_| Need::default())?.0
+                }
             };
             for _ in 0..count {
                 let member = match members.len() {
@@ -398,15 +443,15 @@ fn srandmember(ctx: &mut Context, args: Args) -> Handled {
 
 fn sscan(ctx: &mut Context, args: Args) -> Handled {
     let from = cursor(args.at(2))?;
-    let Some(set) = ctx.keys.read_set(args.at(1))? else { return answer(&mut ctx.reply, 0, 0, b"") };
+    let mark = ctx.reply.defer();
+    let Some(set) = ctx.keys.read_set(args.at(1))? else { return answer(&mut ctx.reply, mark, 0, 0) };
     let options = ScanOptions::read(args, Scanned::Set)?;
-    let (mut text, mut count) = (Vec::new(), 0);
-    let mut found = Reply::new(&mut text, ctx.reply.resp3());
+    let (found, mut count) = (&mut ctx.reply, 0);
     let next = set.scan(from, options.count, &mut |member| {
         if options.wants(member.bytes(&mut [0; I64_TEXT])) {
-            bulk(&mut found, member);
+            bulk(found, member);
             count += 1;
         }
     });
-    answer(&mut ctx.reply, next, count, &text)
+    answer(&mut ctx.reply, mark, next, count)
 }

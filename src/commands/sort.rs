@@ -1,17 +1,17 @@
 //! SORT and SORT_RO: the elements of a list, set or sorted set in another order, by themselves or by what other keys
 //! say about them.
 //!
-//! Elements are copied side by side into one buffer and sorted as indices into it. Values of other keys are borrowed
-//! where they lie, so memory goes with the sorted key, whatever the patterns name; what GET answers is bounded.
+//! Elements and the values of other keys are borrowed where they lie. Only the elements up to the end of LIMIT are
+//! kept while sorting, so memory follows the result. The size of what GET returns is bounded.
 
-use super::{int, Context, DataHandler, Handled, Options, Outcome};
-use crate::bytes::number::{format_i64, parse_f64, push_i64, I64_TEXT};
+use super::gather::{reply_need, sortable, Top};
+use super::{int, Context, DataHandler, Handled, Options, Outcome, Room, Size};
+use crate::bytes::number::{parse_f64, I64_TEXT};
 use crate::keyspace::{Class, Keys, StrRef, Value, ValueRef};
-use crate::memory::is_room_for;
-use crate::resp::{Args, Fault};
+use crate::memory::{sparing, UNCHECKED};
+use crate::resp::{Args, Fault, Reply};
 use crate::structures::list::{End, Fill, List};
 use crate::structures::listpack::Item;
-use crate::structures::order::sort_indices;
 use std::cmp::Ordering;
 
 crate::commands! {
@@ -39,7 +39,7 @@ crate::commands! {
         reply "[bytes?]",
         also "=list set sortedset dangerous",
         keys_by keys_by,
-        marks [GATHERS WHOLE_KEYSPACE],
+        marks [WHOLE_KEYSPACE],
         run sort_ro,
     }
 }
@@ -90,14 +90,18 @@ impl<'a> Pattern<'a> {
         }
     }
 
-    /// Writes the key that is meant for `element` into `key`; false when the pattern names none.
-    fn key(&self, element: &[u8], key: &mut Vec<u8>) -> bool {
-        let Pattern::Key { before, behind, .. } = self else { return false };
+    /// Writes the key that is meant for `element` into `key`.
+    fn key(&self, element: Item, key: &mut Vec<u8>) -> Result<(), Fault> {
+        let Pattern::Key { before, behind, .. } = self else { return Ok(()) };
         key.clear();
+        let length = before.len() + element.len() + behind.len();
+        if length > UNCHECKED {
+            sparing(|| key.try_reserve_exact(length)).map_err(|_| Fault::NO_MEMORY)?;
+        }
         key.extend_from_slice(before);
-        key.extend_from_slice(element);
+        element.push_to(key);
         key.extend_from_slice(behind);
-        true
+        Ok(())
     }
 
     /// What is meant of the value that the key was found to hold.
@@ -167,54 +171,20 @@ impl<'a> Plan<'a> {
     }
 }
 
-/// Texts side by side.
-#[derive(Default)]
-struct Texts {
-    bytes: Vec<u8>,
-    ends: Vec<usize>,
-}
-
-impl Texts {
-    fn push(&mut self, item: Item<'_>) {
-        item.push_to(&mut self.bytes);
-        self.ends.push(self.bytes.len());
-    }
-
-    fn len(&self) -> usize {
-        self.ends.len()
-    }
-
-    fn get(&self, index: usize) -> &[u8] {
-        let start = if index == 0 { 0 } else { self.ends[index - 1] };
-        &self.bytes[start..self.ends[index]]
-    }
-}
-
-/// A borrowed text, or the digits of a number.
+/// What an element is sorted by.
+#[derive(Clone, Copy)]
 enum Weight<'v> {
-    Bytes(&'v [u8]),
-    Digits([u8; I64_TEXT], u8),
+    Number(f64),
+    /// With ALPHA. `None` if BY finds nothing.
+    Text(Option<Item<'v>>),
 }
 
-impl Weight<'_> {
-    fn new(item: Item<'_>) -> Weight<'_> {
-        match item {
-            Item::Bytes(bytes) => Weight::Bytes(bytes),
-            Item::Int(number) => {
-                let (mut buffer, mut digits) = ([0; I64_TEXT], [0; I64_TEXT]);
-                let text = format_i64(number, &mut buffer);
-                digits[..text.len()].copy_from_slice(text);
-                Weight::Digits(digits, text.len() as u8)
-            }
-        }
-    }
-
-    fn text(&self) -> &[u8] {
-        match self {
-            Weight::Bytes(bytes) => bytes,
-            Weight::Digits(digits, len) => &digits[..*len as usize],
-        }
-    }
+/// An element with its weight, and its position in the key.
+#[derive(Clone, Copy)]
+struct Weighed<'e, 'v> {
+    element: Item<'e>,
+    weight: Weight<'v>,
+    position: usize,
 }
 
 /// Reads a number to sort by as strtod does: blanks before it do not matter, no text at all is 0, and a decimal too
@@ -241,122 +211,116 @@ fn sort_ro(ctx: &mut Context, args: Args) -> Handled {
 
 fn sort_key(ctx: &mut Context, args: Args, stores: bool) -> Handled {
     let mut plan = Plan::read(args, stores)?;
-    let value = ctx.keys.read(args.at(1));
-    let (mut stable, mut elements) = (true, Texts::default());
-    let mut range = 0..0;
-    match value {
-        None => {}
-        Some(ValueRef::List(list)) => {
-            range = plan.range(list.len());
-            if plan.unsorted {
-                // From past the end (of an empty range) there is nothing to walk.
-                let (from, end) = match plan.descending {
-                    true => (list.len().wrapping_sub(1 + range.start), End::Back),
-                    false => (range.start, End::Front),
-                };
-                list.iter_from(from, end).take(range.len()).for_each(|element| elements.push(element));
-                range = 0..elements.len();
-            } else {
-                list.iter().for_each(|element| elements.push(element));
-            }
+    match ctx.keys.read(args.at(1)) {
+        // As in Redis, stored results and scripts do not depend on the internal order of a set.
+        Some(ValueRef::Set(_)) if plan.unsorted && (plan.store.is_some() || ctx.in_script) => {
+            (plan.unsorted, plan.alpha, plan.by) = (false, true, None);
         }
-        Some(ValueRef::Set(set)) => {
-            // As in Redis, stored results and scripts do not depend on the internal order of a set.
-            if plan.unsorted && (plan.store.is_some() || ctx.in_script) {
-                (plan.unsorted, plan.alpha, plan.by) = (false, true, None);
-            }
-            stable = false;
-            range = plan.range(set.len());
-            set.iter().for_each(|member| elements.push(member));
-        }
-        Some(ValueRef::SortedSet(set)) => {
-            range = plan.range(set.len());
-            if plan.unsorted {
-                let members = set.range(range.start, range.len(), plan.descending);
-                members.for_each(|(member, _)| elements.push(member));
-                range = 0..range.len();
-            } else {
-                set.iter().for_each(|(member, _)| elements.push(member));
-            }
-        }
+        None | Some(ValueRef::List(_) | ValueRef::Set(_) | ValueRef::SortedSet(_)) => {}
         Some(_) => return Err(Fault::WrongType),
     }
-    let order = if plan.unsorted {
-        (0..elements.len()).collect()
-    } else {
-        sorted(&mut ctx.keys, &plan, &elements, stable, range.clone())?
-    };
-    let chosen = order[range].iter().map(|&index| elements.get(index));
-    match plan.store {
-        None => answer(ctx, &plan.gets, chosen),
-        Some(key) => store(ctx, &plan.gets, chosen, key),
+    let Context { keys, reply, room, .. } = ctx;
+    let list = keys.lend(args.at(1), |keys, value| {
+        let chosen = value.map_or(Ok(Vec::new()), |value| choose(keys, &plan, value.view()))?;
+        match plan.store {
+            None => answer(keys, reply, &plan.gets, &chosen).map(|()| None),
+            Some(_) => build_list(keys, *room, &plan.gets, &chosen).map(Some),
+        }
+    })?;
+    let Some((key, list)) = plan.store.zip(list) else { return Ok(Outcome::Done) };
+    let count = list.len();
+    ctx.reply.count(count);
+    if count == 0 {
+        ctx.keys.delete(key);
+        return Ok(Outcome::Done);
+    }
+    ctx.keys.put(key, Value::List(list));
+    ctx.keys.modified(key, Class::LIST, "sortstore");
+    ctx.keys.dirty(count as u64 - 1);
+    Ok(Outcome::Done)
+}
+
+/// The elements of a value from a position on. A list or a sorted set can be walked in reverse.
+fn elements<'e>(value: ValueRef<'e>, start: usize, reverse: bool) -> Box<dyn Iterator<Item = Item<'e>> + 'e> {
+    match value {
+        _ if start >= value.len() => Box::new(std::iter::empty()),
+        ValueRef::List(list) if reverse => Box::new(list.iter_from(list.len() - 1 - start, End::Back)),
+        ValueRef::List(list) => Box::new(list.iter_from(start, End::Front)),
+        ValueRef::SortedSet(set) => Box::new(set.range(start, set.len(), reverse).map(|(member, _)| member)),
+        ValueRef::Set(set) => Box::new(set.iter().skip(start)),
+        _ => Box::new(std::iter::empty()),
     }
 }
 
-/// The order of the elements, as indices; only what `range` covers needs to be in its place. Elements that compare
-/// the same stay in the order they came in, or where that has no meaning (`stable` says so) go by their bytes.
-fn sorted(
-    keys: &mut Keys,
-    plan: &Plan,
-    elements: &Texts,
-    stable: bool,
-    range: std::ops::Range<usize>,
-) -> Result<Vec<usize>, Fault> {
-    let mut order: Vec<usize> = (0..elements.len()).collect();
+/// The elements within LIMIT, in their order. Elements that compare the same stay in the order of their key. In a set,
+/// where that has no meaning, they go by their bytes.
+fn choose<'e>(keys: &mut Keys, plan: &Plan, value: ValueRef<'e>) -> Result<Vec<Item<'e>>, Fault> {
+    let range = plan.range(value.len());
+    // Which elements are chosen is not known yet, so the first ones stand in for them.
+    let result = || {
+        let mut size = Size::default();
+        elements(value, range.start, false).take(range.len()).for_each(|element| size.add(element.len()));
+        if plan.store.is_some() {
+            size.as_list()
+        } else {
+            reply_need(size, 0)
+        }
+    };
+    let mut chosen = sortable(range.len(), &result)?;
+    if plan.unsorted {
+        chosen.extend(elements(value, range.start, plan.descending).take(range.len()));
+        return Ok(chosen);
+    }
     let mut name = Vec::new();
     if let Some(by) = &plan.by {
         // First all keys are read, which counts and may remove some; then their values can be borrowed together.
-        for index in 0..elements.len() {
-            by.key(elements.get(index), &mut name);
+        for element in elements(value, 0, false) {
+            by.key(element, &mut name)?;
             keys.read(&name);
         }
     }
-    let keys: &Keys = keys;
-    let mut weigh = |by: &Pattern, index: usize| {
-        by.key(elements.get(index), &mut name);
-        keys.held(&name).and_then(|value| by.pick(value))
-    };
-    let direction = |ordering: Ordering| if plan.descending { ordering.reverse() } else { ordering };
-    let tie = |a: &usize, b: &usize| match stable {
-        true => a.cmp(b),
-        false => elements.get(*a).cmp(elements.get(*b)).then(a.cmp(b)),
-    };
-    if !plan.alpha {
-        let weights: Option<Vec<f64>> = (0..elements.len())
-            .map(|index| match &plan.by {
-                None => number(elements.get(index)),
-                Some(by) => match weigh(by, index) {
-                    None => Some(0.0),
-                    Some(Item::Int(value)) => Some(value as f64),
-                    Some(Item::Bytes(text)) => number(text),
-                },
-            })
-            .collect();
-        let weights = weights.ok_or(NOT_NUMBERS)?;
-        sort_indices(&mut order, range, &mut |a, b| {
-            let by_weight = weights[*a].partial_cmp(&weights[*b]).unwrap_or(Ordering::Equal);
-            direction(by_weight.then_with(|| elements.get(*a).cmp(elements.get(*b)))).then_with(|| a.cmp(b))
-        });
-        return Ok(order);
+    let is_set = matches!(value, ValueRef::Set(_));
+    let order = |a: &Weighed, b: &Weighed| compare(plan, a, b, is_set);
+    let rest = || result().piece(range.len() * size_of::<Item>()).clone();
+    let mut top = Top::new(range.end, value.len(), &order, &rest)?;
+    for (position, element) in elements(value, 0, false).enumerate() {
+        let found = match &plan.by {
+            None => Some(element),
+            Some(by) => {
+                by.key(element, &mut name)?;
+                keys.held(&name).and_then(|value| by.pick(value))
+            }
+        };
+        let weight = match found {
+            _ if plan.alpha => Weight::Text(found),
+            None => Weight::Number(0.0),
+            Some(Item::Int(value)) => Weight::Number(value as f64),
+            Some(Item::Bytes(text)) => Weight::Number(number(text).ok_or(NOT_NUMBERS)?),
+        };
+        top.push(Weighed { element, weight, position });
     }
-    // What is answered is collated as C strings in the C locale, what is stored by all its bytes.
-    let shown = |text| if plan.store.is_some() { text } else { until_zero(text) };
-    match &plan.by {
-        None => sort_indices(&mut order, range, &mut |a, b| {
-            direction(shown(elements.get(*a)).cmp(shown(elements.get(*b)))).then_with(|| tie(a, b))
-        }),
-        Some(by) => {
-            let weights: Vec<Option<Weight>> =
-                (0..elements.len()).map(|index| weigh(by, index).map(Weight::new)).collect();
-            let text = |index: usize| weights[index].as_ref().map(|weight| shown(weight.text()));
-            sort_indices(&mut order, range, &mut |a, b| direction(text(*a).cmp(&text(*b))).then_with(|| tie(a, b)));
-        }
-    }
-    Ok(order)
+    chosen.extend(top.finish(range).iter().map(|weighed| weighed.element));
+    Ok(chosen)
 }
 
-/// Bytes that are stored before it is asked whether there is memory for as many again.
-const ASKED: usize = 32 << 10;
+fn compare(plan: &Plan, a: &Weighed, b: &Weighed, is_set: bool) -> Ordering {
+    let by_bytes = || a.element.bytes(&mut [0; I64_TEXT]).cmp(b.element.bytes(&mut [0; I64_TEXT]));
+    let direction = |ordering: Ordering| if plan.descending { ordering.reverse() } else { ordering };
+    let ordering = match (a.weight, b.weight) {
+        (Weight::Number(x), Weight::Number(y)) => {
+            direction(x.partial_cmp(&y).unwrap_or(Ordering::Equal).then_with(by_bytes))
+        }
+        (Weight::Text(x), Weight::Text(y)) => {
+            // What is answered is collated as C strings in the C locale, what is stored by all its bytes.
+            let shown = |text| if plan.store.is_some() { text } else { until_zero(text) };
+            let (mut first, mut second) = ([0; I64_TEXT], [0; I64_TEXT]);
+            let (x, y) = (x.map(|x| shown(x.bytes(&mut first))), y.map(|y| shown(y.bytes(&mut second))));
+            direction(x.cmp(&y)).then_with(|| if is_set { by_bytes() } else { Ordering::Equal })
+        }
+        _ => Ordering::Equal,
+    };
+    ordering.then(a.position.cmp(&b.position))
+}
 
 /// What GET may still answer: a few keys, asked for again and again, would else make a reply of any size.
 struct Allowance(usize);
@@ -380,101 +344,56 @@ impl Allowance {
     }
 }
 
-/// Looks up what `get` names for `element` and hands it on: nothing when it is not there.
-fn look_up(
+/// Visits the result: the chosen elements, or the values that the GET patterns name for each. A missing one is `None`.
+/// The keys must have been read before, unless `reads`.
+fn visit_result(
     keys: &mut Keys,
-    get: &Pattern,
-    element: &[u8],
-    name: &mut Vec<u8>,
-    take: impl FnOnce(Option<Item<'_>>) -> Result<(), Fault>,
+    (gets, chosen): (&[Pattern], &[Item]),
+    reads: bool,
+    visit: &mut dyn FnMut(Option<Item>),
 ) -> Result<(), Fault> {
-    match get {
-        Pattern::Element => take(Some(Item::Bytes(element))),
-        Pattern::Nothing => take(None),
-        Pattern::Key { .. } => {
-            get.key(element, name);
-            take(keys.read(name).and_then(|value| get.pick(value)))
-        }
-    }
-}
-
-fn answer<'e>(ctx: &mut Context, gets: &[Pattern], chosen: impl ExactSizeIterator<Item = &'e [u8]>) -> Handled {
     if gets.is_empty() {
-        ctx.reply.array(chosen.len());
-        chosen.for_each(|element| ctx.reply.bulk(element));
-        return Ok(Outcome::Done);
+        chosen.iter().for_each(|&element| visit(Some(element)));
+        return Ok(());
     }
-    let count = chosen.len().saturating_mul(gets.len());
-    let mut allowance = Allowance::new(ctx.keys.space().limits.bulk, count)?;
+    let mut allowance = Allowance::new(keys.space().limits.bulk, chosen.len().saturating_mul(gets.len()))?;
     let mut name = Vec::new();
-    ctx.reply.array(count);
-    for element in chosen {
-        for get in gets {
-            let reply = &mut ctx.reply;
-            look_up(&mut ctx.keys, get, element, &mut name, |found| {
-                allowance.take(found.map_or(0, |item| item.len()))?;
-                match found {
-                    Some(Item::Bytes(bytes)) => reply.bulk(bytes),
-                    Some(Item::Int(number)) => reply.bulk_int(number),
-                    None => reply.null(),
-                }
-                Ok(())
-            })?;
-        }
+    for (&element, get) in chosen.iter().flat_map(|element| gets.iter().map(move |get| (element, get))) {
+        let found = match get {
+            Pattern::Element => Some(element),
+            Pattern::Nothing => None,
+            Pattern::Key { .. } => {
+                get.key(element, &mut name)?;
+                if reads { keys.read(&name) } else { keys.held(&name) }.and_then(|value| get.pick(value))
+            }
+        };
+        allowance.take(found.map_or(0, |item| item.len()))?;
+        visit(found);
     }
-    Ok(Outcome::Done)
+    Ok(())
 }
 
-fn store<'e>(
-    ctx: &mut Context,
-    gets: &[Pattern],
-    chosen: impl ExactSizeIterator<Item = &'e [u8]>,
-    key: &[u8],
-) -> Handled {
-    let limits = ctx.keys.space().limits;
-    let (fill, mut list) = (Fill::from_config(limits.list), List::unsettled());
-    if gets.is_empty() {
-        chosen.for_each(|element| list.push(End::Back, element, fill));
-    } else {
-        let mut allowance = Allowance::new(limits.bulk, chosen.len().saturating_mul(gets.len()))?;
-        let (mut name, mut text, mut unasked) = (Vec::new(), Vec::new(), 0);
-        for element in chosen {
-            for get in gets {
-                look_up(&mut ctx.keys, get, element, &mut name, |found| {
-                    let length = found.map_or(0, |item| item.len());
-                    allowance.take(length)?;
-                    unasked += length + 64;
-                    if unasked > ASKED {
-                        if !is_room_for(4 * unasked) {
-                            return Err(Fault::NO_MEMORY);
-                        }
-                        unasked = 0;
-                    }
-                    text.clear();
-                    match found {
-                        Some(Item::Bytes(bytes)) => list.push(End::Back, bytes, fill),
-                        Some(Item::Int(number)) => {
-                            push_i64(&mut text, number);
-                            list.push(End::Back, &text, fill);
-                        }
-                        None => list.push(End::Back, b"", fill),
-                    }
-                    Ok(())
-                })?;
-            }
-        }
+fn answer(keys: &mut Keys, reply: &mut Reply, gets: &[Pattern], chosen: &[Item]) -> Result<(), Fault> {
+    reply.array(chosen.len().saturating_mul(gets.len().max(1)));
+    visit_result(keys, (gets, chosen), true, &mut |found| match found {
+        Some(Item::Bytes(bytes)) => reply.bulk(bytes),
+        Some(Item::Int(number)) => reply.bulk_int(number),
+        None => reply.null(),
+    })
+}
+
+fn build_list(keys: &mut Keys, room: &mut dyn Room, gets: &[Pattern], chosen: &[Item]) -> Result<List, Fault> {
+    let mut size = Size::default();
+    visit_result(keys, (gets, chosen), true, &mut |found| size.add(found.map_or(0, |item| item.len())))?;
+    room.reserve(&size.as_list())?;
+    let (fill, mut list) = (Fill::from_config(keys.space().limits.list), List::unsettled());
+    visit_result(keys, (gets, chosen), false, &mut |found| {
+        list.push(End::Back, found.unwrap_or(Item::Bytes(b"")).bytes(&mut [0; I64_TEXT]), fill);
+    })?;
+    if !list.is_empty() {
+        list.settle(fill);
     }
-    let count = list.len();
-    ctx.reply.count(count);
-    if count == 0 {
-        ctx.keys.delete(key);
-        return Ok(Outcome::Done);
-    }
-    list.settle(fill);
-    ctx.keys.put(key, Value::List(list));
-    ctx.keys.modified(key, Class::LIST, "sortstore");
-    ctx.keys.dirty(count as u64 - 1);
-    Ok(Outcome::Done)
+    Ok(list)
 }
 
 #[cfg(test)]

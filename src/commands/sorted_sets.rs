@@ -14,7 +14,7 @@ use crate::keyspace::{Class, Value};
 use crate::resp::{Args, Fault, Reply};
 use crate::structures::listpack::Item;
 use crate::structures::sorted_set::{Change, Range, SortedSet};
-pub(super) use combine::record_stored;
+pub(super) use combine::{need_to_store, record_stored};
 use combine::{zdiff, zdiffstore, zinter, zintercard, zinterstore, zunion, zunionstore};
 use pops::{bzmpop, bzpopmax, bzpopmin, zmpop, zpopmax, zpopmin, zrandmember, zscan};
 use ranges::{
@@ -223,7 +223,6 @@ commands! {
         flags [READONLY MOVABLEKEYS],
         args "numkeys:int key@RO.access... [WEIGHTS weight:int...] [AGGREGATE aggregate=(SUM | MIN | MAX | COUNT)] [WITHSCORES]",
         reply "[bytes] | withscores: [[bytes double]]",
-        marks [GATHERS],
         run zunion,
     }
     /// Returns the intersection of sorted sets, aggregating their scores.
@@ -232,7 +231,6 @@ commands! {
         flags [READONLY MOVABLEKEYS],
         args "numkeys:int key@RO.access... [WEIGHTS weight:int...] [AGGREGATE aggregate=(SUM | MIN | MAX | COUNT)] [WITHSCORES]",
         reply "[bytes] | withscores: [[bytes double]]",
-        marks [GATHERS],
         run zinter,
     }
     /// Returns the difference between the first sorted set and the others.
@@ -241,7 +239,6 @@ commands! {
         flags [READONLY MOVABLEKEYS],
         args "numkeys:int key@RO.access... [WITHSCORES]",
         reply "[bytes] | withscores: [[bytes double]]",
-        marks [GATHERS],
         run zdiff,
     }
     /// Stores the union of sorted sets, aggregating their scores.
@@ -273,7 +270,6 @@ commands! {
         since "7.0.0", cost "O(N K), N being the members of the smallest of K inputs", flags [READONLY MOVABLEKEYS],
         args "numkeys:int key@RO.access... [LIMIT limit:int]",
         reply "int",
-        marks [GATHERS],
         run zintercard,
     }
     /// Iterates over the members of a sorted set with a cursor.

@@ -54,8 +54,8 @@ pub mod flags {
 
 /// How a command behaves elsewhere, where its flags do not say: what other parts ask of it, in one place.
 pub mod marks {
-    /// It gathers, copies or sorts what its keys hold, which takes memory beyond its reply.
-    pub const GATHERS: u16 = 1 << 0;
+    /// It does not store its arguments as they are, and checks for the memory of what it builds from them.
+    pub const BUILDS: u16 = 1 << 0;
     /// It keeps some memory though it is not declared to grow data.
     pub const KEEPS: u16 = 1 << 1;
     /// It is run at once while a transaction is open.
@@ -95,7 +95,6 @@ pub mod marks {
     /// The names of the marks that code generation reads.
     pub const NAMES: &[(u16, &str)] = &[
         (STATE, "state"),
-        (GATHERS, "gathers"),
         (KEEPS, "keeps"),
         (UNQUEUED, "unqueued"),
         (LISTENS, "listens"),

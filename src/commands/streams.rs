@@ -10,6 +10,7 @@ mod groups;
 mod idempotency;
 mod info;
 mod pending;
+mod plan;
 mod read;
 mod references;
 #[cfg(test)]
@@ -63,7 +64,7 @@ commands! {
         args "key@RW.delete group consumer min-idle-time start [COUNT count:int] [JUSTID]",
         reply "[bytes [[bytes [bytes]] | bytes] [bytes]]",
         tips "nondeterministic_output",
-        marks [GATHERS KEEPS],
+        marks [KEEPS],
         run xautoclaim,
     }
     /// Sets how long a stream remembers idempotency IDs, and how many for each producer.
@@ -80,7 +81,7 @@ commands! {
         args "key@RW.update group consumer min-idle-time id... [IDLE ms:int] [TIME unix-time-milliseconds:time] [RETRYCOUNT count:int] [FORCE] [JUSTID] [LASTID lastid]",
         reply "[[bytes [bytes]] | bytes]",
         tips "nondeterministic_output",
-        marks [GATHERS KEEPS],
+        marks [KEEPS],
         run xclaim,
     }
     /// Deletes stream entries and returns the number deleted.
@@ -232,7 +233,7 @@ commands! {
         args "GROUP group-block=(group consumer) [COUNT count:int] [BLOCK milliseconds:int] [CLAIM min-idle-time:int] [NOACK] STREAMS streams=(key@RO.access... id...)",
         reply "{[[bytes [bytes]?]]}?",
         keys_by read::xreadgroup_keys,
-        marks [GATHERS KEEPS],
+        marks [KEEPS],
         run xreadgroup,
     }
     /// Returns the stream entries between two IDs, newest first.

@@ -14,8 +14,8 @@ use conditions::{delex, delifeq, digest};
 use counters::{decr, decrby, incr, incrby, incrbyfloat};
 use increx::increx;
 use lcs::lcs;
+pub(super) use ranges::grow;
 use ranges::{append, getrange, setrange, strlen};
-pub(super) use ranges::{grow, growth_limit};
 use values::{get, getdel, getex, getset, mget, mset, msetex, msetnx, psetex, set, setex, setnx};
 
 crate::commands! {
@@ -133,7 +133,6 @@ crate::commands! {
         since "7.0.0", cost "O(N*M) for strings of N and M bytes", flags [READONLY],
         args "key1@RO.access key2@RO.access [LEN] [IDX] [MINMATCHLEN min-match-len:int] [WITHMATCHLEN]",
         reply "bytes | len: int | idx: {any}",
-        marks [GATHERS],
         run lcs,
     }
     /// Returns the values of several keys, with null for each key that is missing or not a string.

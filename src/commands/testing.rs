@@ -57,6 +57,7 @@ impl Bench {
             reply: Reply::new(&mut out, self.resp3),
             name: declared.spec.name,
             in_script: false,
+            room: &mut super::PlainRoom,
         };
         match declared.run.expect("a handler")(&mut context, Args::new(&bytes, &spans)) {
             Ok(Outcome::Done) => {}

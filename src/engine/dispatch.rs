@@ -3,16 +3,14 @@
 use super::admission::Admission;
 use super::call::{Call, OnWait};
 use super::may_write::RequestFlags;
+use super::memory::Supply;
 use super::session::{ClientRef, KeptArgs};
 use super::table::{unknown, Command, Run};
 use super::{Engine, ReplyMode, SessionId};
 use crate::commands::spec::{flags, marks};
 use crate::commands::{Context, Handled, Outcome};
-use crate::memory::missed;
-use crate::resp::{is_lost, join, lost, Args, Fault, Reply};
-
-/// Flags of what may leave something behind beside its reply.
-const LASTING: u32 = flags::WRITE | flags::ADMIN | flags::PUBSUB | flags::NOSCRIPT | flags::BLOCKING;
+use crate::memory::{promise, waive_margin};
+use crate::resp::{is_lost, join, Args, Fault, Reply};
 
 impl Engine {
     /// Runs a client's command and appends its reply. Returns false if the command was postponed and must be run again.
@@ -93,6 +91,7 @@ impl Engine {
                         self.metrics.stats.input_limit_closed += 1;
                         self.kill(id);
                     }
+                    self.sessions.note_buffers(id);
                 } else {
                     if self.tracking.is_active() {
                         self.limit_tracking();
@@ -198,22 +197,11 @@ impl Engine {
         self.keyspace.touches = !session.no_touch || command.spec.name == "touch";
         let begun = self.metrics.start_timing(command);
         let mut handled = self.handle(id, command, args, out, (db, resp3));
-        // What lacked memory and changed nothing runs once more where there can be room.
-        let lacks = match &handled {
-            Err(fault) => matches!(command.run, Run::Data(_)) && fault.is_for_memory(),
-            Ok(_) => is_lost() && command.spec.flags & LASTING == 0,
-        };
-        if lacks && self.make_piece(missed()) {
-            out.truncate(start);
-            lost();
-            handled = self.handle(id, command, args, out, (db, resp3));
+        if handled.is_err() || is_lost() {
+            let again =
+                &mut |engine: &mut Engine, out: &mut Vec<u8>| engine.handle(id, command, args, out, (db, resp3));
+            handled = self.recover_from_shortage((command, args), (out, start), handled, again);
         }
-        while lacks && handled.as_ref().is_err_and(Fault::is_for_memory) && self.evict_for_retry(command) {
-            out.truncate(start);
-            lost();
-            handled = self.handle(id, command, args, out, (db, resp3));
-        }
-        let handled = if lost() { Err(Fault::REPLY_LOST) } else { handled };
         let outcome = match handled {
             Ok(outcome) => outcome,
             Err(fault) => {
@@ -226,6 +214,7 @@ impl Engine {
         if let Some(begun) = begun.filter(|_| outcome == Outcome::Done) {
             self.metrics.end_timing(self.sessions.get(id), command, args, begun, self.keyspace.now());
         }
+        promise(0);
         // A command that waits is counted when it has been served.
         self.metrics.count_calls(command, (outcome == Outcome::Done) as u64);
         if self.wants_effects() {
@@ -255,9 +244,19 @@ impl Engine {
         match command.run {
             Run::Data(handler) => {
                 let databases = self.keyspace.databases();
+                let is_repeated = self.keyspace.is_repeated();
+                let room = &mut Supply {
+                    memory: &self.memory,
+                    persist: &mut self.persist,
+                    replication: &mut self.replication,
+                    effects: &self.effects,
+                    is_repeated,
+                    has_policy: self.keyspace.policy().order.is_some(),
+                };
                 let mut context = Context {
                     keys: self.keyspace.keys(db),
-                    reply: Reply::new(out, resp3),
+                    reply: Reply::new(out, resp3).unread_if(is_repeated),
+                    room,
                     name: command.spec.name,
                     databases,
                     in_script: self.scripts.is_executing(),
@@ -287,6 +286,7 @@ impl Engine {
         self.keyspace.defers_expiry = is_frozen && !RequestFlags::declared(command.spec).writes();
         let outcome = self.perform(id, command, args, out);
         self.keyspace.defers_expiry = self.pauses.is_active();
+        waive_margin(false);
         self.settle_changes();
         // Monitors saw a retried command when it first blocked.
         if on_wait != OnWait::Leave

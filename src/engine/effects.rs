@@ -46,6 +46,15 @@ impl EffectStream {
         self.host.is_some()
     }
 
+    /// How many copies of an effect's words are allocated: one by its command, and one for a host that reads effects.
+    /// `is_buffered` says that there is a log or a replica.
+    pub(super) fn copies(&self, is_buffered: bool) -> usize {
+        match self.host {
+            Some(_) => 2,
+            None => usize::from(is_buffered),
+        }
+    }
+
     /// The effects since the last call, in units.
     pub fn take(&mut self) -> Vec<Unit> {
         let Some(kept) = &mut self.host else { return Vec::new() };

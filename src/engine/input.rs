@@ -76,12 +76,14 @@ impl Engine {
                     || leaving(held + rest.len(), || pending.try_reserve_exact(rest.len()).ok()).is_some()
             })
         };
-        if !(grow(self) || self.make_piece(held + more) && grow(self)) {
+        let size = length.max(needed);
+        if !(grow(self) || self.make_piece_for_input(held + more, size) && grow(self)) {
             return self.pass_over(id, rest);
         }
         let Some(session) = self.session_mut(id) else { return false };
         session.pending.extend_from_slice(rest);
         if session.unprocessed() > 64 << 10 {
+            self.sessions.note_buffers(id);
             self.bound_sessions();
         }
         self.check_client_memory(id);
@@ -114,7 +116,9 @@ impl Engine {
         }
         let mut pending = std::mem::take(&mut session.pending);
         let start = std::mem::take(&mut session.processed);
+        self.memory.input_in_use += pending.capacity();
         let done = start + self.process(id, &pending[start..], TURN_BYTES);
+        self.memory.input_in_use -= pending.capacity();
         if let Some(session) = self.session_mut(id) {
             if done == pending.len() {
                 // Keep a modest buffer: the next request will want it.
@@ -131,6 +135,7 @@ impl Engine {
                     session.processed = done;
                 }
                 session.pending = pending;
+                self.sessions.note_buffers(id);
             }
         }
     }
@@ -173,6 +178,7 @@ impl Engine {
                 }
                 Ok(Parsed::Request(taken)) => {
                     let args = parser.args(&bytes[at..]);
+                    self.memory.output_in_use = out.capacity();
                     if !self.run(id, args, &mut out) {
                         break;
                     }
@@ -194,6 +200,7 @@ impl Engine {
         #[cfg(feature = "fast-paths")]
         self.keyspace.end_prefetch();
         self.metrics.carry(false);
+        self.memory.output_in_use = 0;
         let Some(session) = self.session_mut(id) else { return bytes.len() };
         if session.killed {
             out.clear();

@@ -259,23 +259,12 @@ pub(in crate::engine) struct Needs {
     pub any: bool,
     /// For what it keeps, so that it must not run where there is none.
     pub keeps: bool,
-    /// For a part of what its keys hold, which it gathers.
-    pub gathers: bool,
-    /// For what its arguments are, and an index that doubles: nothing of a whole key, while compact forms are short.
-    pub is_bounded: bool,
 }
 
 impl Needs {
     pub(in crate::engine) const fn of(spec: &Spec) -> Self {
-        let gathers = spec.is_marked(marks::GATHERS);
         let keeps = spec.has(flags::DENYOOM) || spec.is_marked(marks::KEEPS);
-        // What is read to be written elsewhere is declared as another use of keys.
-        let is_bounded = match spec.keys.as_slice() {
-            [] => !gathers,
-            [keys] => !gathers && !starts_with(keys.flags, "RO"),
-            _ => false,
-        };
-        Needs { any: keeps || gathers || spec.has(flags::WRITE), keeps, gathers, is_bounded }
+        Needs { any: keeps || spec.has(flags::WRITE), keeps }
     }
 }
 

@@ -20,6 +20,9 @@ use crate::structures::order::sort_indices;
 /// Most candidates that are remembered.
 const POOL: usize = 16;
 
+/// Rounds of sampling that may find only spared keys, before all keys are searched.
+const SPARED_ROUNDS: usize = 32;
+
 /// Which keys may go, and which of them first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Policy {
@@ -63,6 +66,8 @@ pub(crate) struct Eviction {
     pool: Vec<Candidate>,
     /// The database and segment from which many go next.
     next: (usize, usize),
+    /// The sorted hashes of the keys that must not be evicted for now.
+    pub(super) spared: Vec<u64>,
     pub(crate) log: EvictionLog,
 }
 
@@ -71,11 +76,15 @@ impl Eviction {
         Eviction { samples: 5, ..Eviction::default() }
     }
 
+    pub(super) fn spares(&self, hash: u64) -> bool {
+        self.spared.binary_search(&hash).is_ok()
+    }
+
     /// Puts a candidate into the pool, unless it is there or the pool is full of better ones.
     fn offer(&mut self, candidate: Candidate) {
         let at = self.pool.partition_point(|held| held.score < candidate.score);
         let known = |held: &Candidate| held.db == candidate.db && held.place == candidate.place;
-        if self.pool.iter().any(known) {
+        if self.pool.iter().any(known) || self.spares(candidate.place.hash) {
             return;
         }
         if self.pool.len() < POOL {
@@ -119,7 +128,15 @@ impl Keyspace {
     pub fn evict_one(&mut self) -> usize {
         let Policy { volatile_only, order: Some(order) } = self.eviction.policy else { return 0 };
         let mut looked = 0;
-        loop {
+        for round in 0.. {
+            if round == SPARED_ROUNDS && self.spares_keys() {
+                // Nearly all candidates are spared, or all of them.
+                let found =
+                    self.evictable().next().map(|(db, entry)| (db, Box::<[u8]>::from(entry.key()), entry.deadline()));
+                let Some((db, key, deadline)) = found else { return 0 };
+                self.evict(db, &key, deadline <= self.now);
+                break;
+            }
             let before = looked;
             for db in 0..self.databases.len() {
                 looked += self.offer_some(db, volatile_only, order);
@@ -132,7 +149,7 @@ impl Keyspace {
                     continue;
                 };
                 // It may be not volatile any more, or used meanwhile.
-                let fits = !volatile_only || entry.deadline() != NEVER;
+                let fits = (!volatile_only || entry.deadline() != NEVER) && !self.eviction.spares(place.hash);
                 if !fits || score(&self.access, entry, order, self.now, u64::MAX) < offered {
                     continue;
                 }
@@ -141,6 +158,7 @@ impl Keyspace {
                 return looked;
             }
         }
+        looked
     }
 
     /// Removes a key for good, and says so to everybody.
@@ -199,7 +217,8 @@ impl Keyspace {
                     break;
                 }
                 let place = Place { segment, hash };
-                let Some(entry) = self.databases[db].find_hash(place) else { continue };
+                let entry = self.databases[db].find_hash(place).filter(|_| !self.eviction.spares(hash));
+                let Some(entry) = entry else { continue };
                 let is_due = entry.deadline() <= self.now;
                 key.clear();
                 key.extend_from_slice(entry.key());
@@ -292,7 +311,7 @@ const DRAWS: usize = 32;
 
 impl Segment {
     /// How many of its keys may go.
-    fn weight(&self, volatile: bool) -> usize {
+    pub(super) fn weight(&self, volatile: bool) -> usize {
         if volatile {
             self.volatile
         } else {

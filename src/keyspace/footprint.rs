@@ -3,10 +3,13 @@
 
 use super::entry::Entry;
 use super::ValueRef;
-use crate::memory::allocated;
+use crate::memory::{allocated, Need, RESERVE};
 use crate::structures::list::NodeRef;
+use crate::structures::listpack::Item;
 use crate::structures::set::Set;
 use std::mem::size_of;
+use std::ops::Range;
+use std::ptr::null;
 
 /// Bytes on the heap that belong to an entry's value and are not in the entry's block.
 fn value_bytes(entry: &Entry, samples: usize) -> usize {
@@ -47,22 +50,61 @@ impl Entry {
         }
     }
 
+    /// The memory for a copy of its value. O(elements).
+    pub fn need_to_copy(&self) -> Need {
+        let (mut need, bytes) = (Need::default(), self.footprint(0));
+        match self.value() {
+            ValueRef::Str(value) => need.value(value.len(), value.len()),
+            // The footprint is close, but not exact. The index of a large value is contiguous.
+            value if value.is_large() || self.largest_element() > 0 && bytes > RESERVE => {
+                let is_compact = matches!(value.encoding(), "listpack" | "listpackex" | "intset");
+                let largest = if is_compact { bytes } else { self.largest_element().max(16 << 10) };
+                need.value(bytes + bytes / 16, largest).piece(bytes / 32)
+            }
+            _ => need.value(bytes, bytes),
+        };
+        need
+    }
+
     /// The size of its largest element, or 0 for a string or a compact encoding. O(elements).
     pub fn largest_element(&self) -> usize {
-        let largest = match self.value() {
-            ValueRef::List(list) => {
-                list.nodes().map(|node| if let NodeRef::Plain(element) = node { element.len() } else { 0 }).max()
-            }
+        let mut largest = 0;
+        self.visit_elements(&mut |_, bytes| largest = largest.max(bytes));
+        largest
+    }
+
+    /// Visits the addresses of its string, or of its elements if any collection has large ones. O(elements).
+    pub fn visit_large_blocks(&self, visit: &mut dyn FnMut(Range<usize>)) {
+        let mut visit = |start: *const u8, bytes: usize| visit(start as usize..start as usize + bytes);
+        match self.buffer() {
+            Some(buffer) => visit(buffer.as_ptr(), buffer.capacity()),
+            None if crate::memory::largest_element() > 0 => self.visit_elements(&mut visit),
+            None => {}
+        }
+    }
+
+    /// Visits the address and the size of each element that has its own allocation. The address is null if it is unknown.
+    fn visit_elements(&self, visit: &mut dyn FnMut(*const u8, usize)) {
+        let address = |item: Item| if let Item::Bytes(bytes) = item { bytes.as_ptr() } else { null() };
+        match self.value() {
+            ValueRef::List(list) => list.nodes().for_each(|node| {
+                if let NodeRef::Plain(element) = node {
+                    visit(element.as_ptr(), element.len());
+                }
+            }),
             ValueRef::Hash(hash) if hash.table().is_some() => {
-                hash.all_entries().map(|(name, value, _)| name.len() + value.len()).max()
+                hash.all_entries().for_each(|(name, value, _)| visit(address(name), name.len() + value.len()));
             }
-            ValueRef::Set(set @ Set::Table(_)) => set.iter().map(|member| member.len()).max(),
-            ValueRef::SortedSet(set) if set.listpack().is_none() => set.iter().map(|(member, _)| member.len()).max(),
-            ValueRef::Stream(stream) => stream.if_built().log.nodes().map(|(_, pack)| pack.heap_bytes()).max(),
+            ValueRef::Set(set @ Set::Table(_)) => set.iter().for_each(|member| visit(address(member), member.len())),
+            ValueRef::SortedSet(set) if set.listpack().is_none() => {
+                set.iter().for_each(|(member, _)| visit(address(member), member.len()));
+            }
+            ValueRef::Stream(stream) => {
+                stream.if_built().log.nodes().for_each(|(_, pack)| visit(null(), pack.heap_bytes()))
+            }
             #[cfg(feature = "json")]
-            ValueRef::Json(document) => Some(document.root().longest_name()),
-            _ => None,
-        };
-        largest.unwrap_or(0)
+            ValueRef::Json(document) => visit(null(), document.root().longest_name()),
+            _ => {}
+        }
     }
 }

@@ -445,6 +445,14 @@ impl Keys<'_> {
         self.space.changes.effect(self.db, argv);
     }
 
+    /// Like [`Keys::effect`], without copying the words.
+    pub fn owned_effect(&mut self, mut argv: Vec<Box<[u8]>>) {
+        if self.records_effects() {
+            argv.shrink_to_fit();
+            self.space.changes.effects.push(super::Effect { db: self.db, argv });
+        }
+    }
+
     /// Whether [`Keys::effect`] records anything.
     #[inline(always)]
     pub fn records_effects(&self) -> bool {

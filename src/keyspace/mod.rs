@@ -17,6 +17,7 @@ mod local_expiry;
 #[cfg(feature = "fast-paths")]
 mod prefetch;
 mod readings;
+mod reclaim;
 mod streams;
 mod tracker;
 mod unloaded;

@@ -7,9 +7,11 @@
 
 mod compaction;
 mod largest;
+mod need;
 
 pub use compaction::{take_all, Block, Ground, Map, Mover, Relocate, Stretch};
 pub use largest::{largest_element, note_element, reset_largest_element};
+pub use need::{is_margin_waived, missed, note_progress, note_shortage, take_shortage, waive_margin, Need, UNCHECKED};
 
 use std::alloc::{GlobalAlloc, Layout};
 use std::cell::Cell;
@@ -93,7 +95,7 @@ pub fn certainly_fits(bytes: usize) -> bool {
 /// holds several times over need not be asked for. O(1); memory may grow by it, as what follows would make it.
 #[inline]
 pub fn is_room_for(bytes: usize) -> bool {
-    bytes <= RESERVE / 4 || can_reserve(bytes)
+    bytes <= UNCHECKED || can_reserve(bytes)
 }
 
 /// Whether `bytes` can be had in one piece, with or without the reserve.
@@ -154,14 +156,20 @@ pub fn promised() -> usize {
     PROMISED.get()
 }
 
-thread_local! {
-    static MISSED: Cell<usize> = const { Cell::new(0) };
+/// The capacity that [`grow_buffer`] would allocate for `more` bytes, or 0 if the buffer has room.
+pub fn buffer_growth(buffer: &Vec<u8>, more: usize) -> usize {
+    let length = buffer.len();
+    match buffer.capacity() - length >= more {
+        true => 0,
+        // A large buffer grows by a quarter, because doubling would take memory that data needs.
+        false => length.saturating_add(more).saturating_add(length.min(RESERVE).max(length / 4)),
+    }
 }
 
-/// Bytes of the last piece that could not be had since this was asked; 0 for none.
-#[inline]
-pub fn missed() -> usize {
-    MISSED.take()
+/// Makes room for `more` bytes in a buffer of effects, without the reserve. Returns false if there is no memory.
+pub fn grow_buffer(buffer: &mut Vec<u8>, more: usize) -> bool {
+    let Some(ample) = buffer_growth(buffer, more).checked_sub(buffer.len() + 1) else { return true };
+    leaving(more, || buffer.try_reserve_exact(ample + 1).or_else(|_| buffer.try_reserve_exact(more)).ok()).is_some()
 }
 
 /// Room for `count` items, if it can be had without the reserve.
@@ -382,7 +390,7 @@ impl<H: Heap> Counted<H> {
             }
         }
         if size > RESERVE || SPARING.get() || !self.release() {
-            MISSED.set(size);
+            need::note_miss(size, self.used.load(Relaxed));
             return null_mut();
         }
         self.exhausted.store(true, Relaxed);

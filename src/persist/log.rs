@@ -3,7 +3,7 @@
 use super::extended::is_extended_effect;
 use super::frame::{self, Kind};
 use crate::keyspace::{EffectReader, Words};
-use crate::memory::leaving;
+use crate::memory::{buffer_growth, grow_buffer};
 
 /// Bytes of a frame's head at most, and of a buffer that is kept for what follows.
 const HEAD: usize = 48;
@@ -85,9 +85,17 @@ impl LogBuffer {
 
     /// Makes room for `bytes` more of effects, and for the head of their frame; false where memory has none.
     pub fn reserve(&mut self, bytes: usize) -> bool {
-        let bytes = bytes + HEAD;
-        let units = &mut self.units;
-        leaving(bytes, || units.try_reserve(bytes).or_else(|_| units.try_reserve_exact(bytes)).ok()).is_some()
+        grow_buffer(&mut self.units, bytes.saturating_add(HEAD))
+    }
+
+    /// The allocation that [`LogBuffer::reserve`] would make, or 0.
+    pub fn growth(&self, bytes: usize) -> usize {
+        buffer_growth(&self.units, bytes.saturating_add(HEAD))
+    }
+
+    /// The memory of the buffer.
+    pub fn capacity(&self) -> usize {
+        self.units.capacity()
     }
 
     /// Number of the last effect of a whole unit.

@@ -597,6 +597,13 @@ impl Persistence {
         }
     }
 
+    /// The memory of the log that the store has not confirmed yet.
+    pub(crate) fn log_buffer_bytes(&self) -> usize {
+        let sent = if let Some(Step::Log { frame, .. }) = &self.step { Some(frame) } else { None };
+        let frames: usize = self.frames.iter().chain(sent).map(|frame| frame.bytes.capacity()).sum();
+        frames + self.log.as_ref().map_or(0, LogBuffer::capacity)
+    }
+
     /// Size of snapshot and log, of the snapshot alone, and bytes that wait, for INFO.
     pub(crate) fn sizes(&self) -> (u64, u64, u64) {
         let waits = self.pending_log() + self.frames.iter().map(|frame| frame.bytes.len()).sum::<usize>();

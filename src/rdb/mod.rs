@@ -125,6 +125,35 @@ pub fn dump(value: ValueRef) -> Vec<u8> {
     })
 }
 
+/// Passes the payload of [`dump`] to `take` in pieces of bounded size. Returns `None` if there is no memory for a piece.
+pub fn dump_in_pieces(value: ValueRef, take: &mut dyn FnMut(&[u8])) -> Option<()> {
+    DUMPS.with_borrow_mut(|writer| {
+        let is_short = matches!(value, ValueRef::Str(text) if text.len() < UNIT / 16);
+        if !is_short {
+            // A piece ends with a unit, which may be copied or compressed first.
+            crate::memory::Need::default().piece(3 * UNIT).piece(UNIT).fits().then_some(())?;
+            writer.buffer().reserve_exact(3 * UNIT);
+        }
+        writer.kind(value);
+        let (version, mut progress, mut sum) = (version_for(writer.bytes()[0]), Progress::default(), 0);
+        loop {
+            let is_done = writer.value_piece(value, &mut progress, UNIT);
+            if is_done {
+                writer.raw(&version.to_le_bytes());
+            }
+            sum = crc64(sum, writer.bytes());
+            take(writer.bytes());
+            writer.buffer().clear();
+            if is_done {
+                break;
+            }
+        }
+        drop(writer.take());
+        take(&sum.to_le_bytes());
+        Some(())
+    })
+}
+
 /// Makes a payload of a type and a value: puts the footer behind them. O(bytes).
 fn seal(payload: &mut Vec<u8>) {
     seal_as(payload, version_for(payload[0]));

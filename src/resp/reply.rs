@@ -1,9 +1,9 @@
 //! Replies, written in the session's protocol straight into its output. RESP3's types are what handlers name;
 //! RESP2 gets the older shape of each (a map as a flat array, a double as a bulk string...).
 //!
-//! A reply may be larger than the memory that is left. What does not fit is then left out, and [`lost`] says so: whoever
-//! asked for the reply takes back what there is of it and answers an error. It is to replies what errno is to C, because
-//! handlers write in a thousand places and none of them could do anything about it.
+//! A reply may be larger than the free memory. Bytes that do not fit are counted instead of written, and [`lost`] reports
+//! that. The engine then makes room and runs the command again, or replies with an error. Handlers therefore need no
+//! checks, except that a write must call [`Reply::check`] or [`Reply::reserve`] before it changes data.
 
 use super::Fault;
 use crate::bytes::number::{format_i64, integral, push_f64, push_i64, I64_TEXT};
@@ -12,37 +12,50 @@ use crate::memory::leaving;
 use std::cell::Cell;
 
 thread_local! {
-    static LOST: Cell<bool> = const { Cell::new(false) };
+    /// Bytes that were left out.
+    static LOST: Cell<usize> = const { Cell::new(0) };
 }
 
 /// Whether something that was written since the last call is missing for lack of memory.
 #[inline]
 pub fn lost() -> bool {
-    LOST.take()
+    LOST.take() > 0
 }
 
 /// What [`lost`] would answer.
 pub fn is_lost() -> bool {
+    lost_bytes() > 0
+}
+
+/// How many bytes were left out since the last call of [`lost`].
+pub fn lost_bytes() -> usize {
     LOST.get()
+}
+
+/// The bytes that a bulk string of `length` bytes takes in a reply.
+pub fn bulk_size(length: usize) -> usize {
+    length.saturating_add(6 + length.checked_ilog10().unwrap_or(0) as usize)
 }
 
 /// The least that an output grows by where memory is too short to double it.
 const STEP: usize = 64 << 10;
 
-/// Makes room for `more` bytes; what cannot be had is lost, and nothing is tried again until somebody has asked.
+/// Makes room for `more` bytes, of which about `exact` will be written. After a failure, it only counts them.
 #[cold]
 #[inline(never)]
-fn make_room(out: &mut Vec<u8>, more: usize) -> bool {
-    let there_is = !LOST.get()
-        && leaving(out.len() + more, || {
-            let done = out.try_reserve(more).is_ok()
-                || out.try_reserve_exact(more.max(STEP)).is_ok()
-                || out.try_reserve_exact(more).is_ok();
-            done.then_some(())
-        })
-        .is_some();
-    LOST.set(!there_is);
-    there_is
+fn make_room(out: &mut Vec<u8>, more: usize, exact: usize) -> bool {
+    let whole = out.len().saturating_add(more);
+    let grow = || {
+        let done = out.try_reserve(more).is_ok()
+            || out.try_reserve_exact(more.max(STEP)).is_ok()
+            || out.try_reserve_exact(more).is_ok();
+        done.then_some(())
+    };
+    let has_room = !is_lost() && leaving(whole, grow).is_some();
+    if !has_room {
+        LOST.set(lost_bytes().saturating_add(exact.max(1)));
+    }
+    has_room
 }
 
 /// Moves what is in `more` behind what is in `out`; what does not fit is lost.
@@ -59,6 +72,8 @@ pub fn join(out: &mut Vec<u8>, more: &mut Vec<u8>) {
 pub struct Reply<'a> {
     out: &'a mut Vec<u8>,
     resp3: bool,
+    /// Nobody reads the reply, so a write goes ahead even if it is lost.
+    is_unread: bool,
 }
 
 /// A place where a length will be filled in: see [`Reply::defer`].
@@ -69,7 +84,44 @@ impl<'a> Reply<'a> {
     /// A writer at the end of `out`.
     #[inline]
     pub fn new(out: &'a mut Vec<u8>, resp3: bool) -> Self {
-        Reply { out, resp3 }
+        Reply { out, resp3, is_unread: false }
+    }
+
+    /// Marks the reply to a replayed command, which nobody reads.
+    #[inline]
+    pub fn unread_if(self, is_unread: bool) -> Self {
+        Reply { is_unread, ..self }
+    }
+
+    /// Fails if the reply so far is incomplete. A write that returns data calls this before it removes that data.
+    #[inline]
+    pub fn check(&self) -> Result<(), Fault> {
+        if is_lost() && !self.is_unread {
+            return Err(Fault::REPLY_LOST);
+        }
+        Ok(())
+    }
+
+    /// Makes room for `bytes` more, for a write that changes data while it replies.
+    pub fn reserve(&mut self, bytes: usize) -> Result<(), Fault> {
+        // A header that is filled in later needs room for any number.
+        let bytes = bytes.saturating_add(2 * I64_TEXT);
+        if !self.is_unread {
+            self.has_room(bytes);
+        }
+        self.check()
+    }
+
+    /// Gives up the room that [`Reply::reserve`] has made.
+    pub fn release(&mut self) {
+        self.out.shrink_to(self.out.len() + 256);
+    }
+
+    /// Lets `write` append to the output. It returns the number of bytes that it had to leave out.
+    #[cfg(feature = "json")]
+    pub fn write_with(&mut self, write: impl FnOnce(&mut Vec<u8>) -> usize) {
+        let missing = write(self.out);
+        LOST.set(lost_bytes().saturating_add(missing));
     }
 
     /// Whether the session speaks RESP3.
@@ -93,7 +145,13 @@ impl<'a> Reply<'a> {
     /// Whether there is room for `more` bytes, now at the latest.
     #[inline(always)]
     fn has_room(&mut self, more: usize) -> bool {
-        self.out.capacity() - self.out.len() >= more || make_room(self.out, more)
+        self.has_room_for(more, || more)
+    }
+
+    /// [`Reply::has_room`] where `more` is only a bound on the size that `exact` computes.
+    #[inline(always)]
+    fn has_room_for(&mut self, more: usize, exact: impl FnOnce() -> usize) -> bool {
+        self.out.capacity() - self.out.len() >= more || make_room(self.out, more, exact())
     }
 
     /// Appends bytes that are already RESP.
@@ -134,7 +192,7 @@ impl<'a> Reply<'a> {
 
     #[inline(never)]
     fn long_header(&mut self, kind: u8, number: i64) {
-        if self.has_room(I64_TEXT + 3) {
+        if self.has_room_for(I64_TEXT + 3, || 5 + number.unsigned_abs().checked_ilog10().unwrap_or(0) as usize) {
             self.out.push(kind);
             push_i64(self.out, number);
             append(self.out, b"\r\n");
@@ -199,7 +257,7 @@ impl<'a> Reply<'a> {
     /// A bulk string.
     #[inline(never)]
     pub fn bulk(&mut self, bytes: &[u8]) {
-        if self.has_room(bytes.len() + 24) {
+        if self.has_room_for(bytes.len() + 24, || bulk_size(bytes.len())) {
             self.header_at_once(b'$', bytes.len() as i64);
             append_at_once(self.out, bytes);
             append_array(self.out, b"\r\n");
@@ -297,11 +355,24 @@ impl<'a> Reply<'a> {
         self.fill(mark, if self.resp3 { b'~' } else { b'*' }, length as i64);
     }
 
+    /// Makes a bulk string of the bytes that were written since the mark. O(those bytes).
+    #[cfg(any(feature = "json", feature = "dump"))]
+    pub fn fill_bulk(&mut self, mark: Mark) {
+        let length = self.out.len() - mark.0;
+        self.fill(mark, b'$', length as i64);
+        self.put(b"\r\n");
+    }
+
     fn fill(&mut self, mark: Mark, kind: u8, number: i64) {
+        self.insert(mark, &mut |reply| reply.header(kind, number));
+    }
+
+    /// Puts what `write` writes at the mark. Moves what was written since: O(bytes since the mark).
+    pub fn insert(&mut self, mark: Mark, write: &mut dyn FnMut(&mut Reply)) {
         let end = self.out.len();
-        self.header(kind, number);
-        let header = self.out.len() - end;
-        self.out[mark.0..].rotate_right(header);
+        write(self);
+        let inserted = self.out.len() - end;
+        self.out[mark.0..].rotate_right(inserted);
     }
 }
 

@@ -451,26 +451,6 @@ impl<T: Keyed> Dict<T> {
         }
     }
 
-    /// Takes an item found by chance out; all are equally likely.
-    pub fn pop_random(&mut self, rng: &mut Rng) -> Option<T> {
-        if self.is_empty() {
-            return None;
-        }
-        let (table, index) = match &mut self.form {
-            Form::One(table) => {
-                let index = random_bucket(table, rng)?;
-                (table, index)
-            }
-            Form::Many(directory) => {
-                let (number, index) = directory.random(rng)?;
-                (&mut directory.segments[number].table, index)
-            }
-        };
-        let item = table.get_bucket_entry(index).ok()?.remove().0;
-        self.removed(item_hash(self.seed, &item));
-        Some(item)
-    }
-
     /// Visits up to `n` items that lie together, starting at a place found by chance: cheaper and less even
     /// than [`Dict::random`], for eviction's samples. Returns how many were visited; fewer than `n` only when
     /// the dict has fewer.

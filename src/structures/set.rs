@@ -271,7 +271,7 @@ impl Set {
     /// Visits `count` distinct members by chance (all, when there are fewer). O(count) expected, at most O(n).
     pub fn random_distinct<'a>(&'a self, rng: &mut Rng, count: usize, visit: &mut dyn FnMut(Item<'a>)) {
         match self {
-            Set::Table(dict) if count < dict.len() / 3 => {
+            Set::Table(dict) if count < dict.len() / 3 && super::sample::can_remember(count) => {
                 // Few of many: draw, and draw again what was drawn already. Where a member lies tells it apart.
                 let mut drawn: HashTable<usize> = HashTable::with_capacity(count);
                 let hash = |place: &usize| (*place as u64).wrapping_mul(0x9E37_79B9_7F4A_7C15).rotate_left(32);
@@ -301,70 +301,14 @@ impl Set {
         }
     }
 
-    /// Takes a member by chance out.
-    pub fn pop_random(&mut self, rng: &mut Rng) -> Option<Vec<u8>> {
-        match self {
-            Set::Table(dict) => dict.pop_random(rng).map(|member| member.key().to_vec()),
-            Set::Intset(set) if !set.is_empty() => set.remove_at(rng.below(set.len())).map(|v| Item::Int(v).to_vec()),
-            Set::Listpack(pack) if !pack.is_empty() => {
-                let at = pack.seek(rng.below(pack.len()) as i64)?;
-                let member = pack.get(at).to_vec();
-                pack.delete(at);
-                Some(member)
-            }
-            _ => None,
+    /// Converts a table to a listpack if its members fit in one.
+    pub fn shrink_encoding(&mut self, limits: &Limits) {
+        let is_short = |member: Item| member.len() <= limits.listpack.value;
+        if matches!(self, Set::Table(_)) && self.len() <= limits.listpack.entries && self.iter().all(is_short) {
+            let mut kept = Set::Listpack(Listpack::new());
+            self.iter().for_each(|member| _ = kept.add_item(member, limits));
+            *self = kept;
         }
-    }
-
-    /// Takes `count` members by chance out (all, when there are fewer) and visits each. When most go, the few that
-    /// stay are what is drawn; they then form a set anew and so may get a more compact form. O(count)
-    /// expected; O(n) for compact forms.
-    pub fn pop_many(&mut self, rng: &mut Rng, count: usize, limits: &Limits, visit: &mut dyn FnMut(Item<'_>)) {
-        let remaining = self.len().saturating_sub(count);
-        // Drawing costs about five times what walking does.
-        if remaining > count / 5 {
-            if let Set::Listpack(pack) = self {
-                let (mut wanted, mut left) = (count, pack.len());
-                pack.retain(|member| {
-                    let goes = rng.below(left) < wanted;
-                    left -= 1;
-                    if goes {
-                        wanted -= 1;
-                        visit(member);
-                    }
-                    !goes
-                });
-                return;
-            }
-            for _ in 0..count {
-                let Some(member) = self.pop_random(rng) else { return };
-                visit(Item::Bytes(&member));
-            }
-            return;
-        }
-        let mut kept = match self {
-            Set::Intset(_) => Set::new(),
-            _ => Set::Listpack(Listpack::new()),
-        };
-        if let Set::Listpack(_) = self {
-            let (mut wanted, mut left) = (remaining, self.len());
-            for member in self.iter() {
-                if left > 0 && rng.below(left) < wanted {
-                    kept.add_item(member, limits);
-                    wanted -= 1;
-                } else {
-                    visit(member);
-                }
-                left -= 1;
-            }
-        } else {
-            for _ in 0..remaining {
-                let Some(member) = self.pop_random(rng) else { break };
-                kept.add(&member, limits);
-            }
-            self.iter().for_each(visit);
-        }
-        *self = kept;
     }
 
     /// One step of a full iteration; see [`Dict::scan_tagged`]. The compact forms are visited whole in one step.

@@ -2,8 +2,9 @@
 
 use super::{Context, Handled, Outcome};
 use crate::bytes::number::I64_TEXT;
+use crate::commands::Size;
 use crate::keyspace::{Class, Str, StrRef, Value, ValueRef};
-use crate::memory::{has_piece, room_for};
+use crate::memory::{room_for, Need};
 use crate::resp::{Args, Fault};
 
 /// Which bits are set in the result.
@@ -88,6 +89,12 @@ pub(super) fn bitop(ctx: &mut Context, args: Args) -> Handled {
         return Ok(Outcome::Done);
     }
 
+    let mut need = Need::default();
+    need.value(longest, longest).piece(if operator == Operator::One { longest } else { 0 });
+    if records_result {
+        ctx.room.add_effects(&mut need, Size { count: 3, bytes: longest + destination.len(), longest });
+    }
+    ctx.room.reserve(&need)?;
     let mut result = zeros(longest)?;
     // For ONE: the bits that are set in any source so far.
     let mut seen = if operator == Operator::One { zeros(longest)? } else { Vec::new() };
@@ -113,10 +120,6 @@ pub(super) fn bitop(ctx: &mut Context, args: Args) -> Handled {
     }
     drop(seen);
     if records_result {
-        // The effect, the log and the replication stream each copy the result, and cannot fail.
-        if !has_piece(longest.saturating_mul(4)) {
-            return Err(Fault::NO_MEMORY);
-        }
         ctx.keys.effect(&[b"SET", destination, &result]);
     }
     ctx.keys.put(destination, Value::Str(Str::Growing(result)));

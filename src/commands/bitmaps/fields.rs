@@ -226,7 +226,8 @@ fn run(ctx: &mut Context, args: Args, readonly: bool) -> Handled {
         return Err(Fault::Text("ERR BITFIELD_RO only supports the GET subcommand"));
     }
     let reply = &mut ctx.reply;
-    let (changes, longer) = with_room(&mut ctx.keys, key, last, |bytes, longer| {
+    reply.reserve(24 * operations.len())?;
+    let (changes, longer) = with_room(&mut ctx.keys, ctx.room, key, last, |bytes, longer| {
         let mut changes = 0;
         reply.array(operations.len());
         for operation in &operations {

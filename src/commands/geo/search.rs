@@ -3,17 +3,18 @@
 
 use super::{position, unit, write_distance, write_point};
 use crate::bytes::number::parse_f64;
-use crate::commands::sorted_sets::record_stored;
-use crate::commands::{int, int_in, Context, Handled, Outcome};
+use crate::commands::gather::{gather, reply_need, Destination, Top};
+use crate::commands::sorted_sets::{need_to_store, record_stored};
+use crate::commands::{int, int_in, Context, Handled, Outcome, Size};
 use crate::keyspace::{Class, Value};
-use crate::memory::room_for;
+use crate::memory::{missed, room_for};
 use crate::resp::{Args, Fault, Reply};
 use crate::structures::geohash::polygon::Polygon;
 use crate::structures::geohash::search::{Area, Shape};
 use crate::structures::geohash::{self, Cell, Point};
 use crate::structures::listpack::Item;
 use crate::structures::order::{sort_by, sort_part};
-use crate::structures::sorted_set::{ScoreBound, SortedSet};
+use crate::structures::sorted_set::{ScoreBound, SortedSet, Span};
 
 /// Where a form has the middle of the search.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -42,11 +43,14 @@ struct Form {
     storing: Storing,
 }
 
+/// With up to this many candidates, all matches are gathered even if only a few are wanted.
+const ALWAYS_GATHERED: usize = 1024;
+
 /// A member found.
+#[derive(Clone, Copy)]
 struct Found<'s> {
     member: Item<'s>,
     score: f64,
-    point: Point,
     /// In meters.
     distance: f64,
 }
@@ -233,55 +237,61 @@ impl<'a> Wanted<'a> {
     fn search<'s>(
         &self,
         set: &'s SortedSet,
-        cells: &mut dyn Iterator<Item = Cell>,
+        cells: &[Cell],
         distance_inside: &dyn Fn(Point) -> Option<f64>,
-    ) -> Vec<Found<'s>> {
+        destination: Destination,
+    ) -> Result<Vec<Found<'s>>, Fault> {
         let enough = if self.any { self.count } else { usize::MAX };
-        let mut found: Vec<Found> = Vec::new();
-        let mut before = None;
-        'cells: for (number, cell) in cells.enumerate() {
-            // The cell in the middle is none that others are compared with, as in Redis.
-            if number > 0 && before.replace(cell) == Some(cell) {
-                continue;
-            }
-            let (min, max) = cell.scores();
-            let span = set.by_score(ScoreBound::Inclusive(min), ScoreBound::Exclusive(max));
-            for (member, score) in set.range(span.start, span.count, false) {
-                let point = geohash::point(score);
-                let Some(distance) = distance_inside(point) else { continue };
-                found.push(Found { member, score, point, distance });
-                if found.len() >= enough {
-                    break 'cells;
-                }
-            }
-        }
-        let count = if self.count == 0 { found.len() } else { self.count.min(found.len()) };
+        let visit = &mut |push: &mut dyn FnMut(Found<'s>, usize)| {
+            let inside = candidates(set, cells).filter_map(|(member, score)| {
+                Some(Found { member, score, distance: distance_inside(geohash::point(score))? })
+            });
+            inside.take(enough).for_each(|found| push(found, found.member.len()));
+        };
         // The nearest are meant where a count, and nothing else, was given.
         let descending = self.descending.or((self.count > 0 && !self.any).then_some(false));
-        if let Some(descending) = descending {
-            let order = |a: &Found, b: &Found| {
-                let order = a.distance.total_cmp(&b.distance);
-                if descending {
-                    order.reverse()
-                } else {
-                    order
-                }
-            };
-            if count == found.len() {
-                sort_by(&mut found, order);
-            } else {
-                sort_part(&mut found, 0..count, order);
+        let order = |a: &Found, b: &Found| match descending {
+            Some(true) => b.distance.total_cmp(&a.distance),
+            _ => a.distance.total_cmp(&b.distance),
+        };
+        let most = candidate_count(set, cells);
+        let mut nearest = None;
+        if !self.any && (1..most / 2).contains(&self.count) && most > ALWAYS_GATHERED {
+            let rest = || destination(Size { count: self.count, bytes: self.count.saturating_mul(16), longest: 16 });
+            let mut top = Top::new(self.count + 1, most, &order, &rest)?;
+            visit(&mut |found, _| top.push(found));
+            let mut found = top.finish(0..self.count + 1);
+            let has_ties = found.windows(2).any(|pair| order(&pair[0], &pair[1]).is_eq());
+            found.truncate(self.count);
+            // Redis' order of equal distances depends on all matches, so they are gathered if there is memory for that.
+            if !has_ties {
+                return Ok(found);
             }
+            nearest = Some(found);
+        }
+        let (mut found, _) = match (gather(visit, destination), nearest) {
+            (Err(_), Some(nearest)) => {
+                missed();
+                return Ok(nearest);
+            }
+            (gathered, _) => gathered?,
+        };
+        let count = if self.count == 0 { found.len() } else { self.count.min(found.len()) };
+        match descending {
+            Some(_) if count == found.len() => sort_by(&mut found, order),
+            Some(_) => sort_part(&mut found, 0..count, order),
+            None => {}
         }
         found.truncate(count);
-        found
+        found.shrink_to_fit();
+        Ok(found)
     }
 
     /// Answers the members found.
     fn reply(&self, reply: &mut Reply, found: &[Found], unit: f64) {
         let extras = self.with_distance as usize + self.with_hash as usize + self.with_point as usize;
         reply.array(found.len());
-        for Found { member, score, point, distance } in found {
+        for Found { member, score, distance } in found {
             if extras > 0 {
                 reply.array(1 + extras);
             }
@@ -293,10 +303,28 @@ impl<'a> Wanted<'a> {
                 reply.int(hash_shown(*score));
             }
             if self.with_point {
-                write_point(reply, *point);
+                write_point(reply, geohash::point(*score));
             }
         }
     }
+}
+
+/// The ranks of the members in each cell.
+fn spans<'a>(set: &'a SortedSet, cells: &'a [Cell]) -> impl Iterator<Item = Span> + 'a {
+    // The cell in the middle is none that others are compared with, as in Redis.
+    let distinct = cells.iter().enumerate().filter(|&(number, cell)| number < 2 || cells[number - 1] != *cell);
+    distinct.map(|(_, cell)| {
+        let (min, max) = cell.scores();
+        set.by_score(ScoreBound::Inclusive(min), ScoreBound::Exclusive(max))
+    })
+}
+
+fn candidates<'s: 'a, 'a>(set: &'s SortedSet, cells: &'a [Cell]) -> impl Iterator<Item = (Item<'s>, f64)> + 'a {
+    spans(set, cells).flat_map(move |span| set.range(span.start, span.count, false))
+}
+
+fn candidate_count(set: &SortedSet, cells: &[Cell]) -> usize {
+    spans(set, cells).map(|span| span.count).sum()
 }
 
 /// A score as an integer, as x86-64 makes it one.
@@ -313,13 +341,22 @@ fn run(ctx: &mut Context, args: Args, form: Form) -> Handled {
     let source = if form.storing == Storing::Always { 2 } else { 1 };
     let set = ctx.keys.read_sorted_set(args.at(source))?;
     let wanted = Wanted::read(args, form, set)?;
+    let extra = 16 * usize::from(wanted.with_distance)
+        + 20 * usize::from(wanted.with_hash)
+        + 60 * usize::from(wanted.with_point);
+    let need = |size| match wanted.store {
+        Some(key) => need_to_store(&*ctx.room, key, size, true),
+        None => reply_need(size, extra),
+    };
     let (found, unit) = match (set, &wanted.polygon, wanted.center.zip(wanted.shape)) {
         (Some(set), Some(polygon), _) => {
-            (wanted.search(set, &mut polygon.cells(), &|point| polygon.distance_inside(point)), 1.0)
+            let cells: Vec<Cell> = polygon.cells().collect();
+            (wanted.search(set, &cells, &|point| polygon.distance_inside(point), &need)?, 1.0)
         }
         (Some(set), None, Some((center, (shape, unit)))) => {
             let area = Area { center, shape, unit };
-            (wanted.search(set, &mut area.cells(), &|point| area.distance_inside(point)), unit)
+            let cells: Vec<Cell> = area.cells().collect();
+            (wanted.search(set, &cells, &|point| area.distance_inside(point), &need)?, unit)
         }
         _ => (Vec::new(), 1.0),
     };
@@ -327,9 +364,12 @@ fn run(ctx: &mut Context, args: Args, form: Form) -> Handled {
         wanted.reply(&mut ctx.reply, &found, unit);
         return Ok(Outcome::Done);
     };
-    let longest = found.iter().map(|found| found.member.len()).max().unwrap_or(0);
-    let mut stored = SortedSet::sized(found.len(), longest, &limits);
-    for Found { member, score, distance, .. } in &found {
+    let mut size = Size::default();
+    found.iter().for_each(|found| size.add(found.member.len()));
+    let need = need(size);
+    ctx.room.reserve(&need)?;
+    let mut stored = SortedSet::sized(size.count, size.longest, &limits);
+    for Found { member, score, distance } in &found {
         let score = if wanted.store_distance { distance / unit } else { *score };
         // A distance that is no number, as rounding may make one of points that are opposite to each other.
         let score = if score.is_nan() { 0.0 } else { score };

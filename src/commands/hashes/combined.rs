@@ -4,7 +4,7 @@ use super::expiry::{fields, tell_deadline, Changed};
 use super::options::{flag, FieldOptions, Syntax};
 use super::{limits, Context, Handled, Outcome};
 use crate::keyspace::Class;
-use crate::resp::{Args, Fault, Reply};
+use crate::resp::{bulk_size, Args, Fault, Reply};
 use crate::structures::hash::Hash;
 
 /// Writes the value of a field, or null, to the reply; whether there is one.
@@ -19,12 +19,23 @@ fn answer(reply: &mut Reply, hash: Option<&Hash>, field: &[u8]) -> bool {
     true
 }
 
+/// Makes room for the values of these fields in the reply, before any of them is changed.
+fn reserve_reply<'a>(
+    reply: &mut Reply,
+    hash: Option<&Hash>,
+    fields: impl Iterator<Item = &'a [u8]>,
+) -> Result<(), Fault> {
+    let size = |field| bulk_size(hash.and_then(|hash| hash.get(field)).map_or(0, |value| value.len()));
+    reply.reserve(fields.map(size).fold(0, usize::saturating_add))
+}
+
 pub(super) fn hgetdel(ctx: &mut Context, args: Args) -> Handled {
     let key = args.at(1);
     ctx.keys.hash_mut(key)?;
     let first = fields(args, 2, ctx.keys.space().holds_expiry)?;
     let mut hash = ctx.keys.hash_fields(key, args.iter_from(first))?;
     let mut changed = Changed::default();
+    reserve_reply(&mut ctx.reply, hash.as_deref(), args.iter_from(first))?;
     ctx.reply.array(args.len() - first);
     for field in args.iter_from(first) {
         if answer(&mut ctx.reply, hash.as_deref(), field) {
@@ -43,6 +54,7 @@ pub(super) fn hgetex(ctx: &mut Context, args: Args) -> Handled {
     let (at, persist) = (options.deadline, options.has(flag::PERSIST));
     let past = at.is_some_and(|at| ctx.keys.is_past(at));
     let mut hash = if at.is_some() || persist {
+        reserve_reply(&mut ctx.reply, ctx.keys.hash_fields(key, options.fields())?.as_deref(), options.fields())?;
         ctx.keys.timed_hash(key, options.fields())?
     } else {
         ctx.keys.hash_fields(key, options.fields())?

@@ -14,7 +14,7 @@ use super::{int, Context, DataHandler, Handled, Outcome};
 use crate::bytes::extended::Extended;
 use crate::bytes::number::format_i64;
 use crate::keyspace::Class;
-use crate::resp::{Args, Fault, Reply};
+use crate::resp::{Args, Fault};
 use crate::structures::hash::Hash;
 use crate::structures::listpack::Item;
 use crate::structures::Limits;
@@ -403,11 +403,9 @@ fn hincrbyfloat(ctx: &mut Context, args: Args) -> Handled {
         return Err(Fault::Text("ERR value is NaN or Infinity"));
     }
     let limits = limits(ctx);
-    let present = match ctx.keys.hash_fields(key, std::iter::once(field))?.and_then(|hash| hash.get(field)) {
-        Some(value) => value.to_vec(),
-        None => b"0".to_vec(),
-    };
-    let present = Extended::parse(&present).ok_or(Fault::Text("ERR hash value is not a float"))?;
+    let present = ctx.keys.hash_fields(key, std::iter::once(field))?.and_then(|hash| hash.get(field));
+    let present = Extended::parse(present.unwrap_or(Item::Int(0)).bytes(&mut [0; 20]));
+    let present = present.ok_or(Fault::Text("ERR hash value is not a float"))?;
     let sum = present + increment;
     if !sum.is_finite() {
         return Err(Fault::NotFinite);
@@ -509,10 +507,10 @@ fn one_at_random(ctx: &mut Context, args: Args) -> Handled {
 
 fn hscan(ctx: &mut Context, args: Args) -> Handled {
     let from = cursor(args.at(2))?;
-    let Some(hash) = ctx.keys.read_hash(args.at(1))? else { return answer(&mut ctx.reply, 0, 0, b"") };
+    let mark = ctx.reply.defer();
+    let Some(hash) = ctx.keys.read_hash(args.at(1))? else { return answer(&mut ctx.reply, mark, 0, 0) };
     let options = ScanOptions::read(args, Scanned::Hash)?;
-    let (mut text, mut count) = (Vec::new(), 0);
-    let mut found = Reply::new(&mut text, ctx.reply.resp3());
+    let (found, mut count) = (&mut ctx.reply, 0);
     let next = hash.scan(from, options.count, &mut |field, value| {
         if options.wants(field.bytes(&mut [0; 20])) {
             for item in [field, value].into_iter().take(if options.no_values { 1 } else { 2 }) {
@@ -521,5 +519,5 @@ fn hscan(ctx: &mut Context, args: Args) -> Handled {
             }
         }
     });
-    answer(&mut ctx.reply, next, count, &text)
+    answer(&mut ctx.reply, mark, next, count)
 }

@@ -6,7 +6,7 @@ use super::update::{reply_results, supply, update, write_number};
 use super::{parse_index, parse_value, parse_with, seed, write_document, wrong_value, PathArg, NO_FORMAT};
 use crate::commands::{Context, Handled, Outcome};
 use crate::keyspace::Class;
-use crate::resp::{Args, Fault};
+use crate::resp::{bulk_size, Args, Fault};
 use crate::structures::json::{grow, Builder, Node};
 
 const NOT_AN_ARRAY: &str = " or not an array";
@@ -76,10 +76,19 @@ pub(super) fn pop(ctx: &mut Context, args: Args) -> Handled {
     }
     let (path, index) = (PathArg::at(args, 2), args.get(3).map_or(Ok(-1), parse_index)?);
     let mut element = Vec::with_capacity(crate::structures::json::MAX_DEPTH);
-    // With a legacy path, the reply is null if the last array that matches is empty.
-    let document = write_document(&mut ctx.keys, args.at(1))?.filter(|_| path.is_legacy());
-    let matches = document.map(|document| path.select(document)).transpose()?;
-    let is_last_empty = matches.and_then(|matches| matches.values().filter_map(length).last()) == Some(0);
+    let (mut reply, mut is_last_empty) = (0usize, false);
+    if let Some(document) = write_document(&mut ctx.keys, args.at(1))? {
+        for array in path.select(document)?.values() {
+            let Some(length) = length(array) else { continue };
+            // With a legacy path, the reply is null if the last array that matches is empty.
+            is_last_empty = length == 0 && path.is_legacy();
+            if length > 0 {
+                reply = reply.saturating_add(bulk_size(array.child(clamp(index, length, length - 1)).measure().0.text));
+            }
+        }
+    }
+    // A popped value cannot be put back.
+    ctx.reply.reserve(reply)?;
     let results = update(ctx, args.at(1), path, &mut |editor, location, _| {
         let Some(length @ 1..) = length(editor.at(location)) else { return Ok(None) };
         let position = clamp(index, length, length - 1);

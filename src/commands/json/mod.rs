@@ -12,6 +12,7 @@ mod update;
 use super::{Context, DataHandler};
 use crate::bytes::number::parse_i64;
 use crate::keyspace::Keys;
+use crate::memory::note_progress;
 use crate::resp::{Args, Fault, Reply};
 use crate::structures::json::{path, Builder, Document, Error, Node, Printer, Style};
 
@@ -24,6 +25,7 @@ crate::commands! {
         since "8.0.0", cost "O(M) where M is the size of the old and new values", flags [WRITE DENYOOM],
         args "key@RW.access.update path value [condition=(NX | XX)] [FPHA fpha=(BF16 | FP16 | FP32 | FP64)]",
         reply "ok?",
+        marks [BUILDS],
         run set::set,
     }
     /// Returns the values at one or more paths as JSON text.
@@ -39,6 +41,7 @@ crate::commands! {
         args "data=(key@RW.access.update path value)...",
         reply "ok",
         tips "request_policy:multi_shard response_policy:all_succeeded",
+        marks [BUILDS],
         run set::mset,
     }
     /// Returns the values at a path in several keys as JSON text.
@@ -55,6 +58,7 @@ crate::commands! {
         flags [WRITE DENYOOM],
         args "key@RW.access.update path value",
         reply "ok?",
+        marks [BUILDS],
         run set::merge,
     }
     /// Deletes the JSON values at a path and returns their number. Deleting the root deletes the key.
@@ -118,6 +122,7 @@ crate::commands! {
         since "8.0.0", cost "O(N) where N is the number of matches", flags [WRITE DENYOOM],
         args "key@RW.insert [path] value",
         reply "any",
+        marks [BUILDS],
         run scalars::append,
     }
     /// Returns the lengths in bytes of the JSON strings at a path.
@@ -132,6 +137,7 @@ crate::commands! {
         since "8.0.0", cost "O(N) where N is the number of matches", flags [WRITE DENYOOM],
         args "key@RW.insert path value...",
         reply "any",
+        marks [BUILDS],
         run arrays::append,
     }
     /// Inserts values before an index of the JSON arrays at a path.
@@ -139,6 +145,7 @@ crate::commands! {
         since "8.0.0", cost "O(N) where N is the number of elements after the index", flags [WRITE DENYOOM],
         args "key@RW.insert path index:int value...",
         reply "any",
+        marks [BUILDS],
         run arrays::insert,
     }
     /// Returns the first index of a value in the JSON arrays at a path, or -1.
@@ -295,13 +302,15 @@ fn parse_value(text: &[u8], seed: u64, prefix: &str) -> Result<Node, Fault> {
 }
 
 fn parse_with(builder: &mut Builder, text: &[u8], prefix: &str) -> Result<Node, Fault> {
-    // serde_json copies strings with escapes, and long numbers, into a buffer whose growth cannot fail.
-    if !crate::memory::is_room_for(2 * text.len()) {
-        return Err(Fault::NO_MEMORY);
-    }
-    builder.value(text).map_err(|error| match error {
+    let (parsed, done) = builder.read(text);
+    parsed.map_err(|error| match error {
         Error::Syntax(message) => Fault::naming(prefix, message.as_bytes(), ""),
-        error => error.into(),
+        error => {
+            if error == Error::NoMemory {
+                note_progress(done, text.len());
+            }
+            error.into()
+        }
     })
 }
 
@@ -320,12 +329,12 @@ fn reply_text(
     style: Style,
     print: &mut dyn FnMut(&mut Printer) -> Result<(), Fault>,
 ) -> Result<(), Fault> {
-    let mut text = Vec::with_capacity(256);
-    let mut printer = Printer::new(&mut text, style);
-    print(&mut printer)?;
-    if !printer.is_complete() {
-        return Err(Fault::REPLY_LOST);
-    }
-    reply.bulk(&text);
-    Ok(())
+    let (mark, mut printed) = (reply.defer(), Ok(()));
+    reply.write_with(|out| {
+        let mut printer = Printer::new(out, style);
+        printed = print(&mut printer);
+        printer.missing()
+    });
+    reply.fill_bulk(mark);
+    printed
 }

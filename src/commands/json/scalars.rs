@@ -76,24 +76,15 @@ fn calculate(
         printer.close(b']', results.len());
         Ok(())
     });
-    report_lost(&mut ctx.reply, printed);
-    Ok(Outcome::Done)
+    printed.map(|()| Outcome::Done)
 }
 
 /// Writes a result as JSON text.
 pub(super) fn write_text(reply: &mut Reply, result: &Node) {
-    let printed = reply_text(reply, Style::default(), &mut |printer| {
+    _ = reply_text(reply, Style::default(), &mut |printer| {
         printer.value(result);
         Ok(())
     });
-    report_lost(reply, printed);
-}
-
-/// A command that has changed data must not return an error, because the engine would run it again.
-fn report_lost(reply: &mut Reply, printed: Result<(), Fault>) {
-    if let Err(fault) = printed {
-        reply.error(&fault);
-    }
 }
 
 pub(super) fn append(ctx: &mut Context, args: Args) -> Handled {

@@ -1,9 +1,10 @@
 //! JSON.SET, JSON.MSET and JSON.MERGE, which can create keys and members.
 
-use super::update::{check_growth, edit, supply};
+use super::update::{at_match, check_growth, edit, supply};
 use super::{parse_value, seed, write_document, PathArg, NO_FORMAT};
-use crate::commands::{Context, Handled, Options, Outcome};
+use crate::commands::{Context, Handled, Options, Outcome, Room, Size};
 use crate::keyspace::Class;
+use crate::memory::{note_shortage, Need};
 use crate::resp::{Args, Fault};
 use crate::structures::json::path::Targets;
 use crate::structures::json::{grow, push, Document, Editor, Journal, Node, Printer, Style};
@@ -24,11 +25,12 @@ fn store(editor: &mut Editor, path: PathArg, value: &mut Node, mode: Mode) -> Re
     let targets = Targets::of(path.0, editor.document())?;
     if targets.count() > 0 && mode != Mode::OnlyAdd {
         for turn in 0..targets.count() {
-            let (location, mut value) = (targets.get(turn).1, supply(value, turn + 1 == targets.count())?);
-            match mode {
-                Mode::Merge => editor.merge(&mut location.to_vec(), &mut value)?,
-                _ => editor.replace(location, value)?,
-            }
+            let location = targets.get(turn).1;
+            let stored = supply(value, turn + 1 == targets.count()).and_then(|mut value| match mode {
+                Mode::Merge => Ok(editor.merge(&mut location.to_vec(), &mut value)?),
+                _ => Ok(editor.replace(location, value)?),
+            });
+            at_match(turn, targets.count(), stored)?;
         }
         return Ok(true);
     }
@@ -57,21 +59,26 @@ fn is_root(path: PathArg) -> bool {
     matches!(path.0, b"$" | b".")
 }
 
-fn new_document(root: Node) -> Result<Box<Document>, Fault> {
+fn new_document(room: &mut dyn Room, root: Node) -> Result<Box<Document>, Fault> {
     let document = Document::new(root)?;
-    check_growth(document.size().heap)?;
+    check_growth(room, document.size().heap, document.size().heap)?;
     Ok(Box::new(document))
 }
 
 /// Applies the FPHA option to a value, and returns its new text.
-fn convert_floats(value: &mut Node) -> Result<Vec<u8>, Fault> {
+fn convert_floats(room: &mut dyn Room, value: &mut Node) -> Result<Vec<u8>, Fault> {
     value.convert_number_arrays();
     let mut text = Vec::new();
     let mut printer = Printer::new(&mut text, Style::default());
     printer.value(value);
-    // The effect is another copy, whose allocation cannot fail.
-    let fits = printer.is_complete() && crate::memory::is_room_for(2 * text.len());
-    fits.then_some(text).ok_or(Fault::NO_MEMORY)
+    let (missing, mut need) = (printer.missing(), Need::default());
+    let length = text.len().saturating_add(missing);
+    room.add_effects(&mut need, Size { count: 4, bytes: length.min(isize::MAX as usize), longest: length });
+    if missing > 0 {
+        note_shortage(need.piece(length.saturating_mul(2)).clone(), 0);
+        return Err(Fault::NO_MEMORY);
+    }
+    room.reserve(&need).map(|()| text)
 }
 
 /// Runs JSON.SET or JSON.MERGE.
@@ -99,15 +106,15 @@ fn set_or_merge(ctx: &mut Context, args: Args, mut mode: Mode) -> Handled {
     }
     let exists = write_document(&mut ctx.keys, key)?.is_some();
     let mut value = parse_value(args.at(3), seed(ctx), "")?;
-    let converted = has_floats.then(|| convert_floats(&mut value)).transpose()?;
+    let converted = has_floats.then(|| convert_floats(ctx.room, &mut value)).transpose()?;
     let mut is_stored = mode != if exists { Mode::OnlyAdd } else { Mode::OnlyReplace };
     if exists && (mode == Mode::Merge || !is_root(path)) {
-        edit(ctx, key, &mut |editor| store(editor, path, &mut value, mode).map(|stored| is_stored = stored))?;
+        edit(ctx, key, &mut |editor, _| store(editor, path, &mut value, mode).map(|stored| is_stored = stored))?;
     } else if is_stored {
         if !is_root(path) {
             return Err(NOT_AT_ROOT);
         }
-        ctx.keys.put_json(key, new_document(value)?);
+        ctx.keys.put_json(key, new_document(ctx.room, value)?);
     }
     if is_stored {
         ctx.keys.modified(key, Class::MODULE, ctx.name);
@@ -145,7 +152,11 @@ fn prepare(ctx: &mut Context, args: Args, at: usize, grown: &mut usize) -> Resul
         return Err(NOT_AT_ROOT);
     }
     let mut value = parse_value(args.at(at + 2), seed, "")?;
-    let Some(document) = document else { return new_document(value).map(Pending::Created) };
+    let Some(document) = document else {
+        let document = Document::new(value)?;
+        *grown += document.size().heap;
+        return Ok(Pending::Created(Box::new(document)));
+    };
     let before = document.size().heap;
     let mut editor = Editor::new(document, Journal::default(), seed);
     let stored = store(&mut editor, path, &mut value, Mode::Set);
@@ -164,10 +175,10 @@ pub(super) fn mset(ctx: &mut Context, args: Args) -> Handled {
     let (mut all, mut grown) = (Vec::new(), 0);
     grow(&mut all, args.len() / 3)?;
     let prepared = (0..args.len() / 3).try_for_each(|index| {
-        let pending = prepare(ctx, args, 1 + 3 * index, &mut grown)?;
+        let pending = at_match(index, args.len() / 3, prepare(ctx, args, 1 + 3 * index, &mut grown))?;
         Ok(push(&mut all, pending)?)
     });
-    if let Err(fault) = prepared.and_then(|()| check_growth(grown)) {
+    if let Err(fault) = prepared.and_then(|()| check_growth(ctx.room, grown, grown)) {
         while let Some(pending) = all.pop() {
             if let (Pending::Changed(journal), Ok(Some(document))) =
                 (pending, ctx.keys.json_mut(args.at(1 + 3 * all.len())))

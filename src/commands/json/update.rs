@@ -1,12 +1,15 @@
 //! Runs a change on every match of a path, all or nothing. Also the commands that delete and clear values.
 
 use super::{seed, write_document, PathArg, NO_KEY};
-use crate::commands::{Context, Handled, Outcome};
+use crate::commands::{Context, Handled, Outcome, Room};
 use crate::keyspace::Class;
-use crate::memory::{can_reserve, promised, RESERVE};
+use crate::memory::{note_progress, Need, UNCHECKED};
 use crate::resp::{Args, Fault, Reply};
 use crate::structures::json::path::Targets;
 use crate::structures::json::{grow, Editor, Journal, Node};
+
+/// The most bytes that a number takes in a reply.
+const RESULT_TEXT: usize = 32;
 
 /// Changes the value at a location and returns the result, or `None` if the value has the wrong type. The flag says that
 /// this is the last call.
@@ -17,29 +20,37 @@ pub(super) fn supply(value: &mut Node, is_last: bool) -> Result<Node, Fault> {
     Ok(if is_last { std::mem::take(value) } else { value.copy()? })
 }
 
-/// Fails if a write has taken the memory that saving and loading need.
-///
-/// Admission leaves that memory free for an estimate from the size of the arguments, but a value that is stored at many
-/// matches can take any multiple of it. Replayed commands have no estimate, and were checked when they first ran.
-pub(super) fn check_growth(bytes: usize) -> Result<(), Fault> {
-    let is_unexpected = promised() > 0 && bytes > promised().max(RESERVE / 4);
-    if is_unexpected && !can_reserve(4 * RESERVE) {
-        return Err(Fault::NO_MEMORY);
+/// Fails if a write that has added `bytes` to a document of now `total` bytes has taken the memory that saving and
+/// loading need.
+pub(super) fn check_growth(room: &mut dyn Room, bytes: usize, total: usize) -> Result<(), Fault> {
+    if bytes <= UNCHECKED {
+        return Ok(());
     }
-    Ok(())
+    room.reserve(&Need::storing(total))
+}
+
+/// Tells the engine how far a change of many matches has come, if it fails for lack of memory.
+pub(super) fn at_match<T>(turn: usize, count: usize, result: Result<T, Fault>) -> Result<T, Fault> {
+    if count > 1 && result.as_ref().is_err_and(Fault::is_for_memory) {
+        note_progress(turn + 1, count);
+    }
+    result
 }
 
 /// Runs `edit` on the document of an existing key, and undoes its changes if it fails.
 pub(super) fn edit(
     ctx: &mut Context,
     key: &[u8],
-    edit: &mut dyn FnMut(&mut Editor) -> Result<(), Fault>,
+    edit: &mut dyn FnMut(&mut Editor, &mut Reply) -> Result<(), Fault>,
 ) -> Result<(), Fault> {
     let seed = seed(ctx);
     let document = write_document(&mut ctx.keys, key)?.ok_or(NO_KEY)?;
     let before = document.size().heap;
     let mut editor = Editor::new(document, Journal::default(), seed);
-    let result = edit(&mut editor).and_then(|()| check_growth(editor.document().size().heap.saturating_sub(before)));
+    let result = edit(&mut editor, &mut ctx.reply).and_then(|()| {
+        let total = editor.document().size().heap;
+        check_growth(ctx.room, total.saturating_sub(before), total)
+    });
     match result {
         Ok(()) => editor.commit(),
         Err(_) => editor.roll_back(),
@@ -50,13 +61,14 @@ pub(super) fn edit(
 /// Changes every match, and returns the results in the order of the matches. The event has the name of the command.
 pub(super) fn update(ctx: &mut Context, key: &[u8], path: PathArg, change: Change) -> Result<Vec<Option<Node>>, Fault> {
     let mut results = Vec::new();
-    edit(ctx, key, &mut |editor| {
+    edit(ctx, key, &mut |editor, reply| {
         let targets = Targets::of(path.0, editor.document())?;
+        reply.reserve(targets.count().saturating_mul(RESULT_TEXT))?;
         grow(&mut results, targets.count())?;
         (0..targets.count()).for_each(|_| results.push(None));
         for turn in 0..targets.count() {
             let (index, location) = targets.get(turn);
-            results[index] = change(editor, location, turn + 1 == targets.count())?;
+            results[index] = at_match(turn, targets.count(), change(editor, location, turn + 1 == targets.count()))?;
         }
         Ok(())
     })?;

@@ -3,7 +3,7 @@
 use crate::bytes::glob;
 use crate::commands::scan::{answer, cursor, ScanOptions, Scanned};
 use crate::commands::{Context, Handled, Outcome};
-use crate::resp::{Args, Reply};
+use crate::resp::Args;
 
 /// Most keys that one SCAN removes because they are due.
 const MOST_DUE: usize = 1000;
@@ -28,8 +28,7 @@ pub(super) fn scan(ctx: &mut Context, args: Args) -> Handled {
     let from = cursor(args.at(1))?;
     let options = ScanOptions::read(args, Scanned::Keys)?;
     let (now, db) = (ctx.keys.now(), ctx.keys.db());
-    let (mut names, mut count) = (Vec::new(), 0);
-    let mut found = Reply::new(&mut names, ctx.reply.resp3());
+    let (mark, found, mut count) = (ctx.reply.defer(), &mut ctx.reply, 0);
     let mut due: Vec<Box<[u8]>> = Vec::new();
     let next = ctx.keys.space().database(db).scan_tagged(from, options.count, &mut |entry| {
         if entry.expire_at().is_some_and(|at| at <= now) {
@@ -53,7 +52,7 @@ pub(super) fn scan(ctx: &mut Context, args: Args) -> Handled {
     for key in due {
         ctx.keys.exists(&key);
     }
-    answer(&mut ctx.reply, next, count, &names)
+    answer(&mut ctx.reply, mark, next, count)
 }
 
 pub(super) fn randomkey(ctx: &mut Context, _args: Args) -> Handled {

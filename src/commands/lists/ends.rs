@@ -3,7 +3,8 @@
 use super::{end, fill, removed, written};
 use crate::commands::{deadline, int_in, Context, Handled, Options, Outcome, TimeoutReply, Wait};
 use crate::keyspace::Class;
-use crate::resp::{Args, Fault, Reply};
+use crate::memory::Need;
+use crate::resp::{bulk_size, Args, Fault, Reply};
 use crate::structures::list::{End, List};
 
 const NOT_POSITIVE: Fault = Fault::Text("ERR value is out of range, must be positive");
@@ -79,7 +80,7 @@ pub(super) fn rpushx(ctx: &mut Context, args: Args) -> Handled {
 }
 
 /// Moves up to `count` elements from an end of a list into an array reply; returns how many.
-fn pop_into(reply: &mut Reply, list: &mut List, end: End, count: usize) -> usize {
+fn pop_into(reply: &mut Reply, list: &mut List, end: End, count: usize) -> Result<usize, Fault> {
     let length = list.len();
     let count = count.min(length);
     let (first, index) = match end {
@@ -90,8 +91,9 @@ fn pop_into(reply: &mut Reply, list: &mut List, end: End, count: usize) -> usize
     for item in list.iter_from(first, end).take(count) {
         reply.bulk(item.bytes(&mut [0; 20]));
     }
+    reply.check()?;
     list.remove_range(index, count);
-    count
+    Ok(count)
 }
 
 fn pop(ctx: &mut Context, args: Args, end: End) -> Handled {
@@ -118,10 +120,11 @@ fn pop(ctx: &mut Context, args: Args, end: End) -> Handled {
             ctx.reply.array(0);
             0
         }
-        (Some(list), Some(count)) => pop_into(&mut ctx.reply, list, end, usize::try_from(count).unwrap_or(usize::MAX)),
+        (Some(list), Some(count)) => pop_into(&mut ctx.reply, list, end, usize::try_from(count).unwrap_or(usize::MAX))?,
         (Some(list), None) => {
             let item = list.peek(end).expect("a list that is a value has elements");
             ctx.reply.bulk(item.bytes(&mut [0; 20]));
+            ctx.reply.check()?;
             list.discard(end);
             left = !list.is_empty();
             if left {
@@ -149,10 +152,12 @@ pub(super) fn rpop(ctx: &mut Context, args: Args) -> Handled {
 
 /// Moves one element; false, and nothing written, when the source is empty.
 fn move_one(ctx: &mut Context, source: &[u8], target: &[u8], from: End, to: End) -> Result<bool, Fault> {
-    if ctx.keys.list_mut(source)?.is_none() {
+    let Some(length) = ctx.keys.list_mut(source)?.and_then(|list| list.peek(from)).map(|item| item.len()) else {
         return Ok(false);
-    }
+    };
     ctx.keys.list_mut(target)?;
+    // The element is copied out of one list and into the other.
+    ctx.reserve_with_reply(Need::default().piece(length).piece(length), bulk_size(length))?;
     let fill = fill(ctx);
     let popped = ctx.keys.list_mut(source)?.and_then(|list| list.pop(from));
     let Some(element) = popped else { return Ok(false) };
@@ -211,7 +216,7 @@ fn pop_first(ctx: &mut Context, args: Args, pop: &MultiPop) -> Result<bool, Faul
         let Some(list) = ctx.keys.list_mut(key)? else { continue };
         ctx.reply.array(2);
         ctx.reply.bulk(key);
-        let popped = pop_into(&mut ctx.reply, list, pop.end, pop.count);
+        let popped = pop_into(&mut ctx.reply, list, pop.end, pop.count)?;
         ctx.keys.effect(&[pop_name(pop.end), key, popped.to_string().as_bytes()]);
         removed(ctx, key, pop_event(pop.end), popped);
         return Ok(true);
@@ -250,6 +255,7 @@ fn blocking_pop(ctx: &mut Context, args: Args, end: End) -> Handled {
         ctx.reply.array(2);
         ctx.reply.bulk(key);
         ctx.reply.bulk(item.bytes(&mut [0; 20]));
+        ctx.reply.check()?;
         list.discard(end);
         ctx.keys.effect(&[pop_name(end), key]);
         removed(ctx, key, pop_event(end), 1);

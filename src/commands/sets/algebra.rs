@@ -3,20 +3,21 @@
 use super::{bulk, limits};
 use crate::bytes::hash_bytes;
 use crate::bytes::number::I64_TEXT;
-use crate::commands::{int_in, Context, Handled, Options, Outcome};
+use crate::commands::gather::{gather, reply_need, Destination, Distinct};
+use crate::commands::{int_in, Context, Handled, Options, Outcome, Size};
 use crate::keyspace::{Class, Keys, Value, ValueRef};
 use crate::resp::{Args, Fault};
 use crate::structures::listpack::Item;
 use crate::structures::order::sort_by_key;
 use crate::structures::set::Set;
-use hashbrown::HashTable;
 use std::ops::Range;
 
-/// Members in the order in which they were found.
-type Members<'a> = Vec<Item<'a>>;
-
-/// Finds the members of a result among sets; `None` stands for a missing key. The seed is for hashing.
-type Find = for<'k> fn(&[Option<&'k Set>], u64) -> Members<'k>;
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Operation {
+    Union,
+    Inter,
+    Diff,
+}
 
 /// Reads the keys at `at` once, so that hits, misses and other types come out in order before any set is used.
 fn read_all(ctx: &mut Context, args: Args, at: Range<usize>) -> Result<(), Fault> {
@@ -46,66 +47,93 @@ fn visit_common<'k>(sets: &[Option<&'k Set>], mut visit: impl FnMut(Item<'k>) ->
     }
 }
 
-/// Members of all sets.
-fn intersect<'k>(sets: &[Option<&'k Set>], _seed: u64) -> Members<'k> {
-    let mut members = Members::new();
-    visit_common(sets, |member| {
-        members.push(member);
-        true
-    });
-    members
-}
-
-/// Members of any set, each once. O(all members).
-fn unite<'k>(sets: &[Option<&'k Set>], seed: u64) -> Members<'k> {
-    let mut sets = sets.iter().flatten();
-    let Some(first) = sets.next() else { return Members::new() };
-    let mut members: Members = first.iter().collect();
-    let others: Vec<&Set> = sets.copied().filter(|other| !std::ptr::eq(*other, *first)).collect();
-    if others.is_empty() {
-        return members;
-    }
-    let hash = |member: Item| hash_bytes(seed, member.bytes(&mut [0; I64_TEXT]));
-    let mut known: HashTable<u32> = HashTable::with_capacity(members.len());
-    for (index, member) in members.iter().enumerate() {
-        known.insert_unique(hash(*member), index as u32, |other| hash(members[*other as usize]));
-    }
-    for member in others.iter().flat_map(|set| set.iter()) {
-        if known.find(hash(member), |other| members[*other as usize] == member).is_none() {
-            members.push(member);
-            known.insert_unique(hash(member), members.len() as u32 - 1, |other| hash(members[*other as usize]));
-        }
-    }
-    members
-}
-
-/// Members of the first set that no other has. O(first * sets).
-fn subtract<'k>(sets: &[Option<&'k Set>], _seed: u64) -> Members<'k> {
-    let Some((Some(first), others)) = sets.split_first() else { return Members::new() };
+/// Visits the members of the first set that no other has. O(first * sets).
+fn visit_difference<'k>(sets: &[Option<&'k Set>], visit: &mut dyn FnMut(Item<'k>)) {
+    let Some((Some(first), others)) = sets.split_first() else { return };
     let mut others: Vec<&Set> = others.iter().flatten().copied().collect();
     // A large set is the likeliest to have a member.
     sort_by_key(&mut others, |set| std::cmp::Reverse(set.len()));
-    first.iter().filter(|member| !others.iter().any(|other| other.contains_item(*member))).collect()
+    first.iter().filter(|member| !others.iter().any(|other| other.contains_item(*member))).for_each(visit);
+}
+
+/// Visits the members of an intersection or a difference, which takes no memory.
+fn visit_filtered<'k>(sets: &[Option<&'k Set>], operation: Operation, visit: &mut dyn FnMut(Item<'k>)) {
+    if operation == Operation::Diff {
+        return visit_difference(sets, visit);
+    }
+    visit_common(sets, |member| {
+        visit(member);
+        true
+    });
+}
+
+/// A union, as the largest set and the members that it lacks. O(all members).
+struct Union<'k> {
+    largest: Option<&'k Set>,
+    others: Vec<Item<'k>>,
+    size: Size,
+}
+
+impl<'k> Union<'k> {
+    fn of(sets: &[Option<&'k Set>], seed: u64, destination: Destination) -> Result<Self, Fault> {
+        let sets = sets.iter().flatten().copied();
+        let largest = sets.clone().rev().max_by_key(|set| set.len());
+        let mut size = Size::default();
+        largest.into_iter().flat_map(Set::iter).for_each(|member| size.add(member.len()));
+        let sets = sets.filter(|set| !largest.is_some_and(|largest| std::ptr::eq(*set, largest)));
+        let mut others = Distinct::new(0, sets.clone().map(Set::len).fold(0, usize::saturating_add));
+        let hash = |member: &Item| hash_bytes(seed, member.bytes(&mut [0; I64_TEXT]));
+        for member in sets.flat_map(Set::iter).filter(|member| !largest.is_some_and(|set| set.contains_item(*member))) {
+            others.add(member, member.len(), &hash, &|a, b| a == b);
+        }
+        let (others, more) = others.finish(&|more| destination(size.plus(more)))?;
+        Ok(Union { largest, others, size: size.plus(more) })
+    }
+
+    fn members(&self) -> impl Iterator<Item = Item<'k>> + '_ {
+        self.largest.into_iter().flat_map(Set::iter).chain(self.others.iter().copied())
+    }
 }
 
 /// Answers members as a set.
-fn answer(ctx: &mut Context, args: Args, find: Find) -> Handled {
+fn answer(ctx: &mut Context, args: Args, operation: Operation) -> Handled {
     read_all(ctx, args, 1..args.len())?;
     let seed = limits(ctx).listpack.seed;
-    let members = find(&sets(&ctx.keys, args, 1..args.len()), seed);
-    ctx.reply.set(members.len());
-    members.into_iter().for_each(|member| bulk(&mut ctx.reply, member));
+    let (sets, reply) = (sets(&ctx.keys, args, 1..args.len()), &mut ctx.reply);
+    if operation == Operation::Union {
+        let union = Union::of(&sets, seed, &|size| reply_need(size, 0))?;
+        reply.set(union.size.count);
+        union.members().for_each(|member| bulk(reply, member));
+        return Ok(Outcome::Done);
+    }
+    let (mark, mut count) = (reply.defer(), 0);
+    visit_filtered(&sets, operation, &mut |member| {
+        bulk(reply, member);
+        count += 1;
+    });
+    reply.fill_set(mark, count);
     Ok(Outcome::Done)
 }
 
 /// Stores members under the first key, or deletes that when there are none.
-fn store(ctx: &mut Context, args: Args, find: Find, event: &'static str) -> Handled {
+fn store(ctx: &mut Context, args: Args, operation: Operation, event: &'static str) -> Handled {
     read_all(ctx, args, 2..args.len())?;
     let (destination, limits) = (args.at(1), limits(ctx));
+    let sets = sets(&ctx.keys, args, 2..args.len());
+    let members = match operation {
+        Operation::Union => Union::of(&sets, limits.listpack.seed, &Size::as_set)?,
+        _ => {
+            let (others, size) = gather(
+                &mut |push| visit_filtered(&sets, operation, &mut |member| push(member, member.len())),
+                &Size::as_set,
+            )?;
+            Union { largest: None, others, size }
+        }
+    };
+    ctx.room.reserve(&members.size.as_set())?;
     let mut result = Set::new();
-    for member in find(&sets(&ctx.keys, args, 2..args.len()), limits.listpack.seed) {
-        result.add_item(member, &limits);
-    }
+    members.members().for_each(|member| _ = result.add_item(member, &limits));
+    drop(members);
     ctx.reply.count(result.len());
     if result.is_empty() {
         ctx.keys.delete(destination);
@@ -117,27 +145,27 @@ fn store(ctx: &mut Context, args: Args, find: Find, event: &'static str) -> Hand
 }
 
 pub(super) fn sinter(ctx: &mut Context, args: Args) -> Handled {
-    answer(ctx, args, intersect)
+    answer(ctx, args, Operation::Inter)
 }
 
 pub(super) fn sunion(ctx: &mut Context, args: Args) -> Handled {
-    answer(ctx, args, unite)
+    answer(ctx, args, Operation::Union)
 }
 
 pub(super) fn sdiff(ctx: &mut Context, args: Args) -> Handled {
-    answer(ctx, args, subtract)
+    answer(ctx, args, Operation::Diff)
 }
 
 pub(super) fn sinterstore(ctx: &mut Context, args: Args) -> Handled {
-    store(ctx, args, intersect, "sinterstore")
+    store(ctx, args, Operation::Inter, "sinterstore")
 }
 
 pub(super) fn sunionstore(ctx: &mut Context, args: Args) -> Handled {
-    store(ctx, args, unite, "sunionstore")
+    store(ctx, args, Operation::Union, "sunionstore")
 }
 
 pub(super) fn sdiffstore(ctx: &mut Context, args: Args) -> Handled {
-    store(ctx, args, subtract, "sdiffstore")
+    store(ctx, args, Operation::Diff, "sdiffstore")
 }
 
 pub(super) fn sintercard(ctx: &mut Context, args: Args) -> Handled {

@@ -6,18 +6,22 @@
 use super::{open_entries, store, write_entry};
 use crate::bytes::hash_bytes;
 use crate::bytes::number::push_f64;
-use crate::commands::{double, int, int_in, Context, Handled, Options, Outcome};
+use crate::commands::gather::{gather, reply_need, Destination, Distinct};
+use crate::commands::{double, int, int_in, Context, Handled, Options, Outcome, Room, Size};
 use crate::keyspace::{Keys, ValueRef};
+use crate::memory::Need;
 use crate::resp::{Args, Fault};
 use crate::structures::listpack::Item;
 use crate::structures::order::{sort_by, sort_by_key};
 use crate::structures::set::Set;
 use crate::structures::sorted_set::SortedSet;
-use hashbrown::HashTable;
 use std::cmp::Ordering;
 
 /// Members in each ZADD that replicates a stored result.
 const EFFECT_MEMBERS: usize = 512;
+
+/// The longest text of a score.
+const SCORE_TEXT: usize = 24;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Operation {
@@ -97,12 +101,13 @@ impl<'k> Source<'k> {
         }
     }
 
-    fn for_each(&self, mut visit: impl FnMut(Item<'k>, f64)) {
-        match *self {
-            Source::Missing => {}
-            Source::Set(set) => set.iter().for_each(|member| visit(member, 1.0)),
-            Source::SortedSet(set) => set.iter().for_each(|(member, score)| visit(member, score)),
-        }
+    /// Visits the members with their scores, until `visit` returns false.
+    fn visit(&self, visit: &mut dyn FnMut(Item<'k>, f64) -> bool) {
+        _ = match *self {
+            Source::Missing => true,
+            Source::Set(set) => set.iter().all(|member| visit(member, 1.0)),
+            Source::SortedSet(set) => set.iter().all(|(member, score)| visit(member, score)),
+        };
     }
 }
 
@@ -197,68 +202,78 @@ fn read<'a>(
 }
 
 impl Combination<'_> {
-    /// The entries of the result, in no order.
-    fn perform<'k>(&self, keys: &'k Keys, operation: Operation) -> Result<Entries<'k>, Fault> {
+    /// The inputs' values with their weights.
+    fn sources<'k>(&self, keys: &'k Keys) -> Result<Vec<(Source<'k>, f64)>, Fault> {
         // All inputs were read, which removed what had expired; an empty one stands in for one that went meanwhile.
-        let mut sources = Vec::with_capacity(self.inputs.len());
-        for input in &self.inputs {
-            sources.push((Source::of(keys.held(input.key))?, input.weight));
-        }
-        Ok(match operation {
-            Operation::Union => self.union(&sources),
-            Operation::Inter => self.inter(&sources),
-            Operation::Diff => diff(&sources),
-        })
+        self.inputs.iter().map(|input| Ok((Source::of(keys.held(input.key))?, input.weight))).collect()
     }
 
-    fn union<'k>(&self, sources: &[(Source<'k>, f64)]) -> Entries<'k> {
-        let hash = |member: Item| hash_bytes(self.seed, member.bytes(&mut [0; 20]));
-        let largest = sources.last().map_or(0, |(source, _)| source.len());
-        let mut entries: Entries = Vec::with_capacity(largest);
-        let mut places: HashTable<usize> = HashTable::with_capacity(largest);
+    /// The entries of the result in the order of a sorted set, and the size of their members.
+    fn perform<'k>(
+        &self,
+        keys: &'k Keys,
+        operation: Operation,
+        destination: Destination,
+    ) -> Result<(Entries<'k>, Size), Fault> {
+        let sources = self.sources(keys)?;
+        let (mut entries, size) = match operation {
+            Operation::Union => self.union(&sources, destination)?,
+            _ => gather(
+                &mut |push| {
+                    let visit = &mut |member: Item<'k>, score| {
+                        push((member, score), member.len());
+                        true
+                    };
+                    match operation {
+                        Operation::Inter => self.inter(&sources, visit),
+                        _ => diff(&sources, visit),
+                    }
+                },
+                destination,
+            )?,
+        };
+        sort(&mut entries);
+        Ok((entries, size))
+    }
+
+    fn union<'k>(&self, sources: &[(Source<'k>, f64)], destination: Destination) -> Result<(Entries<'k>, Size), Fault> {
+        let hash = |(member, _): &(Item, f64)| hash_bytes(self.seed, member.bytes(&mut [0; 20]));
+        let lengths = sources.iter().map(|(source, _)| source.len());
+        let mut entries = Distinct::new(lengths.clone().max().unwrap_or(0), lengths.fold(0, usize::saturating_add));
         for (source, weight) in sources {
-            source.for_each(|member, score| {
+            source.visit(&mut |member, score| {
                 let score = or_zero(self.aggregate.weigh(score, *weight));
-                let hashed = hash(member);
-                if let Some(&place) = places.find(hashed, |&place| entries[place].0 == member) {
-                    return self.aggregate.apply(&mut entries[place].1, score);
+                if let Some((_, earlier)) = entries.add((member, score), member.len(), &hash, &|a, b| a.0 == b.0) {
+                    self.aggregate.apply(earlier, score);
                 }
-                entries.push((member, score));
-                places.insert_unique(hashed, entries.len() - 1, |&place| hash(entries[place].0));
+                true
             });
         }
-        entries
+        entries.finish(destination)
     }
 
-    fn inter<'k>(&self, sources: &[(Source<'k>, f64)]) -> Entries<'k> {
-        let Some(((first, weight), others)) = sources.split_first() else { return Vec::new() };
-        let mut entries = Vec::new();
-        first.for_each(|member, score| {
-            if entries.len() == self.enough {
-                return;
-            }
+    /// Visits the common members with their scores, until `visit` returns false.
+    fn inter<'k>(&self, sources: &[(Source<'k>, f64)], visit: &mut dyn FnMut(Item<'k>, f64) -> bool) {
+        let Some(((first, weight), others)) = sources.split_first() else { return };
+        first.visit(&mut |member, score| {
             let mut score = or_zero(self.aggregate.weigh(score, *weight));
             for (source, weight) in others {
                 match source.score(member) {
                     Some(value) => self.aggregate.apply(&mut score, self.aggregate.weigh(value, *weight)),
-                    None => return,
+                    None => return true,
                 }
             }
-            entries.push((member, score));
+            visit(member, score)
         });
-        entries
     }
 }
 
-fn diff<'k>(sources: &[(Source<'k>, f64)]) -> Entries<'k> {
-    let Some(((first, _), others)) = sources.split_first() else { return Vec::new() };
-    let mut entries = Vec::new();
-    first.for_each(|member, score| {
-        if others.iter().all(|(source, _)| source.score(member).is_none()) {
-            entries.push((member, score));
-        }
+/// Visits the members that only the first source has, until `visit` returns false.
+fn diff<'k>(sources: &[(Source<'k>, f64)], visit: &mut dyn FnMut(Item<'k>, f64) -> bool) {
+    let Some(((first, _), others)) = sources.split_first() else { return };
+    first.visit(&mut |member, score| {
+        others.iter().any(|(source, _)| source.score(member).is_some()) || visit(member, score)
     });
-    entries
 }
 
 /// Brings entries into the order of a sorted set.
@@ -272,8 +287,8 @@ fn sort(entries: &mut Entries) {
 
 fn answer(ctx: &mut Context, args: Args, operation: Operation) -> Handled {
     let parsed = read(ctx, args, 1, operation, Purpose::Answer)?;
-    let mut entries = parsed.perform(&ctx.keys, operation)?;
-    sort(&mut entries);
+    let destination = &|size| reply_need(size, if parsed.scores { SCORE_TEXT + 12 } else { 0 });
+    let (entries, _) = parsed.perform(&ctx.keys, operation, destination)?;
     open_entries(&mut ctx.reply, entries.len(), parsed.scores);
     for (member, score) in entries {
         write_entry(&mut ctx.reply, member, score, parsed.scores);
@@ -284,11 +299,12 @@ fn answer(ctx: &mut Context, args: Args, operation: Operation) -> Handled {
 fn store_result(ctx: &mut Context, args: Args, operation: Operation, event: &'static str) -> Handled {
     let parsed = read(ctx, args, 2, operation, Purpose::Store)?;
     let limits = ctx.keys.space().limits.sorted_set;
-    let mut entries = parsed.perform(&ctx.keys, operation)?;
-    sort(&mut entries);
+    let destination = |size| need_to_store(&*ctx.room, args.at(1), size, parsed.has_count);
+    let (entries, size) = parsed.perform(&ctx.keys, operation, &destination)?;
+    let need = destination(size);
+    ctx.room.reserve(&need)?;
     // Its form at the end decides from the start: a small set on the way would turn minus zero into zero.
-    let longest = entries.iter().map(|(member, _)| member.bytes(&mut [0; 20]).len()).max().unwrap_or(0);
-    let mut set = SortedSet::sized(entries.len(), longest, &limits);
+    let mut set = SortedSet::sized(size.count, size.longest, &limits);
     for (member, score) in entries {
         set.insert(member.bytes(&mut [0; 20]), score, &limits);
     }
@@ -299,6 +315,17 @@ fn store_result(ctx: &mut Context, args: Args, operation: Operation, event: &'st
     store(ctx, args.at(1), set, event)
 }
 
+/// The memory for storing a sorted set with members of `size` at `key`, and for [`record_stored`] if `is_recorded`.
+pub(in crate::commands) fn need_to_store(room: &dyn Room, key: &[u8], size: Size, is_recorded: bool) -> Need {
+    let (mut need, mut effects) = (size.as_sorted_set(), size);
+    if is_recorded {
+        effects.add_many(size.count, SCORE_TEXT);
+        effects.add_many(2 * (size.count / EFFECT_MEMBERS + 2), key.len().max(4));
+        room.add_effects(&mut need, effects);
+    }
+    need
+}
+
 /// Replicates the running command, which is about to store `set` at `key`, as DEL and ZADD.
 pub(in crate::commands) fn record_stored(keys: &mut Keys, key: &[u8], set: &SortedSet) {
     if !keys.space().changes.record_effects || set.is_empty() && !keys.exists(key) {
@@ -306,14 +333,13 @@ pub(in crate::commands) fn record_stored(keys: &mut Keys, key: &[u8], set: &Sort
     }
     keys.effect(&[b"DEL", key]);
     for at in (0..set.len()).step_by(EFFECT_MEMBERS) {
-        let mut words = vec![b"ZADD".to_vec(), key.to_vec()];
+        let mut words: Vec<Box<[u8]>> = vec![b"ZADD"[..].into(), key.into()];
         for (member, score) in set.range(at, EFFECT_MEMBERS, false) {
             let mut text = Vec::new();
             push_f64(&mut text, score);
-            words.extend([text, member.to_vec()]);
+            words.extend([text[..].into(), member.to_vec().into()]);
         }
-        let words: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
-        keys.effect(&words);
+        keys.owned_effect(words);
     }
 }
 
@@ -343,7 +369,11 @@ pub(super) fn zdiffstore(ctx: &mut Context, args: Args) -> Handled {
 
 pub(super) fn zintercard(ctx: &mut Context, args: Args) -> Handled {
     let parsed = read(ctx, args, 1, Operation::Inter, Purpose::Count)?;
-    let count = parsed.perform(&ctx.keys, Operation::Inter)?.len();
+    let mut count = 0;
+    parsed.inter(&parsed.sources(&ctx.keys)?, &mut |_, _| {
+        count += 1;
+        count < parsed.enough
+    });
     ctx.reply.count(count);
     Ok(Outcome::Done)
 }

@@ -5,7 +5,7 @@ use crate::bytes::decimal::Decimal;
 use crate::bytes::number::push_f64;
 use crate::commands::scan::{answer, cursor, ScanOptions, Scanned};
 use crate::commands::{deadline, int, int_in, Context, Handled, Options, Outcome, TimeoutReply, Wait};
-use crate::resp::{Args, Fault, Reply};
+use crate::resp::{Args, Fault};
 use crate::structures::sample::distinct_below;
 
 /// Which end entries are taken from.
@@ -55,14 +55,16 @@ fn pop(ctx: &mut Context, key: &[u8], end: End, count: usize, shape: Shape) -> R
             reply.array(count);
         }
     }
+    for (member, score) in set.range(0, count, end == End::Max) {
+        if matches!(shape, Shape::Pairs | Shape::KeyPairs) {
+            reply.array(2);
+        }
+        write_member(reply, member);
+        reply.double(score);
+    }
+    reply.check()?;
     for _ in 0..count {
-        set.take(0, end == End::Max, |member, score| {
-            if matches!(shape, Shape::Pairs | Shape::KeyPairs) {
-                reply.array(2);
-            }
-            reply.bulk(member);
-            reply.double(score);
-        });
+        set.take(0, end == End::Max, |_, _| {});
     }
     note_removed(ctx, key, count, end.command());
     Ok(true)
@@ -228,8 +230,9 @@ pub(super) fn zrandmember(ctx: &mut Context, args: Args) -> Handled {
         let len = set.len();
         let count = usize::try_from(wanted).unwrap_or(usize::MAX).min(len);
         open_entries(reply, count, scores);
-        if count < len / 8 {
-            for (member, score) in distinct_below(len, count, &mut rng).into_iter().filter_map(|rank| set.at(rank)) {
+        let drawn = if count < len / 8 { distinct_below(len, count, &mut rng) } else { None };
+        if let Some(ranks) = drawn {
+            for (member, score) in ranks.into_iter().filter_map(|rank| set.at(rank)) {
                 write_entry(reply, member, score, scores);
             }
         } else {
@@ -249,12 +252,12 @@ pub(super) fn zrandmember(ctx: &mut Context, args: Args) -> Handled {
 
 pub(super) fn zscan(ctx: &mut Context, args: Args) -> Handled {
     let from = cursor(args.at(2))?;
-    let Some(set) = ctx.keys.read_sorted_set(args.at(1))? else { return answer(&mut ctx.reply, 0, 0, b"") };
+    let mark = ctx.reply.defer();
+    let Some(set) = ctx.keys.read_sorted_set(args.at(1))? else { return answer(&mut ctx.reply, mark, 0, 0) };
     let options = ScanOptions::read(args, Scanned::SortedSet)?;
     // Small sets show a score as it is stored, large ones with seventeen digits: so does Redis.
     let stored = set.encoding() == "listpack";
-    let (mut text, mut digits, mut count) = (Vec::new(), Vec::new(), 0);
-    let mut found = Reply::new(&mut text, ctx.reply.resp3());
+    let (found, mut digits, mut count) = (&mut ctx.reply, Vec::new(), 0);
     let next = set.scan(from, options.count, |member, score| {
         if !options.wants(member) {
             return;
@@ -272,7 +275,7 @@ pub(super) fn zscan(ctx: &mut Context, args: Args) -> Handled {
             count += 1;
         }
     });
-    answer(&mut ctx.reply, next, count, &text)
+    answer(&mut ctx.reply, mark, next, count)
 }
 
 /// Appends a double with up to seventeen significant digits, as C's `%.17g` writes it.

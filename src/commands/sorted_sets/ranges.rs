@@ -3,7 +3,7 @@
 use super::{note_removed, store, write_range};
 use crate::bytes::decimal::parse_decimal;
 use crate::bytes::number::parse_f64;
-use crate::commands::{int, Context, Handled, Options, Outcome};
+use crate::commands::{int, Context, Handled, Options, Outcome, Size};
 use crate::resp::{Args, Fault};
 use crate::structures::sorted_set::{LexBound, ScoreBound, SortedSet, Span};
 
@@ -146,7 +146,10 @@ fn range(ctx: &mut Context, args: Args, form: Form) -> Handled {
         }
         return Ok(Outcome::Done);
     }
-    let mut stored = SortedSet::sized(range.as_ref().map_or(0, |range| range.len()), 0, &limits);
+    let mut size = Size::default();
+    range.clone().into_iter().flatten().for_each(|(member, _)| size.add(member.len()));
+    ctx.room.reserve(&size.as_sorted_set())?;
+    let mut stored = SortedSet::sized(size.count, 0, &limits);
     for (member, score) in range.into_iter().flatten() {
         stored.insert(member.bytes(&mut [0; 20]), score, &limits);
     }

@@ -1,11 +1,12 @@
 //! Redelivery: XNACK releases pending entries, and XREADGROUP CLAIM takes released and idle ones.
 
 use super::groups::GroupEffects;
+use super::plan::{Change, Plan};
 use super::{naming, no_group, strict_id, write_fields};
-use crate::commands::{int, int_in, Context, Handled, Options, Outcome};
-use crate::memory::is_room_for;
+use crate::commands::{int, int_in, Context, Handled, Options, Outcome, PlainRoom, Room};
+use crate::memory::Need;
 use crate::resp::{Args, Fault, Reply};
-use crate::structures::stream::{ConsumerId, Entry, Group, Log, Stream, StreamId};
+use crate::structures::stream::{ConsumerId, Delivery, Entry, Group, Log, Stream, StreamId};
 
 /// The most bytes that a pending entry takes in its group's queue, whose chunks may be half empty.
 const QUEUED_BYTES: usize = 4 * size_of::<StreamId>();
@@ -18,27 +19,34 @@ pub(super) fn read_min_idle(text: &[u8]) -> Result<i64, Fault> {
     }
 }
 
-/// Checks that there is memory for the queue that a group builds when it first uses CLAIM.
-pub(super) fn check_memory(group: &Group) -> Result<(), Fault> {
-    (group.queues_all() || is_room_for(group.pending() * QUEUED_BYTES)).then_some(()).ok_or(Fault::NO_MEMORY)
+/// Builds the queue that a group needs once it uses CLAIM, if there is memory for it.
+pub(super) fn build_queue(group: &mut Group) -> Result<(), Fault> {
+    if !group.queues_all() {
+        PlainRoom.reserve(Need::default().blocks(group.pending() * QUEUED_BYTES, 0).piece(group.pending()))?;
+        group.queue_all();
+    }
+    Ok(())
+}
+
+/// The pending entries that still exist, longest idle first. The group must have its queue.
+pub(super) fn queued<'a>(log: &'a Log, group: &'a Group) -> impl Iterator<Item = (Entry<'a>, &'a Delivery)> {
+    group.queue_from(StreamId::MIN).filter_map(|(_, id, delivery)| Some((log.get(id)?, delivery)))
+}
+
+/// Whether an entry has been idle for `least` milliseconds.
+pub(super) fn is_due(delivery: &Delivery, least: i64, now: i64) -> bool {
+    least <= 0 || now.saturating_sub(delivery.time) >= least
 }
 
 /// Up to `most` entries that have been idle for `least` milliseconds, longest first, and when the next one will have been.
 /// Entries that were deleted stay pending, as in Redis.
-pub(super) fn find_idle(
-    log: &Log,
-    group: &mut Group,
-    least: i64,
-    now: i64,
-    most: usize,
-) -> (Vec<StreamId>, Option<i64>) {
-    group.queue_all();
+pub(super) fn find_idle(log: &Log, group: &Group, least: i64, now: i64, most: usize) -> (Vec<StreamId>, Option<i64>) {
     let mut ids = Vec::new();
-    for (_, id, delivery) in group.queue_from(StreamId::MIN).filter(|&(_, id, _)| log.get(id).is_some()).take(most) {
-        if least > 0 && now.saturating_sub(delivery.time) < least {
+    for (entry, delivery) in queued(log, group).take(most) {
+        if !is_due(delivery, least, now) {
             return (ids, delivery.time.checked_add(least));
         }
-        ids.push(id);
+        ids.push(entry.id);
     }
     (ids, None)
 }
@@ -123,6 +131,10 @@ pub(super) fn xnack(ctx: &mut Context, args: Args) -> Handled {
     let Some(Stream { log, groups, .. }) = ctx.keys.stream_mut(key)? else { return Err(no_group(key, name)) };
     let group = groups.get_mut(name).ok_or_else(|| no_group(key, name))?;
     let (release, mut released) = (Release::read(args)?, 0);
+    let mut plan = Plan::default();
+    plan.add_changes(release.ids.len());
+    plan.finish_group(group, if release.force { Change::Inserted } else { Change::Claimed });
+    ctx.room.reserve(&plan.into_need())?;
     for id in release.ids {
         let forced = || (release.force && log.get(id).is_some()).then_some(0);
         if let Some(count) = group.delivery(id).map(|delivery| delivery.count).or_else(forced) {

@@ -44,7 +44,11 @@ impl GroupEffects {
             return;
         }
         match self.steps.last_mut() {
-            Some(Step::Claimed { time, count, ids }) if (*time, *count) == (now, times) => ids.push(id),
+            Some(Step::Claimed { time, count, ids })
+                if (*time, *count) == (now, times) && ids.len() < super::plan::EFFECT_IDS =>
+            {
+                ids.push(id)
+            }
             _ => self.steps.push(Step::Claimed { time: now, count: times, ids: vec![id] }),
         }
     }

@@ -1,10 +1,12 @@
 //! What was delivered and not acknowledged: XPENDING tells, XCLAIM and XAUTOCLAIM hand it to another consumer.
 
 use super::groups::{member, note, note_position, GroupEffects};
+use super::plan::{Change, Plan};
 use super::{interval_end, interval_start, naming, no_group, strict_id, write_entry, write_id};
 use crate::commands::{int, int_in, Context, Handled, Options, Outcome};
+use crate::keyspace::ValueRef;
 use crate::resp::{Args, Fault, Reply};
-use crate::structures::stream::{Group, Stream, StreamId};
+use crate::structures::stream::{Group, Log, Stream, StreamId};
 
 /// The part of XPENDING's pending entries that is wanted.
 struct Window<'a> {
@@ -150,6 +152,30 @@ impl Claim {
     }
 }
 
+/// Reports each ID that a command looks at, and whether it would claim it. Returns how that changes the group.
+type Claims<'c> = &'c dyn Fn(&Log, &Group, &mut dyn FnMut(StreamId, bool)) -> Change;
+
+/// Checks that there is memory for XCLAIM or XAUTOCLAIM.
+fn plan_claims(ctx: &mut Context, args: Args, just_id: bool, claims: Claims) -> Result<(), Fault> {
+    let Some(ValueRef::Stream(Stream { log, groups, .. })) = ctx.keys.held(args.at(1)) else { return Ok(()) };
+    let Some(group) = groups.get(args.at(2)) else { return Ok(()) };
+    let mut plan = Plan::default();
+    plan.begin_group(args.at(1), args.at(2), args.at(3));
+    let change = claims(log, group, &mut |id, is_claimed| match log.get(id) {
+        Some(entry) if is_claimed => {
+            plan.add_delivery(id, group.delivery(id).map_or(0, |delivery| delivery.count));
+            plan.add_reply(id, Some(entry).filter(|_| !just_id));
+        }
+        None if group.delivery(id).is_some() => {
+            plan.add_removal(id);
+            plan.add_reply(id, None);
+        }
+        _ => {}
+    });
+    plan.finish_group(group, change);
+    plan.reserve(ctx)
+}
+
 pub(super) fn xclaim(ctx: &mut Context, args: Args) -> Handled {
     let (key, name, member_name, now) = (args.at(1), args.at(2), args.at(3), ctx.keys.now());
     if ctx.keys.read_stream(key)?.is_none_or(|stream| stream.groups.get(name).is_none()) {
@@ -157,6 +183,19 @@ pub(super) fn xclaim(ctx: &mut Context, args: Args) -> Handled {
     }
     let least = min_idle(args.at(4), "ERR Invalid min-idle-time argument for XCLAIM")?;
     let claim = Claim::read(args, now, ctx.keys.space().is_repeated())?;
+    plan_claims(ctx, args, claim.just_id, &|_, group, visit| {
+        let claimed =
+            |id: &&StreamId| group.delivery(**id).map_or(claim.force, |delivery| delivery.is_idle(least, now));
+        // An entry that was deleted is acknowledged however long it has been idle.
+        claim.ids.iter().for_each(|id| visit(*id, claimed(&id)));
+        // FORCE is how the log repeats XREADGROUP.
+        let last = group.pending_ends().map_or(StreamId::MIN, |(_, last)| last);
+        match claim.ids.iter().all(|&id| group.delivery(id).is_some()) || !claim.force {
+            true => Change::Claimed,
+            false if claim.ids.first() > Some(&last) && claim.ids.is_sorted() => Change::Appended,
+            false => Change::Inserted,
+        }
+    })?;
     let recording = ctx.keys.space().changes.record_effects;
     let reply = &mut ctx.reply;
     let Some(Stream { log, groups, .. }) = ctx.keys.stream_mut(key)? else { return Err(no_group(key, name)) };
@@ -233,6 +272,12 @@ pub(super) fn xautoclaim(ctx: &mut Context, args: Args) -> Handled {
     }
     // A reader for Redis' counters, a writer for us.
     ctx.keys.read_stream(key)?;
+    plan_claims(ctx, args, just_id, &|log, group, visit| {
+        let seen = group.pending_from(start).take(most.saturating_mul(LOOKS));
+        let taken = seen.filter(|(id, delivery)| delivery.is_idle(least, now) || log.get(*id).is_none());
+        taken.take(most).for_each(|(id, _)| visit(id, true));
+        Change::Claimed
+    })?;
     let recording = ctx.keys.space().changes.record_effects;
     let reply = &mut ctx.reply;
     let Some(Stream { log, groups, .. }) = ctx.keys.stream_mut(key)? else { return Err(no_group(key, name)) };

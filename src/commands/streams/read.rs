@@ -2,9 +2,11 @@
 
 use super::claim;
 use super::groups::{member, GroupEffects};
+use super::plan::{Change, Plan};
 use super::{interval_end, interval_start, naming, strict_id, write_entry, write_id};
 use crate::bytes::c_text;
 use crate::commands::{int, Context, Handled, Outcome, TimeoutReply, Wait};
+use crate::keyspace::ValueRef;
 use crate::resp::{Args, Fault, Reply};
 use crate::structures::stream::{ConsumerId, Group, Log, Stream, StreamId};
 
@@ -246,12 +248,9 @@ pub(super) fn xreadgroup(ctx: &mut Context, args: Args) -> Handled {
     for at in reading.keys_at..reading.keys_at + reading.keys {
         let key = args.at(at);
         let stream = ctx.keys.read_stream(key)?;
-        let Some(group) = stream.and_then(|stream| stream.groups.get(group_name)) else {
+        if stream.and_then(|stream| stream.groups.get(group_name)).is_none() {
             let parts = ["NOGROUP No such key '", "' or consumer group '", "' in XREADGROUP with GROUP option"];
             return Err(naming(parts, key, group_name));
-        };
-        if reading.claim.is_some() {
-            claim::check_memory(group)?;
         }
         let id = args.at(at + reading.keys);
         wanted.push(match c_text(id) {
@@ -265,6 +264,7 @@ pub(super) fn xreadgroup(ctx: &mut Context, args: Args) -> Handled {
             },
         });
     }
+    plan(ctx, args, &reading, &wanted)?.reserve(ctx)?;
     let (mark, mut streams) = (ctx.reply.defer(), 0);
     let mut retry_at = None;
     for (index, wanted) in wanted.iter().enumerate() {
@@ -327,6 +327,55 @@ pub(super) fn xreadgroup(ctx: &mut Context, args: Args) -> Handled {
     Ok(Outcome::Wait(wait))
 }
 
+/// Measures what XREADGROUP will deliver. A stream that is named twice may deliver other entries the second time.
+fn plan(ctx: &mut Context, args: Args, reading: &Reading, wanted: &[Wanted]) -> Result<Plan, Fault> {
+    let (now, mut plan) = (ctx.keys.now(), Plan::default());
+    let (group_name, consumer_name) = reading.group.ok_or(Fault::Syntax)?;
+    for (key, wanted) in args.iter_from(reading.keys_at).zip(wanted) {
+        if reading.claim.is_some() && matches!(wanted, Wanted::New) {
+            let group = ctx.keys.stream_mut(key)?.and_then(|stream| stream.groups.get_mut(group_name));
+            group.into_iter().try_for_each(claim::build_queue)?;
+        }
+        let Some(ValueRef::Stream(Stream { log, groups, .. })) = ctx.keys.held(key) else { continue };
+        let Some(group) = groups.get(group_name) else { continue };
+        plan.begin_group(key, group_name, consumer_name);
+        if let Wanted::History(after) = wanted {
+            let consumer = group.find_consumer(consumer_name).map(|consumer| group.consumer(consumer));
+            let start = after.next().unwrap_or(StreamId::MAX);
+            for id in consumer.into_iter().flat_map(|consumer| consumer.pending_from(start)).take(reading.most) {
+                plan.add_reply(id, log.get(id));
+                plan.add_delivery(id, group.delivery(id).map_or(0, |delivery| delivery.count));
+            }
+            plan.finish_group(group, Change::Repeated);
+            continue;
+        }
+        let mut most = reading.most;
+        if let Some(least) = reading.claim {
+            let idle =
+                claim::queued(log, group).take(most).take_while(|(_, delivery)| claim::is_due(delivery, least, now));
+            for (entry, delivery) in idle {
+                plan.add_delivery(entry.id, delivery.count);
+                plan.add_reply(entry.id, Some(entry));
+                plan.add_claim_details();
+                most -= 1;
+            }
+            plan.finish_group(group, Change::Claimed);
+        }
+        for entry in log.range(group.last.next().unwrap_or(StreamId::MAX), StreamId::MAX).take(most) {
+            if !reading.no_ack {
+                plan.add_delivery(entry.id, 0);
+            }
+            plan.add_reply(entry.id, Some(entry));
+            if reading.claim.is_some() {
+                plan.add_claim_details();
+            }
+        }
+        let is_appended = group.pending_ends().is_none_or(|(_, last)| last <= group.last);
+        plan.finish_group(group, if is_appended { Change::Appended } else { Change::Inserted });
+    }
+    Ok(plan)
+}
+
 fn meaningless(id: char) -> Fault {
     Fault::made(format!(
         "ERR The {id} ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by \
@@ -380,7 +429,9 @@ fn repeat(
 ) -> bool {
     let mut redelivered = false;
     let start = after.next().unwrap_or(StreamId::MAX);
-    let ids: Vec<StreamId> = group.consumer(consumer).pending_from(start).take(most).collect();
+    let pending = group.consumer(consumer).pending_from(start).take(most);
+    let mut ids = Vec::with_capacity(pending.clone().count());
+    ids.extend(pending);
     reply.array(ids.len());
     for id in ids {
         let Some(entry) = log.get(id) else {

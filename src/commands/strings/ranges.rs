@@ -2,9 +2,9 @@
 
 use super::{Context, Handled, Outcome};
 use crate::bytes::number::I64_TEXT;
-use crate::commands::int;
-use crate::keyspace::{Class, Expiry, Keys, Str, StrRef, Value};
-use crate::memory::{room_for, sparing, RESERVE};
+use crate::commands::{int, Room};
+use crate::keyspace::{Class, Expiry, Str, StrRef, Value};
+use crate::memory::{note_shortage, sparing, Need, RESERVE};
 use crate::resp::{Args, Fault};
 
 /// Room that a growing string gets beyond its need: as much again, up to this many bytes.
@@ -13,29 +13,38 @@ const SPARE: usize = 1 << 20;
 /// Strings up to this size can always be copied within the memory that writes leave free.
 const ALWAYS_GROWS: usize = RESERVE / 2;
 
-/// The length up to which a string may grow now.
+/// Makes room for `length` bytes in all. `is_logged` says that a log or a replica will repeat the write.
 ///
-/// A log or a replica repeats the write with a different memory layout, where the string may be unable to grow in
-/// place. Wherever it lies there, one side has room for a copy if twice its size is free.
-pub(in crate::commands) fn growth_limit(keys: &mut Keys) -> usize {
-    let space = keys.space();
-    if !space.changes.record_effects || space.is_repeated() {
-        return usize::MAX;
-    }
-    space.garbage_limit.source.map_or(usize::MAX, |usage| (usage().free() / 2).max(ALWAYS_GROWS))
-}
-
-/// Makes room for `length` bytes in all, or returns an error if memory is short or growth would exceed `limit`.
-pub(in crate::commands) fn grow(bytes: &mut Vec<u8>, length: usize, limit: usize) -> Result<(), Fault> {
-    if length > bytes.len().max(limit) {
-        return Err(Fault::NO_MEMORY);
-    }
-    if length <= bytes.capacity() {
+/// They have a different memory layout, where the string may be unable to grow in place. Wherever it lies there, one
+/// side has room for a copy if twice its size is free.
+pub(in crate::commands) fn grow(
+    bytes: &mut Vec<u8>,
+    length: usize,
+    room: &mut dyn Room,
+    is_logged: bool,
+) -> Result<(), Fault> {
+    if length <= bytes.len() {
         return Ok(());
     }
-    let need = length - bytes.len();
-    sparing(|| bytes.try_reserve_exact(need + length.min(SPARE)).or_else(|_| bytes.try_reserve_exact(need)))
-        .map_err(|_| Fault::NO_MEMORY)
+    let more = length - bytes.len();
+    let mut need = Need::default();
+    if length > ALWAYS_GROWS {
+        need.stored = length;
+        need.spare = match is_logged && !bytes.is_empty() {
+            true => length.saturating_mul(2),
+            false => length.saturating_sub(bytes.capacity()),
+        };
+        room.reserve(&need)?;
+    }
+    let ample = if bytes.capacity() > 0 { more + length.min(SPARE) } else { more };
+    if length > bytes.capacity()
+        && sparing(|| bytes.try_reserve_exact(ample).or_else(|_| bytes.try_reserve_exact(more))).is_err()
+    {
+        need.spare = need.spare.saturating_sub(length);
+        note_shortage(need.piece(length).clone(), 0);
+        return Err(Fault::NO_MEMORY);
+    }
+    Ok(())
 }
 
 /// Where `more` bytes behind `start` end, unless a string may not be that long.
@@ -49,12 +58,12 @@ fn end(start: u64, more: usize, limit: usize) -> Result<usize, Fault> {
 pub(super) fn append(ctx: &mut Context, args: Args) -> Handled {
     let (key, more) = (args.at(1), args.at(2));
     let limit = ctx.keys.space().limits.bulk;
-    let growth = growth_limit(&mut ctx.keys);
+    let is_logged = ctx.keys.records_effects();
     let length = match ctx.keys.string_mut(key)? {
         Some(held) => {
             let length = end(held.get().len() as u64, more.len(), limit)?;
             let bytes = held.into_bytes();
-            grow(bytes, length, growth)?;
+            grow(bytes, length, ctx.room, is_logged)?;
             bytes.extend_from_slice(more);
             length
         }
@@ -72,7 +81,7 @@ pub(super) fn setrange(ctx: &mut Context, args: Args) -> Handled {
     let (key, part) = (args.at(1), args.at(3));
     let offset = u64::try_from(int(args.at(2))?).map_err(|_| Fault::Text("ERR offset is out of range"))?;
     let limit = ctx.keys.space().limits.bulk;
-    let growth = growth_limit(&mut ctx.keys);
+    let is_logged = ctx.keys.records_effects();
     let held = ctx.keys.string_mut(key)?;
     // To write nothing neither makes a key nor asks how far away it would be written.
     if part.is_empty() {
@@ -85,11 +94,11 @@ pub(super) fn setrange(ctx: &mut Context, args: Args) -> Handled {
     let bytes = match held {
         Some(held) => {
             let bytes = held.into_bytes();
-            grow(bytes, end, growth)?;
+            grow(bytes, end, ctx.room, is_logged)?;
             bytes
         }
         None => {
-            new = room_for(end).ok_or(Fault::NO_MEMORY)?;
+            grow(&mut new, end, ctx.room, is_logged)?;
             &mut new
         }
     };

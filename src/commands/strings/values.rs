@@ -197,6 +197,7 @@ fn set_with_options(ctx: &mut Context, args: Args) -> Handled {
     let deadline = wishes.lifetime.map_or(Ok(None), |lifetime| lifetime.deadline(ctx))?;
     if wishes.get {
         answer(ctx, key)?;
+        ctx.reply.check()?;
     }
     if !wishes.condition.allows(ctx, key)? {
         if !wishes.get {
@@ -247,6 +248,7 @@ pub(super) fn psetex(ctx: &mut Context, args: Args) -> Handled {
 pub(super) fn getset(ctx: &mut Context, args: Args) -> Handled {
     let (key, value) = (args.at(1), args.at(2));
     answer(ctx, key)?;
+    ctx.reply.check()?;
     put(ctx, key, value);
     ctx.keys.effect(&[b"SET", key, value]);
     Ok(Outcome::Done)
@@ -255,6 +257,7 @@ pub(super) fn getset(ctx: &mut Context, args: Args) -> Handled {
 pub(super) fn getdel(ctx: &mut Context, args: Args) -> Handled {
     let key = args.at(1);
     if answer(ctx, key)? {
+        ctx.reply.check()?;
         ctx.keys.delete(key);
         ctx.keys.effect(&[b"DEL", key]);
     }
@@ -269,6 +272,7 @@ pub(super) fn getex(ctx: &mut Context, args: Args) -> Handled {
         return Ok(Outcome::Done);
     }
     let Some(lifetime) = lifetime else { return Ok(Outcome::Done) };
+    ctx.reply.check()?;
     match lifetime.deadline(ctx)? {
         Some(at) if lifetime.is_absolute() && ctx.keys.is_past(at) => {
             ctx.keys.delete(key);

@@ -48,11 +48,9 @@ impl Target for ChunkTarget<'_> {
             return Err(left_out(args.at(0)).map_or_else(invalid, Failure::Lacks));
         };
         self.out.clear();
-        let reply = Reply::new(&mut self.out, true);
-        let result = handler(
-            &mut Context { keys: self.space.keys(db), reply, name: spec.name, databases, in_script: false },
-            args,
-        );
+        let (keys, reply) = (self.space.keys(db), Reply::new(&mut self.out, true).unread_if(true));
+        let room = &mut crate::commands::PlainRoom;
+        let result = handler(&mut Context { keys, reply, name: spec.name, databases, in_script: false, room }, args);
         // Nobody reads the reply, so it does not matter if memory had no room for it.
         crate::resp::lost();
         match result {

@@ -6,15 +6,16 @@
 //! all the same, as in Redis. That ends where memory is above it by [`SLACK`]: from there on a command first undoes what the one
 //! before it added, however long that takes.
 //!
-//! A large command may exceed the limit by more ([`LENT`]). In a series of them, each evicts keys in proportion to
-//! its size ([`BYTES_PER_EVICTION`]), so that they share the work instead of leaving it all to the last.
+//! Only data counts towards the limit, not the buffers of requests, replies and logs. The keys that a large write displaces
+//! are therefore evicted after it has succeeded. It may exceed the limit by more ([`LENT`]). In a series of such writes,
+//! each evicts keys in proportion to its size ([`BYTES_PER_EVICTION`]), so that they share the work.
 //!
-//! The allocator's own end is a limit too: there it gives up its reserve ([`crate::memory`]), and until that can be had again
-//! keys are evicted if the policy has some, else what would grow is refused.
+//! `supply.rs` enforces the other limit, `memoryLimit`.
 
 use super::piece::Moves;
 use super::room::LARGE;
-use crate::commands::spec::flags;
+use super::supply::Eviction;
+use crate::commands::spec::{flags, marks};
 use crate::engine::table::Command;
 use crate::engine::{Engine, SessionId};
 use crate::memory::{Ground, Usage};
@@ -44,6 +45,9 @@ const MIN_BULK: usize = 16 << 10;
 /// Bytes from which on keys are not chosen one after the other.
 pub(super) const MANY: usize = 256 << 10;
 
+/// Buffers up to this size are part of the fixed overhead, and count towards `maxmemory`.
+const BUFFER: usize = 128 << 10;
+
 /// Keys that are looked at in one step of eviction, beyond the few that are drawn.
 const LOOKED: usize = 32;
 
@@ -66,9 +70,11 @@ pub struct Memory {
     evicting: bool,
     /// By how much memory was over the limit after any slice at the least, since the limit was set or kept.
     left_over: usize,
-    /// The size of the last large command, until the excess is tolerable without it. Its arguments exist twice until the host
-    /// releases the request, and a tick or a pipelined command must not evict for the second copy all at once.
-    duplicated: usize,
+    /// The capacity of the buffers that are taken out of a session while its commands run.
+    pub(in crate::engine) input_in_use: usize,
+    pub(in crate::engine) output_in_use: usize,
+    /// The size of the request that is being admitted.
+    admitting: usize,
     /// The number of commands that had run before the last large one.
     last_large: u64,
     /// Since when memory is over the limit (microseconds since 1970), and for how long it was before.
@@ -110,7 +116,9 @@ impl Default for Memory {
             slice: DEFAULT_SLICE,
             evicting: false,
             left_over: 0,
-            duplicated: 0,
+            input_in_use: 0,
+            output_in_use: 0,
+            admitting: 0,
             last_large: 0,
             over_since: None,
             over_before: 0,
@@ -135,22 +143,24 @@ impl Memory {
             Some(source) if self.limit > 0 || command.needs.any => {
                 let usage = source();
                 let within = usage.used + self.unloaded <= self.limit || self.limit == 0;
-                let is_bounded = command.needs.is_bounded && !self.has_long_forms;
-                let may_end = || if is_bounded { usage.is_close() } else { usage.is_tight() };
+                let may_end = || if self.has_long_forms { usage.is_tight() } else { usage.is_close() };
                 within && !(usage.exhausted || self.over_since.is_some() || command.needs.any && may_end())
             }
             _ => true,
         }
     }
 
-    /// By how many bytes memory is over the limit; the allocator's own end counts as one.
+    /// By how many bytes memory is over the limit, if `incoming` bytes are added.
     #[inline]
-    fn excess(&self, not_counted: usize) -> usize {
-        let Some(source) = self.source else { return 0 };
-        let usage = source();
-        let used = usage.used + self.unloaded;
-        let over = if self.limit > 0 { used.saturating_sub(self.limit).saturating_sub(not_counted) } else { 0 };
-        over.max(usage.exhausted as usize)
+    fn excess(&self, not_counted: usize, incoming: usize) -> usize {
+        let Some(source) = self.source.filter(|_| self.limit > 0) else { return 0 };
+        (source().used + self.unloaded).saturating_add(incoming).saturating_sub(self.limit).saturating_sub(not_counted)
+    }
+
+    /// The memory of the large buffers that the running command's request and earlier replies are in.
+    fn buffers_in_use(&self) -> usize {
+        let large = |bytes: usize| if bytes > BUFFER { bytes } else { 0 };
+        (large(self.pinned.len()) + large(self.input_in_use)).max(self.admitting) + large(self.output_in_use)
     }
 
     /// Whether the allocator is at its end.
@@ -216,7 +226,7 @@ impl Memory {
         self.left_over.max(self.limit / SLACK)
     }
 
-    /// Lets memory stay above its limit for now by the size of a large command, if as much again stays free several times over.
+    /// Lets memory stay above its limit for now by the size of a large write, if as much again stays free several times over.
     fn lend(&mut self, size: usize) {
         if self.free_bytes() > SPARE * size {
             let lent = (self.left_over + size).min(self.limit / LENT);
@@ -235,21 +245,20 @@ impl Engine {
         self.memory.startup = self.memory.usage().map_or(0, |usage| usage.used);
     }
 
-    /// Bytes that do not count towards `maxmemory`, as evictions would make more of them: effects that the host has not taken,
-    /// what is kept for snapshots and checkpoints, and what waits for replicas.
+    /// Bytes that do not count towards `maxmemory`. Eviction would add to some: effects, the log, the copies for snapshots
+    /// and the output for replicas. The others are temporary: large requests and replies, and the values of scripts.
     pub(super) fn not_counted(&self) -> usize {
         let journal = self.persist.on_demand.as_ref().map_or(0, |state| state.journal.heap_bytes());
         let records = journal + self.keyspace.eviction.log.heap_bytes() + self.keyspace.changes.eviction_bytes;
-        self.effects.bytes() + self.keyspace.tracker.held() + self.replication.follower_bytes(&self.sessions) + records
+        let effects = self.effects.bytes() + self.persist.log_buffer_bytes();
+        let copies = self.keyspace.tracker.held() + self.replication.follower_bytes(&self.sessions);
+        let temporary = self.memory.buffers_in_use() + self.sessions.large_buffer_bytes() + self.scripts.heap_bytes();
+        records + effects + copies + temporary
     }
 
     /// By how much memory is over its limit, and since when that is so.
     fn excess(&mut self) -> usize {
-        let mut excess = self.memory.excess(0);
-        if excess > 0 {
-            let not_counted = if self.leaves_eviction() { usize::MAX } else { self.not_counted() };
-            excess = self.memory.excess(not_counted);
-        }
+        let excess = self.excess_after(0);
         let now = self.keyspace.now_us();
         if excess > 0 {
             self.memory.over_since.get_or_insert(now);
@@ -257,6 +266,29 @@ impl Engine {
             self.memory.over_before += now - since;
         }
         excess
+    }
+
+    /// By how much memory would be over its limit with `incoming` more bytes of data.
+    fn excess_after(&mut self, incoming: usize) -> usize {
+        if self.memory.excess(0, incoming) == 0 || self.leaves_eviction() {
+            return 0;
+        }
+        self.sessions.forget_small_buffers();
+        self.memory.excess(self.not_counted(), incoming)
+    }
+
+    /// Whether `incoming` bytes of data fit below `maxmemory`, now or after eviction.
+    #[cold]
+    fn can_hold(&mut self, incoming: usize) -> bool {
+        while self.excess_after(incoming) > 0 && self.keyspace.has_garbage() {
+            self.keyspace.free_some(64 * GARBAGE);
+        }
+        let excess = self.excess_after(incoming);
+        if excess == 0 || self.pauses.is_active() || self.loading.is_recovering() {
+            return true;
+        }
+        self.keyspace.spare(Vec::new());
+        self.may_evict() && self.keyspace.can_reclaim(excess.saturating_sub(self.memory.unloaded))
     }
 
     /// Whether the policy has keys that may go, and it is not the master who chooses them.
@@ -286,50 +318,60 @@ impl Engine {
         let grows = command.spec.flags & flags::DENYOOM != 0;
         let queues = self.session(id).is_some_and(|session| session.transaction.is_some());
         let needs = command.needs.any || command.spec.flags & (flags::BLOCKING | flags::PUBSUB) != 0;
-        if self.memory.limit > 0 || needs || queues {
-            return self.hold_to_limit(id, command, args, grows);
+        if self.memory.limit > 0 || needs || queues || args.size() > LARGE {
+            self.memory.admitting = if args.size() > LARGE { args.size() } else { 0 };
+            let is_admitted = self.hold_to_limit(id, command, args, grows);
+            self.memory.admitting = 0;
+            return is_admitted.then_some(()).ok_or(Fault::NO_MEMORY);
         }
         Ok(())
     }
 
-    fn hold_to_limit(&mut self, id: SessionId, command: Command, args: Args, grows: bool) -> Result<(), Fault> {
-        let is_over = self.excess() > 0 && !self.loading.is_recovering();
-        let room = match args.size() {
-            size if size > MANY => self.make_room_for_large(size, is_over),
-            _ if is_over => self.make_room(0),
-            _ => Room::Enough,
-        };
+    fn hold_to_limit(&mut self, id: SessionId, command: Command, args: Args, mut grows: bool) -> bool {
         let queue = self.session(id).and_then(|session| session.transaction.as_ref());
-        // EXEC is refused for what it would run. What is queued takes memory of the program, whatever `maxmemory` says of it.
-        let (refused, kept) = match (queue, command.spec.name) {
-            (Some(queue), "exec") => {
-                let grows = queue.queue.iter().any(|(command, _)| command.spec.has(flags::DENYOOM));
-                (grows, grows)
-            }
-            (_, name) => (grows, !matches!(name, "discard" | "quit" | "reset")),
-        };
-        let queued = queue.filter(|_| kept).map(|queue| queue.size());
-        match room == Room::None && refused || !self.is_room_for(id, command, args, queued) {
-            true => Err(Fault::NO_MEMORY),
-            false => Ok(()),
+        let is_queued = queue.is_some() && !command.spec.is_marked(marks::UNQUEUED);
+        let (queued, mut incoming) = (queue.map_or(0, |queue| queue.size()), args.size());
+        // EXEC is refused for the commands that it would run.
+        let executes = queue.filter(|_| command.spec.name == "exec").map(|queue| {
+            let growing = queue.queue.iter().filter(|(command, _)| command.spec.has(flags::DENYOOM));
+            incoming = growing.map(|(_, args)| args.size()).sum();
+            grows = incoming > 0;
+        });
+        // Asking what eviction can free for each queued command would take quadratic time.
+        let checked = if is_queued && !self.may_evict() { queued + incoming } else { incoming };
+        if grows && checked > LARGE && !self.can_hold(checked) {
+            return false;
         }
+        let is_large_write = grows && incoming > MANY && !is_queued;
+        let room = match self.excess() > 0 && !self.loading.is_recovering() {
+            true if is_large_write => self.make_room_for_large(incoming),
+            true => self.make_room(0),
+            false => Room::Enough,
+        };
+        let fits = match executes {
+            _ if room == Room::None && grows => false,
+            Some(()) => !grows || self.is_room_to_execute(id),
+            None if is_queued => self.is_room_to_queue(id, args, queued),
+            None => self.is_room_for(id, command, args),
+        };
+        if fits && is_large_write && self.may_evict() && self.excess_after(incoming) > 0 {
+            self.memory.last_large = self.metrics.stats.commands;
+            self.memory.lend(incoming);
+            self.memory.evicting = true;
+            // The new value must not be among the keys that are evicted to make up for it.
+            Eviction::SparingKeys(command, args).apply(&mut self.keyspace);
+        }
+        fits
     }
 
-    /// [`Engine::make_room`] for a command of `size` bytes, which may leave memory further above the limit.
+    /// [`Engine::make_room`] before a write of `size` bytes, which will add to the excess.
     #[cold]
-    fn make_room_for_large(&mut self, size: usize, is_over: bool) -> Room {
-        self.memory.duplicated = 0;
-        let commands = self.metrics.stats.commands;
-        let gap = commands.saturating_sub(std::mem::replace(&mut self.memory.last_large, commands));
-        let mut room = Room::Enough;
-        if is_over {
-            self.memory.lend(size);
-            // Where large commands are rare, the slices of the commands between them keep up.
-            let in_slices = usize::try_from(gap).unwrap_or(usize::MAX).saturating_mul(self.memory.slice / 2);
-            room = self.make_room((size / BYTES_PER_EVICTION).saturating_sub(in_slices));
-        }
-        self.memory.duplicated = size.min(self.memory.limit / LENT);
-        room
+    fn make_room_for_large(&mut self, size: usize) -> Room {
+        // Where large commands are rare, the slices of the commands between them keep up.
+        let gap = self.metrics.stats.commands.saturating_sub(self.memory.last_large);
+        let in_slices = usize::try_from(gap).unwrap_or(usize::MAX).saturating_mul(self.memory.slice / 2);
+        self.memory.left_over = self.memory.left_over.min((self.memory.limit / LENT).saturating_sub(size));
+        self.make_room((size / BYTES_PER_EVICTION).saturating_sub(in_slices))
     }
 
     /// Evicts until memory is within its limit, at most one slice and `bulk_keys` further keys while it is not far above it.
@@ -345,7 +387,7 @@ impl Engine {
             }
             let none_may_go = !self.may_evict();
             // The part of the excess that cannot wait.
-            let urgent = excess.saturating_sub(self.memory.tolerated()).saturating_sub(self.memory.duplicated);
+            let urgent = excess.saturating_sub(self.memory.tolerated());
             if steps >= self.memory.slice && (none_may_go || urgent == 0 && bulk_keys == 0) {
                 break if none_may_go { Room::None } else { Room::Soon };
             }
@@ -371,14 +413,15 @@ impl Engine {
                     bulk_keys = 0;
                 }
                 match self.keyspace.evict_one() {
+                    0 if self.keyspace.spares_keys() => self.keyspace.spare(Vec::new()),
                     0 => break Room::None,
                     looked => steps += 1 + looked / LOOKED,
                 }
             }
         };
         self.memory.evicting = room == Room::Soon;
-        if excess <= self.memory.tolerated() {
-            self.memory.duplicated = 0;
+        if !self.memory.evicting {
+            self.keyspace.spare(Vec::new());
         }
         self.memory.left_over = excess.min(self.memory.left_over);
         if steps > 0 {
@@ -389,7 +432,10 @@ impl Engine {
 
     /// Makes room as far as it can, for what grows without being a command; false where there is none.
     pub(crate) fn has_room(&mut self) -> bool {
-        self.excess() == 0 || self.make_room(0) != Room::None
+        // Within a transaction, its queue and its replies would count as data.
+        let session = self.sessions.current().and_then(|client| self.session(client.session));
+        let is_executing = session.and_then(|session| session.transaction.as_ref()).is_some();
+        self.excess() == 0 || is_executing && self.may_evict() || self.make_room(0) != Room::None
     }
 
     /// A slice of eviction, for a tick; whether more is to be done.

@@ -4,10 +4,13 @@
 mod figures;
 mod limit;
 mod piece;
+mod retry;
 mod room;
+mod supply;
 
 pub(super) use figures::info;
 pub use limit::Memory;
+pub(super) use supply::Supply;
 
 use super::{Call, Engine, PowerHandler};
 use crate::bytes::number::parse_i64;

@@ -1,17 +1,12 @@
-//! Memory in one piece. A heap at its end is free here and there, and a large value wants one place: keys are evicted until
-//! there is enough in all, if the policy has some that may go, and the blocks in the window that is cheapest to clear are moved elsewhere.
+//! Compacts a fragmented heap. A large value needs contiguous memory, so the blocks in the window that is cheapest to
+//! clear are moved elsewhere.
 //!
-//! To find that place takes a walk over the heap and all keys, so more is cleared at once than was asked for. Where it
-//! failed it is not tried again before there is more room.
+//! Finding that window takes a walk over the heap and all keys, so more is cleared at once than was asked for. After a
+//! failure, it is not tried again until more memory is free.
 
-use super::limit::{Memory, MANY};
-use crate::commands::spec::flags;
-use crate::engine::table::Command;
-use crate::engine::Engine;
-use crate::keyspace::{Entry, Keyspace};
-use crate::memory::{
-    has_piece, largest_element, reset_largest_element, room_for, take_all, Ground, Map, Mover, Relocate, RESERVE,
-};
+use super::limit::Memory;
+use crate::keyspace::Keyspace;
+use crate::memory::{has_piece, take_all, Ground, Map, Mover, Need, Relocate, RESERVE, UNCHECKED};
 
 /// The part of the heap that is cleared at once, if that is possible.
 const SHARE: usize = 16;
@@ -32,13 +27,6 @@ const LONG: usize = 256 << 10;
 
 /// Windows that are tried where something in one cannot be moved.
 const TRIES: usize = 8;
-
-/// Items freed between two looks at memory.
-const GARBAGE: usize = 1000;
-
-/// What writes leave for replies and for what is to be removed: a part of memory, within these bounds, and never more than a sixteenth.
-const LEAST: usize = 2 * RESERVE;
-const MOST: usize = 16 << 20;
 
 /// Counters for INFO.
 #[derive(Clone, Copy, Debug, Default)]
@@ -115,137 +103,23 @@ impl Memory {
         }
         false
     }
-}
 
-impl Engine {
-    /// Has `bytes` free in one piece, if that is possible; whether it is. For who would else refuse.
-    #[cold]
-    pub fn make_piece(&mut self, bytes: usize) -> bool {
-        self.memory.last_missed = bytes;
-        let (Some(ground), Some(usage)) = (self.memory.ground, self.memory.usage()) else { return false };
-        let evicts = self.evicts();
-        // Some of it is left when it is taken, see `leaving`.
-        let bytes = bytes + RESERVE / 2;
-        let is_vain =
-            |(free, least): (usize, usize)| bytes >= least && self.memory.free_bytes() < free + free / 8 + RESERVE;
-        if !evicts && self.memory.in_vain.is_some_and(is_vain) {
-            return false;
+    /// Compacts until all pieces of a need fit at once, and returns whether they do. It evicts nothing.
+    pub(super) fn compact_for(&mut self, need: &Need, keyspace: &mut Keyspace) -> bool {
+        let (total, free) = (need.total(), self.free_bytes());
+        if total <= UNCHECKED && need.stored > 0 {
+            return true;
         }
-        // What is moved out of the way goes into pieces, of which some are too small.
-        let mut wanted = bytes + bytes / 8;
-        while wanted < usage.limit {
-            let is_reached = self.evict_until(wanted, evicts);
-            if self.memory.free_bytes() < bytes + bytes / 8 {
-                break;
-            }
-            if self.memory.clear(&mut self.keyspace, ground, bytes) {
-                return true;
-            }
-            self.memory.moves.misses += 1;
-            if !evicts {
-                self.memory.in_vain = Some((self.memory.free_bytes(), bytes));
-            }
-            if !evicts || !is_reached {
-                break;
-            }
-            // Another attempt can only succeed with more free memory than this one had.
-            wanted = wanted.saturating_add(wanted / 2).max(self.memory.free_bytes().saturating_add(bytes / 2));
-        }
-        false
-    }
-
-    /// Makes room for the buffer of a request of `bytes`, and returns whether there is some.
-    ///
-    /// The buffer cannot move. If it takes much of the heap, it could leave no place for the value that is copied from
-    /// it, so both are cleared at once. Otherwise two small windows are much cheaper to clear than one large one.
-    #[cold]
-    pub fn make_piece_for_request(&mut self, bytes: usize) -> bool {
-        let is_huge = self.memory.usage().is_some_and(|usage| bytes > usage.limit / 8);
-        is_huge && self.make_piece(bytes.saturating_mul(2)) || self.make_piece(bytes)
-    }
-
-    /// Evicts keys for a write that has run out of memory and was rolled back, and returns whether it should run again.
-    ///
-    /// A JSON value is a tree of many blocks whose total is not known beforehand, so making room for the one block that
-    /// failed is not enough. Each call doubles the free memory, up to half of the limit.
-    #[cold]
-    pub(in crate::engine) fn evict_for_retry(&mut self, command: Command) -> bool {
-        let is_tree = cfg!(feature = "json") && command.spec.group == "json" && command.spec.has(flags::WRITE);
-        let Some(usage) = self.memory.usage().filter(|_| is_tree && self.evicts()) else { return false };
-        let free = usage.free();
-        let wanted = free.saturating_mul(2).max(LEAST).min(usage.limit / 2);
-        // Requiring real progress ends the retries.
-        let enough = free.saturating_add(free / 8 + RESERVE / 8);
-        if wanted < enough || !self.evict_until(wanted, true) && self.memory.free_bytes() < enough {
-            return false;
-        }
-        // Evicted keys leave small holes, and the tree may consist of larger blocks.
-        if let Some(ground) = self.memory.ground {
-            let sizes = [wanted - wanted / 4, wanted / 2, wanted / 4];
-            sizes.into_iter().any(|bytes| self.memory.clear(&mut self.keyspace, ground, bytes));
-        }
-        true
-    }
-
-    /// Whether all `pieces` can be had at a time, and `rest` in two equal ones; makes room for those that can not.
-    #[cold]
-    pub(super) fn has_pieces(&mut self, pieces: &mut Vec<usize>, rest: usize) -> bool {
-        pieces.extend([rest - rest / 2, rest / 2]);
-        let held = pieces.iter().map(|&bytes| {
-            let piece = room_for::<u8>(bytes);
-            if piece.is_some() || !self.make_piece(bytes) {
-                piece
-            } else {
-                room_for(bytes)
-            }
+        let has_failed = |(then, least): (usize, usize)| total >= least && free < then + then / 16 + RESERVE / 4;
+        let ground = self.ground.filter(|_| !self.in_vain.is_some_and(has_failed));
+        let fits = need.probe(&mut |bytes| {
+            let bytes = bytes.max(UNCHECKED);
+            ground.is_some_and(|ground| self.free_bytes() > bytes && self.clear(keyspace, ground, bytes))
         });
-        std::hint::black_box(held.collect::<Option<Vec<_>>>()).is_some()
-    }
-
-    /// Whether keys may go now. Recovery has its own, optional eviction.
-    fn evicts(&self) -> bool {
-        self.may_evict() && !self.pauses.is_active() && !self.loading.is_recovering()
-    }
-
-    /// Whether beside `bytes` there is what writes leave to others, and room to copy the largest element; evicts for it.
-    pub(super) fn leaves_enough(&mut self, bytes: usize) -> bool {
-        let Some(usage) = self.memory.usage() else { return true };
-        let margin = (usage.limit / 32).clamp(LEAST, MOST).min(usage.limit / 16);
-        let free = |largest: usize| bytes + margin + if largest > margin / 4 { largest + largest / 8 } else { 0 };
-        // The largest element is measured again only if it is in the way, and enough was freed for it to be gone.
-        self.memory.most_used = self.memory.most_used.max(usage.used);
-        self.memory.may_have_shrunk |= usage.used + largest_element() / 2 < self.memory.most_used;
-        if usage.free() < free(largest_element()) && free(largest_element()) > free(0) && self.memory.may_have_shrunk {
-            let entries = (0..self.keyspace.databases()).flat_map(|db| self.keyspace.database(db).iter());
-            reset_largest_element(entries.map(Entry::largest_element).max().unwrap_or(0));
-            (self.memory.most_used, self.memory.may_have_shrunk) = (usage.used, false);
+        if ground.is_some() {
+            self.moves.misses += u64::from(!fits);
+            self.in_vain = (!fits).then_some((free, total));
         }
-        let free = free(largest_element());
-        usage.free() >= free || self.evict_until(free, self.evicts())
-    }
-
-    /// Evicts until so many bytes are free, wherever they lie, or nothing may go; whether they are.
-    fn evict_until(&mut self, free: usize, evicts: bool) -> bool {
-        loop {
-            let lacks = free.saturating_sub(self.memory.free_bytes());
-            if lacks == 0 {
-                return true;
-            }
-            let goes_on = match self.keyspace.has_garbage() {
-                true => {
-                    self.keyspace.free_some(GARBAGE);
-                    true
-                }
-                false if !evicts => false,
-                // What is evicted would be copied for them first.
-                false if self.keyspace.give_up_cuts() => true,
-                false if lacks > MANY => self.keyspace.evict_many(lacks, usize::MAX) > 0,
-                false => self.keyspace.evict_one() > 0,
-            };
-            self.settle_changes();
-            if !goes_on {
-                return false;
-            }
-        }
+        fits
     }
 }

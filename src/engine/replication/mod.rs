@@ -234,6 +234,11 @@ impl Replication {
         self.writer().is_none_or(|writer| writer.reserve(bytes))
     }
 
+    /// The allocation that [`Replication::is_room_in_stream`] would make, or 0.
+    pub(super) fn stream_growth(&self, bytes: usize) -> usize {
+        self.writer.as_ref().filter(|_| IS_HERE).map_or(0, |writer| writer.growth(bytes))
+    }
+
     /// Whether effects are written for followers.
     #[inline]
     pub(super) fn writes(&self) -> bool {

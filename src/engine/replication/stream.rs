@@ -2,7 +2,7 @@
 //! together.
 
 use crate::keyspace::{EffectReader, Words};
-use crate::memory::leaving;
+use crate::memory::{buffer_growth, grow_buffer};
 
 const MULTI: &[u8] = b"*1\r\n$5\r\nMULTI\r\n";
 const EXEC: &[u8] = b"*1\r\n$4\r\nEXEC\r\n";
@@ -35,8 +35,12 @@ impl StreamWriter {
 
     /// Makes room for `bytes` more of effects, and for what stands around them; false where memory has none.
     pub(super) fn reserve(&mut self, bytes: usize) -> bool {
-        let (bytes, room) = (bytes + AROUND, &mut self.bytes);
-        leaving(bytes, || room.try_reserve(bytes).or_else(|_| room.try_reserve_exact(bytes)).ok()).is_some()
+        grow_buffer(&mut self.bytes, bytes.saturating_add(AROUND))
+    }
+
+    /// The allocation that [`StreamWriter::reserve`] would make, or 0.
+    pub(super) fn growth(&self, bytes: usize) -> usize {
+        buffer_growth(&self.bytes, bytes.saturating_add(AROUND))
     }
 
     /// Bytes that it has for what waits.

@@ -142,13 +142,22 @@ pub struct Scripts {
     /// The protocol of the replies that the executing script receives. Its client's pushes keep the client's protocol.
     resp3: bool,
     step_limit: u64,
+    /// The memory of the interpreter's values when it was last taken out.
+    taken_bytes: usize,
     /// `busy-reply-threshold`, in milliseconds. With 0, other clients wait however long a script runs.
     busy_threshold: i64,
 }
 
 impl Default for Scripts {
     fn default() -> Self {
-        Scripts { interpreter: None, is_executing: false, resp3: false, step_limit: STEPS, busy_threshold: 5000 }
+        Scripts {
+            interpreter: None,
+            is_executing: false,
+            resp3: false,
+            step_limit: STEPS,
+            taken_bytes: 0,
+            busy_threshold: 5000,
+        }
     }
 }
 
@@ -195,6 +204,7 @@ impl Scripts {
 
     /// Takes the interpreter out, so that a script can run commands on the engine. Creates it on first use.
     fn take(&mut self, keyspace: &mut Keyspace, memory: &Memory) -> Box<Interpreter> {
+        self.taken_bytes = self.heap_bytes();
         self.interpreter.take().unwrap_or_else(|| {
             let mut interpreter = Box::new(Interpreter::new(keyspace.rng.next_u64() as i32));
             interpreter.machine.set_memory_source(memory.source());
@@ -209,7 +219,12 @@ impl Scripts {
             interpreter.machine.set_argument_globals([lua::Value::NIL; 2]);
             interpreter.machine.clean_up();
         }
-        self.interpreter = Some(interpreter);
+        (self.interpreter, self.taken_bytes) = (Some(interpreter), 0);
+    }
+
+    /// The memory of the scripts' values, including garbage.
+    pub(super) fn heap_bytes(&self) -> usize {
+        self.interpreter.as_ref().map_or(self.taken_bytes, |scripts| scripts.machine.used())
     }
 
     /// Removes the interpreter with its cached scripts. The next script creates a new one.

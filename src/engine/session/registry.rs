@@ -24,6 +24,8 @@ pub struct Sessions {
     yielded: VecDeque<SessionId>,
     /// Sessions that the host must write to, connect or close.
     listed: VecDeque<SessionId>,
+    /// Sessions that may have large buffers, which do not count towards `maxmemory`.
+    with_large_buffers: Vec<SessionId>,
     /// When the next sweep is due, in milliseconds since 1970. `i64::MAX` if none is needed.
     next_sweep: i64,
     /// The sum of every session's `counted_bytes`, and the value of `maxmemory-clients` at the last full count.
@@ -45,6 +47,7 @@ impl Sessions {
             resumable: VecDeque::new(),
             yielded: VecDeque::new(),
             listed: VecDeque::new(),
+            with_large_buffers: Vec::new(),
             next_sweep: i64::MAX,
             counted_bytes: 0,
             counted_for: usize::MAX,
@@ -105,6 +108,7 @@ impl Sessions {
         let Some(session) = self.slots.get_mut(id as usize).and_then(Option::take) else { return };
         self.connections -= !(session.internal || session.refused) as usize;
         self.counted_bytes -= session.counted_bytes;
+        self.with_large_buffers.retain(|&other| other != id);
         for queue in [&mut self.resumable, &mut self.yielded, &mut self.listed] {
             queue.retain(|&other| other != id);
         }
@@ -151,6 +155,31 @@ impl Sessions {
         if self.get_mut(id).is_some_and(|session| !std::mem::replace(&mut session.listed, true)) {
             self.listed.push_back(id);
         }
+        self.note_buffers(id);
+    }
+
+    /// Must be called after a session's input, output or transaction has grown.
+    pub(in crate::engine) fn note_buffers(&mut self, id: SessionId) {
+        let Some(session) = self.get_mut(id).filter(|session| session.large_buffer_bytes() > 0) else { return };
+        if !std::mem::replace(&mut session.has_large_buffers, true) {
+            self.with_large_buffers.push(id);
+        }
+    }
+
+    /// The memory of the large buffers of all sessions. O(sessions that have such buffers).
+    pub(in crate::engine) fn large_buffer_bytes(&self) -> usize {
+        self.with_large_buffers.iter().filter_map(|&id| self.get(id)).map(Session::large_buffer_bytes).sum()
+    }
+
+    /// Stops tracking the sessions whose buffers are small again.
+    pub(in crate::engine) fn forget_small_buffers(&mut self) {
+        let slots = &mut self.slots;
+        self.with_large_buffers.retain(|&id| {
+            slots[id as usize].as_deref_mut().is_some_and(|session| {
+                session.has_large_buffers = session.large_buffer_bytes() > 0;
+                session.has_large_buffers
+            })
+        });
     }
 
     /// Takes the next session that the host must attend to.

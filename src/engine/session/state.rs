@@ -83,6 +83,12 @@ impl Transaction {
         self.bytes
     }
 
+    /// The allocation that the next [`Transaction::push`] makes for the list of commands, or 0.
+    pub(crate) fn growth(&self) -> usize {
+        let is_full = self.queue.len() == self.queue.capacity();
+        usize::from(is_full) * 2 * self.queue.len() * size_of::<(Command, KeptArgs)>()
+    }
+
     /// Bytes that the queue takes, including its bookkeeping.
     pub(crate) fn heap_bytes(&self) -> usize {
         self.bytes + self.arguments * size_of::<Span>() + self.queue.capacity() * size_of::<(Command, KeptArgs)>()

@@ -102,6 +102,39 @@ typed! {
     Stream STREAM: read_stream, stream_mut, stream_or_new;
 }
 
+#[cfg(feature = "sort")]
+impl Keys<'_> {
+    /// Calls `work` with the list, set or sorted set at `key`, while it may also read other keys. To them, the key is
+    /// empty meanwhile. `work` must not write any key. The value is `None` for a missing key or another type.
+    pub fn lend<R>(&mut self, key: &[u8], work: impl FnOnce(&mut Self, Option<&Value>) -> R) -> R {
+        use crate::keyspace::ValueRef;
+        let mut lent = match self.held(key) {
+            Some(ValueRef::List(_)) => Some(Value::List(List::default())),
+            Some(ValueRef::Set(_)) => Some(Value::Set(Set::default())),
+            Some(ValueRef::SortedSet(_)) => Some(Value::SortedSet(SortedSet::default())),
+            _ => None,
+        };
+        self.swap_value(key, lent.as_mut());
+        let result = work(self, lent.as_ref());
+        self.swap_value(key, lent.as_mut());
+        result
+    }
+
+    /// Exchanges the value of a key with one of the same type, without noting a write.
+    fn swap_value(&mut self, key: &[u8], value: Option<&mut Value>) {
+        fn swap<T: Boxed>(entry: &mut Entry, value: &mut T) {
+            entry.get_mut().into_iter().for_each(|held| std::mem::swap(held, value));
+        }
+        let place = self.place(key);
+        match (self.space.databases[self.db].find_mut(place, key), value) {
+            (Some(entry), Some(Value::List(list))) => swap(entry, list),
+            (Some(entry), Some(Value::Set(set))) => swap(entry, set),
+            (Some(entry), Some(Value::SortedSet(set))) => swap(entry, set),
+            _ => {}
+        }
+    }
+}
+
 // SAFETY: `Body::value` makes values of this kind from documents, and nothing else does.
 #[cfg(feature = "json")]
 unsafe impl Boxed for Document {

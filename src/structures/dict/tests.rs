@@ -333,7 +333,7 @@ fn chance_is_even() {
         }
         assert_eq!(drawn.len(), items);
         let mut popped = HashSet::new();
-        while let Some(item) = dict.pop_random(&mut rng) {
+        while let Some(item) = dict.random(&mut rng).cloned().and_then(|item| dict.remove(item.key())) {
             popped.insert(item);
             assert_eq!(dict.len() + popped.len(), items);
         }

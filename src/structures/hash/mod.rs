@@ -455,7 +455,9 @@ impl Hash {
     pub fn random_distinct<'a>(&'a self, count: usize, rng: &mut Rng, visit: &mut dyn FnMut(Item<'a>, Item<'a>)) {
         let mut wanted = count.min(self.len());
         match &self.form {
-            Form::Table(table) if wanted < table.dict.len() / 3 && !table.hides_some() => {
+            Form::Table(table)
+                if wanted < table.dict.len() / 3 && !table.hides_some() && super::sample::can_remember(wanted) =>
+            {
                 // A field is known by where it lies: nothing moves while it is borrowed.
                 let mut seen = IdMap::default();
                 while seen.len() < wanted {

@@ -1,6 +1,6 @@
 //! Builds nodes from JSON text. serde_json does the parsing.
 
-use super::{push, Error, Node, Result, MAX_DEPTH};
+use super::{push, Error, Node, Result, Splitter, MAX_DEPTH};
 use serde::de::{self, DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 
 /// A container that is being filled doubles, but by at most this many items.
@@ -9,6 +9,25 @@ const MAX_SPARE: usize = 1024;
 /// A finished container of up to this many bytes is copied to its exact size. Shrinking it in place would leave gaps
 /// that are too small for other allocations, so that a saved document might not load within the same memory limit.
 const MAX_COPIED: usize = 1024;
+
+/// serde_json may copy a token of up to this many bytes, which the allocator's reserve covers.
+const MAX_TOKEN: usize = 32 << 10;
+
+/// Whether the text has a string or a run of digits that exceeds [`MAX_TOKEN`].
+fn has_long_token(text: &[u8]) -> bool {
+    let (mut start, mut at, mut is_in_string) = (0, 0, false);
+    while at < text.len() && at - start <= MAX_TOKEN {
+        match text[at] {
+            b'"' => (start, is_in_string) = (at, !is_in_string),
+            b'\\' if is_in_string => at += 1,
+            b'0'..=b'9' | b'.' => {}
+            _ if is_in_string => {}
+            _ => start = at,
+        }
+        at += 1;
+    }
+    at < text.len()
+}
 
 /// Parses one value. `seed` is for the indexes of large objects. O(bytes).
 pub fn parse(text: &[u8], seed: u64) -> Result<Node> {
@@ -29,12 +48,22 @@ pub struct Builder {
     is_name: bool,
     /// The reason why the builder stopped serde_json.
     error: Option<Error>,
+    /// The line and the column at which serde_json stopped.
+    error_position: (usize, usize),
 }
 
 impl Builder {
     /// `seed` is for the indexes of large objects.
     pub fn new(seed: u64) -> Self {
-        Builder { root: Node::Null, open: Vec::new(), unused: Vec::new(), seed, is_name: false, error: None }
+        Builder {
+            root: Node::Null,
+            open: Vec::new(),
+            unused: Vec::new(),
+            seed,
+            is_name: false,
+            error: None,
+            error_position: (0, 0),
+        }
     }
 
     /// Parses one value. Consecutive values share the builder's buffers. It must not be used again after an error.
@@ -43,12 +72,30 @@ impl Builder {
         Ok(std::mem::take(&mut self.root))
     }
 
+    /// Like [`Builder::value`], for a text of any size. It also returns how many bytes it read before an error.
+    pub fn read(&mut self, text: &[u8]) -> (Result<Node>, usize) {
+        // serde_json copies strings with escapes, and long numbers, into a buffer whose growth cannot fail.
+        if text.len() > MAX_TOKEN && has_long_token(text) {
+            let (mut splitter, mut at) = (Splitter::new(self.seed), 0);
+            let fed = splitter.feed(text, &mut at, true);
+            let mut value = || splitter.finish().filter(|_| at == text.len());
+            return (fed.map(|()| value()).and_then(|value| value.ok_or(Error::Syntax("invalid JSON".into()))), at);
+        }
+        let value = self.value(text);
+        let (line, column) = if value.is_err() { self.error_position } else { (1, text.len()) };
+        let lines = text.split_inclusive(|&byte| byte == b'\n').take(line.saturating_sub(1));
+        (value, lines.map(<[u8]>::len).sum::<usize>() + column)
+    }
+
     /// Adds the value or the member name that `text` contains.
     pub(super) fn parse(&mut self, text: &[u8], is_name: bool) -> Result<()> {
         let mut parser = serde_json::Deserializer::from_slice(text);
         self.is_name = is_name;
         let parsed = DeserializeSeed::deserialize(&mut *self, &mut parser).and_then(|()| parser.end());
-        parsed.map_err(|error| self.error.take().unwrap_or_else(|| Error::Syntax(error.to_string().into())))
+        parsed.map_err(|error| {
+            self.error_position = (error.line(), error.column());
+            self.error.take().unwrap_or_else(|| Error::Syntax(error.to_string().into()))
+        })
     }
 
     /// The innermost unfinished container.

@@ -33,6 +33,8 @@ pub struct Printer<'p> {
     limit: usize,
     /// Whether running out of memory stops printing, rather than the engine.
     may_fail: bool,
+    /// Bytes that were left out for lack of memory.
+    missing: usize,
     cursor: Cursor,
 }
 
@@ -104,9 +106,9 @@ fn literal<'d>(node: &Node, digits: &'d mut Digits) -> &'d [u8] {
 }
 
 impl<'p> Printer<'p> {
-    /// A printer that appends to `out`. Check [`Printer::is_complete`] afterwards.
+    /// A printer that appends to `out`. Check [`Printer::missing`] afterwards.
     pub fn new(out: &'p mut Vec<u8>, style: Style<'p>) -> Self {
-        Printer { out, style, depth: 0, limit: usize::MAX, may_fail: true, cursor: Cursor::default() }
+        Printer { out, style, depth: 0, limit: usize::MAX, may_fail: true, missing: 0, cursor: Cursor::default() }
     }
 
     /// Continues the compact JSON of a value until `out` has about `limit` bytes. Returns true when the value is complete.
@@ -126,18 +128,27 @@ impl<'p> Printer<'p> {
         text
     }
 
-    /// Whether there was memory for everything.
-    pub fn is_complete(&self) -> bool {
-        self.limit > 0
+    /// The number of bytes that were left out for lack of memory.
+    pub fn missing(&self) -> usize {
+        self.missing
     }
 
     #[inline(never)]
     fn write(&mut self, bytes: &[u8]) {
-        if self.may_fail && (self.limit == 0 || grow(self.out, bytes.len()).is_err()) {
-            self.limit = 0;
-        } else {
-            crate::bytes::append(self.out, bytes);
+        if !self.may_fail || self.missing == 0 && self.has_room(bytes.len()) {
+            return crate::bytes::append(self.out, bytes);
         }
+        // The rest is only measured, so that the engine can tell whether it could make room.
+        self.missing = self.missing.saturating_add(bytes.len());
+        if self.missing > super::MAX_TEXT {
+            (self.missing, self.limit) = (usize::MAX, 0);
+        }
+    }
+
+    fn has_room(&mut self, more: usize) -> bool {
+        let out = &mut *self.out;
+        grow(out, more).is_ok()
+            || super::attempt(false, &mut || out.try_reserve_exact(more.max(64 << 10)).is_ok()).is_ok()
     }
 
     fn break_line(&mut self) {

@@ -33,8 +33,8 @@ fn agrees_with_a_btree_set_in_every_form() {
                 0..=5 => assert_eq!(set.add(&member, &limits), model.insert(member)),
                 6 => assert_eq!(set.add_item(Item::from(&member), &limits), model.insert(member)),
                 7 | 8 => assert_eq!(set.remove(&member), model.remove(&member)),
-                9 => match set.pop_random(&mut rng) {
-                    Some(popped) => assert!(model.remove(&popped)),
+                9 => match set.random(&mut rng).map(|member| member.to_vec()) {
+                    Some(popped) => assert!(set.remove(&popped) && model.remove(&popped)),
                     None => assert!(model.is_empty()),
                 },
                 10 => {
@@ -129,26 +129,14 @@ fn drawing_is_even_and_distinct() {
 }
 
 #[test]
-fn popping_many_takes_exactly_that_many() {
-    for make in [
-        |size: usize| of((0..size).map(|n| n.to_string())),
-        |size: usize| of((0..size).map(|n| format!("w{n}"))),
-        |size: usize| of((0..size).map(|n| format!("{}{n}", "z".repeat(65)))),
-    ] {
-        for size in [1usize, 10, 100, 500] {
-            for count in [0usize, 1, 5, 9, 60, 90, 99, 495, 500, 1_000] {
-                let mut set = make(size);
-                let mut all = texts(&set);
-                let mut popped = 0;
-                let mut rng = Rng::new(count as u64);
-                set.pop_many(&mut rng, count, &Limits::default(), &mut |member| {
-                    assert!(all.remove(&member.to_vec()));
-                    popped += 1;
-                });
-                assert_eq!(popped, count.min(size));
-                assert_eq!(texts(&set), all);
-            }
-        }
+fn a_table_shrinks_to_a_listpack_only_if_its_members_fit() {
+    for (width, left, encoding) in [(1, 100, "listpack"), (1, 200, "hashtable"), (65, 100, "hashtable")] {
+        let member = |n: usize| format!("{}{n}", "z".repeat(width));
+        let mut set = of((0..500).map(member));
+        (left..500).for_each(|n| assert!(set.remove(member(n).as_bytes())));
+        let before = texts(&set);
+        set.shrink_encoding(&Limits::default());
+        assert_eq!((set.encoding(), texts(&set)), (encoding, before));
     }
 }
 

@@ -433,6 +433,7 @@ impl SortedSet {
     }
 }
 
+#[derive(Clone)]
 enum Walk<'a> {
     Nothing,
     Small(listpack::Iter<'a>),
@@ -441,6 +442,7 @@ enum Walk<'a> {
 }
 
 /// Iterator over (member, score); see [`SortedSet::range`].
+#[derive(Clone)]
 pub struct Range<'a> {
     walk: Walk<'a>,
     left: usize,

@@ -1,0 +1,183 @@
+//! Working memory for commands that collect, deduplicate or sort elements. Every allocation here can fail.
+//!
+//! Items refer to elements where they lie, so this memory follows the number of results, not their length. When it does
+//! not fit, the failure states the memory for the whole command, including what the items will become.
+
+use super::Size;
+use crate::memory::{note_shortage, room_for, sparing, Need};
+use crate::resp::Fault;
+use crate::structures::order::sort_part;
+use hashbrown::HashTable;
+use std::cmp::Ordering;
+use std::ops::Range;
+
+/// Tells what a result of some size will need, as a reply or as a stored value.
+pub(super) type Destination<'d> = &'d dyn Fn(Size) -> Need;
+
+/// The [`Destination`] of items that are written to the reply, with `extra` more bytes for each.
+pub(super) fn reply_need(size: Size, extra: usize) -> Need {
+    let mut need = Need::default();
+    need.piece(size.as_reply().saturating_add(size.count.saturating_mul(extra)));
+    need
+}
+
+/// States that `count` items did not fit, nor the indexes that sort them, nor `rest`.
+fn lacks<T>(count: usize, mut rest: Need) -> Fault {
+    rest.piece(count.saturating_mul(size_of::<T>())).piece(count.saturating_mul(size_of::<usize>()));
+    note_shortage(rest, 0);
+    Fault::NO_MEMORY
+}
+
+/// An empty vector for `count` items, if there is memory to sort them as well.
+pub(super) fn sortable<T>(count: usize, rest: &dyn Fn() -> Need) -> Result<Vec<T>, Fault> {
+    if count <= 256 {
+        return Ok(Vec::with_capacity(count));
+    }
+    let items = room_for(count).filter(|_| Need::default().piece(count * size_of::<usize>()).fits());
+    items.ok_or_else(|| lacks::<T>(count, rest()))
+}
+
+/// Collects the items that `visit` reports, each with the length of its element. They can then be sorted.
+///
+/// If the vector cannot grow, the items are only counted, and `visit` is called again with a vector of the exact size.
+pub(super) fn gather<T>(
+    visit: &mut dyn FnMut(&mut dyn FnMut(T, usize)),
+    destination: Destination,
+) -> Result<(Vec<T>, Size), Fault> {
+    let (mut items, mut size) = (Some(Vec::new()), Size::default());
+    visit(&mut |item, length| {
+        size.add(length);
+        let Some(kept) = &mut items else { return };
+        match kept.len() < kept.capacity().max(256) || sparing(|| kept.try_reserve(1)).is_ok() {
+            true => kept.push(item),
+            false => items = None,
+        }
+    });
+    if let Some(mut items) = items {
+        items.shrink_to_fit();
+        if Need::default().piece(size.count * size_of::<usize>()).fits() {
+            return Ok((items, size));
+        }
+    }
+    let mut items = sortable(size.count, &|| destination(size))?;
+    visit(&mut |item, _| items.push(item));
+    Ok((items, size))
+}
+
+/// Items without duplicates, in the order in which they were first added.
+pub(super) struct Distinct<T> {
+    items: Vec<T>,
+    places: HashTable<u32>,
+    size: Size,
+    /// Memory ran out, so further items are only counted, even if they are duplicates.
+    is_counting: bool,
+    /// The most items that there can be.
+    max: usize,
+}
+
+impl<T> Distinct<T> {
+    /// For at least `min` and at most `max` items.
+    pub(super) fn new(min: usize, max: usize) -> Self {
+        let (items, places) = (Vec::new(), HashTable::new());
+        let mut distinct = Distinct { items, places, size: Size::default(), is_counting: false, max };
+        distinct.is_counting = !distinct.grow(min, &|_| 0);
+        distinct
+    }
+
+    fn grow(&mut self, more: usize, hash: &dyn Fn(&T) -> u64) -> bool {
+        let Distinct { items, places, .. } = self;
+        let mut grow = || {
+            items.try_reserve_exact(more).is_ok() && places.try_reserve(more, |&at| hash(&items[at as usize])).is_ok()
+        };
+        if self.max <= 256 {
+            return grow();
+        }
+        sparing(grow)
+    }
+
+    /// Adds an item whose element has `length` bytes. If `is_same` matches an earlier item, returns that one instead.
+    pub(super) fn add(
+        &mut self,
+        item: T,
+        length: usize,
+        hash: &dyn Fn(&T) -> u64,
+        is_same: &dyn Fn(&T, &T) -> bool,
+    ) -> Option<&mut T> {
+        let (hashed, count) = (hash(&item), self.items.len());
+        if let Some(&at) = self.places.find(hashed, |&at| is_same(&self.items[at as usize], &item)) {
+            return Some(&mut self.items[at as usize]);
+        }
+        self.size.add(length);
+        if !self.is_counting && count == self.items.capacity() {
+            self.is_counting = !self.grow(count.clamp(1, (self.max - count).max(1)), hash);
+        }
+        if !self.is_counting {
+            self.items.push(item);
+            self.places.insert_unique(hashed, count as u32, |&at| hash(&self.items[at as usize]));
+        }
+        None
+    }
+
+    /// The items, which can then be sorted.
+    pub(super) fn finish(self, destination: Destination) -> Result<(Vec<T>, Size), Fault> {
+        let Distinct { mut items, places, size, is_counting, max } = self;
+        drop(places);
+        items.shrink_to_fit();
+        if !is_counting && Need::default().piece(size.count * size_of::<usize>()).fits() {
+            return Ok((items, size));
+        }
+        // The vector and the table are each copied when they double.
+        let (mut rest, capacity) = (destination(size), size.count.saturating_mul(2).min(max));
+        rest.piece(size.count.saturating_mul(size_of::<T>())).piece(capacity.saturating_mul(12));
+        Err(lacks::<T>(capacity, rest))
+    }
+}
+
+/// Keeps the first items in some order, out of any number, in memory that follows how many are wanted.
+pub(super) struct Top<'o, T> {
+    items: Vec<T>,
+    wanted: usize,
+    order: &'o dyn Fn(&T, &T) -> Ordering,
+    /// Some items were dropped. Those that are not before the last wanted one can then be dropped at once.
+    is_pruned: bool,
+}
+
+impl<'o, T> Top<'o, T> {
+    /// Up to this many items are sorted together, however few are wanted.
+    const MIN_BATCH: usize = 1024;
+
+    /// For the first `wanted` of at most `max` items. `rest` is the memory that the command needs afterwards.
+    pub(super) fn new(
+        wanted: usize,
+        max: usize,
+        order: &'o dyn Fn(&T, &T) -> Ordering,
+        rest: &dyn Fn() -> Need,
+    ) -> Result<Self, Fault> {
+        let capacity = wanted.saturating_add((wanted / 2).max(Self::MIN_BATCH)).min(max);
+        Ok(Top { items: sortable(capacity, rest)?, wanted, order, is_pruned: false })
+    }
+
+    /// Adds an item, which must not be more than the `max`th.
+    pub(super) fn push(&mut self, item: T) {
+        if self.wanted == 0 {
+            return;
+        }
+        if self.items.len() == self.items.capacity() {
+            sort_part(&mut self.items, self.wanted - 1..self.wanted, self.order);
+            self.items.truncate(self.wanted);
+            self.is_pruned = true;
+        }
+        if !self.is_pruned || (self.order)(&item, &self.items[self.wanted - 1]).is_lt() {
+            self.items.push(item);
+        }
+    }
+
+    /// The items at the places in `range`, in order. The range must not end after the wanted items.
+    pub(super) fn finish(mut self, range: Range<usize>) -> Vec<T> {
+        let range = range.start.min(self.items.len())..range.end.min(self.items.len());
+        sort_part(&mut self.items, range.clone(), self.order);
+        self.items.truncate(range.end);
+        self.items.drain(..range.start);
+        self.items
+    }
+}

@@ -1,0 +1,90 @@
+//! Measures a result before it is stored, so that a command can check for the memory first.
+
+use crate::memory::Need;
+use crate::resp::bulk_size;
+
+/// Bytes that an element takes in a hash table beyond its own, including the allocator's overhead and a table's growth.
+const SET_MEMBER: usize = 32;
+
+/// The same in a sorted set, which also has a slot and a place in a tree for each member.
+const SORTED_SET_MEMBER: usize = 72;
+
+/// The same in a list, whose nodes are packed.
+#[cfg(feature = "sort")]
+const LIST_ELEMENT: usize = 8;
+
+/// The number and the lengths of some strings.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Size {
+    /// How many strings there are.
+    pub count: usize,
+    /// The sum of their lengths.
+    pub bytes: usize,
+    /// The greatest length.
+    pub longest: usize,
+}
+
+impl Size {
+    /// Repeated elements can make a result larger than the address space. Sums stop here, so that none overflows.
+    const MAX: usize = i32::MAX as usize;
+
+    /// Adds a string.
+    #[inline]
+    pub fn add(&mut self, length: usize) {
+        self.add_many(1, length);
+    }
+
+    /// Adds `count` strings of one length.
+    #[inline]
+    pub fn add_many(&mut self, count: usize, length: usize) {
+        self.count = self.count.saturating_add(count);
+        self.bytes = self.bytes.saturating_add(count.saturating_mul(length)).min(Size::MAX);
+        self.longest = self.longest.max(length);
+    }
+
+    /// The size of both groups of strings together.
+    pub fn plus(self, other: Size) -> Size {
+        let (count, longest) = (self.count.saturating_add(other.count), self.longest.max(other.longest));
+        Size { count, bytes: (self.bytes + other.bytes).min(Size::MAX), longest }
+    }
+
+    /// The total length, with `overhead` bytes for each string.
+    pub fn with(self, overhead: usize) -> usize {
+        self.count.saturating_mul(overhead).min(Size::MAX) + self.bytes
+    }
+
+    /// A bound on the bytes that the strings take in the log or in the replication stream.
+    pub fn as_effects(self) -> usize {
+        self.as_reply().saturating_add(if self.count > 0 { 256 } else { 0 })
+    }
+
+    /// A bound on the bytes that the strings take in a reply.
+    pub fn as_reply(self) -> usize {
+        self.with(bulk_size(self.longest) - self.longest)
+    }
+
+    fn as_value(self, overhead: usize) -> Need {
+        let mut need = Need::default();
+        // The index of a large value is contiguous, and is copied when it doubles.
+        need.value(self.with(overhead), self.longest).piece(self.count);
+        need
+    }
+
+    /// The memory for a set of these members.
+    pub(super) fn as_set(self) -> Need {
+        self.as_value(SET_MEMBER)
+    }
+
+    /// The memory for a sorted set of these members.
+    pub(super) fn as_sorted_set(self) -> Need {
+        self.as_value(SORTED_SET_MEMBER)
+    }
+
+    /// The memory for a list of these elements.
+    #[cfg(feature = "sort")]
+    pub(super) fn as_list(self) -> Need {
+        // A node that is being filled has spare capacity.
+        let size = Size { bytes: self.bytes + self.bytes / 16, longest: self.longest.max(16 << 10), ..self };
+        size.as_value(LIST_ELEMENT)
+    }
+}

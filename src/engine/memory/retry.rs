@@ -1,0 +1,78 @@
+//! Runs a command again after making room for what it lacked.
+
+use crate::commands::spec::flags;
+use crate::commands::Handled;
+use crate::engine::table::{Command, Run};
+use crate::engine::Engine;
+use crate::memory::{missed, take_shortage, RESERVE};
+use crate::resp::{is_lost, lost, lost_bytes, Args, Fault};
+
+/// A command may learn its need in steps, such as first its working memory and then its reply.
+const MAX_RETRIES: usize = 8;
+
+/// Flags of the engine's own commands that may have an effect beyond their reply.
+const LASTING: u32 = flags::WRITE | flags::ADMIN | flags::PUBSUB | flags::NOSCRIPT | flags::BLOCKING;
+
+impl Engine {
+    /// Whether a command has failed for lack of memory without changing anything.
+    fn has_run_short(&self, command: Command, handled: &Handled) -> bool {
+        match (command.run, handled) {
+            (Run::Data(_), Err(fault)) => fault.is_for_memory(),
+            (Run::Data(_), Ok(_)) => is_lost() && self.keyspace.changes.dirty == 0,
+            (_, Err(_)) => false,
+            (_, Ok(_)) => is_lost() && command.spec.flags & LASTING == 0,
+        }
+    }
+
+    /// Returns the final result of a command that has failed or lost its reply, which begins at `start` in `out`.
+    /// `run` calls its handler.
+    #[cold]
+    #[inline(never)]
+    pub(in crate::engine) fn recover_from_shortage(
+        &mut self,
+        (command, args): (Command, Args),
+        (out, start): (&mut Vec<u8>, usize),
+        mut handled: Handled,
+        run: &mut dyn FnMut(&mut Engine, &mut Vec<u8>) -> Handled,
+    ) -> Handled {
+        for _ in 0..MAX_RETRIES {
+            if self.keyspace.is_repeated() && lost() {
+                // Nobody reads the reply to a replayed command.
+                out.truncate(start);
+            }
+            if !self.has_run_short(command, &handled) {
+                break;
+            }
+            let used = self.memory.usage().map_or(0, |usage| usage.used);
+            // Random members make the next reply a little longer or shorter.
+            let reply = is_lost().then(|| out.len().saturating_add(lost_bytes()));
+            let reply = reply.map(|bytes| bytes.saturating_add(bytes / 64 + 1024));
+            let mut need = take_shortage(used, reply);
+            need.piece(RESERVE / 2);
+            if self.scripts.is_executing() {
+                // The script gets a copy.
+                need.piece(reply.unwrap_or(0));
+            }
+            handled = if lost() { Err(Fault::REPLY_LOST) } else { handled };
+            out.truncate(start);
+            if reply.is_some() {
+                out.shrink_to(start + 256);
+            }
+            if !self.provide_for_retry(&need, command, args) {
+                break;
+            }
+            _ = crate::memory::sparing(|| out.try_reserve_exact(reply.unwrap_or(start) - start));
+            missed();
+            handled = run(self, out);
+        }
+        if lost() {
+            handled = Err(Fault::REPLY_LOST);
+        }
+        if handled.as_ref().is_err_and(Fault::is_for_memory) {
+            // The part of the reply that was written may hold all free memory.
+            out.truncate(start);
+            out.shrink_to(2 * start + 4096);
+        }
+        handled
+    }
+}

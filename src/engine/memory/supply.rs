@@ -1,0 +1,348 @@
+//! Provides memory near `memoryLimit`, by freeing garbage, compacting the heap and evicting keys.
+//!
+//! Eviction cannot be undone, so it starts only after a check that the whole [`Need`] will fit once the evictable keys are
+//! gone. It stops as soon as the need fits, and never takes much more than twice the need.
+
+use super::limit::{Memory, MANY};
+use crate::commands::spec::flags;
+use crate::commands::{Room, Size};
+use crate::engine::effects::EffectStream;
+use crate::engine::replication::Replication;
+use crate::engine::table::Command;
+use crate::engine::Engine;
+use crate::keyspace::{Entry, Keyspace, SEGMENTS};
+use crate::memory::{
+    is_margin_waived, largest_element, note_shortage, promise, promised, reset_largest_element, Need, Usage, RESERVE,
+    UNCHECKED,
+};
+use crate::persist::Persistence;
+use crate::resp::{Args, Fault};
+use std::ops::Range;
+
+/// Items freed between two readings of the free memory.
+const GARBAGE: usize = 1000;
+
+/// Writes leave a part of memory free for replies, deletions and snapshots. These are its bounds.
+const MIN_MARGIN: usize = 2 * RESERVE;
+const MAX_MARGIN: usize = 16 << 20;
+
+/// Bytes that a word of an effect takes beyond its own, as a separate allocation and in the list of words.
+const WORD_BLOCK: usize = 16;
+const WORD_SLOT: usize = size_of::<Box<[u8]>>();
+
+/// The keys that may be evicted for a need.
+#[derive(Clone, Copy)]
+pub(super) enum Eviction<'a> {
+    None,
+    Any,
+    /// All but the keys that this command only reads.
+    SparingSources(Command, Args<'a>),
+    /// All but the keys whose values this command uses.
+    SparingKeys(Command, Args<'a>),
+}
+
+impl<'a> Eviction<'a> {
+    /// For storing a write's arguments. As with `maxmemory`, the key that is written may itself be evicted. Otherwise a
+    /// key that has filled the memory could never be written again.
+    pub(super) fn for_write(command: Command, args: Args<'a>) -> Self {
+        Eviction::SparingSources(command, args)
+    }
+
+    fn args(self) -> Option<Args<'a>> {
+        match self {
+            Eviction::SparingSources(_, args) | Eviction::SparingKeys(_, args) => Some(args),
+            _ => None,
+        }
+    }
+
+    /// Protects the spared keys, and no others, from eviction.
+    pub(super) fn apply(self, keyspace: &mut Keyspace) {
+        let mut keys = Vec::new();
+        if let Eviction::SparingSources(command, args) | Eviction::SparingKeys(command, args) = self {
+            let spares_written = matches!(self, Eviction::SparingKeys(..));
+            command.spec.visit_keys(args, &mut |index, usage| {
+                if let Some(key) = args.get(index).filter(|_| spares_written || usage.starts_with("RO")) {
+                    // Without memory for the list, further keys may be evicted like any others.
+                    _ = crate::memory::push_sparing(&mut keys, keyspace.hash_of(key));
+                }
+            });
+        }
+        keyspace.spare(keys);
+    }
+}
+
+/// The memory that a write must leave free. It includes room for a copy of the largest element.
+fn margin(usage: Usage, largest: usize) -> usize {
+    let base = (usage.limit / 32).clamp(MIN_MARGIN, MAX_MARGIN).min(usage.limit / 16);
+    base + if largest > base / 4 { largest + largest / 8 } else { 0 }
+}
+
+/// The free memory that a need requires, if the largest element of any collection has `largest` bytes.
+fn required(need: &Need, usage: Usage, largest: usize) -> usize {
+    let margin = if need.stored > 0 { margin(usage, largest) } else { 0 };
+    need.total().saturating_add(need.spare).saturating_add(margin)
+}
+
+/// Tells whether memory is available now. It borrows only the parts of the engine that a command handler does not.
+pub(in crate::engine) struct Supply<'e> {
+    pub(in crate::engine) memory: &'e Memory,
+    pub(in crate::engine) persist: &'e mut Persistence,
+    pub(in crate::engine) replication: &'e mut Replication,
+    pub(in crate::engine) effects: &'e EffectStream,
+    /// The command was accepted before, by this engine or another one.
+    pub(in crate::engine) is_repeated: bool,
+    /// Whether there is an eviction policy.
+    pub(in crate::engine) has_policy: bool,
+}
+
+impl Supply<'_> {
+    /// Adds the growth of the log and of the replication stream.
+    fn with_buffers(&self, need: &Need) -> Need {
+        let (mut all, bytes) = (need.clone(), need.effect_bytes);
+        let log = self.persist.log.as_ref().map_or(0, |log| log.growth(bytes));
+        let stream = self.replication.stream_growth(bytes);
+        if bytes > 0 && log.max(stream) > 0 {
+            all.piece(log).piece(stream).piece(RESERVE / 2);
+        }
+        all
+    }
+
+    fn grow_buffers(&mut self, bytes: usize) -> bool {
+        bytes == 0 || self.persist.is_room_in_log(bytes) && self.replication.is_room_in_stream(bytes)
+    }
+
+    /// Whether a need can be allocated now. If so, the log and the replication stream have room for its effects.
+    pub(super) fn has(&mut self, need: &Need) -> bool {
+        let Some(usage) = self.memory.usage() else { return need.fits() };
+        let fits = |need: &Need| {
+            let required = required(need, usage, largest_element());
+            (required <= UNCHECKED || required <= usage.free()) && need.fits()
+        };
+        if need.effect_bytes <= UNCHECKED {
+            return self.grow_buffers(need.effect_bytes) && fits(need);
+        }
+        // The buffers must not grow by much for a command that is then refused.
+        fits(&self.with_buffers(need)) && self.grow_buffers(need.effect_bytes)
+    }
+}
+
+impl Room for Supply<'_> {
+    fn reserve(&mut self, need: &Need) -> Result<(), Fault> {
+        let mut need = need.clone();
+        if self.is_repeated || is_margin_waived() {
+            (need.stored, need.spare) = (0, 0);
+        }
+        // Eviction would remove every other key for such a value, and then the value itself.
+        let is_too_large = self.has_policy && (1..need.stored).contains(&self.memory.limit);
+        if !is_too_large && self.has(&need) {
+            promise(promised().max(need.total()));
+            return Ok(());
+        }
+        note_shortage(need, self.used());
+        Err(Fault::NO_MEMORY)
+    }
+
+    fn used(&self) -> usize {
+        self.memory.usage().map_or(0, |usage| usage.used)
+    }
+
+    fn add_effects(&self, need: &mut Need, size: Size) {
+        let copies = self.effects.copies(self.persist.log.is_some() || self.replication.writes());
+        for _ in 0..copies {
+            need.piece(WORD_SLOT * size.count).blocks(size.bytes + WORD_BLOCK * size.count, size.longest);
+        }
+        need.effect_bytes += if copies > 0 { size.as_effects() } else { 0 };
+    }
+}
+
+impl Engine {
+    pub(super) fn supply(&mut self) -> Supply<'_> {
+        Supply {
+            memory: &self.memory,
+            persist: &mut self.persist,
+            replication: &mut self.replication,
+            effects: &self.effects,
+            is_repeated: false,
+            has_policy: false,
+        }
+    }
+
+    /// Makes `bytes` available in one piece, if that is possible, and returns whether they are.
+    #[cold]
+    pub fn make_piece(&mut self, bytes: usize) -> bool {
+        self.provide(Need::default().piece(bytes.saturating_add(RESERVE / 2)), Eviction::Any)
+    }
+
+    /// Makes room for the host's buffer for a request of `bytes`, and returns whether there is some.
+    ///
+    /// The buffer cannot move. If it takes much of the heap, it could leave no place for the value that is copied from
+    /// it, so both are cleared at once. Otherwise two small windows are much cheaper to clear than one large one.
+    #[cold]
+    pub fn make_piece_for_request(&mut self, bytes: usize) -> bool {
+        let is_huge = self.memory.usage().is_some_and(|usage| bytes > usage.limit / 8);
+        is_huge && self.make_piece_for_input(bytes.saturating_mul(2), bytes) || self.make_piece_for_input(bytes, bytes)
+    }
+
+    /// Makes room for a buffer of `bytes` that receives a request of `size` bytes. It evicts only if a write of that
+    /// size could then be stored.
+    #[cold]
+    pub(in crate::engine) fn make_piece_for_input(&mut self, bytes: usize, size: usize) -> bool {
+        let mut write = Need::storing(size);
+        (0..self.copies_of_request()).for_each(|_| _ = write.piece(size));
+        let is_worthwhile = size <= UNCHECKED || self.evicts() && self.could_provide(&write, Eviction::Any);
+        let eviction = if is_worthwhile { Eviction::Any } else { Eviction::None };
+        self.provide(Need::default().piece(bytes.saturating_add(RESERVE / 2)), eviction)
+    }
+
+    /// Makes room for what a command has turned out to need, and returns whether it should run again.
+    pub(super) fn provide_for_retry(&mut self, need: &Need, command: Command, args: Args) -> bool {
+        // A value and its reply fit in memory together, so only a read that repeats data can need more than half.
+        let is_excessive = self.memory.usage().is_some_and(|usage| need.total() > usage.limit / 2);
+        let may_evict = command.spec.has(flags::WRITE) && need.stored > 0 || !is_excessive;
+        self.provide(need, if may_evict { Eviction::SparingKeys(command, args) } else { Eviction::None })
+    }
+
+    /// Makes a need fit, if that is possible, and returns whether it does.
+    #[cold]
+    pub(super) fn provide(&mut self, need: &Need, eviction: Eviction) -> bool {
+        if need.effect_bytes > 0 && self.persist.log.as_ref().is_some_and(|log| log.growth(need.effect_bytes) > 0) {
+            self.persist.forget_early_log();
+        }
+        let need = self.supply().with_buffers(need);
+        self.memory.last_missed = need.total();
+        let eviction = if self.evicts() { eviction } else { Eviction::None };
+        if self.exceeds_maxmemory(&need) {
+            return false;
+        }
+        eviction.apply(&mut self.keyspace);
+        let fits = self.make_fit(&need, eviction);
+        self.keyspace.spare(Vec::new());
+        fits
+    }
+
+    /// Whether eviction would remove the stored value itself, after all other keys.
+    fn exceeds_maxmemory(&self, need: &Need) -> bool {
+        self.may_evict() && (1..need.stored).contains(&self.memory.limit)
+    }
+
+    fn make_fit(&mut self, need: &Need, eviction: Eviction) -> bool {
+        let Some(usage) = self.memory.usage() else { return false };
+        let total = need.total();
+        // Compaction needs free memory beyond the need, because some holes are too small for the blocks that it moves.
+        let (mut extra, max_extra) = (0, total.saturating_add(usage.limit / 16).max(4 * RESERVE));
+        let mut may_evict = None;
+        loop {
+            if !self.free_until(need, extra, false) {
+                let may_evict = *may_evict.get_or_insert_with(|| self.could_provide(need, eviction));
+                let is_reached = may_evict && self.free_until(need, extra, true);
+                if !may_evict || !is_reached && extra == 0 {
+                    return false;
+                }
+                if !is_reached {
+                    extra = max_extra;
+                }
+            }
+            if self.memory.compact_for(need, &mut self.keyspace) {
+                return true;
+            }
+            // Another attempt can only succeed with more free memory than this one had.
+            let surplus = self.memory.free_bytes().saturating_sub(required(need, usage, largest_element()));
+            if extra.max(surplus) >= max_extra {
+                return false;
+            }
+            extra = (surplus + (surplus / 2).max(total / 8).max(RESERVE / 2)).min(max_extra);
+        }
+    }
+
+    /// Whether a need would fit after all evictable keys are gone.
+    fn could_provide(&mut self, need: &Need, eviction: Eviction) -> bool {
+        let Some(usage) = self.memory.usage().filter(|_| !matches!(eviction, Eviction::None)) else { return false };
+        if self.exceeds_maxmemory(need) {
+            return false;
+        }
+        let available = usage.free() + self.keyspace.tracker.held();
+        let is_enough = |keyspace: &Keyspace, largest| {
+            let required = required(need, usage, largest).saturating_add(need.total() / 16);
+            keyspace.can_reclaim(required.saturating_sub(available))
+        };
+        let largest_piece = need.pieces().next().unwrap_or(0);
+        if largest_piece <= usage.limit / 8 && is_enough(&self.keyspace, largest_element()) {
+            return true;
+        }
+        // The request cannot move, and a large block of a surviving key has no place to move to.
+        let request = eviction.args().map_or(0..0, |args| args.addresses());
+        let (mut fixed, mut largest) = (vec![self.memory.pinned.clone(), request], 0);
+        for entry in self.keyspace.survivors() {
+            largest = largest.max(if largest_element() > 0 { entry.largest_element() } else { 0 });
+            entry.visit_large_blocks(&mut |block| {
+                if block.len() > (largest_piece / 2).max(usage.limit / 16) {
+                    fixed.push(block);
+                }
+            });
+        }
+        let heap = self.memory.ground.map(|ground| ground.extent());
+        let heap = heap.map(|heap| heap.start..heap.end.saturating_add(usage.limit.saturating_sub(usage.total)));
+        is_enough(&self.keyspace, largest) && heap.is_none_or(|heap| fits_between(need, heap, fixed))
+    }
+
+    /// Whether keys may be evicted now. Recovery has its own, optional eviction.
+    fn evicts(&self) -> bool {
+        self.may_evict() && !self.pauses.is_active() && !self.loading.is_recovering()
+    }
+
+    /// Frees garbage, and evicts if `evicts`, until the free memory exceeds a need by `extra`. Returns whether it does.
+    fn free_until(&mut self, need: &Need, extra: usize, evicts: bool) -> bool {
+        loop {
+            let lacking = self.lacking(need, extra);
+            if lacking == 0 {
+                return true;
+            }
+            let goes_on = match self.keyspace.has_garbage() {
+                true => {
+                    self.keyspace.free_some(GARBAGE);
+                    true
+                }
+                false if !evicts => false,
+                // A snapshot would copy the keys that are evicted.
+                false if self.keyspace.give_up_cuts() => true,
+                // Bulk eviction ranks the keys within each segment, which means nothing if a segment has only a few.
+                false if lacking > MANY && self.keyspace.eviction_candidates() > 4 * SEGMENTS => {
+                    self.keyspace.evict_many(lacking, usize::MAX) > 0
+                }
+                false => self.keyspace.evict_one() > 0,
+            };
+            self.settle_changes();
+            if !goes_on {
+                return false;
+            }
+        }
+    }
+
+    /// How many more bytes must be free for a need and `extra`.
+    fn lacking(&mut self, need: &Need, extra: usize) -> usize {
+        let (Some(usage), memory) = (self.memory.usage(), &mut self.memory) else { return 0 };
+        let lacking = |largest| required(need, usage, largest).saturating_add(extra).saturating_sub(usage.free());
+        // The largest element is measured again only if it is in the way, and enough was freed for it to be gone.
+        memory.most_used = memory.most_used.max(usage.used);
+        memory.may_have_shrunk |= usage.used + largest_element() / 2 < memory.most_used;
+        if memory.may_have_shrunk && lacking(largest_element()) > lacking(0) && !self.keyspace.has_garbage() {
+            let entries = (0..self.keyspace.databases()).flat_map(|db| self.keyspace.database(db).iter());
+            reset_largest_element(entries.map(Entry::largest_element).max().unwrap_or(0));
+            (memory.most_used, memory.may_have_shrunk) = (usage.used, false);
+        }
+        lacking(largest_element())
+    }
+}
+
+/// Whether the pieces of a need fit in the gaps that the `fixed` blocks leave in the heap.
+fn fits_between(need: &Need, heap: Range<usize>, mut fixed: Vec<Range<usize>>) -> bool {
+    fixed.retain(|block| heap.contains(&block.start) && !block.is_empty());
+    fixed.push(heap.end..heap.end);
+    crate::structures::order::sort_by_key(&mut fixed, |block| block.start);
+    let (mut gaps, mut at) = (Vec::new(), heap.start);
+    for block in fixed {
+        gaps.push(block.start.saturating_sub(at));
+        at = at.max(block.end);
+    }
+    need.pieces().all(|piece| gaps.iter_mut().filter(|gap| **gap >= piece).min().map(|gap| *gap -= piece).is_some())
+}

@@ -1,0 +1,62 @@
+//! Tells what eviction could free, before any key is evicted.
+
+use super::entry::{Entry, NEVER};
+use super::Keyspace;
+use crate::bytes::hash_bytes;
+use crate::structures::order::sort_by_key;
+
+impl Keyspace {
+    /// The hash by which [`Keyspace::spare`] knows a key.
+    pub fn hash_of(&self, key: &[u8]) -> u64 {
+        hash_bytes(self.seed, key)
+    }
+
+    /// Protects the keys with these hashes from eviction, in all databases, and ends the protection of any others.
+    pub fn spare(&mut self, mut hashes: Vec<u64>) {
+        if crate::memory::is_room_for(hashes.len() * 2 * size_of::<usize>()) {
+            sort_by_key(&mut hashes, |&hash| hash);
+            self.eviction.spared = hashes;
+        } else {
+            self.eviction.spared = Vec::new();
+        }
+    }
+
+    /// Whether any key is protected from eviction.
+    pub fn spares_keys(&self) -> bool {
+        !self.eviction.spared.is_empty()
+    }
+
+    pub(super) fn is_evictable(&self, entry: &Entry) -> bool {
+        let policy = self.eviction.policy;
+        policy.order.is_some()
+            && (!policy.volatile_only || entry.deadline() != NEVER)
+            && !(self.spares_keys() && self.eviction.spares(self.hash_of(entry.key())))
+    }
+
+    /// The loaded keys that the policy may evict, with their databases.
+    pub(super) fn evictable(&self) -> impl Iterator<Item = (usize, &Entry)> {
+        let volatile_only = self.eviction.policy.volatile_only;
+        let databases = self.databases.iter().enumerate().filter(move |(_, one)| one.weight(volatile_only) > 0);
+        databases.flat_map(move |(db, database)| {
+            let segments = database.segments.iter().filter(move |segment| segment.weight(volatile_only) > 0);
+            let entries = segments.flat_map(|segment| segment.entries.iter());
+            entries.filter(|entry| self.is_evictable(entry)).map(move |entry| (db, entry))
+        })
+    }
+
+    /// The loaded keys that the policy may not evict.
+    pub fn survivors(&self) -> impl Iterator<Item = &Entry> {
+        self.databases.iter().flat_map(|database| database.iter()).filter(|entry| !self.is_evictable(entry))
+    }
+
+    /// Whether eviction can free `bytes`. It visits about as many keys as that eviction would remove.
+    pub fn can_reclaim(&self, mut bytes: usize) -> bool {
+        /// Members of a set from which its size is estimated.
+        const SAMPLES: usize = 32;
+        bytes == 0
+            || self.evictable().any(|(_, entry)| {
+                bytes = bytes.saturating_sub(entry.footprint(SAMPLES) + size_of::<Entry>());
+                bytes == 0
+            })
+    }
+}

@@ -1,0 +1,172 @@
+//! Describes the memory that an operation needs, and carries a shortage from a failed command to the engine.
+//!
+//! A command that runs out of memory changes nothing and returns an error. The engine then asks [`take_shortage`] what
+//! the whole command would have needed, so that it can tell whether eviction would help before it evicts anything.
+
+use super::{certainly_fits, room_for, RESERVE};
+use std::cell::Cell;
+
+/// Many small blocks are probed as pieces of at least this size, because smaller holes may not suit them.
+const CHUNK: usize = RESERVE;
+
+/// Many small blocks are probed as at most this many pieces.
+const MAX_CHUNKS: usize = 64;
+
+/// Allocations of this total size come out of the allocator's reserve if necessary, and are not probed.
+pub const UNCHECKED: usize = RESERVE / 4;
+
+/// Memory that must be available at the same time.
+#[derive(Clone, Debug, Default)]
+pub struct Need {
+    /// Contiguous pieces, largest first.
+    pieces: Vec<usize>,
+    /// The sum of the allocations that are too small to be listed. It is less than [`CHUNK`].
+    small: usize,
+    /// Bytes that must be free in addition, however fragmented.
+    pub spare: usize,
+    /// The size of the value that the operation leaves in the keyspace, or 0 if all its memory is temporary.
+    pub stored: usize,
+    /// Bytes that the operation adds to the log and to the replication stream.
+    pub effect_bytes: usize,
+}
+
+impl Need {
+    /// The need of an operation that stores a value of `bytes`, without any allocations yet.
+    pub fn storing(bytes: usize) -> Need {
+        Need { stored: bytes, ..Need::default() }
+    }
+
+    /// Adds one contiguous allocation.
+    pub fn piece(&mut self, mut bytes: usize) -> &mut Self {
+        if bytes <= UNCHECKED {
+            self.small += bytes;
+            if self.small < CHUNK {
+                return self;
+            }
+            bytes = std::mem::take(&mut self.small);
+        }
+        self.pieces.insert(self.pieces.partition_point(|&piece| piece >= bytes), bytes);
+        self
+    }
+
+    /// Adds many allocations of `total` bytes, none of which exceeds `largest`.
+    pub fn blocks(&mut self, total: usize, largest: usize) -> &mut Self {
+        let chunk = CHUNK.max(largest.saturating_mul(8)).max(total / MAX_CHUNKS);
+        if total <= chunk {
+            return self.piece(total);
+        }
+        // The end of each chunk may be too short for another block.
+        let count = total.div_ceil(chunk - largest);
+        for _ in 0..count {
+            self.piece(total / count + largest);
+        }
+        self
+    }
+
+    /// Adds a new value of `total` bytes, whose largest allocation is `largest`.
+    pub fn value(&mut self, total: usize, largest: usize) -> &mut Self {
+        self.stored = self.stored.saturating_add(total);
+        self.blocks(total, largest)
+    }
+
+    /// Adds the allocations of another need.
+    pub fn add(&mut self, other: &Need) -> &mut Self {
+        for piece in other.pieces() {
+            self.piece(piece);
+        }
+        self.spare = self.spare.max(other.spare);
+        self.stored = self.stored.saturating_add(other.stored);
+        self.effect_bytes = self.effect_bytes.saturating_add(other.effect_bytes);
+        self
+    }
+
+    /// The contiguous pieces, largest first.
+    pub fn pieces(&self) -> impl Iterator<Item = usize> + '_ {
+        self.pieces.iter().copied().chain(Some(self.small).filter(|&small| small > 0))
+    }
+
+    /// The sum of its allocations.
+    pub fn total(&self) -> usize {
+        self.pieces().fold(0, usize::saturating_add)
+    }
+
+    /// Whether all pieces can be allocated at once, without the reserve. For a piece that cannot, `make_room` is called
+    /// with its size, and returns whether to try it again.
+    pub fn probe(&self, make_room: &mut dyn FnMut(usize) -> bool) -> bool {
+        if certainly_fits(self.total()) {
+            return true;
+        }
+        let allocate = |bytes| room_for::<u8>(bytes).or_else(|| make_room(bytes).then(|| room_for(bytes))?);
+        let held: Option<Vec<_>> = self.pieces().map(allocate).collect();
+        std::hint::black_box(held).is_some()
+    }
+
+    /// Whether it can be allocated now.
+    pub fn fits(&self) -> bool {
+        self.total() <= UNCHECKED || self.probe(&mut |_| false)
+    }
+}
+
+thread_local! {
+    /// The size of the last allocation that failed, and the bytes in use at that moment.
+    static MISS: Cell<(usize, usize)> = const { Cell::new((0, 0)) };
+    /// What the failing command said that it still needs, and the bytes in use at that moment.
+    static STATED: Cell<Option<(Need, usize)>> = const { Cell::new(None) };
+    /// The fraction of its work that the failing command had done.
+    static PROGRESS: Cell<Option<(usize, usize)>> = const { Cell::new(None) };
+    static IS_MARGIN_WAIVED: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Records an allocation that failed while `used` bytes were in use.
+pub(super) fn note_miss(bytes: usize, used: usize) {
+    MISS.set((bytes, used));
+}
+
+/// States all that the failing command needs. If `used`, the memory in use now, is not 0, it also needs what it holds.
+pub fn note_shortage(need: Need, used: usize) {
+    STATED.set(Some((need, used)));
+}
+
+/// States that the failing command has done `done` of `total` units of work, and needs memory in proportion.
+pub fn note_progress(done: usize, total: usize) {
+    PROGRESS.set(Some((done.max(1), total)));
+}
+
+/// The bytes that the last failure lacked, or 0. This forgets the failure.
+pub fn missed() -> usize {
+    let (missed, _) = (MISS.take().0, PROGRESS.take());
+    STATED.take().map_or(missed, |(need, _)| need.total())
+}
+
+/// Sets whether the next command may use the memory that the writes of clients must leave free.
+pub fn waive_margin(is_waived: bool) {
+    IS_MARGIN_WAIVED.set(is_waived);
+}
+
+/// What [`waive_margin`] has set.
+pub fn is_margin_waived() -> bool {
+    IS_MARGIN_WAIVED.get()
+}
+
+/// What a command that has failed needs in order to succeed. `used` is the memory in use after it has released its own.
+/// `reply` is the size of its reply, if that is what did not fit.
+pub fn take_shortage(used: usize, reply: Option<usize>) -> Need {
+    let ((missed, used_at_miss), stated, progress) = (MISS.take(), STATED.take(), PROGRESS.take());
+    let is_stated = stated.is_some();
+    let (mut need, used_then) = stated.unwrap_or((Need::default(), used_at_miss));
+    let mut held = used_then.saturating_sub(used);
+    match reply {
+        Some(bytes) => _ = need.piece(bytes),
+        None if is_stated => {}
+        None => {
+            // A small sample says little, so the next attempt gets enough memory for a better one.
+            let (done, total) = progress.filter(|_| held > UNCHECKED).unwrap_or((2, 3));
+            let whole = held as u64 * total.max(done) as u64 / done as u64;
+            held = usize::try_from(whole + whole / 16).unwrap_or(usize::MAX).max(CHUNK);
+            need.stored = if progress.is_some() { held } else { 0 };
+            need.piece(missed);
+        }
+    }
+    need.blocks(held, 0);
+    need
+}
