@@ -38,13 +38,13 @@ export async function loadData(db: Cachelet, { store, settings, say, takeOver, l
   // is killed before that repeats the import. Another server may have saved since the file was chosen.
   const imports = settings.redisFile !== "" && !holdsData(store.path, door);
   if (imports) {
-    await listen?.();
     await loadRedisFile(
       db,
       settings.redisFile,
       store.path,
       (name) => door.rarely((engine) => engine.parameter(name)) ?? "",
       say,
+      listen,
     );
     store.discardUnfinished();
   }

@@ -22,13 +22,17 @@ export function redisFilesIn(directory: string, parameter: Parameter): string[] 
   return paths.filter((path) => statSync(path).isFile());
 }
 
-/** Loads an RDB file, an append-only file or the files of a manifest into an empty database. `storage` is the server's data directory. */
+/**
+ * Loads an RDB file, an append-only file or the files of a manifest into an empty database. `storage` is the server's
+ * data directory. `listen` is called once clients would get LOADING, so that none sees the database empty.
+ */
 export async function loadRedisFile(
   db: Cachelet,
   path: string,
   storage: string,
   parameter: Parameter,
   say: Say,
+  listen?: () => Promise<void>,
 ): Promise<void> {
   const { ImportError, importParts } = await import("../../redis-files/index.js");
   const { dataFiles } = await import("../transfer/log-files.js");
@@ -37,6 +41,7 @@ export async function loadRedisFile(
   const allowsTruncated = parameter("aof-load-truncated") === "yes";
   const isLog = !path.endsWith(parameter("dbfilename"));
   let current = path;
+  let listening: Promise<void> | undefined;
   say(`Loading Redis data from ${path}`, NOTICE);
   door.rarely((engine) => engine.import_at_start(true));
   try {
@@ -44,6 +49,7 @@ export async function loadRedisFile(
     const parts = dataFiles(path).filter((part) => !isLog || statSync(part.path).size > 0);
     const sources = parts.map(async function* (part) {
       current = part.path;
+      await (listening ??= listen?.());
       yield* part.bytes();
     });
     const { cut, modules } = await importParts(db, sources);
@@ -54,6 +60,8 @@ export async function loadRedisFile(
     }
     if (modules.length > 0) say(`Skipped auxiliary module data: ${modules.join(", ")}`, WARNING);
   } catch (error) {
+    // A failure to listen is not a fault of the file.
+    await listening;
     if (db.instance.closed) throw error;
     const { isUnsupportedType } = await import("../transfer/copy.js");
     const skipping = isUnsupportedType(error as Error)
@@ -65,6 +73,7 @@ export async function loadRedisFile(
   } finally {
     if (!db.instance.closed) door.rarely((engine) => engine.import_at_start(false));
   }
+  await (listening ?? listen?.());
   const seconds = ((Date.now() - begun) / 1000).toFixed(3);
   say(
     `DB loaded from ${isLog ? "append only file" : "disk"}: ${seconds} seconds, ${db.instance.stats().keys} keys`,
