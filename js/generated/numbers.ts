@@ -126,6 +126,9 @@ export const FILE_CANCEL = 9;
 /** Returns the next commands that rebuild a large key. The request is its database as a `u32` LE, and its name. */
 export const FILE_COMMANDS = 10;
 
+/** Turns the append-only log off until the import ends. Returns 1 if it was on. */
+export const FILE_SUSPEND_LOG = 11;
+
 // What `door_tick` answers in place of a time.
 
 /** Not before something else happens. */

@@ -6,7 +6,7 @@ import type { AsyncClient } from "../client/portable.js";
 import type { Instance } from "../database/instance.js";
 import { concat, Decoder, type Reply } from "../resp/codec.js";
 import { readText } from "../resp/text.js";
-import { FILE_BEGIN, FILE_CANCEL, FILE_END, FILE_EXPORT, FILE_FEED, FILE_FOUND, FILE_LAST, FILE_PIECE, FILE_REPLACE, FILE_SKIP } from "../generated/numbers.js";
+import { FILE_BEGIN, FILE_CANCEL, FILE_END, FILE_EXPORT, FILE_FEED, FILE_FOUND, FILE_LAST, FILE_PIECE, FILE_REPLACE, FILE_SKIP, FILE_SUSPEND_LOG } from "../generated/numbers.js";
 import { exportClient } from "./export-client.js";
 import { ImportError, LogReader } from "./log.js";
 
@@ -51,6 +51,9 @@ export interface ImportReport {
 /** Bytes handed in at once, and bytes of a piece at least. */
 const BLOCK = 64 << 10;
 
+/** An import of more bytes than this is stored as a snapshot, and not in the append-only log. */
+const MAX_LOGGED_BYTES = 512 << 10;
+
 /** The first bytes of an RDB file: REDIS, or VALKEY. */
 const SIGNATURES = ["REDIS", "VALKE"];
 const SIGNATURE_BYTES = 5;
@@ -71,6 +74,8 @@ class Import {
   #log: LogReader | undefined;
   #bytes = 0;
   #parts = 0;
+  #totalBytes = 0;
+  #hasSuspendedLog = false;
 
   constructor(readonly instance: Instance, options: ImportOptions) {
     checkOptions("importRdb", options, { replace: 1, skipUnsupported: 1 });
@@ -107,6 +112,12 @@ class Import {
 
   /** Takes the next bytes of the file. */
   feed(bytes: Uint8Array): void {
+    this.#totalBytes += bytes.length;
+    if (this.#totalBytes > MAX_LOGGED_BYTES) this.#hasSuspendedLog ||= this.#step(FILE_SUSPEND_LOG) === 1;
+    for (let at = 0; at < bytes.length; at += BLOCK) this.#feedBlock(bytes.subarray(at, at + BLOCK));
+  }
+
+  #feedBlock(bytes: Uint8Array): void {
     this.#bytes += bytes.length;
     if (this.#stage === "unknown") {
       bytes = concat([this.#head, bytes]);
@@ -115,18 +126,13 @@ class Import {
       if (SIGNATURES.includes(textOf(bytes.subarray(0, SIGNATURE_BYTES)))) this.#stage = "rdb";
       else this.#beginLog(0);
     }
-    for (let at = 0; at < bytes.length && this.#stage === "rdb"; at += BLOCK) {
-      const rest = this.#step(FILE_FEED, bytes.subarray(at, at + BLOCK));
-      if (rest) {
-        this.#endRdb(rest as Uint8Array, bytes.subarray(at + BLOCK));
-        return;
-      }
-    }
-    if (this.#log) this.#logged(bytes);
+    if (this.#log) return this.#logged(bytes);
+    const rest = this.#step(FILE_FEED, bytes);
+    if (rest) this.#endRdb(rest as Uint8Array);
   }
 
-  /** The RDB file is over; `rest`, and `more`, stand behind it. */
-  #endRdb(rest: Uint8Array, more: Uint8Array): void {
+  /** The RDB file is over; `rest` stands behind it. */
+  #endRdb(rest: Uint8Array): void {
     const [version, keys, expired, empty, functions, modules, skipped] = this.#step(FILE_FOUND) as [number, number, number, number, number, Uint8Array[], Reply[]];
     const { report } = this;
     report.version = version;
@@ -139,9 +145,8 @@ class Import {
     }
     report.functions += functions;
     report.modules = [...new Set([...report.modules, ...modules.map(textOf)])];
-    this.#beginLog(this.#bytes - rest.length - more.length);
+    this.#beginLog(this.#bytes - rest.length);
     this.#logged(rest);
-    this.#logged(more);
   }
 
   #beginLog(offset: number): void {
@@ -158,7 +163,7 @@ class Import {
   /** Ends the file, or a part of it; the last one may end within a command. */
   endPart(isLast: boolean): void {
     if (isLast && this.#bytes === 0) throw new ImportError("the file is empty");
-    if (this.#stage === "rdb") this.#endRdb(this.#step(FILE_LAST) as Uint8Array, EMPTY);
+    if (this.#stage === "rdb") this.#endRdb(this.#step(FILE_LAST) as Uint8Array);
     if (this.#stage === "unknown") {
       this.#beginLog(0);
       this.#logged(this.#head);
@@ -190,6 +195,8 @@ class Import {
       }
       this.#step(FILE_END);
       door.end(this.#session);
+      // Later writes are not durable before this snapshot is. A synchronous store completes it here.
+      if (this.#hasSuspendedLog) this.instance.persistence?.flush();
     });
   }
 }

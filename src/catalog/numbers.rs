@@ -116,6 +116,8 @@ numbers! {
         CANCEL = 9,
         /// Returns the next commands that rebuild a large key. The request is its database as a `u32` LE, and its name.
         COMMANDS = 10,
+        /// Turns the append-only log off until the import ends. Returns 1 if it was on.
+        SUSPEND_LOG = 11,
     }
     /// What `door_tick` answers in place of a time.
     tick: i32 {

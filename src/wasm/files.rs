@@ -75,6 +75,10 @@ impl Inner {
                 return Ok(());
             }
             step::SKIP => engine.skip_unsupported_keys(),
+            step::SUSPEND_LOG => {
+                reply.int(engine.suspend_log_for_import().into());
+                return Ok(());
+            }
             step::END => engine.end_import(),
             step::EXPORT | step::CANCEL => {
                 let next = (number == step::EXPORT).then(LiveWriter::default);

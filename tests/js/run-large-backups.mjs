@@ -9,9 +9,10 @@ import { after, test } from "node:test";
 import { sendLargeKey, encodedCommands, temporaryName } from "../../dist/cli/transfer/large-key.js";
 import { keySlot } from "../../dist/client/scatter.js";
 import { open, openSync } from "../../dist/platform/node.js";
-import { exportRdb, importRdb } from "../../dist/rdb.js";
+import { exportRdb, importRdb, importRdbSync } from "../../dist/rdb.js";
 import { scanKeys } from "../../dist/redis-files/dump.js";
 import { toRdb } from "../../dist/redis-files/writer.js";
+import { encodeCommands } from "../../dist/resp/codec.js";
 import { listen } from "../../dist/server/index.js";
 import { files } from "../../dist/storage/files.js";
 import * as large from "../clients/_large-keys.mjs";
@@ -207,6 +208,18 @@ test("importRdb() stores a key of half the memory limit durably, and replicates 
   const reopened = await open(options());
   t.after(() => reopened.close());
   assert.deepEqual(snapshotOf(reopened), expected);
+});
+
+test("importRdb() does not hold a large append-only file in the log, and has saved it when it returns", async (t) => {
+  const noise = large.noiseSource();
+  const file = encodeCommands(Array.from({ length: 9000 }, () => ["RPUSH", "list", noise()]));
+  const db = await open({ ...LIMITS, storage: files(join(directory, "logged")) });
+  t.after(() => db.close());
+  db.call("CONFIG", "SET", "appendonly", "yes");
+  await db.durable();
+  importRdbSync(db, file);
+  const fields = ["aof_enabled", "aof_rewrite_in_progress", "aof_rewrite_scheduled", "evicted_keys"];
+  assert.deepEqual([db.llen("list"), ...fields.map((name) => field(db, name))], [9000, 1, 0, 0, 0]);
 });
 
 test("the commands restore and back up keys of every type, over TCP and in a directory", async (t) => {

@@ -104,8 +104,11 @@ for (const [name, fill] of Object.entries(DATASETS))
         .match(/^used_memory(_peak|_rss)?:\d+/gm)
         .join(" "),
     );
-    assert.deepEqual(await throughStore(backup), expected);
-    assert.deepEqual(await throughStore(sample), expected);
+    for (const file of [backup, sample]) {
+      const state = await throughStore(file);
+      assert.equal(state.keys.size, expected.keys.size, file);
+      assert.deepEqual(state, expected);
+    }
   });
 
 test("a cluster, with the command and with exportRdb()", async (t) => {

@@ -59,14 +59,19 @@ impl Engine {
         read
     }
 
-    /// Ends the log and the replication stream, which lack a key. Both continue from a snapshot, which is written in
-    /// pieces. Until then the store keeps the previous state, so a crash cannot leave a part of that key.
+    /// Turns the log off until the import ends, and returns whether it was on. It would hold a second copy of the data
+    /// while the host is busy with the file. It restarts with a snapshot, and the store keeps its state until then.
+    pub fn suspend_log_for_import(&mut self) -> bool {
+        let Some(import) = self.loading.import.as_mut().filter(|_| self.persist.log.is_some()) else { return false };
+        import.has_stopped_log = true;
+        self.set_append_log(false);
+        true
+    }
+
+    /// Ends the log and the replication stream, which lack a key. Both continue from a snapshot.
     #[cold]
     fn break_effect_stream(&mut self) {
-        if let Some(import) = self.loading.import.as_mut().filter(|_| self.persist.log.is_some()) {
-            import.has_stopped_log = true;
-            self.set_append_log(false);
-        }
+        self.suspend_log_for_import();
         if self.replication.writes() {
             self.replication.renew_history(self.keyspace.now_us());
             self.cut_followers();

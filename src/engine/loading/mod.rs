@@ -20,7 +20,7 @@ struct Import {
     /// Whether imported keys and libraries replace existing ones.
     replaces: bool,
     reader: FileReader,
-    /// The log was turned off for a large value. It restarts with a snapshot when the import ends.
+    /// The log was turned off for a large file. It restarts with a snapshot when the import ends.
     has_stopped_log: bool,
 }
 
