@@ -76,11 +76,13 @@ export class MemoryRules {
   }
 
   /** Checks the eviction of keys of these `sizes`. With `isRefused`, the request failed nevertheless. */
-  checkEviction(label, used, cost, sizes, isRefused = false) {
+  checkEviction(label, { before, after }, cost, sizes, isRefused = false) {
     const counted = isRefused ? NO_COST : cost;
+    const total = sizes.reduce((sum, size) => sum + size, 0);
+    // Memory can also have gone to something else that stays, such as the replication backlog.
+    const used = Math.max(before, after + total - counted.result);
     const added = 2 * counted.request + counted.result + BYTES_PER_ELEMENT * counted.elements;
     const allowed = Math.max(this.#overMaxmemory(used, added), this.#overLimit(used, counted));
-    const total = sizes.reduce((sum, size) => sum + size, 0);
     // The last victim can be much larger than the memory that was still missing.
     const excess = total - sizes.reduce((a, b) => Math.max(a, b), 0);
     if (this.policy !== "noeviction" && allowed > 0 && excess <= 1.25 * allowed) return;
@@ -89,7 +91,7 @@ export class MemoryRules {
       : allowed > 0
         ? "excessive eviction"
         : "needless eviction";
-    const message = `${sizes.length} keys of ${kilobytes(total)} were evicted: ${this.#describe(used, cost)}`;
+    const message = `${sizes.length} keys of ${kilobytes(total)} were evicted: ${this.#describe(before, cost)}, afterwards ${kilobytes(after)}`;
     this.report(new Failure(`${kind}: ${label}`, message));
   }
 }

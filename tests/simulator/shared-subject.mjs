@@ -2,12 +2,14 @@
 import { built } from "../js/memory-rule/build.mjs";
 import { FakeKv } from "../support/fake-kv.mjs";
 import { contentsOfBackup } from "./backup.mjs";
+import { Random } from "./random.mjs";
 import { limitsOf } from "./subject.mjs";
 import { OVERSIZED, Reply } from "./wire.mjs";
 
 const { openShared } = await built("deno/index.js");
 const { loadEngine } = await built("platform/node.js");
 const { exportRdb } = await built("redis-files/index.js");
+const { setSource } = await built("engine/chance.js");
 const { Decoder } = await built("resp/codec.js");
 
 /** Its client returns decoded values. This encodes them again, for the oracle's comparison. */
@@ -58,6 +60,10 @@ export class SharedSubject {
 
   constructor(t, simulation, settings) {
     [this.#t, this.#simulation, this.#settings] = [t, simulation, settings];
+    // `openShared` takes no seed, but derives one from this thread's source of randomness.
+    const random = new Random(settings.seed);
+    crypto.getRandomValues = (array) => array.set(array.map(() => random.next())) ?? array;
+    setSource(() => undefined);
   }
 
   async openInstance() {

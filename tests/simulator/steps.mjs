@@ -150,8 +150,10 @@ export const STEPS = {
 
   async replica(world, { action, delay }) {
     const { replica, simulation } = world;
-    if (action === "disconnect") return replica.disconnect();
-    if (action === "replace") return replica.open();
+    if (action !== "compare") {
+      await (action === "replace" ? replica.open() : replica.disconnect());
+      return world.absorbEvictions("replication");
+    }
     // Time passes while it catches up, so more keys can expire or be evicted.
     for (let time; time !== simulation.now || (await world.absorbEvictions("replication")) > 0;) {
       await world.expiry.settle();

@@ -124,7 +124,13 @@ export class World {
     const checksRefusal = lacksMemory && !this.rules.isFull(fullest, request);
     if (checksRefusal || victims.length > 0) cost = await this.#costOf(request);
     if (victims.length > 0)
-      this.rules.checkEviction(request.label, used, cost, sizes, !refused.includes(false) && form === "plain");
+      this.rules.checkEviction(
+        request.label,
+        { before: used, after: this.used },
+        cost,
+        sizes,
+        !refused.includes(false) && form === "plain",
+      );
     if (checksRefusal) this.rules.checkRefusal(request, fullest, await this.#baseline(used), cost);
     this.count("refusals", Number(lacksMemory));
 
@@ -140,7 +146,10 @@ export class World {
     if (simulation.now !== started) await this.expiry.settle();
     await this.redis?.converge(this.model, request.keyNames);
     // The replica lags by a varying number of requests.
-    if ((this.statistics.requests + this.settings.seed) % 7 < 3) this.replica?.deliver();
+    if (this.replica && (this.statistics.requests + this.settings.seed) % 7 < 3) {
+      this.replica.deliver();
+      await this.absorbEvictions("replication");
+    }
     return isOpen || refused.includes(true) ? undefined : replies;
   }
 
@@ -324,12 +333,12 @@ export class World {
   async absorbEvictions(label) {
     const { used } = this;
     const { victims } = await this.#observe();
-    return this.#absorb(label, Math.max(used, this.used), victims);
+    return this.#absorb(label, used, victims);
   }
 
   async #absorb(label, used, victims) {
     if (victims.length === 0) return 0;
-    this.rules.checkEviction(label, used, NO_COST, await this.model.sizes(victims));
+    this.rules.checkEviction(label, { before: used, after: this.used }, NO_COST, await this.model.sizes(victims));
     await this.#forget(victims);
     return victims.length;
   }
