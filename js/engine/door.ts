@@ -215,8 +215,10 @@ export class Door {
     const exports = this.opened();
     if (this.isToBegin) this.begin();
     const request = exports.door_request(this.address, bytes) >>> 0;
-    const spans = exports.door_spans(this.address, count) >>> 0;
-    if (request === 0 || spans === 0) {
+    const spans = request && exports.door_spans(this.address, count) >>> 0;
+    if (spans === 0) {
+      // The request buffer may have grown and moved. This call, which cannot fail, shrinks it and refreshes all addresses.
+      this.reserve(0, 0);
       throw new RangeError(`out of memory for a request of ${bytes} bytes`);
     }
     this.request = request;
