@@ -10,12 +10,13 @@ import { Failure, kilobytes } from "./failure.mjs";
  * @property {number} reply
  * @property {number} elements the number of arguments and reply elements
  * @property {number} result the growth of the data, or the size of the values that it stores
+ * @property {number} assumed what it would store at most, judged by its arguments alone
  * @property {number} copied the size of values that are documented to need a copy, such as a string that grows
  * @property {number} named the size of the keys that it names
  */
 
 /** @type {Cost} */
-export const NO_COST = { request: 0, reply: 0, elements: 0, result: 0, copied: 0, named: 0 };
+export const NO_COST = { request: 0, reply: 0, elements: 0, result: 0, assumed: 0, copied: 0, named: 0 };
 
 /** A buffer that doubles holds three times its contents while it moves, and the log holds another copy. */
 const COPIES = 4;
@@ -30,6 +31,8 @@ const unusable = (memoryLimit) => 1.25 * MB + memoryLimit / 16;
 export class MemoryRules {
   /** Writes leave room for a copy of the largest element. */
   largestElement = 0;
+  /** The size of the log and replication buffers before the request. They too are copied when they grow. */
+  buffered = 0;
 
   /** `report` takes each Failure. The run goes on, because all sides still have the same data. */
   constructor({ memoryLimit, maxmemory, policy }, report) {
@@ -37,10 +40,10 @@ export class MemoryRules {
   }
 
   /** By how much a request may exceed `memoryLimit` when `used` bytes are in use. */
-  #overLimit(used, { request, reply, elements, result, copied }) {
+  #overLimit(used, { request, reply, elements, result, assumed, copied }) {
     if (this.memoryLimit === 0) return -Infinity;
-    const needed = COPIES * (request + reply + result) + BYTES_PER_ELEMENT * elements + 2 * copied;
-    return used + needed + 2 * this.largestElement + unusable(this.memoryLimit) - this.memoryLimit;
+    const needed = COPIES * (request + reply + Math.max(result, assumed)) + BYTES_PER_ELEMENT * elements + 2 * copied;
+    return used + needed + 2 * (this.largestElement + this.buffered) + unusable(this.memoryLimit) - this.memoryLimit;
   }
 
   #overMaxmemory(used, added) {

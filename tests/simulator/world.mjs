@@ -41,6 +41,7 @@ export class World {
   history = { isReloaded: false, hasReread: false };
   /** `used_memory` after the last request. */
   used = 0;
+  #buffered = 0;
   #evictions = 0;
   #t;
   #scratch;
@@ -256,6 +257,9 @@ export class World {
     const replies = request.names[0] === "select" ? [] : await side.run(request);
     const growth = (await side.usedMemory()) - before;
     const stored = everywhere(request.keys.filter(({ isOverwritten }) => isOverwritten).map(({ name }) => name));
+    // Before a write runs, the engine has to assume that it stores its arguments. Parsed JSON is larger than its text.
+    const mayStore = request.hasFlag("denyoom") || request.form !== "plain";
+    const expansion = request.declarations.some(({ group }) => group === "json") ? 4 : 1;
     const types = await side.askEach(targets, (key) => ["TYPE", key]);
     // A shared database keeps a copy for rollback. A string moves when it grows, and so does a collection's hash table.
     const grows = ({ key }) =>
@@ -269,6 +273,7 @@ export class World {
       reply: replies.some(isOutOfMemory) ? Infinity : sum(replies.map(({ text }) => text.length)),
       elements: request.argumentCount + sum(replies.map(({ text }) => countLines(text))) / 2,
       result: Math.max(0, growth, sum(await side.sizes(stored))),
+      assumed: mayStore ? expansion * request.bytes : 0,
       copied: request.writes ? sum(copied) : 0,
       named: sum(sizes),
     };
@@ -301,10 +306,12 @@ export class World {
    */
   async #observe(known = 0) {
     const victims = [];
+    this.rules.buffered = this.#buffered;
     let [total, previous] = [this.#evictions, -1];
     while (total !== previous) {
       const info = await infoOf(this.subject.control, "memory", "stats");
       [previous, total, this.used] = [total, Number(info("evicted_keys")), Number(info("used_memory"))];
+      this.#buffered = Number(info("mem_not_counted_for_evict"));
       for (const victim of this.subject.takeEvicted()) victims.push(victim);
     }
     const isUnordered = total - this.#evictions > known + victims.length;
