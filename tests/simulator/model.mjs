@@ -46,11 +46,12 @@ export class Model {
   /** The contents are cached until the next change. */
   #contents;
 
-  constructor(t, now) {
+  /** With the seed of the database under test, most replies have the same order, and need no sorting to compare. */
+  constructor(t, now, seed = 1) {
     this.now = now;
     this.db = openSync({
       databases: DATABASES,
-      seed: [1, 1],
+      seed: [seed, 1],
       now: () => this.now,
       scriptSteps: 2 ** 31,
       config: { "enable-debug-command": "yes" },

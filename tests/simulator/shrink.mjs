@@ -1,11 +1,11 @@
 // Shortens a failing plan, and prints it.
 import { MB } from "../js/memory-rule/values.mjs";
+import { declarationOf } from "./commands.mjs";
 
 /** Settings that a failure may not depend on. */
 const SIMPLER_SETTINGS = [
   { replicaLimit: null },
   { store: "none" },
-  { reference: null },
   { config: {} },
   { maxmemory: 0 },
   { policy: "noeviction" },
@@ -47,6 +47,10 @@ export async function shrink(supervisor, plan, failure, budgetMs) {
   const keys = keysOf(best.plan.steps.at(-1) ?? {});
   if (keys.length > 0)
     await attempt(without((step) => keysOf(step).length > 0 && !keysOf(step).some((key) => keys.includes(key))));
+  // Later attempts are much faster without Redis and without reads.
+  await attempt({ settings: { ...best.plan.settings, reference: null } });
+  const isRead = ({ commands }) => commands?.every((argv) => !declarationOf(argv).flags.includes("write"));
+  await attempt(without(isRead));
   for (const kind of new Set(best.plan.steps.map((step) => step.kind)))
     await attempt(without((step) => step.kind === kind));
   for (let size = best.plan.steps.length >> 1; size >= 1; size >>= 1) {

@@ -7,6 +7,10 @@ import { ask } from "./wire.mjs";
 /** Filling stops after this many pipelines that a limit has interfered with. */
 const MAX_REFUSALS = 3;
 
+/** Generated requests are skipped after this much output, so that one seed cannot spend minutes on one large key. */
+const MAX_REPLY_BYTES = 60_000_000;
+const MAX_REPLY_LINES = 1_500_000;
+
 /** LCS takes time and memory for the product of its inputs' lengths, in Redis too. */
 const MAX_LCS_CELLS = 50_000;
 
@@ -59,6 +63,7 @@ async function elementsOf(world, { from, via, count }, type) {
 
 export const STEPS = {
   async request(world, { form, commands }) {
+    if (world.statistics["reply bytes"] > MAX_REPLY_BYTES || world.statistics["reply lines"] > MAX_REPLY_LINES) return;
     const extraKeys = [];
     const expanded = [];
     for (const argv of commands) {

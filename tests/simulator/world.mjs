@@ -5,7 +5,7 @@
 import { Simulation } from "../js/memory-rule/simulation.mjs";
 import { hasMixedScores } from "../js/oracle/differences.mjs";
 import { explainBy } from "../js/oracle/compare.mjs";
-import { assertContents, contentsOf, scan } from "./contents.mjs";
+import { assertContents, contentsOf, scan, targetOf } from "./contents.mjs";
 import { batches, DATABASES } from "./data.mjs";
 import { Expiry } from "./expiry.mjs";
 import { excerpt, Failure, kilobytes } from "./failure.mjs";
@@ -62,7 +62,7 @@ export class World {
       rules: new MemoryRules(settings, report),
     });
     world.#t = t;
-    world.model = new Model(t, simulation.now);
+    world.model = new Model(t, simulation.now, settings.seed);
     world.expiry = new Expiry(world);
     explainBy([]);
     if (settings.reference) world.redis = await Redis.open(t, servers[settings.reference], simulation.now);
@@ -105,6 +105,10 @@ export class World {
     const replies = await subject.client.send(request.wire);
     if (form === "multi" && isOutOfMemory(replies[0]) && !replies.slice(1, -1).every(isRefusal))
       throw new Failure("MULTI is refused, but its commands run", excerpt(replies.map(({ text }) => text).join("")));
+    for (const { text } of replies) {
+      this.count("reply bytes", text.length);
+      this.count("reply lines", countLines(text));
+    }
     const reported = subject.takeEvicted();
     const later = await this.#observe(reported.length);
     // Otherwise the keys were evicted before the request ran, or it makes no difference.
@@ -345,7 +349,10 @@ export class World {
 
   async #absorb(label, used, victims) {
     if (victims.length === 0) return 0;
-    this.rules.checkEviction(label, { before: used, after: this.used }, NO_COST, await this.model.sizes(victims));
+    // A shared database is exported with DUMP, whose reply can be as large as the largest key.
+    const keys = this.isShared ? [...(await this.model.contents()).keys()].map(targetOf) : [];
+    const cost = { ...NO_COST, reply: Math.max(0, ...(await this.model.sizes(keys))) };
+    this.rules.checkEviction(label, { before: used, after: this.used }, cost, await this.model.sizes(victims));
     await this.#forget(victims);
     return victims.length;
   }
@@ -354,7 +361,7 @@ export class World {
   async discard(keys, all = false) {
     this.count("discards");
     const targets = everywhere(keys);
-    if (all) for (const [id] of await this.model.contents()) targets.push({ db: Number(id[0]), key: id.slice(2) });
+    if (all) for (const [id] of await this.model.contents()) targets.push(targetOf(id));
     const started = this.simulation.now;
     await askAll(this.subject.control, [...deletions(targets), ...(all ? [["FLUSHALL"]] : [])]);
     await this.#forget(targets);
