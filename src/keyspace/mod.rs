@@ -14,6 +14,7 @@ mod footprint;
 mod keys;
 mod lazy_free;
 mod local_expiry;
+mod old_entries;
 #[cfg(feature = "fast-paths")]
 mod prefetch;
 mod readings;

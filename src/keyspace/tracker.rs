@@ -8,6 +8,7 @@
 use super::database::Place;
 use super::entry::Entry;
 use super::export::Export;
+use super::old_entries::OldEntries;
 use super::readings::Readings;
 use super::unloaded::Meter;
 use super::{Keyspace, SEGMENTS};
@@ -62,14 +63,11 @@ pub enum Lost {
     Large(usize),
 }
 
-/// What was in a segment by hash of the key, mostly one entry or none; cuts share the entries.
-type Old = OrderedMap<u64, Vec<Rc<Entry>>>;
-
 /// What is kept for a cut.
 #[derive(Default)]
 struct Kept {
     /// By segment.
-    entries: OrderedMap<usize, Old>,
+    entries: OrderedMap<usize, OldEntries>,
     /// Bytes that were copied.
     bytes: usize,
     lost: Option<Lost>,
@@ -112,9 +110,9 @@ fn list_bytes(copies: &[Rc<Entry>]) -> usize {
 }
 
 /// Bytes that are free when this is dropped: of the copies those that no other cut has.
-fn own_bytes(old: &Old) -> usize {
-    let copies = old.values().flatten().filter(|copy| Rc::strong_count(copy) == 1);
-    let lists = old.values().map(|copies| list_bytes(copies)).sum::<usize>();
+fn own_bytes(old: &OldEntries) -> usize {
+    let copies = old.iter_from(0).flat_map(|(_, copies)| copies).filter(|copy| Rc::strong_count(copy) == 1);
+    let lists = old.iter_from(0).map(|(_, copies)| list_bytes(copies)).sum::<usize>();
     old.heap_bytes() + lists + copies.map(|copy| copy_bytes(copy)).sum::<usize>()
 }
 
@@ -339,9 +337,9 @@ impl Keyspace {
         self.end_cut(cut);
         for (&position, old) in kept.iter_mut() {
             self.tracker.held = self.tracker.held.saturating_sub(own_bytes(old));
-            for (&hash, copies) in old.iter_mut() {
+            for (hash, copies) in old.take_all() {
                 let place = Place { segment: position % SEGMENTS, hash };
-                self.restore_place(position / SEGMENTS, place, std::mem::take(copies));
+                self.restore_place(position / SEGMENTS, place, copies);
             }
         }
     }
@@ -392,7 +390,7 @@ impl Keyspace {
         let position = self.tracker.place(cut, position);
         let live = self.databases[position / SEGMENTS].segments.get(position % SEGMENTS).map(|one| &one.entries);
         let kept = self.tracker.kept[cut.0].entries.get(&position);
-        let old = || kept.into_iter().flat_map(|kept| kept.iter_from(&(from << SHIFT)));
+        let old = || kept.into_iter().flat_map(|kept| kept.iter_from(from << SHIFT));
         let to = to.unwrap_or_else(|| {
             let old_end = old().nth(SEGMENT_ITEMS).map_or(END, |(hash, _)| (hash >> SHIFT) + 1);
             live.map_or(END, |live| live.table_at(from).1.end).min(old_end)
@@ -403,7 +401,7 @@ impl Keyspace {
             entries.extend(items.filter(|entry| {
                 needs_no_check || {
                     let hash = hash_bytes(self.seed, entry.key());
-                    (from..to).contains(&(hash >> SHIFT)) && !kept.is_some_and(|kept| kept.contains_key(&hash))
+                    (from..to).contains(&(hash >> SHIFT)) && !kept.is_some_and(|kept| kept.contains(hash))
                 }
             }));
             at = range.end;
@@ -451,7 +449,7 @@ impl Keyspace {
                 continue;
             }
             let segment = kept.entries.or_default(position);
-            if segment.contains_key(&place.hash) {
+            if segment.contains(place.hash) {
                 continue;
             }
             if old.is_none() {
