@@ -58,9 +58,18 @@ const STRING: i64 = 512 << 20;
 
 /// The piece at the start of `bytes`, and how many bytes it takes; none while it is not whole.
 pub fn piece(bytes: &[u8]) -> Result<Option<(Piece<'_>, usize)>, NoReply> {
+    piece_within(bytes, LINE, STRING)
+}
+
+/// Like [`piece`], without limits on length. For replies of this engine, whose errors may quote a long argument.
+pub fn own_piece(bytes: &[u8]) -> Result<Option<(Piece<'_>, usize)>, NoReply> {
+    piece_within(bytes, usize::MAX, i64::MAX)
+}
+
+fn piece_within(bytes: &[u8], max_line: usize, max_string: i64) -> Result<Option<(Piece<'_>, usize)>, NoReply> {
     let Some(&kind) = bytes.first() else { return Ok(None) };
-    let Some(end) = bytes.iter().take(LINE).position(|&byte| byte == b'\n') else {
-        return if bytes.len() < LINE { Ok(None) } else { Err(NoReply) };
+    let Some(end) = bytes.iter().take(max_line).position(|&byte| byte == b'\n') else {
+        return if bytes.len() < max_line { Ok(None) } else { Err(NoReply) };
     };
     let line = bytes[1..end.max(1)].strip_suffix(b"\r").ok_or(NoReply)?;
     let end = end + 1;
@@ -81,7 +90,7 @@ pub fn piece(bytes: &[u8]) -> Result<Option<(Piece<'_>, usize)>, NoReply> {
         b'>' => Piece::Push(count()?),
         b'|' => Piece::Attribute(count()?),
         b'$' | b'!' | b'=' => {
-            let length = number().ok().filter(|length| (0..=STRING).contains(length)).ok_or(NoReply)? as usize;
+            let length = number().ok().filter(|length| (0..=max_string).contains(length)).ok_or(NoReply)? as usize;
             let Some(text) = bytes.get(end..end + length + 2) else { return Ok(None) };
             let text = text.strip_suffix(b"\r\n").ok_or(NoReply)?;
             let piece = match kind {

@@ -2,7 +2,7 @@
 
 use crate::bytes::number::parse_f64;
 use crate::lua::{Machine, Value};
-use crate::resp::{is_lost, piece, Args, Fault, Piece, Reply};
+use crate::resp::{is_lost, own_piece, Args, Fault, Piece, Reply};
 use std::ops::Range;
 
 /// A table that is being filled with the replies that follow.
@@ -51,7 +51,7 @@ fn string_list(machine: &mut Machine, args: Args, range: Range<usize>) -> Value 
 /// The value of a whole reply that a command wrote.
 pub(super) fn value_of(machine: &mut Machine, mut reply: &[u8], resp3: bool) -> Value {
     let mut open: Vec<Filled> = Vec::new();
-    while let Ok(Some((piece, length))) = piece(reply) {
+    while let Ok(Some((piece, length))) = own_piece(reply) {
         reply = &reply[length..];
         let mut value = match piece {
             Piece::Int(number) => Value::number(number as f64),
