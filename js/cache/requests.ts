@@ -8,6 +8,7 @@
 //   a server that refuses the script    WATCH and MULTI, which take more round trips
 import { type ClientTraits, traitsOf } from "../client/backend.js";
 import type { ReplyError } from "../errors/index.js";
+import { thrownFor } from "../errors/oversized.js";
 import type { AsyncClient } from "../index.js";
 import type { Arg, Reply } from "../resp/codec.js";
 import { Breaker } from "./breaker.js";
@@ -43,7 +44,7 @@ const isUnsupported = (reply: Reply): boolean =>
 /** Returns the replies, or throws the first error among them. */
 export function checked(replies: Reply[]): Reply[] {
   const error = replies.find(isErrorReply);
-  if (error) throw error;
+  if (error) throw thrownFor(error);
   return replies;
 }
 

@@ -1,6 +1,7 @@
 // Several commands as one: a pipeline, or a transaction. A chain only gathers; `exec` sends.
 import { checkArgs, Command, commandsOf } from "./arguments.js";
 import { ReplyError } from "../errors/index.js";
+import { isOversized, thrownFor } from "../errors/oversized.js";
 import { COMMANDS, type Commands } from "../generated/commands.js";
 import type { Arg, Reply } from "../resp/codec.js";
 import type { ScriptArgs, ScriptOptions } from "./script.js";
@@ -127,7 +128,7 @@ class Gathered {
     this.#commands = [];
     const finish = (replies: Reply[] | null) => {
       const error = keepErrors ? undefined : replies?.find((reply) => reply instanceof ReplyError);
-      if (error) throw error;
+      if (error) throw thrownFor(error as ReplyError);
       return replies;
     };
     const replies = this.#run(commands);
@@ -158,6 +159,12 @@ install(Gathered.prototype, commands, (command) => function (this: Gathered, ...
   return this.add(command, args);
 });
 
+/** If MULTI is refused, the rest of its transaction must not run. This adds MULTI's error to `replies` for each such command. */
+export function skipTransaction<R>(replies: R[], count: number): R[] {
+  while (replies.length < count) replies.push(replies.at(-1)!);
+  return replies;
+}
+
 /** Runs commands as a transaction on a session that `call` stands for. */
 export function transact(call: (args: readonly Arg[]) => Reply, commands: readonly (readonly Arg[])[]): Reply[] | null {
   const opened = call(["MULTI"]);
@@ -169,6 +176,7 @@ export function transact(call: (args: readonly Arg[]) => Reply, commands: readon
   }
   const replies = call(["EXEC"]);
   if (replies instanceof ReplyError) {
+    if (isOversized(refused)) throw thrownFor(refused!);
     if (refused) replies.cause = refused;
     throw replies;
   }

@@ -6,6 +6,7 @@ import { platformNow } from "../engine/clock.js";
 import type { Copies, Copy } from "../engine/copies.js";
 import { isShort, type Short } from "../engine/door.js";
 import { ClosedError, ReplyError } from "../errors/index.js";
+import { thrownFor } from "../errors/oversized.js";
 import type { Commands, HscanOptions, ScanOptions, SscanOptions, ZscanOptions } from "../generated/commands.js";
 import type { Instance } from "../database/instance.js";
 import type { Persistence } from "../database/persistence.js";
@@ -98,7 +99,7 @@ export class Cachelet<B = string> {
   /** What to return for a reply, unless it is to be thrown. */
   private checked(reply: Reply | undefined, wire: readonly Arg[]): Reply {
     if (typeof reply === "string" || typeof reply === "number") return reply;
-    if (reply instanceof ReplyError) throw reply;
+    if (reply instanceof ReplyError) throw thrownFor(reply);
     return reply === undefined ? this.#noReply(wire) : reply;
   }
 
@@ -167,12 +168,8 @@ export class Cachelet<B = string> {
 
   /** A reply with errors as values. */
   #reply(wire: readonly Arg[]): Reply {
-    try {
-      return this.run(wire);
-    } catch (error) {
-      if (error instanceof ReplyError) return error;
-      throw error;
-    }
+    const reply = this.instance.call(this.session, wire, this.isBinary);
+    return reply === undefined ? this.#noReply(wire) : reply;
   }
 
   /** Listens to channels: iterate over what this returns, or give a listener. */

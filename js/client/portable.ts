@@ -1,8 +1,9 @@
 // The portable client: the same commands as promises, over whatever runs them, and those that wait.
 import type { Arg, Many, WaitOptions } from "../engine/types.js";
 import { checkArgs, Command, commandsOf, isPlain } from "./arguments.js";
-import { chain, commands, install, type AsyncMulti, type AsyncPipeline, type Promised, transact } from "./chain.js";
+import { chain, commands, install, type AsyncMulti, type AsyncPipeline, type Promised, skipTransaction, transact } from "./chain.js";
 import { ClosedError, ReplyError } from "../errors/index.js";
+import { thrownFor } from "../errors/oversized.js";
 import { type Commands, type HscanOptions, type ScanOptions, type SscanOptions, type Waiting, WAITING, type ZscanOptions } from "../generated/commands.js";
 import type { Connection, Instance } from "../database/instance.js";
 import { encodeCommand, type Reply } from "../resp/codec.js";
@@ -19,6 +20,8 @@ import { inbox, type Listener, type Sessions, sessionsOf, type SubscribeOptions,
 export interface Executor extends CommandRunner, Sessions {
   /** Resolves when what was sent so far on sessions of `connect` has arrived; where there is none, it has at once. */
   arrived?(): Promise<void>;
+  /** @internal Whether MULTI has opened a transaction on the session. */
+  readonly isQueueing?: boolean;
   /** Runs a command that waits, where that is not on a session of `connect`. */
   wait?(args: readonly Arg[], binary: boolean, signal?: AbortSignal): Promise<Reply>;
   /** Another one in the same place, with a session of its own. */
@@ -45,6 +48,8 @@ export class LocalExecutor implements Executor {
   readonly isForRequests: boolean;
   readonly traits: ClientTraits = { reads: "in-process" };
   database = 0;
+  /** @internal */
+  isQueueing = false;
 
   constructor(instance: Instance) {
     this.#instance = instance;
@@ -64,6 +69,8 @@ export class LocalExecutor implements Executor {
       throw new ClosedError("this client");
     }
     this.#note(args, reply);
+    if (this.isQueueing) this.isQueueing = !(reply instanceof ReplyError ? /^exec$/i : /^(?:exec|discard|reset)$/i).test(String(name));
+    else if (args.length === 1 && reply === "OK") this.isQueueing = /^multi$/i.test(String(name));
     if (instance.persistence && index < 0) this.#owes ||= instance.door.owes(this.#session);
     return reply;
   }
@@ -71,7 +78,7 @@ export class LocalExecutor implements Executor {
   run(args: readonly Arg[], binary: boolean): Promise<Reply> {
     try {
       const reply = this.#call(args, binary);
-      if (reply instanceof ReplyError) return Promise.reject(reply);
+      if (reply instanceof ReplyError) return Promise.reject(thrownFor(reply));
       return this.#acknowledged()?.then(() => reply) ?? Promise.resolve(reply);
     } catch (error) {
       return Promise.reject(error);
@@ -93,6 +100,17 @@ export class LocalExecutor implements Executor {
     const call = (args: readonly Arg[]) => this.#call(args, binary);
     const replies = atomic ? transact(call, commands) : commands.map(call);
     if (atomic) commands.forEach((args, index) => this.#note(args, replies?.[index]));
+    await this.#acknowledged();
+    return replies;
+  }
+
+  /** @internal Runs commands in order. If the MULTI at position `multiAt` is refused, the rest are skipped. */
+  async exchange(commands: readonly (readonly Arg[])[], binary: boolean, multiAt?: number): Promise<Reply[]> {
+    const replies: Reply[] = [];
+    for (let at = 0; at < commands.length; at = replies.length) {
+      replies.push(this.#call(commands[at]!, binary));
+      if (at === multiAt && replies[at] instanceof ReplyError) skipTransaction(replies, commands.length);
+    }
     await this.#acknowledged();
     return replies;
   }
@@ -227,6 +245,8 @@ export class AsyncClient<B = string> {
 
   #wait(wire: readonly Arg[], signal: AbortSignal | undefined): Promise<Reply> {
     if (signal?.aborted) return aborted(Promise.reject(signal.reason));
+    // Inside MULTI, a blocking command is queued like any other.
+    if ((this.#executor as Executor).isQueueing) return this.#executor.run(wire, this.#isBinary);
     if (this.#executor.wait) return aborted(this.#executor.wait(wire, this.#isBinary, signal));
     const sessions = this.#executor as Executor;
     const waiting = new Promise<Reply>((resolve, reject) => {

@@ -187,6 +187,8 @@ export class ReplicaExecutor extends LocalExecutor {
   override run(args: readonly Arg[], binary: boolean): Promise<Reply> {
     const { database } = this;
     const forward = () => this.pass([args], binary, false, database).then(onlyReply);
+    // A command that was forwarded would run outside the transaction that MULTI has opened here.
+    if (this.isQueueing) return super.run(args, binary);
     if (this.#needsMaster([args])) return forward();
     return super.run(args, binary).catch((error: unknown) => (isRefused(error) ? forward() : Promise.reject(error)));
   }
@@ -197,6 +199,7 @@ export class ReplicaExecutor extends LocalExecutor {
     binary: boolean,
   ): Promise<Reply[] | null> {
     const { database } = this;
+    if (this.isQueueing) return super.batch(commands, atomic, binary);
     if (!this.#needsMaster(commands)) {
       try {
         const replies = await super.batch(commands, atomic, binary);

@@ -95,8 +95,7 @@ export class Instance {
   runAll(session: number, index: number, binary: boolean, wire: readonly Arg[]): Reply | undefined {
     const { door } = this;
     const now = door.now();
-    const code = door.runAll(session, index, now, wire);
-    return this.finish(session, door.reply(code, binary), binary, now);
+    return this.finish(session, door.runAll(session, index, now, wire, binary), binary, now);
   }
 
   /** A GET of text, whose index is given; answered from `copy`, which is what there is of the key, where that is good. */

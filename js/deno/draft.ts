@@ -1,5 +1,7 @@
 // One attempt to run a batch of tasks. Its results reach the clients only after it has been committed or validated.
+import { skipTransaction } from "../client/chain.js";
 import type { Door } from "../engine/door.js";
+import { ReplyError } from "../errors/index.js";
 import { concat, type Reply } from "../resp/codec.js";
 import type { ShardConnection, Task } from "./connection.js";
 
@@ -39,13 +41,16 @@ export class Draft {
       this.#results.push([task, replies]);
       if (connection.blocked || isBlocked.get(connection)) continue;
       if (!isBlocked.has(connection)) door.rarely((engine) => engine.save_session(session));
-      let at = task.replies.length;
-      for (; at < exchange.commands.length; at++) {
+      const done = task.replies.length;
+      const remaining = exchange.commands.length - done;
+      while (replies.length < remaining) {
+        const at = done + replies.length;
         const reply = door.call(session, exchange.commands[at]!, exchange.binary);
         if (reply === undefined) break;
         replies.push(reply);
+        if (at === exchange.multiAt && reply instanceof ReplyError) skipTransaction(replies, remaining);
       }
-      isBlocked.set(connection, at < exchange.commands.length);
+      isBlocked.set(connection, replies.length < remaining);
     }
     this.#output = takeOutput(door, connections);
   }

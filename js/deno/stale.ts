@@ -6,6 +6,7 @@ import type { Pool } from "../client/core/pool.js";
 import { isRepeatable, isStateful } from "../client/core/traits.js";
 import { membersOf } from "../client/names.js";
 import { ReplyError } from "../errors/index.js";
+import { thrownFor } from "../errors/oversized.js";
 import { KEY_READS } from "../generated/reads.js";
 import type { Reply } from "../resp/codec.js";
 import { slotsOf } from "./replica.js";
@@ -26,7 +27,7 @@ export class StaleExecutor extends SessionExecutor {
   override run(args: Args, binary: boolean): Promise<Reply> {
     const reply = this.#read([args], binary)?.[0];
     if (reply === undefined) return this.#send([args], false, binary).then(onlyReply);
-    return reply instanceof ReplyError ? Promise.reject(reply) : Promise.resolve(reply);
+    return reply instanceof ReplyError ? Promise.reject(thrownFor(reply)) : Promise.resolve(reply);
   }
 
   override request(commands: readonly Args[], atomic: boolean, binary: boolean): Promise<Reply[]> {

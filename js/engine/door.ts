@@ -5,7 +5,8 @@ import { isBytes } from "../resp/bytes.js";
 import { chance } from "./chance.js";
 import { Clock } from "./clock.js";
 import { Copies, type Reader } from "./copies.js";
-import { ClosedError, EngineLostError } from "../errors/index.js";
+import { ClosedError, EngineLostError, type ReplyError } from "../errors/index.js";
+import { oversizedReply } from "../errors/oversized.js";
 import {
   CODE_ASCII, CODE_INTEGER, CODE_NULL, CODE_OK, CODE_WAITS, OPERATION_APPEND, OPERATION_DELETE, OPERATION_PUT, STORE_APPENDS,
   STORE_EVENTUAL, STORE_LOGS, STORE_SYNCHRONOUS, TICK_END, TICK_NEVER, WANT_HOLD, WANT_WRITE, WORD_BASE, WORD_COPIED, WORD_DATABASE, WORD_EPOCH,
@@ -65,6 +66,8 @@ const SHORT = SMALL_REQUEST / 9;
 
 /** Whether an argument may go the short way. */
 export const isShort = (given: unknown): given is Short => (typeof given === "string" ? given.length <= SHORT : typeof given === "number");
+
+const tooLarge = (bytes: number) => new RangeError(`out of memory for a request of ${bytes} bytes`);
 
 /** One engine: its instance, its memory, its buffers. Every method throws {@link EngineLostError} once it trapped. */
 export class Door {
@@ -212,14 +215,20 @@ export class Door {
 
   /** Makes room for `bytes` of arguments and `count` spans and refreshes the views. */
   private reserve(bytes: number, count: number): void {
+    if (!this.tryReserve(bytes, count)) throw tooLarge(bytes);
+  }
+
+  /** Like {@link reserve}, but returns false if there is not enough memory. */
+  private tryReserve(bytes: number, count: number): boolean {
     const exports = this.opened();
     if (this.isToBegin) this.begin();
-    const request = exports.door_request(this.address, bytes) >>> 0;
+    // A larger size would wrap around at the wasm boundary.
+    const request = bytes < 2 ** 31 ? exports.door_request(this.address, bytes) >>> 0 : 0;
     const spans = request && exports.door_spans(this.address, count) >>> 0;
     if (spans === 0) {
       // The request buffer may have grown and moved. This call, which cannot fail, shrinks it and refreshes all addresses.
       this.reserve(0, 0);
-      throw new RangeError(`out of memory for a request of ${bytes} bytes`);
+      return false;
     }
     this.request = request;
     this.requestSize = Math.max(bytes, SMALL_REQUEST);
@@ -233,6 +242,7 @@ export class Door {
     this.copies.words = this.words;
     this.copies.counter = this.shared + WORD_COPIED;
     this.copies.epochAt = this.words[this.shared + WORD_EPOCH]! >>> 2;
+    return true;
   }
 
   /** The time that the next command sees, in milliseconds since 1970. */
@@ -261,23 +271,31 @@ export class Door {
     return end;
   }
 
-  /** Writes the arguments from `first` on into the engine's memory. */
-  private write(args: readonly Arg[], first: number): void {
+  /** Writes the arguments from `first` on into the engine's memory. If they do not fit, returns the command's reply. */
+  private write(session: number, args: readonly Arg[], first: number): ReplyError | undefined {
     const count = args.length;
     let most = 0;
     for (let i = first; i < count; i++) {
       const arg = args[i]!;
       most += typeof arg === "string" ? roomFor(arg) : typeof arg === "number" ? 24 : isBytes(arg) ? arg.byteLength : String(arg).length;
     }
-    if (most > this.requestSize || count > this.spansSize || this.bytes.length === 0) this.reserve(most, count);
+    if (most > this.requestSize || count > this.spansSize || this.bytes.length === 0) {
+      if (!this.tryReserve(most, count)) {
+        this.guard(() => this.engine!.refuse_request(session));
+        return oversizedReply(tooLarge(most));
+      }
+    }
     let at = this.request;
     for (let i = first; i < count; i++) at = this.put(this.spans + 2 * i, at, args[i]!);
-    if (most > 1 << 20) this.requestSize = 0; // Have the engine give a large buffer back at the next call.
+    // Have the engine give large buffers back at the next call.
+    if (most > 1 << 20 || count > 1 << 16) this.requestSize = this.spansSize = 0;
+    return undefined;
   }
 
   /** Runs one command for a session and decodes its reply; `undefined` when the session waits. Errors are returned. */
   call(session: number, args: readonly Arg[], binary = false, now = this.now()): Reply | undefined {
-    this.write(args, 0);
+    const refusal = this.write(session, args, 0);
+    if (refusal) return refusal;
     this.copies.stop();
     let length: number;
     try {
@@ -320,15 +338,18 @@ export class Door {
     }
   }
 
-  /** {@link run} with all arguments of `wire`, which begins with the name. */
-  runAll(session: number, index: number, now: number, wire: readonly Arg[]): number {
-    this.write(wire, 1);
+  /** {@link run} with all arguments of `wire`, which begins with the name. Returns the decoded reply. */
+  runAll(session: number, index: number, now: number, wire: readonly Arg[], binary: boolean): Reply | undefined {
+    const refusal = this.write(session, wire, 1);
+    if (refusal) return refusal;
+    let code: number;
     try {
       const run = this.doorRun;
-      return run(this.address, session, index, wire.length, now);
+      code = run(this.address, session, index, wire.length, now);
     } catch (error) {
       return this.lose(error);
     }
+    return this.reply(code, binary);
   }
 
   /** Runs GET, whose index is given, for a session whose client is `reader`; where the value may be copied, it is. */
@@ -388,7 +409,8 @@ export class Door {
 
   /** Runs one command for a session and copies its reply as RESP; empty when the session waits. With `mayShare`, small replies share a buffer. */
   callRaw(session: number, args: readonly Arg[], mayShare = false): Uint8Array {
-    this.write(args, 0);
+    const refusal = this.write(session, args, 0);
+    if (refusal) return encode(`-${refusal.message}\r\n`);
     return this.guard((exports) => {
       const length = exports.door_call(this.address, session, args.length, this.now());
       this.view();

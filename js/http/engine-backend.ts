@@ -2,6 +2,7 @@
 import type { Cachelet } from "../client/client.js";
 import { APART, isApart, type RequestContext } from "../database/requests.js";
 import { ReplyError } from "../errors/index.js";
+import { isOversized } from "../errors/oversized.js";
 import { type Arg, concat, type Reply } from "../resp/codec.js";
 import { encode } from "../resp/text.js";
 import { type Access, type Awaitable, type Backend, type BackendRequest, discarded, type Step } from "./backend.js";
@@ -52,9 +53,11 @@ export class EngineBackend implements Backend {
     const session = instance.door.open(true);
     try {
       makeReadOnly(instance, session);
-      instance.call(session, ["MULTI"]);
+      const opened = instance.call(session, ["MULTI"]);
+      if (opened instanceof ReplyError) return opened;
       const reply = instance.call(session, args);
-      return reply instanceof ReplyError && reply.code === "NOPERM" ? reply : undefined;
+      // The engine has not checked the permissions of a command that it could not read.
+      return reply instanceof ReplyError && (reply.code === "NOPERM" || isOversized(reply)) ? reply : undefined;
     } finally {
       instance.door.end(session);
     }
@@ -111,7 +114,8 @@ class EngineRequest implements BackendRequest {
 
   transact(steps: readonly Step[], binary: boolean): Awaitable<Reply[]> {
     return this.#inSession(() => {
-      this.#call(["MULTI"], false);
+      const opened = this.#call(["MULTI"], false);
+      if (opened instanceof ReplyError) throw discarded(opened);
       for (const step of steps) {
         const queued = this.#call(step, false);
         if (queued instanceof ReplyError) throw discarded(queued);

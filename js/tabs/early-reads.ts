@@ -1,5 +1,6 @@
 // Lets a leader serve reads while it is still loading a large store. The engine decides which commands can run, and
 // loads their chunks first: see src/engine/loading/early.rs.
+import { skipTransaction } from "../client/chain.js";
 import type { Args } from "../client/core/endpoint.js";
 import type { OpenOptions } from "../client/open.js";
 import type { LocalExecutor } from "../client/portable.js";
@@ -12,11 +13,12 @@ import { delay, ifAwake } from "./timers.js";
 const FIRST_COMMAND_MS = 10;
 
 /** Runs commands on one in-process session. */
-export type RunBatch = (commands: readonly Args[], binary: boolean) => Promise<Reply[]>;
+export type RunBatch = (commands: readonly Args[], binary: boolean, multiAt?: number) => Promise<Reply[]>;
 
 interface Request {
   readonly commands: readonly Args[];
   readonly binary: boolean;
+  readonly multiAt: number | undefined;
   readonly replies: Reply[];
   resolve(replies: Reply[]): void;
   reject(error: unknown): void;
@@ -84,12 +86,12 @@ export class EarlyReads {
 
   /** The engine cannot postpone an in-process command and replies LOADING instead, so this repeats it, in order. */
   ordered(executor: LocalExecutor): RunBatch {
-    const run: RunBatch = (commands, binary) => executor.batch(commands, false, binary) as Promise<Reply[]>;
+    const run: RunBatch = executor.exchange.bind(executor);
     const queue: Request[] = [];
-    return (commands, binary) => {
-      if (!this.#isLoading && queue.length === 0) return run(commands, binary);
+    return (commands, binary, multiAt) => {
+      if (!this.#isLoading && queue.length === 0) return run(commands, binary, multiAt);
       return new Promise((resolve, reject) => {
-        if (queue.push({ commands, binary, replies: [], resolve, reject }) === 1) void this.#drain(queue, run);
+        if (queue.push({ commands, binary, multiAt, replies: [], resolve, reject }) === 1) void this.#drain(queue, run);
         this.#onCommand?.();
       });
     };
@@ -97,21 +99,26 @@ export class EarlyReads {
 
   async #drain(queue: Request[], run: RunBatch): Promise<void> {
     while (queue[0] && this.#isLoading) {
-      const { commands, binary, replies, resolve, reject } = queue[0];
+      const { commands, binary, multiAt, replies, resolve, reject } = queue[0];
       try {
         const [reply] = await run(commands.slice(replies.length, replies.length + 1), binary);
         if (reply instanceof ReplyError && reply.code === "LOADING") {
           if (this.#isLoading) await new Promise<void>((resume) => this.#waiting.push(resume));
           continue;
         }
-        if (replies.push(reply!) < commands.length) continue;
+        if (replies.push(reply!) - 1 === multiAt && reply instanceof ReplyError)
+          skipTransaction(replies, commands.length);
+        if (replies.length < commands.length) continue;
         resolve(replies);
       } catch (error) {
         reject(error);
       }
       queue.shift();
     }
-    for (const { commands, binary, replies, resolve, reject } of queue.splice(0))
-      run(commands.slice(replies.length), binary).then((rest) => resolve([...replies, ...rest]), reject);
+    for (const { commands, binary, multiAt, replies, resolve, reject } of queue.splice(0)) {
+      const done = replies.length;
+      const sent = run(commands.slice(done), binary, multiAt === undefined ? undefined : multiAt - done);
+      sent.then((rest) => resolve([...replies, ...rest]), reject);
+    }
   }
 }

@@ -91,15 +91,14 @@ export class LocalPlace implements Place {
   /** Ordinary commands skip the RESP encoding. */
   #direct(events: ConnectionEvents): Connection {
     const executor = new LocalExecutor(this.instance);
-    const run =
-      this.#admission.early?.ordered(executor) ?? ((commands, binary) => executor.batch(commands, false, binary));
+    const run = this.#admission.early?.ordered(executor) ?? executor.exchange.bind(executor);
     return {
       isLocal: true,
       send: (batch) =>
         this.#admit(batch, () => {
-          for (const { commands, binary, resolve, reject } of batch)
-            run(commands, binary).then(
-              (replies) => resolve(replies!),
+          for (const { commands, binary, multiAt, resolve, reject } of batch)
+            run(commands, binary, multiAt).then(
+              (replies) => resolve(replies),
               (error: unknown) => (error instanceof ClosedError ? events.lost({ cause: error }) : reject(error)),
             );
         }),

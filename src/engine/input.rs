@@ -219,7 +219,7 @@ impl Engine {
 
     /// Answers a request for which there was no memory to read it in.
     #[cold]
-    fn refuse_unread(&mut self, id: SessionId, out: &mut Vec<u8>) {
+    pub fn refuse_unread(&mut self, id: SessionId, out: &mut Vec<u8>) {
         if let Some(transaction) = self.session_mut(id).and_then(|session| session.transaction.as_mut()) {
             transaction.spoiled = true;
         }

@@ -227,6 +227,11 @@ impl Door {
         self.inner.engine.sessions.allow_key_locking(session);
     }
 
+    /// Records that a session's request did not fit in the buffers, which aborts its open transaction.
+    pub fn refuse_request(&mut self, session: SessionId) {
+        self.inner.engine.refuse_unread(session, &mut Vec::new());
+    }
+
     /// Lets a session do everything: the host knows who it is.
     pub fn trust(&mut self, session: SessionId) {
         self.inner.engine.sessions.trust(session);
@@ -397,6 +402,9 @@ pub unsafe extern "C" fn door_spans(door: *mut u8, count: usize) -> *mut Span {
             return std::ptr::null_mut();
         }
         inner.spans.resize(count, Span { start: 0, len: 0 });
+    } else if inner.spans.len() > 64 * SPANS && count <= SPANS {
+        inner.spans.truncate(SPANS);
+        inner.spans.shrink_to_fit();
     }
     inner.spans.as_mut_ptr()
 }

@@ -20,6 +20,8 @@ export interface ConnectorOwner extends ConnectionEvents {
 /** The commands that a new connection runs before any request. */
 export interface Handshake {
   readonly commands: readonly Args[];
+  /** The position of the MULTI that reopens an interrupted transaction. */
+  readonly multiAt?: number | undefined;
   readonly binary: boolean;
   /** Takes the replies. Returns the error that makes the connection unusable, if there is one. */
   check(replies: Reply[]): ReplyError | undefined;
@@ -101,7 +103,7 @@ export class Connector {
 
   /** Requests wait for the handshake, or they could run as the wrong user or in the wrong database. */
   #greet(connection: Connection, isCurrent: () => boolean): void {
-    const { commands, binary, check } = this.#owner.prepare();
+    const { commands, multiAt, binary, check } = this.#owner.prepare();
     const resolve = (replies: Reply[]) => {
       if (!isCurrent()) return;
       const error = check(replies);
@@ -115,7 +117,7 @@ export class Connector {
     };
     const reject = (error: unknown) => void (isCurrent() && this.#failed({ error }));
     if (commands.length === 0) resolve([]);
-    else connection.send([{ commands, atomic: false, binary, resolve, reject }]);
+    else connection.send([{ commands, atomic: false, multiAt, binary, resolve, reject }]);
   }
 
   #failed({ cause, error, isPermanent }: Loss): void {

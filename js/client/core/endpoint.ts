@@ -16,6 +16,8 @@ export interface Exchange {
   readonly commands: readonly Args[];
   /** Whether the commands are one whole transaction, from MULTI to EXEC. */
   readonly atomic: boolean;
+  /** The position of a MULTI that the core added. If it is refused, later commands must not run, and get its error. */
+  readonly multiAt?: number | undefined;
   readonly binary: boolean;
   /** False if no command concerns the state of the connection, which lets a transport skip looking. */
   readonly isStateful?: boolean;

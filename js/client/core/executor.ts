@@ -1,5 +1,6 @@
 // The backend of an async client for one endpoint: a main session, plus pooled ones for commands that would hold it up.
 import { ClosedError, ReplyError } from "../../errors/index.js";
+import { thrownFor } from "../../errors/oversized.js";
 import type { Reply } from "../../resp/codec.js";
 import type { ClientTraits, SessionBackend, Subscriber, SubscriptionHandle } from "../backend.js";
 import { transact } from "../chain.js";
@@ -13,7 +14,7 @@ import { SessionState } from "./state.js";
 /** Returns a request's only reply, or throws it if it is an error. */
 export function onlyReply(replies: readonly Reply[] | null): Reply {
   const reply = replies![0]!;
-  if (reply instanceof ReplyError) throw reply;
+  if (reply instanceof ReplyError) throw thrownFor(reply);
   return reply;
 }
 
@@ -102,6 +103,11 @@ export class SessionExecutor implements SessionBackend {
   }
 
   async wait(args: Args, binary: boolean, signal?: AbortSignal): Promise<Reply> {
+    // Inside MULTI, a blocking command is queued like any other.
+    if (this.session.isQueueing) {
+      signal?.throwIfAborted();
+      return this.run(args, binary);
+    }
     // Redis counts only the writes of the connection that sends WAIT or WAITAOF.
     if (this.pool.endpoint.isServer && /^wait(?:aof)?$/.test(word(args[0])))
       return abortable(signal, this.run(args, binary), (reason) => this.session.reconnect(reason));

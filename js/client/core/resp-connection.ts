@@ -1,7 +1,9 @@
 // A connection over any channel that carries RESP3 bytes.
+import { ReplyError } from "../../errors/index.js";
 import { Decoder, encodeCommands, type Reply } from "../../resp/codec.js";
 import { FrameReader } from "../../resp/frames.js";
 import { ReplyQueue } from "../../resp/reply-queue.js";
+import { skipTransaction } from "../chain.js";
 import { word } from "../marks.js";
 import type { Connection, ConnectionEvents, Exchange } from "./endpoint.js";
 import { commandsIn } from "./pipelining.js";
@@ -18,6 +20,9 @@ export type OpenChannel = (onData: (bytes: Uint8Array) => void) => Channel;
 
 const PUSH = 0x3e;
 
+/** Commands after which MULTI may be refused: by the server that HELLO greets, for another user, or as a nested one. */
+const AFFECTS_MULTI = /^(?:hello|auth|reset|multi)$/;
+
 export class RespConnection implements Connection {
   readonly #events: ConnectionEvents;
   readonly #channel: Channel;
@@ -26,6 +31,10 @@ export class RespConnection implements Connection {
   readonly #reader = new FrameReader((bytes, start, end) => this.#take(bytes, start, end));
   /** Confirmations received for the SUBSCRIBE or UNSUBSCRIBE at the head of the queue. */
   #confirmed = 0;
+  /** Whether the next transaction waits for the reply to MULTI. Waiting every time would double their latency. */
+  #mayRefuseMulti = false;
+  /** While that reply is due: the batches to send after the transaction. */
+  #held: (readonly Exchange[])[] | undefined;
   #isClosed = false;
 
   constructor(events: ConnectionEvents, open: OpenChannel) {
@@ -39,6 +48,47 @@ export class RespConnection implements Connection {
   }
 
   send(batch: readonly Exchange[]): void {
+    if (this.#held) return void this.#held.push(batch);
+    const { commands, multiAt, isStateful } = batch[0]!;
+    if (isStateful !== false)
+      this.#mayRefuseMulti ||= commands.some((args, at) => at !== multiAt && AFFECTS_MULTI.test(word(args[0])));
+    if (multiAt !== undefined && this.#mayRefuseMulti) this.#sendInTwoParts(batch[0]!, multiAt + 1);
+    else this.#write(batch);
+  }
+
+  /** Sends the commands from `split` on only if the MULTI before them succeeds. Otherwise each would run by itself. */
+  #sendInTwoParts(exchange: Exchange, split: number): void {
+    const { commands } = exchange;
+    const part = { ...exchange, atomic: false, multiAt: undefined };
+    const resolve = (first: Reply[]) => {
+      const held = this.#held!;
+      this.#held = undefined;
+      this.#mayRefuseMulti = first.at(-1) instanceof ReplyError;
+      const isComplete = this.#mayRefuseMulti || split === commands.length;
+      const finish = (rest: Reply[]) => exchange.resolve(first.concat(rest));
+      // If this throws, the connection is inside MULTI, and is reported as lost.
+      if (!isComplete) this.send([{ ...part, commands: commands.slice(split), resolve: finish }]);
+      for (const batch of held) this.#sendHeld(batch);
+      if (isComplete) exchange.resolve(skipTransaction(first, commands.length));
+    };
+    this.#held = [];
+    try {
+      this.#write([{ ...part, commands: commands.slice(0, split), resolve }]);
+    } catch (error) {
+      this.#held = undefined;
+      throw error;
+    }
+  }
+
+  #sendHeld(batch: readonly Exchange[]): void {
+    try {
+      if (!this.#isClosed) this.send(batch);
+    } catch (error) {
+      for (const exchange of batch) exchange.reject(error);
+    }
+  }
+
+  #write(batch: readonly Exchange[]): void {
     const bytes = encodeCommands(commandsIn(batch));
     for (const exchange of batch) this.#queue.expect(exchange.commands.length, exchange);
     this.#channel.send(bytes, batch);

@@ -53,6 +53,9 @@ const READ_ONLY_PAUSE_MS = 1_000;
 const snapshot = (args: Args): Args => args.map((arg) => (isBytes(arg) ? new Uint8Array(arg) : arg));
 const hasBytes = (args: Args): boolean => args.some((arg) => typeof arg === "object");
 
+const queuesAfter = (isQueueing: boolean, args: Args): boolean =>
+  isQueueing ? !/^(?:exec|discard|reset)$/.test(word(args[0])) : isMulti(args);
+
 const nameOf = ({ atomic, commands }: Request): string => (atomic ? "EXEC" : word(commands[0]![0]).toUpperCase());
 
 export class Session {
@@ -75,6 +78,8 @@ export class Session {
   #redirected: Request[] | undefined;
   #redirectedAt = -Infinity;
   #statefulRequests = 0;
+  /** Whether a transaction will be open once the outstanding stateful requests have succeeded. */
+  #willQueue = false;
   #isProbing = false;
   /** A blocking exchange that the server no longer has blocked, so that its reply is due. */
   #unblocked: Exchange | undefined;
@@ -113,6 +118,11 @@ export class Session {
     return this.#statefulRequests === 0 && !this.state.isInTransaction;
   }
 
+  /** Whether a command sent now follows a MULTI, and is therefore queued. */
+  get isQueueing(): boolean {
+    return this.#statefulRequests > 0 ? this.#willQueue : this.state.queued !== undefined;
+  }
+
   get #clears(): number {
     return this.#endpoint.traits?.clears?.count ?? 0;
   }
@@ -135,7 +145,10 @@ export class Session {
         discardedAt: -1,
         wasRedirected: false,
       };
-      if (request.isStateful) this.#statefulRequests++;
+      if (request.isStateful) {
+        this.#willQueue = atomic ? this.isQueueing : commands.reduce(queuesAfter, this.isQueueing);
+        this.#statefulRequests++;
+      }
       this.#unsent.push(request);
       if (this.#connector.connection?.isLocal) this.#sendUnsent();
       else (this.#endpoint.collector ??= new Collector()).schedule(this.#sendUnsent);
@@ -205,6 +218,7 @@ export class Session {
       commands[at] === setup ? !acceptSetup!(reply, hello!) : reply instanceof ReplyError;
     return {
       commands: commands.concat(queued ?? []),
+      multiAt: queued && required - 1,
       binary,
       check: (replies) => {
         this.clientId = (replies[0] as { id?: number } | null | undefined)?.id;
@@ -257,6 +271,7 @@ export class Session {
     const exchange: Exchange = {
       commands: request.commands,
       atomic: request.atomic,
+      multiAt: request.atomic ? 0 : undefined,
       binary: request.binary,
       isStateful: request.isStateful,
       resolve: (replies) => void (this.#inFlight.delete(exchange) && this.#answered(exchange, request, replies)),
@@ -292,7 +307,8 @@ export class Session {
       request.wasRedirected = true;
       this.#redirected.push(request);
     } else {
-      if (request.isStateful || this.state.queued)
+      const wasSkipped = request.atomic && replies[0] instanceof ReplyError;
+      if ((request.isStateful || this.state.queued) && !wasSkipped)
         request.commands.forEach((args, at) => this.state.record(args, replies[at]!));
       if (replies[request.discardedAt] === "OK") replies[request.discardedAt] = null;
       if (request.isStateful) this.#statefulRequests--;

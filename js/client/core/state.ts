@@ -62,7 +62,7 @@ export class SessionState {
   record(args: Args, reply: Reply): void {
     const name = word(args[0]);
     const { queued } = this;
-    if (queued && (name === "exec" || name === "discard")) {
+    if (queued && (name === "exec" || name === "discard" || name === "reset")) {
       this.endTransaction();
       if (Array.isArray(reply)) queued.forEach((one, at) => this.record(one, reply[at] ?? null));
     } else if (queued) {

@@ -1,4 +1,6 @@
 // Runs the commands of one RPC call as if in a new session.
+import { skipTransaction } from "../../client/chain.js";
+import { word } from "../../client/names.js";
 import type { Instance } from "../../database/instance.js";
 import type { Arg } from "../../resp/codec.js";
 import { encode } from "../../resp/text.js";
@@ -20,6 +22,8 @@ export interface BatchResult {
 
 /** Bounds the cache of command names, which callers choose. */
 const MAX_NAMES = 256;
+
+const RESP_ERROR = 0x2d;
 
 export class BatchRunner {
   readonly #instance: Instance;
@@ -61,6 +65,8 @@ export class BatchRunner {
           }
           replies.push(reply);
           if (stopsAt?.(reply)) return;
+          if (replies.length === 1 && reply[0] === RESP_ERROR && word(args[0]) === "multi")
+            return void skipTransaction(replies, commands.length);
         }
       });
     } finally {
