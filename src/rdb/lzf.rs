@@ -85,13 +85,23 @@ impl Compressor {
     /// Appends `block` in LZF form, as literals if it does not compress. Blocks written one after another form one
     /// valid stream. Returns false, having appended nothing, if there is no memory for the table.
     pub fn compress_block(&mut self, block: &[u8], out: &mut Vec<u8>) -> bool {
-        if self.begin(0).is_none() {
+        if !self.allocate_table() {
             return false;
         }
         if !self.compress(block, out) {
             put_literals(out, block);
         }
         true
+    }
+
+    /// Allocates the table that [`Compressor::compress_block`] needs. Returns false if there is no memory for it.
+    pub fn allocate_table(&mut self) -> bool {
+        self.begin(0).is_some()
+    }
+
+    /// Whether the table has been allocated.
+    pub fn has_table(&self) -> bool {
+        !self.places.is_empty()
     }
 
     /// Readies the table for a call on `length` bytes and returns the call's base; nothing where memory has no room for it.

@@ -1,6 +1,8 @@
 //! Encodes values for backups and MIGRATE, where running out of memory must be an error.
+//!
+//! No call keeps the compressor's table. It would count towards `maxmemory`, so a full cache would evict keys for it.
 
-use super::{seal, version_for, Progress, Writer, DUMPS, FOOTER, UNIT};
+use super::{seal, version_for, Progress, Writer, FOOTER, UNIT};
 use crate::keyspace::{Entry, Part, PartEncoder, ValueRef};
 use crate::memory::{certainly_fits, leaving, reserve_urgently};
 
@@ -23,24 +25,17 @@ pub(super) fn reserve_piece(out: &mut Vec<u8>, limit: usize) -> Option<()> {
     }
 }
 
-/// Lends the compressor of DUMP to `work`, and returns what it wrote.
-fn with_writer<T>(work: impl FnOnce(&mut Writer) -> Option<T>) -> Option<(Vec<u8>, T)> {
-    DUMPS.with_borrow_mut(|writer| {
-        let result = work(writer);
-        let bytes = writer.take();
-        result.map(|result| (bytes, result))
-    })
-}
-
 /// An encoder of a value without its type. The value must be the same at every call.
 pub fn part_encoder() -> PartEncoder {
-    let mut progress = Progress::default();
+    let (mut progress, mut needs_table) = (Progress::default(), false);
     Box::new(move |value, limit| {
-        let (bytes, is_last) = with_writer(|writer| {
-            reserve_piece(writer.buffer(), limit)?;
-            Some(writer.value_piece(value, &mut progress, limit))
-        })?;
-        Some(Part { bytes, is_last })
+        let mut writer = Writer::new();
+        reserve_piece(writer.buffer(), limit)?;
+        // A string whose compressed size has been stated cannot continue without compression.
+        (!needs_table || writer.compressor.allocate_table()).then_some(())?;
+        let is_last = writer.value_piece(value, &mut progress, limit);
+        needs_table = matches!(value, ValueRef::Str(_)) && writer.compressor.has_table();
+        Some(Part { bytes: writer.into_bytes(), is_last })
     })
 }
 
@@ -62,19 +57,17 @@ pub fn estimated_size(entry: &Entry) -> usize {
 
 /// The DUMP payload of a value, unless it has more than about `limit` bytes or does not fit in memory.
 pub fn try_dump(value: ValueRef, limit: usize) -> Option<Vec<u8>> {
-    let (mut payload, ()) = with_writer(|writer| {
-        let mut progress = Progress::default();
-        writer.kind(value);
-        loop {
-            // The buffer grows by half, so that copying takes linear time.
-            let length = writer.bytes().len();
-            let more = (length / 2).max(UNIT).min(limit.checked_sub(length).filter(|&left| left > 0)?);
-            reserve_piece(writer.buffer(), more + FOOTER)?;
-            if writer.value_piece(value, &mut progress, length + more) {
-                return Some(());
-            }
+    let (mut writer, mut progress) = (Writer::new(), Progress::default());
+    writer.kind(value);
+    loop {
+        // The buffer grows by half, so that copying takes linear time.
+        let length = writer.bytes().len();
+        let more = (length / 2).max(UNIT).min(limit.checked_sub(length).filter(|&left| left > 0)?);
+        reserve_piece(writer.buffer(), more + FOOTER)?;
+        if writer.value_piece(value, &mut progress, length + more) {
+            let mut payload = writer.into_bytes();
+            seal(&mut payload);
+            return Some(payload);
         }
-    })?;
-    seal(&mut payload);
-    Some(payload)
+    }
 }

@@ -91,6 +91,19 @@ test("a key that is deleted, renamed, flushed or swapped during its export is co
   }
 });
 
+test("a compressed string continues correctly in every part", async (t) => {
+  const db = opened(t);
+  const noise = large.noiseSource();
+  db.set("text", Array.from({ length: 1500 }, () => noise().repeat(3)).join(""));
+  const file = await exportWith(runnerOf(db));
+  assert.ok(file.length > MB && file.length < 2 * MB);
+  for (const source of [file, [...exportRdb(db)]]) {
+    const copy = opened(t);
+    await importRdb(copy, source);
+    assert.ok(copy.get("text") === db.get("text"));
+  }
+});
+
 test("an export takes little memory, even if all keys share a hash tag", (t) => {
   const db = opened(t, LIMITS);
   addSmallKeys(db, 4000, "{tag}:");

@@ -60,7 +60,8 @@ impl LiveWriter {
         if is_last {
             self.writer.raw(&self.sum.to_le_bytes());
         }
-        Ok(self.writer.take())
+        // This also frees the compressor's table, which would count towards `maxmemory` between pieces.
+        Ok(std::mem::take(&mut self.writer).into_bytes())
     }
 
     /// Releases what the keyspace holds for an unfinished file.
