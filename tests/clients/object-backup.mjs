@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { until } from "../support/wait.mjs";
 import { bundleWorker, startWorker } from "../support/workerd.mjs";
-import { addLargeKey, addSmallKeys, fileOf, infoField, MB, stateOfFile } from "./_large-keys.mjs";
+import { addLargeKey, addSmallKeys, fileOf, infoField, MB } from "./_large-keys.mjs";
 import { folder } from "./_redis.mjs";
 import { root } from "./_server.mjs";
 import { fails, run, sampleFile, summaryOf } from "./_transfer.mjs";
@@ -111,7 +111,7 @@ test("an object with 10,000 keys and a hash of 25 MB evicts nothing", async () =
   const target = `ws://${url.host}/lru`;
   assert.match(await transfer("import", sample, "-u", target), /10001 keys imported/);
   assert.match(await transfer("export", backup, "-u", target), /10001 keys/);
-  assert.deepEqual(stateOfFile(backup), stateOfFile(sample));
+  assert.deepEqual(summaryOf(backup), summaryOf(sample));
   const info = await (await fetch(new URL("/lru-info", url))).text();
   assert.deepEqual([infoField(info, "maxmemory"), infoField(info, "evicted_keys")], [48 * MB, 0]);
   assert.ok(infoField(info, "used_memory_peak") < infoField(info, "used_memory") + 8 * MB, info);
