@@ -12,7 +12,8 @@ const { exportRdb } = await built("redis-files/index.js");
 export const limitsOf = ({ memoryLimit, maxmemory, policy, config }) => ({
   databases: DATABASES,
   ...(memoryLimit > 0 && { memoryLimit }),
-  config: { maxmemory, "maxmemory-policy": policy, ...config },
+  // These logs use memory depending on real time, which would keep a seed from repeating.
+  config: { maxmemory, "maxmemory-policy": policy, "slowlog-log-slower-than": -1, "latency-tracking": "no", ...config },
 });
 
 export class Subject {
