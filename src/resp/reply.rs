@@ -221,7 +221,12 @@ impl<'a> Reply<'a> {
     /// An error. CR and LF in a made text become blanks, so that a reply cannot be forged through it.
     pub fn error(&mut self, fault: &Fault) {
         let start = self.out.len() + 1;
+        let was_lost = is_lost();
         self.line(b'-', &fault.bytes());
+        // An error that quotes a long argument may not fit.
+        if !was_lost && lost() {
+            self.line(b'-', &Fault::REPLY_LOST.bytes());
+        }
         let end = self.out.len().saturating_sub(2);
         let text = self.out.get_mut(start..end).unwrap_or_default();
         text.iter_mut().filter(|byte| matches!(byte, b'\r' | b'\n')).for_each(|byte| *byte = b' ');

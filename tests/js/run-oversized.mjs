@@ -76,6 +76,27 @@ test("redis.pcall returns an error table however long the message is", (t) => {
   assert.equal(long - short, 795_000);
 });
 
+test("an error that is too long for memory is replaced by OOM", () => {
+  const messages = [];
+  for (let size = 1e6; size <= 2.4e6; size += 2e5) {
+    const db = openSync({ memoryLimit: "6mb" });
+    const record = ({ message }) => messages.push(message) && /^(?:OOM|ERR unknown argument)/.test(message);
+    assert.throws(() => db.call("HSETEX", "h", "FIELDS", 1, "a", "b", "x".repeat(size)), record);
+    assert.equal(db.incr("n"), 1);
+    db.close();
+  }
+  assert.ok(messages.includes("OOM the reply does not fit in memory"));
+});
+
+test("deno: a transaction whose effects do not fit in memory is discarded as a whole", async () => {
+  for (const size of [1.2e6, 1.8e6]) {
+    const db = await openShared("effects", { kv: new FakeKv().handle(), module, memoryLimit: "6mb" });
+    await assert.rejects(db.multi().incr("n").set("big", "x".repeat(size)).exec(), { code: "EXECABORT" });
+    assert.equal(await db.get("n"), null);
+    await db.close();
+  }
+});
+
 test("the leader tab's own connection handles oversized commands and a refused MULTI", async (t) => {
   const admission = { admit: (_, work) => work(), count: () => 0, take() {} };
   const connection = new LocalPlace(openSmall(t).instance, 0, undefined, admission).connect({}, "shared");

@@ -161,7 +161,7 @@ impl Engine {
         }
         let mut need = Need::default();
         need.value(stored.bytes + ELEMENT * stored.count, stored.longest);
-        need.effect_bytes = written.as_effects();
+        self.supply().add_effects(&mut need, written);
         self.secure(&need, usage, Eviction::Any)
     }
 

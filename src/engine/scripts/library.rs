@@ -11,7 +11,7 @@ use crate::engine::may_write::RequestFlags;
 use crate::engine::table::{Command, Run as Runs, Table};
 use crate::engine::Engine;
 use crate::lua::{excerpt, Machine, Value};
-use crate::resp::{lost, Args, Fault, Reply, Span};
+use crate::resp::{Args, Fault, Span};
 
 /// The functions, by their number as the machine's host functions.
 pub(super) const FUNCTIONS: &[&str] = &[
@@ -303,11 +303,6 @@ impl Engine {
         self.effects.mute(run.deaf);
         self.run_inside(id, command, args, &mut words.reply, OnWait::Refuse);
         self.effects.mute(0);
-        // An error that quotes a long argument may not have fit.
-        if lost() {
-            words.reply.clear();
-            Reply::new(&mut words.reply, false).error(&Fault::REPLY_LOST);
-        }
         Ok(())
     }
 }
