@@ -88,6 +88,26 @@ test("an error that is too long for memory is replaced by OOM", () => {
   assert.ok(messages.includes("OOM the reply does not fit in memory"));
 });
 
+test("a transaction near the memory limit runs completely or not at all", () => {
+  for (const command of [
+    ["SET", "key"],
+    ["XADD", "stream", "*", "field"],
+  ]) {
+    for (let size = 1e6; size <= 2.2e6; size += 2e5) {
+      const db = openSync({ memoryLimit: "6mb" });
+      try {
+        db.multi()
+          .incr("n")
+          .call(...command, "x".repeat(size))
+          .exec();
+      } catch (error) {
+        assert.deepEqual([error.code, db.get("n")], ["EXECABORT", null], `${command[0]} of ${size} bytes`);
+      }
+      db.close();
+    }
+  }
+});
+
 test("deno: a transaction whose effects do not fit in memory is discarded as a whole", async () => {
   for (const size of [1.2e6, 1.8e6]) {
     const db = await openShared("effects", { kv: new FakeKv().handle(), module, memoryLimit: "6mb" });

@@ -149,9 +149,20 @@ impl Engine {
         let queue = self.session(id).and_then(|session| session.transaction.as_ref());
         let (Some(usage), Some(queue)) = (self.memory.usage(), queue) else { return true };
         let (mut stored, mut written) = (Size::default(), Size::default());
-        for (command, args) in &queue.queue {
+        let mut need = Need::default();
+        // Each command is checked again when it runs. Only one at a time needs working memory, so the largest counts.
+        let sizes = queue.queue.iter().map(|(command, args)| if command.needs.keeps { args.args().size() } else { 0 });
+        let largest = sizes.enumerate().max_by_key(|&(_, size)| size).filter(|&(_, size)| size > LARGE);
+        for (index, (command, args)) in queue.queue.iter().enumerate() {
+            let is_largest = largest.is_some_and(|(at, _)| at == index);
+            if is_largest {
+                self.memory.add_arguments(&mut need, command.spec, args.args());
+                need.stored += args.args().size();
+                // The commands before it allocate too.
+                need.piece(4 * LARGE);
+            }
             for length in args.args().iter_from(0).map(<[u8]>::len) {
-                if command.spec.has(flags::DENYOOM) {
+                if command.spec.has(flags::DENYOOM) && !is_largest {
                     stored.add(length);
                 }
                 if command.spec.has(flags::WRITE) {
@@ -159,7 +170,6 @@ impl Engine {
                 }
             }
         }
-        let mut need = Need::default();
         need.value(stored.bytes + ELEMENT * stored.count, stored.longest);
         self.supply().add_effects(&mut need, written);
         self.secure(&need, usage, Eviction::Any)
