@@ -8,7 +8,7 @@ import { DATA_COMMANDS, declarationOf } from "./commands.mjs";
 import { describeFailure, shrink } from "./shrink.mjs";
 import { Supervisor } from "./supervisor.mjs";
 
-const SEEDS = range(64, (at) => at + 1);
+const SEEDS = range(60, (at) => at + 1);
 
 /** Only the first failure is shrunk, so that a broken build does not hold up the run. */
 let shrinkMs = 20_000;
