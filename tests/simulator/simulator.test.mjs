@@ -8,7 +8,8 @@ import { DATA_COMMANDS, declarationOf } from "./commands.mjs";
 import { describeFailure, shrink } from "./shrink.mjs";
 import { Supervisor } from "./supervisor.mjs";
 
-const SEEDS = range(60, (at) => at + 1);
+/** The first 60 cover the command table. The last one copies a large collection in the order of its hash table. */
+const SEEDS = [...range(60, (at) => at + 1), 516];
 
 /** Only the first failure is shrunk, so that a broken build does not hold up the run. */
 let shrinkMs = 20_000;
