@@ -10,7 +10,6 @@ const SET_MEMBER: usize = 32;
 const SORTED_SET_MEMBER: usize = 72;
 
 /// The same in a list, whose nodes are packed.
-#[cfg(feature = "sort")]
 const LIST_ELEMENT: usize = 8;
 
 /// The number and the lengths of some strings.
@@ -81,7 +80,6 @@ impl Size {
     }
 
     /// The memory for a list of these elements.
-    #[cfg(feature = "sort")]
     pub(super) fn as_list(self) -> Need {
         // A node that is being filled has spare capacity.
         let size = Size { bytes: self.bytes + self.bytes / 16, longest: self.longest.max(16 << 10), ..self };

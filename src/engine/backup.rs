@@ -47,14 +47,9 @@ crate::commands! {
     }
 }
 
-/// The most bytes of a value in one reply. Replies count towards `maxmemory`, so they shrink as it gets near.
+/// The most bytes of a value in one reply.
 fn part_size(engine: &Engine) -> usize {
-    let Some(usage) = engine.memory.usage() else { return MAX_PART };
-    let below_maxmemory = match engine.memory.limit() {
-        0 => usize::MAX,
-        limit => (limit + engine.keyspace.tracker.held()).saturating_sub(usage.used),
-    };
-    (usage.free().min(below_maxmemory) / PART_SHARE).clamp(MIN_PART, MAX_PART)
+    engine.memory.usage().map_or(MAX_PART, |usage| (usage.free() / PART_SHARE).clamp(MIN_PART, MAX_PART))
 }
 
 fn count(argument: &[u8]) -> Result<u64, Fault> {

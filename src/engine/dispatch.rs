@@ -91,7 +91,6 @@ impl Engine {
                         self.metrics.stats.input_limit_closed += 1;
                         self.kill(id);
                     }
-                    self.sessions.note_buffers(id);
                 } else {
                     if self.tracking.is_active() {
                         self.limit_tracking();
@@ -126,6 +125,7 @@ impl Engine {
                 self.refuse(id, &fault, out);
             }
         }
+        self.sessions.note_buffers(id);
         let Some(session) = self.session_mut(id) else { return true };
         match session.reply_mode {
             ReplyMode::On => {}

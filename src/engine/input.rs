@@ -1,8 +1,8 @@
 //! Turns a session's input into commands, and buffers the input that cannot run yet.
 
 use super::output::STALL_BYTES;
-use super::{Engine, SessionId};
-use crate::memory::leaving;
+use super::{Engine, Session, SessionId};
+use crate::memory::{leaving, reserve_urgently, RESERVE};
 use crate::resp::{join, Args, Fault, Parsed, Reply};
 
 /// Bytes of buffered input that one session may process before the others get their turn.
@@ -34,13 +34,27 @@ impl Engine {
             self.receive_from_link(id, input);
             return self.finish();
         }
+        // Requests that wait for their turn run now if they hold much memory, which the new input may need.
+        let usage = if session.yields { self.memory.usage() } else { None };
+        let hoarded = usage.map_or(usize::MAX, |usage| usage.free() / 4);
+        let is_hoarding = |session: &&mut Session| session.yields && session.pending.capacity() > hoarded;
+        while let Some(session) = self.session_mut(id).filter(is_hoarding) {
+            session.yields = false;
+            self.go_on(id);
+        }
+        self.accept(id, input);
+        self.metrics.stats.bytes_in += input.len() as u64;
+        self.finish();
+    }
+
+    /// Runs or keeps a client's input.
+    fn accept(&mut self, id: SessionId, input: &[u8]) {
+        let Some(session) = self.session(id) else { return };
         if session.pending.is_empty() && !session.holds_input() && !session.stalled {
             self.take_in(id, input);
         } else if self.keep(id, input) {
             self.go_on(id);
         }
-        self.metrics.stats.bytes_in += input.len() as u64;
-        self.finish();
     }
 
     /// Runs what is whole of `input`, before which nothing is kept, and keeps the rest.
@@ -77,15 +91,20 @@ impl Engine {
             })
         };
         let size = length.max(needed);
-        if !(grow(self) || self.make_piece_for_input(held + more, size) && grow(self)) {
+        // A short request may use the allocator's reserve, so that reads and deletions work when memory is full.
+        let grow_urgently = |engine: &mut Self| {
+            let pending = engine.session_mut(id).map(|session| &mut session.pending);
+            pending.is_some_and(|pending| held + rest.len() <= RESERVE / 2 && reserve_urgently(pending, rest.len()))
+        };
+        if !(grow(self) || self.make_piece_for_input(held + more, size) && grow(self) || grow_urgently(self)) {
             return self.pass_over(id, rest);
         }
         let Some(session) = self.session_mut(id) else { return false };
         session.pending.extend_from_slice(rest);
         if session.unprocessed() > 64 << 10 {
-            self.sessions.note_buffers(id);
             self.bound_sessions();
         }
+        self.sessions.note_buffers(id);
         self.check_client_memory(id);
         self.session(id).is_some_and(|session| !session.killed)
     }
@@ -101,10 +120,21 @@ impl Engine {
         if !waits && session.parser.as_mut().is_some_and(|parser| parser.refuse(held)) {
             (session.pending, session.processed) = (Vec::new(), 0);
             self.take_in(id, rest);
+        } else if let Some(parsed) =
+            session.parser.as_mut().filter(|_| !waits).and_then(|parser| parser.refuse_after_parsed())
+        {
+            // Only the beginning of a length is left.
+            session.pending = session.pending[session.processed + parsed..].to_vec();
+            session.processed = 0;
+            let (line, rest) = rest.split_at(rest.len().min(64));
+            session.pending.extend_from_slice(line);
+            self.go_on(id);
+            self.accept(id, rest);
         } else {
             self.metrics.stats.input_limit_closed += 1;
             self.kill(id);
         }
+        self.sessions.note_buffers(id);
         false
     }
 
@@ -131,13 +161,14 @@ impl Engine {
                 // in small pieces would else have all of its input moved for each.
                 if done > pending.len() / 2 {
                     pending.drain(..done);
+                    pending.shrink_to((2 * pending.len()).max(64 << 10));
                 } else {
                     session.processed = done;
                 }
                 session.pending = pending;
-                self.sessions.note_buffers(id);
             }
         }
+        self.sessions.note_buffers(id);
     }
 
     /// Runs the whole requests at the start of `bytes`, up to the one with which they are `most` bytes; how many bytes they took.
@@ -146,10 +177,12 @@ impl Engine {
         let Some(session) = self.session_mut(id) else { return bytes.len() };
         let Some(mut parser) = session.parser.take() else { return bytes.len() };
         let mut out = session.take_output();
-        let mut at = 0;
+        let (mut at, mut made_room_for) = (0, 0);
+        parser.may_run_short = true;
         #[cfg(feature = "fast-paths")]
         let mut prefetched = 0;
         self.metrics.carry(true);
+        self.sessions.note_buffers(id);
         while let Some(session) = self.sessions.get_mut(id) {
             if session.holds_input() {
                 break;
@@ -169,7 +202,13 @@ impl Engine {
                 prefetched = at + prefetch(&mut self.keyspace, session.db, &bytes[at..]);
             }
             match parser.next(&bytes[at..], limits, trusted) {
-                Ok(Parsed::Incomplete) => break,
+                Ok(Parsed::Incomplete) => match parser.take_shortage() {
+                    0 => break,
+                    bytes
+                        if std::mem::replace(&mut made_room_for, bytes) != bytes
+                            && self.make_piece_for_input(bytes, parser.progress().0) => {}
+                    _ => at += parser.refuse_after_parsed().unwrap_or(0),
+                },
                 Ok(Parsed::Nothing(taken)) => {
                     at += taken;
                     if parser.has_refused() {

@@ -100,6 +100,7 @@ impl Engine {
             true => self.metrics.stats.replicated[1] += count as u64,
             false => self.metrics.stats.bytes_out += count as u64,
         }
+        self.sessions.note_buffers(id);
         self.check_output_limit(id);
         if follows {
             self.feed_snapshot(id);

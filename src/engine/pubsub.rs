@@ -463,15 +463,10 @@ impl Engine {
         let (channel, by_pattern) = (parts[parts.len() - 2], kind == Kind::Pattern);
         let may_receive = |&id: &SessionId| self.session(id).is_some_and(|one| one.may_receive(channel, by_pattern));
         let listeners: Vec<SessionId> = listeners.iter().copied().filter(may_receive).collect();
-        // The protocols differ in the first byte alone: the rest is written once.
-        let mut push = Vec::new();
-        let mut reply = Reply::new(&mut push, true);
-        reply.push(parts.len());
-        parts.iter().for_each(|part| reply.bulk(part));
         for &id in &listeners {
             self.write_to(id, |reply| {
-                reply.raw(if reply.resp3() { b">" } else { b"*" });
-                reply.raw(&push[1..]);
+                reply.push(parts.len());
+                parts.iter().for_each(|part| reply.bulk(part));
             });
         }
         listeners.len()

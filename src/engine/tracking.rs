@@ -527,6 +527,21 @@ fn trackinginfo(engine: &mut Engine, call: Call) -> Handled {
     Ok(Outcome::Done)
 }
 
+impl crate::memory::Relocate for TrackedKey {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        mover.bytes(&mut self.key);
+        mover.vector(&mut self.holders);
+    }
+}
+
+impl crate::memory::Relocate for TrackingTable {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        if cfg!(feature = "tracking") {
+            self.keys.relocate(mover);
+        }
+    }
+}
+
 #[cfg(test)]
 #[path = "tracking_tests.rs"]
 mod tests;

@@ -19,7 +19,7 @@ crate::commands! {
         since "1.2.0", cost "O(1)", flags [FAST LOADING NOSCRIPT STALE ALLOW_BUSY],
         args "",
         reply "ok",
-        marks [STATE KEEPS UNQUEUED NO_METHOD REPEATS HARMLESS],
+        marks [STATE UNQUEUED NO_METHOD REPEATS HARMLESS],
         run multi,
     }
     /// Runs the queued commands atomically, unless a watched key was modified.

@@ -129,12 +129,15 @@ pub struct Changes {
     /// About the memory that the pending records of evictions take. It does not count towards `maxmemory`: the records
     /// of a small key are larger than the key, so evicting for them would empty the database.
     pub eviction_bytes: usize,
+    /// Keys that were evicted. They count as unsaved changes, but not as changes of the running command.
+    pub evictions: u64,
 }
 
 impl Changes {
     /// Records that a key was evicted.
     pub(super) fn evicted(&mut self, db: usize, key: &[u8]) {
         let before = self.record_count();
+        self.evictions += 1;
         self.removal(db, key);
         self.notify(Class::EVICTED, "evicted", key, db);
         self.touch(db, key);

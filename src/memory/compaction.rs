@@ -33,6 +33,9 @@ pub unsafe trait Ground {
 
     /// Ends [`Ground::fence`]: what is free in the window can be had again.
     fn unfence(&self);
+
+    /// Moves the blocks of the allocator's own reserve out of the fenced window.
+    fn move_reserve(&self);
 }
 
 impl std::fmt::Debug for dyn Ground {
@@ -194,9 +197,13 @@ impl Map {
     /// Walks a heap that may grow by `ungrown` bytes. Returns `None` if there is no memory for the map.
     pub fn new(ground: &dyn Ground, ungrown: usize) -> Option<Map> {
         let extent = ground.extent();
-        let step = (extent.len() / PARTS).next_power_of_two().max(SHORTEST);
-        let count = extent.len().div_ceil(step);
-        let (mut parts, large) = (room_for(count)?, room_for(if PLANS_MOVES { LARGE_SHARE + 1 } else { 0 })?);
+        let large = room_for(if PLANS_MOVES { LARGE_SHARE + 1 } else { 0 })?;
+        // A heap without a hole for a fine map needs compaction the most.
+        let (step, count, mut parts) = [PARTS, PARTS / 4, PARTS / 16].into_iter().find_map(|most| {
+            let step = (extent.len() / most).next_power_of_two().max(SHORTEST);
+            let count = extent.len().div_ceil(step);
+            Some((step, count, room_for(count)?))
+        })?;
         parts.resize(count, Part::default());
         let mut map = Map { start: extent.start, shift: step.ilog2(), parts, large, ungrown };
         map.walk(ground);
@@ -333,6 +340,7 @@ impl<'m> Mover<'m> {
     /// Has all moved that lies in `window`, where nothing new is put until this is dropped.
     pub fn new(ground: &'m dyn Ground, window: Range<usize>) -> Self {
         ground.fence(window.clone());
+        ground.move_reserve();
         Mover { ground, window, moved: 0, is_stuck: false }
     }
 
@@ -402,6 +410,12 @@ impl<'m> Mover<'m> {
         let mut vector = Vec::from(std::mem::take(deque));
         self.vector(&mut vector);
         *deque = vector.into();
+    }
+
+    /// Moves the bytes of a string.
+    pub fn string(&mut self, string: &mut String) {
+        // SAFETY: the bytes stay the same.
+        self.vector(unsafe { string.as_mut_vec() });
     }
 
     /// Moves bytes in a box.

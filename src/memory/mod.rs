@@ -512,6 +512,19 @@ unsafe impl<H: Chunked> Ground for Counted<H> {
         self.fence[1].store(window.end, Relaxed);
     }
 
+    fn move_reserve(&self) {
+        for place in self.reserve.iter().filter(|place| self.is_fenced(place.load(Relaxed), BLOCK.size())) {
+            // SAFETY: the layout has a size. The old block was allocated with it, and no place names it afterwards.
+            unsafe {
+                let allocate = || self.heap.alloc(BLOCK);
+                let moved = self.beyond(allocate(), BLOCK, &allocate);
+                if !moved.is_null() {
+                    self.hold(place.swap(moved, Relaxed), BLOCK);
+                }
+            }
+        }
+    }
+
     fn unfence(&self) {
         self.fence(0..0);
         let mut next = self.held.swap(null_mut(), Relaxed);

@@ -7,10 +7,13 @@ use super::{certainly_fits, room_for, RESERVE};
 use std::cell::Cell;
 
 /// Many small blocks are probed as pieces of at least this size, because smaller holes may not suit them.
-const CHUNK: usize = RESERVE;
+const CHUNK: usize = 48 << 10;
+
+/// Allocations up to this size are probed together.
+const SMALL: usize = 16 << 10;
 
 /// Many small blocks are probed as at most this many pieces.
-const MAX_CHUNKS: usize = 64;
+const MAX_CHUNKS: usize = 128;
 
 /// Allocations of this total size come out of the allocator's reserve if necessary, and are not probed.
 pub const UNCHECKED: usize = RESERVE / 4;
@@ -38,7 +41,7 @@ impl Need {
 
     /// Adds one contiguous allocation.
     pub fn piece(&mut self, mut bytes: usize) -> &mut Self {
-        if bytes <= UNCHECKED {
+        if bytes <= SMALL {
             self.small += bytes;
             if self.small < CHUNK {
                 return self;
@@ -78,6 +81,19 @@ impl Need {
         self.stored = self.stored.saturating_add(other.stored);
         self.effect_bytes = self.effect_bytes.saturating_add(other.effect_bytes);
         self
+    }
+
+    /// The same allocations, with the small pieces merged into pieces of up to `bytes`.
+    pub fn merged(&self, bytes: usize) -> Need {
+        let (mut merged, mut sum) = (Need::default(), 0);
+        for piece in self.pieces() {
+            if piece > bytes.saturating_sub(sum) {
+                merged.piece(std::mem::take(&mut sum));
+            }
+            sum += piece;
+        }
+        merged.piece(sum);
+        merged
     }
 
     /// The contiguous pieces, largest first.
@@ -162,7 +178,7 @@ pub fn take_shortage(used: usize, reply: Option<usize>) -> Need {
             // A small sample says little, so the next attempt gets enough memory for a better one.
             let (done, total) = progress.filter(|_| held > UNCHECKED).unwrap_or((2, 3));
             let whole = held as u64 * total.max(done) as u64 / done as u64;
-            held = usize::try_from(whole + whole / 16).unwrap_or(usize::MAX).max(CHUNK);
+            held = usize::try_from(whole + whole / 16).unwrap_or(usize::MAX).max(RESERVE);
             need.stored = if progress.is_some() { held } else { 0 };
             need.piece(missed);
         }

@@ -140,6 +140,8 @@ fn one_large_allocation_cannot_take_the_place_of_a_deferred_reserve() {
 struct Full([usize; 64]);
 
 unsafe impl Ground for Full {
+    fn move_reserve(&self) {}
+
     fn extent(&self) -> Range<usize> {
         let range = self.0.as_ptr_range();
         range.start.expose_provenance()..range.end as usize

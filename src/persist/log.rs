@@ -198,6 +198,12 @@ impl Header {
     }
 }
 
+impl crate::memory::Relocate for LogBuffer {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        mover.vector(&mut self.units);
+    }
+}
+
 #[cfg(test)]
 #[path = "log_tests.rs"]
 mod tests;

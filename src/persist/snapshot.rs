@@ -73,6 +73,11 @@ pub(super) struct Plan {
 }
 
 impl Plan {
+    /// The memory of the chunk that is being encoded.
+    pub(super) fn buffer_bytes(&self) -> usize {
+        self.chunk.buffer_bytes()
+    }
+
     /// Decides what is to be written, and marks it as wanted.
     pub(super) fn new(space: &mut Keyspace, last: &Manifest, next: Manifest, layout: Layout) -> Self {
         let target = layout.target;
@@ -219,5 +224,11 @@ impl Plan {
     fn own(&self) -> impl Iterator<Item = &Chunk> {
         let number = self.manifest.snapshot;
         self.manifest.chunks.iter().filter(move |chunk| chunk.id.0 == number)
+    }
+}
+
+impl crate::memory::Relocate for Plan {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        self.chunk.relocate(mover);
     }
 }

@@ -597,11 +597,13 @@ impl Persistence {
         }
     }
 
-    /// The memory of the log that the store has not confirmed yet.
-    pub(crate) fn log_buffer_bytes(&self) -> usize {
+    /// The memory of the log and of the snapshot that the store has not confirmed yet.
+    pub(crate) fn buffer_bytes(&self) -> usize {
         let sent = if let Some(Step::Log { frame, .. }) = &self.step { Some(frame) } else { None };
         let frames: usize = self.frames.iter().chain(sent).map(|frame| frame.bytes.capacity()).sum();
-        frames + self.log.as_ref().map_or(0, LogBuffer::capacity)
+        let chunks: usize = self.chunks.iter().map(|(_, bytes)| bytes.capacity()).sum();
+        let encoding = self.plan.as_ref().map_or(0, |(plan, ..)| plan.buffer_bytes());
+        frames + chunks + encoding + self.log.as_ref().map_or(0, LogBuffer::capacity)
     }
 
     /// Size of snapshot and log, of the snapshot alone, and bytes that wait, for INFO.
@@ -646,5 +648,23 @@ impl Persistence {
              writes if RDB snapshotting fails (stop-writes-on-bgsave-error option). Please check the Redis logs for \
              details about the RDB error.",
         ))
+    }
+}
+
+impl crate::memory::Relocate for Persistence {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        let sent = if let Some(Step::Log { frame, .. }) = &mut self.step { Some(frame) } else { None };
+        self.frames.iter_mut().chain(sent).for_each(|frame| mover.vector(&mut frame.bytes));
+        self.chunks.iter_mut().for_each(|(_, bytes)| mover.vector(bytes));
+        self.log.iter_mut().for_each(|log| log.relocate(mover));
+        self.plan.iter_mut().for_each(|(plan, ..)| plan.relocate(mover));
+        self.on_demand.as_mut().into_iter().for_each(|state| state.journal.relocate(mover));
+        self.chunks.iter_mut().for_each(|(name, _)| mover.string(name));
+        self.deletes.iter_mut().for_each(|name| mover.string(name));
+        mover.vector(&mut self.frames);
+        mover.vector(&mut self.chunks);
+        mover.vector(&mut self.deletes);
+        mover.vector(&mut self.segments);
+        mover.vector(&mut self.manifest.chunks);
     }
 }

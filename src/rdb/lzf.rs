@@ -71,6 +71,11 @@ fn put_copy(out: &mut Vec<u8>, back: usize, length: usize) {
 }
 
 impl Compressor {
+    /// The memory of its table.
+    pub fn heap_bytes(&self) -> usize {
+        self.places.capacity() * size_of::<u32>()
+    }
+
     /// Appends `input` compressed to `out`; false, and nothing appended, when that would not save at least four
     /// bytes, or memory has no room for the table. O(input).
     pub fn compress(&mut self, input: &[u8], out: &mut Vec<u8>) -> bool {
@@ -339,6 +344,12 @@ fn measure(input: &[u8]) -> Option<u64> {
         at += step.size;
     }
     Some(length)
+}
+
+impl crate::memory::Relocate for Compressor {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        mover.vector(&mut self.places);
+    }
 }
 
 #[cfg(test)]

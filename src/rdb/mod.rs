@@ -114,6 +114,20 @@ thread_local! {
     static DUMPS: RefCell<Writer> = RefCell::default();
 }
 
+/// The memory that DUMP keeps for its compressor.
+pub fn compressor_bytes() -> usize {
+    if cfg!(feature = "dump") {
+        DUMPS.with_borrow(Writer::heap_bytes)
+    } else {
+        0
+    }
+}
+
+/// Lets compaction move the table of DUMP's compressor.
+pub fn relocate_compressor(mover: &mut crate::memory::Mover) {
+    DUMPS.with_borrow_mut(|writer| crate::memory::Relocate::relocate(writer, mover));
+}
+
 /// The payload DUMP answers for `value`. O(bytes of the value).
 pub fn dump(value: ValueRef) -> Vec<u8> {
     DUMPS.with_borrow_mut(|writer| {

@@ -50,6 +50,11 @@ impl Writer {
         &mut self.out
     }
 
+    /// The memory of its buffer and of its compressor.
+    pub fn heap_bytes(&self) -> usize {
+        self.out.capacity() + self.compressor.heap_bytes()
+    }
+
     /// What was written.
     pub fn bytes(&self) -> &[u8] {
         &self.out
@@ -181,5 +186,12 @@ impl Writer {
             #[cfg(feature = "json")]
             ValueRef::Json(_) => types::MODULE_2,
         });
+    }
+}
+
+impl crate::memory::Relocate for Writer {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        mover.vector(&mut self.out);
+        self.compressor.relocate(mover);
     }
 }

@@ -361,7 +361,6 @@ impl<'a> Reply<'a> {
     }
 
     /// Makes a bulk string of the bytes that were written since the mark. O(those bytes).
-    #[cfg(any(feature = "json", feature = "dump"))]
     pub fn fill_bulk(&mut self, mark: Mark) {
         let length = self.out.len() - mark.0;
         self.fill(mark, b'$', length as i64);

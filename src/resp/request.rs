@@ -2,6 +2,8 @@
 //! is not whole yet keeps its progress, so a client that sends byte by byte costs no more than its bytes; no
 //! announced length reserves memory.
 
+use crate::memory::sparing;
+
 /// A piece of the request's bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(C)]
@@ -129,6 +131,10 @@ pub struct Parser {
     refused: Option<usize>,
     /// A request was passed over since [`Parser::has_refused`] was last asked.
     has_refused: bool,
+    /// Whether the caller asks for [`Parser::take_shortage`]. Otherwise running out of memory is fatal.
+    pub may_run_short: bool,
+    /// The size of the list of arguments that did not fit in memory, or 0.
+    shortage: usize,
 }
 
 impl Parser {
@@ -189,6 +195,9 @@ impl Parser {
                 self.needed = end + 2;
                 return Ok(self.pause(at, missing));
             }
+            if self.spans.len() == self.spans.capacity() && !self.grow_spans(missing) {
+                return Ok(self.pause(at, missing));
+            }
             self.spans.push(Span { start: start as u32, len: length as u32 });
             at = end + 2;
             missing -= 1;
@@ -211,8 +220,33 @@ impl Parser {
         if can {
             self.refused = Some(self.needed - held);
             self.missing = self.missing.map(|missing| missing - 1);
+            (self.spans, self.at, self.needed) = (Vec::new(), 0, 0);
         }
         can
+    }
+
+    /// Makes room for more arguments, of which `missing` are still to come.
+    #[cold]
+    fn grow_spans(&mut self, missing: usize) -> bool {
+        let more = missing.min(self.spans.len());
+        if !self.may_run_short || self.spans.len() < 1024 || sparing(|| self.spans.try_reserve_exact(more)).is_ok() {
+            return true;
+        }
+        (self.shortage, self.needed) = ((self.spans.len() + more) * size_of::<Span>(), 0);
+        false
+    }
+
+    /// The bytes that were lacking if the last request was reported as incomplete for lack of memory, or 0.
+    pub fn take_shortage(&mut self) -> usize {
+        std::mem::take(&mut self.shortage)
+    }
+
+    /// Refuses the current request between two arguments. Returns the number of its bytes that the caller must drop
+    /// before it continues, or `None` if no request has begun.
+    pub fn refuse_after_parsed(&mut self) -> Option<usize> {
+        self.missing?;
+        (self.refused, self.spans, self.searched, self.needed) = (Some(0), Vec::new(), 0, 0);
+        Some(std::mem::take(&mut self.at))
     }
 
     /// Whether a request was passed over that is to be answered now.
@@ -408,6 +442,12 @@ pub fn split_inline(line: &[u8], bytes: &mut Vec<u8>, spans: &mut Vec<Span>) -> 
             }
         }
         spans.push(Span { start: start as u32, len: (bytes.len() - start) as u32 });
+    }
+}
+
+impl crate::memory::Relocate for Parser {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        mover.vector(&mut self.spans);
     }
 }
 

@@ -42,6 +42,11 @@ impl<K: Ord, V> OrderedMap<K, V> {
         self.entries.is_empty()
     }
 
+    /// Lets compaction move the list of entries, but not what they own.
+    pub fn relocate_entries(&mut self, mover: &mut crate::memory::Mover) {
+        mover.vector(&mut self.entries);
+    }
+
     /// Bytes that its table takes, without what keys and values own.
     pub fn heap_bytes(&self) -> usize {
         allocated(self.entries.capacity() * size_of::<(K, V)>())

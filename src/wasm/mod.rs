@@ -341,6 +341,7 @@ unsafe fn enter<'a>(door: *mut u8, now: f64) -> &'a mut Inner {
         inner.reply = Vec::with_capacity(4096);
     }
     inner.reply.clear();
+    inner.engine.memory.set_host_buffers(inner.reply.capacity() + inner.spans.capacity() * size_of::<Span>());
     inner
 }
 
@@ -361,19 +362,8 @@ pub unsafe extern "C" fn door_request(door: *mut u8, length: usize) -> *mut u8 {
         inner.request.resize(head + REQUEST, 0);
     }
     let held = inner.request.len() - head;
-    if held < length {
-        let Inner { engine, request, .. } = inner;
-        let mut grow = || leaving(length - held, || request.try_reserve_exact(length - held).ok()).is_some();
-        if !(grow() || engine.make_piece_for_request(head + length) && grow()) {
-            return std::ptr::null_mut();
-        }
-        // `resize` writes one byte at a time when optimized for size.
-        // SAFETY: the capacity was reserved above, and the new bytes are initialized before they count.
-        unsafe {
-            inner.request.as_mut_ptr().add(head + held).write_bytes(0, length - held);
-            inner.request.set_len(head + length);
-        }
-    } else if held > 8 * REQUEST && length <= REQUEST {
+    if held > 8 * REQUEST && (length <= REQUEST || length > held) {
+        // The contents are not needed any more. A buffer that is too small would be in the way of its successor.
         inner.request.truncate(head + REQUEST);
         // Shrunk in place, it would split the large free chunk that the next large value needs.
         match room_for(head + REQUEST) {
@@ -382,6 +372,22 @@ pub unsafe extern "C" fn door_request(door: *mut u8, length: usize) -> *mut u8 {
                 inner.request = moved;
             }
             None => inner.request.shrink_to_fit(),
+        }
+        inner.engine.memory.pin(&inner.request);
+    }
+    let held = inner.request.len() - head;
+    if held < length {
+        let Inner { engine, request, .. } = inner;
+        let mut grow = || leaving(length - held, || request.try_reserve_exact(length - held).ok()).is_some();
+        if !(grow() || engine.make_piece_for_request(head + length) && grow()) {
+            inner.lane.shared.base = inner.request.as_ptr() as u32;
+            return std::ptr::null_mut();
+        }
+        // `resize` writes one byte at a time when optimized for size.
+        // SAFETY: the capacity was reserved above, and the new bytes are initialized before they count.
+        unsafe {
+            inner.request.as_mut_ptr().add(head + held).write_bytes(0, length - held);
+            inner.request.set_len(head + length);
         }
     }
     inner.engine.memory.pin(&inner.request);
@@ -398,7 +404,10 @@ pub unsafe extern "C" fn door_spans(door: *mut u8, count: usize) -> *mut Span {
     let inner = unsafe { at(door) };
     if inner.spans.len() < count {
         let more = count - inner.spans.len();
-        if leaving(more * size_of::<Span>(), || inner.spans.try_reserve_exact(more).ok()).is_none() {
+        let Inner { engine, spans, .. } = inner;
+        let bytes = count.saturating_mul(size_of::<Span>());
+        let mut grow = || leaving(bytes, || spans.try_reserve_exact(more).ok()).is_some();
+        if !(grow() || engine.make_piece_for_request(bytes) && grow()) {
             return std::ptr::null_mut();
         }
         inner.spans.resize(count, Span { start: 0, len: 0 });

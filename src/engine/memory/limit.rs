@@ -45,8 +45,8 @@ const MIN_BULK: usize = 16 << 10;
 /// Bytes from which on keys are not chosen one after the other.
 pub(super) const MANY: usize = 256 << 10;
 
-/// Buffers up to this size are part of the fixed overhead, and count towards `maxmemory`.
-const BUFFER: usize = 128 << 10;
+/// The memory that buffers keep between commands.
+const ORDINARY_BUFFERS: usize = 320 << 10;
 
 /// Keys that are looked at in one step of eviction, beyond the few that are drawn.
 const LOOKED: usize = 32;
@@ -73,6 +73,9 @@ pub struct Memory {
     /// The capacity of the buffers that are taken out of a session while its commands run.
     pub(in crate::engine) input_in_use: usize,
     pub(in crate::engine) output_in_use: usize,
+    host_buffers: usize,
+    /// The count of changes when memory was last found within its limit, or `None` while a write is admitted.
+    settled_changes: Option<u64>,
     /// The size of the request that is being admitted.
     admitting: usize,
     /// The number of commands that had run before the last large one.
@@ -118,6 +121,8 @@ impl Default for Memory {
             left_over: 0,
             input_in_use: 0,
             output_in_use: 0,
+            host_buffers: 0,
+            settled_changes: None,
             admitting: 0,
             last_large: 0,
             over_since: None,
@@ -157,10 +162,15 @@ impl Memory {
         (source().used + self.unloaded).saturating_add(incoming).saturating_sub(self.limit).saturating_sub(not_counted)
     }
 
-    /// The memory of the large buffers that the running command's request and earlier replies are in.
+    /// The memory of the buffers that the running command's request and earlier replies are in.
     fn buffers_in_use(&self) -> usize {
-        let large = |bytes: usize| if bytes > BUFFER { bytes } else { 0 };
-        (large(self.pinned.len()) + large(self.input_in_use)).max(self.admitting) + large(self.output_in_use)
+        (self.pinned.len() + self.input_in_use).max(self.admitting) + self.output_in_use + self.host_buffers
+    }
+
+    /// Records the memory of the host's buffers for replies and for the positions of arguments.
+    #[inline]
+    pub fn set_host_buffers(&mut self, bytes: usize) {
+        self.host_buffers = bytes;
     }
 
     /// Whether the allocator is at its end.
@@ -246,20 +256,28 @@ impl Engine {
     }
 
     /// Bytes that do not count towards `maxmemory`. Eviction would add to some: effects, the log, the copies for snapshots
-    /// and the output for replicas. The others are temporary: large requests and replies, and the values of scripts.
+    /// and the output for replicas. The others are temporary: requests, replies and the values of scripts.
     pub(super) fn not_counted(&self) -> usize {
         let journal = self.persist.on_demand.as_ref().map_or(0, |state| state.journal.heap_bytes());
         let records = journal + self.keyspace.eviction.log.heap_bytes() + self.keyspace.changes.eviction_bytes;
-        let effects = self.effects.bytes() + self.persist.log_buffer_bytes();
         let copies = self.keyspace.tracker.held() + self.replication.follower_bytes(&self.sessions);
-        let temporary = self.memory.buffers_in_use() + self.sessions.large_buffer_bytes() + self.scripts.heap_bytes();
-        records + effects + copies + temporary
+        let buffers = self.memory.buffers_in_use() + self.sessions.buffer_bytes();
+        let temporary =
+            [buffers, self.persist.buffer_bytes(), self.scripts.heap_bytes(), crate::rdb::compressor_bytes()];
+        // After a write, buffers of an ordinary size count, so that `used_memory` stays within the limit.
+        // Reads alone never cause eviction through their buffers.
+        let has_written = self.memory.settled_changes != Some(self.persist.changes);
+        let temporary: usize = temporary.iter().filter(|&&bytes| !has_written || bytes > ORDINARY_BUFFERS).sum();
+        self.effects.bytes() + records + copies + temporary
     }
 
     /// By how much memory is over its limit, and since when that is so.
     fn excess(&mut self) -> usize {
         let excess = self.excess_after(0);
         let now = self.keyspace.now_us();
+        if excess == 0 {
+            self.memory.settled_changes = Some(self.persist.changes);
+        }
         if excess > 0 {
             self.memory.over_since.get_or_insert(now);
         } else if let Some(since) = self.memory.over_since.take() {
@@ -273,7 +291,6 @@ impl Engine {
         if self.memory.excess(0, incoming) == 0 || self.leaves_eviction() {
             return 0;
         }
-        self.sessions.forget_small_buffers();
         self.memory.excess(self.not_counted(), incoming)
     }
 
@@ -337,6 +354,9 @@ impl Engine {
             incoming = growing.map(|(_, args)| args.size()).sum();
             grows = incoming > 0;
         });
+        if grows {
+            self.memory.settled_changes = None;
+        }
         // Asking what eviction can free for each queued command would take quadratic time.
         let checked = if is_queued && !self.may_evict() { queued + incoming } else { incoming };
         if grows && checked > LARGE && !self.can_hold(checked) {
@@ -351,7 +371,7 @@ impl Engine {
         let fits = match executes {
             _ if room == Room::None && grows => false,
             Some(()) => !grows || self.is_room_to_execute(id),
-            None if is_queued => self.is_room_to_queue(id, args, queued),
+            None if is_queued => self.is_room_to_queue(id, command, args, queued),
             None => self.is_room_for(id, command, args),
         };
         if fits && is_large_write && self.may_evict() && self.excess_after(incoming) > 0 {

@@ -28,6 +28,22 @@ const LONG: usize = 256 << 10;
 /// Windows that are tried where something in one cannot be moved.
 const TRIES: usize = 8;
 
+/// The parts of the engine whose allocations can move.
+pub(super) struct Owners<'e> {
+    pub(super) keyspace: &'e mut Keyspace,
+    pub(super) others: [&'e mut dyn Relocate; 5],
+}
+
+impl Relocate for Owners<'_> {
+    fn relocate(&mut self, mover: &mut Mover) {
+        // Large blocks go first, while there are still large holes.
+        self.others.iter_mut().for_each(|owner| owner.relocate(mover));
+        #[cfg(feature = "dump")]
+        crate::rdb::relocate_compressor(mover);
+        self.keyspace.relocate(mover);
+    }
+}
+
 /// Counters for INFO.
 #[derive(Clone, Copy, Debug, Default)]
 pub(in crate::engine) struct Moves {
@@ -76,13 +92,13 @@ impl Memory {
     }
 
     /// Moves what is in the way of `bytes` in one piece; whether they can be had then.
-    fn clear(&mut self, keyspace: &mut Keyspace, ground: &'static dyn Ground, bytes: usize) -> bool {
+    fn clear(&mut self, owners: &mut Owners, ground: &'static dyn Ground, bytes: usize) -> bool {
         let usage = self.usage().unwrap_or_default();
         take_all(usage.limit.saturating_sub(usage.total));
         if has_piece(bytes) {
             return true;
         }
-        if bytes < usage.heap / STRETCH_SHARE && self.clear_some_stretch(keyspace, ground, bytes) {
+        if bytes < usage.heap / STRETCH_SHARE && self.clear_some_stretch(owners.keyspace, ground, bytes) {
             return true;
         }
         let ungrown = self.usage().map_or(0, |usage| usage.limit.saturating_sub(usage.total));
@@ -92,7 +108,7 @@ impl Memory {
             let window = map.window(bytes.max(usage.heap / SHARE)).or_else(|| map.window(bytes));
             let Some(window) = window else { break };
             let mut mover = Mover::new(ground, window.clone());
-            keyspace.relocate(&mut mover);
+            owners.relocate(&mut mover);
             map.relocate(&mut mover);
             self.moves.blocks += mover.moved;
             drop(mover);
@@ -105,17 +121,24 @@ impl Memory {
     }
 
     /// Compacts until all pieces of a need fit at once, and returns whether they do. It evicts nothing.
-    pub(super) fn compact_for(&mut self, need: &Need, keyspace: &mut Keyspace) -> bool {
+    /// `is_last_resort` says that no eviction can follow. Such a request may be repeated often, so a failure is remembered.
+    pub(super) fn compact_for(&mut self, need: &Need, owners: &mut Owners, is_last_resort: bool) -> bool {
         let (total, free) = (need.total(), self.free_bytes());
         if total <= UNCHECKED && need.stored > 0 {
             return true;
         }
         let has_failed = |(then, least): (usize, usize)| total >= least && free < then + then / 16 + RESERVE / 4;
-        let ground = self.ground.filter(|_| !self.in_vain.is_some_and(has_failed));
-        let fits = need.probe(&mut |bytes| {
+        let ground = self.ground.filter(|_| !is_last_resort || !self.in_vain.is_some_and(has_failed));
+        let heap = self.usage().map_or(0, |usage| usage.heap);
+        let mut make_room = |bytes: usize| {
             let bytes = bytes.max(UNCHECKED);
-            ground.is_some_and(|ground| self.free_bytes() > bytes && self.clear(keyspace, ground, bytes))
-        });
+            ground.is_some_and(|ground| self.free_bytes() > bytes && self.clear(owners, ground, bytes))
+        };
+        // The pieces that a probe holds cannot move, so a few large ones are less in the way than many small ones.
+        let merged = need.merged(heap / SHARE);
+        let fits = need.probe(&mut |_| false)
+            || merged.pieces().count() < need.pieces().count() && merged.probe(&mut make_room)
+            || need.probe(&mut make_room);
         if ground.is_some() {
             self.moves.misses += u64::from(!fits);
             self.in_vain = (!fits).then_some((free, total));

@@ -134,9 +134,11 @@ impl Engine {
     }
 
     /// Whether there is memory to add a command to a transaction that has `queued` bytes.
-    pub(super) fn is_room_to_queue(&mut self, id: SessionId, args: Args, queued: usize) -> bool {
+    pub(super) fn is_room_to_queue(&mut self, id: SessionId, command: Command, args: Args, queued: usize) -> bool {
         let Some(usage) = self.memory.usage() else { return true };
-        let mut need = Need::storing(args.size());
+        // A short transaction that only reads or deletes must work when memory is full.
+        let is_harmless = !command.needs.keeps && queued + args.size() <= LARGE;
+        let mut need = Need::storing(if is_harmless { 0 } else { args.size() });
         // The list of commands doubles.
         let list = self.session(id).and_then(|session| session.transaction.as_ref()).map_or(0, |queue| queue.growth());
         need.piece(args.size()).piece(LISTED * args.len()).piece(list);

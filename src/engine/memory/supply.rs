@@ -4,6 +4,7 @@
 //! gone. It stops as soon as the need fits, and never takes much more than twice the need.
 
 use super::limit::{Memory, MANY};
+use super::piece::Owners;
 use crate::commands::spec::flags;
 use crate::commands::{Room, Size};
 use crate::engine::effects::EffectStream;
@@ -12,8 +13,8 @@ use crate::engine::table::Command;
 use crate::engine::Engine;
 use crate::keyspace::{Entry, Keyspace, SEGMENTS};
 use crate::memory::{
-    is_margin_waived, largest_element, note_shortage, promise, promised, reset_largest_element, Need, Usage, RESERVE,
-    UNCHECKED,
+    is_margin_waived, largest_element, note_shortage, promise, promised, reset_largest_element, Need, Relocate, Usage,
+    RESERVE, UNCHECKED,
 };
 use crate::persist::Persistence;
 use crate::resp::{Args, Fault};
@@ -180,17 +181,28 @@ impl Engine {
     #[cold]
     pub fn make_piece_for_request(&mut self, bytes: usize) -> bool {
         let is_huge = self.memory.usage().is_some_and(|usage| bytes > usage.limit / 8);
-        is_huge && self.make_piece_for_input(bytes.saturating_mul(2), bytes) || self.make_piece_for_input(bytes, bytes)
+        if is_huge && self.is_worth_evicting(bytes) {
+            // Both pieces are needed. Joining them is optional, and not worth more eviction.
+            self.provide(Need::default().piece(bytes).piece(bytes), Eviction::Any);
+        }
+        is_huge
+            && self.provide(Need::default().piece(bytes.saturating_mul(2).saturating_add(RESERVE / 2)), Eviction::None)
+            || self.make_piece_for_input(bytes, bytes)
+    }
+
+    /// Whether eviction would let a write of `size` bytes be stored.
+    fn is_worth_evicting(&mut self, size: usize) -> bool {
+        let mut write = Need::storing(size);
+        (0..self.copies_of_request()).for_each(|_| _ = write.piece(size));
+        self.keyspace.spare(Vec::new());
+        size <= UNCHECKED || self.evicts() && self.could_provide(&write, Eviction::Any)
     }
 
     /// Makes room for a buffer of `bytes` that receives a request of `size` bytes. It evicts only if a write of that
     /// size could then be stored.
     #[cold]
     pub(in crate::engine) fn make_piece_for_input(&mut self, bytes: usize, size: usize) -> bool {
-        let mut write = Need::storing(size);
-        (0..self.copies_of_request()).for_each(|_| _ = write.piece(size));
-        let is_worthwhile = size <= UNCHECKED || self.evicts() && self.could_provide(&write, Eviction::Any);
-        let eviction = if is_worthwhile { Eviction::Any } else { Eviction::None };
+        let eviction = if self.is_worth_evicting(size) { Eviction::Any } else { Eviction::None };
         self.provide(Need::default().piece(bytes.saturating_add(RESERVE / 2)), eviction)
     }
 
@@ -242,7 +254,10 @@ impl Engine {
                     extra = max_extra;
                 }
             }
-            if self.memory.compact_for(need, &mut self.keyspace) {
+            let others: [&mut dyn Relocate; 5] =
+                [&mut self.persist, &mut self.replication, &mut self.sessions, &mut self.metrics, &mut self.tracking];
+            let owners = &mut Owners { keyspace: &mut self.keyspace, others };
+            if self.memory.compact_for(need, owners, matches!(eviction, Eviction::None)) {
                 return true;
             }
             // Another attempt can only succeed with more free memory than this one had.

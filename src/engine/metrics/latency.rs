@@ -369,6 +369,12 @@ impl Metrics {
     }
 }
 
+impl crate::memory::Relocate for Latency {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        self.histograms.relocate_entries(mover);
+    }
+}
+
 #[cfg(test)]
 #[path = "latency_tests.rs"]
 mod tests;

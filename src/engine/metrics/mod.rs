@@ -200,3 +200,17 @@ pub(super) fn human(bytes: u64) -> String {
         Some(power) => format!("{}{}", Fixed(bytes as f64 / (1u64 << (10 * power)) as f64, 2), units[power - 1]),
     }
 }
+
+impl crate::memory::Relocate for Metrics {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        mover.vector(&mut self.command_stats);
+        if self.error_stats.iter().any(|(code, _)| mover.is_near(code.as_ptr())) {
+            self.error_stats = self.error_stats.clone();
+        }
+        self.error_stats.relocate_entries(mover);
+        if cfg!(feature = "monitoring") {
+            self.slowlog.relocate(mover);
+            self.latency.relocate(mover);
+        }
+    }
+}

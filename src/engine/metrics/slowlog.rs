@@ -348,6 +348,20 @@ fn reset(engine: &mut Engine, mut call: Call) -> Handled {
     Ok(Outcome::Done)
 }
 
+impl crate::memory::Relocate for Slowlog {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        for entry in &mut self.entries {
+            entry.args.iter_mut().for_each(|arg| mover.vector(arg));
+            mover.vector(&mut entry.args);
+            mover.string(&mut entry.address);
+            mover.vector(&mut entry.name);
+        }
+        mover.deque(&mut self.entries);
+        mover.vector(&mut self.shared.counts);
+        mover.vector(&mut self.shared.commands);
+    }
+}
+
 #[cfg(test)]
 #[path = "slowlog_tests.rs"]
 pub(super) mod tests;

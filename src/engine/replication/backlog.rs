@@ -76,6 +76,12 @@ impl Backlog {
     }
 }
 
+impl crate::memory::Relocate for Backlog {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        mover.vector(&mut self.ring);
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -466,3 +466,10 @@ mod simulation;
 mod tests;
 #[cfg(test)]
 mod turns_tests;
+
+impl crate::memory::Relocate for Replication {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        self.backlog.iter_mut().for_each(|backlog| backlog.relocate(mover));
+        self.writer().into_iter().for_each(|writer| writer.relocate(mover));
+    }
+}

@@ -113,6 +113,12 @@ impl EffectReader for StreamWriter {
     }
 }
 
+impl crate::memory::Relocate for StreamWriter {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        mover.vector(&mut self.bytes);
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

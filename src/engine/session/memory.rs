@@ -5,9 +5,6 @@ use super::Session;
 /// Approximate bytes that a watched key, a subscription or a tracked prefix takes in addition to its name.
 const REGISTRATION_OVERHEAD: usize = 96;
 
-/// The capacity that a session keeps for its next request and its next reply.
-const IDLE_BUFFERS: usize = 128 << 10;
-
 /// The bytes that watching or subscribing to a name takes. The session and the engine's index each hold a copy.
 pub(in crate::engine) fn registration_bytes(name: &[u8]) -> usize {
     2 * name.len() + REGISTRATION_OVERHEAD
@@ -35,16 +32,10 @@ impl Session {
         size_of::<Session>() + self.pending.capacity() + self.out.capacity() + waiting + queued + registered + names
     }
 
-    /// The memory of its input, output and transaction, or 0 if that is no more than an idle session may have.
-    /// The output of a replica is accounted for by replication.
-    pub(super) fn large_buffer_bytes(&self) -> usize {
+    /// The memory of its input, output and transaction. The output of a replica is accounted for by replication.
+    pub(super) fn buffer_bytes(&self) -> usize {
         let queued = self.transaction.as_ref().map_or(0, |transaction| transaction.heap_bytes());
-        let bytes = self.pending.capacity() + queued + if self.follower.is_some() { 0 } else { self.out.capacity() };
-        if bytes > IDLE_BUFFERS {
-            bytes
-        } else {
-            0
-        }
+        self.pending.capacity() + queued + if self.follower.is_some() { 0 } else { self.out.capacity() }
     }
 
     /// Bytes that the client costs, including output that waits in the host or for the end of a full synchronization.

@@ -107,8 +107,8 @@ pub struct Session {
     pub(crate) subscribed_bytes: usize,
     /// Its share of the running total for `maxmemory-clients`.
     counted_bytes: usize,
-    /// Whether [`Sessions`] lists it as having large buffers.
-    has_large_buffers: bool,
+    /// Its share of [`Sessions::buffer_bytes`].
+    noted_buffer_bytes: usize,
     /// Subscribed channels, patterns, shard channels.
     pub(crate) channels: OrderedSet<Box<[u8]>>,
     pub(crate) patterns: OrderedSet<Box<[u8]>>,
@@ -195,7 +195,7 @@ impl Session {
             watched_bytes: 0,
             subscribed_bytes: 0,
             counted_bytes: 0,
-            has_large_buffers: false,
+            noted_buffer_bytes: 0,
             channels: OrderedSet::new(),
             patterns: OrderedSet::new(),
             shard_channels: OrderedSet::new(),

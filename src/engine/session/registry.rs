@@ -24,8 +24,8 @@ pub struct Sessions {
     yielded: VecDeque<SessionId>,
     /// Sessions that the host must write to, connect or close.
     listed: VecDeque<SessionId>,
-    /// Sessions that may have large buffers, which do not count towards `maxmemory`.
-    with_large_buffers: Vec<SessionId>,
+    /// The sum of every session's `noted_buffer_bytes`.
+    buffer_bytes: usize,
     /// When the next sweep is due, in milliseconds since 1970. `i64::MAX` if none is needed.
     next_sweep: i64,
     /// The sum of every session's `counted_bytes`, and the value of `maxmemory-clients` at the last full count.
@@ -47,7 +47,7 @@ impl Sessions {
             resumable: VecDeque::new(),
             yielded: VecDeque::new(),
             listed: VecDeque::new(),
-            with_large_buffers: Vec::new(),
+            buffer_bytes: 0,
             next_sweep: i64::MAX,
             counted_bytes: 0,
             counted_for: usize::MAX,
@@ -108,7 +108,7 @@ impl Sessions {
         let Some(session) = self.slots.get_mut(id as usize).and_then(Option::take) else { return };
         self.connections -= !(session.internal || session.refused) as usize;
         self.counted_bytes -= session.counted_bytes;
-        self.with_large_buffers.retain(|&other| other != id);
+        self.buffer_bytes -= session.noted_buffer_bytes;
         for queue in [&mut self.resumable, &mut self.yielded, &mut self.listed] {
             queue.retain(|&other| other != id);
         }
@@ -158,28 +158,17 @@ impl Sessions {
         self.note_buffers(id);
     }
 
-    /// Must be called after a session's input, output or transaction has grown.
+    /// Must be called after a session's input, output or transaction has grown or shrunk.
     pub(in crate::engine) fn note_buffers(&mut self, id: SessionId) {
-        let Some(session) = self.get_mut(id).filter(|session| session.large_buffer_bytes() > 0) else { return };
-        if !std::mem::replace(&mut session.has_large_buffers, true) {
-            self.with_large_buffers.push(id);
-        }
+        let Some(session) = self.get_mut(id) else { return };
+        let bytes = session.buffer_bytes();
+        let before = std::mem::replace(&mut session.noted_buffer_bytes, bytes);
+        self.buffer_bytes = self.buffer_bytes - before + bytes;
     }
 
-    /// The memory of the large buffers of all sessions. O(sessions that have such buffers).
-    pub(in crate::engine) fn large_buffer_bytes(&self) -> usize {
-        self.with_large_buffers.iter().filter_map(|&id| self.get(id)).map(Session::large_buffer_bytes).sum()
-    }
-
-    /// Stops tracking the sessions whose buffers are small again.
-    pub(in crate::engine) fn forget_small_buffers(&mut self) {
-        let slots = &mut self.slots;
-        self.with_large_buffers.retain(|&id| {
-            slots[id as usize].as_deref_mut().is_some_and(|session| {
-                session.has_large_buffers = session.large_buffer_bytes() > 0;
-                session.has_large_buffers
-            })
-        });
+    /// The memory of the requests, replies and transactions of all sessions. O(1).
+    pub(in crate::engine) fn buffer_bytes(&self) -> usize {
+        self.buffer_bytes
     }
 
     /// Takes the next session that the host must attend to.
@@ -433,5 +422,29 @@ impl Sessions {
     /// When [`Sessions::sweep`] is due.
     pub(in crate::engine) fn next_sweep(&self) -> Option<i64> {
         (self.next_sweep != i64::MAX).then_some(self.next_sweep)
+    }
+}
+
+impl crate::memory::Relocate for Sessions {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        mover.vector(&mut self.slots);
+        mover.deque(&mut self.listed);
+        for session in self.slots.iter_mut().flatten() {
+            mover.boxed(session);
+            mover.string(&mut session.address);
+            mover.string(&mut session.local_address);
+            for name in [&mut session.name, &mut session.library.0, &mut session.library.1] {
+                mover.vector(name);
+            }
+            if let Some(parser) = &mut session.parser {
+                mover.boxed(parser);
+                parser.relocate(mover);
+            }
+            mover.vector(&mut session.out);
+            mover.vector(&mut session.pending);
+            for (_, args) in session.transaction.iter_mut().flat_map(|transaction| &mut transaction.queue) {
+                args.relocate(mover);
+            }
+        }
     }
 }

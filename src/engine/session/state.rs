@@ -26,8 +26,9 @@ impl KeptArgs {
         Self::of(args.iter_from(0))
     }
 
-    pub(crate) fn of<'a>(args: impl ExactSizeIterator<Item = &'a [u8]>) -> Self {
-        let mut kept = KeptArgs { bytes: Vec::new(), spans: Vec::with_capacity(args.len()) };
+    pub(crate) fn of<'a>(args: impl ExactSizeIterator<Item = &'a [u8]> + Clone) -> Self {
+        let bytes = Vec::with_capacity(args.clone().map(<[u8]>::len).sum());
+        let mut kept = KeptArgs { bytes, spans: Vec::with_capacity(args.len()) };
         for arg in args {
             kept.spans.push(Span { start: kept.bytes.len() as u32, len: arg.len() as u32 });
             kept.bytes.extend_from_slice(arg);
@@ -41,6 +42,13 @@ impl KeptArgs {
 
     pub(crate) fn size(&self) -> usize {
         self.bytes.len()
+    }
+}
+
+impl crate::memory::Relocate for KeptArgs {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        mover.vector(&mut self.bytes);
+        mover.vector(&mut self.spans);
     }
 }
 

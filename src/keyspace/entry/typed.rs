@@ -102,7 +102,6 @@ typed! {
     Stream STREAM: read_stream, stream_mut, stream_or_new;
 }
 
-#[cfg(feature = "sort")]
 impl Keys<'_> {
     /// Calls `work` with the list, set or sorted set at `key`, while it may also read other keys. To them, the key is
     /// empty meanwhile. `work` must not write any key. The value is `None` for a missing key or another type.

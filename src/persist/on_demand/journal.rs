@@ -96,3 +96,10 @@ impl Journal {
         self.records.shrink_to_fit();
     }
 }
+
+impl crate::memory::Relocate for Journal {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        mover.vector(&mut self.bytes);
+        mover.vector(&mut self.records);
+    }
+}

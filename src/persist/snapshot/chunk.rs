@@ -39,6 +39,11 @@ impl ChunkWriter {
         ChunkWriter { id: first_id, part_limit: part_limit.max(1), ..ChunkWriter::default() }
     }
 
+    /// The memory of its buffers.
+    pub(super) fn buffer_bytes(&self) -> usize {
+        self.part.capacity() + self.writer.heap_bytes()
+    }
+
     /// The size of the current chunk.
     pub(super) fn bytes(&self) -> u64 {
         self.bytes
@@ -143,5 +148,12 @@ impl ChunkWriter {
 
     pub(super) fn free_buffers(&mut self) {
         self.writer = Writer::new();
+    }
+}
+
+impl crate::memory::Relocate for ChunkWriter {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        mover.vector(&mut self.part);
+        self.writer.relocate(mover);
     }
 }

@@ -1,0 +1,186 @@
+// Commands on one large key at a Worker's limits. They must not evict, fail or change data for memory that they do not need.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { openSync } from "../../dist/platform/node.js";
+
+const MB = 1 << 20;
+const WORKER = { memoryLimit: 96 * MB, maxmemory: 48 * MB };
+const member = (index, size = 85) => String(index).padStart(size, "m");
+
+function open(t, policy, { memoryLimit, maxmemory = 0 }) {
+  const db = openSync({ memoryLimit, seed: 1, config: { maxmemory, "maxmemory-policy": policy } });
+  t.after(() => db.close());
+  return db;
+}
+
+const stat = (db, name) => Number(new RegExp(`^${name}:(\\d+)`, "m").exec(db.call("INFO"))[1]);
+
+/** Runs a command for `count` elements, in batches. `argsOf` returns the arguments for one element. */
+function fill(db, command, count, argsOf) {
+  for (let first = 0; first < count; first += 1000) {
+    const indexes = Array.from({ length: Math.min(1000, count - first) }, (_, at) => first + at);
+    db.call(...command, ...indexes.flatMap(argsOf));
+  }
+}
+
+const fillStrings = (db, count, size = 1000) => fill(db, ["MSET"], count, (at) => [`key:${at}`, member(at, size)]);
+
+/** Runs `work`, and checks that it evicts nothing and takes at most `limit` bytes of working memory. */
+function assertFrugal(db, work, limit = MB) {
+  const [evicted, peak] = [stat(db, "evicted_keys"), stat(db, "used_memory_peak")];
+  work();
+  assert.equal(stat(db, "evicted_keys"), evicted);
+  assert.ok(stat(db, "used_memory_peak") - peak <= limit, `peak grew by ${stat(db, "used_memory_peak") - peak}`);
+}
+
+const assertOom = (db, ...command) => assert.throws(() => db.call(...command), /OOM|out of memory/, command[0]);
+
+test("small results from a large sorted set", (t) => {
+  const db = open(t, "allkeys-lru", WORKER);
+  fillStrings(db, 10_000);
+  fill(db, ["ZADD", "board"], 180_000, (at) => [at, member(at)]);
+  db.call("SADD", "friends", member(7), member(9));
+  assertFrugal(db, () => {
+    assert.equal(db.call("ZRANGESTORE", "top", "board", 0, 9), 10);
+    assert.deepEqual(db.call("ZINTER", 2, "friends", "board"), [member(7), member(9)]);
+    assert.equal(db.call("ZINTERSTORE", "both", 2, "friends", "board"), 2);
+    assert.equal(db.call("ZINTERCARD", 2, "board", "board"), 180_000);
+    assert.deepEqual(db.call("ZDIFF", 2, "board", "board"), []);
+    assert.deepEqual(db.call("SORT", "board", "ALPHA", "LIMIT", 0, 1), [member(100_000)]);
+    assert.equal(db.call("SORT", "board", "BY", "weight:*", "DESC", "LIMIT", 2, 3, "STORE", "page"), 3);
+    assert.equal(db.call("ZRANDMEMBER", "board", 5).length, 5);
+    assert.equal(db.call("EXPIRE", "board", 1000), 1);
+    db.call("RENAME", "board", "renamed");
+  });
+});
+
+test("small results from a large set", (t) => {
+  const db = open(t, "allkeys-lru", WORKER);
+  fillStrings(db, 10_000);
+  fill(db, ["SADD", "big"], 250_000, (at) => [member(at)]);
+  db.call("SADD", "few", member(1), "other");
+  assertFrugal(db, () => {
+    assert.equal(db.call("SINTERCARD", 1, "big", "LIMIT", 1), 1);
+    assert.equal(db.call("SINTERSTORE", "common", "big", "few"), 1);
+    assert.equal(db.call("SDIFFSTORE", "rest", "few", "big"), 1);
+    assert.equal(db.call("SDIFFSTORE", "none", "big", "big"), 0);
+    assert.equal(db.call("SMOVE", "few", "big", "other"), 1);
+    assert.equal([...db.call("SPOP", "big", 3)].length, 3);
+  });
+  // Large replies are not data, so they cause no eviction below maxmemory.
+  assertFrugal(
+    db,
+    () => {
+      assert.equal([...db.call("SUNION", "big", "common")].length, 249_998);
+      assert.ok(db.dump("big").length > MB);
+      assert.equal(db.call("EVAL", "return #redis.call('SRANDMEMBER', KEYS[1], 150000)", 1, "big"), 150_000);
+      db.call("SET", "next", "write");
+    },
+    Infinity,
+  );
+});
+
+test("without eviction, a 32 MB key can be searched and read again", (t) => {
+  const places = open(t, "noeviction", WORKER);
+  fill(places, ["GEOADD", "places"], 240_000, (at) => [10 + (at % 500) / 997, 50 + at / 499_000, member(at)]);
+  assertFrugal(places, () => {
+    const search = ["FROMLONLAT", 10, 50, "BYRADIUS", 500, "km", "COUNT", 5];
+    assert.deepEqual(places.call("GEOSEARCH", "places", ...search)[0], member(0));
+    assert.equal(places.call("GEOSEARCHSTORE", "near", "places", ...search), 5);
+  });
+
+  const stream = open(t, "noeviction", WORKER);
+  for (let at = 1; at <= 32_000; at++) stream.call("XADD", "s", at, "f", member(at, 1000));
+  stream.call("XGROUP", "CREATE", "s", "g", 0);
+  assertFrugal(stream, () => {
+    stream.call("XREADGROUP", "GROUP", "g", "c", "COUNT", 3, "STREAMS", "s", ">");
+    assert.match(
+      JSON.stringify([...Object.values(stream.call("XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", 0))]),
+      /3-0/,
+    );
+    stream.call("XAUTOCLAIM", "s", "g", "d", 0, 0, "COUNT", 1_000_000);
+  });
+});
+
+test("a request that can never fit evicts nothing", (t) => {
+  for (const maxmemory of [0, 8 * MB]) {
+    const db = open(t, "allkeys-lru", { memoryLimit: 16 * MB, maxmemory });
+    fillStrings(db, 20_000);
+    db.call("SET", "large", "x".repeat(2 * MB));
+    db.call("JSON.SET", "doc", "$", JSON.stringify(Array(2000).fill(0)));
+    for (let at = 0; at < 100; at++) db.call("PING");
+    const evicted = stat(db, "evicted_keys");
+    assertOom(db, "SET", "huge", "x".repeat(9 * MB));
+    assertOom(db, "SETRANGE", "huge", 20 * MB, "x");
+    assertOom(db, "SETBIT", "huge", 200 * MB, 1);
+    assertOom(db, "MGET", ...Array(10).fill("large"));
+    assertOom(db, "JSON.SET", "doc", "$[*]", JSON.stringify("x".repeat(12_000)));
+    assert.ok(stat(db, "evicted_keys") - evicted < 100, `${stat(db, "evicted_keys") - evicted} keys were evicted`);
+  }
+});
+
+test("a value above maxmemory is refused rather than evicted after all other keys", (t) => {
+  const db = open(t, "allkeys-lru", { memoryLimit: 96 * MB, maxmemory: 8 * MB });
+  fillStrings(db, 5000);
+  assertOom(db, "SET", "huge", "x".repeat(9 * MB));
+  assertOom(db, "SETBIT", "huge", 80 * MB, 1);
+  assert.equal(db.call("DBSIZE"), 5000);
+});
+
+test("a full cache accepts large writes and serves large reads", (t) => {
+  const db = open(t, "allkeys-lru", { memoryLimit: 16 * MB });
+  const value = "x".repeat(3 * MB);
+  for (let round = 0; round < 3; round++) {
+    fillStrings(db, 20_000);
+    db.call("SET", "large", value);
+    fillStrings(db, 3000);
+    if (db.call("EXISTS", "large")) assert.equal(db.call("GET", "large"), value);
+    assert.ok(db.call("DBSIZE") > 4000);
+  }
+});
+
+test("JSON documents of mixed sizes cause proportionate eviction", (t) => {
+  const db = open(t, "allkeys-lru", { memoryLimit: 16 * MB });
+  const documentOf = (items) =>
+    JSON.stringify(Array.from({ length: items }, (_, id) => ({ id, name: `item number ${id}`, tags: ["a", "b"] })));
+  const [small, large] = [documentOf(115), documentOf(7500)];
+  for (let at = 0; at < 3000; at++) {
+    const before = db.call("DBSIZE");
+    assert.equal(db.call("JSON.SET", `doc:${at}`, "$", at % 100 === 99 ? large : small), "OK");
+    assert.ok(db.call("DBSIZE") > before * 0.6, `write ${at} left ${db.call("DBSIZE")} of ${before} keys`);
+  }
+});
+
+test("a write whose reply does not fit removes nothing", (t) => {
+  const elements = (at) => [member(at, 1000)];
+  const cases = [
+    [(db) => fill(db, ["RPUSH", "k"], 9000, elements), ["LPOP", "k", 9000], ["LMPOP", 1, "k", "RIGHT", "COUNT", 8000]],
+    [(db) => fill(db, ["SADD", "k"], 9000, elements), ["SPOP", "k", 9000], ["SPOP", "k", 8000]],
+    [(db) => fill(db, ["ZADD", "k"], 9000, (at) => [at, ...elements(at)]), ["ZPOPMIN", "k", 9000]],
+    [
+      (db) => Array.from({ length: 9 }, (_, at) => db.call("HSET", "k", at, "x".repeat(MB))),
+      ["HGETDEL", "k", "FIELDS", 9, 0, 1, 2, 3, 4, 5, 6, 7, 8],
+    ],
+    [
+      (db) => db.call("SETRANGE", "k", 9 * MB, "x"),
+      ["GETDEL", "k"],
+      ["GETSET", "k", "new"],
+      ["SET", "k", "new", "GET"],
+      ["GETEX", "k", "PXAT", 1],
+    ],
+    [
+      (db) => {
+        for (let at = 1; at <= 9000; at++) db.call("XADD", "k", at, "f", ...elements(at));
+        db.call("XGROUP", "CREATE", "k", "g", 0);
+      },
+      ["XREADGROUP", "GROUP", "g", "c", "STREAMS", "k", ">"],
+    ],
+  ];
+  for (const [prepare, ...commands] of cases) {
+    const db = open(t, "noeviction", { memoryLimit: 16 * MB });
+    prepare(db);
+    const changes = stat(db, "rdb_changes_since_last_save");
+    for (const command of commands) assertOom(db, ...command);
+    assert.equal(stat(db, "rdb_changes_since_last_save"), changes);
+  }
+});
