@@ -78,6 +78,7 @@ fn dump_up_to(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn dump_part(engine: &mut Engine, mut call: Call) -> Handled {
+    engine.make_room_for_export();
     let (key, mut cursor, limit) = (call.args.at(1), count(call.args.at(2))?, part_size(engine));
     let session = engine.caller(&call);
     let db = session.db;

@@ -217,6 +217,7 @@ impl Engine {
                 }
                 Ok(Parsed::Request(taken)) => {
                     let args = parser.args(&bytes[at..]);
+                    self.make_room_for_reply(&mut out);
                     self.memory.output_in_use = out.capacity();
                     if !self.run(id, args, &mut out) {
                         break;

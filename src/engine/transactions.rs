@@ -130,6 +130,7 @@ fn exec(engine: &mut Engine, mut call: Call) -> Handled {
     engine.caller(&call).transaction = Some(Transaction::executing(running));
     engine.effects.begin_unit();
     for (command, args) in &transaction.queue {
+        engine.make_room_for_reply(call.out);
         let checked =
             engine.acl.check_queued(&mut engine.sessions, call.session, *command, args.args(), engine.keyspace.now());
         if let Err(fault) = checked.and_then(|()| engine.check_room(call.session, *command, args.args())) {

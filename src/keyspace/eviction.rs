@@ -369,6 +369,13 @@ impl Database {
     }
 }
 
+impl crate::memory::Relocate for Eviction {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        mover.vector(&mut self.pool);
+        mover.vector(&mut self.spared);
+    }
+}
+
 #[cfg(test)]
 #[path = "eviction_tests.rs"]
 mod tests;

@@ -514,6 +514,12 @@ impl Relocate for Keyspace {
             segment.prefetch();
             segment.entries.relocate(mover);
         }
+        self.eviction.relocate(mover);
+        mover.vector(&mut self.garbage);
+        mover.vector(&mut self.thinned);
+        mover.vector(&mut self.flushed);
+        mover.vector(&mut self.changes.effects);
+        mover.vector(&mut self.changes.removals);
     }
 }
 

@@ -95,7 +95,7 @@ mod tests {
                 assert!(old.iter_from(from).map(|item| &item.0).eq(model.range(from..)));
             }
             assert!(old.runs.iter().all(|run| (MAX_RUN / 2..=MAX_RUN).contains(&run.len())));
-            assert_eq!(old.bytes, old.runs.iter().map(run_bytes).sum());
+            assert_eq!(old.bytes, old.runs.iter().map(run_bytes).sum::<usize>());
             assert!(old.take_all().map(|item| item.0).eq(model));
         }
     }

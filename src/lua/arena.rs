@@ -99,3 +99,10 @@ fn shrink<T>(items: &mut Vec<T>, length: usize) {
         }
     }
 }
+
+impl<T> crate::memory::Relocate for Arena<T> {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        mover.vector(&mut self.slots);
+        mover.vector(&mut self.marks);
+    }
+}

@@ -419,3 +419,25 @@ impl Heap {
         self.work(0)
     }
 }
+
+impl crate::memory::Relocate for Heap {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        self.strings.texts.slots.iter_mut().for_each(|text| mover.bytes(&mut text.bytes));
+        mover.vector(&mut self.strings.inline);
+        mover.vector(&mut self.strings.buckets);
+        for table in &mut self.tables.slots {
+            mover.vector(&mut table.array);
+            mover.vector(&mut table.nodes);
+        }
+        self.closures.slots.iter_mut().for_each(|closure| mover.bytes(&mut closure.upvalues));
+        self.threads.slots.iter_mut().for_each(|thread| thread.relocate(mover));
+        self.spare_arrays.relocate(mover);
+        self.strings.texts.relocate(mover);
+        self.tables.relocate(mover);
+        self.closures.relocate(mover);
+        self.upvalues.relocate(mover);
+        self.threads.relocate(mover);
+        self.proxies.relocate(mover);
+        self.natives.relocate(mover);
+    }
+}

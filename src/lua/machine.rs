@@ -549,3 +549,13 @@ impl Machine {
         Fault::Raised
     }
 }
+
+impl crate::memory::Relocate for Machine {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        self.heap.relocate(mover);
+        self.thread.relocate(mover);
+        mover.vector(&mut self.events);
+        mover.vector(&mut self.text);
+        mover.vector(&mut self.pins);
+    }
+}

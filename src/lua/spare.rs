@@ -40,3 +40,12 @@ impl SpareArrays {
         }
     }
 }
+
+impl crate::memory::Relocate for SpareArrays {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        for group in &mut self.0 {
+            group.iter_mut().for_each(|array| mover.vector(array));
+            mover.vector(group);
+        }
+    }
+}

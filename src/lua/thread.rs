@@ -123,3 +123,12 @@ impl Default for Thread {
         }
     }
 }
+
+impl crate::memory::Relocate for Thread {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        mover.vector(&mut self.stack);
+        mover.vector(&mut self.frames);
+        mover.vector(&mut self.tasks);
+        mover.vector(&mut self.open);
+    }
+}

@@ -36,6 +36,9 @@ pub unsafe trait Ground {
 
     /// Moves the blocks of the allocator's own reserve out of the fenced window.
     fn move_reserve(&self);
+
+    /// Visits the address and the size of each block of that reserve.
+    fn visit_reserve(&self, visit: &mut dyn FnMut(usize, usize));
 }
 
 impl std::fmt::Debug for dyn Ground {
@@ -215,16 +218,11 @@ impl Map {
         let large = extent.len() / LARGE_SHARE + 1;
         self.large.clear();
         for mut chunk in chunks(ground, self.start) {
-            let (first, end) = (chunk.range.start - self.start, chunk.range.end - self.start);
-            let mut at = first;
-            while chunk.is_used && at < end {
-                let index = at >> self.shift;
-                let next = (index + 1) << self.shift;
-                if let Some(part) = self.parts.get_mut(index) {
-                    part.used += next.min(end) - at;
-                    part.blocks += usize::from(at == first);
-                }
-                at = next;
+            if chunk.is_used {
+                self.visit_parts(chunk.range.clone(), |part, bytes, begins| {
+                    part.used += bytes;
+                    part.blocks += usize::from(begins);
+                });
             }
             // The free chunk at the end grows with the heap.
             if PLANS_MOVES && !chunk.is_used && chunk.range.end + 16 * WORD >= extent.end {
@@ -239,9 +237,58 @@ impl Map {
 
     /// Excludes the windows that overlap `block`, which cannot move.
     pub fn pin(&mut self, block: Range<usize>) {
-        if PLANS_MOVES && block.start >= self.start {
+        if block.start >= self.start && !block.is_empty() {
             let (first, last) = ((block.start - self.start) >> self.shift, (block.end - self.start) >> self.shift);
             self.parts.iter_mut().take(last + 1).skip(first).for_each(|part| part.is_fixed = true);
+        }
+    }
+
+    /// Excludes the windows with blocks that none of the `owners` can move. O(all their blocks).
+    pub fn exclude_immovable(&mut self, ground: &dyn Ground, owners: &mut dyn Relocate) {
+        let own = [
+            (self.parts.as_ptr() as usize, size_of::<Part>() * self.parts.capacity()),
+            (self.large.as_ptr() as usize, size_of::<Chunk>() * self.large.capacity()),
+        ];
+        let mut subtract =
+            |range: Range<usize>| self.visit_parts(range, |part, bytes, _| part.used = part.used.saturating_sub(bytes));
+        let mut mover =
+            Mover { ground, window: ground.extent(), moved: 0, is_stuck: false, survey: Some(&mut subtract) };
+        owners.relocate(&mut mover);
+        ground.visit_reserve(&mut |block, bytes| _ = mover.size_to_move(block, bytes));
+        own.into_iter().for_each(|(block, bytes)| _ = mover.size_to_move(block, bytes));
+        drop(mover);
+        for part in &mut self.parts {
+            *part = Part { is_fixed: part.is_fixed || part.used > 0, ..Part::default() };
+        }
+        self.walk(ground);
+    }
+
+    /// Whether pieces of these sizes fit in the gaps between the excluded parts, however full those gaps are now.
+    pub fn has_gaps_for(&self, pieces: &mut dyn Iterator<Item = usize>) -> bool {
+        let step = 1usize << self.shift;
+        let mut gaps: Vec<usize> = self.parts.split(|part| part.is_fixed).map(|gap| gap.len() * step).collect();
+        gaps.last_mut().into_iter().for_each(|last| *last = last.saturating_add(self.ungrown));
+        for piece in pieces {
+            // A window is longer than its piece by up to two parts.
+            let window = piece.saturating_add(2 * step);
+            let Some(gap) = gaps.iter_mut().filter(|gap| **gap >= window).min() else { return false };
+            *gap -= window;
+        }
+        true
+    }
+
+    /// Visits the parts that a range overlaps, with the bytes of the overlap, and whether the range begins there.
+    #[inline(always)]
+    fn visit_parts(&mut self, range: Range<usize>, mut visit: impl FnMut(&mut Part, usize, bool)) {
+        let (first, end) = (range.start - self.start, range.end - self.start);
+        let mut at = first;
+        while at < end {
+            let index = at >> self.shift;
+            let next = (index + 1).saturating_mul(1 << self.shift);
+            if let Some(part) = self.parts.get_mut(index) {
+                visit(part, next.min(end) - at, at == first);
+            }
+            at = next;
         }
     }
 
@@ -310,10 +357,8 @@ impl Map {
 /// A map is often allocated in the very free space that it then chooses.
 impl Relocate for Map {
     fn relocate(&mut self, mover: &mut Mover) {
-        if PLANS_MOVES {
-            mover.vector(&mut self.parts);
-            mover.vector(&mut self.large);
-        }
+        mover.vector(&mut self.parts);
+        mover.vector(&mut self.large);
     }
 }
 
@@ -331,6 +376,8 @@ pub struct Mover<'m> {
     pub moved: u64,
     /// There was no room for one.
     is_stuck: bool,
+    /// Receives the blocks that could move, instead of moving them.
+    survey: Option<&'m mut dyn FnMut(Range<usize>)>,
 }
 
 /// Blocks that begin so many bytes before a window may reach into it, as far as [`Mover::is_near`] knows.
@@ -341,13 +388,13 @@ impl<'m> Mover<'m> {
     pub fn new(ground: &'m dyn Ground, window: Range<usize>) -> Self {
         ground.fence(window.clone());
         ground.move_reserve();
-        Mover { ground, window, moved: 0, is_stuck: false }
+        Mover { ground, window, moved: 0, is_stuck: false, survey: None }
     }
 
     /// Whether a block may lie in the window, of which only the address is known yet.
     #[inline(always)]
     pub fn is_near<T>(&self, block: *const T) -> bool {
-        (block as usize).wrapping_sub(self.window.start - REACH) < self.window.len() + REACH
+        (block as usize).wrapping_sub(self.window.start.wrapping_sub(REACH)) < self.window.len().saturating_add(REACH)
     }
 
     /// Whether the owner of the block that begins at `block` and holds `bytes` at least is to move it: to copy it into a
@@ -358,7 +405,7 @@ impl<'m> Mover<'m> {
     }
 
     /// The usable size of the block at `block`, if it is in the window.
-    fn size_to_move(&self, block: usize, bytes: usize) -> Option<usize> {
+    fn size_to_move(&mut self, block: usize, bytes: usize) -> Option<usize> {
         let at = block.wrapping_sub(WORD);
         let overlaps = at < self.window.end && at + bytes + 16 * WORD > self.window.start;
         if !overlaps || self.is_stuck || bytes == 0 || at % WORD != 0 || !self.ground.extent().contains(&at) {
@@ -367,7 +414,12 @@ impl<'m> Mover<'m> {
         // SAFETY: a word in the heap. Where it is no chunk's the sizes do not fit, and nothing is done.
         let chunk = unsafe { chunk(at) };
         let fits = (bytes + WORD..=bytes + bytes / 2 + 16 * WORD).contains(&chunk.range.len());
-        (chunk.is_used && fits && chunk.range.end > self.window.start).then(|| chunk.range.len() - WORD)
+        let size = (chunk.is_used && fits && chunk.range.end > self.window.start).then(|| chunk.range.len() - WORD)?;
+        match &mut self.survey {
+            Some(survey) => survey(chunk.range),
+            None => return Some(size),
+        }
+        None
     }
 
     /// Records whether there is memory for a block that has to move, and returns that.
@@ -418,9 +470,9 @@ impl<'m> Mover<'m> {
         self.vector(unsafe { string.as_mut_vec() });
     }
 
-    /// Moves bytes in a box.
-    pub fn bytes(&mut self, bytes: &mut Box<[u8]>) {
-        if self.wants(bytes.as_ptr(), bytes.len()) {
+    /// Moves bytes, or other plain items, in a box.
+    pub fn bytes<T: Copy>(&mut self, bytes: &mut Box<[T]>) {
+        if self.wants(bytes.as_ptr(), size_of_val::<[T]>(bytes)) {
             *bytes = bytes.to_vec().into();
         }
     }

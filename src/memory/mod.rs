@@ -512,6 +512,10 @@ unsafe impl<H: Chunked> Ground for Counted<H> {
         self.fence[1].store(window.end, Relaxed);
     }
 
+    fn visit_reserve(&self, visit: &mut dyn FnMut(usize, usize)) {
+        self.reserve.iter().for_each(|place| visit(place.load(Relaxed) as usize, BLOCK.size()));
+    }
+
     fn move_reserve(&self) {
         for place in self.reserve.iter().filter(|place| self.is_fenced(place.load(Relaxed), BLOCK.size())) {
             // SAFETY: the layout has a size. The old block was allocated with it, and no place names it afterwards.

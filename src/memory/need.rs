@@ -18,13 +18,18 @@ const MAX_CHUNKS: usize = 128;
 /// Allocations of this total size come out of the allocator's reserve if necessary, and are not probed.
 pub const UNCHECKED: usize = RESERVE / 4;
 
-/// Memory that must be available at the same time.
+/// The most contiguous allocations that are listed one by one.
+const MAX_PIECES: usize = 8;
+
+/// Memory that must be available at the same time. It allocates nothing itself, because that would get in the way of
+/// compaction.
 #[derive(Clone, Debug, Default)]
 pub struct Need {
-    /// Contiguous pieces, largest first.
-    pieces: Vec<usize>,
-    /// The sum of the allocations that are too small to be listed. It is less than [`CHUNK`].
-    small: usize,
+    /// Contiguous pieces, largest first, followed by zeros.
+    pieces: [usize; MAX_PIECES],
+    /// The total of the other allocations, and the size of the largest one.
+    scattered: usize,
+    largest_scattered: usize,
     /// Bytes that must be free in addition, however fragmented.
     pub spare: usize,
     /// The size of the value that the operation leaves in the keyspace, or 0 if all its memory is temporary.
@@ -41,28 +46,32 @@ impl Need {
 
     /// Adds one contiguous allocation.
     pub fn piece(&mut self, mut bytes: usize) -> &mut Self {
-        if bytes <= SMALL {
-            self.small += bytes;
-            if self.small < CHUNK {
-                return self;
+        if bytes > SMALL {
+            for piece in &mut self.pieces {
+                (*piece, bytes) = (bytes.max(*piece), bytes.min(*piece));
             }
-            bytes = std::mem::take(&mut self.small);
         }
-        self.pieces.insert(self.pieces.partition_point(|&piece| piece >= bytes), bytes);
-        self
+        self.scatter(bytes, bytes)
     }
 
     /// Adds many allocations of `total` bytes, none of which exceeds `largest`.
     pub fn blocks(&mut self, total: usize, largest: usize) -> &mut Self {
-        let chunk = CHUNK.max(largest.saturating_mul(8)).max(total / MAX_CHUNKS);
-        if total <= chunk {
-            return self.piece(total);
+        let largest = largest.min(total);
+        if largest <= SMALL {
+            return self.scatter(total, largest);
         }
-        // The end of each chunk may be too short for another block.
-        let count = total.div_ceil(chunk - largest);
-        for _ in 0..count {
-            self.piece(total / count + largest);
+        // Often only one of them is large.
+        let rest = total - largest;
+        self.piece(largest);
+        if rest <= largest.saturating_mul(8) {
+            return self.piece(rest);
         }
+        self.scatter(rest, largest)
+    }
+
+    fn scatter(&mut self, total: usize, largest: usize) -> &mut Self {
+        self.scattered = self.scattered.saturating_add(total);
+        self.largest_scattered = self.largest_scattered.max(largest);
         self
     }
 
@@ -74,31 +83,27 @@ impl Need {
 
     /// Adds the allocations of another need.
     pub fn add(&mut self, other: &Need) -> &mut Self {
-        for piece in other.pieces() {
-            self.piece(piece);
-        }
+        other.pieces.iter().for_each(|&piece| _ = self.piece(piece));
+        self.scatter(other.scattered, other.largest_scattered);
         self.spare = self.spare.max(other.spare);
         self.stored = self.stored.saturating_add(other.stored);
         self.effect_bytes = self.effect_bytes.saturating_add(other.effect_bytes);
         self
     }
 
-    /// The same allocations, with the small pieces merged into pieces of up to `bytes`.
-    pub fn merged(&self, bytes: usize) -> Need {
-        let (mut merged, mut sum) = (Need::default(), 0);
-        for piece in self.pieces() {
-            if piece > bytes.saturating_sub(sum) {
-                merged.piece(std::mem::take(&mut sum));
-            }
-            sum += piece;
-        }
-        merged.piece(sum);
-        merged
+    /// The contiguous pieces, largest first, and then the chunks that stand for the scattered allocations.
+    pub fn pieces(&self) -> impl Iterator<Item = usize> + '_ {
+        self.pieces_in_chunks(0)
     }
 
-    /// The contiguous pieces, largest first.
-    pub fn pieces(&self) -> impl Iterator<Item = usize> + '_ {
-        self.pieces.iter().copied().chain(Some(self.small).filter(|&small| small > 0))
+    /// Like [`Need::pieces`], with chunks of at least about `min_chunk` bytes.
+    fn pieces_in_chunks(&self, min_chunk: usize) -> impl Iterator<Item = usize> + '_ {
+        let (total, largest) = (self.scattered, self.largest_scattered);
+        let chunk = CHUNK.max(min_chunk).max(largest.saturating_mul(8)).max(total / MAX_CHUNKS + 1);
+        let count = total.div_ceil(chunk);
+        // The end of each chunk may be too short for another block.
+        let size = if count > 1 { (total / count).saturating_add(largest) } else { total };
+        self.pieces.iter().copied().take_while(|&piece| piece > 0).chain(std::iter::repeat_n(size, count))
     }
 
     /// The sum of its allocations.
@@ -107,19 +112,23 @@ impl Need {
     }
 
     /// Whether all pieces can be allocated at once, without the reserve. For a piece that cannot, `make_room` is called
-    /// with its size, and returns whether to try it again.
-    pub fn probe(&self, make_room: &mut dyn FnMut(usize) -> bool) -> bool {
+    /// with its size, and returns whether to try it again. Scattered allocations are probed in chunks of `min_chunk` or more.
+    pub fn probe(&self, min_chunk: usize, make_room: &mut dyn FnMut(usize) -> bool) -> bool {
         if certainly_fits(self.total()) {
             return true;
         }
-        let allocate = |bytes| room_for::<u8>(bytes).or_else(|| make_room(bytes).then(|| room_for(bytes))?);
-        let held: Option<Vec<_>> = self.pieces().map(allocate).collect();
-        std::hint::black_box(held).is_some()
+        let mut held = [const { None }; MAX_PIECES + MAX_CHUNKS];
+        let fits = self.pieces_in_chunks(min_chunk).zip(&mut held).all(|(bytes, place)| {
+            *place = room_for::<u8>(bytes).or_else(|| make_room(bytes).then(|| room_for(bytes))?);
+            place.is_some()
+        });
+        std::hint::black_box(&held);
+        fits
     }
 
     /// Whether it can be allocated now.
     pub fn fits(&self) -> bool {
-        self.total() <= UNCHECKED || self.probe(&mut |_| false)
+        self.total() <= UNCHECKED || self.probe(0, &mut |_| false)
     }
 }
 

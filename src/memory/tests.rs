@@ -142,6 +142,8 @@ struct Full([usize; 64]);
 unsafe impl Ground for Full {
     fn move_reserve(&self) {}
 
+    fn visit_reserve(&self, _: &mut dyn FnMut(usize, usize)) {}
+
     fn extent(&self) -> Range<usize> {
         let range = self.0.as_ptr_range();
         range.start.expose_provenance()..range.end as usize

@@ -42,11 +42,6 @@ impl<'a> Args<'a> {
         self.spans.last().map_or(0, end).saturating_sub(self.spans.first().map_or(0, |span| span.start as usize))
     }
 
-    /// The addresses of the buffer that the arguments are in.
-    pub fn addresses(&self) -> std::ops::Range<usize> {
-        self.bytes.as_ptr() as usize..self.bytes.as_ptr() as usize + self.bytes.len()
-    }
-
     /// The argument at `index`; 0 is the command's name. Panics behind the end, as slices do: arity was checked.
     #[inline(never)]
     pub fn at(&self, index: usize) -> &'a [u8] {

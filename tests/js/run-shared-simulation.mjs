@@ -13,7 +13,7 @@ const STEPS = 300;
 const GROUPS = /^(?:string|list|hash|set|sorted-set|stream|geo|bitmap|hyperloglog|generic)$/;
 /** Their replies depend on randomness, on a hash table's layout, or on how one instance has used a key. */
 const UNPREDICTABLE =
-  /scan$|rand|^(?:spop|dump|restore.*|migrate|wait.*|object.*|xinfo.*|xpending|x(?:auto)?claim|pf(?:debug|selftest)|sort.*)$/;
+  /scan$|rand|^(?:spop|dump.*|restore.*|migrate|wait.*|object.*|xinfo.*|xpending|x(?:auto)?claim|pf(?:debug|selftest)|sort.*)$/;
 
 const tokensOf = (list = []) => list.flatMap(({ token, arguments: inner }) => [token ?? [], tokensOf(inner)].flat());
 const known = declarations.filter(

@@ -6,7 +6,7 @@ import { excerpt, Failure } from "./failure.mjs";
 const TIMES = /^h?p?(?:ttl|expiretime)$/;
 
 /** These describe how one instance stores or has used a key, which depends on its history and eviction policy. */
-const PER_INSTANCE = /^(?:object\||json\.debug\|)/;
+const PER_INSTANCE = /^(?:object\||json\.debug\||dump(?:part|upto)$)/;
 const PER_INSTANCE_FIELDS =
   /^(?:radix-tree-(?:keys|nodes)|idle|inactive|(?:seen|active)-time|iids-(?:added|duplicates))$/;
 

@@ -1,9 +1,11 @@
 //! Reading and setting fields together with their expiry: HGETDEL, HGETEX, HSETEX.
 
-use super::expiry::{fields, tell_deadline, Changed};
+use super::expiry::{fields, reserve_copy, tell_deadline, Changed};
 use super::options::{flag, FieldOptions, Syntax};
 use super::{limits, Context, Handled, Outcome};
+use crate::commands::Size;
 use crate::keyspace::Class;
+use crate::memory::{Need, UNCHECKED};
 use crate::resp::{bulk_size, Args, Fault, Reply};
 use crate::structures::hash::Hash;
 
@@ -19,14 +21,10 @@ fn answer(reply: &mut Reply, hash: Option<&Hash>, field: &[u8]) -> bool {
     true
 }
 
-/// Makes room for the values of these fields in the reply, before any of them is changed.
-fn reserve_reply<'a>(
-    reply: &mut Reply,
-    hash: Option<&Hash>,
-    fields: impl Iterator<Item = &'a [u8]>,
-) -> Result<(), Fault> {
+/// The size of the values of these fields in a reply.
+fn reply_size<'a>(hash: Option<&Hash>, fields: impl Iterator<Item = &'a [u8]>) -> usize {
     let size = |field| bulk_size(hash.and_then(|hash| hash.get(field)).map_or(0, |value| value.len()));
-    reply.reserve(fields.map(size).fold(0, usize::saturating_add))
+    fields.map(size).fold(0, usize::saturating_add)
 }
 
 pub(super) fn hgetdel(ctx: &mut Context, args: Args) -> Handled {
@@ -35,7 +33,7 @@ pub(super) fn hgetdel(ctx: &mut Context, args: Args) -> Handled {
     let first = fields(args, 2, ctx.keys.space().holds_expiry)?;
     let mut hash = ctx.keys.hash_fields(key, args.iter_from(first))?;
     let mut changed = Changed::default();
-    reserve_reply(&mut ctx.reply, hash.as_deref(), args.iter_from(first))?;
+    ctx.reply.reserve(reply_size(hash.as_deref(), args.iter_from(first)))?;
     ctx.reply.array(args.len() - first);
     for field in args.iter_from(first) {
         if answer(&mut ctx.reply, hash.as_deref(), field) {
@@ -54,7 +52,8 @@ pub(super) fn hgetex(ctx: &mut Context, args: Args) -> Handled {
     let (at, persist) = (options.deadline, options.has(flag::PERSIST));
     let past = at.is_some_and(|at| ctx.keys.is_past(at));
     let mut hash = if at.is_some() || persist {
-        reserve_reply(&mut ctx.reply, ctx.keys.hash_fields(key, options.fields())?.as_deref(), options.fields())?;
+        let reply = reply_size(ctx.keys.hash_fields(key, options.fields())?.as_deref(), options.fields());
+        reserve_copy(ctx, key, &mut options.fields(), reply)?;
         ctx.keys.timed_hash(key, options.fields())?
     } else {
         ctx.keys.hash_fields(key, options.fields())?
@@ -96,6 +95,15 @@ pub(super) fn hsetex(ctx: &mut Context, args: Args) -> Handled {
     if !allows(&options, ctx.keys.hash_fields(key, names())?.as_deref()) {
         ctx.reply.int(0);
         return Ok(Outcome::Done);
+    }
+    let mut size = Size::default();
+    options.words().for_each(|word| size.add(word.len()));
+    if at.is_some() && size.longest > UNCHECKED / 4 {
+        // A field is stored, and then copied when it gets its TTL.
+        let mut need = Need::default();
+        need.blocks(size.with(32), size.longest).piece(size.longest + 64);
+        ctx.room.add_effects(&mut need, size);
+        ctx.room.reserve(&need)?;
     }
     let limits = limits(ctx);
     ctx.keys.hash_fields_or_new(key, names())?.make_room(count, limits);

@@ -5,6 +5,8 @@ use super::{Context, Handled, Outcome};
 use crate::bytes::number::{format_i64, I64_TEXT};
 use crate::commands::int_in;
 use crate::keyspace::Class;
+use crate::keyspace::ValueRef;
+use crate::memory::{largest_element, Need};
 use crate::resp::{Args, Fault};
 
 const NO_FIELDS: Fault = Fault::Text("ERR Mandatory argument FIELDS is missing or not at the right position");
@@ -111,6 +113,7 @@ fn expire_fields(ctx: &mut Context, args: Args, base: i64, unit: i64) -> Handled
     let at = deadline(ctx, args.at(2), unit, base)?;
     let options = FieldOptions::parse(ctx, args, Syntax::Expire).map_err(|_| positional_error(args))?;
     let past = ctx.keys.is_past(at);
+    reserve_copy(ctx, key, &mut options.fields(), 0)?;
     let mut hash = ctx.keys.timed_hash(key, options.fields())?;
     let mut changed = Changed::default();
     ctx.reply.array(options.count());
@@ -134,6 +137,21 @@ fn expire_fields(ctx: &mut Context, args: Args, base: i64, unit: i64) -> Handled
     ctx.keys.space().stats.expired_fields += changed.deleted.len() as u64;
     changed.tell(ctx, key, Some(at));
     Ok(Outcome::Done)
+}
+
+/// Checks for the memory to copy the largest of these fields, which happens when a field gets or loses its TTL.
+/// `reply` is the size of the reply, if it is long.
+pub(super) fn reserve_copy<'a>(
+    ctx: &mut Context,
+    key: &[u8],
+    fields: &mut dyn Iterator<Item = &'a [u8]>,
+    reply: usize,
+) -> Result<(), Fault> {
+    let mut need = Need::default();
+    if let Some(ValueRef::Hash(hash)) = ctx.keys.held(key).filter(|_| largest_element() > 0) {
+        need.piece(fields.filter_map(|field| Some(field.len() + hash.get(field)?.len() + 32)).max().unwrap_or(0));
+    }
+    ctx.reserve_with_reply(&mut need, reply)
 }
 
 pub(super) fn hexpire(ctx: &mut Context, args: Args) -> Handled {
@@ -193,6 +211,7 @@ pub(super) fn hpersist(ctx: &mut Context, args: Args) -> Handled {
     let key = args.at(1);
     ctx.keys.hash_mut(key)?;
     let first = fields(args, 2, ctx.keys.space().holds_expiry)?;
+    reserve_copy(ctx, key, &mut args.iter_from(first), 0)?;
     let mut hash = ctx.keys.hash_fields(key, args.iter_from(first))?;
     let mut changed = Vec::new();
     ctx.reply.array(args.len() - first);

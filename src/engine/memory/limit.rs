@@ -96,6 +96,8 @@ pub struct Memory {
     pub(super) most_used: usize,
     pub(super) may_have_shrunk: bool,
     pub(super) last_missed: usize,
+    /// The largest piece that compaction has provided since it last failed.
+    pub(super) proven_piece: usize,
 }
 
 /// How it stands with memory.
@@ -135,6 +137,7 @@ impl Default for Memory {
             most_used: 0,
             may_have_shrunk: true,
             last_missed: 0,
+            proven_piece: 0,
         }
     }
 }

@@ -7,6 +7,7 @@
 use super::limit::Memory;
 use crate::keyspace::Keyspace;
 use crate::memory::{has_piece, take_all, Ground, Map, Mover, Need, Relocate, RESERVE, UNCHECKED};
+use std::ops::Range;
 
 /// The part of the heap that is cleared at once, if that is possible.
 const SHARE: usize = 16;
@@ -31,7 +32,7 @@ const TRIES: usize = 8;
 /// The parts of the engine whose allocations can move.
 pub(super) struct Owners<'e> {
     pub(super) keyspace: &'e mut Keyspace,
-    pub(super) others: [&'e mut dyn Relocate; 5],
+    pub(super) others: [&'e mut dyn Relocate; 6],
 }
 
 impl Relocate for Owners<'_> {
@@ -104,7 +105,11 @@ impl Memory {
         let ungrown = self.usage().map_or(0, |usage| usage.limit.saturating_sub(usage.total));
         let Some(mut map) = Map::new(ground, ungrown) else { return false };
         map.pin(self.pinned.clone());
-        for _ in 0..TRIES {
+        for attempt in 0..TRIES {
+            if attempt == 1 {
+                // Finding out what cannot move takes a walk of its own, which is not needed if the first window works.
+                map.exclude_immovable(ground, owners);
+            }
             let window = map.window(bytes.max(usage.heap / SHARE)).or_else(|| map.window(bytes));
             let Some(window) = window else { break };
             let mut mover = Mover::new(ground, window.clone());
@@ -118,6 +123,16 @@ impl Memory {
             map.look_again(ground, &window);
         }
         false
+    }
+
+    /// Whether the pieces of a need fit between the blocks that cannot move, if all keys are gone but these, whose large
+    /// blocks cannot move either. O(all blocks).
+    pub(super) fn fits_between_fixed(&self, need: &Need, owners: &mut Owners, fixed: &[Range<usize>]) -> bool {
+        let (Some(ground), Some(usage)) = (self.ground, self.usage()) else { return true };
+        let Some(mut map) = Map::new(ground, usage.limit.saturating_sub(usage.total)) else { return true };
+        map.exclude_immovable(ground, owners);
+        fixed.iter().for_each(|block| map.pin(block.clone()));
+        map.has_gaps_for(&mut need.pieces())
     }
 
     /// Compacts until all pieces of a need fit at once, and returns whether they do. It evicts nothing.
@@ -135,12 +150,11 @@ impl Memory {
             ground.is_some_and(|ground| self.free_bytes() > bytes && self.clear(owners, ground, bytes))
         };
         // The pieces that a probe holds cannot move, so a few large ones are less in the way than many small ones.
-        let merged = need.merged(heap / SHARE);
-        let fits = need.probe(&mut |_| false)
-            || merged.pieces().count() < need.pieces().count() && merged.probe(&mut make_room)
-            || need.probe(&mut make_room);
+        let fits =
+            need.probe(0, &mut |_| false) || [heap / SHARE, 0].iter().any(|&chunk| need.probe(chunk, &mut make_room));
         if ground.is_some() {
             self.moves.misses += u64::from(!fits);
+            self.proven_piece = if fits { self.proven_piece.max(need.pieces().next().unwrap_or(0)) } else { 0 };
             self.in_vain = (!fits).then_some((free, total));
         }
         fits

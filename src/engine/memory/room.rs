@@ -194,7 +194,7 @@ impl Engine {
         self.memory.add_arguments(&mut need, command.spec, args);
         self.add_growth_of_keys(&mut need, id, command, args);
         need.piece(RESERVE / 8);
-        let fits = need.probe(&mut |_| false) || self.provide(&need, Eviction::for_write(command, args));
+        let fits = need.probe(0, &mut |_| false) || self.provide(&need, Eviction::for_write(command, args));
         fits.then_some(()).ok_or(need.total())
     }
 
@@ -212,7 +212,10 @@ impl Engine {
                 return false;
             }
         }
-        let fits = self.supply().has(need) || self.provide(need, eviction) && self.supply().has(need);
+        let is_available = self.supply().has(need);
+        // The effects of eviction can take some of what it has freed.
+        let mut provide = |_| self.provide(need, eviction).then(|| self.supply().has(need));
+        let fits = is_available || (0..3).map_while(&mut provide).any(|fits| fits);
         promise(if fits { need.total() } else { 0 });
         fits
     }

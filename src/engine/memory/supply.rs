@@ -13,19 +13,24 @@ use crate::engine::table::Command;
 use crate::engine::Engine;
 use crate::keyspace::{Entry, Keyspace, SEGMENTS};
 use crate::memory::{
-    is_margin_waived, largest_element, note_shortage, promise, promised, reset_largest_element, Need, Relocate, Usage,
-    RESERVE, UNCHECKED,
+    grow_buffer, is_margin_waived, largest_element, note_shortage, promise, promised, reserve_urgently,
+    reset_largest_element, Need, Relocate, Usage, RESERVE, UNCHECKED,
 };
 use crate::persist::Persistence;
 use crate::resp::{Args, Fault};
-use std::ops::Range;
 
 /// Items freed between two readings of the free memory.
 const GARBAGE: usize = 1000;
 
+/// A bound on the size of a number or an error in a reply.
+const SHORT_REPLY: usize = 256;
+
 /// Writes leave a part of memory free for replies, deletions and snapshots. These are its bounds.
 const MIN_MARGIN: usize = 2 * RESERVE;
 const MAX_MARGIN: usize = 16 << 20;
+
+/// With more keys than this, a walk over the heap is a noticeable pause.
+const MANY_KEYS: usize = 16 * SEGMENTS;
 
 /// Bytes that a word of an effect takes beyond its own, as a separate allocation and in the list of words.
 const WORD_BLOCK: usize = 16;
@@ -47,13 +52,6 @@ impl<'a> Eviction<'a> {
     /// key that has filled the memory could never be written again.
     pub(super) fn for_write(command: Command, args: Args<'a>) -> Self {
         Eviction::SparingSources(command, args)
-    }
-
-    fn args(self) -> Option<Args<'a>> {
-        match self {
-            Eviction::SparingSources(_, args) | Eviction::SparingKeys(_, args) => Some(args),
-            _ => None,
-        }
     }
 
     /// Protects the spared keys, and no others, from eviction.
@@ -174,6 +172,31 @@ impl Engine {
         self.provide(Need::default().piece(bytes.saturating_add(RESERVE / 2)), Eviction::Any)
     }
 
+    /// Makes room for the next part of an export. Compaction alone is tried first.
+    pub fn make_room_for_export(&mut self) {
+        let mut need = Need::default();
+        need.piece(4 * crate::rdb::UNIT).piece(3 * crate::rdb::UNIT);
+        if self.memory.usage().is_some_and(|usage| usage.is_close()) && !need.fits() {
+            _ = self.provide(&need, Eviction::None) || self.provide(&need, Eviction::Any);
+        }
+    }
+
+    /// Makes room in a long output for a short reply, so that the outcome of the next command is not lost.
+    #[inline]
+    pub(in crate::engine) fn make_room_for_reply(&mut self, out: &mut Vec<u8>) {
+        if out.capacity() - out.len() < SHORT_REPLY && out.len() > 8 * SHORT_REPLY {
+            self.grow_output(out);
+        }
+    }
+
+    #[cold]
+    fn grow_output(&mut self, out: &mut Vec<u8>) {
+        let more = 8 * SHORT_REPLY;
+        _ = grow_buffer(out, more)
+            || self.make_piece(out.len() + more) && grow_buffer(out, more)
+            || reserve_urgently(out, more);
+    }
+
     /// Makes room for the host's buffer for a request of `bytes`, and returns whether there is some.
     ///
     /// The buffer cannot move. If it takes much of the heap, it could leave no place for the value that is copied from
@@ -254,10 +277,10 @@ impl Engine {
                     extra = max_extra;
                 }
             }
-            let others: [&mut dyn Relocate; 5] =
-                [&mut self.persist, &mut self.replication, &mut self.sessions, &mut self.metrics, &mut self.tracking];
-            let owners = &mut Owners { keyspace: &mut self.keyspace, others };
-            if self.memory.compact_for(need, owners, matches!(eviction, Eviction::None)) {
+            // Garbage cannot move.
+            while !need.fits() && self.keyspace.free_some(64 * GARBAGE) {}
+            let is_last_resort = matches!(eviction, Eviction::None);
+            if self.with_owners(|memory, owners| memory.compact_for(need, owners, is_last_resort)) {
                 return true;
             }
             // Another attempt can only succeed with more free memory than this one had.
@@ -267,6 +290,18 @@ impl Engine {
             }
             extra = (surplus + (surplus / 2).max(total / 8).max(RESERVE / 2)).min(max_extra);
         }
+    }
+
+    fn with_owners<R>(&mut self, work: impl FnOnce(&mut Memory, &mut Owners) -> R) -> R {
+        let others: [&mut dyn Relocate; 6] = [
+            &mut self.persist,
+            &mut self.replication,
+            &mut self.sessions,
+            &mut self.metrics,
+            &mut self.tracking,
+            &mut self.scripts,
+        ];
+        work(&mut self.memory, &mut Owners { keyspace: &mut self.keyspace, others })
     }
 
     /// Whether a need would fit after all evictable keys are gone.
@@ -281,23 +316,31 @@ impl Engine {
             keyspace.can_reclaim(required.saturating_sub(available))
         };
         let largest_piece = need.pieces().next().unwrap_or(0);
-        if largest_piece <= usage.limit / 8 && is_enough(&self.keyspace, largest_element()) {
+        // Checking the layout takes a walk over all blocks. In a large heap, an earlier success will do instead.
+        let is_proven = largest_piece <= self.memory.proven_piece && self.keyspace.eviction_candidates() > MANY_KEYS;
+        let checks_layout = largest_piece > (usage.limit / 32).max(RESERVE) && !is_proven;
+        if !checks_layout && is_enough(&self.keyspace, largest_element()) {
             return true;
         }
-        // The request cannot move, and a large block of a surviving key has no place to move to.
-        let request = eviction.args().map_or(0..0, |args| args.addresses());
-        let (mut fixed, mut largest) = (vec![self.memory.pinned.clone(), request], 0);
+        // A large block of a surviving key has no place to move to.
+        let (mut fixed, mut largest) = (Vec::new(), 0);
         for entry in self.keyspace.survivors() {
             largest = largest.max(if largest_element() > 0 { entry.largest_element() } else { 0 });
             entry.visit_large_blocks(&mut |block| {
-                if block.len() > (largest_piece / 2).max(usage.limit / 16) {
+                if block.len() > usage.limit / 4 {
                     fixed.push(block);
                 }
             });
         }
-        let heap = self.memory.ground.map(|ground| ground.extent());
-        let heap = heap.map(|heap| heap.start..heap.end.saturating_add(usage.limit.saturating_sub(usage.total)));
-        is_enough(&self.keyspace, largest) && heap.is_none_or(|heap| fits_between(need, heap, fixed))
+        if !is_enough(&self.keyspace, largest) {
+            return false;
+        }
+        let fits = |engine: &mut Engine| {
+            while engine.keyspace.free_some(64 * GARBAGE) {}
+            engine.with_owners(|memory, owners| memory.fits_between_fixed(need, owners, &fixed))
+        };
+        // The copies that a snapshot holds cannot move.
+        !checks_layout || fits(self) || self.keyspace.give_up_cuts() && fits(self)
     }
 
     /// Whether keys may be evicted now. Recovery has its own, optional eviction.
@@ -347,17 +390,4 @@ impl Engine {
         }
         lacking(largest_element())
     }
-}
-
-/// Whether the pieces of a need fit in the gaps that the `fixed` blocks leave in the heap.
-fn fits_between(need: &Need, heap: Range<usize>, mut fixed: Vec<Range<usize>>) -> bool {
-    fixed.retain(|block| heap.contains(&block.start) && !block.is_empty());
-    fixed.push(heap.end..heap.end);
-    crate::structures::order::sort_by_key(&mut fixed, |block| block.start);
-    let (mut gaps, mut at) = (Vec::new(), heap.start);
-    for block in fixed {
-        gaps.push(block.start.saturating_sub(at));
-        at = at.max(block.end);
-    }
-    need.pieces().all(|piece| gaps.iter_mut().filter(|gap| **gap >= piece).min().map(|gap| *gap -= piece).is_some())
 }

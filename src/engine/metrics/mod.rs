@@ -204,7 +204,7 @@ pub(super) fn human(bytes: u64) -> String {
 impl crate::memory::Relocate for Metrics {
     fn relocate(&mut self, mover: &mut crate::memory::Mover) {
         mover.vector(&mut self.command_stats);
-        if self.error_stats.iter().any(|(code, _)| mover.is_near(code.as_ptr())) {
+        if self.error_stats.iter().filter(|(code, _)| mover.wants(code.as_ptr(), code.capacity())).count() > 0 {
             self.error_stats = self.error_stats.clone();
         }
         self.error_stats.relocate_entries(mover);

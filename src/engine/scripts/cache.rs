@@ -212,3 +212,10 @@ impl Cache {
         }
     }
 }
+
+impl crate::memory::Relocate for Cache {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        self.scripts.relocate_entries(mover);
+        self.recent.relocate(mover);
+    }
+}

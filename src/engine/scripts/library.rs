@@ -366,3 +366,11 @@ fn find_command(table: &Table, args: Args) -> Result<Command, Fault> {
         false => Ok(*command),
     }
 }
+
+impl crate::memory::Relocate for Words {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        mover.vector(&mut self.bytes);
+        mover.vector(&mut self.spans);
+        mover.vector(&mut self.reply);
+    }
+}

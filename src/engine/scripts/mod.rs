@@ -502,3 +502,15 @@ impl Engine {
 mod tests;
 #[cfg(test)]
 mod limits_tests;
+
+impl crate::memory::Relocate for Scripts {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        let idle = self.interpreter.as_mut().filter(|scripts| cfg!(feature = "scripts") && scripts.paused.is_none());
+        if let Some(scripts) = idle {
+            scripts.machine.relocate(mover);
+            scripts.cache.relocate(mover);
+            scripts.words.relocate(mover);
+            mover.boxed(scripts);
+        }
+    }
+}

@@ -39,6 +39,13 @@ impl RecentBodies {
     }
 }
 
+impl crate::memory::Relocate for RecentBodies {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        self.entries.iter_mut().for_each(|(body, _)| mover.vector(body));
+        mover.vector(&mut self.entries);
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
