@@ -98,7 +98,7 @@ fn with_room<T>(
 ) -> Result<T, Fault> {
     let length = usize::try_from((last >> 3) + 1).map_err(|_| Fault::NO_MEMORY)?;
     let is_logged = keys.records_effects();
-    if let Some(held) = keys.string_mut(key)? {
+    if let Some(held) = keys.growing_string(key)? {
         let bytes = held.into_bytes();
         let short = bytes.len() < length;
         if short {

@@ -133,10 +133,12 @@ fn restore(ctx: &mut Context, args: Args) -> Handled {
     // The value is allocated already. This checks that it leaves enough memory, also for its effect.
     let (mut need, length) = (Need::storing(cost), rewritten.as_deref().unwrap_or(payload).len());
     let is_copied = is_rewritten || expire_at.is_some() && !options.absolute;
-    ctx.room.add_effects(
-        &mut need,
-        Size { count: args.len() + 1, bytes: args.size() - payload.len() + length, longest: length },
-    );
+    if is_copied {
+        ctx.room.add_effects(
+            &mut need,
+            Size { count: args.len() + 1, bytes: args.size() - payload.len() + length, longest: length },
+        );
+    }
     ctx.room.reserve(&need)?;
     let replaced = ctx.keys.vacate(key);
     ctx.keys.put(key, value);

@@ -200,7 +200,7 @@ impl Engine {
         if handled.is_err() || is_lost() {
             let again =
                 &mut |engine: &mut Engine, out: &mut Vec<u8>| engine.handle(id, command, args, out, (db, resp3));
-            handled = self.recover_from_shortage((command, args), (out, start), handled, again);
+            handled = self.recover_from_shortage((id, command, args), (out, start), handled, again);
         }
         let outcome = match handled {
             Ok(outcome) => outcome,
@@ -251,6 +251,7 @@ impl Engine {
                     replication: &mut self.replication,
                     effects: &self.effects,
                     is_repeated,
+                    host_copy: if self.effects.has_host() { args.size() } else { 0 },
                     has_policy: self.keyspace.policy().order.is_some(),
                 };
                 let mut context = Context {

@@ -51,6 +51,12 @@ impl Keys<'_> {
         }
     }
 
+    /// Like [`Keys::string_mut`], for a command that may make the string longer.
+    pub fn growing_string(&mut self, key: &[u8]) -> Result<Option<StringMut<'_>>, Fault> {
+        self.space.has_spare_capacity = true;
+        self.string_mut(key)
+    }
+
     /// The number of this database.
     pub fn db(&self) -> usize {
         self.db

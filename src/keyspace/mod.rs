@@ -149,6 +149,8 @@ pub struct Keyspace {
     pub(crate) backlog: bool,
     /// What was written since the last snapshot.
     pub tracker: Tracker,
+    /// A string has grown since [`Keyspace::trim_strings`] last ran.
+    pub(crate) has_spare_capacity: bool,
     /// Tell a host whether its copies of values are still good.
     versions: Versions,
     /// The key of the running command, and where it belongs.
@@ -221,6 +223,7 @@ impl Keyspace {
             known: Known::NONE,
             #[cfg(feature = "fast-paths")]
             prefetched: prefetch::Prefetched::NONE,
+            has_spare_capacity: false,
             tracker: Tracker::default(),
             libraries: Vec::new(),
             holds_expiry: false,

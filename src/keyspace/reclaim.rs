@@ -49,6 +49,17 @@ impl Keyspace {
         self.databases.iter().flat_map(|database| database.iter()).filter(|entry| !self.is_evictable(entry))
     }
 
+    /// Releases the spare capacity of growing strings, and returns whether there may have been any. How much they have
+    /// depends on the free memory at the time, so a replay can have more of it than the original. O(keys).
+    pub fn trim_strings(&mut self) -> bool {
+        if !std::mem::take(&mut self.has_spare_capacity) {
+            return false;
+        }
+        let segments = self.databases.iter_mut().flat_map(|database| &mut database.segments);
+        segments.for_each(|segment| segment.entries.for_each_mut(&mut Entry::trim_buffer));
+        true
+    }
+
     /// Whether eviction can free `bytes`. It visits about as many keys as that eviction would remove.
     pub fn can_reclaim(&self, mut bytes: usize) -> bool {
         /// Members of a set from which its size is estimated.

@@ -34,6 +34,8 @@ pub struct Need {
     pub spare: usize,
     /// The size of the value that the operation leaves in the keyspace, or 0 if all its memory is temporary.
     pub stored: usize,
+    /// The largest element of any collection once the value is stored, if that is known.
+    pub largest_element: usize,
     /// Bytes that the operation adds to the log and to the replication stream.
     pub effect_bytes: usize,
 }
@@ -86,6 +88,7 @@ impl Need {
         other.pieces.iter().for_each(|&piece| _ = self.piece(piece));
         self.scatter(other.scattered, other.largest_scattered);
         self.spare = self.spare.max(other.spare);
+        self.largest_element = self.largest_element.max(other.largest_element);
         self.stored = self.stored.saturating_add(other.stored);
         self.effect_bytes = self.effect_bytes.saturating_add(other.effect_bytes);
         self
@@ -99,11 +102,16 @@ impl Need {
     /// Like [`Need::pieces`], with chunks of at least about `min_chunk` bytes.
     fn pieces_in_chunks(&self, min_chunk: usize) -> impl Iterator<Item = usize> + '_ {
         let (total, largest) = (self.scattered, self.largest_scattered);
-        let chunk = CHUNK.max(min_chunk).max(largest.saturating_mul(8)).max(total / MAX_CHUNKS + 1);
+        let chunk = CHUNK.max(largest.saturating_mul(8)).max(total / MAX_CHUNKS + 1);
         let count = total.div_ceil(chunk);
         // The end of each chunk may be too short for another block.
         let size = if count > 1 { (total / count).saturating_add(largest) } else { total };
-        self.pieces.iter().copied().take_while(|&piece| piece > 0).chain(std::iter::repeat_n(size, count))
+        let size = size.min(usize::MAX - 16);
+        // A joined chunk is a whole number of the others, so that they fit wherever it does.
+        let joined = (min_chunk / (size + 16)).max(1);
+        let chunks =
+            (0..count).step_by(joined).map(move |first| (size + 16).saturating_mul(joined.min(count - first)) - 16);
+        self.pieces.iter().copied().take_while(|&piece| piece > 0).chain(chunks)
     }
 
     /// The sum of its allocations.
@@ -192,6 +200,6 @@ pub fn take_shortage(used: usize, reply: Option<usize>) -> Need {
             need.piece(missed);
         }
     }
-    need.blocks(held, 0);
+    need.blocks(held, if held >= need.largest_element { need.largest_element } else { 0 });
     need
 }

@@ -175,18 +175,23 @@ fn take_any<T>(table: &mut HashTable<T>) -> Option<T> {
 
 impl<T: Keyed + Relocate> Relocate for Dict<T> {
     fn relocate(&mut self, mover: &mut Mover) {
-        match &mut self.form {
-            Form::One(table) => table.iter_mut().for_each(|item| item.relocate(mover)),
-            Form::Many(directory) => {
-                let tables = directory.segments.iter_mut().map(|segment| &mut segment.table);
-                tables.flat_map(HashTable::iter_mut).for_each(|item| item.relocate(mover));
-            }
-        }
+        self.for_each_mut(&mut |item| item.relocate(mover));
         self.relocate_tables(mover);
     }
 }
 
 impl<T: Keyed> Dict<T> {
+    /// Visits all items. `visit` must not change their keys.
+    pub fn for_each_mut(&mut self, visit: &mut impl FnMut(&mut T)) {
+        match &mut self.form {
+            Form::One(table) => table.iter_mut().for_each(visit),
+            Form::Many(directory) => {
+                let tables = directory.segments.iter_mut().map(|segment| &mut segment.table);
+                tables.flat_map(HashTable::iter_mut).for_each(visit);
+            }
+        }
+    }
+
     /// Moves its tables, not what items own.
     pub fn relocate_tables(&mut self, mover: &mut Mover) {
         match &mut self.form {

@@ -4,7 +4,7 @@ use super::update::{at_match, check_growth, edit, supply};
 use super::{parse_value, seed, write_document, PathArg, NO_FORMAT};
 use crate::commands::{Context, Handled, Options, Outcome, Room, Size};
 use crate::keyspace::Class;
-use crate::memory::{note_shortage, Need};
+use crate::memory::{note_shortage, Need, UNCHECKED};
 use crate::resp::{Args, Fault};
 use crate::structures::json::path::Targets;
 use crate::structures::json::{grow, push, Document, Editor, Journal, Node, Printer, Style};
@@ -178,7 +178,11 @@ pub(super) fn mset(ctx: &mut Context, args: Args) -> Handled {
         let pending = at_match(index, args.len() / 3, prepare(ctx, args, 1 + 3 * index, &mut grown))?;
         Ok(push(&mut all, pending)?)
     });
-    if let Err(fault) = prepared.and_then(|()| check_growth(ctx.room, grown, grown)) {
+    // Each change becomes an effect of its own.
+    let (mut need, mut words) = (Need::storing(if grown > UNCHECKED { grown } else { 0 }), Size::default());
+    args.iter_from(0).for_each(|word| words.add(word.len()));
+    ctx.room.add_effects(&mut need, words);
+    if let Err(fault) = prepared.and_then(|()| ctx.room.reserve(&need)) {
         while let Some(pending) = all.pop() {
             if let (Pending::Changed(journal), Ok(Some(document))) =
                 (pending, ctx.keys.json_mut(args.at(1 + 3 * all.len())))

@@ -4,7 +4,7 @@ use super::{Context, Handled, Outcome};
 use crate::bytes::number::I64_TEXT;
 use crate::commands::{int, Room};
 use crate::keyspace::{Class, Expiry, Str, StrRef, Value};
-use crate::memory::{note_shortage, sparing, Need, RESERVE};
+use crate::memory::{missed, note_shortage, sparing, Need, RESERVE};
 use crate::resp::{Args, Fault};
 
 /// Room that a growing string gets beyond its need: as much again, up to this many bytes.
@@ -26,7 +26,7 @@ pub(in crate::commands) fn grow(
     if length <= bytes.len() {
         return Ok(());
     }
-    let more = length - bytes.len();
+    let (more, capacity) = (length - bytes.len(), bytes.capacity());
     let mut need = Need::default();
     if length > ALWAYS_GROWS {
         need.stored = length;
@@ -44,6 +44,12 @@ pub(in crate::commands) fn grow(
         note_shortage(need.piece(length).clone(), 0);
         return Err(Fault::NO_MEMORY);
     }
+    if bytes.capacity() > capacity && length > ALWAYS_GROWS && room.reserve(&Need::storing(length)).is_err() {
+        // The spare capacity must not take the memory that writes leave free.
+        missed();
+        bytes.shrink_to(length);
+        return room.reserve(&Need::storing(length));
+    }
     Ok(())
 }
 
@@ -59,7 +65,7 @@ pub(super) fn append(ctx: &mut Context, args: Args) -> Handled {
     let (key, more) = (args.at(1), args.at(2));
     let limit = ctx.keys.space().limits.bulk;
     let is_logged = ctx.keys.records_effects();
-    let length = match ctx.keys.string_mut(key)? {
+    let length = match ctx.keys.growing_string(key)? {
         Some(held) => {
             let length = end(held.get().len() as u64, more.len(), limit)?;
             let bytes = held.into_bytes();
@@ -82,7 +88,7 @@ pub(super) fn setrange(ctx: &mut Context, args: Args) -> Handled {
     let offset = u64::try_from(int(args.at(2))?).map_err(|_| Fault::Text("ERR offset is out of range"))?;
     let limit = ctx.keys.space().limits.bulk;
     let is_logged = ctx.keys.records_effects();
-    let held = ctx.keys.string_mut(key)?;
+    let held = ctx.keys.growing_string(key)?;
     // To write nothing neither makes a key nor asks how far away it would be written.
     if part.is_empty() {
         ctx.reply.count(held.map_or(0, |held| held.get().len()));

@@ -278,7 +278,7 @@ impl Engine {
     fn excess(&mut self) -> usize {
         let excess = self.excess_after(0);
         let now = self.keyspace.now_us();
-        if excess == 0 {
+        if excess == 0 && self.memory.limit > 0 {
             self.memory.settled_changes = Some(self.persist.changes);
         }
         if excess > 0 {

@@ -3,7 +3,7 @@
 use crate::commands::spec::flags;
 use crate::commands::Handled;
 use crate::engine::table::{Command, Run};
-use crate::engine::Engine;
+use crate::engine::{Engine, SessionId};
 use crate::memory::{missed, take_shortage, RESERVE};
 use crate::resp::{is_lost, lost, lost_bytes, Args, Fault};
 
@@ -13,7 +13,29 @@ const MAX_RETRIES: usize = 8;
 /// Flags of the engine's own commands that may have an effect beyond their reply.
 const LASTING: u32 = flags::WRITE | flags::ADMIN | flags::PUBSUB | flags::NOSCRIPT | flags::BLOCKING;
 
+/// The size that an output needs for the reply that it has lost. Random members make the next one a little longer.
+fn whole_size(out: &[u8]) -> usize {
+    let bytes = out.len().saturating_add(lost_bytes());
+    bytes.saturating_add(bytes / 64 + 1024)
+}
+
 impl Engine {
+    /// Makes room for a script's lost reply, which begins at `start`. Returns whether it can be written again.
+    #[cold]
+    pub(in crate::engine) fn make_room_for_lost_reply(&mut self, out: &mut Vec<u8>, start: usize) -> bool {
+        let size = whole_size(out);
+        if self.memory.usage().is_none_or(|usage| size > usage.limit / 2) {
+            return false;
+        }
+        lost();
+        out.truncate(start);
+        out.shrink_to(start);
+        if self.make_piece(size) {
+            _ = crate::memory::sparing(|| out.try_reserve_exact(size - start));
+        }
+        true
+    }
+
     /// Whether a command has failed for lack of memory without changing anything.
     fn has_run_short(&self, command: Command, handled: &Handled) -> bool {
         match (command.run, handled) {
@@ -30,7 +52,7 @@ impl Engine {
     #[inline(never)]
     pub(in crate::engine) fn recover_from_shortage(
         &mut self,
-        (command, args): (Command, Args),
+        (id, command, args): (SessionId, Command, Args),
         (out, start): (&mut Vec<u8>, usize),
         mut handled: Handled,
         run: &mut dyn FnMut(&mut Engine, &mut Vec<u8>) -> Handled,
@@ -44,9 +66,7 @@ impl Engine {
                 break;
             }
             let used = self.memory.usage().map_or(0, |usage| usage.used);
-            // Random members make the next reply a little longer or shorter.
-            let reply = is_lost().then(|| out.len().saturating_add(lost_bytes()));
-            let reply = reply.map(|bytes| bytes.saturating_add(bytes / 64 + 1024));
+            let reply = is_lost().then(|| whole_size(out));
             let mut need = take_shortage(used, reply);
             need.piece(RESERVE / 2);
             if self.scripts.is_executing() {
@@ -58,7 +78,7 @@ impl Engine {
             if reply.is_some() {
                 out.shrink_to(start + 256);
             }
-            if !self.provide_for_retry(&need, command, args) {
+            if !self.provide_for_retry(id, command, args, need) {
                 break;
             }
             _ = crate::memory::sparing(|| out.try_reserve_exact(reply.unwrap_or(start) - start));

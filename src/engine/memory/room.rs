@@ -10,7 +10,7 @@ use crate::commands::{Room, Size};
 use crate::engine::table::Command;
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::{EncodingLimits, Entry, ValueRef};
-use crate::memory::{promise, waive_margin, Need, Usage, RESERVE};
+use crate::memory::{is_margin_waived, promise, waive_margin, Need, Usage, RESERVE};
 use crate::resp::{Args, Fault};
 
 /// The size from which a request is checked even if memory is plentiful, and an argument counts as its own allocation.
@@ -237,8 +237,32 @@ impl Engine {
         if spec.has(flags::WRITE) && (is_tight || args.size() > LARGE) {
             let mut size = Size::default();
             args.iter_from(0).for_each(|arg| size.add(arg.len()));
-            self.supply().add_effects(need, size);
+            if spec.is_marked(marks::BUILDS) && !self.effects.has_host() {
+                // Its handler checks for an effect that differs from the command.
+                need.effect_bytes += if self.wants_effects() { size.as_effects() } else { 0 };
+            } else {
+                self.supply().add_effects(need, size);
+            }
         }
+    }
+
+    /// Makes room for what a command has turned out to need, together with what its admission had secured, which
+    /// eviction may have used up. Returns whether the command should run again.
+    pub(super) fn provide_for_retry(&mut self, id: SessionId, command: Command, args: Args, mut need: Need) -> bool {
+        let Some(usage) = self.memory.usage() else { return false };
+        let mut admitted = Need::default();
+        self.add_command(&mut admitted, id, command, args, true);
+        if self.keyspace.is_repeated() || is_margin_waived() {
+            admitted.stored = 0;
+        }
+        // A value and its reply fit in memory together, so only a read that repeats data can need more than half.
+        let may_evict = command.spec.has(flags::WRITE) && need.stored > 0 || need.total() <= usage.limit / 2;
+        let eviction = if may_evict { Eviction::SparingKeys(command, args) } else { Eviction::None };
+        // The handler's need includes the stored value, and may include the effects.
+        let larger = (need.stored.max(admitted.stored), need.effect_bytes.max(admitted.effect_bytes));
+        need.add(&admitted);
+        (need.stored, need.effect_bytes) = larger;
+        self.provide(&need, eviction) && self.secure(&admitted, usage, eviction)
     }
 
     fn add_growth_of_keys(&mut self, need: &mut Need, id: SessionId, command: Command, args: Args) {

@@ -5,7 +5,6 @@
 
 use super::limit::{Memory, MANY};
 use super::piece::Owners;
-use crate::commands::spec::flags;
 use crate::commands::{Room, Size};
 use crate::engine::effects::EffectStream;
 use crate::engine::replication::Replication;
@@ -78,7 +77,7 @@ fn margin(usage: Usage, largest: usize) -> usize {
 
 /// The free memory that a need requires, if the largest element of any collection has `largest` bytes.
 fn required(need: &Need, usage: Usage, largest: usize) -> usize {
-    let margin = if need.stored > 0 { margin(usage, largest) } else { 0 };
+    let margin = if need.stored > 0 { margin(usage, largest.max(need.largest_element)) } else { 0 };
     need.total().saturating_add(need.spare).saturating_add(margin)
 }
 
@@ -90,6 +89,8 @@ pub(in crate::engine) struct Supply<'e> {
     pub(in crate::engine) effects: &'e EffectStream,
     /// The command was accepted before, by this engine or another one.
     pub(in crate::engine) is_repeated: bool,
+    /// The size of the copy that the host takes of the running command, as its effect.
+    pub(in crate::engine) host_copy: usize,
     /// Whether there is an eviction policy.
     pub(in crate::engine) has_policy: bool,
 }
@@ -131,12 +132,15 @@ impl Room for Supply<'_> {
         if self.is_repeated || is_margin_waived() {
             (need.stored, need.spare) = (0, 0);
         }
+        need.piece(self.host_copy);
         // Eviction would remove every other key for such a value, and then the value itself.
         let is_too_large = self.has_policy && (1..need.stored).contains(&self.memory.limit);
         if !is_too_large && self.has(&need) {
             promise(promised().max(need.total()));
             return Ok(());
         }
+        // The value that is being built may have the largest element, and is about to be dropped.
+        need.largest_element = if largest_element() <= need.stored { largest_element() } else { 0 };
         note_shortage(need, self.used());
         Err(Fault::NO_MEMORY)
     }
@@ -162,6 +166,7 @@ impl Engine {
             replication: &mut self.replication,
             effects: &self.effects,
             is_repeated: false,
+            host_copy: 0,
             has_policy: false,
         }
     }
@@ -229,12 +234,18 @@ impl Engine {
         self.provide(Need::default().piece(bytes.saturating_add(RESERVE / 2)), eviction)
     }
 
-    /// Makes room for what a command has turned out to need, and returns whether it should run again.
-    pub(super) fn provide_for_retry(&mut self, need: &Need, command: Command, args: Args) -> bool {
-        // A value and its reply fit in memory together, so only a read that repeats data can need more than half.
-        let is_excessive = self.memory.usage().is_some_and(|usage| need.total() > usage.limit / 2);
-        let may_evict = command.spec.has(flags::WRITE) && need.stored > 0 || !is_excessive;
-        self.provide(need, if may_evict { Eviction::SparingKeys(command, args) } else { Eviction::None })
+    /// Makes room for a script's copies of `bytes` in `count` values. `is_contiguous` says that they are one buffer.
+    #[cold]
+    pub(in crate::engine) fn make_room_for_script(&mut self, bytes: usize, count: usize, is_contiguous: bool) {
+        let mut need = Need::default();
+        // The interpreter stops short of the last free memory.
+        need.spare = RESERVE;
+        need.blocks(bytes, if is_contiguous { bytes } else { bytes / count.max(1) });
+        // Its arrays of values and of strings double.
+        need.piece(count.saturating_mul(16)).piece(count.saturating_mul(40)).blocks(count.saturating_mul(32), 0);
+        if !self.supply().has(&need) && self.memory.usage().is_some_and(|usage| need.total() < usage.limit / 2) {
+            self.provide(&need, Eviction::Any);
+        }
     }
 
     /// Makes a need fit, if that is possible, and returns whether it does.
@@ -250,7 +261,8 @@ impl Engine {
             return false;
         }
         eviction.apply(&mut self.keyspace);
-        let fits = self.make_fit(&need, eviction);
+        let fits =
+            self.make_fit(&need, eviction) || self.keyspace.trim_strings() && self.make_fit(&need, Eviction::None);
         self.keyspace.spare(Vec::new());
         fits
     }
@@ -327,7 +339,7 @@ impl Engine {
         for entry in self.keyspace.survivors() {
             largest = largest.max(if largest_element() > 0 { entry.largest_element() } else { 0 });
             entry.visit_large_blocks(&mut |block| {
-                if block.len() > usage.limit / 4 {
+                if block.len() > (largest_piece / 2).max(usage.limit / 16) {
                     fixed.push(block);
                 }
             });

@@ -148,10 +148,19 @@ impl Engine {
     /// `redis.call`, which `raises` errors, and `redis.pcall`.
     #[inline(always)]
     fn serve_call(&mut self, machine: &mut Machine, run: &mut Run, words: &mut Words, raises: bool) {
+        let size = argument_size(machine);
+        if size > RETAINED {
+            self.make_room_for_script(size, machine.arguments().len(), true);
+        }
         let answer = match gather(machine, words) {
             Ok(()) => self.call_from_script(run, words).map_err(|fault| self.count_rejection(words, fault)),
             Err(text) => Err((Fault::Text(text), false)),
         };
+        if words.reply.len() > RETAINED {
+            let lines = words.reply.iter().filter(|&&byte| byte == b'\n').count();
+            let is_aggregate = !matches!(words.reply[0], b'$' | b'=');
+            self.make_room_for_script(words.reply.len(), if is_aggregate { lines / 2 } else { 1 }, !is_aggregate);
+        }
         let (value, failed) = match answer {
             Ok(()) => (
                 machine.build(|machine| value_of(machine, &words.reply, run.resp3)),

@@ -464,7 +464,12 @@ impl Engine {
                 lua::Outcome::OutOfSteps if left > 0 => {}
                 ended => {
                     self.effects.end_unit(&mut self.persist, &mut self.replication);
-                    return scripts.answer(&self.table, &mut self.metrics, &run, ended, &mut call.reply());
+                    let (start, is_done) = (call.out.len(), matches!(ended, lua::Outcome::Done));
+                    let handled = scripts.answer(&self.table, &mut self.metrics, &run, ended, &mut call.reply());
+                    if !(is_done && crate::resp::is_lost() && self.make_room_for_lost_reply(call.out, start)) {
+                        return handled;
+                    }
+                    return scripts.answer(&self.table, &mut self.metrics, &run, lua::Outcome::Done, &mut call.reply());
                 }
             }
         }

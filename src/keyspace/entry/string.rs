@@ -5,6 +5,15 @@ use super::{Entry, BUFFER};
 use crate::bytes::number::I64_TEXT;
 use crate::keyspace::value::StrRef;
 
+impl Entry {
+    /// Releases the spare capacity of a string.
+    pub(in crate::keyspace) fn trim_buffer(&mut self) {
+        if self.kind() == BUFFER {
+            self.buffer_mut().shrink_to_fit();
+        }
+    }
+}
+
 /// The string of an entry, opened for writing. Its expiry stays.
 pub struct StringMut<'e>(&'e mut Entry);
 

@@ -127,6 +127,10 @@ impl Persistence {
 
     /// Makes room in the log for so many bytes of effects; false where memory has none.
     pub(crate) fn is_room_in_log(&mut self, bytes: usize) -> bool {
+        // Recovery holds a whole frame while it replays its commands, and the earlier ones did not need that much memory.
+        if bytes > super::LONG && self.pending_log() > 0 {
+            self.push_frame();
+        }
         let reserve = |state: &mut Self| state.log.as_mut().is_none_or(|log| log.reserve(bytes));
         reserve(self) || self.forget_early_log() && reserve(self)
     }
