@@ -14,6 +14,9 @@ use std::ops::Range;
 /// Tells what a result of some size will need, as a reply or as a stored value.
 pub(super) type Destination<'d> = &'d dyn Fn(Size) -> Need;
 
+/// Takes an item, and the length of its element.
+pub(super) type Push<'p, T> = &'p mut dyn FnMut(T, usize);
+
 /// The [`Destination`] of items that are written to the reply, with `extra` more bytes for each.
 pub(super) fn reply_need(size: Size, extra: usize) -> Need {
     let mut need = Need::default();
@@ -40,10 +43,7 @@ pub(super) fn sortable<T>(count: usize, rest: &dyn Fn() -> Need) -> Result<Vec<T
 /// Collects the items that `visit` reports, each with the length of its element. They can then be sorted.
 ///
 /// If the vector cannot grow, the items are only counted, and `visit` is called again with a vector of the exact size.
-pub(super) fn gather<T>(
-    visit: &mut dyn FnMut(&mut dyn FnMut(T, usize)),
-    destination: Destination,
-) -> Result<(Vec<T>, Size), Fault> {
+pub(super) fn gather<T>(visit: &mut dyn FnMut(Push<T>), destination: Destination) -> Result<(Vec<T>, Size), Fault> {
     let (mut items, mut size) = (Some(Vec::new()), Size::default());
     visit(&mut |item, length| {
         size.add(length);

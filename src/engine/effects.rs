@@ -80,6 +80,11 @@ impl EffectStream {
         self.depth += 1;
     }
 
+    /// Whether a unit is open.
+    pub(super) fn is_in_unit(&self) -> bool {
+        self.depth > 0
+    }
+
     /// Ends what [`EffectStream::begin_unit`] began. The unit is whole with the last end.
     pub(super) fn end_unit(&mut self, persist: &mut Persistence, replication: &mut Replication) {
         self.depth -= 1;
@@ -188,6 +193,9 @@ impl Engine {
         }
         if self.persist.on_demand.is_some() && self.persist.log.is_some() {
             self.file_changes(db, args, deaf & LOG != 0);
+        }
+        if removals > 0 {
+            self.make_room_for_removals(args);
         }
         let now = self.keyspace.now();
         let (changes, stream) = (&mut self.keyspace.changes, &mut self.effects);

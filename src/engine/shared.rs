@@ -189,8 +189,18 @@ impl Engine {
 
     /// Applies effects from the log, in RESP, with SELECT for other databases than 0. With `is_replay`, they were applied
     /// before a rollback, so no client is told again. After an error, the data is no longer usable.
-    pub fn apply_effects(&mut self, mut bytes: &[u8], is_replay: bool) -> Result<(), Fault> {
+    ///
+    /// `db` is the selected database before and after. With `is_last` false, more bytes follow, and the result is the
+    /// number of bytes at the end that were left for the next call.
+    pub fn apply_effects(
+        &mut self,
+        mut bytes: &[u8],
+        db: &mut usize,
+        is_last: bool,
+        is_replay: bool,
+    ) -> Result<usize, Fault> {
         let id = self.open(true);
+        self.session_mut(id).into_iter().for_each(|session| session.db = *db);
         let bulk = self.keyspace.limits.lift_bulk();
         self.keyspace.holds_expiry = true;
         let changes = &mut self.keyspace.changes;
@@ -198,18 +208,23 @@ impl Engine {
         changes.record_whole &= !is_replay;
         let (mut parser, mut result) = (Parser::default(), Ok(()));
         while !bytes.is_empty() && result.is_ok() {
-            let Ok(Parsed::Request(taken)) = parser.next(bytes, usize::MAX, true) else {
-                result = Err(INVALID);
-                break;
+            let taken = match parser.next(bytes, usize::MAX, true) {
+                Ok(Parsed::Request(taken)) => taken,
+                Ok(Parsed::Incomplete) if !is_last => break,
+                _ => {
+                    result = Err(INVALID);
+                    break;
+                }
             };
             result = self.apply_effect(id, parser.args(bytes), is_replay);
             bytes = &bytes[taken..];
         }
         (self.keyspace.holds_expiry, self.keyspace.limits.bulk) = (false, bulk);
+        *db = self.session(id).map_or(0, |session| session.db);
         self.close(id);
         // An engine that only reads never ticks.
         while self.keyspace.free_some(2000) {}
-        result
+        result.map(|()| bytes.len())
     }
 
     fn apply_effect(&mut self, id: SessionId, args: Args, is_replay: bool) -> Result<(), Fault> {

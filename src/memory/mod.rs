@@ -338,6 +338,13 @@ impl<H: Heap> Counted<H> {
         self.reserve.iter().filter(|block| !block.load(Relaxed).is_null()).count() * BLOCK.size()
     }
 
+    /// The blocks of the reserve, unless they lie together. In that case they stay, to be one piece when given up.
+    fn movable_reserve(&self) -> &[AtomicPtr<u8>] {
+        let addresses = self.reserve.iter().map(|place| place.load(Relaxed) as usize);
+        let span = addresses.clone().max().unwrap_or(0) - addresses.min().unwrap_or(0);
+        &self.reserve[..if span < RESERVE { 0 } else { BLOCKS }]
+    }
+
     /// Postpones [`Counted::refill`] until an allocation fails, so that a small instance does not pay for a reserve.
     /// The heap must refuse to grow beyond [`SMALL_INSTANCE`] while [`is_reserve_deferred`], and its real limit must be
     /// at least [`MIN_LIMIT_TO_DEFER`].
@@ -513,11 +520,11 @@ unsafe impl<H: Chunked> Ground for Counted<H> {
     }
 
     fn visit_reserve(&self, visit: &mut dyn FnMut(usize, usize)) {
-        self.reserve.iter().for_each(|place| visit(place.load(Relaxed) as usize, BLOCK.size()));
+        self.movable_reserve().iter().for_each(|place| visit(place.load(Relaxed) as usize, BLOCK.size()));
     }
 
     fn move_reserve(&self) {
-        for place in self.reserve.iter().filter(|place| self.is_fenced(place.load(Relaxed), BLOCK.size())) {
+        for place in self.movable_reserve().iter().filter(|place| self.is_fenced(place.load(Relaxed), BLOCK.size())) {
             // SAFETY: the layout has a size. The old block was allocated with it, and no place names it afterwards.
             unsafe {
                 let allocate = || self.heap.alloc(BLOCK);

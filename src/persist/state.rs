@@ -574,7 +574,7 @@ impl Persistence {
     }
 
     /// Puts what waits into a frame of the log.
-    fn push_frame(&mut self) {
+    pub(crate) fn push_frame(&mut self) {
         let (epoch, memory) = (self.epoch, self.memory_used().unwrap_or(0));
         if let Some(log) = self.log.as_mut() {
             self.sequence = log.last();

@@ -95,6 +95,7 @@ impl Inner {
                 return Ok(());
             }
             _ => {
+                self.reply = Vec::new();
                 engine.make_room_for_export();
                 let export = self.export.as_mut();
                 self.reply = export.map_or(Ok(Vec::new()), |export| export.next(&mut engine.keyspace, count))?;

@@ -14,6 +14,9 @@ impl Door {
     }
 }
 
+/// Bytes of effects that are copied into the engine at once, up to the first effect that is longer.
+const SHORT_EFFECTS: u32 = 48 << 10;
+
 #[wasm_bindgen]
 impl Door {
     /// Makes this engine one of several that share a log.
@@ -51,8 +54,17 @@ impl Door {
 
     /// Applies effects from the log. Throws the text of the error if that fails.
     pub fn apply_effects(&mut self, effects: &Uint8Array, is_replay: bool, now: f64) -> Result<(), JsError> {
-        let bytes = self.copy_in(effects)?;
-        self.engine_at(now).apply_effects(&bytes, is_replay).map_err(thrown)
+        let (mut at, mut db, end) = (0, 0, effects.length());
+        // Short effects are copied in small parts. They may be the evictions that make room for a large one.
+        let mut part = SHORT_EFFECTS;
+        while at < end {
+            let next = end.min(at.saturating_add(part));
+            let bytes = self.copy_in(&effects.subarray(at, next))?;
+            let left = self.engine_at(now).apply_effects(&bytes, &mut db, next == end, is_replay).map_err(thrown)?;
+            part = if left == bytes.len() { end } else { part };
+            at = next - left as u32;
+        }
+        Ok(())
     }
 
     /// When a draft is needed for a blocked client, or infinity.

@@ -141,10 +141,10 @@ fn expire_fields(ctx: &mut Context, args: Args, base: i64, unit: i64) -> Handled
 
 /// Checks for the memory to copy the largest of these fields, which happens when a field gets or loses its TTL.
 /// `reply` is the size of the reply, if it is long.
-pub(super) fn reserve_copy<'a>(
+pub(super) fn reserve_copy(
     ctx: &mut Context,
     key: &[u8],
-    fields: &mut dyn Iterator<Item = &'a [u8]>,
+    fields: &mut dyn Iterator<Item = &[u8]>,
     reply: usize,
 ) -> Result<(), Fault> {
     let mut need = Need::default();

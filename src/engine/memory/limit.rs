@@ -42,6 +42,9 @@ const DEFAULT_SLICE: usize = 500;
 /// The least excess, in bytes, that is evicted in bulk once sampling has not been enough.
 const MIN_BULK: usize = 16 << 10;
 
+/// The most keys that are evicted before their effects and events are passed on, which bounds the memory for those.
+pub(super) const MAX_BULK: usize = 1024;
+
 /// Bytes from which on keys are not chosen one after the other.
 pub(super) const MANY: usize = 256 << 10;
 
@@ -427,7 +430,8 @@ impl Engine {
                 // Sampling chooses better, and suffices if the values are large. Bulk eviction is faster for small ones.
                 if steps >= self.memory.slice.min(DEFAULT_SLICE) {
                     let (bytes, max_keys) = if bulk_keys > 0 { (excess, bulk_keys) } else { (urgent, usize::MAX) };
-                    let evicted = if bytes > MIN_BULK { self.keyspace.evict_many(bytes, max_keys) } else { 0 };
+                    let evicted =
+                        if bytes > MIN_BULK { self.keyspace.evict_many(bytes, max_keys.min(MAX_BULK)) } else { 0 };
                     if evicted > 0 {
                         bulk_keys = bulk_keys.saturating_sub(evicted);
                         self.settle_changes();

@@ -3,7 +3,7 @@
 //! Eviction cannot be undone, so it starts only after a check that the whole [`Need`] will fit once the evictable keys are
 //! gone. It stops as soon as the need fits, and never takes much more than twice the need.
 
-use super::limit::{Memory, MANY};
+use super::limit::{Memory, MANY, MAX_BULK};
 use super::piece::Owners;
 use crate::commands::{Room, Size};
 use crate::engine::effects::EffectStream;
@@ -132,6 +132,10 @@ impl Room for Supply<'_> {
         if self.is_repeated || is_margin_waived() {
             (need.stored, need.spare) = (0, 0);
         }
+        if need.stored > 0 && (self.persist.log.is_some() || self.replication.writes() || self.effects.has_host()) {
+            // A replay has another layout, in which a large block needs more free memory to find a place.
+            need.spare = need.spare.max(need.pieces().next().filter(|&piece| piece > RESERVE).unwrap_or(0));
+        }
         need.piece(self.host_copy);
         // Eviction would remove every other key for such a value, and then the value itself.
         let is_too_large = self.has_policy && (1..need.stored).contains(&self.memory.limit);
@@ -182,8 +186,31 @@ impl Engine {
         let mut need = Need::default();
         need.piece(4 * crate::rdb::UNIT).piece(3 * crate::rdb::UNIT);
         if self.memory.usage().is_some_and(|usage| usage.is_close()) && !need.fits() {
-            _ = self.provide(&need, Eviction::None) || self.provide(&need, Eviction::Any);
+            // An export can do with less, if it uses the allocator's reserve.
+            _ = self.provide(&need, Eviction::None)
+                || self.provide(&need, Eviction::Any)
+                || self.provide(Need::default().piece(5 * crate::rdb::UNIT / 2), Eviction::None);
         }
+    }
+
+    /// Makes room in the log and in the replication stream for the deletions of evicted and expired keys, and for the
+    /// effects that follow them. No admission has checked for these, and they cannot be refused.
+    pub(in crate::engine) fn make_room_for_removals(&mut self, args: Option<Args>) {
+        let (changes, mut size) = (&self.keyspace.changes, Size::default());
+        let words = changes.removals.iter().chain(&changes.effects).flat_map(|effect| &effect.argv);
+        words.for_each(|word| size.add(word.len()));
+        args.into_iter().flat_map(|args| args.iter_from(0)).for_each(|arg| size.add(arg.len()));
+        let mut need = Need::default();
+        need.effect_bytes = size.as_effects();
+        if self.supply().grow_buffers(need.effect_bytes) {
+            return;
+        }
+        if !self.effects.is_in_unit() {
+            self.persist.push_frame();
+        }
+        let all = self.supply().with_buffers(&need);
+        self.with_owners(|memory, owners| memory.compact_for(&all, owners, false));
+        self.supply().grow_buffers(need.effect_bytes);
     }
 
     /// Makes room in a long output for a short reply, so that the outcome of the next command is not lost.
@@ -339,7 +366,7 @@ impl Engine {
         for entry in self.keyspace.survivors() {
             largest = largest.max(if largest_element() > 0 { entry.largest_element() } else { 0 });
             entry.visit_large_blocks(&mut |block| {
-                if block.len() > (largest_piece / 2).max(usage.limit / 16) {
+                if block.len() > usage.limit / 16 {
                     fixed.push(block);
                 }
             });
@@ -377,7 +404,7 @@ impl Engine {
                 false if self.keyspace.give_up_cuts() => true,
                 // Bulk eviction ranks the keys within each segment, which means nothing if a segment has only a few.
                 false if lacking > MANY && self.keyspace.eviction_candidates() > 4 * SEGMENTS => {
-                    self.keyspace.evict_many(lacking, usize::MAX) > 0
+                    self.keyspace.evict_many(lacking, MAX_BULK) > 0
                 }
                 false => self.keyspace.evict_one() > 0,
             };
