@@ -94,10 +94,7 @@ test("without eviction, a 32 MB key can be searched and read again", (t) => {
   stream.call("XGROUP", "CREATE", "s", "g", 0);
   assertFrugal(stream, () => {
     stream.call("XREADGROUP", "GROUP", "g", "c", "COUNT", 3, "STREAMS", "s", ">");
-    assert.match(
-      JSON.stringify([...Object.values(stream.call("XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", 0))]),
-      /3-0/,
-    );
+    assert.match(JSON.stringify(Object.values(stream.call("XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", 0))), /3-0/);
     stream.call("XAUTOCLAIM", "s", "g", "d", 0, 0, "COUNT", 1_000_000);
   });
 });

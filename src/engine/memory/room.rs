@@ -2,7 +2,7 @@
 //!
 //! Data structures abort if an allocation fails, so this estimates what the arguments take once they are stored and
 //! logged. The estimate does not depend on the command, apart from its declaration. Handlers check for any other
-//! memory themselves: see [`crate::commands`].
+//! memory themselves: see [`mod@crate::commands`].
 
 use super::supply::Eviction;
 use crate::commands::spec::{flags, marks, Spec};

@@ -134,7 +134,8 @@ impl Room for Supply<'_> {
         }
         if need.stored > 0 && (self.persist.log.is_some() || self.replication.writes() || self.effects.has_host()) {
             // A replay has another layout, in which a large block needs more free memory to find a place.
-            need.spare = need.spare.max(need.pieces().next().filter(|&piece| piece > RESERVE).unwrap_or(0));
+            let largest = need.pieces().next().filter(|&piece| piece > RESERVE).unwrap_or(0);
+            need.spare = need.spare.max(largest);
         }
         need.piece(self.host_copy);
         // Eviction would remove every other key for such a value, and then the value itself.
