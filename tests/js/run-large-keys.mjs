@@ -1,7 +1,11 @@
 // Commands on one large key at a Worker's limits. They must not evict, fail or change data for memory that they do not need.
 import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { test } from "node:test";
-import { openSync } from "../../dist/platform/node.js";
+import { open as openStored, openSync } from "../../dist/platform/node.js";
+import { files } from "../../dist/storage/files.js";
 
 const MB = 1 << 20;
 const WORKER = { memoryLimit: 96 * MB, maxmemory: 48 * MB };
@@ -180,4 +184,21 @@ test("a write whose reply does not fit removes nothing", (t) => {
     for (const command of commands) assertOom(db, ...command);
     assert.equal(stat(db, "rdb_changes_since_last_save"), changes);
   }
+});
+
+test("a write that would need most of the heap evicts nothing", async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), "cachelet-large-"));
+  const config = { maxmemory: WORKER.maxmemory, "maxmemory-policy": "allkeys-lru" };
+  const db = await openStored({ memoryLimit: WORKER.memoryLimit, storage: files(directory), config, seed: 1 });
+  t.after(async () => {
+    await db.close();
+    rmSync(directory, { recursive: true });
+  });
+  fillStrings(db, 22_000, 2000);
+  await db.portable().save();
+  const count = db.dbsize();
+  for (const size of [19, 20, 21, 22]) assertOom(db, "SET", "big", new Uint8Array(size * MB));
+  assert.equal(db.dbsize(), count);
+  assert.equal(db.call("SET", "big", new Uint8Array(14 * MB)), "OK");
+  assert.ok(db.dbsize() > count / 2, `${db.dbsize()} keys are left`);
 });

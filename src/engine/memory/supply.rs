@@ -304,7 +304,8 @@ impl Engine {
         let Some(usage) = self.memory.usage() else { return false };
         let total = need.total();
         // Compaction needs free memory beyond the need, because some holes are too small for the blocks that it moves.
-        let (mut extra, max_extra) = (0, total.saturating_add(usage.limit / 16).max(4 * RESERVE));
+        let share = if self.is_overwhelming(need, usage) { 0 } else { total };
+        let (mut extra, max_extra) = (0, share.saturating_add(usage.limit / 16).max(4 * RESERVE));
         let mut may_evict = None;
         loop {
             if !self.free_until(need, extra, false) {
@@ -344,6 +345,11 @@ impl Engine {
         work(&mut self.memory, &mut Owners { keyspace: &mut self.keyspace, others })
     }
 
+    /// Whether a need and its request take so much of the heap that evicting for them could empty the database.
+    fn is_overwhelming(&self, need: &Need, usage: Usage) -> bool {
+        need.total().saturating_add(self.memory.pinned.len() + self.memory.input_in_use) > usage.limit / 10 * 7
+    }
+
     /// Whether a need would fit after all evictable keys are gone.
     fn could_provide(&mut self, need: &Need, eviction: Eviction) -> bool {
         let Some(usage) = self.memory.usage().filter(|_| !matches!(eviction, Eviction::None)) else { return false };
@@ -351,6 +357,9 @@ impl Engine {
             return false;
         }
         let available = usage.free() + self.keyspace.tracker.held();
+        if self.is_overwhelming(need, usage) && need.total() > available + usage.limit / 16 {
+            return false;
+        }
         let is_enough = |keyspace: &Keyspace, largest| {
             let required = required(need, usage, largest).saturating_add(need.total() / 16);
             keyspace.can_reclaim(required.saturating_sub(available))
