@@ -116,9 +116,6 @@ impl Engine {
             return Some(false);
         }
         self.count_unsaved_position();
-        // Without a log, an evicted key would return from the last snapshot, although DEL may have found it gone since.
-        let evictions = std::mem::take(&mut self.keyspace.changes.evictions);
-        self.persist.changes += if self.persist.log.is_none() { evictions } else { 0 };
         Some(true)
     }
 

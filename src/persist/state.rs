@@ -470,6 +470,9 @@ impl Persistence {
             if !in_snapshot {
                 return Goal::Effect(self.asked);
             }
+        } else {
+            // An evicted key would return from the last snapshot, although DEL may have found it gone since.
+            self.changes += std::mem::take(&mut space.changes.evictions);
         }
         match &self.plan {
             Some((plan, _, _)) if plan.changes == self.changes => Goal::Snapshot(self.number),

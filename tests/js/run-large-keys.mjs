@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { open as openStored, openSync } from "../../dist/platform/node.js";
 import { files } from "../../dist/storage/files.js";
+import { memory } from "../../dist/storage/memory.js";
 
 const MB = 1 << 20;
 const WORKER = { memoryLimit: 96 * MB, maxmemory: 48 * MB };
@@ -201,4 +202,25 @@ test("a write that would need most of the heap evicts nothing", async (t) => {
   assert.equal(db.dbsize(), count);
   assert.equal(db.call("SET", "big", new Uint8Array(14 * MB)), "OK");
   assert.ok(db.dbsize() > count / 2, `${db.dbsize()} keys are left`);
+});
+
+test("a transaction starts when memory is full", (t) => {
+  const db = open(t, "noeviction", { memoryLimit: 8 * MB });
+  assert.throws(() => {
+    for (let at = 0; ; at++) db.set(`key:${at}`, member(at, 3000));
+  }, /OOM/);
+  assert.deepEqual(db.multi().exists("key:0").del("key:0").exec(), [1, 1]);
+});
+
+test("an evicted key stays gone after closing a store without a log", async () => {
+  const options = { storage: memory(), config: { appendonly: "no", "maxmemory-policy": "allkeys-lru" } };
+  const db = await openStored(options);
+  db.set("key", new Uint8Array(MB));
+  await db.portable().save();
+  db.call("CONFIG", "SET", "maxmemory", MB);
+  assert.equal(db.del("key"), 0);
+  await db.close();
+  const reopened = await openStored(options);
+  assert.equal(reopened.dbsize(), 0);
+  await reopened.close();
 });
