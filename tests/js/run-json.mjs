@@ -307,7 +307,7 @@ test("compaction moves documents to make room for a large value", (t) => {
   const text = (id) => JSON.stringify({ id, map: Object.fromEntries(range(70, (n) => [`m${n}`, [`string ${id}`]])) });
   let count = 0;
   assert.throws(() => range(1e5, (id) => (db.call("JSON.SET", id, "$", text(id)), count++)), { code: "OOM" });
-  for (let id = 0; id < count; id++) if (id % 4 > 0) db.call("JSON.SET", id, "$.map", "null", "XX");
+  for (let id = 0; id < count; id++) if (id % 4 > 0) db.call("JSON.DEL", id, "$.map");
   db.call("SETRANGE", "large", 1_500_000, "x");
   for (let id = 0; id < count; id += 4) assert.equal(db.call("JSON.GET", id), text(id));
   assert.equal(db.call("JSON.GET", 0, "$.map.m69[0]"), '["string 0"]');

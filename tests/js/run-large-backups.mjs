@@ -68,8 +68,8 @@ const WRITES = {
 
 for (const type of TYPES)
   test(`a ${type} that is written during its export is saved as it was before`, async (t) => {
-    const db = opened(t, { config: { maxmemory: "4mb" } });
-    addLargeKey(db, type, 0.8 * MB);
+    const db = opened(t);
+    addLargeKey(db, type, 2.5 * MB);
     let expected = snapshotOf(db);
     const chunks = [];
     for (const chunk of exportRdb(db)) if (chunks.push(chunk) > 1) db.call(...WRITES[type]);
