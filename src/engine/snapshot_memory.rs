@@ -12,8 +12,9 @@ const BUFFERS: usize = 4 * UNIT;
 impl Engine {
     /// Compacts memory if a snapshot's next piece would not fit.
     pub(super) fn make_snapshot_room(&mut self) {
-        if self.memory.usage().is_some_and(|usage| usage.is_close()) && !has_piece(BUFFERS) {
-            self.make_piece(BUFFERS);
+        if self.memory.usage().is_some_and(|usage| usage.is_close()) {
+            // With less, it writes shorter parts.
+            _ = (0..3).any(|halvings| has_piece(BUFFERS >> halvings) || self.make_piece(BUFFERS >> halvings));
         }
     }
 
