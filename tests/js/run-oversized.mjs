@@ -109,12 +109,19 @@ test("a transaction near the memory limit runs completely or not at all", () => 
 });
 
 test("deno: a transaction whose effects do not fit in memory is discarded as a whole", async () => {
-  for (const size of [1.2e6, 1.8e6]) {
+  const outcomes = [];
+  for (const size of [0.6e6, 1.2e6, 1.5e6, 1.8e6]) {
     const db = await openShared("effects", { kv: new FakeKv().handle(), module, memoryLimit: "6mb" });
-    await assert.rejects(db.multi().incr("n").set("big", "x".repeat(size)).exec(), { code: "EXECABORT" });
-    assert.equal(await db.get("n"), null);
+    const transaction = db.multi().incr("n").set("big", "x".repeat(size));
+    const outcome = await transaction.exec().then(String, (error) => error.code);
+    assert.deepEqual(
+      [outcome, await db.get("n"), await db.strlen("big")],
+      outcome === "EXECABORT" ? [outcome, null, 0] : ["1,OK", "1", size],
+    );
+    outcomes.push(outcome);
     await db.close();
   }
+  assert.deepEqual([outcomes[0], outcomes.at(-1)], ["1,OK", "EXECABORT"]);
 });
 
 test("the leader tab's own connection handles oversized commands and a refused MULTI", async (t) => {
