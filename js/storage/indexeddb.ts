@@ -19,9 +19,10 @@ import { StorageError, StorageTakenError } from "../errors/index.js";
 import type { Limits, Operation, Storage, Store } from "./adapter.js";
 import { checkIfDeleted, type DeletionOptions, enqueue, heldHere, SAVE_POINTS } from "./internal/browser.js";
 import { after, check, closed } from "./internal/contract.js";
-import { connect, type Connection, failure, nameOf, reconnect, refused, retrying } from "./internal/indexeddb-connection.js";
+import { connect, type Connection, type EndCause, failure, nameOf, refused, retrying } from "./internal/indexeddb-connection.js";
 import { block, Fence, locksOutOldReleases, type Predecessor, type Query, readPredecessor } from "./internal/indexeddb-fence.js";
 import { handled, LOG, READ_AHEAD, ReadAhead } from "./internal/read-ahead.js";
+import { withTimeout } from "./internal/stalls.js";
 import { claim, type Held } from "./internal/web-lock.js";
 
 const limits: Limits = { object: 8 << 20, operations: 10_000, bytes: 64 << 20 };
@@ -31,6 +32,13 @@ const LOST_VALUE = "NotReadableError";
 
 /** The longest delay between attempts to reconnect. */
 const MAX_RETRY_MS = 60_000;
+
+const END_REASONS: Record<EndCause, string> = {
+  closed: "the browser cleared or revoked the storage",
+  deleted: "another tab is deleting it",
+  upgraded: "another tab is deleting it",
+  stalled: "the browser did not report the outcome of a transaction",
+};
 
 /** How an IndexedDB is used. */
 export interface IndexedDBOptions extends DeletionOptions {
@@ -63,6 +71,7 @@ interface Settings {
 /** Somebody who waits for a read. */
 interface Asked {
   ask(objects: IDBObjectStore): IDBRequest;
+  readonly result: Promise<unknown>;
   resolve(result: unknown): void;
   reject(error: unknown): void;
 }
@@ -116,7 +125,7 @@ class IndexedStore implements Store {
     heldHere.set(description, store);
     store.#discards = discard;
     try {
-      const { connection, isNew, damage } = await connect(name, true);
+      const { connection, isNew, damage } = await retrying(() => connect(name, true));
       store.#use(connection!);
       if (damage !== undefined) {
         store.discarded = `the browser deleted the database because it was corrupt: ${damage}`;
@@ -137,7 +146,7 @@ class IndexedStore implements Store {
     this.#gone = undefined;
     connection.onEnd = (cause) => {
       if (this.#connection !== connection) return;
-      this.#gone ??= new StorageError(`${this.description} is closed: ${cause === "closed" ? "the browser cleared or revoked the storage" : "another tab is deleting it"}`);
+      this.#gone ??= new StorageError(`${this.description} is closed: ${END_REASONS[cause]}`);
       // A deletion cannot be cancelled, and any later open waits for it.
       if (cause === "deleted") this.#deleted(false);
       else this.#watch();
@@ -146,7 +155,8 @@ class IndexedStore implements Store {
 
   /** Takes the turn after `predecessor`, and reads what every recovery needs. Returns false if another owner was faster. */
   async #begin(predecessor: Predecessor): Promise<boolean> {
-    const fence = new Fence(predecessor.turn + 1);
+    // Assigned at once, because a claim that seems to fail may have been stored.
+    const fence = (this.#fence = new Fence(predecessor.turn + 1));
     const takeTurn = (objects: IDBObjectStore) => {
       const escaped = block(objects, predecessor.position, 1);
       const names = objects.getAllKeys(IDBKeyRange.lowerBound("a")) as IDBRequest<string[]>;
@@ -166,7 +176,6 @@ class IndexedStore implements Store {
       if (nameOf(error) === "ConstraintError") return false;
       throw error;
     }
-    this.#fence = fence;
     return true;
   }
 
@@ -227,7 +236,7 @@ class IndexedStore implements Store {
     if (!found) {
       this.#gone ??= closed(this.description);
       old.close();
-      const { connection, damage } = await reconnect(this.#settings.name, false);
+      const { connection, damage } = await connect(this.#settings.name, false);
       try {
         found = await connection?.run((objects) => this.#fence.check(objects, true));
       } catch (error) {
@@ -247,12 +256,13 @@ class IndexedStore implements Store {
 
   /** Creates the database after a deletion. */
   async #create(): Promise<void> {
-    const connection = (await reconnect(this.#settings.name, true)).connection!;
+    const connection = (await connect(this.#settings.name, true)).connection!;
     try {
       this.#use(connection);
       // Whoever else creates it also takes the first turn.
       const predecessor = await this.#transact(readPredecessor);
-      if (predecessor.turn > 0 || !(await this.#begin(predecessor))) throw (this.#end(taken(this.description)), this.#why);
+      const isOwner = predecessor.turn === 0 ? await this.#begin(predecessor) : (await this.#transact((objects) => this.#fence.check(objects, true))) === "owned";
+      if (!isOwner) throw (this.#end(taken(this.description)), this.#why);
     } catch (error) {
       connection.close();
       if (this.#connection === connection) this.#connection = this.#gone = undefined;
@@ -316,11 +326,15 @@ class IndexedStore implements Store {
           }
           return () => {};
         };
-        this.#transact(read).catch((error: unknown) => asked.forEach(({ reject }) => reject(error)));
+        this.#transact(read)
+          .then(() => withTimeout("deliver a value", Promise.allSettled(asked.map(({ result }) => result))))
+          .catch((error: unknown) => asked.forEach(({ reject }) => reject(failure(this.description, error))));
       });
     }
-    const asked = this.#asked;
-    return new Promise((resolve, reject) => asked.push({ ask, resolve, reject }));
+    let settle!: Pick<Asked, "resolve" | "reject">;
+    const result = new Promise<T>((resolve, reject) => (settle = { resolve, reject }));
+    this.#asked.push({ ask, result, ...settle });
+    return result;
   }
 
   async list(prefix: string): Promise<string[]> {

@@ -26,6 +26,7 @@ export async function run(suites, cachelet, runtime) {
     register((name, body, limit = LIMIT) => tests.push({ name, body, limit }));
     for (const { name, body, limit } of tests) {
       const opened = [];
+      const steps = new Set();
       const t = {
         ...checks,
         cachelet,
@@ -35,11 +36,17 @@ export async function run(suites, cachelet, runtime) {
           opened.push(db);
           return db;
         },
+        /** Waits for a promise. If the test times out meanwhile, the failure includes `label`, a string or a function that returns one. */
+        step(label, promise) {
+          steps.add(label);
+          return promise.finally(() => steps.delete(label));
+        },
       };
       let timer;
       try {
         const late = new Promise((_, reject) => {
-          timer = setTimeout(() => reject(new Failed(`not done after ${limit / 1000} s`)), limit);
+          const pending = () => [...steps].map((label) => `; waiting for ${typeof label === "function" ? label() : label}`).join("");
+          timer = setTimeout(() => reject(new Failed(`not done after ${limit / 1000} s${pending()}`)), limit);
         });
         await Promise.race([body(t), late]);
         counts.passed++;

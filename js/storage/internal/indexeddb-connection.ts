@@ -1,11 +1,12 @@
 // Connections to an IndexedDB database and their transactions, as promises.
 import { StorageError } from "../../errors/index.js";
 import type { Query } from "./indexeddb-fence.js";
+import { FIRST_STALL_MS, watchStalls, withTimeout } from "./stalls.js";
 
 const OBJECTS = "objects";
 
-/** An open database cannot write, or learn of a deletion, until it has reconnected. */
-const RECONNECT_TIMEOUT_MS = 5_000;
+/** Why the browser deleted a corrupt database, by name. It says so only once, possibly to a request that is late or fails. */
+const unreportedDamage = new Map<string, string>();
 
 export function failure(description: string, error: unknown): StorageError {
   if (error instanceof StorageError) return error;
@@ -30,7 +31,7 @@ export const nameOf = (error: unknown): string | undefined =>
   ((error instanceof StorageError ? error.cause : error) as Error | undefined)?.name;
 
 /** Tries again for about a second, because Chromium aborts attempts to connect while it clears a site's data. */
-export async function retrying(attempt: () => Promise<void>): Promise<void> {
+export async function retrying<T>(attempt: () => Promise<T>): Promise<T> {
   for (let delay = 5; ; delay *= 2) {
     try {
       return await attempt();
@@ -42,9 +43,11 @@ export async function retrying(attempt: () => Promise<void>): Promise<void> {
   }
 }
 
+export type EndCause = "deleted" | "upgraded" | "closed" | "stalled";
+
 export class Connection {
   /** Called when the connection has ended, except by {@link close}. */
-  onEnd: ((cause: "deleted" | "upgraded" | "closed") => void) | undefined;
+  onEnd: ((cause: EndCause) => void) | undefined;
   readonly #db: IDBDatabase;
   /** Fails each transaction in progress. In Chromium, some never end by themselves if the connection does. */
   readonly #running = new Set<() => void>();
@@ -55,9 +58,37 @@ export class Connection {
       db.close();
       this.onEnd?.(newVersion === null ? "deleted" : "upgraded");
     });
-    db.addEventListener("close", () => {
-      this.onEnd?.("closed");
-      for (const fail of this.#running) fail();
+    db.addEventListener("close", () => this.#end("closed"));
+  }
+
+  #end(cause: EndCause): void {
+    this.#db.close();
+    this.onEnd?.(cause);
+    for (const fail of this.#running) fail();
+  }
+
+  /**
+   * Ends the connection if the browser has lost a transaction. Time alone does not show that, because a commit may be slow.
+   * A transaction is lost if one that began later has finished, on a connection that is known to work.
+   */
+  async #probe(isRunning: () => boolean): Promise<void> {
+    await drained(this.#db.name);
+    // The events of different connections may arrive out of order.
+    if (isRunning()) setTimeout(() => isRunning() && this.#end("stalled"), FIRST_STALL_MS);
+  }
+
+  /** Closes this connection, and resolves when all earlier transactions of any connection are over. */
+  closeAfterOthers(): Promise<unknown> {
+    return new Promise((resolve) => {
+      try {
+        const transaction = this.#db.transaction(OBJECTS, "readwrite", { durability: "relaxed" });
+        for (const event of ["complete", "abort"]) transaction.addEventListener(event, resolve);
+        // A transaction without requests need not wait for its turn.
+        transaction.objectStore(OBJECTS).count("");
+        transaction.commit();
+      } finally {
+        this.close();
+      }
     });
   }
 
@@ -73,8 +104,10 @@ export class Connection {
         durability: durability ?? "default",
       });
       let failed: unknown;
+      const stopWatching = watchStalls(() => void this.#probe(() => this.#running.has(fail)));
+      const finish = () => (stopWatching(), this.#running.delete(fail));
       const fail = () => {
-        this.#running.delete(fail);
+        finish();
         // Firefox does not give the transaction the error of a request that fails after commit().
         const cause = nameOf(failed) === "ConstraintError" ? failed : transaction.error;
         reject(cause ?? failed ?? new DOMException("the browser closed the connection", "AbortError"));
@@ -84,10 +117,17 @@ export class Connection {
       transaction.addEventListener("abort", fail);
       try {
         const result = query(transaction.objectStore(OBJECTS));
-        // Firefox may commit the other requests after one has failed.
-        transaction.addEventListener("complete", () =>
-          failed ? fail() : (this.#running.delete(fail), resolve(result())),
-        );
+        transaction.addEventListener("complete", () => {
+          // Firefox may commit the other requests after one has failed.
+          if (failed) return fail();
+          if (!finish()) return;
+          try {
+            resolve(result());
+          } catch (error) {
+            // Reading the result of a request throws if the browser has not delivered it.
+            reject(error);
+          }
+        });
         if (!waits) transaction.commit();
       } catch (error) {
         reject(error);
@@ -105,52 +145,80 @@ interface Opened {
   /** Undefined if the database does not exist and was not to be created. */
   connection?: Connection;
   isNew: boolean;
-  /** Why the browser deleted the database, if it was corrupt. */
-  damage: string | undefined;
 }
 
-/** Like {@link connect}, but a request without an answer counts as aborted, so that {@link retrying} makes another. */
-export function reconnect(name: string, create: boolean): Promise<Opened> {
-  return new Promise((resolve, reject) => {
-    let isLate = false;
-    const timer = setTimeout(() => {
-      isLate = true;
-      reject(new DOMException(`the browser did not open the database within ${RECONNECT_TIMEOUT_MS} ms`, "AbortError"));
-    }, RECONNECT_TIMEOUT_MS);
-    connect(name, create)
-      .then((opened) => (isLate ? opened.connection?.close() : resolve(opened)), reject)
-      .finally(() => clearTimeout(timer));
+/** Opens a database, and reports its corruption if no earlier call has. */
+export async function connect(name: string, create: boolean): Promise<Opened & { damage: string | undefined }> {
+  const opened = await open(name, create);
+  const damage = unreportedDamage.get(name);
+  unreportedDamage.delete(name);
+  return { ...opened, damage };
+}
+
+/** Repeats a request that stalls. The first response to any of the requests counts, so a slow one is not wasted. */
+function open(name: string, create: boolean): Promise<Opened> {
+  let isOver = false;
+  let request!: () => void;
+  const response = new Promise<Opened>((resolve, reject) => {
+    const accept = (opened: Opened) => {
+      if (isOver) opened.connection?.close();
+      isOver = true;
+      resolve(opened);
+    };
+    // A late request must not bring back a database that has been deleted since.
+    request = () => requestOpen(name, () => create && !isOver, accept, reject);
   });
+  request();
+  return withTimeout("open the database", response, request).finally(() => (isOver = true));
 }
 
-export function connect(name: string, create: boolean): Promise<Opened> {
-  return new Promise((resolve, reject) => {
+function requestOpen(
+  name: string,
+  mayCreate: () => boolean,
+  resolve: (opened: Opened) => void,
+  reject: (error: unknown) => void,
+): void {
+  let request: IDBOpenDBRequest;
+  try {
     const factory = globalThis.indexedDB as IDBFactory | undefined;
     if (!factory) throw new StorageError("IndexedDB is not available in this environment");
-    const request = factory.open(name, 1);
-    let damage: string | undefined;
-    let isNew = false;
-    request.addEventListener("upgradeneeded", (event) => {
-      // Chromium reports this to the first database that is opened after it has deleted all those of an origin.
-      const { dataLoss, dataLossMessage } = event as { dataLoss?: string; dataLossMessage?: string };
-      if (dataLoss !== undefined && dataLoss !== "none") damage = dataLossMessage || dataLoss;
-      isNew = true;
-      if (create) request.result.createObjectStore(OBJECTS);
-      else request.transaction!.abort();
-    });
-    request.addEventListener("blocked", () =>
-      reject(new DOMException("another tab has an older version open. Close that tab", "BlockedError")),
-    );
-    request.addEventListener("error", (event) => {
-      event.preventDefault();
-      if (isNew && !create) resolve({ isNew, damage });
-      else reject(request.error);
-    });
-    request.addEventListener("success", () => {
-      const db = request.result;
-      if (db.objectStoreNames.contains(OBJECTS)) return resolve({ connection: new Connection(db), isNew, damage });
-      db.close();
-      reject(new DOMException("the database was not created by Cachelet. Choose another name", "VersionError"));
-    });
+    request = factory.open(name, 1);
+  } catch (error) {
+    return reject(error);
+  }
+  let isNew = false;
+  let isAborted = false;
+  request.addEventListener("upgradeneeded", (event) => {
+    // Chromium reports this to the first database that is opened after it has deleted all those of an origin.
+    const { dataLoss, dataLossMessage } = event as { dataLoss?: string; dataLossMessage?: string };
+    if (dataLoss !== undefined && dataLoss !== "none") unreportedDamage.set(name, dataLossMessage || dataLoss);
+    isNew = true;
+    isAborted = !mayCreate();
+    if (isAborted) request.transaction!.abort();
+    else request.result.createObjectStore(OBJECTS);
   });
+  request.addEventListener("blocked", () =>
+    reject(new DOMException("another tab has an older version open. Close that tab", "BlockedError")),
+  );
+  request.addEventListener("error", (event) => {
+    event.preventDefault();
+    if (isAborted) resolve({ isNew });
+    else reject(request.error);
+  });
+  request.addEventListener("success", () => {
+    const db = request.result;
+    if (db.objectStoreNames.contains(OBJECTS)) return resolve({ connection: new Connection(db), isNew });
+    db.close();
+    reject(new DOMException("the database was not created by Cachelet. Choose another name", "VersionError"));
+  });
+}
+
+/** Resolves when the transactions that have begun on a database are over, or it cannot be reached. */
+async function drained(name: string): Promise<void> {
+  try {
+    const { connection } = await open(name, false);
+    await connection?.closeAfterOthers();
+  } catch {
+    // Reconnecting reports the error if it persists.
+  }
 }

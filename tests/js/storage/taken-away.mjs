@@ -29,7 +29,7 @@ export const takenAway =
     let count = 0;
     const using = (name, kind, body, options = {}) =>
       test(`${name} (${kind})`, async (t) => {
-        const page = await context.newPage();
+        const page = await t.step("new page", context.newPage());
         const database = `taken away ${count++}`;
         const ask = (method, ...args) =>
           page.evaluate(([kind, method, args]) => window.database(kind, method, ...args), [kind, method, args]);
@@ -46,13 +46,13 @@ export const takenAway =
           await ask("close");
         };
         try {
-          await page.goto(url);
-          await ask("open", database, options);
-          t.equal(await ask("call", "SET", "a", "1"), "OK");
-          await ask("durable");
+          await t.step("load the page", page.goto(url));
+          await t.step("first open", ask("open", database, options));
+          t.equal(await t.step("initial write", ask("call", "SET", "a", "1")), "OK");
+          await t.step("initial durable()", ask("durable"));
           await body(t, { page, ask, database, isThere });
         } finally {
-          await page.close();
+          await t.step("close the page", page.close());
         }
       });
 
@@ -60,7 +60,12 @@ export const takenAway =
     const logout = (page) => page.evaluate(() => fetch("/logout").then(() => {}));
     const deleteDatabase = (page, name) =>
       page.evaluate(
-        (name) => new Promise((done) => (window.indexedDB.deleteDatabase(`cachelet:${name}`).onsuccess = () => done())),
+        (name) =>
+          new Promise((resolve, reject) => {
+            const request = window.indexedDB.deleteDatabase(`cachelet:${name}`);
+            request.addEventListener("success", () => resolve());
+            request.addEventListener("error", () => reject(request.error));
+          }),
         name,
       );
     // WebKit lists a database whose creation was aborted, with version 0.
@@ -112,28 +117,39 @@ export const takenAway =
         `writes that race with ${how} carry no old data into the new store`,
         "indexeddb",
         async (t, { page, ask, database }) => {
+          // Tells a write that never settles from a deletion that is never noticed, even if the page stops responding.
+          let progress;
+          const start = Date.now();
+          page.on("console", (message) => (progress = `${message.text()}, begun after ${Date.now() - start} ms`));
           for (let round = 1; round <= 4; round++) {
-            await ask("call", "SET", "a", "1");
-            const writing = page.evaluate(async (round) => {
+            const step = (name, work) => t.step(`round ${round}: ${name}`, work);
+            await step("first write", ask("call", "SET", "a", "1"));
+            const writeUntilCleared = async (round) => {
               const db = window.db.portable();
-              const isCleared = () => window.database("indexeddb", "cleared").length === round;
-              while (!isCleared())
+              for (let batch = 1; window.database("indexeddb", "cleared").length < round; batch++) {
+                console.debug(`batch ${batch}`);
                 await Promise.all([
                   db.copy("a", "copy", { replace: true }),
                   db.incr("count"),
                   round % 2 && db.bgsave().catch(() => {}),
                 ]);
+              }
+              console.debug("the write after onCleared");
               await db.set("b", round);
-            }, round);
-            await Promise.all([writing, t.pause(round * 3).then(() => remove(page, database))]);
-            await ask("close");
-            const cleared = await ask("cleared");
-            await ask("open", database);
-            t.equal(
-              [cleared.length, await ask("call", "KEYS", "*"), await ask("call", "GET", "b")],
-              [round, ["b"], `${round}`],
+            };
+            await Promise.all([
+              t.step(() => `round ${round}: racing writes (${progress})`, page.evaluate(writeUntilCleared, round)),
+              t.pause(round * 3).then(() => step(how, remove(page, database))),
+            ]);
+            await step("close", ask("close"));
+            const cleared = await step("count the deletions", ask("cleared"));
+            await step("reopen", ask("open", database));
+            const [keys, b] = await step("read", Promise.all([ask("call", "KEYS", "*"), ask("call", "GET", "b")]));
+            t.equal([cleared.length, keys, b], [round, ["b"], `${round}`]);
+            await step(
+              "restore the count",
+              page.evaluate((cleared) => window.database("indexeddb", "cleared").push(...cleared), cleared),
             );
-            await page.evaluate((cleared) => window.database("indexeddb", "cleared").push(...cleared), cleared);
           }
         },
       );
@@ -153,16 +169,6 @@ export const takenAway =
         await isThere([null, null]);
       },
     );
-
-    using("a reconnection that the browser never answers is repeated", "indexeddb", async (t, { page, ask }) => {
-      await page.evaluate(() => {
-        const { open } = IDBFactory.prototype;
-        IDBFactory.prototype.open = () => ((IDBFactory.prototype.open = open), new EventTarget());
-      });
-      await logout(page);
-      await t.until(async () => (await ask("cleared")).length > 0);
-      t.equal([await ask("call", "GET", "a"), await ask("call", "SET", "b", "2")], [null, "OK"]);
-    });
 
     using(
       "corruption that the browser reports is repaired from memory",
