@@ -7,6 +7,7 @@ import type { Instance } from "../database/instance.js";
 import { concat, Decoder, type Reply } from "../resp/codec.js";
 import { readText } from "../resp/text.js";
 import { FILE_BEGIN, FILE_CANCEL, FILE_END, FILE_EXPORT, FILE_FEED, FILE_FOUND, FILE_LAST, FILE_PIECE, FILE_REPLACE, FILE_SKIP, FILE_SUSPEND_LOG } from "../generated/numbers.js";
+import { countEvictions, liftMaxmemory } from "./eviction.js";
 import { exportClient } from "./export-client.js";
 import { ImportError, LogReader } from "./log.js";
 
@@ -76,6 +77,10 @@ class Import {
   #parts = 0;
   #totalBytes = 0;
   #hasSuspendedLog = false;
+  /** The database's count of evicted keys before the import. */
+  readonly #evictions: number;
+  #expectsCommands = false;
+  #restoreMaxmemory: (() => void) | undefined;
 
   constructor(readonly instance: Instance, options: ImportOptions) {
     checkOptions("importRdb", options, { replace: 1, skipUnsupported: 1 });
@@ -86,6 +91,7 @@ class Import {
     if (keys > 0 && !replace) throw new ImportError(`the database holds ${keys} keys. Import into an empty database, or use the replace option`);
     instance.door.rarely((engine) => engine.load_all());
     this.#isFresh = keys === 0;
+    this.#evictions = countEvictions(instance.door);
     this.#session = instance.door.open(true);
     reading.add(instance);
   }
@@ -156,8 +162,42 @@ class Import {
 
   /** Takes bytes of an append log. */
   #logged(bytes: Uint8Array): void {
-    if (bytes.length > 0 && !this.#isFresh) throw new ImportError("an append-only file can only be imported into an empty database");
-    this.#log!.feed(bytes);
+    if (bytes.length === 0) return;
+    if (!this.#isFresh) throw new ImportError("an append-only file can only be imported into an empty database");
+    this.expectCommands();
+    try {
+      this.#log!.feed(bytes);
+    } finally {
+      // This takes precedence, because a command may have failed for lack of an evicted key.
+      this.#checkNothingEvicted();
+    }
+  }
+
+  /** Postpones eviction until {@link finish}. */
+  expectCommands(): void {
+    if (!this.#expectsCommands) this.#restoreMaxmemory = liftMaxmemory(this.instance.door);
+    this.#expectsCommands = true;
+  }
+
+  #checkNothingEvicted(): void {
+    const { door } = this.instance;
+    if (door.closed || countEvictions(door) <= this.#evictions) return;
+    throw new ImportError("the append-only file does not fit in memory, and evicting keys before its end could leave them incomplete. Raise maxmemory or memoryLimit");
+  }
+
+  /** Evicts the keys that exceed `maxmemory`, now that they are complete. */
+  finish(): void {
+    if (!this.#restoreMaxmemory) return;
+    this.#restoreMaxmemory();
+    this.#freshSession();
+    this.begin();
+    try {
+      // The engine evicts a batch of keys after each piece of an RDB file, even an empty one.
+      for (let before = -1, count; (count = countEvictions(this.instance.door)) > before; before = count) this.#step(FILE_FEED, EMPTY);
+    } catch (error) {
+      if (!(error instanceof ImportError)) throw error;
+      throw new ImportError("out of memory: the keys that the eviction policy cannot evict exceed maxmemory");
+    }
   }
 
   /** Ends the file, or a part of it; the last one may end within a command. */
@@ -187,6 +227,7 @@ class Import {
   end(isDone: boolean): void {
     const { door } = this.instance;
     reading.delete(this.instance);
+    this.#restoreMaxmemory?.();
     this.instance.work(() => {
       if (!isDone && this.#isFresh) {
         this.#freshSession();
@@ -217,12 +258,14 @@ export async function importParts(db: Cachelet, parts: readonly Source[], option
   const work = new Import(db.instance, options);
   let isDone = false;
   try {
+    if (parts.length > 1) work.expectCommands();
     for (const [at, part] of parts.entries()) {
       work.begin();
       if (isBytes(part)) work.feed(part);
       else for await (const bytes of part) work.feed(bytes);
       work.endPart(at + 1 === parts.length);
     }
+    work.finish();
     isDone = true;
   } finally {
     work.end(isDone);
@@ -238,6 +281,7 @@ export function importRdbSync(db: Cachelet, source: Uint8Array | Iterable<Uint8A
     work.begin();
     for (const bytes of isBytes(source) ? [source] : source) work.feed(bytes);
     work.endPart(true);
+    work.finish();
     isDone = true;
   } finally {
     work.end(isDone);

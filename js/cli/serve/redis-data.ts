@@ -35,6 +35,7 @@ export async function loadRedisFile(
   listen?: () => Promise<void>,
 ): Promise<void> {
   const { ImportError, importParts } = await import("../../redis-files/index.js");
+  const { liftMaxmemory } = await import("../../redis-files/eviction.js");
   const { dataFiles } = await import("../transfer/log-files.js");
   const { door } = db.instance;
   const begun = Date.now();
@@ -44,6 +45,8 @@ export async function loadRedisFile(
   let listening: Promise<void> | undefined;
   say(`Loading Redis data from ${path}`, NOTICE);
   door.rarely((engine) => engine.import_at_start(true));
+  // The import cannot know that commands follow an RDB preamble. A server evicts once it has started.
+  const restoreMaxmemory = isLog ? liftMaxmemory(door) : undefined;
   try {
     // An empty log is valid, and an empty snapshot is not.
     const parts = dataFiles(path).filter((part) => !isLog || statSync(part.path).size > 0);
@@ -71,6 +74,7 @@ export async function loadRedisFile(
       `cannot load ${current}: ${(error as Error).message}. Nothing was changed.${skipping} To start without it, move ${path} away or choose another --dir`,
     );
   } finally {
+    restoreMaxmemory?.();
     if (!db.instance.closed) door.rarely((engine) => engine.import_at_start(false));
   }
   await (listening ?? listen?.());
