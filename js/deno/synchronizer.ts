@@ -1,12 +1,17 @@
 // Keeps a replica in step with its shard's log: loads it, catches it up, and appends its drafts.
+import { backoff } from "../client/core/retry.js";
 import { ImportError } from "../redis-files/index.js";
 import { ClosedError, StorageError } from "../errors/index.js";
 import type { SharedClock } from "./clock.js";
-import { type KvRange, MissingPart } from "./kv.js";
+import { KvError, type KvRange, MissingPart } from "./kv.js";
 import { type Amend, Log, type Page } from "./log.js";
 import { Replica, type ReplicaOptions } from "./replica.js";
 import { partsOf, readSnapshot } from "./snapshots.js";
 import { Turns } from "./turns.js";
+
+/** The backoff for data that cannot be loaded. Each attempt may read the whole shard, which KV bills. */
+const FIRST_RELOAD_DELAY_MS = 1_000;
+const MAX_RELOAD_DELAY_MS = 30_000;
 
 export interface SynchronizerOptions {
   readonly clock: SharedClock;
@@ -40,6 +45,8 @@ export class Synchronizer {
   /** Whether the latest read found entries of other instances. */
   #isContended = false;
   #isClosed = false;
+  /** The consecutive failures to load the data. `retryAt` is a time of `SharedClock.elapsed()`. */
+  #failures: { count: number; error: unknown; retryAt: number } | undefined;
 
   constructor(range: KvRange, options: SynchronizerOptions, events: SynchronizerEvents) {
     this.#range = range;
@@ -55,8 +62,28 @@ export class Synchronizer {
     return !!this.replica && this.log.head !== undefined && turns.mayWrite && (turns.hasTicket || !this.#isContended);
   }
 
-  /** Applies the log up to its end, starting with `page` if that was already read. */
+  /**
+   * Applies the log up to its end, starting with `page` if that was already read. If the data is too large or corrupt,
+   * later calls repeat that error without reading KV, until a backoff has passed.
+   */
   async catchUp(page?: Page): Promise<void> {
+    const { clock } = this.#options;
+    if (this.#failures && clock.elapsed() < this.#failures.retryAt) throw this.#failures.error;
+    try {
+      await this.#readToEnd(page);
+      this.#failures = undefined;
+    } catch (error) {
+      // A failure of KV says nothing about the data, and commands should work again as soon as KV does.
+      if (!this.replica && !(error instanceof KvError)) {
+        const count = (this.#failures?.count ?? 0) + 1;
+        const delay = backoff(count, FIRST_RELOAD_DELAY_MS, MAX_RELOAD_DELAY_MS);
+        this.#failures = { count, error, retryAt: clock.elapsed() + delay };
+      }
+      throw error;
+    }
+  }
+
+  async #readToEnd(page: Page | undefined): Promise<void> {
     const { sequence } = this.log;
     let loaded: string | null | undefined;
     for (let next = this.replica && page, previous: Page | undefined; ; next = undefined) {

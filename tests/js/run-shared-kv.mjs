@@ -323,6 +323,37 @@ describe("time and memory", () => {
     assert.equal(await small.dbsize(), 0);
   });
 
+  for (const source of ["log", "snapshot"]) {
+    test(`an instance that cannot load the ${source} backs off, and recovers when the data fits`, async (t) => {
+      const fleet = new Fleet(t);
+      const [large, small] = [await fleet.open(), await fleet.open({ memoryLimit: "4mb" })];
+      for (let at = 0; at < 6; at++) await large.binary().set(`k${at}`, noise(1 << 20));
+      await (source === "snapshot" ? large.compact() : large.durable());
+      let requests = 0;
+      small.hooks.before = () => void requests++;
+      const usesKv = async (command) => {
+        const before = requests;
+        await assert.rejects(command(), { name: "StorageError", message: /Raise memoryLimit/ });
+        return requests > before;
+      };
+      const [get, set] = [() => small.get("k0"), () => small.set("k", 1)];
+      const attempts = [];
+      for (const command of [get, get, get, set, () => small.durable()]) attempts.push(await usesKv(command));
+      assert.deepEqual(attempts, [true, true, false, false, false]);
+
+      // The delays are 1 to 2 seconds, and then 2 to 4.
+      fleet.now += 2_000;
+      assert.equal(await usesKv(get), true);
+      fleet.now += 1_999;
+      assert.equal(await usesKv(get), false);
+
+      await large.flushall();
+      await large.compact();
+      fleet.now += 2_001;
+      assert.equal(await small.dbsize(), 0);
+    });
+  }
+
   test("maxStale reads come from memory until they are too old, and see the instance's own writes", async (t) => {
     const [a, b, fleet] = await pair(t, { maxStale: 1000 });
     await a.set("k", 1);

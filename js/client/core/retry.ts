@@ -11,10 +11,13 @@ export const MAX_RETRIES = 3;
 const FIRST_DELAY_MS = 50;
 const MAX_DELAY_MS = 1_000;
 
-/** The delay before reconnecting after so many consecutive failures. Jitter keeps clients from returning all at once. */
-export function backoff(failures: number): number {
+/**
+ * The delay after so many consecutive failures, by default before reconnecting. Jitter keeps clients from returning all at
+ * once, and makes it up to twice as long.
+ */
+export function backoff(failures: number, firstMs = FIRST_DELAY_MS, maxMs = MAX_DELAY_MS): number {
   if (failures <= 1) return 0;
-  return Math.min(FIRST_DELAY_MS * 2 ** (failures - 2), MAX_DELAY_MS) * (1 + Math.random());
+  return Math.min(firstMs * 2 ** (failures - 2), maxMs) * (1 + Math.random());
 }
 
 const isNamed = (name: string) => (args: Args) => word(args[0]) === name;
