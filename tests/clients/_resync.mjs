@@ -8,7 +8,7 @@ import { follow, settled, standing, until } from "./_replicas.mjs";
 /** @typedef {{ full: number, partial: number }} Syncs */
 
 /** A heartbeat at the wrong moment would put an old master ahead of its successor. */
-const QUIET = ["--repl-ping-replica-period", 3600];
+export const QUIET = ["--repl-ping-replica-period", 3600];
 
 const STORAGE = {
   snapshot: ["--appendonly", "no", "--save", "3600 1"],

@@ -9,6 +9,7 @@ import { test } from "node:test";
 import { referenceServer } from "../../scripts/servers.mjs";
 import { folder } from "./_redis.mjs";
 import { connected, follow, served, settled, standing, until, write, writer } from "./_replicas.mjs";
+import { caughtUp, QUIET } from "./_resync.mjs";
 
 const valkey = await referenceServer("valkey");
 const old = await referenceServer("redis70");
@@ -84,10 +85,11 @@ test("a chain of both kinds: links are cut, and go on where they were", async ()
 });
 
 test("a promoted replica is followed by the others, and by its old master, without a snapshot", async () => {
-  const [old, next, other] = [await redis(), await cachelet(), await redis()];
+  const [old, next, other] = [await redis(...QUIET), await cachelet(), await redis()];
   for (const replica of [next, other]) await follow(replica, old);
   await writeTo(old, seed + 50, 300, { timedFields: false });
-  await settled(old, next, other);
+  // Equal data is not enough: the last commands may have changed nothing.
+  await caughtUp(old, next, other);
   await next.call("REPLICAOF", "NO", "ONE");
   await write(next, writer(seed + 60), 300);
   for (const replica of [old, other]) await follow(replica, next);
