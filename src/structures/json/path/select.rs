@@ -1,4 +1,4 @@
-//! Evaluates paths, one step at a time over all matches so far.
+//! Evaluates paths depth first, so that memory follows the matches and not the values that were only visited.
 //!
 //! Unions, `..` and nested filters can multiply the work with every step. Evaluation therefore counts its work, and stops
 //! at a limit that is linear in the size of the document. The count does not depend on memory layout, so a replica
@@ -28,9 +28,10 @@ const NO_PARENT: u32 = u32::MAX;
 
 /// The values that a path matches, in order. A value can match more than once.
 pub struct Selection<'d> {
-    /// The hits of all steps. The matches are those from `start` on.
+    /// The matches and their ancestors.
     hits: Vec<Hit<'d>>,
-    start: usize,
+    /// The indexes of the hits that are matches.
+    matches: Vec<u32>,
 }
 
 /// The locations of the values that a write changes.
@@ -46,9 +47,34 @@ pub struct Targets {
     only: Option<ShortLocation>,
 }
 
+/// A step that is being applied to a hit. These form an explicit stack, because paths and their filters nest deeply.
+#[derive(Clone, Copy)]
+struct Frame {
+    hit: usize,
+    step: usize,
+    /// The current member of a union.
+    branch: usize,
+    /// How many children were tried, for that member.
+    turn: usize,
+    /// The numbers of hits and matches before the frame. Without a new match, its hits are dropped.
+    hits_before: usize,
+    matches_before: usize,
+}
+
+/// What a step selects next.
+enum Next {
+    Itself,
+    Child(usize),
+    /// A child, to which the same step applies again.
+    Descendant(usize),
+    Nothing,
+}
+
 struct Evaluator<'d> {
     root: &'d Node,
     hits: Vec<Hit<'d>>,
+    matches: Vec<u32>,
+    frames: Vec<Frame>,
     work: u64,
     max_work: u64,
 }
@@ -57,10 +83,11 @@ impl Path<'_> {
     /// Finds all matches. O(steps) for a path of names and indexes, and never more than O(size of the document).
     pub fn select<'d>(&self, document: &'d Document) -> Result<Selection<'d>> {
         let max_work = BASE_WORK + WORK_PER_BYTE * document.size().text as u64;
-        let mut evaluator = Evaluator { root: document.root(), hits: Vec::new(), work: 0, max_work };
+        let (root, hits, matches, frames) = (document.root(), Vec::new(), Vec::new(), Vec::new());
+        let mut evaluator = Evaluator { root, hits, matches, frames, work: 0, max_work };
         grow(&mut evaluator.hits, 8)?;
-        let start = evaluator.run(&self.steps, document.root())?;
-        Ok(Selection { hits: evaluator.hits, start })
+        evaluator.run(&self.steps, root, usize::MAX)?;
+        Ok(Selection { hits: evaluator.hits, matches: evaluator.matches })
     }
 }
 
@@ -88,90 +115,108 @@ impl<'d> Evaluator<'d> {
         Ok(())
     }
 
+    /// Continues a path at `step`, with the last hit or with one that a frame already has.
     #[inline(never)]
-    fn add(&mut self, hit: Hit<'d>) -> Result<()> {
+    fn enter(&mut self, hit: usize, step: usize, steps: &[Step], hits_before: usize) -> Result<()> {
         self.spend(1)?;
-        push(&mut self.hits, hit)
+        if step == steps.len() {
+            return push(&mut self.matches, hit as u32);
+        }
+        push(&mut self.frames, Frame { hit, step, branch: 0, turn: 0, hits_before, matches_before: self.matches.len() })
     }
 
-    #[inline(never)]
-    fn add_child(&mut self, parent: usize, position: usize) -> Result<()> {
-        self.add(Hit { node: self.hits[parent].node.child(position), parent: parent as u32, position: position as u32 })
-    }
-
-    /// Appends the hits of a path, and returns the index of the first match.
-    fn run(&mut self, steps: &[Step], from: &'d Node) -> Result<usize> {
-        let mut start = self.hits.len();
-        self.add(Hit { node: from, parent: NO_PARENT, position: 0 })?;
-        for (index, step) in steps.iter().enumerate() {
-            let end = self.hits.len();
-            for hit in start..end {
-                match step {
-                    Step::Filter(tests) => self.filter(hit, tests)?,
-                    Step::Descendants => {
-                        self.add(self.hits[hit])?;
-                        // No other step selects anything from a scalar.
-                        self.descend(self.hits.len() - 1, matches!(steps.get(index + 1), Some(Step::Filter(_))))?;
+    /// Appends the matches of a path, until there are `max_matches` in all.
+    fn run(&mut self, steps: &[Step], from: &'d Node, max_matches: usize) -> Result<()> {
+        let (outer, first) = (self.frames.len(), self.hits.len());
+        push(&mut self.hits, Hit { node: from, parent: NO_PARENT, position: 0 })?;
+        self.enter(first, 0, steps, first)?;
+        while self.frames.len() > outer && self.matches.len() < max_matches {
+            let top = self.frames.len() - 1;
+            let mut frame = self.frames[top];
+            let node = self.hits[frame.hit].node;
+            let next = self.advance(&mut frame, node, steps)?;
+            let hits = self.hits.len();
+            self.frames[top] = frame;
+            match next {
+                Next::Itself => self.enter(frame.hit, frame.step + 1, steps, hits)?,
+                Next::Child(position) | Next::Descendant(position) => {
+                    let child = Hit { node: node.child(position), parent: frame.hit as u32, position: position as u32 };
+                    push(&mut self.hits, child)?;
+                    self.enter(hits, frame.step + usize::from(matches!(next, Next::Child(_))), steps, hits)?;
+                }
+                Next::Nothing => {
+                    self.frames.pop();
+                    if self.matches.len() == frame.matches_before {
+                        self.hits.truncate(frame.hits_before);
                     }
-                    _ => self.select(hit, step)?,
                 }
             }
-            start = end;
-            if start == self.hits.len() {
-                break;
-            }
         }
-        Ok(start)
+        self.frames.truncate(outer);
+        Ok(())
     }
 
-    fn descend(&mut self, hit: usize, with_scalars: bool) -> Result<()> {
-        let node = self.hits[hit].node;
-        self.work += node.child_count() as u64;
-        for position in 0..node.child_count() {
-            if with_scalars || node.child(position).is_container() {
-                self.add_child(hit, position)?;
-                self.descend(self.hits.len() - 1, with_scalars)?;
+    /// The next value that a frame's step selects from `node`.
+    fn advance(&mut self, frame: &mut Frame, node: &'d Node, steps: &[Step]) -> Result<Next> {
+        match &steps[frame.step] {
+            Step::Filter(tests) => self.filter(frame, node, tests),
+            Step::Descendants if frame.branch == 0 => {
+                (frame.branch, self.work) = (1, self.work + node.child_count() as u64);
+                // The hit has been paid for already.
+                self.work -= 1;
+                Ok(Next::Itself)
             }
+            Step::Descendants => {
+                // No other step selects anything from a scalar.
+                let with_scalars = matches!(steps.get(frame.step + 1), Some(Step::Filter(_)));
+                let found = (frame.turn..node.child_count()).find(|&at| with_scalars || node.child(at).is_container());
+                frame.turn = found.map_or(frame.turn, |position| position + 1);
+                Ok(found.map_or(Next::Nothing, Next::Descendant))
+            }
+            Step::Union(branches) => self.select(frame, node, branches),
+            step => self.select(frame, node, std::slice::from_ref(step)),
         }
-        Ok(())
     }
 
     #[inline(never)]
-    fn select(&mut self, hit: usize, step: &Step) -> Result<()> {
-        let node = self.hits[hit].node;
+    fn select(&mut self, frame: &mut Frame, node: &Node, branches: &[Step]) -> Result<Next> {
         let length = node.as_array().map_or(0, |items| items.len());
-        self.spend(1)?;
-        let (mut position, end, stride) = match *step {
-            Step::Name(ref name) => {
-                self.work += name.len() as u64 / 16;
-                let found = node.as_object().and_then(|object| object.find(name));
-                return found.map_or(Ok(()), |position| self.add_child(hit, position));
+        while let Some(step) = branches.get(frame.branch) {
+            self.spend(usize::from(frame.turn == 0))?;
+            let (first, end, stride) = match *step {
+                Step::Name(ref name) if frame.turn == 0 => {
+                    self.work += name.len() as u64 / 16;
+                    node.as_object().and_then(|object| object.find(name)).map_or((0, 0, 1), |at| (at, at + 1, 1))
+                }
+                Step::Name(_) => (0, 0, 1),
+                // As in RedisJSON, an index before the start selects the first element.
+                Step::Index(index) => (clamp(index, length), length, length),
+                Step::Slice { start, end, stride } => (clamp(start, length), clamp(end, length), stride),
+                _ => (0, node.child_count(), 1),
+            };
+            let position = first.saturating_add(frame.turn.saturating_mul(stride));
+            if position < end {
+                frame.turn += 1;
+                return Ok(Next::Child(position));
             }
-            Step::Union(ref steps) => return steps.iter().try_for_each(|step| self.select(hit, step)),
-            // As in RedisJSON, an index before the start selects the first element.
-            Step::Index(index) => (clamp(index, length), length, length),
-            Step::Slice { start, end, stride } => (clamp(start, length), clamp(end, length), stride),
-            _ => (0, node.child_count(), 1),
-        };
-        while position < end {
-            self.add_child(hit, position)?;
-            position += stride;
+            (frame.branch, frame.turn) = (frame.branch + 1, 0);
         }
-        Ok(())
+        Ok(Next::Nothing)
     }
 
     /// Selects the children of a container that pass the tests. A scalar is tested itself.
-    fn filter(&mut self, hit: usize, tests: &[Test]) -> Result<()> {
-        let node = self.hits[hit].node;
-        if !node.is_container() && self.passes(node, tests)? {
-            return self.add(self.hits[hit]);
-        }
-        for position in 0..node.child_count() {
-            if self.passes(node.child(position), tests)? {
-                self.add_child(hit, position)?;
+    fn filter(&mut self, frame: &mut Frame, node: &'d Node, tests: &[Test]) -> Result<Next> {
+        while frame.turn < if node.is_container() { node.child_count() } else { 1 } {
+            let (tested, next) = match node.is_container() {
+                true => (node.child(frame.turn), Next::Child(frame.turn)),
+                false => (node, Next::Itself),
+            };
+            frame.turn += 1;
+            if self.passes(tested, tests)? {
+                return Ok(next);
             }
         }
-        Ok(())
+        Ok(Next::Nothing)
     }
 
     fn passes(&mut self, node: &'d Node, tests: &[Test]) -> Result<bool> {
@@ -207,14 +252,15 @@ impl<'d> Evaluator<'d> {
     where
         'd: 'v,
     {
-        let outer = self.hits.len();
-        let start = match term {
+        let (hits, first) = (self.hits.len(), self.matches.len());
+        match term {
             Term::Literal(value) => return Ok(Some(value)),
-            Term::Current(steps) => self.run(steps, current)?,
-            Term::Root(steps) => self.run(steps, self.root)?,
-        };
-        let value = (self.hits.len() == start + 1).then(|| self.hits[start].node);
-        self.hits.truncate(outer);
+            Term::Current(steps) => self.run(steps, current, first + 2)?,
+            Term::Root(steps) => self.run(steps, self.root, first + 2)?,
+        }
+        let value = (self.matches.len() == first + 1).then(|| self.hits[self.matches[first] as usize].node);
+        self.hits.truncate(hits);
+        self.matches.truncate(first);
         Ok(value)
     }
 
@@ -257,17 +303,21 @@ fn sorted(count: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> Result<Ve
 impl<'d> Selection<'d> {
     /// The number of matches.
     pub fn count(&self) -> usize {
-        self.hits.len() - self.start
+        self.matches.len()
     }
 
     /// The value of a match.
     pub fn get(&self, index: usize) -> Option<&'d Node> {
-        self.hits.get(self.start + index).map(|hit| hit.node)
+        (index < self.count()).then(|| self.hit(index).node)
     }
 
     /// The values of all matches.
     pub fn values(&self) -> impl Iterator<Item = &'d Node> + '_ {
-        self.hits[self.start..].iter().map(|hit| hit.node)
+        (0..self.count()).map(|index| self.hit(index).node)
+    }
+
+    fn hit(&self, index: usize) -> &Hit<'d> {
+        &self.hits[self.matches[index] as usize]
     }
 
     fn parent(&self, hit: &Hit) -> Option<&Hit<'d>> {
@@ -288,7 +338,7 @@ impl<'d> Selection<'d> {
     /// The locations of all matches.
     pub fn targets(&self) -> Result<Targets> {
         let mut targets = Targets::default();
-        self.hits[self.start..].iter().try_for_each(|hit| self.locate(hit, &mut targets))?;
+        (0..self.count()).try_for_each(|index| self.locate(self.hit(index), &mut targets))?;
         targets.order = sorted(self.count(), &|a, b| targets.location(b).len().cmp(&targets.location(a).len()))?;
         Ok(targets)
     }
@@ -296,12 +346,11 @@ impl<'d> Selection<'d> {
     /// The locations to delete: each match once, unless it is inside another match. Siblings are adjacent, with elements
     /// in ascending order and members in the order in which RedisJSON deletes them, which decides the order of the rest.
     pub fn targets_to_delete(&self) -> Result<Targets> {
-        let matches = &self.hits[self.start..];
         let address = |hit: &Hit| std::ptr::from_ref(hit.node) as usize;
-        let by_address = sorted(matches.len(), &|a, b| address(&matches[a]).cmp(&address(&matches[b])))?;
-        let is_match = |hit: &Hit| by_address.binary_search_by_key(&address(hit), |&at| address(&matches[at])).is_ok();
+        let by_address = sorted(self.count(), &|a, b| address(self.hit(a)).cmp(&address(self.hit(b))))?;
+        let is_match = |hit: &Hit| by_address.binary_search_by_key(&address(hit), |&at| address(self.hit(at))).is_ok();
         let (mut targets, mut names, mut previous) = (Targets::default(), Vec::new(), 0);
-        for hit in by_address.iter().map(|&at| &matches[at]) {
+        for hit in by_address.iter().map(|&at| self.hit(at)) {
             let is_repeated = std::mem::replace(&mut previous, address(hit)) == address(hit);
             if !is_repeated && !std::iter::successors(self.parent(hit), |hit| self.parent(hit)).any(is_match) {
                 self.locate(hit, &mut targets)?;
