@@ -1,7 +1,7 @@
 //! Measures a result before it is stored, so that a command can check for the memory first.
 
 use crate::memory::Need;
-use crate::resp::bulk_size;
+use crate::resp::{bulk_size, Args};
 
 /// Bytes that an element takes in a hash table beyond its own, including the allocator's overhead and a table's growth.
 const SET_MEMBER: usize = 32;
@@ -23,9 +23,23 @@ pub struct Size {
     pub longest: usize,
 }
 
+/// Collects the lengths of strings.
+impl FromIterator<usize> for Size {
+    fn from_iter<I: IntoIterator<Item = usize>>(lengths: I) -> Size {
+        let mut size = Size::default();
+        lengths.into_iter().for_each(|length| size.add(length));
+        size
+    }
+}
+
 impl Size {
     /// Repeated elements can make a result larger than the address space. Sums stop here, so that none overflows.
     const MAX: usize = i32::MAX as usize;
+
+    /// The size of a command, including its name.
+    pub fn of_args(args: Args) -> Size {
+        args.iter_from(0).map(<[u8]>::len).collect()
+    }
 
     /// Adds a string.
     #[inline]

@@ -55,6 +55,7 @@ pub mod flags {
 /// How a command behaves elsewhere, where its flags do not say: what other parts ask of it, in one place.
 pub mod marks {
     /// It does not store its arguments as they are, and checks for the memory of what it builds from them.
+    /// It must call `Room::reserve` before every change, because it may run without having been admitted.
     pub const BUILDS: u16 = 1 << 0;
     /// It keeps some memory though it is not declared to grow data.
     pub const KEEPS: u16 = 1 << 1;

@@ -13,6 +13,7 @@ use super::{Call, Engine, PowerHandler};
 use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome};
 use crate::keyspace::ReadError;
+use crate::memory::{reserve_urgently, Need};
 use crate::rdb::{estimated_size, part_encoder, try_dump, type_and_version, UNIT};
 use crate::resp::Fault;
 
@@ -22,6 +23,9 @@ const MIN_PART: usize = UNIT / 4;
 
 /// A part takes at most this fraction of the memory that is left.
 const PART_SHARE: usize = 8;
+
+/// A bound on the bytes of a reply beside its part.
+const REPLY_FRAME: usize = 128;
 
 crate::commands! {
     /// The commands for backups.
@@ -47,9 +51,14 @@ crate::commands! {
     }
 }
 
-/// The most bytes of a value in one reply.
-fn part_size(engine: &Engine) -> usize {
-    engine.memory.usage().map_or(MAX_PART, |usage| (usage.free() / PART_SHARE).clamp(MIN_PART, MAX_PART))
+/// The most bytes of a value in one reply, up to `wanted`.
+fn part_size(engine: &Engine, wanted: usize) -> usize {
+    let mut size = engine.memory.usage().map_or(wanted, |usage| (usage.free() / PART_SHARE).max(MIN_PART).min(wanted));
+    // Free memory may be too fragmented for a large part and its copy in the reply.
+    while size > MIN_PART && !Need::default().piece(size + 2 * UNIT).piece(size + 2 * UNIT).fits() {
+        size = MIN_PART.max(size / 2);
+    }
+    size
 }
 
 fn count(argument: &[u8]) -> Result<u64, Fault> {
@@ -58,7 +67,7 @@ fn count(argument: &[u8]) -> Result<u64, Fault> {
 
 fn dump_up_to(engine: &mut Engine, mut call: Call) -> Handled {
     let (key, db) = (call.args.at(1), engine.caller(&call).db);
-    let limit = count(call.args.at(2))?.min(part_size(engine) as u64) as usize;
+    let limit = part_size(engine, count(call.args.at(2))?.min(MAX_PART as u64) as usize);
     let mut keys = engine.keyspace.keys(db);
     let mut reply = call.reply();
     let Some(entry) = keys.peek(key) else {
@@ -78,8 +87,8 @@ fn dump_up_to(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn dump_part(engine: &mut Engine, mut call: Call) -> Handled {
-    engine.make_room_for_export();
-    let (key, mut cursor, limit) = (call.args.at(1), count(call.args.at(2))?, part_size(engine));
+    engine.make_room_for_part();
+    let (key, mut cursor, limit) = (call.args.at(1), count(call.args.at(2))?, part_size(engine, MAX_PART));
     let session = engine.caller(&call);
     let db = session.db;
     // A reading can hold memory and displace another one. Read-only sessions cannot list keys to export them anyway.
@@ -96,22 +105,20 @@ fn dump_part(engine: &mut Engine, mut call: Call) -> Handled {
         };
         cursor = begun;
     }
-    let mut read = |limit| engine.keyspace.read_part((db, key), cursor, limit).map_err(fault_of);
-    let part = match read(limit)? {
-        // Free memory may be too fragmented for a large part.
-        None => read(MIN_PART)?,
-        part => part,
-    };
+    let part = engine.keyspace.read_part((db, key), cursor, limit).map_err(fault_of)?;
     let Some((mut part, next)) = part else {
         engine.keyspace.tracker.readings.end(cursor);
         return Err(Fault::NO_MEMORY);
     };
-    let mut reply = call.reply();
-    reply.array(if header.is_some() { 4 } else { 2 });
-    reply.bulk(next.to_string().as_bytes());
     if let Some(((kind, _), _)) = header {
         part.bytes.insert(0, kind);
     }
+    // A backup must work when memory is full, so its reply may use the allocator's reserve.
+    part.bytes.shrink_to_fit();
+    reserve_urgently(call.out, part.bytes.len() + REPLY_FRAME);
+    let mut reply = call.reply();
+    reply.array(if header.is_some() { 4 } else { 2 });
+    reply.bulk(next.to_string().as_bytes());
     reply.bulk(&part.bytes);
     if let Some(((_, version), expire_at)) = header {
         reply.int(expire_at.unwrap_or(-1));

@@ -326,8 +326,10 @@ impl Engine {
     /// A session's host is there: it gets what it waits for, if that has come, or is told that its time is up.
     pub fn ask_again(&mut self, id: SessionId) {
         let Some(blocked) = self.session(id).and_then(|session| session.blocked.as_ref()) else { return };
-        let (db, keys, deadline) = (blocked.db, blocked.wait.keys.clone(), blocked.wait.deadline);
-        for key in keys {
+        let (db, deadline) = (blocked.db, blocked.wait.deadline);
+        for at in 0..blocked.wait.keys.len() {
+            let blocked = self.session(id).and_then(|session| session.blocked.as_ref());
+            let Some(key) = blocked.and_then(|blocked| blocked.wait.keys.get(at)).cloned() else { break };
             self.retry_for(id, db, &key);
         }
         self.serve_store_waits(Some(id));

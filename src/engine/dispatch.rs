@@ -245,6 +245,7 @@ impl Engine {
             Run::Data(handler) => {
                 let databases = self.keyspace.databases();
                 let is_repeated = self.keyspace.is_repeated();
+                let is_measuring = std::mem::take(&mut self.memory.is_measuring);
                 let room = &mut Supply {
                     memory: &self.memory,
                     persist: &mut self.persist,
@@ -253,6 +254,7 @@ impl Engine {
                     is_repeated,
                     host_copy: if self.effects.has_host() { args.size() } else { 0 },
                     has_policy: self.keyspace.policy().order.is_some(),
+                    is_measuring,
                 };
                 let mut context = Context {
                     keys: self.keyspace.keys(db),

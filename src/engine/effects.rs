@@ -4,6 +4,7 @@
 use super::replication::Replication;
 use super::Engine;
 use crate::keyspace::{Effect, EffectReader, Words};
+use crate::memory::{Mover, Relocate};
 use crate::persist::{LogBuffer, Persistence};
 use crate::resp::Args;
 
@@ -44,15 +45,6 @@ impl EffectStream {
     /// Whether the host takes the effects.
     pub(super) fn has_host(&self) -> bool {
         self.host.is_some()
-    }
-
-    /// How many copies of an effect's words are allocated: one by its command, and one for a host that reads effects.
-    /// `is_buffered` says that there is a log or a replica.
-    pub(super) fn copies(&self, is_buffered: bool) -> usize {
-        match self.host {
-            Some(_) => 2,
-            None => usize::from(is_buffered),
-        }
     }
 
     /// The effects since the last call, in units.
@@ -128,14 +120,17 @@ impl EffectReader for Kept {
     }
 
     fn effect(&mut self, db: usize, words: Words) {
-        // Who begins to read inside a unit begins with the next one.
+        self.take_effect(&mut Effect { db, argv: (0..words.len()).map(|at| words.at(at).into()).collect() });
+    }
+
+    fn take_effect(&mut self, effect: &mut Effect) {
+        // A host that starts reading inside a unit starts with the next one.
         let Some(unit) = &mut self.open else { return };
         let size = |arg: &[u8]| {
             (size_of::<Box<[u8]>>() + arg.len() + 2 * size_of::<usize>()).next_multiple_of(2 * size_of::<usize>())
         };
-        let argv: Vec<Box<[u8]>> = (0..words.len()).map(|at| words.at(at).into()).collect();
-        self.bytes += argv.iter().map(|arg| size(arg)).sum::<usize>() + 2 * size_of::<Effect>();
-        unit.effects.push(Effect { db, argv });
+        self.bytes += effect.argv.iter().map(|arg| size(arg)).sum::<usize>() + 2 * size_of::<Effect>();
+        unit.effects.push(Effect { db: effect.db, argv: std::mem::take(&mut effect.argv) });
     }
 
     fn end(&mut self) {
@@ -143,7 +138,22 @@ impl EffectReader for Kept {
     }
 }
 
-/// All who read the stream, and whether each is of the [`LOG`] or the [`REPLICAS`].
+/// The deletions of evicted keys lie in the very memory that eviction has freed.
+impl Relocate for EffectStream {
+    fn relocate(&mut self, mover: &mut Mover) {
+        let Some(kept) = &mut self.host else { return };
+        mover.vector(&mut kept.units);
+        for unit in kept.units.iter_mut().chain(&mut kept.open) {
+            mover.vector(&mut unit.effects);
+            for effect in &mut unit.effects {
+                mover.vector(&mut effect.argv);
+                effect.argv.iter_mut().for_each(|word| mover.bytes(word));
+            }
+        }
+    }
+}
+
+/// The readers of the stream, each with its flag: [`LOG`] or [`REPLICAS`]. The host is last, because it takes the effects.
 fn readers<'a>(
     log: &'a mut Option<LogBuffer>,
     host: &'a mut Option<Kept>,
@@ -209,8 +219,8 @@ impl Engine {
                 reader.begin(stream.last + 1, now);
             }
             told |= who;
-            for effect in changes.removals.iter().chain(changes.effects.iter().filter(|_| hears)) {
-                reader.effect(effect.db, Words::Made(&effect.argv));
+            for effect in changes.removals.iter_mut().chain(changes.effects.iter_mut().filter(|_| hears)) {
+                reader.take_effect(effect);
             }
             // From where it is: for the log a plain SET is copied once.
             if let Some(args) = args.filter(|_| hears) {

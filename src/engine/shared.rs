@@ -14,15 +14,20 @@
 
 use super::call::OnWait;
 use super::replay::Replayed;
-use super::session::{Blocked, Transaction};
+use super::session::{Blocked, Session, Transaction};
 use super::{Command, Engine, SessionId, Unit};
 use crate::bytes::Rng;
 use crate::commands::spec::{flags, marks};
+use crate::commands::Size;
 use crate::keyspace::{Cut, Keyspace};
+use crate::memory::Need;
 use crate::rdb::file::FileWriter;
 use crate::resp::{Args, Fault, Parsed, Parser};
 
 const INVALID: Fault = Fault::Text("ERR invalid log entry");
+
+/// A bound on the bytes that a copied word takes beyond its own.
+const WORD_OVERHEAD: usize = 32;
 
 /// The state for sharing a log. It is inactive until [`Engine::share`].
 #[derive(Default)]
@@ -53,6 +58,7 @@ impl Instant {
 }
 
 /// The session state that a command consumes, and that it needs again when it is retried.
+#[derive(Default)]
 struct SavedSession {
     id: SessionId,
     db: usize,
@@ -60,6 +66,22 @@ struct SavedSession {
     watched: Vec<(usize, Box<[u8]>)>,
     watch_broken: bool,
     blocked: Option<Blocked>,
+    /// There was no memory to copy its blocked command.
+    has_lost_wait: bool,
+}
+
+impl SavedSession {
+    /// The memory for saving a session.
+    fn need_for(session: &Session) -> Need {
+        let queued = session.transaction.iter().flat_map(|open| &open.queue).map(|(_, args)| args);
+        // A wait has another copy of its keys.
+        let commands = queued.chain(session.blocked.iter().flat_map(|blocked| [&blocked.args; 2]));
+        let lengths = commands.flat_map(|args| [args.size(), WORD_OVERHEAD * args.args().len()]);
+        let size: Size = lengths.chain(session.watched.iter().map(|(_, key)| key.len())).collect();
+        let mut need = Need::default();
+        need.blocks(size.with(WORD_OVERHEAD), size.longest).piece(WORD_OVERHEAD * size.count);
+        need
+    }
 }
 
 impl Shared {
@@ -153,14 +175,17 @@ impl Engine {
     /// Remembers a session's state for [`Engine::restore_sessions`]. The host calls this before it runs commands on it.
     pub fn save_session(&mut self, id: SessionId) {
         let Some(session) = self.sessions.get(id).filter(|_| self.shared.is_enabled()) else { return };
-        self.shared.sessions.push(SavedSession {
-            id,
-            db: session.db,
-            transaction: session.transaction.clone(),
-            watched: session.watched.clone(),
-            watch_broken: session.watch_broken,
-            blocked: session.blocked.clone(),
-        });
+        let mut saved = SavedSession { id, db: session.db, watch_broken: session.watch_broken, ..Default::default() };
+        if SavedSession::need_for(session).fits() {
+            (saved.transaction, saved.blocked) = (session.transaction.clone(), session.blocked.clone());
+            saved.watched.clone_from(&session.watched);
+        } else {
+            // Without a copy, the session cannot continue after a rollback. Its transaction must then fail as a whole.
+            saved.transaction = session.transaction.as_ref().map(|_| Transaction::aborted());
+            saved.watch_broken |= !session.watched.is_empty();
+            saved.has_lost_wait = session.blocked.is_some();
+        }
+        self.shared.sessions.push(saved);
     }
 
     /// Undoes what the latest draft did to sessions. The host discards their output.
@@ -175,6 +200,8 @@ impl Engine {
             (session.db, session.transaction, session.watch_broken) = (saved.db, saved.transaction, saved.watch_broken);
             if let Some(blocked) = saved.blocked {
                 self.waits.put_back(saved.id, session, blocked);
+            } else if saved.has_lost_wait {
+                self.kill(saved.id);
             }
         }
         self.refresh_listeners();
@@ -236,7 +263,7 @@ impl Engine {
         // The copies of savepoints and snapshots make way for the second attempt.
         for _ in 0..2 {
             if self.check_replay_memory(id, command, args).is_ok() {
-                command.waive_growth_check();
+                crate::memory::waive_margin(true);
                 match self.replay_effect(id, command, args, &mut out, OnWait::Refuse) {
                     Replayed::NoMemory => {}
                     // A command that failed halfway on a corrupt HyperLogLog fails there again. Any other error means that

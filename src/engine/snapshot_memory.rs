@@ -2,26 +2,13 @@
 
 use super::{Engine, PauseReason};
 use crate::keyspace::Keyspace;
-use crate::memory::has_piece;
 use crate::persist::Persistence;
-use crate::rdb::UNIT;
-
-/// Contiguous memory for one piece of a snapshot and its copy.
-const BUFFERS: usize = 4 * UNIT;
 
 impl Engine {
-    /// Compacts memory if a snapshot's next piece would not fit.
-    pub(super) fn make_snapshot_room(&mut self) {
-        if self.memory.usage().is_some_and(|usage| usage.is_close()) {
-            // With less, it writes shorter parts.
-            _ = (0..3).any(|halvings| has_piece(BUFFERS >> halvings) || self.make_piece(BUFFERS >> halvings));
-        }
-    }
-
     /// Runs work that encodes part of the store's snapshot. Must be called between commands.
     pub(super) fn advance_snapshot(&mut self, work: impl FnOnce(&mut Persistence, &mut Keyspace)) {
         if self.persist.is_encoding() {
-            self.make_snapshot_room();
+            self.make_room_for_part();
         }
         self.with_position(work);
         self.update_snapshot_pause();

@@ -517,12 +517,17 @@ impl Relocate for Keyspace {
             segment.prefetch();
             segment.entries.relocate(mover);
         }
+        self.databases.iter_mut().for_each(|database| mover.vector(&mut database.segments));
+        self.tracker.relocate(mover);
         self.eviction.relocate(mover);
         mover.vector(&mut self.garbage);
         mover.vector(&mut self.thinned);
         mover.vector(&mut self.flushed);
         mover.vector(&mut self.changes.effects);
         mover.vector(&mut self.changes.removals);
+        mover.vector(&mut self.changes.events);
+        mover.vector(&mut self.changes.touched);
+        mover.vector(&mut self.changes.woken);
     }
 }
 

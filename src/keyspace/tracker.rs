@@ -13,7 +13,7 @@ use super::readings::Readings;
 use super::unloaded::Meter;
 use super::{Keyspace, SEGMENTS};
 use crate::bytes::hash_bytes;
-use crate::memory::{allocated, has_piece, is_room_for, promised};
+use crate::memory::{allocated, can_reserve, has_piece, promised, Mover, Relocate, UNCHECKED};
 use crate::structures::dict::{CURSOR_BITS, SEGMENT_ITEMS};
 use crate::structures::ordered::OrderedMap;
 use std::rc::Rc;
@@ -302,6 +302,16 @@ impl Tracker {
     }
 }
 
+/// The copies of entries stay where they are. See [`Keyspace::give_up_cuts`].
+impl Relocate for Tracker {
+    fn relocate(&mut self, mover: &mut Mover) {
+        mover.vector(&mut self.flags);
+        if let Some(meter) = self.meter.as_mut().filter(|_| cfg!(feature = "on-demand")) {
+            meter.relocate(mover);
+        }
+    }
+}
+
 impl Keyspace {
     /// Begins a cut of this instant, of the segments in `ranges` of positions.
     pub fn begin_cut(&mut self, cut: Cut, ranges: &[(usize, usize)]) {
@@ -459,9 +469,10 @@ impl Keyspace {
                     kept.lost = Some(Lost::Large(position));
                     continue;
                 }
-                // The copy must leave the memory that was promised to the running command.
+                // The copy must leave the memory that was promised to the running command. Even a small one is checked,
+                // because one tick or one command can copy any number of keys.
                 let fits_in_one = bytes > LARGE_COPY && has_piece(bytes + bytes / 8 + promised());
-                if !fits_in_one && !is_room_for(2 * bytes + promised()) {
+                if !fits_in_one && !can_reserve(2 * bytes + promised() + UNCHECKED) {
                     kept.lost = Some(Lost::Memory);
                     continue;
                 }

@@ -100,6 +100,13 @@ pub struct Meter {
     remembered: Vec<Remembered>,
 }
 
+impl crate::memory::Relocate for Meter {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        mover.vector(&mut self.changes);
+        mover.vector(&mut self.remembered);
+    }
+}
+
 /// The last measurement of a long collection.
 struct Remembered {
     key: (usize, Place),

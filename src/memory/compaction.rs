@@ -5,8 +5,8 @@
 //! A [`Map`] finds the window that is cheapest to clear. It costs a walk over the heap, and to clear a window one over all that owners have: O(blocks)
 //! both.
 
-use super::{has_piece, hide_provenance, room_for, sparing, RESERVE};
-use std::alloc::{alloc, dealloc, Layout};
+use super::{has_piece, hide_provenance, push_sparing, room_for, sparing};
+use std::alloc::{alloc, dealloc, handle_alloc_error, Layout};
 use std::collections::VecDeque;
 use std::mem::MaybeUninit;
 use std::ops::Range;
@@ -14,15 +14,17 @@ use std::ptr::NonNull;
 
 const WORD: usize = size_of::<usize>();
 
-/// The flag of a chunk that is in use; all flags.
+/// The flags of a chunk that is in use and of one that follows such a chunk, and all flags.
 const USED: usize = 2;
+const PREVIOUS_USED: usize = 1;
 const FLAGS: usize = 7;
 
 /// A heap in one range of addresses that is cut into chunks without gaps.
 ///
 /// # Safety
 /// From the start of `extent` to its end each chunk begins with a word: its size, which is a multiple of eight and leads to the next
-/// chunk, and in the lowest bits flags, of which the second says that it is in use. The block that was handed out
+/// chunk, and in the lowest bits flags, of which the first says that the previous chunk is in use, and the second that this
+/// one is. The block that was handed out
 /// follows the word. The last chunk is never handed out.
 pub unsafe trait Ground {
     /// Where the first chunk's word stands, and the end of the last. Empty before the first allocation.
@@ -39,6 +41,15 @@ pub unsafe trait Ground {
 
     /// Visits the address and the size of each block of that reserve.
     fn visit_reserve(&self, visit: &mut dyn FnMut(usize, usize));
+
+    /// Keeps a block of `bytes` free until an allocation finds no other place. Returns false if there is no such block.
+    ///
+    /// Allocations that fit together in one order may not fit in another, because a small one can take the only hole
+    /// for a large one.
+    fn set_aside(&self, bytes: usize) -> bool;
+
+    /// Frees the blocks of [`Ground::set_aside`].
+    fn release_aside(&self);
 }
 
 impl std::fmt::Debug for dyn Ground {
@@ -51,6 +62,7 @@ impl std::fmt::Debug for dyn Ground {
 struct Chunk {
     range: Range<usize>,
     is_used: bool,
+    follows_hole: bool,
 }
 
 /// A pointer to any address in the heap, even if that address was computed from a block that does not contain it.
@@ -65,7 +77,7 @@ fn heap_pointer(address: usize) -> *const u8 {
 unsafe fn chunk(at: usize) -> Chunk {
     // SAFETY: by the caller's promise.
     let head = unsafe { heap_pointer(at).cast::<usize>().read_volatile() };
-    Chunk { range: at..at + (head & !FLAGS), is_used: head & USED != 0 }
+    Chunk { range: at..at + (head & !FLAGS), is_used: head & USED != 0, follows_hole: head & PREVIOUS_USED == 0 }
 }
 
 /// The size of the chunk after `block` if it is free, otherwise 0.
@@ -135,7 +147,7 @@ impl Stretch {
         let within = chunks(ground, start).take_while(|chunk| chunk.range.start - start <= bytes);
         let blocks = room_for(within.filter(|chunk| chunk.is_used).count() + 1)?;
         let mut stretch = Stretch { window: start..start, used: 0, largest: 0, blocks };
-        for Chunk { range, is_used } in chunks(ground, start) {
+        for Chunk { range, is_used, .. } in chunks(ground, start) {
             stretch.window.end = range.end;
             if is_used {
                 stretch.used += range.len();
@@ -251,8 +263,7 @@ impl Map {
         ];
         let mut subtract =
             |range: Range<usize>| self.visit_parts(range, |part, bytes, _| part.used = part.used.saturating_sub(bytes));
-        let mut mover =
-            Mover { ground, window: ground.extent(), moved: 0, is_stuck: false, survey: Some(&mut subtract) };
+        let mut mover = Mover::surveying(ground, &mut subtract);
         owners.relocate(&mut mover);
         ground.visit_reserve(&mut |block, bytes| _ = mover.size_to_move(block, bytes));
         own.into_iter().for_each(|(block, bytes)| _ = mover.size_to_move(block, bytes));
@@ -376,9 +387,21 @@ pub struct Mover<'m> {
     pub moved: u64,
     /// There was no room for one.
     is_stuck: bool,
-    /// Receives the blocks that could move, instead of moving them.
-    survey: Option<&'m mut dyn FnMut(Range<usize>)>,
+    task: Task<'m>,
 }
+
+/// What a [`Mover`] does with a block in its window.
+enum Task<'m> {
+    /// Moves it out of the window.
+    Clear,
+    /// Reports it as movable.
+    Survey(&'m mut dyn FnMut(Range<usize>)),
+    /// Frees it and allocates it again, if it follows a hole. Its contents wait in these buffers.
+    MergeHoles(Vec<Vec<u8>>),
+}
+
+/// The size of a buffer of [`Task::MergeHoles`]. They are small, because all holes are.
+const WAITING_BYTES: usize = 2 << 10;
 
 /// Blocks that begin so many bytes before a window may reach into it, as far as [`Mover::is_near`] knows.
 const REACH: usize = 64 << 10;
@@ -388,7 +411,21 @@ impl<'m> Mover<'m> {
     pub fn new(ground: &'m dyn Ground, window: Range<usize>) -> Self {
         ground.fence(window.clone());
         ground.move_reserve();
-        Mover { ground, window, moved: 0, is_stuck: false, survey: None }
+        Mover::with(ground, window, Task::Clear)
+    }
+
+    /// Merges the holes on both sides of each block. This needs no hole that is as large as the block.
+    pub fn merging_holes(ground: &'m dyn Ground) -> Self {
+        Mover::with(ground, ground.extent(), Task::MergeHoles(Vec::new()))
+    }
+
+    /// Moves nothing, and reports each block that it could move.
+    pub fn surveying(ground: &'m dyn Ground, report: &'m mut dyn FnMut(Range<usize>)) -> Self {
+        Mover::with(ground, ground.extent(), Task::Survey(report))
+    }
+
+    fn with(ground: &'m dyn Ground, window: Range<usize>, task: Task<'m>) -> Self {
+        Mover { ground, window, moved: 0, is_stuck: false, task }
     }
 
     /// Whether a block may lie in the window, of which only the address is known yet.
@@ -415,16 +452,17 @@ impl<'m> Mover<'m> {
         let chunk = unsafe { chunk(at) };
         let fits = (bytes + WORD..=bytes + bytes / 2 + 16 * WORD).contains(&chunk.range.len());
         let size = (chunk.is_used && fits && chunk.range.end > self.window.start).then(|| chunk.range.len() - WORD)?;
-        match &mut self.survey {
-            Some(survey) => survey(chunk.range),
-            None => return Some(size),
+        match &mut self.task {
+            Task::Clear => return Some(size),
+            Task::Survey(survey) => survey(chunk.range),
+            Task::MergeHoles(_) => return chunk.follows_hole.then_some(size),
         }
         None
     }
 
     /// Records whether there is memory for a block that has to move, and returns that.
     fn count_move(&mut self, has_room: bool) -> bool {
-        self.is_stuck |= !has_room;
+        self.is_stuck |= !has_room && matches!(self.task, Task::Clear);
         self.moved += has_room as u64;
         has_room
     }
@@ -437,6 +475,9 @@ impl<'m> Mover<'m> {
         if self.size_to_move(block.as_ptr() as usize, layout.size()).is_some() {
             // SAFETY: by the caller's promise; the new block has the layout of the old one.
             unsafe {
+                if let Task::MergeHoles(_) = self.task {
+                    return self.reallocate(block, layout);
+                }
                 let moved = NonNull::new(sparing(|| alloc(layout)));
                 self.count_move(moved.is_some());
                 if let Some(moved) = moved {
@@ -448,12 +489,43 @@ impl<'m> Mover<'m> {
         }
     }
 
+    /// Frees a block and allocates it again, with the same contents.
+    ///
+    /// # Safety
+    /// As for [`Mover::block`].
+    unsafe fn reallocate(&mut self, block: &mut NonNull<u8>, layout: Layout) {
+        let (Task::MergeHoles(buffers), ..=8) = (&mut self.task, layout.align()) else { return };
+        while buffers.len() * WAITING_BYTES < layout.size() {
+            if room_for(WAITING_BYTES).and_then(|buffer| push_sparing(buffers, buffer)).is_none() {
+                return;
+            }
+        }
+        let parts = || (0..layout.size()).step_by(WAITING_BYTES).map(|at| (at, WAITING_BYTES.min(layout.size() - at)));
+        // SAFETY: each part is within the block and within its buffer. The allocation cannot fail, because the chunk
+        // that was just freed holds it, and the layout's alignment needs no padding.
+        unsafe {
+            for ((at, length), buffer) in parts().zip(&mut *buffers) {
+                buffer.as_mut_ptr().copy_from_nonoverlapping(block.as_ptr().add(at), length);
+            }
+            dealloc(block.as_ptr(), layout);
+            *block = NonNull::new(alloc(layout)).unwrap_or_else(|| handle_alloc_error(layout));
+            for ((at, length), buffer) in parts().zip(&*buffers) {
+                block.as_ptr().add(at).copy_from_nonoverlapping(buffer.as_ptr(), length);
+            }
+        }
+        self.moved += 1;
+    }
+
     /// Moves what a vector has on the heap.
     pub fn vector<T>(&mut self, vector: &mut Vec<T>) {
-        if self.wants(vector.as_ptr(), vector.capacity() * size_of::<T>()) {
-            let mut moved = Vec::with_capacity(vector.capacity());
-            moved.append(vector);
-            *vector = moved;
+        let (length, capacity) = (vector.len(), vector.capacity());
+        let layout = Layout::array::<T>(capacity).ok().filter(|layout| layout.size() > 0);
+        let (Some(layout), Some(start)) = (layout, NonNull::new(vector.as_mut_ptr())) else { return };
+        let mut block = start.cast();
+        // SAFETY: a vector allocates with the layout of its capacity. The old vector is overwritten, not dropped.
+        unsafe {
+            self.block(&mut block, layout);
+            std::ptr::write(vector, Vec::from_raw_parts(block.cast().as_ptr(), length, capacity));
         }
     }
 
@@ -471,10 +543,10 @@ impl<'m> Mover<'m> {
     }
 
     /// Moves bytes, or other plain items, in a box.
-    pub fn bytes<T: Copy>(&mut self, bytes: &mut Box<[T]>) {
-        if self.wants(bytes.as_ptr(), size_of_val::<[T]>(bytes)) {
-            *bytes = bytes.to_vec().into();
-        }
+    pub fn bytes<T>(&mut self, bytes: &mut Box<[T]>) {
+        let mut vector = std::mem::take(bytes).into_vec();
+        self.vector(&mut vector);
+        *bytes = vector.into_boxed_slice();
     }
 
     /// Moves what a box holds.
@@ -494,13 +566,5 @@ impl<'m> Mover<'m> {
 impl Drop for Mover<'_> {
     fn drop(&mut self) {
         self.ground.unfence();
-    }
-}
-
-/// Has the heap take what memory it still may, which is `left` bytes: a free end that is too short for a request grows no longer by it.
-pub fn take_all(left: usize) {
-    let mut part = left;
-    while part > RESERVE && !has_piece(part) {
-        part -= part / 8;
     }
 }

@@ -6,17 +6,21 @@
 //! one thread they cost a load and a store.
 
 mod compaction;
+mod forwarding;
 mod largest;
 mod need;
+mod probe;
 
-pub use compaction::{take_all, Block, Ground, Map, Mover, Relocate, Stretch};
+pub use compaction::{Block, Ground, Map, Mover, Relocate, Stretch};
+pub use forwarding::Forwarding;
 pub use largest::{largest_element, note_element, reset_largest_element};
 pub use need::{is_margin_waived, missed, note_progress, note_shortage, take_shortage, waive_margin, Need, UNCHECKED};
+pub use probe::Probe;
 
 use std::alloc::{GlobalAlloc, Layout};
 use std::cell::Cell;
 use std::ops::Range;
-use std::ptr::null_mut;
+use std::ptr::{null_mut, NonNull};
 use std::sync::atomic::{AtomicBool, AtomicPtr, AtomicUsize, Ordering::Relaxed};
 
 /// What is known of the heap, in bytes.
@@ -285,6 +289,8 @@ pub struct Counted<H> {
     fence: [AtomicUsize; 2],
     /// Blocks that were to be had there, and are held until then: each names the next.
     held: AtomicPtr<Plug>,
+    /// The blocks of [`Ground::set_aside`], as a list of the same kind. The last one that was added comes first.
+    aside: AtomicPtr<Plug>,
 }
 
 /// Bytes that a plug leaves of a free chunk, so that the heap can enlarge it in place.
@@ -295,6 +301,19 @@ struct Plug {
     next: *mut Plug,
     size: usize,
     align: usize,
+}
+
+impl Plug {
+    /// Adds a block to the front of a list.
+    ///
+    /// # Safety
+    /// A [`Chunked`] heap returned `block` for `layout`, and it has no other owner.
+    unsafe fn push(list: &AtomicPtr<Plug>, block: *mut u8, layout: Layout) {
+        let plug = Plug { next: list.load(Relaxed), size: layout.size(), align: layout.align() };
+        // SAFETY: such a block has room for three words.
+        unsafe { block.cast::<Plug>().write_unaligned(plug) };
+        list.store(block.cast(), Relaxed);
+    }
 }
 
 impl<H: Heap> Counted<H> {
@@ -308,6 +327,7 @@ impl<H: Heap> Counted<H> {
             exhausted: AtomicBool::new(false),
             fence: [const { AtomicUsize::new(0) }; 2],
             held: AtomicPtr::new(null_mut()),
+            aside: AtomicPtr::new(null_mut()),
         }
     }
 
@@ -388,6 +408,13 @@ impl<H: Heap> Counted<H> {
     #[cold]
     #[inline(never)]
     fn last_resort(&self, size: usize, again: &dyn Fn() -> *mut u8) -> *mut u8 {
+        // The smallest block that is large enough goes first. Several smaller ones may form a hole together.
+        while self.free_first(&self.aside, size) || self.free_first(&self.aside, 0) {
+            let block = again();
+            if !block.is_null() {
+                return block;
+            }
+        }
         if is_reserve_deferred() {
             // The reserve goes first, because this allocation may take all the memory that is left.
             self.refill();
@@ -424,10 +451,26 @@ impl<H: Heap> Counted<H> {
     /// # Safety
     /// The heap returned `block` for `layout`, and it has no other owner.
     unsafe fn hold(&self, block: *mut u8, layout: Layout) {
-        let plug = Plug { next: self.held.load(Relaxed), size: layout.size(), align: layout.align() };
-        // SAFETY: only a `Chunked` heap has a fence, and its blocks have room for three words.
-        unsafe { block.cast::<Plug>().write_unaligned(plug) };
-        self.held.store(block.cast(), Relaxed);
+        // SAFETY: only a `Chunked` heap has a fence.
+        unsafe { Plug::push(&self.held, block, layout) };
+    }
+
+    /// Frees the first block of a list that has at least `min_size` bytes, and returns whether there was one.
+    fn free_first(&self, list: &AtomicPtr<Plug>, min_size: usize) -> bool {
+        let mut link = list.as_ptr();
+        // SAFETY: each link is null or leads to a block of this heap, which holds its layout and has no other owner.
+        unsafe {
+            while let Some(block) = NonNull::new(link.read_unaligned()) {
+                let plug = block.read_unaligned();
+                if plug.size >= min_size {
+                    link.write_unaligned(plug.next);
+                    self.heap.dealloc(block.as_ptr().cast(), Layout::from_size_align_unchecked(plug.size, plug.align));
+                    return true;
+                }
+                link = &raw mut (*block.as_ptr()).next;
+            }
+        }
+        false
     }
 
     /// Holds `block`, which lies behind the fence, and others like it, until one is had that does not.
@@ -538,15 +581,20 @@ unsafe impl<H: Chunked> Ground for Counted<H> {
 
     fn unfence(&self) {
         self.fence(0..0);
-        let mut next = self.held.swap(null_mut(), Relaxed);
-        while !next.is_null() {
-            // SAFETY: `hold` wrote it into a block that it had with this layout, and that nobody else knows.
-            unsafe {
-                let plug = next.read_unaligned();
-                self.heap.dealloc(next.cast(), Layout::from_size_align_unchecked(plug.size, plug.align));
-                next = plug.next;
-            }
+        while self.free_first(&self.held, 0) {}
+    }
+
+    fn set_aside(&self, bytes: usize) -> bool {
+        let Ok(layout) = Layout::from_size_align(bytes.max(1), 1) else { return false };
+        // SAFETY: the layout has a size, and the new block has no other owner.
+        unsafe {
+            let block = NonNull::new(self.heap.alloc(layout));
+            block.map(|block| Plug::push(&self.aside, block.as_ptr(), layout)).is_some()
         }
+    }
+
+    fn release_aside(&self) {
+        while self.free_first(&self.aside, 0) {}
     }
 }
 

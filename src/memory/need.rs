@@ -3,11 +3,14 @@
 //! A command that runs out of memory changes nothing and returns an error. The engine then asks [`take_shortage`] what
 //! the whole command would have needed, so that it can tell whether eviction would help before it evicts anything.
 
-use super::{certainly_fits, room_for, RESERVE};
+use super::{certainly_fits, Probe, RESERVE};
 use std::cell::Cell;
 
 /// Many small blocks are probed as pieces of at least this size, because smaller holes may not suit them.
 const CHUNK: usize = 48 << 10;
+
+/// Holes below this size are not counted on, even for small blocks.
+const MIN_HOLE: usize = 4 << 10;
 
 /// Allocations up to this size are probed together.
 const SMALL: usize = 16 << 10;
@@ -114,6 +117,11 @@ impl Need {
         self.pieces.iter().copied().take_while(|&piece| piece > 0).chain(chunks)
     }
 
+    /// The contiguous pieces that the allocator's reserve could not replace, largest first.
+    pub fn large_pieces(&self) -> impl Iterator<Item = usize> + '_ {
+        self.pieces.iter().copied().take_while(|&piece| piece > UNCHECKED)
+    }
+
     /// The sum of its allocations.
     pub fn total(&self) -> usize {
         self.pieces().fold(0, usize::saturating_add)
@@ -125,18 +133,29 @@ impl Need {
         if certainly_fits(self.total()) {
             return true;
         }
-        let mut held = [const { None }; MAX_PIECES + MAX_CHUNKS];
-        let fits = self.pieces_in_chunks(min_chunk).zip(&mut held).all(|(bytes, place)| {
-            *place = room_for::<u8>(bytes).or_else(|| make_room(bytes).then(|| room_for(bytes))?);
-            place.is_some()
-        });
-        std::hint::black_box(&held);
-        fits
+        let mut held = Probe::default();
+        self.pieces_in_chunks(min_chunk).all(|bytes| held.take(bytes) || make_room(bytes) && held.take(bytes))
+    }
+
+    /// Whether it can be allocated now, if the scattered allocations also use holes that are smaller than a chunk.
+    fn fits_in_small_holes(&self) -> bool {
+        let (mut held, mut left, waste) = (Probe::default(), self.scattered, self.largest_scattered);
+        if !self.pieces.iter().all(|&piece| piece == 0 || held.take(piece)) {
+            return false;
+        }
+        let mut hole = left.saturating_add(waste).max(MIN_HOLE);
+        while left > 0 && hole >= MIN_HOLE.max(waste.saturating_mul(2)) {
+            match held.take(hole) {
+                true => left = left.saturating_sub(hole - waste),
+                false => hole -= hole / 4,
+            }
+        }
+        left == 0
     }
 
     /// Whether it can be allocated now.
     pub fn fits(&self) -> bool {
-        self.total() <= UNCHECKED || self.probe(0, &mut |_| false)
+        self.total() <= UNCHECKED || self.probe(0, &mut |_| false) || self.fits_in_small_holes()
     }
 }
 

@@ -142,6 +142,12 @@ struct Full([usize; 64]);
 unsafe impl Ground for Full {
     fn move_reserve(&self) {}
 
+    fn set_aside(&self, _: usize) -> bool {
+        false
+    }
+
+    fn release_aside(&self) {}
+
     fn visit_reserve(&self, _: &mut dyn FnMut(usize, usize)) {}
 
     fn extent(&self) -> Range<usize> {
@@ -163,4 +169,25 @@ fn a_stretch_lists_its_blocks_and_reads_their_contents() {
     assert_eq!(blocks.len(), 10);
     let mut bytes = [0; 64];
     assert_eq!(blocks[1].read(&mut bytes), 3usize.to_ne_bytes());
+}
+
+// SAFETY: the tests do not walk this heap.
+unsafe impl Chunked for Limited {
+    fn extent(&self) -> Range<usize> {
+        0..0
+    }
+}
+
+#[test]
+fn a_block_that_is_set_aside_goes_to_the_first_allocation_that_needs_it() {
+    let heap = counted(RESERVE + 5000);
+    assert!(heap.set_aside(4000) && heap.set_aside(1000) && !heap.set_aside(100));
+    assert_eq!(heap.usage().used, 0);
+    for (size, held) in [(900, 4900), (3000, 3900)] {
+        assert!(!unsafe { heap.alloc(layout(size)) }.is_null());
+        assert_eq!(heap.heap().held.get(), RESERVE + held);
+    }
+    assert!(heap.set_aside(1000) && !heap.is_exhausted());
+    heap.release_aside();
+    assert_eq!(heap.heap().held.get(), RESERVE + 3900);
 }

@@ -213,3 +213,12 @@ impl Manifest {
         }
     }
 }
+
+impl crate::memory::Relocate for Manifest {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        mover.vector(&mut self.chunks);
+        mover.vector(&mut self.leaving);
+        mover.vector(&mut self.libraries);
+        self.position.iter_mut().for_each(|position| mover.vector(position));
+    }
+}

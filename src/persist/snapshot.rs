@@ -230,5 +230,8 @@ impl Plan {
 impl crate::memory::Relocate for Plan {
     fn relocate(&mut self, mover: &mut crate::memory::Mover) {
         self.chunk.relocate(mover);
+        self.manifest.relocate(mover);
+        mover.vector(&mut self.replaced);
+        mover.vector(&mut self.ranges);
     }
 }

@@ -661,13 +661,14 @@ impl crate::memory::Relocate for Persistence {
         self.chunks.iter_mut().for_each(|(_, bytes)| mover.vector(bytes));
         self.log.iter_mut().for_each(|log| log.relocate(mover));
         self.plan.iter_mut().for_each(|(plan, ..)| plan.relocate(mover));
-        self.on_demand.as_mut().into_iter().for_each(|state| state.journal.relocate(mover));
+        self.on_demand.as_mut().into_iter().for_each(|state| state.relocate(mover));
         self.chunks.iter_mut().for_each(|(name, _)| mover.string(name));
         self.deletes.iter_mut().for_each(|name| mover.string(name));
         mover.vector(&mut self.frames);
         mover.vector(&mut self.chunks);
         mover.vector(&mut self.deletes);
         mover.vector(&mut self.segments);
-        mover.vector(&mut self.manifest.chunks);
+        self.manifest.relocate(mover);
+        self.position.iter_mut().for_each(|position| mover.vector(position));
     }
 }

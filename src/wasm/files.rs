@@ -96,7 +96,7 @@ impl Inner {
             }
             _ => {
                 self.reply = Vec::new();
-                engine.make_room_for_export();
+                engine.make_room_for_part();
                 let export = self.export.as_mut();
                 self.reply = export.map_or(Ok(Vec::new()), |export| export.next(&mut engine.keyspace, count))?;
                 if self.reply.is_empty() {

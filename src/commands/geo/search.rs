@@ -364,8 +364,7 @@ fn run(ctx: &mut Context, args: Args, form: Form) -> Handled {
         wanted.reply(&mut ctx.reply, &found, unit);
         return Ok(Outcome::Done);
     };
-    let mut size = Size::default();
-    found.iter().for_each(|found| size.add(found.member.len()));
+    let size: Size = found.iter().map(|found| found.member.len()).collect();
     let need = need(size);
     ctx.room.reserve(&need)?;
     let mut stored = SortedSet::sized(size.count, size.longest, &limits);

@@ -179,9 +179,8 @@ pub(super) fn mset(ctx: &mut Context, args: Args) -> Handled {
         Ok(push(&mut all, pending)?)
     });
     // Each change becomes an effect of its own.
-    let (mut need, mut words) = (Need::storing(if grown > UNCHECKED { grown } else { 0 }), Size::default());
-    args.iter_from(0).for_each(|word| words.add(word.len()));
-    ctx.room.add_effects(&mut need, words);
+    let mut need = Need::storing(if grown > UNCHECKED { grown } else { 0 });
+    ctx.room.add_effects(&mut need, Size::of_args(args));
     if let Err(fault) = prepared.and_then(|()| ctx.room.reserve(&need)) {
         while let Some(pending) = all.pop() {
             if let (Pending::Changed(journal), Ok(Some(document))) =

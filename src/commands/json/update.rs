@@ -23,10 +23,7 @@ pub(super) fn supply(value: &mut Node, is_last: bool) -> Result<Node, Fault> {
 /// Fails if a write that has added `bytes` to a document of now `total` bytes has taken the memory that saving and
 /// loading need.
 pub(super) fn check_growth(room: &mut dyn Room, bytes: usize, total: usize) -> Result<(), Fault> {
-    if bytes <= UNCHECKED {
-        return Ok(());
-    }
-    room.reserve(&Need::storing(total))
+    room.reserve(&Need::storing(if bytes > UNCHECKED { total } else { 0 }))
 }
 
 /// Tells the engine how far a change of many matches has come, if it fails for lack of memory.

@@ -78,8 +78,7 @@ impl<'k> Union<'k> {
     fn of(sets: &[Option<&'k Set>], seed: u64, destination: Destination) -> Result<Self, Fault> {
         let sets = sets.iter().flatten().copied();
         let largest = sets.clone().rev().max_by_key(|set| set.len());
-        let mut size = Size::default();
-        largest.into_iter().flat_map(Set::iter).for_each(|member| size.add(member.len()));
+        let size: Size = largest.into_iter().flat_map(Set::iter).map(|member| member.len()).collect();
         let sets = sets.filter(|set| !largest.is_some_and(|largest| std::ptr::eq(*set, largest)));
         let mut others = Distinct::new(0, sets.clone().map(Set::len).fold(0, usize::saturating_add));
         let hash = |member: &Item| hash_bytes(seed, member.bytes(&mut [0; I64_TEXT]));

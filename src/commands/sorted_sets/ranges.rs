@@ -146,8 +146,7 @@ fn range(ctx: &mut Context, args: Args, form: Form) -> Handled {
         }
         return Ok(Outcome::Done);
     }
-    let mut size = Size::default();
-    range.clone().into_iter().flatten().for_each(|(member, _)| size.add(member.len()));
+    let size: Size = range.clone().into_iter().flatten().map(|(member, _)| member.len()).collect();
     ctx.room.reserve(&size.as_sorted_set())?;
     let mut stored = SortedSet::sized(size.count, 0, &limits);
     for (member, score) in range.into_iter().flatten() {

@@ -105,7 +105,7 @@ impl Engine {
         if !batch.follows_delete && !args.is(0, "restore") && self.keyspace.find(0, key).is_none() {
             return Ok(());
         }
-        command.waive_growth_check();
+        crate::memory::waive_margin(true);
         match self.replay_effect(batch.session, command, args, &mut Vec::new(), OnWait::Refuse) {
             Replayed::NoMemory => Err(Fault::NO_MEMORY),
             Replayed::Failed(error) => Err(Fault::made(error)),

@@ -119,7 +119,7 @@ impl Engine {
             _ => Failure::Corrupt(fault.text().trim_start_matches("ERR ").into()),
         })?;
         self.check_replay_memory(id, command, args).map_err(Failure::NoMemory)?;
-        command.waive_growth_check();
+        crate::memory::waive_margin(true);
         match self.replay_effect(id, command, args, &mut Vec::new(), OnWait::Leave) {
             Replayed::NoMemory => Err(Failure::NoMemory(args.size().max(self.memory.last_missed()))),
             Replayed::Blocked => Err(Failure::Corrupt(format!("blocking command '{}' in the log", name()))),

@@ -101,6 +101,8 @@ pub struct Memory {
     pub(super) last_missed: usize,
     /// The largest piece that compaction has provided since it last failed.
     pub(super) proven_piece: usize,
+    /// The next command lacks memory, and only runs to find out how much.
+    pub(in crate::engine) is_measuring: bool,
 }
 
 /// How it stands with memory.
@@ -141,6 +143,7 @@ impl Default for Memory {
             may_have_shrunk: true,
             last_missed: 0,
             proven_piece: 0,
+            is_measuring: false,
         }
     }
 }

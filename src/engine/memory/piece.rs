@@ -6,7 +6,7 @@
 
 use super::limit::Memory;
 use crate::keyspace::Keyspace;
-use crate::memory::{has_piece, take_all, Ground, Map, Mover, Need, Relocate, RESERVE, UNCHECKED};
+use crate::memory::{has_piece, Ground, Map, Mover, Need, Probe, Relocate, RESERVE, UNCHECKED};
 use std::ops::Range;
 
 /// The part of the heap that is cleared at once, if that is possible.
@@ -29,10 +29,22 @@ const LONG: usize = 256 << 10;
 /// Windows that are tried where something in one cannot be moved.
 const TRIES: usize = 8;
 
+/// A block of more than this part of the memory limit may find no hole to move to.
+pub(super) const UNWIELDY: usize = 16;
+
+/// How often holes are merged for one need. Each pass about halves their number.
+const MERGES: usize = 4;
+
+/// A bound on the bytes between two adjacent blocks.
+const JOINT: usize = 32;
+
+/// What the allocator adds to a request when it grows the heap for it.
+const GROWTH_OVERHEAD: usize = 4096;
+
 /// The parts of the engine whose allocations can move.
 pub(super) struct Owners<'e> {
     pub(super) keyspace: &'e mut Keyspace,
-    pub(super) others: [&'e mut dyn Relocate; 6],
+    pub(super) others: [&'e mut dyn Relocate; 7],
 }
 
 impl Relocate for Owners<'_> {
@@ -92,18 +104,43 @@ impl Memory {
         false
     }
 
-    /// Moves what is in the way of `bytes` in one piece; whether they can be had then.
+    /// Keeps a place for each large piece of a need, whatever is allocated before it. Returns whether all have one.
+    pub(super) fn set_aside(&self, need: &Need) -> bool {
+        // While the heap can grow by all of them, they need no holes.
+        let is_needed = need.large_pieces().next().is_some() && self.ungrown() / 2 < need.total();
+        let Some(ground) = self.ground.filter(|_| is_needed) else { return true };
+        ground.release_aside();
+        need.large_pieces().all(|piece| ground.set_aside(piece))
+    }
+
+    /// Frees the places of [`Memory::set_aside`], which compaction cannot move.
+    pub(super) fn release_aside(&self) {
+        self.ground.into_iter().for_each(|ground| ground.release_aside());
+    }
+
+    /// Bytes by which the heap may still grow.
+    fn ungrown(&self) -> usize {
+        self.usage().map_or(0, |usage| usage.limit.saturating_sub(usage.total))
+    }
+
+    /// Grows the heap to its limit. The allocator grows only by a whole request, so it would never join the free end of
+    /// the heap to the memory that is left.
+    fn grow_to_limit(&self) {
+        let (mut held, left) = (Probe::default(), self.ungrown());
+        while left > 0 && self.ungrown() == left && held.take(left.saturating_sub(GROWTH_OVERHEAD)) {}
+    }
+
+    /// Moves the blocks of some window to the holes outside it. Returns whether `bytes` are then free in one piece.
     fn clear(&mut self, owners: &mut Owners, ground: &'static dyn Ground, bytes: usize) -> bool {
+        self.grow_to_limit();
         let usage = self.usage().unwrap_or_default();
-        take_all(usage.limit.saturating_sub(usage.total));
         if has_piece(bytes) {
             return true;
         }
         if bytes < usage.heap / STRETCH_SHARE && self.clear_some_stretch(owners.keyspace, ground, bytes) {
             return true;
         }
-        let ungrown = self.usage().map_or(0, |usage| usage.limit.saturating_sub(usage.total));
-        let Some(mut map) = Map::new(ground, ungrown) else { return false };
+        let Some(mut map) = Map::new(ground, self.ungrown()) else { return false };
         map.pin(self.pinned.clone());
         for attempt in 0..TRIES {
             if attempt == 1 {
@@ -125,13 +162,45 @@ impl Memory {
         false
     }
 
-    /// Whether the pieces of a need fit between the blocks that cannot move, if all keys are gone but these, whose large
-    /// blocks cannot move either. O(all blocks).
-    pub(super) fn fits_between_fixed(&self, need: &Need, owners: &mut Owners, fixed: &[Range<usize>]) -> bool {
+    /// Makes holes larger, for when they are too small for the blocks of any window. Returns whether a block was moved.
+    fn merge_holes(&mut self, owners: &mut Owners, ground: &'static dyn Ground) -> bool {
+        let mut mover = Mover::merging_holes(ground);
+        owners.relocate(&mut mover);
+        self.moves.blocks += mover.moved;
+        mover.moved > 0
+    }
+
+    /// Clears a window for each piece of a need that has no place, and returns whether all fit.
+    fn clear_for(&mut self, need: &Need, owners: &mut Owners, ground: &'static dyn Ground) -> bool {
+        let heap = self.usage().map_or(0, |usage| usage.heap);
+        let mut make_room = |bytes: usize| {
+            let bytes = bytes.max(UNCHECKED);
+            self.free_bytes() > bytes && self.clear(owners, ground, bytes)
+        };
+        // The pieces that a probe holds cannot move, so a few large ones are less in the way than many small ones.
+        if [heap / SHARE, 0].iter().any(|&chunk| need.probe(chunk, &mut make_room)) {
+            return true;
+        }
+        // A piece in the middle of a gap can leave no place for the next one.
+        let mut joined = need.large_pieces().next().unwrap_or(0);
+        need.total() > UNCHECKED && need.fits()
+            || need.large_pieces().skip(1).any(|piece| {
+                joined = joined.saturating_add(piece + JOINT);
+                make_room(joined) && need.probe(0, &mut make_room)
+            })
+    }
+
+    /// Whether the pieces of a need fit between the blocks that cannot move, once all evictable keys are gone. A large block
+    /// that survives has no place to move to. `surviving` lists those of the remaining keys. O(all blocks).
+    pub(super) fn fits_between_fixed(&self, need: &Need, owners: &mut Owners, surviving: &[Range<usize>]) -> bool {
         let (Some(ground), Some(usage)) = (self.ground, self.usage()) else { return true };
         let Some(mut map) = Map::new(ground, usage.limit.saturating_sub(usage.total)) else { return true };
         map.exclude_immovable(ground, owners);
-        fixed.iter().for_each(|block| map.pin(block.clone()));
+        surviving.iter().for_each(|block| map.pin(block.clone()));
+        let mut pin = |block: Range<usize>| map.pin(if block.len() > usage.limit / UNWIELDY { block } else { 0..0 });
+        let mut mover = Mover::surveying(ground, &mut pin);
+        owners.others.iter_mut().for_each(|owner| owner.relocate(&mut mover));
+        drop(mover);
         map.has_gaps_for(&mut need.pieces())
     }
 
@@ -144,14 +213,13 @@ impl Memory {
         }
         let has_failed = |(then, least): (usize, usize)| total >= least && free < then + then / 16 + RESERVE / 4;
         let ground = self.ground.filter(|_| !is_last_resort || !self.in_vain.is_some_and(has_failed));
-        let heap = self.usage().map_or(0, |usage| usage.heap);
-        let mut make_room = |bytes: usize| {
-            let bytes = bytes.max(UNCHECKED);
-            ground.is_some_and(|ground| self.free_bytes() > bytes && self.clear(owners, ground, bytes))
+        let mut compact = |ground| {
+            self.clear_for(need, owners, ground)
+                || (0..MERGES)
+                    .map_while(|_| self.merge_holes(owners, ground).then(|| self.clear_for(need, owners, ground)))
+                    .any(|fits| fits)
         };
-        // The pieces that a probe holds cannot move, so a few large ones are less in the way than many small ones.
-        let fits =
-            need.probe(0, &mut |_| false) || [heap / SHARE, 0].iter().any(|&chunk| need.probe(chunk, &mut make_room));
+        let fits = need.probe(0, &mut |_| false) || ground.map_or_else(|| need.fits(), &mut compact);
         if ground.is_some() {
             self.moves.misses += u64::from(!fits);
             self.proven_piece = if fits { self.proven_piece.max(need.pieces().next().unwrap_or(0)) } else { 0 };

@@ -10,7 +10,7 @@ use crate::commands::{Room, Size};
 use crate::engine::table::Command;
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::{EncodingLimits, Entry, ValueRef};
-use crate::memory::{is_margin_waived, promise, waive_margin, Need, Usage, RESERVE};
+use crate::memory::{is_margin_waived, promise, Need, Usage, RESERVE};
 use crate::resp::{Args, Fault};
 
 /// The size from which a request is checked even if memory is plentiful, and an argument counts as its own allocation.
@@ -38,13 +38,6 @@ fn are_short(limits: &EncodingLimits) -> bool {
 /// Whether a command stores each large argument in an allocation of its own, rather than in a compact encoding.
 fn stores_separately(spec: &Spec) -> bool {
     matches!(spec.group, "string" | "list" | "hash" | "set" | "sorted-set" | "geo")
-}
-
-impl Command {
-    /// Lets a write that another engine has accepted use the memory that the writes of clients must leave free.
-    pub(in crate::engine) fn waive_growth_check(self) {
-        waive_margin(true);
-    }
 }
 
 impl super::Memory {
@@ -130,6 +123,11 @@ impl Engine {
         let Some(usage) = self.memory.usage() else { return true };
         let mut need = Need::default();
         self.add_command(&mut need, id, command, args, usage.is_tight());
+        if command.spec.is_marked(marks::BUILDS) && args.size() > LARGE {
+            // Only the handler can tell whether eviction would be enough.
+            self.memory.is_measuring = !self.secure(&need, usage, Eviction::None);
+            return true;
+        }
         self.secure(&need, usage, Eviction::for_write(command, args))
     }
 
@@ -201,7 +199,7 @@ impl Engine {
     /// How many times a request's bytes are in memory while it is stored.
     pub(super) fn copies_of_request(&self) -> usize {
         let readers = usize::from(self.persist.log.is_some()) + usize::from(self.replication.writes());
-        2 + readers + self.effects.copies(self.wants_effects())
+        2 + readers + usize::from(self.wants_effects())
     }
 
     fn secure(&mut self, need: &Need, usage: Usage, eviction: Eviction) -> bool {
@@ -235,8 +233,7 @@ impl Engine {
             (0..3).for_each(|_| _ = need.piece(LISTED * args.len()));
         }
         if spec.has(flags::WRITE) && (is_tight || args.size() > LARGE) {
-            let mut size = Size::default();
-            args.iter_from(0).for_each(|arg| size.add(arg.len()));
+            let size = Size::of_args(args);
             if spec.is_marked(marks::BUILDS) && !self.effects.has_host() {
                 // Its handler checks for an effect that differs from the command.
                 need.effect_bytes += if self.wants_effects() { size.as_effects() } else { 0 };
@@ -252,11 +249,11 @@ impl Engine {
         let Some(usage) = self.memory.usage() else { return false };
         let mut admitted = Need::default();
         self.add_command(&mut admitted, id, command, args, true);
-        if self.keyspace.is_repeated() || is_margin_waived() {
-            admitted.stored = 0;
-        }
         // A value and its reply fit in memory together, so only a read that repeats data can need more than half.
         let may_evict = command.spec.has(flags::WRITE) && need.stored > 0 || need.total() <= usage.limit / 2;
+        if self.keyspace.is_repeated() || is_margin_waived() {
+            (admitted.stored, need.stored, need.spare) = (0, 0, 0);
+        }
         let eviction = if may_evict { Eviction::SparingKeys(command, args) } else { Eviction::None };
         // The handler's need includes the stored value, and may include the effects.
         let larger = (need.stored.max(admitted.stored), need.effect_bytes.max(admitted.effect_bytes));

@@ -4,7 +4,7 @@
 //! gone. It stops as soon as the need fits, and never takes much more than twice the need.
 
 use super::limit::{Memory, MANY, MAX_BULK};
-use super::piece::Owners;
+use super::piece::{Owners, UNWIELDY};
 use crate::commands::{Room, Size};
 use crate::engine::effects::EffectStream;
 use crate::engine::replication::Replication;
@@ -12,10 +12,11 @@ use crate::engine::table::Command;
 use crate::engine::Engine;
 use crate::keyspace::{Entry, Keyspace, SEGMENTS};
 use crate::memory::{
-    grow_buffer, is_margin_waived, largest_element, note_shortage, promise, promised, reserve_urgently,
+    grow_buffer, has_piece, is_margin_waived, largest_element, note_shortage, promise, promised, reserve_urgently,
     reset_largest_element, Need, Relocate, Usage, RESERVE, UNCHECKED,
 };
 use crate::persist::Persistence;
+use crate::rdb::UNIT;
 use crate::resp::{Args, Fault};
 
 /// Items freed between two readings of the free memory.
@@ -81,6 +82,13 @@ fn required(need: &Need, usage: Usage, largest: usize) -> usize {
     need.total().saturating_add(need.spare).saturating_add(margin)
 }
 
+impl Memory {
+    /// Whether eviction would remove every other key for the stored value, and then the value itself.
+    fn exceeds_maxmemory(&self, need: &Need) -> bool {
+        (1..need.stored).contains(&self.limit)
+    }
+}
+
 /// Tells whether memory is available now. It borrows only the parts of the engine that a command handler does not.
 pub(in crate::engine) struct Supply<'e> {
     pub(in crate::engine) memory: &'e Memory,
@@ -93,6 +101,8 @@ pub(in crate::engine) struct Supply<'e> {
     pub(in crate::engine) host_copy: usize,
     /// Whether there is an eviction policy.
     pub(in crate::engine) has_policy: bool,
+    /// The command has not been admitted, and only runs to state its need.
+    pub(in crate::engine) is_measuring: bool,
 }
 
 impl Supply<'_> {
@@ -118,11 +128,12 @@ impl Supply<'_> {
             let required = required(need, usage, largest_element());
             (required <= UNCHECKED || required <= usage.free()) && need.fits()
         };
-        if need.effect_bytes <= UNCHECKED {
-            return self.grow_buffers(need.effect_bytes) && fits(need);
-        }
-        // The buffers must not grow by much for a command that is then refused.
-        fits(&self.with_buffers(need)) && self.grow_buffers(need.effect_bytes)
+        let is_available = match need.effect_bytes <= UNCHECKED {
+            true => self.grow_buffers(need.effect_bytes) && fits(need),
+            // The buffers must not grow by much for a command that is then refused.
+            false => fits(&self.with_buffers(need)) && self.grow_buffers(need.effect_bytes),
+        };
+        is_available && self.memory.set_aside(need)
     }
 }
 
@@ -138,9 +149,8 @@ impl Room for Supply<'_> {
             need.spare = need.spare.max(largest);
         }
         need.piece(self.host_copy);
-        // Eviction would remove every other key for such a value, and then the value itself.
-        let is_too_large = self.has_policy && (1..need.stored).contains(&self.memory.limit);
-        if !is_too_large && self.has(&need) {
+        let is_too_large = self.has_policy && self.memory.exceeds_maxmemory(&need);
+        if !is_too_large && !self.is_measuring && self.has(&need) {
             promise(promised().max(need.total()));
             return Ok(());
         }
@@ -155,11 +165,11 @@ impl Room for Supply<'_> {
     }
 
     fn add_effects(&self, need: &mut Need, size: Size) {
-        let copies = self.effects.copies(self.persist.log.is_some() || self.replication.writes());
-        for _ in 0..copies {
+        if self.persist.log.is_some() || self.replication.writes() || self.effects.has_host() {
+            // The command or the host copies the words once. The log and the replication stream have buffers of their own.
             need.piece(WORD_SLOT * size.count).blocks(size.bytes + WORD_BLOCK * size.count, size.longest);
+            need.effect_bytes += size.as_effects();
         }
-        need.effect_bytes += if copies > 0 { size.as_effects() } else { 0 };
     }
 }
 
@@ -173,6 +183,7 @@ impl Engine {
             is_repeated: false,
             host_copy: 0,
             has_policy: false,
+            is_measuring: false,
         }
     }
 
@@ -182,25 +193,24 @@ impl Engine {
         self.provide(Need::default().piece(bytes.saturating_add(RESERVE / 2)), Eviction::Any)
     }
 
-    /// Makes room for the next part of an export. Compaction alone is tried first.
-    pub fn make_room_for_export(&mut self) {
-        let mut need = Need::default();
-        need.piece(4 * crate::rdb::UNIT).piece(3 * crate::rdb::UNIT);
-        if self.memory.usage().is_some_and(|usage| usage.is_close()) && !need.fits() {
-            // An export can do with less, if it uses the allocator's reserve.
-            _ = self.provide(&need, Eviction::None)
-                || self.provide(&need, Eviction::Any)
-                || self.provide(Need::default().piece(5 * crate::rdb::UNIT / 2), Eviction::None);
+    /// Makes room for the next part of a snapshot or an export, and for its copy. Parts can be shorter, so it evicts only
+    /// if compaction cannot provide for the shortest.
+    pub fn make_room_for_part(&mut self) {
+        if self.memory.usage().is_some_and(|usage| usage.is_close()) {
+            let mut provide =
+                |bytes, eviction| has_piece(bytes) || self.provide(Need::default().piece(bytes), eviction);
+            _ = [7 * UNIT, 4 * UNIT, 5 * UNIT / 2].into_iter().any(|bytes| provide(bytes, Eviction::None))
+                || provide(4 * UNIT, Eviction::Any)
+                || provide(3 * UNIT / 2, Eviction::None);
         }
     }
 
     /// Makes room in the log and in the replication stream for the deletions of evicted and expired keys, and for the
     /// effects that follow them. No admission has checked for these, and they cannot be refused.
     pub(in crate::engine) fn make_room_for_removals(&mut self, args: Option<Args>) {
-        let (changes, mut size) = (&self.keyspace.changes, Size::default());
+        let changes = &self.keyspace.changes;
         let words = changes.removals.iter().chain(&changes.effects).flat_map(|effect| &effect.argv);
-        words.for_each(|word| size.add(word.len()));
-        args.into_iter().flat_map(|args| args.iter_from(0)).for_each(|arg| size.add(arg.len()));
+        let size = words.map(|word| word.len()).collect::<Size>().plus(args.map_or(Size::default(), Size::of_args));
         let mut need = Need::default();
         need.effect_bytes = size.as_effects();
         if self.supply().grow_buffers(need.effect_bytes) {
@@ -285,19 +295,20 @@ impl Engine {
         let need = self.supply().with_buffers(need);
         self.memory.last_missed = need.total();
         let eviction = if self.evicts() { eviction } else { Eviction::None };
-        if self.exceeds_maxmemory(&need) {
+        if self.may_evict() && self.memory.exceeds_maxmemory(&need) {
             return false;
         }
         eviction.apply(&mut self.keyspace);
-        let fits =
-            self.make_fit(&need, eviction) || self.keyspace.trim_strings() && self.make_fit(&need, Eviction::None);
+        // The copies that a snapshot holds cannot move. It starts again if they are all that is in the way of a write.
+        let fits = self.make_fit(&need, eviction)
+            || (self.keyspace.trim_strings() || need.stored > 0 && self.surplus(&need) > 0 && self.give_up_copies())
+                && self.make_fit(&need, Eviction::None);
         self.keyspace.spare(Vec::new());
         fits
     }
 
-    /// Whether eviction would remove the stored value itself, after all other keys.
-    fn exceeds_maxmemory(&self, need: &Need) -> bool {
-        self.may_evict() && (1..need.stored).contains(&self.memory.limit)
+    fn give_up_copies(&mut self) -> bool {
+        self.keyspace.tracker.held() > UNCHECKED && self.keyspace.give_up_cuts()
     }
 
     fn make_fit(&mut self, need: &Need, eviction: Eviction) -> bool {
@@ -305,7 +316,10 @@ impl Engine {
         let total = need.total();
         // Compaction needs free memory beyond the need, because some holes are too small for the blocks that it moves.
         let share = if self.is_overwhelming(need, usage) { 0 } else { total };
-        let (mut extra, max_extra) = (0, share.saturating_add(usage.limit / 16).max(4 * RESERVE));
+        let max_extra = share.saturating_add(usage.limit / 16).max(4 * RESERVE);
+        // However much is free, some eviction is better than a refusal for fragmentation.
+        let (mut extra, max_extra) =
+            (0, max_extra.max(self.surplus(need).saturating_add(share).saturating_add(RESERVE)));
         let mut may_evict = None;
         loop {
             if !self.free_until(need, extra, false) {
@@ -325,7 +339,7 @@ impl Engine {
                 return true;
             }
             // Another attempt can only succeed with more free memory than this one had.
-            let surplus = self.memory.free_bytes().saturating_sub(required(need, usage, largest_element()));
+            let surplus = self.surplus(need);
             if extra.max(surplus) >= max_extra {
                 return false;
             }
@@ -333,8 +347,15 @@ impl Engine {
         }
     }
 
+    /// The free memory beyond what a need requires.
+    fn surplus(&self, need: &Need) -> usize {
+        self.memory.usage().map_or(0, |usage| usage.free().saturating_sub(required(need, usage, largest_element())))
+    }
+
     fn with_owners<R>(&mut self, work: impl FnOnce(&mut Memory, &mut Owners) -> R) -> R {
-        let others: [&mut dyn Relocate; 6] = [
+        self.memory.release_aside();
+        let others: [&mut dyn Relocate; 7] = [
+            &mut self.effects,
             &mut self.persist,
             &mut self.replication,
             &mut self.sessions,
@@ -353,7 +374,7 @@ impl Engine {
     /// Whether a need would fit after all evictable keys are gone.
     fn could_provide(&mut self, need: &Need, eviction: Eviction) -> bool {
         let Some(usage) = self.memory.usage().filter(|_| !matches!(eviction, Eviction::None)) else { return false };
-        if self.exceeds_maxmemory(need) {
+        if self.memory.exceeds_maxmemory(need) {
             return false;
         }
         let available = usage.free() + self.keyspace.tracker.held();
@@ -371,12 +392,11 @@ impl Engine {
         if !checks_layout && is_enough(&self.keyspace, largest_element()) {
             return true;
         }
-        // A large block of a surviving key has no place to move to.
         let (mut fixed, mut largest) = (Vec::new(), 0);
         for entry in self.keyspace.survivors() {
             largest = largest.max(if largest_element() > 0 { entry.largest_element() } else { 0 });
             entry.visit_large_blocks(&mut |block| {
-                if block.len() > usage.limit / 16 {
+                if block.len() > usage.limit / UNWIELDY {
                     fixed.push(block);
                 }
             });

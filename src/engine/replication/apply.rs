@@ -14,7 +14,7 @@ use crate::engine::call::OnWait;
 use crate::engine::replay::Replayed;
 use crate::engine::{Command, Engine, SessionId};
 use crate::keyspace::Keyspace;
-use crate::memory::is_room_for;
+use crate::memory::grow_buffer;
 use crate::persist::Persistence;
 use crate::resp::{Args, Parsed, Parser};
 
@@ -73,12 +73,15 @@ impl Engine {
             return self.replication.lose_master(&self.config, id, self.keyspace.now());
         }
         let Some(session) = self.session(id).filter(|session| !session.killed) else { return };
-        let (buffer, length) = (session.pending.capacity(), session.pending.len() + input.len());
-        if length > buffer && !is_room_for(2 * length) {
+        let length = session.pending.len() + input.len();
+        let grow = |engine: &mut Engine| {
+            engine.session_mut(id).is_some_and(|link| grow_buffer(&mut link.pending, input.len()))
+        };
+        if !grow(self) {
             if input.len() > SLICE {
                 return input.chunks(SLICE).for_each(|slice| self.apply_stream(id, slice));
             }
-            if !self.make_piece(2 * length) {
+            if !(self.make_piece(length + length / 4) && grow(self)) {
                 return self.give_up_link(id, NO_BUFFER);
             }
         }
@@ -315,7 +318,7 @@ impl Engine {
     #[cold]
     fn has_last_room(&mut self, id: SessionId, command: Command, args: Args) -> bool {
         self.keyspace.give_up_cuts();
-        command.waive_growth_check();
+        crate::memory::waive_margin(true);
         self.persist.is_room_in_log(args.size() + 16 * args.len())
             && self.check_replay_memory(id, command, args).is_ok()
     }

@@ -469,7 +469,12 @@ mod turns_tests;
 
 impl crate::memory::Relocate for Replication {
     fn relocate(&mut self, mover: &mut crate::memory::Mover) {
-        self.backlog.iter_mut().filter(|_| IS_HERE).for_each(|backlog| backlog.relocate(mover));
+        if !IS_HERE {
+            return;
+        }
+        mover.vector(&mut self.followers);
+        self.master.iter_mut().for_each(|master| mover.boxed(master));
+        self.backlog.iter_mut().for_each(|backlog| backlog.relocate(mover));
         self.writer().into_iter().for_each(|writer| writer.relocate(mover));
     }
 }

@@ -17,7 +17,7 @@ use crate::bytes::number::parse_i64;
 use crate::engine::session::Purpose;
 use crate::engine::{Config, Engine, SessionId, Sessions};
 use crate::keyspace::Keyspace;
-use crate::memory::is_room_for;
+use crate::memory::grow_buffer;
 use crate::persist::Persistence;
 
 /// Milliseconds between two reports of what was applied.
@@ -479,7 +479,7 @@ impl Engine {
         let now = self.keyspace.now();
         let Some(master) = self.replication.master.as_mut().filter(|master| master.link == Some(id)) else { return };
         master.heard = now;
-        if !is_room_for(2 * (master.held.len() + input.len())) {
+        if !grow_buffer(&mut master.held, input.len()) {
             return self.give_up_link(id, NO_BUFFER);
         }
         master.held.extend_from_slice(input);

@@ -108,7 +108,7 @@ impl Engine {
     pub(in crate::engine) fn feed_snapshot(&mut self, id: SessionId) {
         let is_sending = |follower: &Follower| IS_HERE && follower.snapshot.is_some();
         if self.session(id).and_then(|session| session.follower.as_deref()).is_some_and(is_sending) {
-            self.make_snapshot_room();
+            self.make_room_for_part();
         }
         let session = self.sessions.get_mut(id);
         let Some(session) = session.filter(|_| IS_HERE) else { return };

@@ -428,7 +428,8 @@ impl Sessions {
 impl crate::memory::Relocate for Sessions {
     fn relocate(&mut self, mover: &mut crate::memory::Mover) {
         mover.vector(&mut self.slots);
-        mover.deque(&mut self.listed);
+        mover.vector(&mut self.free);
+        [&mut self.listed, &mut self.resumable, &mut self.yielded].into_iter().for_each(|queue| mover.deque(queue));
         for session in self.slots.iter_mut().flatten() {
             mover.boxed(session);
             mover.string(&mut session.address);
@@ -440,6 +441,11 @@ impl crate::memory::Relocate for Sessions {
                 mover.boxed(parser);
                 parser.relocate(mover);
             }
+            if cfg!(feature = "replication") {
+                session.follower.iter_mut().for_each(|follower| mover.boxed(follower));
+                session.link.iter_mut().for_each(|link| mover.boxed(link));
+            }
+            mover.vector(&mut session.watched);
             mover.vector(&mut session.out);
             mover.vector(&mut session.pending);
             for (_, args) in session.transaction.iter_mut().flat_map(|transaction| &mut transaction.queue) {

@@ -79,6 +79,11 @@ impl Transaction {
         Transaction { running, ..Transaction::default() }
     }
 
+    /// An empty transaction that EXEC refuses.
+    pub(crate) fn aborted() -> Self {
+        Transaction { spoiled: true, ..Transaction::default() }
+    }
+
     /// Puts a command at the end of the queue.
     pub(crate) fn push(&mut self, command: Command, args: KeptArgs) {
         self.bytes += args.size();

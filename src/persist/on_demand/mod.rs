@@ -60,6 +60,14 @@ pub struct OnDemand {
     progress: checkpoint::Progress,
 }
 
+impl crate::memory::Relocate for OnDemand {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        self.journal.relocate(mover);
+        mover.vector(&mut self.chunks);
+        mover.string(&mut self.patches.name);
+    }
+}
+
 /// Whether this build can load on demand. Every build can read the stores.
 pub(super) const IS_BUILT: bool = cfg!(feature = "on-demand");
 

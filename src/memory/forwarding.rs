@@ -1,0 +1,42 @@
+//! Moves values that several owners share, during compaction.
+
+use super::{sparing, Mover};
+use std::rc::Rc;
+
+/// The bytes that an `Rc` allocates before its value, for its two counts.
+const COUNTS: usize = 2 * size_of::<usize>();
+
+/// The shared values that one pass has moved, each with its new place.
+pub struct Forwarding<T: ?Sized>(Vec<(Rc<T>, Rc<T>)>);
+
+impl<T: ?Sized> Default for Forwarding<T> {
+    fn default() -> Self {
+        Forwarding(Vec::new())
+    }
+}
+
+impl<T: ?Sized> Forwarding<T> {
+    /// Points an owner to the value's new place, and returns whether it has one.
+    pub fn follow(&self, shared: &mut Rc<T>) -> bool {
+        let moved = self.0.iter().find(|(old, _)| Rc::ptr_eq(old, shared));
+        moved.map(|(_, new)| *shared = new.clone()).is_some()
+    }
+
+    /// Moves the value to a place that `copy` creates, if it has to move. Its other owners must then follow.
+    pub fn relocate(&mut self, shared: &mut Rc<T>, mover: &mut Mover, copy: impl FnOnce(&Rc<T>) -> Rc<T>) {
+        let block = Rc::as_ptr(shared).cast::<u8>().wrapping_sub(COUNTS);
+        if sparing(|| self.0.try_reserve(1)).is_ok() && mover.wants(block, COUNTS + size_of_val::<T>(shared)) {
+            let new = copy(shared);
+            self.0.push((std::mem::replace(shared, new.clone()), new));
+        }
+    }
+}
+
+impl Forwarding<[u8]> {
+    /// Visits one owner of a string.
+    pub fn bytes(&mut self, shared: &mut Rc<[u8]>, mover: &mut Mover) {
+        if !self.follow(shared) {
+            self.relocate(shared, mover, |old| Rc::from(&**old));
+        }
+    }
+}
