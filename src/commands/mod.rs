@@ -62,6 +62,7 @@ mod scan;
 pub mod sets;
 mod size;
 pub mod sort;
+mod sort_offset;
 pub mod sorted_sets;
 pub mod streams;
 pub mod strings;

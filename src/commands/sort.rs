@@ -1,10 +1,11 @@
 //! SORT and SORT_RO: the elements of a list, set or sorted set in another order, by themselves or by what other keys
 //! say about them.
 //!
-//! Elements and the values of other keys are borrowed where they lie. Only the elements up to the end of LIMIT are
+//! Elements and the values of other keys are borrowed where they lie. Only the elements within or near LIMIT are
 //! kept while sorting, so memory follows the result. The size of what GET returns is bounded.
 
 use super::gather::{reply_need, sortable, Top};
+use super::sort_offset::skip;
 use super::{int, Context, DataHandler, Handled, Options, Outcome, Room, Size};
 use crate::bytes::number::{parse_f64, I64_TEXT};
 use crate::keyspace::{Class, Keys, StrRef, Value, ValueRef};
@@ -258,8 +259,7 @@ fn choose<'e>(keys: &mut Keys, plan: &Plan, value: ValueRef<'e>) -> Result<Vec<I
     let range = plan.range(value.len());
     // Which elements are chosen is not known yet, so the first ones stand in for them.
     let result = || {
-        let mut size = Size::default();
-        elements(value, range.start, false).take(range.len()).for_each(|element| size.add(element.len()));
+        let size: Size = elements(value, range.start, false).take(range.len()).map(|element| element.len()).collect();
         if plan.store.is_some() {
             size.as_list()
         } else {
@@ -282,24 +282,36 @@ fn choose<'e>(keys: &mut Keys, plan: &Plan, value: ValueRef<'e>) -> Result<Vec<I
     let is_set = matches!(value, ValueRef::Set(_));
     let order = |a: &Weighed, b: &Weighed| compare(plan, a, b, is_set);
     let rest = || result().piece(range.len() * size_of::<Item>()).clone();
-    let mut top = Top::new(range.end, value.len(), &order, &rest)?;
-    for (position, element) in elements(value, 0, false).enumerate() {
-        let found = match &plan.by {
-            None => Some(element),
-            Some(by) => {
-                by.key(element, &mut name)?;
-                keys.held(&name).and_then(|value| by.pick(value))
-            }
-        };
-        let weight = match found {
-            _ if plan.alpha => Weight::Text(found),
-            None => Weight::Number(0.0),
-            Some(Item::Int(value)) => Weight::Number(value as f64),
-            Some(Item::Bytes(text)) => Weight::Number(number(text).ok_or(NOT_NUMBERS)?),
-        };
-        top.push(Weighed { element, weight, position });
-    }
-    chosen.extend(top.finish(range).iter().map(|weighed| weighed.element));
+    let keys = &*keys;
+    let visit = &mut |push: &mut dyn FnMut(_)| {
+        for (position, element) in elements(value, 0, false).enumerate() {
+            let found = match &plan.by {
+                None => Some(element),
+                Some(by) => {
+                    by.key(element, &mut name)?;
+                    keys.held(&name).and_then(|value| by.pick(value))
+                }
+            };
+            let weight = match found {
+                _ if plan.alpha => Weight::Text(found),
+                None => Weight::Number(0.0),
+                Some(Item::Int(value)) => Weight::Number(value as f64),
+                Some(Item::Bytes(text)) => Weight::Number(number(text).ok_or(NOT_NUMBERS)?),
+            };
+            push(Weighed { element, weight, position });
+        }
+        Ok(())
+    };
+    // An empty range needs no items, but the scores are still checked.
+    let range = if range.is_empty() { 0..0 } else { range.clone() };
+    let (floor, skipped) = skip(range.start, value.len(), visit, &order)?;
+    let mut top = Top::new(range.end - skipped, value.len() - skipped, &order, &rest)?;
+    visit(&mut |weighed| {
+        if floor.as_ref().is_none_or(|floor| order(&weighed, floor).is_gt()) {
+            top.push(weighed);
+        }
+    })?;
+    chosen.extend(top.finish(range.start - skipped..range.end - skipped).iter().map(|weighed| weighed.element));
     Ok(chosen)
 }
 
