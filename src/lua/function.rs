@@ -149,6 +149,8 @@ pub(crate) struct Proto {
     pub source: Rc<[u8]>,
     /// The collection that marked its constants last.
     pub marked: Cell<u32>,
+    /// The last pass of compaction that has visited it.
+    pub relocated: Cell<u32>,
 }
 
 impl Proto {

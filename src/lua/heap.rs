@@ -270,6 +270,8 @@ pub(crate) struct Heap {
     pub host_usage: Option<fn() -> memory::Usage>,
     /// Bytes allocated since `host_usage` was last checked.
     pub unchecked: Cell<usize>,
+    /// The number of the last pass of compaction.
+    relocations: u32,
 }
 
 impl Heap {
@@ -283,6 +285,7 @@ impl Heap {
             threads: Arena::default(),
             proxies: Arena::default(),
             natives: Arena::default(),
+            relocations: 0,
             used: 0,
             limit,
             threshold: Cell::new(1 << 20),
@@ -429,7 +432,12 @@ impl crate::memory::Relocate for Heap {
             mover.vector(&mut table.array);
             mover.vector(&mut table.nodes);
         }
-        self.closures.slots.iter_mut().for_each(|closure| mover.bytes(&mut closure.upvalues));
+        let mut relocation = super::relocation::Relocation::default();
+        self.relocations = self.relocations.checked_add(1).unwrap_or(1);
+        for closure in &mut self.closures.slots {
+            mover.bytes(&mut closure.upvalues);
+            relocation.proto(&mut closure.proto, self.relocations, mover);
+        }
         self.threads.slots.iter_mut().for_each(|thread| thread.relocate(mover));
         self.spare_arrays.relocate(mover);
         self.strings.texts.relocate(mover);

@@ -38,6 +38,7 @@ mod machine;
 mod names;
 mod number;
 mod operations;
+mod relocation;
 mod spare;
 mod table;
 mod thread;

@@ -216,6 +216,8 @@ impl Cache {
 impl crate::memory::Relocate for Cache {
     fn relocate(&mut self, mover: &mut crate::memory::Mover) {
         self.scripts.relocate_entries(mover);
+        let mut names = crate::memory::Forwarding::default();
+        self.scripts.iter_mut().for_each(|(_, kept)| names.bytes(&mut kept.script.name, mover));
         self.recent.relocate(mover);
     }
 }

@@ -1,7 +1,7 @@
 //! What scripts find under `redis`. Each call leaves the machine, which goes on with an answer or an error.
 
 use super::convert::{error, value_of};
-use super::{Run, Script};
+use super::{Interpreter, Run, Script};
 use crate::bytes::number::{push_f64, push_i64};
 use crate::bytes::{append, sha1_hex};
 use crate::commands::spec::flags;
@@ -137,29 +137,33 @@ const FEW_FOR_LOG: &str = "ERR redis.log() requires two arguments or more.";
 
 impl Engine {
     /// Does what a script called.
-    pub(super) fn serve_script(&mut self, machine: &mut Machine, run: &mut Run, words: &mut Words, number: u32) {
+    pub(super) fn serve_script(&mut self, scripts: &mut Interpreter, run: &mut Run, number: u32) {
         match number {
-            CALL | PCALL => self.serve_call(machine, run, words, number == CALL),
-            _ => self.serve_utility(machine, run, words, number),
+            CALL | PCALL => self.serve_call(scripts, run, number == CALL),
+            _ => self.serve_utility(&mut scripts.machine, run, &mut scripts.words, number),
         }
-        words.trim();
+        scripts.words.trim();
     }
 
     /// `redis.call`, which `raises` errors, and `redis.pcall`.
     #[inline(always)]
-    fn serve_call(&mut self, machine: &mut Machine, run: &mut Run, words: &mut Words, raises: bool) {
-        let size = argument_size(machine);
+    fn serve_call(&mut self, scripts: &mut Interpreter, run: &mut Run, raises: bool) {
+        let Interpreter { machine, cache, words, .. } = scripts;
+        let (size, count) = (argument_size(machine), machine.arguments().len());
         if size > RETAINED {
-            self.make_room_for_script(size, machine.arguments().len(), true);
+            self.lending(machine, cache, |engine| engine.make_room_for_script(size, count, true));
         }
         let answer = match gather(machine, words) {
-            Ok(()) => self.call_from_script(run, words).map_err(|fault| self.count_rejection(words, fault)),
+            Ok(()) => self
+                .lending(machine, cache, |engine| engine.call_from_script(run, words))
+                .map_err(|fault| self.count_rejection(words, fault)),
             Err(text) => Err((Fault::Text(text), false)),
         };
         if words.reply.len() > RETAINED {
             let lines = words.reply.iter().filter(|&&byte| byte == b'\n').count();
             let is_aggregate = !matches!(words.reply[0], b'$' | b'=');
-            self.make_room_for_script(words.reply.len(), if is_aggregate { lines / 2 } else { 1 }, !is_aggregate);
+            let (size, count) = (words.reply.len(), if is_aggregate { lines / 2 } else { 1 });
+            self.lending(machine, cache, |engine| engine.make_room_for_script(size, count, !is_aggregate));
         }
         let (value, failed) = match answer {
             Ok(()) => (

@@ -23,6 +23,7 @@ pub(super) use cache::Script;
 use functions::{Environment, Functions};
 use library::Words;
 use slices::Paused;
+use std::ptr::NonNull;
 use std::rc::Rc;
 
 crate::commands! {
@@ -139,6 +140,8 @@ pub struct Scripts {
     /// `None` before the first script, and while a script is executing.
     interpreter: Option<Box<Interpreter>>,
     is_executing: bool,
+    /// The machine and the cache of a script that is waiting for a command, so that compaction can move their blocks.
+    lent: Option<(NonNull<Machine>, NonNull<Cache>)>,
     /// The protocol of the replies that the executing script receives. Its client's pushes keep the client's protocol.
     resp3: bool,
     step_limit: u64,
@@ -153,6 +156,7 @@ impl Default for Scripts {
         Scripts {
             interpreter: None,
             is_executing: false,
+            lent: None,
             resp3: false,
             step_limit: STEPS,
             taken_bytes: 0,
@@ -475,6 +479,15 @@ impl Engine {
         }
     }
 
+    /// Runs `work` for a script, and lets compaction move the blocks of its machine meanwhile.
+    #[inline(always)]
+    fn lending<R>(&mut self, machine: &mut Machine, cache: &mut Cache, work: impl FnOnce(&mut Engine) -> R) -> R {
+        self.scripts.lent = Some((machine.into(), cache.into()));
+        let result = work(self);
+        self.scripts.lent = None;
+        result
+    }
+
     /// Runs the machine for a slice. Meanwhile the caller's session is the script's.
     fn run_slice(&mut self, scripts: &mut Interpreter, run: &mut Run) -> lua::Outcome {
         if let Some(session) = self.session_mut(run.session) {
@@ -485,7 +498,7 @@ impl Engine {
         let ended = loop {
             match scripts.machine.run(left) {
                 lua::Outcome::Call(number) => {
-                    self.serve_script(&mut scripts.machine, run, &mut scripts.words, number);
+                    self.serve_script(scripts, run, number);
                     scripts.machine.charge(COMMAND);
                     left = scripts.machine.steps_left().max(0) as u64;
                     if left == 0 {
@@ -510,8 +523,16 @@ mod limits_tests;
 
 impl crate::memory::Relocate for Scripts {
     fn relocate(&mut self, mover: &mut crate::memory::Mover) {
-        let idle = self.interpreter.as_mut().filter(|scripts| cfg!(feature = "scripts") && scripts.paused.is_none());
-        if let Some(scripts) = idle {
+        if !cfg!(feature = "scripts") {
+            return;
+        }
+        if let Some((mut machine, mut cache)) = self.lent {
+            // SAFETY: `Engine::lending` borrows both exclusively, and does not use them.
+            let (machine, cache) = unsafe { (machine.as_mut(), cache.as_mut()) };
+            machine.relocate(mover);
+            cache.relocate(mover);
+        }
+        if let Some(scripts) = self.interpreter.as_mut().filter(|scripts| scripts.paused.is_none()) {
             scripts.machine.relocate(mover);
             scripts.cache.relocate(mover);
             scripts.words.relocate(mover);
