@@ -96,13 +96,12 @@ pub(super) fn hsetex(ctx: &mut Context, args: Args) -> Handled {
         ctx.reply.int(0);
         return Ok(Outcome::Done);
     }
-    let mut size = Size::default();
-    options.words().for_each(|word| size.add(word.len()));
-    if at.is_some() && size.longest > UNCHECKED / 4 {
+    let longest_name = names().map(<[u8]>::len).max().unwrap_or(0);
+    if at.is_some() && longest_name > UNCHECKED / 4 {
         // A field is stored, and then copied when it gets its TTL.
-        let mut need = Need::default();
-        need.blocks(size.with(32), size.longest).piece(size.longest + 64);
-        ctx.room.add_effects(&mut need, size);
+        let (mut need, size) = (Need::default(), Size::of_args(args));
+        need.blocks(size.with(32), size.longest).piece(longest_name + 64);
+        ctx.room.add_effects(&mut need, size.plus(names().map(<[u8]>::len).collect()));
         ctx.room.reserve(&need)?;
     }
     let limits = limits(ctx);
@@ -113,6 +112,11 @@ pub(super) fn hsetex(ctx: &mut Context, args: Args) -> Handled {
     let Some(hash) = hash else { return Err(Fault::WrongType) };
     let mut words = options.words();
     while let (Some(field), Some(value)) = (words.next(), words.next()) {
+        if at.is_some() && !past && value.len() > UNCHECKED / 4 {
+            // The TTL comes first, because adding it would copy the value.
+            hash.set_keeping_expiry(field, b"", limits);
+            hash.set_expiry(field, at);
+        }
         if at.is_some() || keep {
             hash.set_keeping_expiry(field, value, limits);
         } else {

@@ -34,14 +34,17 @@ pub(in crate::commands) fn grow(
             true => length.saturating_mul(2),
             false => length.saturating_sub(bytes.capacity()),
         };
-        room.reserve(&need)?;
     }
     let ample = if bytes.capacity() > 0 { more + length.min(SPARE) } else { more };
-    if length > bytes.capacity()
-        && sparing(|| bytes.try_reserve_exact(ample).or_else(|_| bytes.try_reserve_exact(more))).is_err()
+    let is_admitted = length <= ALWAYS_GROWS || room.reserve(&need).is_ok();
+    if !is_admitted
+        || length > capacity
+            && sparing(|| bytes.try_reserve_exact(ample).or_else(|_| bytes.try_reserve_exact(more))).is_err()
     {
-        need.spare = need.spare.saturating_sub(length);
-        note_shortage(need.piece(length).clone(), 0);
+        // The string may have to move. That is part of its need from the start, so that no eviction is in vain.
+        let moved = if length > capacity { length } else { 0 };
+        need.spare = need.spare.saturating_sub(moved);
+        note_shortage(need.piece(moved).clone(), 0);
         return Err(Fault::NO_MEMORY);
     }
     if bytes.capacity() > capacity && length > ALWAYS_GROWS && room.reserve(&Need::storing(length)).is_err() {
