@@ -199,6 +199,19 @@ test("a replica continues where it stopped once it has memory, and progress rese
   }
 });
 
+test("a master without memory for a copy of its backlog sends a snapshot", (t) => {
+  const { open, pass } = start(t);
+  const master = open("10.0.0.3", { memoryLimit: 8 * MB });
+  master.call("CONFIG", "SET", "repl-backlog-size", 4 * MB);
+  const replica = open("10.0.0.4", {}, "10.0.0.3");
+  pass(100);
+  replica.call("CLIENT", "KILL", "TYPE", "master");
+  for (let at = 0; at < 350; at++) master.set("key", String(at).padEnd(10_000));
+  pass(5000);
+  assert.deepEqual([field(replica, "master_link_status"), field(master, "sync_full")], ["up", "2"]);
+  assert.equal(replica.get("key"), master.get("key"));
+});
+
 test("a write whose reply does not fit is applied once", (t) => {
   const { master, write, assertEqual } = start(t);
   for (let batch = 0; batch < 100; batch++)

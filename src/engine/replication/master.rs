@@ -133,6 +133,13 @@ impl Replication {
         let Some((first, second)) = self.backlog.as_ref().and_then(|backlog| backlog.since(offset)) else {
             return false;
         };
+        // A snapshot is sent in pieces, so it works when there is no memory for a copy of the backlog.
+        if !crate::memory::grow_buffer(
+            call.out,
+            first.len() + second.len() + size_of_val(&current) + "+CONTINUE \r\n".len(),
+        ) {
+            return false;
+        }
         let takes_ids = sessions.get(call.session).and_then(|session| session.follower.as_ref());
         let takes_ids = takes_ids.is_some_and(|follower| follower.takes_ids);
         let mut reply = Reply::new(call.out, false);
