@@ -4,6 +4,7 @@ use crate::commands::spec::marks;
 use crate::engine::table::Run;
 use crate::engine::Engine;
 use crate::keyspace::{position_of, Effect};
+use crate::memory::room_for;
 use crate::persist::{Failure, Note};
 use crate::resp::{Args, Span};
 use std::ops::Range;
@@ -14,14 +15,15 @@ const MAX_COPY: usize = 128 << 10;
 /// A part of an effect that concerns one segment: the segment's position, and the arguments after the command name.
 type Piece = (usize, Range<usize>);
 
-/// Calls `use_args` with a command made of these words.
-fn with_args<T>(words: &[&[u8]], use_args: impl FnOnce(Args) -> T) -> T {
-    let (mut bytes, mut spans) = (Vec::new(), Vec::new());
+/// Calls `use_args` with a command made of these words. The error is the size of that command, if it does not fit.
+fn with_args<T>(words: &[&[u8]], use_args: impl FnOnce(Args) -> T) -> Result<T, usize> {
+    let size = words.iter().map(|word| word.len()).sum();
+    let (mut bytes, mut spans) = room_for(size).zip(room_for(words.len())).ok_or(size)?;
     for word in words {
         spans.push(Span { start: bytes.len() as u32, len: word.len() as u32 });
         bytes.extend_from_slice(word);
     }
-    use_args(Args::new(&bytes, &spans))
+    Ok(use_args(Args::new(&bytes, &spans)))
 }
 
 fn words_of<'a>(args: Args<'a>, range: Range<usize>) -> Vec<&'a [u8]> {
@@ -88,7 +90,7 @@ impl Engine {
             self.count_effect(size, now);
             is_complete &= size + 16 * argv.len() <= MAX_COPY && {
                 let words: Vec<&[u8]> = argv.iter().map(|word| &**word).collect();
-                with_args(&words, |args| self.file_effect(now, *db, args).is_some())
+                with_args(&words, |args| self.file_effect(now, *db, args).is_some()) == Ok(true)
             };
         }
         if let Some(args) = own.filter(|_| !is_muted) {
@@ -122,7 +124,8 @@ impl Engine {
             Some(pieces) if !pieces.iter().all(|piece| is_loaded(self, piece)) => {
                 for piece in pieces {
                     if is_loaded(self, piece) {
-                        with_args(&words_of(args, piece.1.clone()), |args| self.repeat(db, args))?;
+                        with_args(&words_of(args, piece.1.clone()), |args| self.repeat(db, args))
+                            .map_err(Failure::NoMemory)??;
                     }
                 }
             }
