@@ -5,7 +5,7 @@ use super::super::{crc64, estimated_size, part_encoder, Progress, Writer, UNIT};
 use super::ops;
 use super::write::{FileWriter, KeyHeaders};
 use crate::keyspace::{Entry, Keyspace, ReadCursor, SEGMENTS};
-use crate::memory::room_for;
+use crate::memory::{has_piece, room_for};
 
 /// Why a file cannot be continued.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,13 +44,15 @@ impl LiveWriter {
             self.writer = FileWriter::begin_file(space);
         }
         let mut is_last = false;
-        while !self.is_complete && self.writer.bytes().len() < limit {
+        // Without memory to grow a piece, it ends after one key or one short part of a value.
+        let (limit, full_at) = if has_piece(5 * UNIT) { (limit, limit) } else { (limit.min(UNIT / 4), 1) };
+        while !self.is_complete && self.writer.bytes().len() < full_at {
             if let Some((key, cursor)) = self.current.take() {
                 self.continue_value(space, key, cursor, limit)?;
             } else if let Some(key) = self.queue.pop() {
                 self.begin_value(space, key)?;
             } else if self.walk.0 < space.databases() {
-                self.walk_on(space, limit).ok_or(ExportError::NoMemory)?;
+                self.walk_on(space, full_at).ok_or(ExportError::NoMemory)?;
             } else {
                 self.writer.byte(ops::EOF);
                 (self.is_complete, is_last) = (true, true);
