@@ -104,6 +104,88 @@ test("without eviction, a 32 MB key can be searched and read again", (t) => {
   });
 });
 
+test("SORT takes little memory for a page at any offset", (t) => {
+  const db = open(t, "allkeys-lru", WORKER);
+  // Periodic, with many ties.
+  const numbers = Array.from({ length: 300_000 }, (_, at) => (at % 1024) * 7 + (at % 3));
+  fill(db, ["RPUSH", "list"], numbers.length, (at) => [numbers[at]]);
+  const ascending = numbers.toSorted((a, b) => a - b).map(String);
+  const orders = [
+    [[], ascending],
+    [["DESC"], ascending.toReversed()],
+    [["ALPHA"], ascending.toSorted()],
+  ];
+  assertFrugal(db, () => {
+    for (const [options, sorted] of orders) {
+      for (const offset of [8193, 149_990, 299_995, 300_000])
+        assert.deepEqual(db.call("SORT", "list", ...options, "LIMIT", offset, 400), sorted.slice(offset, offset + 400));
+    }
+    // All weights are missing, so the elements keep their order.
+    const page = db.call("SORT", "list", "BY", "weight:*", "ALPHA", "LIMIT", 200_000, 3);
+    assert.deepEqual(page, numbers.slice(200_000, 200_003).map(String));
+  });
+});
+
+test("a JSONPath takes memory for its matches, not for the values that it visits", (t) => {
+  const db = open(t, "allkeys-lru", WORKER);
+  db.call("JSON.SET", "doc", "$", "[]");
+  fill(db, ["JSON.ARRAPPEND", "doc", "$"], 150_000, (at) => [
+    JSON.stringify({ id: at, tags: [{}], ...(at === 7 && { rare: 1 }) }),
+  ]);
+  assertFrugal(db, () => {
+    for (const path of ["$..rare", "$[*].rare", "$..[?(@.id==7)].rare", "$..*..rare"])
+      assert.equal(db.call("JSON.GET", "doc", path), "[1]", path);
+    assert.equal(db.call("JSON.DEL", "doc", "$..rare"), 1);
+  });
+});
+
+test("a value that is too large once it is decoded evicts nothing", async (t) => {
+  const config = { "maxmemory-policy": "allkeys-lru" };
+  const db = await openStored({ memoryLimit: 32 * MB, storage: memory(), config, seed: 1 });
+  t.after(() => db.close());
+  fillStrings(db, 16_000);
+  await db.portable().save();
+  // The request fits in the free memory, but not with its copies for the log.
+  assertOom(db, "JSON.SET", "doc", "$", `[${"[0],".repeat(MB + MB / 2)}0]`);
+  assert.equal(db.dbsize(), 16_000);
+});
+
+test("HSETEX stores a large value without a second copy", (t) => {
+  const db = open(t, "noeviction", { memoryLimit: 12 * MB });
+  assert.equal(db.call("HSETEX", "hash", "EX", 100, "FIELDS", 1, "field", new Uint8Array(3.5 * MB)), 1);
+  assert.equal(db.call("HSTRLEN", "hash", "field"), 3.5 * MB);
+  assert.ok(db.call("HTTL", "hash", "FIELDS", 1, "field")[0] > 0);
+});
+
+test("a large value finds room when every hole is smaller than the blocks around it", (t) => {
+  for (const size of [24_000, 200_000]) {
+    const db = open(t, "noeviction", { memoryLimit: 12 * MB });
+    let count = 0;
+    assert.throws(() => {
+      for (; ; count++) db.mset({ [`value:${count}`]: member(count, size), [`hole:${count}`]: member(0, size / 5) });
+    }, /OOM|out of memory/);
+    for (let at = 0; at < count; at++) db.del(`hole:${at}`);
+    assert.equal(db.call("SET", "large", new Uint8Array(650_000)), "OK");
+    for (let at = 0; at < count; at++) assert.equal(db.get(`value:${at}`), member(at, size));
+  }
+});
+
+test("scripts that were compiled in a full cache leave room for a large value, and still run", (t) => {
+  const db = open(t, "allkeys-random", { memoryLimit: 16 * MB });
+  const scripts = [];
+  for (let round = 0; round < 60; round++) {
+    fill(db, ["MSET"], 1000, (at) => [`key:${round}:${at}`, member(at, 40 + ((at * 37) % 900))]);
+    const source = `local function make(n) return function() return n + ${round} end end
+      local first, second = make(1), make(2)
+      if ARGV[1] then redis.call('SET', 'large', ARGV[1]) end
+      return first() + second()`;
+    scripts.push(db.call("SCRIPT", "LOAD", source));
+  }
+  assert.equal(db.call("EVALSHA", scripts[0], 0, new Uint8Array(1.5 * MB)), 3);
+  assert.equal(db.call("SET", "larger", new Uint8Array(4 * MB)), "OK");
+  for (const [round, sha] of scripts.entries()) assert.equal(db.call("EVALSHA", sha, 0), 3 + 2 * round);
+});
+
 test("a request that can never fit evicts nothing", (t) => {
   for (const maxmemory of [0, 8 * MB]) {
     const db = open(t, "allkeys-lru", { memoryLimit: 16 * MB, maxmemory });

@@ -48,7 +48,7 @@ export const FREE = [
 /** Intentional differences from Redis 7.4; docs/differences.md lists them. */
 export const INTENDED = [
   { commands: ["acl|cat"], ours: /\njson\r/, theirs: /\nscripting\r/, reason: "`ACL CAT` also lists `json`" },
-  { commands: ["object|encoding"], when: (argv) => argv.includes(AFTER_SORT), ours: /listpack/, theirs: /skiplist/, reason: "`SORT` does not convert a small sorted set from `listpack` to `skiplist`" },
+  { commands: ["object|encoding"], when: (argv) => argv.includes(AFTER_SORT), ours: /listpack/, theirs: /skiplist/, reason: "`SORT` does not convert a small sorted set from `listpack` to `skiplist`, after which Redis 7.4 prints 17 digits in `ZSCAN`" },
   { commands: ["blpop", "brpop", "blmove", "brpoplpush", "blmpop", "bzpopmin", "bzpopmax", "bzmpop"], when: (argv) => !/^b/i.test(argv[0]), ours: /^/, theirs: null, parts: true, reason: "blocked clients also wake up when a list or sorted set replaces a value of another type" },
   { commands: ["sort", "sort_ro"], ours: /^/, theirs: /^-ERR One or more scores can't be converted/, parts: true, reason: "Redis can reject valid scores because of a stale `errno`, and Cachelet does not" },
   { commands: ["hexpire", "hpexpire", "hexpireat", "hpexpireat"], ours: /^\*/, theirs: /^-ERR (Mandatory argument FIELDS|The `numfields` parameter)/, parts: true, reason: "a condition may be repeated or follow the fields, as in Redis 8.8" },
