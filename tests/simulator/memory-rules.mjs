@@ -12,11 +12,12 @@ import { Failure, kilobytes } from "./failure.mjs";
  * @property {number} result the growth of the data, or the size of the values that it stores
  * @property {number} assumed what it would store at most, judged by its arguments alone
  * @property {number} copied the size of values that are documented to need a copy, such as a string that grows
+ * @property {number} received the size of a request that must be in memory before the size of its value can be known
  * @property {number} named the size of the keys that it names
  */
 
 /** @type {Cost} */
-export const NO_COST = { request: 0, reply: 0, elements: 0, result: 0, assumed: 0, copied: 0, named: 0 };
+export const NO_COST = { request: 0, reply: 0, elements: 0, result: 0, assumed: 0, copied: 0, received: 0, named: 0 };
 
 /** A buffer that doubles holds three times its contents while it moves, and the log holds another copy. */
 const COPIES = 4;
@@ -64,7 +65,7 @@ export class MemoryRules {
   }
 
   /** Checks an OOM reply for which {@link isFull} is false. `baseline` is the memory in use that is not data. */
-  checkRefusal(request, used, baseline, cost) {
+  checkRefusal(request, used, baseline, cost, error) {
     const fits = (bytes) =>
       this.#overLimit(bytes, cost) <= 0 &&
       (this.#overMaxmemory(
@@ -72,7 +73,10 @@ export class MemoryRules {
         2 * cost.request + (request.wire.length > 1 || request.form !== "plain" ? cost.result : 0),
       ) <= 0 ||
         (request.form === "plain" && !request.hasFlag("denyoom")));
-    const report = (kind) => this.report(new Failure(`${kind}: ${request.label}`, this.#describe(used, cost)));
+    // With an eviction policy, one write may not store a value that exceeds `maxmemory`.
+    if (this.#overMaxmemory(0, 1.25 * cost.result) > 0 && this.policy !== "noeviction") return;
+    const report = (kind) =>
+      this.report(new Failure(`${kind}: ${request.label}`, `${error}: ${this.#describe(used, cost)}`));
     if (fits(used)) report("OOM with enough free memory");
     else if (this.policy.startsWith("allkeys") && fits(baseline + cost.named))
       report("OOM although eviction would make room");
@@ -80,7 +84,7 @@ export class MemoryRules {
 
   /** Checks the eviction of keys of these `sizes`. With `isRefused`, the request failed nevertheless. */
   checkEviction(label, { before, after }, cost, sizes, isRefused = false) {
-    const counted = isRefused ? NO_COST : cost;
+    const counted = isRefused ? { ...NO_COST, copied: cost.received } : cost;
     const total = sizes.reduce((sum, size) => sum + size, 0);
     // Memory can also have gone to something else that stays, such as the replication backlog.
     const used = Math.max(before, after + total - counted.result);

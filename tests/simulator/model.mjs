@@ -100,7 +100,7 @@ export class Model {
     );
     const keys = replies.flatMap((reply) => (reply.isError ? [] : reply.value));
     return keys.map(([name, flags]) => ({
-      name,
+      name: name.length < 10_000 ? name : commands.flat().find((arg) => shorten(arg) === name),
       isOverwritten: flags.includes("OW"),
       isModified: flags.includes("RW"),
     }));

@@ -36,7 +36,9 @@ export class Redis {
     if (!isComparable && !request.declarations.some(({ keys }) => keys.length === 0)) return undefined;
     const isComplete = isComparable && !(request.usesOtherKeys && this.#divergent.size > 0);
     if (!isComplete && request.writes) this.diverge(request.keyNames);
-    const replies = await this.client.send(request.wire);
+    // An unknown command would abort the transaction or the script.
+    const known = isComparable ? request : request.only((at) => this.#server.known.has(request.names[at]));
+    const replies = await this.client.send(known.wire);
     return isComplete ? replies : undefined;
   }
 

@@ -52,7 +52,7 @@ export class Replica {
       if (this.#connections - connections > MAX_CONNECTIONS)
         throw new Failure(
           "reconnection storm",
-          `${MAX_CONNECTIONS} connections within ${CATCH_UP_MS - (deadline - simulation.now)} ms`,
+          `${MAX_CONNECTIONS} connections within ${CATCH_UP_MS - (deadline - simulation.now)} ms. The last error is: ${replica("master_sync_last_error")}`,
         );
       if (master("connected_slaves") === "0") simulation.now += 200;
       await simulation.step();
@@ -62,7 +62,11 @@ export class Replica {
     throw new Failure("replica does not catch up", `The link is ${status}, and the last error is: ${error}`);
   }
 
+  /** Returns undefined if it has less memory than the master, and too little for the replies. */
   contents(options) {
-    return contentsOf(this.control, options);
+    const isSmaller = this.#settings.replicaLimit < this.#settings.memoryLimit;
+    return contentsOf(this.control, options).catch((error) => {
+      if (!(isSmaller && error.message.startsWith("OOM"))) throw error;
+    });
   }
 }

@@ -17,6 +17,14 @@ function streamText({ items, text, type }, keepsIntegers) {
   return `${type}[${kept.map((item) => streamText(item, keepsIntegers))}]`;
 }
 
+/** A ZSCAN reply in any order, with numeric scores. Redis prints 17 digits once SORT has converted a small sorted set. */
+function scoresText({ items: [cursor, page] }) {
+  const pairs = page.items.flatMap(({ body }, at) =>
+    at % 2 ? `${page.items[at - 1].body} ${Number(body) || body}` : [],
+  );
+  return [cursor.body, ...pairs.sort()].join();
+}
+
 function isSameFrame(a, b, name, argv, { isReloaded, hasReread }) {
   if (a.text === b.text) return true;
   if (TIMES.test(name)) return false;
@@ -25,7 +33,7 @@ function isSameFrame(a, b, name, argv, { isReloaded, hasReread }) {
     const keepsIntegers = !hasReread && name !== "xreadgroup";
     return streamText(a, keepsIntegers) === streamText(b, keepsIntegers);
   }
-  return same(a, b, name, argv);
+  return same(a, b, name, argv) || (name === "zscan" && !!a.items && !!b.items && scoresText(a) === scoresText(b));
 }
 
 /** The first pair of frames that differ, with the index of their command. */

@@ -66,6 +66,6 @@ export class Request {
   /** The pipeline of those commands whose index passes `test`. */
   only(test) {
     const commands = this.commands.filter((_, index) => test(index));
-    return new Request(commands, "plain", this.keys);
+    return new Request(commands, this.form, this.keys);
   }
 }

@@ -140,4 +140,9 @@ export class SecondInstance {
   contents(options) {
     return this.#subject.contents(options, this.#db);
   }
+
+  /** Unlike a replica, it evicts keys itself if its own copy of the data exceeds `maxmemory`. */
+  async countEvictions() {
+    return Number(/evicted_keys:(\d+)/.exec(await this.#db.info("stats"))[1]);
+  }
 }

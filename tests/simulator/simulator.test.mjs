@@ -8,8 +8,11 @@ import { DATA_COMMANDS, declarationOf } from "./commands.mjs";
 import { describeFailure, shrink } from "./shrink.mjs";
 import { Supervisor } from "./supervisor.mjs";
 
-/** The first 60 cover the command table. The last one copies a large collection in the order of its hash table. */
-const SEEDS = [...range(60, (at) => at + 1), 516];
+/**
+ * The first 60 cover the command table. The others depend on the layout of the heap: many small copies for a snapshot,
+ * a push of two large elements, a replica's input buffer, hash order, eviction in a shared log, and a replay.
+ */
+const SEEDS = [...range(60, (at) => at + 1), 324, 444, 514, 516, 520, 568];
 
 /** Only the first failure is shrunk, so that a broken build does not hold up the run. */
 let shrinkMs = 20_000;

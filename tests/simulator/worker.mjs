@@ -22,7 +22,9 @@ function describe(error, step) {
     .replace(/(?<![:\d])\d+/g, "N")
     .slice(0, 160);
   const kind = error.name === "EngineLostError" ? `trap: ${text}` : `error in ${step?.kind ?? "setup"}: ${text}`;
-  return { kind, message: error.stack.split("\n").slice(0, 7).join("\n") };
+  // The stack of a trap is that of its cause.
+  const { stack } = error.cause instanceof WebAssembly.RuntimeError ? error.cause : error;
+  return { kind, message: stack.split("\n").slice(0, 11).join("\n") };
 }
 
 /** @param {import("./plan.mjs").Plan} plan */

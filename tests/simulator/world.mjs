@@ -97,6 +97,8 @@ export class World {
   /** Runs commands on all sides. Returns the database's replies, or undefined if a limit interfered. */
   async send(commands, { form = "plain", keys, extraKeys = [] } = {}) {
     const named = keys?.map((name) => ({ name, isModified: true })) ?? (await this.model.keysOf(commands));
+    // The simulator's own checks repeat a key's name several times, and must not run out of memory.
+    if (named.some(({ name }) => name.length > (this.settings.memoryLimit || Infinity) / 64)) return undefined;
     const request = new Request(commands, form, [...named, ...extraKeys.map((name) => ({ name }))]);
     await this.expiry.prepare(request);
     this.#note(request);
@@ -119,9 +121,10 @@ export class World {
     const victims = [...reported, ...later.victims];
     const sizes = await this.model.sizes(victims);
     const refused = form === "plain" ? replies.map(isRefusal) : commands.map(() => this.#failedAsWhole(replies));
-    const failedInside =
-      form !== "plain" && !refused[0] && [replies.at(-1), ...(replies.at(-1).frame.items ?? [])].some(isRefusal);
-    const lacksMemory = failedInside || (refused.includes(true) && replies.some(isOutOfMemory));
+    const answers = [...replies, ...(form === "plain" ? [] : (replies.at(-1).frame.items ?? []))];
+    const failedInside = form !== "plain" && !refused[0] && answers.slice(replies.length - 1).some(isRefusal);
+    const shortage = failedInside || refused.includes(true) ? answers.find(isOutOfMemory) : undefined;
+    const lacksMemory = shortage !== undefined;
     isOpen ||= failedInside;
 
     let cost = NO_COST;
@@ -136,7 +139,8 @@ export class World {
         sizes,
         !refused.includes(false) && form === "plain",
       );
-    if (checksRefusal) this.rules.checkRefusal(request, fullest, await this.#baseline(used), cost);
+    if (checksRefusal)
+      this.rules.checkRefusal(request, fullest, await this.#baseline(used), cost, excerpt(shortage.text));
     this.count("refusals", Number(lacksMemory));
 
     const accepted = form === "plain" && refused.includes(true) ? request.only((at) => !refused[at]) : request;
@@ -178,11 +182,12 @@ export class World {
     );
   }
 
-  /** Whether the effect depends on how a value is laid out in memory. */
+  /** Whether the effect depends on how a value is laid out in memory, or on when Redis removes an expired record. */
   #isUnspecified({ commands, names }) {
     return commands.some(
       (argv, at) =>
         (/^z(?:remrangebylex|rangestore)$/.test(names[at]) && hasMixedScores(argv)) ||
+        (names[at] === "xidmprecord" && parseInt(argv[4]) <= this.simulation.now - 1000) ||
         (this.history.isReloaded && /^x(?:add|trim)$/.test(names[at]) && argv.includes("~")),
     );
   }
@@ -273,12 +278,15 @@ export class World {
     const copied = sizes.map((size, at) => size * share(at));
     return {
       request: request.bytes,
-      // Scripts have a limit of their own.
-      reply: replies.some(isOutOfMemory) ? Infinity : sum(replies.map(({ text }) => text.length)),
+      // Scripts and JSON documents have limits of their own.
+      reply: replies.some((reply) => isOutOfMemory(reply) || /exceeds the maximum size/.test(reply.text.slice(0, 300)))
+        ? Infinity
+        : sum(replies.map(({ text }) => text.length)),
       elements: request.argumentCount + sum(replies.map(({ text }) => countLines(text))) / 2,
       result: Math.max(0, growth, sum(await side.sizes(stored))),
       assumed: mayStore ? expansion * request.bytes : 0,
       copied: request.writes ? sum(copied) : 0,
+      received: expansion > 1 || request.names.includes("restore") ? request.bytes : 0,
       named: sum(sizes),
     };
   }
@@ -311,7 +319,7 @@ export class World {
   async #observe(known = 0) {
     const victims = [];
     this.rules.buffered = this.#buffered;
-    let [total, previous] = [this.#evictions, -1];
+    let [total, previous] = [this.#evictions, NaN];
     while (total !== previous) {
       const info = await infoOf(this.subject.control, "memory", "stats");
       [previous, total, this.used] = [total, Number(info("evicted_keys")), Number(info("used_memory"))];
@@ -381,6 +389,8 @@ export class World {
     const options = { hasFieldTtls: await this.model.hasFieldTtls() };
     const actual = await copy.contents(options).catch((error) => this.reportFailedExport(error));
     const before = await this.model.contents();
+    // The database has not counted what another instance evicted.
+    if ((await copy.countEvictions?.()) > 0) this.#evictions = -1;
     await this.absorbEvictions("comparison");
     if (!actual) return;
     const after = await this.model.contents();
