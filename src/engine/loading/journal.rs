@@ -39,7 +39,7 @@ impl Engine {
         if !matches!(command.run, Run::Data(_)) || reaches_further || !spec.takes(args.len()) {
             return None;
         }
-        let mut pieces: Vec<Piece> = Vec::new();
+        let mut pieces: Vec<Piece> = room_for(args.len())?;
         spec.visit_keys(args, &mut |index, _| {
             if let Some(key) = args.get(index) {
                 pieces.last_mut().into_iter().for_each(|(_, range)| range.end = index);

@@ -11,6 +11,7 @@ use super::IS_HERE;
 use crate::engine::session::{End, Follower, FollowerStage as Stage, Sending};
 use crate::engine::{Engine, SessionId, Sessions};
 use crate::keyspace::Lost;
+use crate::memory::grow_buffer;
 use crate::rdb::file::FileWriter;
 
 /// Bytes of a snapshot that are read at once, and that a session is given at once.
@@ -177,6 +178,12 @@ pub(super) fn confirm_snapshot(sessions: &mut Sessions, id: SessionId) {
     let Some(session) = sessions.get_mut(id) else { return };
     let Some(follower) = session.follower.as_mut().filter(|one| one.stage == Stage::Confirming) else { return };
     follower.stage = Stage::Online;
-    session.out.append(&mut follower.waiting);
+    // The replica has read all output, so this normally moves the buffer without a copy.
+    let waiting = std::mem::take(&mut follower.waiting);
+    match session.out.is_empty() {
+        true => session.out = waiting,
+        false if grow_buffer(&mut session.out, waiting.len()) => session.out.extend_from_slice(&waiting),
+        false => session.killed = true,
+    }
     sessions.list(id);
 }
