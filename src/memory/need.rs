@@ -180,8 +180,9 @@ pub fn note_shortage(need: Need, used: usize) {
 }
 
 /// States that the failing command has done `done` of `total` units of work, and needs memory in proportion.
+/// The first statement counts, because it comes from the innermost loop.
 pub fn note_progress(done: usize, total: usize) {
-    PROGRESS.set(Some((done.max(1), total)));
+    PROGRESS.set(PROGRESS.get().or(Some((done.max(1), total))));
 }
 
 /// The bytes that the last failure lacked, or 0. This forgets the failure.

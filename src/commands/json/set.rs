@@ -24,6 +24,7 @@ enum Mode {
 fn store(editor: &mut Editor, path: PathArg, value: &mut Node, mode: Mode) -> Result<bool, Fault> {
     let targets = Targets::of(path.0, editor.document())?;
     if targets.count() > 0 && mode != Mode::OnlyAdd {
+        editor.expect(&targets)?;
         for turn in 0..targets.count() {
             let location = targets.get(turn).1;
             let stored = supply(value, turn + 1 == targets.count()).and_then(|mut value| match mode {

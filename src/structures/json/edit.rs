@@ -6,6 +6,7 @@
 
 use super::node::name_size;
 use super::object::Member;
+use super::path::Targets;
 use super::print::quoted_length;
 use super::{grow, push, Document, Error, Node, Object, Result, Size, MAX_DEPTH, MAX_TEXT};
 
@@ -69,6 +70,12 @@ impl<'d> Editor<'d> {
         let result = change(node, size);
         size.add(node.frame());
         result
+    }
+
+    /// Makes room to record one change for each target, so that the journal does not double on the way.
+    pub fn expect(&mut self, targets: &Targets) -> Result<()> {
+        grow(&mut self.journal.changes, targets.count())?;
+        grow(&mut self.journal.locations, targets.total_depth())
     }
 
     /// Makes room to record a change, so that recording it cannot fail.

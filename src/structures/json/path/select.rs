@@ -338,6 +338,7 @@ impl<'d> Selection<'d> {
     /// The locations of all matches.
     pub fn targets(&self) -> Result<Targets> {
         let mut targets = Targets::default();
+        grow(&mut targets.ends, self.count())?;
         (0..self.count()).try_for_each(|index| self.locate(self.hit(index), &mut targets))?;
         targets.order = sorted(self.count(), &|a, b| targets.location(b).len().cmp(&targets.location(a).len()))?;
         Ok(targets)
@@ -389,6 +390,11 @@ impl Targets {
     /// The number of targets.
     pub fn count(&self) -> usize {
         self.order.len() + self.only.is_some() as usize
+    }
+
+    /// The total length of their locations, or 0 for the only target of the fast path.
+    pub fn total_depth(&self) -> usize {
+        self.positions.len()
     }
 
     fn location(&self, index: usize) -> &[u32] {
