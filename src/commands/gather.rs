@@ -157,6 +157,11 @@ impl<'o, T> Top<'o, T> {
         Ok(Top { items: sortable(capacity, rest)?, wanted, order, is_pruned: false })
     }
 
+    /// The memory that it holds.
+    pub(super) fn heap_bytes(&self) -> usize {
+        self.items.capacity() * size_of::<T>()
+    }
+
     /// Adds an item, which must not be more than the `max`th.
     pub(super) fn push(&mut self, item: T) {
         if self.wanted == 0 {

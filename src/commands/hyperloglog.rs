@@ -18,6 +18,7 @@ crate::commands! {
         since "2.8.9", cost "O(1) for each element", flags [WRITE DENYOOM FAST],
         args "key@RW.insert [element...]",
         reply "int",
+        marks [BUILDS],
         run pfadd,
     }
     /// Estimates the number of distinct elements in the union of HyperLogLogs.
@@ -75,6 +76,8 @@ fn open<'k>(keys: &'k mut Keys, key: &[u8]) -> Result<Option<&'k mut Vec<u8>>, F
 
 fn pfadd(ctx: &mut Context, args: Args) -> Handled {
     let (key, most) = (args.at(1), ctx.keys.space().limits.sparse);
+    // Elements are only hashed, but admission may be waiting for the command's need.
+    ctx.room.reserve(&crate::memory::Need::default())?;
     let (mut updated, mut broken) = (0, false);
     let mut add = |bytes: &mut Vec<u8>| {
         for element in args.iter_from(2) {

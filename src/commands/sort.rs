@@ -9,7 +9,7 @@ use super::sort_offset::skip;
 use super::{int, Context, DataHandler, Handled, Options, Outcome, Room, Size};
 use crate::bytes::number::{parse_f64, I64_TEXT};
 use crate::keyspace::{Class, Keys, StrRef, Value, ValueRef};
-use crate::memory::{sparing, UNCHECKED};
+use crate::memory::{missed, sparing, UNCHECKED};
 use crate::resp::{Args, Fault, Reply};
 use crate::structures::list::{End, Fill, List};
 use crate::structures::listpack::Item;
@@ -266,8 +266,8 @@ fn choose<'e>(keys: &mut Keys, plan: &Plan, value: ValueRef<'e>) -> Result<Vec<I
             reply_need(size, 0)
         }
     };
-    let mut chosen = sortable(range.len(), &result)?;
     if plan.unsorted {
+        let mut chosen = sortable(range.len(), &result)?;
         chosen.extend(elements(value, range.start, plan.descending).take(range.len()));
         return Ok(chosen);
     }
@@ -305,7 +305,14 @@ fn choose<'e>(keys: &mut Keys, plan: &Plan, value: ValueRef<'e>) -> Result<Vec<I
     // An empty range needs no items, but the scores are still checked.
     let range = if range.is_empty() { 0..0 } else { range.clone() };
     let (floor, skipped) = skip(range.start, value.len(), visit, &order)?;
-    let mut top = Top::new(range.end - skipped, value.len() - skipped, &order, &rest)?;
+    let top = Top::new(range.end - skipped, value.len() - skipped, &order, &rest);
+    let top_bytes = top.as_ref().map_or(0, Top::heap_bytes);
+    let whole = || result().piece(top_bytes).clone();
+    let (mut top, mut chosen) = match top.and_then(|top| Ok((top, sortable(range.len(), &whole)?))) {
+        Ok(both) => both,
+        // No key must be evicted for a sort that then fails.
+        Err(shortage) => return visit(&mut |_| {}).inspect_err(|_| _ = missed()).and(Err(shortage)),
+    };
     visit(&mut |weighed| {
         if floor.as_ref().is_none_or(|floor| order(&weighed, floor).is_gt()) {
             top.push(weighed);
