@@ -252,7 +252,6 @@ impl Engine {
                     replication: &mut self.replication,
                     effects: &self.effects,
                     is_repeated,
-                    host_copy: if self.effects.has_host() { args.size() } else { 0 },
                     has_policy: self.keyspace.policy().order.is_some(),
                     is_measuring,
                 };

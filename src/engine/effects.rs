@@ -4,9 +4,9 @@
 use super::replication::Replication;
 use super::Engine;
 use crate::keyspace::{Effect, EffectReader, Words};
-use crate::memory::{Mover, Relocate};
 use crate::persist::{LogBuffer, Persistence};
 use crate::resp::Args;
+use std::rc::Rc;
 
 /// Effects that belong together: of one command, of one transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,6 +33,17 @@ pub struct EffectStream {
     /// Those who are not told of the changes of now, see `redis.set_repl`; only of the removal of keys that were due.
     deaf: u8,
     host: Option<Kept>,
+    sink: Option<Rc<dyn EffectSink>>,
+}
+
+/// Receives the host's effects outside the engine's memory. Inside it, the deletion of an evicted key could take more
+/// memory than the key has freed.
+pub trait EffectSink {
+    /// Adds an effect to the open unit.
+    fn effect(&self, db: usize, words: Words);
+
+    /// Ends that unit.
+    fn end_unit(&self);
 }
 
 impl EffectStream {
@@ -47,7 +58,12 @@ impl EffectStream {
         self.host.is_some()
     }
 
-    /// The effects since the last call, in units.
+    /// Sends the host's effects to a sink instead of keeping them, from the next time that recording starts.
+    pub fn set_sink(&mut self, sink: Rc<dyn EffectSink>) {
+        self.sink = Some(sink);
+    }
+
+    /// The effects since the last call, in units, unless a sink has received them.
     pub fn take(&mut self) -> Vec<Unit> {
         let Some(kept) = &mut self.host else { return Vec::new() };
         kept.bytes = 0;
@@ -112,6 +128,7 @@ struct Kept {
     units: Vec<Unit>,
     open: Option<Unit>,
     bytes: usize,
+    sink: Option<Rc<dyn EffectSink>>,
 }
 
 impl EffectReader for Kept {
@@ -120,40 +137,28 @@ impl EffectReader for Kept {
     }
 
     fn effect(&mut self, db: usize, words: Words) {
-        self.take_effect(&mut Effect { db, argv: (0..words.len()).map(|at| words.at(at).into()).collect() });
-    }
-
-    fn take_effect(&mut self, effect: &mut Effect) {
-        // A host that starts reading inside a unit starts with the next one.
+        // Who begins to read inside a unit begins with the next one.
         let Some(unit) = &mut self.open else { return };
+        if let Some(sink) = &self.sink {
+            return sink.effect(db, words);
+        }
         let size = |arg: &[u8]| {
             (size_of::<Box<[u8]>>() + arg.len() + 2 * size_of::<usize>()).next_multiple_of(2 * size_of::<usize>())
         };
-        self.bytes += effect.argv.iter().map(|arg| size(arg)).sum::<usize>() + 2 * size_of::<Effect>();
-        unit.effects.push(Effect { db: effect.db, argv: std::mem::take(&mut effect.argv) });
+        let argv: Vec<Box<[u8]>> = (0..words.len()).map(|at| words.at(at).into()).collect();
+        self.bytes += argv.iter().map(|arg| size(arg)).sum::<usize>() + 2 * size_of::<Effect>();
+        unit.effects.push(Effect { db, argv });
     }
 
     fn end(&mut self) {
-        self.units.extend(self.open.take());
-    }
-}
-
-/// The deletions of evicted keys lie in the very memory that eviction has freed.
-impl Relocate for EffectStream {
-    fn relocate(&mut self, mover: &mut Mover) {
-        let Some(kept) = &mut self.host else { return };
-        mover.vector(&mut kept.units);
-        for unit in kept.units.iter_mut().chain(&mut kept.open) {
-            mover.vector(&mut unit.effects);
-            for effect in &mut unit.effects {
-                mover.vector(&mut effect.argv);
-                effect.argv.iter_mut().for_each(|word| mover.bytes(word));
-            }
+        match (self.open.take(), &self.sink) {
+            (Some(_), Some(sink)) => sink.end_unit(),
+            (unit, _) => self.units.extend(unit),
         }
     }
 }
 
-/// The readers of the stream, each with its flag: [`LOG`] or [`REPLICAS`]. The host is last, because it takes the effects.
+/// All who read the stream, and whether each is of the [`LOG`] or the [`REPLICAS`].
 fn readers<'a>(
     log: &'a mut Option<LogBuffer>,
     host: &'a mut Option<Kept>,
@@ -168,7 +173,10 @@ impl Engine {
     /// Starts or stops recording effects. A host that records must take them regularly.
     pub fn record_effects(&mut self, wanted: bool) {
         match wanted {
-            true => drop(self.effects.host.get_or_insert_default()),
+            true => {
+                let EffectStream { host, sink, .. } = &mut self.effects;
+                host.get_or_insert_with(|| Kept { sink: sink.clone(), ..Kept::default() });
+            }
             false => self.effects.host = None,
         }
         self.refresh_listeners();
@@ -219,8 +227,8 @@ impl Engine {
                 reader.begin(stream.last + 1, now);
             }
             told |= who;
-            for effect in changes.removals.iter_mut().chain(changes.effects.iter_mut().filter(|_| hears)) {
-                reader.take_effect(effect);
+            for effect in changes.removals.iter().chain(changes.effects.iter().filter(|_| hears)) {
+                reader.effect(effect.db, Words::Made(&effect.argv));
             }
             // From where it is: for the log a plain SET is copied once.
             if let Some(args) = args.filter(|_| hears) {

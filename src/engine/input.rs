@@ -1,5 +1,6 @@
 //! Turns a session's input into commands, and buffers the input that cannot run yet.
 
+use super::memory::has_room_for_reply;
 use super::output::STALL_BYTES;
 use super::{Engine, Session, SessionId};
 use crate::memory::{leaving, reserve_urgently, RESERVE};
@@ -188,7 +189,10 @@ impl Engine {
                 break;
             }
             // What a replica says concerns what it was sent.
-            if out.len() > STALL_BYTES && session.follower.is_none() && self.stall(id, out.len()) {
+            if (out.len() > STALL_BYTES || !has_room_for_reply(&mut out))
+                && session.follower.is_none()
+                && self.stall(id, out.len())
+            {
                 break;
             }
             let Some(session) = self.sessions.get_mut(id) else { break };

@@ -57,7 +57,7 @@ pub use call::Call;
 pub use cluster::{ClusterNode, Rebuild};
 pub use config::{read_directives, Config, Directive};
 pub use connection::REDIS_VERSION;
-pub use effects::{EffectStream, Unit};
+pub use effects::{EffectSink, EffectStream, Unit};
 pub use host::{Host, HostError, HostResult, PendingScript, Setting};
 pub use loading::Loading;
 pub use memory::Memory;

@@ -96,10 +96,6 @@ pub trait EffectReader {
     fn begin(&mut self, first: u64, time: i64);
     /// An effect of the unit that is open: a command that runs in database `db`.
     fn effect(&mut self, db: usize, words: Words);
-    /// Like [`EffectReader::effect`]. The last reader may take the words instead of copying them.
-    fn take_effect(&mut self, effect: &mut Effect) {
-        self.effect(effect.db, Words::Made(&effect.argv));
-    }
     /// The unit is whole.
     fn end(&mut self);
 }

@@ -13,7 +13,7 @@ use super::readings::Readings;
 use super::unloaded::Meter;
 use super::{Keyspace, SEGMENTS};
 use crate::bytes::hash_bytes;
-use crate::memory::{allocated, can_reserve, has_piece, promised, Mover, Relocate, UNCHECKED};
+use crate::memory::{allocated, can_reserve, has_piece, largest_element, promised, Mover, Probe, Relocate, UNCHECKED};
 use crate::structures::dict::{CURSOR_BITS, SEGMENT_ITEMS};
 use crate::structures::ordered::OrderedMap;
 use std::rc::Rc;
@@ -102,6 +102,20 @@ pub struct Tracker {
 /// Bytes of a copy of an entry.
 fn copy_bytes(entry: &Entry) -> usize {
     allocated(size_of::<Entry>() + 2 * size_of::<usize>()) + entry.footprint(0)
+}
+
+/// Whether a large value consists of blocks that are all much smaller than it, including its index.
+fn has_small_blocks(entry: &Entry) -> bool {
+    matches!(entry.value().encoding(), "hashtable" | "skiplist" | "quicklist" | "stream")
+        && largest_element() <= LARGE_COPY / 64
+}
+
+/// Whether a large copy of `bytes` fits in less than twice its size.
+fn fits_tightly(bytes: usize, has_small_blocks: bool) -> bool {
+    // The allocator fills one hole after another, so the last one has room for an index whenever that is allocated.
+    let mut held = Probe::default();
+    has_piece(bytes + bytes / 8 + promised())
+        || has_small_blocks && held.take(promised() + UNCHECKED) && (0..8).all(|_| held.take(bytes / 6))
 }
 
 /// Bytes of a list of copies, without those.
@@ -471,8 +485,8 @@ impl Keyspace {
                 }
                 // The copy must leave the memory that was promised to the running command. Even a small one is checked,
                 // because one tick or one command can copy any number of keys.
-                let fits_in_one = bytes > LARGE_COPY && has_piece(bytes + bytes / 8 + promised());
-                if !fits_in_one && !can_reserve(2 * bytes + promised() + UNCHECKED) {
+                let fits = bytes > LARGE_COPY && fits_tightly(bytes, there().all(has_small_blocks));
+                if !fits && !can_reserve(2 * bytes + promised() + UNCHECKED) {
                     kept.lost = Some(Lost::Memory);
                     continue;
                 }

@@ -2,15 +2,17 @@
 
 use super::room_for;
 
-/// Trial allocations, which are freed when this is dropped. Each one contains the previous one, so there can be any number.
+/// Trial allocations, which are freed when this is dropped. The spare capacity of each one begins with the previous one,
+/// so there can be any number. The first one holds an empty vector.
 #[derive(Default)]
-pub struct Probe(Vec<Probe>);
+pub struct Probe(Vec<u8>);
 
 impl Probe {
     /// Allocates `bytes` without the reserve, and returns whether that succeeded.
     pub fn take(&mut self, bytes: usize) -> bool {
-        let Some(mut block) = room_for(bytes.div_ceil(size_of::<Probe>()).max(1)) else { return false };
-        block.push(std::mem::take(self));
+        let Some(mut block) = room_for::<u8>(bytes.max(size_of::<Vec<u8>>())) else { return false };
+        // SAFETY: the block has room for a vector.
+        unsafe { block.as_mut_ptr().cast::<Vec<u8>>().write_unaligned(std::mem::take(&mut self.0)) };
         // The compiler may remove an allocation that is never used, and assume that it succeeded.
         self.0 = std::hint::black_box(block);
         true
@@ -19,8 +21,9 @@ impl Probe {
 
 impl Drop for Probe {
     fn drop(&mut self) {
-        while let Some(mut previous) = self.0.pop() {
-            std::mem::swap(&mut self.0, &mut previous.0);
+        while self.0.capacity() > 0 {
+            // SAFETY: `take` wrote a vector there, which is read only once.
+            self.0 = unsafe { self.0.as_ptr().cast::<Vec<u8>>().read_unaligned() };
         }
     }
 }

@@ -1,29 +1,61 @@
-//! The effect stream through the door, for pages that show what is written to a log.
+//! Gives the effect stream to the host: for a shared log, and for pages that show what is written to a log.
 
 use super::shapes::{shown, Bytes, Effect};
 use super::Door;
-use crate::engine::Unit;
+use crate::engine::EffectSink;
+use crate::keyspace::Words;
+use js_sys::Array;
+use serde::{Serialize, Serializer};
+use std::cell::RefCell;
+use std::rc::Rc;
 use wasm_bindgen::prelude::*;
+
+/// The effects that the host has not taken yet, as JavaScript values.
+#[derive(Default)]
+pub(super) struct Units {
+    complete: RefCell<Array>,
+    open: RefCell<Array>,
+}
+
+struct WordList<'a>(Words<'a>);
+
+impl Serialize for WordList<'_> {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        to.collect_seq((0..self.0.len()).map(|at| Bytes(self.0.at(at))))
+    }
+}
+
+impl EffectSink for Units {
+    fn effect(&self, db: usize, words: Words) {
+        self.open.borrow().push(&shown(&Effect { db: db as f64, words: WordList(words) }));
+    }
+
+    fn end_unit(&self) {
+        self.complete.borrow().push(&self.open.take());
+    }
+}
+
+impl Door {
+    /// Makes the engine's effects go to [`Door::take_effects`].
+    pub(super) fn receive_effects(&mut self) {
+        let units = self.inner.units.get_or_insert_with(Rc::default);
+        self.inner.engine.effects.set_sink(units.clone());
+    }
+}
 
 #[wasm_bindgen]
 impl Door {
     /// Starts or stops keeping effects for [`Door::take_effects`]. Whoever starts it takes them regularly.
     pub fn record_effects(&mut self, wanted: bool) {
+        match wanted {
+            true => self.receive_effects(),
+            false => self.inner.units = None,
+        }
         self.inner.engine.record_effects(wanted);
     }
 
     /// The effects since the last call: a list of them for each unit.
     pub fn take_effects(&mut self) -> JsValue {
-        show_units(&self.inner.engine.effects.take())
+        self.inner.units.as_ref().map(|units| units.complete.take()).unwrap_or_default().into()
     }
-}
-
-pub(super) fn show_units(units: &[Unit]) -> JsValue {
-    let lists = units.iter().map(|unit| {
-        let effects = unit.effects.iter();
-        effects
-            .map(|one| Effect { db: one.db as f64, words: one.argv.iter().map(|word| Bytes(word)).collect() })
-            .collect()
-    });
-    shown(&lists.collect::<Vec<Vec<_>>>())
 }

@@ -64,6 +64,8 @@ struct Inner {
     export: Option<LiveWriter>,
     /// The key whose commands the host is collecting.
     rebuild: crate::engine::Rebuild,
+    /// The effects for the host, if it records them.
+    units: Option<std::rc::Rc<effects::Units>>,
     lane: Lane,
 }
 
@@ -122,6 +124,7 @@ impl Door {
             wants: 0,
             export: None,
             rebuild: Default::default(),
+            units: None,
             lane,
         }));
         inner.engine.set_memory_source(Some(allocator::usage));

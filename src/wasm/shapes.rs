@@ -41,9 +41,9 @@ pub(super) struct Figures {
 
 /// One command of the effect stream.
 #[derive(Serialize)]
-pub(super) struct Effect<'a> {
+pub(super) struct Effect<W> {
     pub db: f64,
-    pub words: Vec<Bytes<'a>>,
+    pub words: W,
 }
 
 /// What a recovery found: `Recovered` of js/engine/recovered.ts.

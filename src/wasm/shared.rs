@@ -1,6 +1,5 @@
 //! Bindings for an engine that shares its log with others. `src/engine/shared.rs` describes the protocol.
 
-use super::effects::show_units;
 use super::slots::thrown;
 use super::{micros, Door};
 use crate::engine::{Engine, SessionId};
@@ -21,6 +20,7 @@ const SHORT_EFFECTS: u32 = 48 << 10;
 impl Door {
     /// Makes this engine one of several that share a log.
     pub fn share(&mut self, own_seed: u32) {
+        self.receive_effects();
         self.inner.engine.share(own_seed.into());
     }
 
@@ -33,7 +33,8 @@ impl Door {
 
     /// Ends a draft, and returns its effects as [`Door::take_effects`] does.
     pub fn end_draft(&mut self) -> JsValue {
-        show_units(&self.inner.engine.end_draft())
+        self.inner.engine.end_draft();
+        self.take_effects()
     }
 
     /// Remembers a session's state for a rollback.

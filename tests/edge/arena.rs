@@ -220,6 +220,7 @@ pub fn settle() {
 pub fn reset() -> usize {
     let left = HEAP.usage().used;
     HEAP.release();
+    HEAP.release_aside();
     // SAFETY: nobody holds anything of it.
     unsafe { *HEAP.heap().0.get() = Dlmalloc::new_with_allocator(Memory) };
     TAKEN.store(0, Relaxed);

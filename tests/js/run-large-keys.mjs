@@ -286,6 +286,27 @@ test("a write that would need most of the heap evicts nothing", async (t) => {
   assert.ok(db.dbsize() > count / 2, `${db.dbsize()} keys are left`);
 });
 
+test("a full cache with a log accepts values of up to a sixth of its memory, and keeps most keys", async (t) => {
+  for (const size of [12, 14, 15]) {
+    const config = { maxmemory: WORKER.maxmemory, "maxmemory-policy": "allkeys-lru" };
+    const db = await openStored({ memoryLimit: WORKER.memoryLimit, storage: memory(), config, seed: size });
+    t.after(() => db.close());
+    fillStrings(db, 50_000);
+    await db.portable().save();
+    const count = db.dbsize();
+    // The deletions of evicted keys lengthen the log while room is made for it.
+    assert.equal(db.call("SET", "big", new Uint8Array(size * MB)), "OK");
+    assert.ok(db.dbsize() > count / 2, `${db.dbsize()} of ${count} keys are left`);
+  }
+});
+
+test("without eviction, a write does not wait for a replaced value to be freed", (t) => {
+  const db = open(t, "noeviction", WORKER);
+  fill(db, ["ZADD", "board"], 220_000, (at) => [at, member(at)]);
+  db.call("ZUNIONSTORE", "board", 1, "board", "WEIGHTS", 2);
+  assert.equal(db.incr("counter"), 1);
+});
+
 test("a transaction starts when memory is full", (t) => {
   const db = open(t, "noeviction", { memoryLimit: 8 * MB });
   assert.throws(() => {

@@ -242,6 +242,26 @@ describe("contention", () => {
 });
 
 describe("time and memory", () => {
+  test("keys that are smaller than their deletions in the log can be evicted", async (t) => {
+    const fleet = new Fleet(t, { memoryLimit: "4mb", config: { "maxmemory-policy": "allkeys-lru" } });
+    const db = await fleet.open();
+    for (const batch of range(120)) await db.call("MSET", ...range(1000).flatMap((at) => [`${batch}:${at}`, 1]));
+    assert.equal(await db.call("SET", "large", new Uint8Array(400_000)), "OK");
+    const count = await db.dbsize();
+    assert.ok(count > 10_000 && count < 120_000, `${count} keys`);
+    assert.equal(await (await fleet.open({ memoryLimit: "16mb" })).dbsize(), count);
+  });
+
+  test("a session whose watched keys cannot be copied for a rollback still runs", async (t) => {
+    const db = await new Fleet(t, { memoryLimit: "8mb" }).open();
+    await db.call("WATCH", ...range(20).map((at) => `{tag}${at}`.padEnd(60_000)));
+    const other = db.client();
+    await assert.rejects(async () => {
+      for (let at = 0; ; at++) await other.set(`key:${at}`, noise(20_000));
+    }, /OOM|out of memory/);
+    assert.equal(await db.del("key:0"), 1);
+  });
+
   test("a key that one instance has seen expire is gone for an instance with a slower clock", async (t) => {
     const fleet = new Fleet(t);
     const [slow, fast] = [await fleet.open(), await fleet.open({ skew: 60_000 })];

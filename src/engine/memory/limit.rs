@@ -378,7 +378,8 @@ impl Engine {
             false => Room::Enough,
         };
         let fits = match executes {
-            _ if room == Room::None && grows => false,
+            // Memory that is only waiting to be freed is no reason to refuse a write.
+            _ if room == Room::None && grows && !(self.keyspace.has_garbage() && self.can_hold(0)) => false,
             Some(()) => !grows || self.is_room_to_execute(id),
             None if is_queued => self.is_room_to_queue(id, command, args, queued),
             None => self.is_room_for(id, command, args),

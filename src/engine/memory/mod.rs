@@ -10,7 +10,7 @@ mod supply;
 
 pub(super) use figures::info;
 pub use limit::Memory;
-pub(super) use supply::Supply;
+pub(super) use supply::{has_room_for_reply, Supply};
 
 use super::{Call, Engine, PowerHandler};
 use crate::bytes::number::parse_i64;

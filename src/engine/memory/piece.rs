@@ -44,7 +44,7 @@ const GROWTH_OVERHEAD: usize = 4096;
 /// The parts of the engine whose allocations can move.
 pub(super) struct Owners<'e> {
     pub(super) keyspace: &'e mut Keyspace,
-    pub(super) others: [&'e mut dyn Relocate; 7],
+    pub(super) others: [&'e mut dyn Relocate; 6],
 }
 
 impl Relocate for Owners<'_> {
@@ -55,6 +55,16 @@ impl Relocate for Owners<'_> {
         crate::rdb::relocate_compressor(mover);
         self.keyspace.relocate(mover);
     }
+}
+
+/// How hard compaction tries.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Effort {
+    ClearWindows,
+    /// It also merges holes, which copies much of the heap.
+    MergeHoles,
+    /// The same, and no eviction can follow. Such a request may be repeated often, so an earlier failure is final.
+    LastResort,
 }
 
 /// Counters for INFO.
@@ -205,17 +215,17 @@ impl Memory {
     }
 
     /// Compacts until all pieces of a need fit at once, and returns whether they do. It evicts nothing.
-    /// `is_last_resort` says that no eviction can follow. Such a request may be repeated often, so a failure is remembered.
-    pub(super) fn compact_for(&mut self, need: &Need, owners: &mut Owners, is_last_resort: bool) -> bool {
+    pub(super) fn compact_for(&mut self, need: &Need, owners: &mut Owners, effort: Effort) -> bool {
         let (total, free) = (need.total(), self.free_bytes());
         if total <= UNCHECKED && need.stored > 0 {
             return true;
         }
         let has_failed = |(then, least): (usize, usize)| total >= least && free < then + then / 16 + RESERVE / 4;
-        let ground = self.ground.filter(|_| !is_last_resort || !self.in_vain.is_some_and(has_failed));
+        let ground = self.ground.filter(|_| effort != Effort::LastResort || !self.in_vain.is_some_and(has_failed));
+        let merges = if effort == Effort::ClearWindows { 0 } else { MERGES };
         let mut compact = |ground| {
             self.clear_for(need, owners, ground)
-                || (0..MERGES)
+                || (0..merges)
                     .map_while(|_| self.merge_holes(owners, ground).then(|| self.clear_for(need, owners, ground)))
                     .any(|fits| fits)
         };
@@ -223,7 +233,7 @@ impl Memory {
         if ground.is_some() {
             self.moves.misses += u64::from(!fits);
             self.proven_piece = if fits { self.proven_piece.max(need.pieces().next().unwrap_or(0)) } else { 0 };
-            self.in_vain = (!fits).then_some((free, total));
+            self.in_vain = (!fits && merges > 0).then_some((free, total));
         }
         fits
     }

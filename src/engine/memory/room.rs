@@ -234,7 +234,7 @@ impl Engine {
         }
         if spec.has(flags::WRITE) && (is_tight || args.size() > LARGE) {
             let size = Size::of_args(args);
-            if spec.is_marked(marks::BUILDS) && !self.effects.has_host() {
+            if spec.is_marked(marks::BUILDS) {
                 // Its handler checks for an effect that differs from the command.
                 need.effect_bytes += if self.wants_effects() { size.as_effects() } else { 0 };
             } else {

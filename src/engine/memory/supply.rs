@@ -1,10 +1,10 @@
 //! Provides memory near `memoryLimit`, by freeing garbage, compacting the heap and evicting keys.
 //!
 //! Eviction cannot be undone, so it starts only after a check that the whole [`Need`] will fit once the evictable keys are
-//! gone. It stops as soon as the need fits, and never takes much more than twice the need.
+//! gone. It stops as soon as the need fits. For compaction, it frees at most a fifth of the memory limit beyond that.
 
 use super::limit::{Memory, MANY, MAX_BULK};
-use super::piece::{Owners, UNWIELDY};
+use super::piece::{Effort, Owners, UNWIELDY};
 use crate::commands::{Room, Size};
 use crate::engine::effects::EffectStream;
 use crate::engine::replication::Replication;
@@ -24,6 +24,9 @@ const GARBAGE: usize = 1000;
 
 /// A bound on the size of a number or an error in a reply.
 const SHORT_REPLY: usize = 256;
+
+/// An output of more than this size is checked before each command, and grows by at least as much.
+const OUTPUT_STEP: usize = 8 * SHORT_REPLY;
 
 /// Writes leave a part of memory free for replies, deletions and snapshots. These are its bounds.
 const MIN_MARGIN: usize = 2 * RESERVE;
@@ -70,6 +73,12 @@ impl<'a> Eviction<'a> {
     }
 }
 
+/// Whether an output has room for a short reply, or can grow for one without eviction.
+#[inline]
+pub(in crate::engine) fn has_room_for_reply(out: &mut Vec<u8>) -> bool {
+    out.capacity() - out.len() >= SHORT_REPLY || out.len() <= OUTPUT_STEP || grow_buffer(out, OUTPUT_STEP)
+}
+
 /// The memory that a write must leave free. It includes room for a copy of the largest element.
 fn margin(usage: Usage, largest: usize) -> usize {
     let base = (usage.limit / 32).clamp(MIN_MARGIN, MAX_MARGIN).min(usage.limit / 16);
@@ -97,8 +106,6 @@ pub(in crate::engine) struct Supply<'e> {
     pub(in crate::engine) effects: &'e EffectStream,
     /// The command was accepted before, by this engine or another one.
     pub(in crate::engine) is_repeated: bool,
-    /// The size of the copy that the host takes of the running command, as its effect.
-    pub(in crate::engine) host_copy: usize,
     /// Whether there is an eviction policy.
     pub(in crate::engine) has_policy: bool,
     /// The command has not been admitted, and only runs to state its need.
@@ -107,8 +114,9 @@ pub(in crate::engine) struct Supply<'e> {
 
 impl Supply<'_> {
     /// Adds the growth of the log and of the replication stream.
-    fn with_buffers(&self, need: &Need) -> Need {
+    fn with_buffers(&mut self, need: &Need) -> Need {
         let (mut all, bytes) = (need.clone(), need.effect_bytes);
+        self.persist.begin_frame_for(bytes);
         let log = self.persist.log.as_ref().map_or(0, |log| log.growth(bytes));
         let stream = self.replication.stream_growth(bytes);
         if bytes > 0 && log.max(stream) > 0 {
@@ -148,7 +156,6 @@ impl Room for Supply<'_> {
             let largest = need.pieces().next().filter(|&piece| piece > RESERVE).unwrap_or(0);
             need.spare = need.spare.max(largest);
         }
-        need.piece(self.host_copy);
         let is_too_large = self.has_policy && self.memory.exceeds_maxmemory(&need);
         if !is_too_large && !self.is_measuring && self.has(&need) {
             promise(promised().max(need.total()));
@@ -166,7 +173,7 @@ impl Room for Supply<'_> {
 
     fn add_effects(&self, need: &mut Need, size: Size) {
         if self.persist.log.is_some() || self.replication.writes() || self.effects.has_host() {
-            // The command or the host copies the words once. The log and the replication stream have buffers of their own.
+            // The command may copy the words. The log and the replication stream have buffers of their own.
             need.piece(WORD_SLOT * size.count).blocks(size.bytes + WORD_BLOCK * size.count, size.longest);
             need.effect_bytes += size.as_effects();
         }
@@ -181,7 +188,6 @@ impl Engine {
             replication: &mut self.replication,
             effects: &self.effects,
             is_repeated: false,
-            host_copy: 0,
             has_policy: false,
             is_measuring: false,
         }
@@ -220,24 +226,22 @@ impl Engine {
             self.persist.push_frame();
         }
         let all = self.supply().with_buffers(&need);
-        self.with_owners(|memory, owners| memory.compact_for(&all, owners, false));
+        self.with_owners(|memory, owners| memory.compact_for(&all, owners, Effort::MergeHoles));
         self.supply().grow_buffers(need.effect_bytes);
     }
 
     /// Makes room in a long output for a short reply, so that the outcome of the next command is not lost.
     #[inline]
     pub(in crate::engine) fn make_room_for_reply(&mut self, out: &mut Vec<u8>) {
-        if out.capacity() - out.len() < SHORT_REPLY && out.len() > 8 * SHORT_REPLY {
+        if !has_room_for_reply(out) {
             self.grow_output(out);
         }
     }
 
     #[cold]
     fn grow_output(&mut self, out: &mut Vec<u8>) {
-        let more = 8 * SHORT_REPLY;
-        _ = grow_buffer(out, more)
-            || self.make_piece(out.len() + more) && grow_buffer(out, more)
-            || reserve_urgently(out, more);
+        let more = OUTPUT_STEP;
+        _ = self.make_piece(out.len() + more) && grow_buffer(out, more) || reserve_urgently(out, more);
     }
 
     /// Makes room for the host's buffer for a request of `bytes`, and returns whether there is some.
@@ -292,54 +296,59 @@ impl Engine {
         if need.effect_bytes > 0 && self.persist.log.as_ref().is_some_and(|log| log.growth(need.effect_bytes) > 0) {
             self.persist.forget_early_log();
         }
-        let need = self.supply().with_buffers(need);
-        self.memory.last_missed = need.total();
+        let all = self.supply().with_buffers(need);
+        self.memory.last_missed = all.total();
         let eviction = if self.evicts() { eviction } else { Eviction::None };
-        if self.may_evict() && self.memory.exceeds_maxmemory(&need) {
+        if self.may_evict() && self.memory.exceeds_maxmemory(need) {
             return false;
         }
         eviction.apply(&mut self.keyspace);
-        // The copies that a snapshot holds cannot move. It starts again if they are all that is in the way of a write.
-        let fits = self.make_fit(&need, eviction)
-            || (self.keyspace.trim_strings() || need.stored > 0 && self.surplus(&need) > 0 && self.give_up_copies())
-                && self.make_fit(&need, Eviction::None);
+        let fits = self.make_fit(need, eviction) || {
+            // The copies that a snapshot holds cannot move. It starts again if they are all that is in the way of a write.
+            let is_in_the_way = need.stored > 0 && self.surplus(&all) > 0 && self.keyspace.tracker.held() > UNCHECKED;
+            let has_freed = self.keyspace.trim_strings() || is_in_the_way && self.keyspace.give_up_cuts();
+            (has_freed || !matches!(eviction, Eviction::None)) && self.make_fit(need, Eviction::None)
+        };
         self.keyspace.spare(Vec::new());
         fits
     }
 
-    fn give_up_copies(&mut self) -> bool {
-        self.keyspace.tracker.held() > UNCHECKED && self.keyspace.give_up_cuts()
-    }
-
-    fn make_fit(&mut self, need: &Need, eviction: Eviction) -> bool {
+    fn make_fit(&mut self, without_buffers: &Need, eviction: Eviction) -> bool {
         let Some(usage) = self.memory.usage() else { return false };
+        let mut need = self.supply().with_buffers(without_buffers);
         let total = need.total();
         // Compaction needs free memory beyond the need, because some holes are too small for the blocks that it moves.
-        let share = if self.is_overwhelming(need, usage) { 0 } else { total };
-        let max_extra = share.saturating_add(usage.limit / 16).max(4 * RESERVE);
+        let share = if self.is_overwhelming(&need, usage) { 0 } else { total.min(usage.limit / 8) };
+        let ample = (share + usage.limit / 16).max(4 * RESERVE);
         // However much is free, some eviction is better than a refusal for fragmentation.
-        let (mut extra, max_extra) =
-            (0, max_extra.max(self.surplus(need).saturating_add(share).saturating_add(RESERVE)));
+        let (mut extra, max_extra) = (0, ample.max(self.surplus(&need) + share + RESERVE));
         let mut may_evict = None;
         loop {
-            if !self.free_until(need, extra, false) {
-                let may_evict = *may_evict.get_or_insert_with(|| self.could_provide(need, eviction));
-                let is_reached = may_evict && self.free_until(need, extra, true);
+            if !self.free_until(&need, extra, false) {
+                let may_evict = *may_evict.get_or_insert_with(|| self.could_provide(&need, eviction));
+                let is_reached = may_evict && self.free_until(&need, extra, true);
                 if !may_evict || !is_reached && extra == 0 {
                     return false;
                 }
                 if !is_reached {
                     extra = max_extra;
                 }
+                // Eviction has added to the buffers.
+                need = self.supply().with_buffers(without_buffers);
             }
             // Garbage cannot move.
             while !need.fits() && self.keyspace.free_some(64 * GARBAGE) {}
-            let is_last_resort = matches!(eviction, Eviction::None);
-            if self.with_owners(|memory, owners| memory.compact_for(need, owners, is_last_resort)) {
+            let effort = match eviction {
+                Eviction::None => Effort::LastResort,
+                // Until then, evicting a few more keys is much faster.
+                _ if self.surplus(&need) >= ample / 2 => Effort::MergeHoles,
+                _ => Effort::ClearWindows,
+            };
+            if self.with_owners(|memory, owners| memory.compact_for(&need, owners, effort)) {
                 return true;
             }
             // Another attempt can only succeed with more free memory than this one had.
-            let surplus = self.surplus(need);
+            let surplus = self.surplus(&need);
             if extra.max(surplus) >= max_extra {
                 return false;
             }
@@ -354,8 +363,7 @@ impl Engine {
 
     fn with_owners<R>(&mut self, work: impl FnOnce(&mut Memory, &mut Owners) -> R) -> R {
         self.memory.release_aside();
-        let others: [&mut dyn Relocate; 7] = [
-            &mut self.effects,
+        let others: [&mut dyn Relocate; 6] = [
             &mut self.persist,
             &mut self.replication,
             &mut self.sessions,

@@ -125,12 +125,17 @@ impl Persistence {
         self.take_some(space, HURRIED);
     }
 
-    /// Makes room in the log for so many bytes of effects; false where memory has none.
-    pub(crate) fn is_room_in_log(&mut self, bytes: usize) -> bool {
-        // Recovery holds a whole frame while it replays its commands, and the earlier ones did not need that much memory.
+    /// Starts a new frame if so many bytes of effects are long. Recovery holds a whole frame while it replays its commands,
+    /// and the earlier ones did not need that much memory.
+    pub(crate) fn begin_frame_for(&mut self, bytes: usize) {
         if bytes > super::LONG && self.pending_log() > 0 {
             self.push_frame();
         }
+    }
+
+    /// Makes room in the log for so many bytes of effects; false where memory has none.
+    pub(crate) fn is_room_in_log(&mut self, bytes: usize) -> bool {
+        self.begin_frame_for(bytes);
         let reserve = |state: &mut Self| state.log.as_mut().is_none_or(|log| log.reserve(bytes));
         reserve(self) || self.forget_early_log() && reserve(self)
     }
