@@ -124,5 +124,6 @@ export function* populatePipelines({ group, prefix, first, count, size, ttls }) 
     return [...ADD[group](key, range(4), size >> 2), ...random.shuffled(expirations)];
   };
   const indexes = range(count, (at) => first + at);
-  for (const part of batches(indexes, Math.ceil(Math.min(100, 100_000 / size)))) yield part.flatMap(write);
+  for (const part of batches(indexes, Math.ceil(Math.min(count > 10_000 ? 1000 : 100, 100_000 / size))))
+    yield part.flatMap(write);
 }

@@ -12,12 +12,21 @@ import { Failure, kilobytes } from "./failure.mjs";
  * @property {number} result the growth of the data, or the size of the values that it stores
  * @property {number} assumed what it would store at most, judged by its arguments alone
  * @property {number} copied the size of values that are documented to need a copy, such as a string that grows
- * @property {number} received the size of a request that must be in memory before the size of its value can be known
+ * @property {number} preliminary what it takes before its whole need can be known: its request, and JSON matches
  * @property {number} named the size of the keys that it names
  */
 
 /** @type {Cost} */
-export const NO_COST = { request: 0, reply: 0, elements: 0, result: 0, assumed: 0, copied: 0, received: 0, named: 0 };
+export const NO_COST = {
+  request: 0,
+  reply: 0,
+  elements: 0,
+  result: 0,
+  assumed: 0,
+  copied: 0,
+  preliminary: 0,
+  named: 0,
+};
 
 /** A buffer that doubles holds three times its contents while it moves, and the log holds another copy. */
 const COPIES = 4;
@@ -84,7 +93,7 @@ export class MemoryRules {
 
   /** Checks the eviction of keys of these `sizes`. With `isRefused`, the request failed nevertheless. */
   checkEviction(label, { before, after }, cost, sizes, isRefused = false) {
-    const counted = isRefused ? { ...NO_COST, copied: cost.received } : cost;
+    const counted = isRefused ? { ...NO_COST, copied: cost.preliminary } : cost;
     const total = sizes.reduce((sum, size) => sum + size, 0);
     // Memory can also have gone to something else that stays, such as the replication backlog.
     const used = Math.max(before, after + total - counted.result);

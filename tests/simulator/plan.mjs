@@ -48,6 +48,10 @@ const MAX_ELEMENTS_PER_KEY = 250_000;
 const MAX_ELEMENTS_PER_SEED = 400_000;
 const MAX_KEYS_PER_STEP = 3000;
 
+/** Some seeds fill a small memory with tiny keys, whose eviction can take more memory than it frees. They are slow. */
+const CROWD_INTERVAL = 61;
+const MAX_CROWD_CAPACITY = 6 * MB;
+
 function settingsOf(seed, random, featured) {
   const megabytes = Number(random.weighted({ 4: 15, 6: 15, 8: 30, 12: 12, 16: 12, 32: 8, 96: 3, 0: 5 }));
   const memoryLimit = megabytes * MB;
@@ -130,14 +134,16 @@ class Planner {
       this.isAboutExpiry ? 1 : Math.ceil(bytes / maxCount / 2),
       this.isAboutExpiry ? 1000 : 100_000,
     );
-    const count = this.isAboutExpiry ? random.logUniform(5, 200) : Math.min(Math.ceil(bytes / (size + 60)), maxCount);
+    const usual = this.isAboutExpiry ? random.logUniform(5, 200) : Math.min(Math.ceil(bytes / (size + 60)), maxCount);
+    const isCrowd = settings.seed % CROWD_INTERVAL === 0 && this.#keys === 0 && this.capacity <= MAX_CROWD_CAPACITY;
+    const count = isCrowd ? Math.ceil((settings.maxmemory || this.capacity) / 48) : usual;
     const prefix = random.pick(["key:", "key:", "{tag}:"]);
     const first = this.#keys;
     this.#keys += count;
     this.generator.otherKeys.push(...range(4, () => prefix + (first + random.below(count))));
     const isEvictable = settings.policy.startsWith("volatile") && !this.isAboutExpiry && random.percent(80);
     const ttls = isEvictable ? [10 * DURATIONS_MS.at(-1)] : range(4, () => this.#ttl());
-    return { kind: "populate", group, prefix, first, count, size, ttls };
+    return { kind: "populate", group, prefix, first, count, size, ttls, ...(isCrowd && { group: "string", size: 4 }) };
   }
 
   /** Feeds the elements of a key back to the engine, in the order in which the engine returns them. */

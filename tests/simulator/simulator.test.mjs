@@ -10,9 +10,10 @@ import { Supervisor } from "./supervisor.mjs";
 
 /**
  * The first 60 cover the command table. The others depend on the layout of the heap: many small copies for a snapshot,
- * a push of two large elements, a replica's input buffer, hash order, eviction in a shared log, and a replay.
+ * a push of two large elements, a replica's input buffer, hash order, eviction in a shared log, a replay, and
+ * a pipeline whose output cannot grow.
  */
-const SEEDS = [...range(60, (at) => at + 1), 324, 444, 514, 516, 520, 568];
+const SEEDS = [...range(60, (at) => at + 1), 324, 444, 514, 516, 520, 568, 7072];
 
 /** Only the first failure is shrunk, so that a broken build does not hold up the run. */
 let shrinkMs = 20_000;

@@ -275,7 +275,11 @@ export class World {
       request.hasFlag("denyoom") && request.keys.some(({ name, isModified }) => name === key && isModified);
     const share = (at) =>
       this.isShared ? 1 : !grows(targets[at]) ? 0 : ({ string: 1, set: 0.25, hash: 0.25, zset: 0.25 }[types[at]] ?? 0);
-    const copied = sizes.map((size, at) => size * share(at));
+    // A JSON write records each of its matches, so that it can be undone.
+    const hasManyMatches = request.commands.some((argv) =>
+      argv.some((arg) => /^[$.].{0,50}(?:\*|\.\.|\?)|^\$?\.\./.test(arg)),
+    );
+    const copied = sizes.map((size, at) => size * (types[at] === "ReJSON-RL" && hasManyMatches ? 4 : share(at)));
     return {
       request: request.bytes,
       // Scripts and JSON documents have limits of their own.
@@ -286,7 +290,9 @@ export class World {
       result: Math.max(0, growth, sum(await side.sizes(stored))),
       assumed: mayStore ? expansion * request.bytes : 0,
       copied: request.writes ? sum(copied) : 0,
-      received: expansion > 1 || request.names.includes("restore") ? request.bytes : 0,
+      preliminary: request.declarations.some(({ group, name }) => /^(?:json|stream)$/.test(group) || name === "restore")
+        ? request.bytes + sum(copied) / 2
+        : 0,
       named: sum(sizes),
     };
   }
