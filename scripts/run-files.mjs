@@ -23,3 +23,5 @@ async function* events() {
 }
 
 await pipeline(reporter(events()), process.stdout, { end: false });
+// A test that timed out may have left a process that holds its output open, which would keep this one alive.
+process.stdout.write("", () => process.exit());
