@@ -95,6 +95,12 @@ impl<T> Distinct<T> {
         sparing(grow)
     }
 
+    /// Whether an item of the next input can be skipped, because it would only be counted and is among the `earlier`
+    /// inputs. Only the last few of those are searched, so that the time stays linear.
+    pub(super) fn has_counted<I>(&self, earlier: &[I], contains: impl FnMut(&I) -> bool) -> bool {
+        self.is_counting && earlier.iter().rev().take(8).any(contains)
+    }
+
     /// Adds an item whose element has `length` bytes. If `is_same` matches an earlier item, returns that one instead.
     pub(super) fn add(
         &mut self,

@@ -240,8 +240,11 @@ impl Combination<'_> {
         let hash = |(member, _): &(Item, f64)| hash_bytes(self.seed, member.bytes(&mut [0; 20]));
         let lengths = sources.iter().map(|(source, _)| source.len());
         let mut entries = Distinct::new(lengths.clone().max().unwrap_or(0), lengths.fold(0, usize::saturating_add));
-        for (source, weight) in sources {
+        for (index, (source, weight)) in sources.iter().enumerate() {
             source.visit(&mut |member, score| {
+                if entries.has_counted(&sources[..index], |(earlier, _)| earlier.score(member).is_some()) {
+                    return true;
+                }
                 let score = or_zero(self.aggregate.weigh(score, *weight));
                 if let Some((_, earlier)) = entries.add((member, score), member.len(), &hash, &|a, b| a.0 == b.0) {
                     self.aggregate.apply(earlier, score);
