@@ -8,7 +8,7 @@ import { Failure, kilobytes } from "./failure.mjs";
  * @typedef {object} Cost
  * @property {number} request
  * @property {number} reply
- * @property {number} elements the number of arguments and reply elements
+ * @property {number} elements the number of arguments, reply elements and stored elements
  * @property {number} result the growth of the data, or the size of the values that it stores
  * @property {number} assumed what it would store at most, judged by its arguments alone
  * @property {number} copied the size of values that are documented to need a copy, such as a string that grows

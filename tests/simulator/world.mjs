@@ -26,6 +26,9 @@ const isOutOfMemory = ({ text }) => OUT_OF_MEMORY.test(text.slice(0, 300));
 /** An exclusive snapshot pauses writes, and an in-process client cannot wait. */
 const isRefusal = (reply) => isOutOfMemory(reply) || reply.text.startsWith("-TRYAGAIN");
 
+/** About the least memory of a stored member, from which their number is estimated. */
+const MIN_ELEMENT_BYTES = 40;
+
 const sum = (numbers) => numbers.reduce((total, number) => total + number, 0);
 
 function countLines(text) {
@@ -280,14 +283,16 @@ export class World {
       argv.some((arg) => /^[$.].{0,50}(?:\*|\.\.|\?)|^\$?\.\./.test(arg)),
     );
     const copied = sizes.map((size, at) => size * (types[at] === "ReJSON-RL" && hasManyMatches ? 4 : share(at)));
+    const storedBytes = sum(await side.sizes(stored));
     return {
       request: request.bytes,
       // Scripts and JSON documents have limits of their own.
       reply: replies.some((reply) => isOutOfMemory(reply) || /exceeds the maximum size/.test(reply.text.slice(0, 300)))
         ? Infinity
         : sum(replies.map(({ text }) => text.length)),
-      elements: request.argumentCount + sum(replies.map(({ text }) => countLines(text))) / 2,
-      result: Math.max(0, growth, sum(await side.sizes(stored))),
+      elements:
+        request.argumentCount + sum(replies.map(({ text }) => countLines(text))) / 2 + storedBytes / MIN_ELEMENT_BYTES,
+      result: Math.max(0, growth, storedBytes),
       assumed: mayStore ? expansion * request.bytes : 0,
       copied: request.writes ? sum(copied) : 0,
       preliminary: request.declarations.some(({ group, name }) => /^(?:json|stream)$/.test(group) || name === "restore")
