@@ -27,6 +27,7 @@ crate::commands! {
         since "2.0.0", cost "O(1) amortized, for the bytes appended", flags [WRITE DENYOOM FAST],
         args "key@RW.insert value",
         reply "int",
+        marks [BUILDS],
         run append,
     }
     /// Decrements a counter by one and returns the new value. A missing key counts as 0.
@@ -198,6 +199,7 @@ crate::commands! {
         since "2.2.0", cost "O(N) for the N bytes written, and for any zero padding", flags [WRITE DENYOOM],
         args "key@RW.update offset:int value",
         reply "int",
+        marks [BUILDS],
         run setrange,
     }
     /// Returns the length of a string in bytes, or 0 if the key is missing.

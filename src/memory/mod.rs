@@ -375,6 +375,8 @@ impl<H: Heap> Counted<H> {
     /// Fills the reserve if it can be had, in which case the heap is exhausted no more; else gives back what there is of it.
     pub fn refill(&self) {
         IS_RESERVE_DEFERRED.set(false);
+        // The reserve matters more than the places that an earlier command has left set aside.
+        while self.free_first(&self.aside, 0) {}
         let mut whole = true;
         for place in &self.reserve {
             if place.load(Relaxed).is_null() {

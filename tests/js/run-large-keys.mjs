@@ -327,3 +327,53 @@ test("an evicted key stays gone after closing a store without a log", async () =
   assert.equal(reopened.dbsize(), 0);
   await reopened.close();
 });
+
+// Each of these allocates more at once than its largest argument, or writes a long reply before it stores that argument.
+const LONG = (letter, kilobytes) => letter.repeat(kilobytes << 10);
+for (const [name, command] of Object.entries({
+  "HSET with a long field and a long value": ["HSET", "hash", LONG("f", 400), LONG("v", 500)],
+  "HSET with a field of 15 KB": ["HSET", "hash", LONG("f", 15), LONG("v", 500)],
+  "XADD with two long values": ["XADD", "stream", "*", "a", LONG("a", 513), "b", LONG("b", 1)],
+  "GETSET of a long value": ["GETSET", "old", LONG("n", 600)],
+  "SET with GET of a long value": ["SET", "old", LONG("n", 600), "GET"],
+  "APPEND to a long key": ["APPEND", LONG("k", 500), "more"],
+})) {
+  test(`${name} is refused until it fits, at every amount of free memory`, (t) => {
+    const db = open(t, "noeviction", { memoryLimit: 8 * MB });
+    db.set("old", LONG("o", 1500));
+    db.set(LONG("k", 500), "short");
+    let count = 0;
+    assert.throws(() => {
+      for (;;) db.set(`key:${count++}`, LONG("v", 8));
+    }, /OOM/);
+    let refusals = 0;
+    // Scattered holes make compaction clear no more than the command has asked for.
+    for (; refusals < count; db.del(`key:${(refusals * 7919) % count}`)) {
+      try {
+        db.call(...command);
+        break;
+      } catch (error) {
+        assert.match(error.message, /OOM|out of memory for a request/);
+        refusals++;
+      }
+    }
+    assert.ok(refusals > 0 && refusals < count, `${refusals} refusals with ${count} keys`);
+  });
+}
+
+test("APPEND and SETRANGE evict nothing if they then fail", async (t) => {
+  const db = await openStored({
+    memoryLimit: 8 * MB,
+    seed: 1,
+    storage: memory(),
+    config: { "maxmemory-policy": "allkeys-lru" },
+  });
+  t.after(() => db.close());
+  db.call("SADD", "set", "member");
+  for (let at = 0; at < 4000; at++) db.set(`key:${at}`, member(at, 1000));
+  await db.flush();
+  const evicted = stat(db, "evicted_keys");
+  assert.throws(() => db.call("APPEND", "set", LONG("v", 900)), /WRONGTYPE/);
+  assertOom(db, "SETRANGE", "key:0", 7 * MB, LONG("v", 900));
+  assert.equal(stat(db, "evicted_keys"), evicted);
+});

@@ -5,6 +5,7 @@ use super::{Context, Handled, Outcome};
 use crate::bytes::number::{format_i64, I64_TEXT};
 use crate::commands::{int, int_in, Options};
 use crate::keyspace::{Class, Expiry, ValueRef};
+use crate::memory::{note_shortage, Need, UNCHECKED};
 use crate::resp::{Args, Fault};
 
 /// What SET and GETEX can say about the expiry, with the number as it was written.
@@ -150,6 +151,20 @@ fn answer(ctx: &mut Context, key: &[u8]) -> Result<bool, Fault> {
     }
 }
 
+/// Replies with the old value, and checks that the reply has left the memory that admission secured for the new one.
+fn answer_before_storing(ctx: &mut Context, key: &[u8], value: &[u8]) -> Result<(), Fault> {
+    answer(ctx, key)?;
+    ctx.reply.check()?;
+    if key.len() + value.len() <= UNCHECKED / 4 {
+        return Ok(());
+    }
+    let mut need = Need::default();
+    need.piece(value.len()).piece(key.len() + UNCHECKED / 8);
+    ctx.room.add_effects(&mut need, [key.len(), value.len()].into_iter().collect());
+    // The output keeps its size, so a second admission is all that the next attempt needs.
+    ctx.room.reserve(&need).inspect_err(|_| note_shortage(Need::default(), 0))
+}
+
 /// Puts a string that does not expire.
 #[inline]
 fn put(ctx: &mut Context, key: &[u8], value: &[u8]) {
@@ -196,8 +211,7 @@ fn set_with_options(ctx: &mut Context, args: Args) -> Handled {
     let wishes = wishes(args, 3, Of::Set)?;
     let deadline = wishes.lifetime.map_or(Ok(None), |lifetime| lifetime.deadline(ctx))?;
     if wishes.get {
-        answer(ctx, key)?;
-        ctx.reply.check()?;
+        answer_before_storing(ctx, key, value)?;
     }
     if !wishes.condition.allows(ctx, key)? {
         if !wishes.get {
@@ -247,8 +261,7 @@ pub(super) fn psetex(ctx: &mut Context, args: Args) -> Handled {
 
 pub(super) fn getset(ctx: &mut Context, args: Args) -> Handled {
     let (key, value) = (args.at(1), args.at(2));
-    answer(ctx, key)?;
-    ctx.reply.check()?;
+    answer_before_storing(ctx, key, value)?;
     put(ctx, key, value);
     ctx.keys.effect(&[b"SET", key, value]);
     Ok(Outcome::Done)

@@ -40,6 +40,19 @@ fn stores_separately(spec: &Spec) -> bool {
     matches!(spec.group, "string" | "list" | "hash" | "set" | "sorted-set" | "geo")
 }
 
+/// The lengths of a command's arguments as they are stored. A hash keeps a field and its value in one allocation, and
+/// its commands end with those pairs.
+fn stored_lengths<'a>(spec: &Spec, args: Args<'a>) -> impl Iterator<Item = usize> + 'a {
+    let width = if spec.group == "hash" { 2 } else { 1 };
+    let joined = move |last: usize| (last + 1 - width..=last).map(|at| args.at(at).len()).sum();
+    (1..args.len()).rev().step_by(width).map(joined)
+}
+
+/// The size of an allocation that holds a large argument and something short: a key's value, or a computed number.
+fn with_companion(length: usize) -> usize {
+    length + ELEMENT + (length / 8).min(LARGE / 2)
+}
+
 impl super::Memory {
     /// Records whether the settings allow long compact encodings. Values that were created that way outlive the setting.
     pub(in crate::engine) fn note_encoding_limits(&mut self, limits: &EncodingLimits) {
@@ -52,22 +65,24 @@ impl super::Memory {
         need.piece(LISTED * args.len());
         if spec.is_marked(marks::BUILDS) {
             // Only the key is stored as it is.
-            need.piece(args.get(1).map_or(0, <[u8]>::len));
+            need.piece(with_companion(args.get(1).map_or(0, <[u8]>::len)));
         } else if size <= LARGE || self.has_long_forms {
             // A compact encoding is copied as it grows, and again when it becomes a table.
             need.piece(size.saturating_mul(2)).piece(size.saturating_mul(2)).blocks(ELEMENT * args.len(), 0);
         } else if stores_separately(spec) {
             let (mut small, mut largest) = (ELEMENT * args.len() + 3 * LARGE, 0);
-            for length in args.iter_from(1).map(<[u8]>::len) {
+            for length in stored_lengths(spec, args) {
                 match length > LARGE {
-                    true => _ = need.piece(length + ELEMENT),
+                    true => _ = need.piece(with_companion(length)),
                     false => (small, largest) = (small + length, largest.max(length)),
                 }
             }
             need.blocks(small, largest);
         } else {
             // The arguments are packed together, or pass through a script, and are copied once more on the way.
-            let packed = size + LISTED * args.len();
+            let packed = with_companion(size) + LISTED * args.len();
+            // A stream's node is allocated in steps of up to an eighth of its size.
+            let packed = packed + if spec.group == "stream" { packed / 8 } else { 0 };
             need.piece(packed).piece(packed);
         }
     }
