@@ -338,27 +338,28 @@ for (const [name, command] of Object.entries({
   "SET with GET of a long value": ["SET", "old", LONG("n", 600), "GET"],
   "APPEND to a long key": ["APPEND", LONG("k", 500), "more"],
 })) {
-  test(`${name} is refused until it fits, at every amount of free memory`, (t) => {
-    const db = open(t, "noeviction", { memoryLimit: 8 * MB });
-    db.set("old", LONG("o", 1500));
-    db.set(LONG("k", 500), "short");
-    let count = 0;
-    assert.throws(() => {
-      for (;;) db.set(`key:${count++}`, LONG("v", 8));
-    }, /OOM/);
-    let refusals = 0;
-    // Scattered holes make compaction clear no more than the command has asked for.
-    for (; refusals < count; db.del(`key:${(refusals * 7919) % count}`)) {
-      try {
-        db.call(...command);
-        break;
-      } catch (error) {
-        assert.match(error.message, /OOM|out of memory for a request/);
-        refusals++;
+  // Memory is freed in one growing hole, or in scattered ones that compaction has to join.
+  for (const stride of [1, 7919])
+    test(`${name} is refused until it fits, as keys ${stride} apart are deleted`, (t) => {
+      const db = open(t, "noeviction", { memoryLimit: 8 * MB });
+      db.set("old", LONG("o", 1500));
+      db.set(LONG("k", 500), "short");
+      let count = 0;
+      assert.throws(() => {
+        for (;;) db.set(`key:${count++}`, LONG("v", 8));
+      }, /OOM/);
+      let refusals = 0;
+      for (; refusals < count; db.del(`key:${count - 1 - ((refusals * stride) % count)}`)) {
+        try {
+          db.call(...command);
+          break;
+        } catch (error) {
+          assert.match(error.message, /OOM|out of memory for a request/);
+          refusals++;
+        }
       }
-    }
-    assert.ok(refusals > 0 && refusals < count, `${refusals} refusals with ${count} keys`);
-  });
+      assert.ok(refusals > 0 && refusals < count, `${refusals} refusals with ${count} keys`);
+    });
 }
 
 test("APPEND and SETRANGE evict nothing if they then fail", async (t) => {
