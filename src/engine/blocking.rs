@@ -58,6 +58,12 @@ impl Waits {
         }
     }
 
+    /// Makes every waiting command look at its keys again.
+    pub(crate) fn wake_all(&mut self) {
+        self.ready.clear();
+        self.ready.extend(self.queues.keys().cloned());
+    }
+
     /// Makes the keys that a pause deferred ready again.
     pub(crate) fn resume_deferred(&mut self) {
         self.ready.extend(std::mem::take(&mut self.deferred).iter().cloned());

@@ -351,6 +351,10 @@ impl Engine {
         if whole && tracks {
             self.invalidate_all();
         }
+        if std::mem::take(&mut self.keyspace.changes.touches_all) {
+            self.waits.wake_all();
+            self.watches.break_all(&mut self.sessions);
+        }
         for (db, key) in std::mem::take(&mut self.keyspace.changes.woken) {
             self.waits.written(db, &key);
         }

@@ -289,22 +289,24 @@ fn listen(engine: &mut Engine, mut call: Call, kind: Kind) -> Handled {
 }
 
 fn leave(engine: &mut Engine, mut call: Call, kind: Kind) -> Handled {
-    let all: Vec<Box<[u8]>>;
-    let names: Vec<&[u8]> = if call.args.len() > 1 {
-        call.args.iter_from(1).collect()
-    } else {
-        all = kind.of(engine.caller(&call)).iter().cloned().collect();
-        all.iter().map(|name| &**name).collect()
-    };
-    if names.is_empty() {
-        confirm(engine, &mut call, kind, kind.words().1, None);
-    }
-    for name in names {
-        if kind.of(engine.caller(&call)).remove(name) {
-            engine.caller(&call).subscribed_bytes -= registration_bytes(name);
+    let remove = |engine: &mut Engine, call: &mut Call, name: &[u8], was_subscribed: bool| {
+        if was_subscribed {
+            engine.caller(call).subscribed_bytes -= registration_bytes(name);
             engine.subscriptions.remove(kind, name, call.session);
         }
-        confirm(engine, &mut call, kind, kind.words().1, Some(name));
+        confirm(engine, call, kind, kind.words().1, Some(name));
+    };
+    for name in call.args.iter_from(1) {
+        let was_subscribed = kind.of(engine.caller(&call)).remove(name);
+        remove(engine, &mut call, name, was_subscribed);
+    }
+    if call.args.len() == 1 {
+        if kind.of(engine.caller(&call)).is_empty() {
+            confirm(engine, &mut call, kind, kind.words().1, None);
+        }
+        while let Some(name) = kind.of(engine.caller(&call)).pop_first() {
+            remove(engine, &mut call, &name, true);
+        }
     }
     engine.refresh_listeners();
     Ok(Outcome::Done)

@@ -228,6 +228,13 @@ impl Watches {
         }
     }
 
+    /// Makes the next EXEC fail for every session that watches any key.
+    pub(super) fn break_all(&self, sessions: &mut Sessions) {
+        for &id in self.keys.iter().flat_map(Dict::iter).flat_map(|key| key.watchers.keys()) {
+            sessions.get_mut(id).into_iter().for_each(|session| session.watch_broken = true);
+        }
+    }
+
     /// Makes the next EXEC fail for the sessions that watch a key. They stop watching, so further writes cost nothing.
     pub(super) fn key_changed(&mut self, db: usize, key: &[u8], keyspace: &Keyspace, sessions: &mut Sessions) {
         let Some(watchers) = self.watchers(db, key).cloned() else { return };

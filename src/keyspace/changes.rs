@@ -122,6 +122,8 @@ pub struct Changes {
     /// A whole database was changed at once. Its keys are not among the touched ones for those who track, only for
     /// those who watch or wait.
     pub whole: bool,
+    /// There was no memory to list the keys of that database, so every key that is watched or awaited counts as touched.
+    pub touches_all: bool,
     /// Somebody watches, waits for or tracks keys.
     pub record_touched: bool,
     /// Somebody watches or waits for keys, and must know every key of a database that changes whole.

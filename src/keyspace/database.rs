@@ -3,7 +3,7 @@
 
 use super::entry::{Entry, NEVER};
 use super::local_expiry::Schedule;
-use super::Summary;
+use super::{KeyCopier, Summary};
 use crate::bytes::{hash_bytes, key_slot};
 use crate::structures::dict::{Dict, CURSOR_BITS};
 
@@ -260,6 +260,7 @@ impl Database {
         segment: usize,
         now: i64,
         budget: usize,
+        copier: &mut KeyCopier,
         due: &mut Vec<Box<[u8]>>,
     ) -> (usize, bool) {
         let segment = &mut self.segments[segment];
@@ -271,6 +272,10 @@ impl Database {
                 let fields = if timed { entry.value().soonest() } else { NEVER };
                 let next = entry.deadline().min(fields);
                 if next > now {
+                    soonest = soonest.min(next);
+                    return;
+                }
+                if !copier.admits(entry.key()) {
                     soonest = soonest.min(next);
                     return;
                 }

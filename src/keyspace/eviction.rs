@@ -127,12 +127,12 @@ impl Keyspace {
     /// memory may be given back later, see [`Keyspace::free_some`].
     pub fn evict_one(&mut self) -> usize {
         let Policy { volatile_only, order: Some(order) } = self.eviction.policy else { return 0 };
-        let mut looked = 0;
+        let (mut looked, mut has_skipped, mut copier) = (0, false, self.changes.key_copier());
         for round in 0.. {
-            if round == SPARED_ROUNDS && self.spares_keys() {
-                // Nearly all candidates are spared, or all of them.
-                let found =
-                    self.evictable().next().map(|(db, entry)| (db, Box::<[u8]>::from(entry.key()), entry.deadline()));
+            if round >= SPARED_ROUNDS && (self.spares_keys() || has_skipped) {
+                // Nearly all candidates are spared or too long to copy, or all of them.
+                let found = self.evictable().find(|(_, entry)| copier.admits(entry.key()));
+                let found = found.map(|(db, entry)| (db, Box::<[u8]>::from(entry.key()), entry.deadline()));
                 let Some((db, key, deadline)) = found else { return 0 };
                 self.evict(db, &key, deadline <= self.now);
                 break;
@@ -151,6 +151,10 @@ impl Keyspace {
                 // It may be not volatile any more, or used meanwhile.
                 let fits = (!volatile_only || entry.deadline() != NEVER) && !self.eviction.spares(place.hash);
                 if !fits || score(&self.access, entry, order, self.now, u64::MAX) < offered {
+                    continue;
+                }
+                if !copier.admits(entry.key()) {
+                    has_skipped = true;
                     continue;
                 }
                 let (key, due) = (Box::<[u8]>::from(entry.key()), entry.deadline() <= self.now);
@@ -218,9 +222,10 @@ impl Keyspace {
                 }
                 let place = Place { segment, hash };
                 let entry = self.databases[db].find_hash(place).filter(|_| !self.eviction.spares(hash));
-                let Some(entry) = entry else { continue };
+                let Some(entry) = entry.filter(|entry| self.changes.key_copier().admits(entry.key())) else { continue };
                 let is_due = entry.deadline() <= self.now;
                 key.clear();
+                key.reserve_exact(entry.key().len());
                 key.extend_from_slice(entry.key());
                 freed += entry.footprint(1);
                 count += 1;

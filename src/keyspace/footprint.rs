@@ -100,7 +100,13 @@ impl Entry {
                 set.iter().for_each(|(member, _)| visit(address(member), member.len()));
             }
             ValueRef::Stream(stream) => {
-                stream.if_built().log.nodes().for_each(|(_, pack)| visit(null(), pack.heap_bytes()))
+                let stream = stream.if_built();
+                stream.log.nodes().for_each(|(_, pack)| visit(null(), pack.heap_bytes()));
+                for group in stream.groups.iter() {
+                    visit(null(), group.name().len());
+                    group.consumers().for_each(|consumer| visit(null(), consumer.name().len()));
+                }
+                visit(null(), stream.idempotency.as_ref().map_or(0, |state| state.longest_name));
             }
             #[cfg(feature = "json")]
             ValueRef::Json(document) => visit(null(), document.root().longest_name()),

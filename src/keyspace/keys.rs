@@ -478,19 +478,22 @@ impl Keys<'_> {
     }
 
     /// A key chosen at random among those that have not expired.
-    pub fn random_key(&mut self) -> Option<Box<[u8]>> {
+    pub fn random_key(&mut self) -> Result<Option<Box<[u8]>>, Fault> {
         // Redis gives up after a hundred expired ones when nothing else may be there.
         for _ in 0..100 {
             let space = &mut *self.space;
-            let entry = space.databases[self.db].random(&mut space.rng)?;
+            let Some(entry) = space.databases[self.db].random(&mut space.rng) else { break };
+            if !space.changes.key_copier().admits(entry.key()) {
+                return Err(Fault::NO_MEMORY);
+            }
             let (key, due): (Box<[u8]>, bool) = (entry.key().into(), entry.deadline() <= space.now);
             if !due {
-                return Some(key);
+                return Ok(Some(key));
             }
             if !self.space.retains_expired() {
                 self.expire_now(&key);
             }
         }
-        None
+        Ok(None)
     }
 }

@@ -11,6 +11,7 @@ mod eviction_log;
 mod export;
 mod fields;
 mod footprint;
+mod key_copies;
 mod keys;
 mod lazy_free;
 mod local_expiry;
@@ -32,6 +33,7 @@ pub use entry::{Entry, StringMut};
 pub use eviction::{Order, Policy};
 pub use eviction_log::{Evicted, EvictionLog, Ranked};
 pub use export::{ExportId, Next};
+pub use key_copies::KeyCopier;
 pub use keys::{Expiry, Keys};
 #[cfg(feature = "fast-paths")]
 pub use prefetch::PREFETCH_BATCH;
@@ -42,12 +44,15 @@ pub use value::{Str, StrRef, Value, ValueRef};
 pub use versions::Versions;
 
 use crate::bytes::Rng;
-use crate::memory::{Ground, Mover, Relocate, Stretch};
+use crate::memory::{allocated, Ground, Mover, Need, Relocate, Stretch};
 use crate::structures::dict::Dict;
 use crate::structures::sorted_set::SortedSet;
 use crate::structures::stream::{NodeLimits, Retention};
 use crate::structures::Limits;
 use std::rc::Rc;
+
+/// How long active expiry waits for memory. An expired key cannot be read meanwhile.
+const EXPIRY_RETRY_MS: i64 = 1000;
 
 /// When the compact encodings give way, under Redis' CONFIG names.
 #[derive(Clone, Copy, Debug)]
@@ -145,6 +150,8 @@ pub struct Keyspace {
     pub flushes: u64,
     /// Where the next slice of active expiry starts: database, segment.
     pub(crate) expiry_at: (usize, usize),
+    /// When to try again to remove an expired key whose name there was no memory to copy.
+    expiry_retry_at: i64,
     /// Some hash may hide fields that are due: there were too many to remove at once.
     pub(crate) backlog: bool,
     /// What was written since the last snapshot.
@@ -218,6 +225,7 @@ impl Keyspace {
             flushed: Vec::new(),
             flushes: 0,
             expiry_at: (0, 0),
+            expiry_retry_at: i64::MIN,
             backlog: false,
             versions: Versions::default(),
             known: Known::NONE,
@@ -375,8 +383,17 @@ impl Keyspace {
     fn note_whole(&mut self, index: usize) {
         self.changes.whole = true;
         if self.changes.record_whole {
-            let keys: Vec<Box<[u8]>> = self.databases[index].iter().map(|entry| entry.key().into()).collect();
-            self.changes.touched.extend(keys.into_iter().map(|key| (index, key)));
+            let (database, touched) = (&self.databases[index], &mut self.changes.touched);
+            let lengths = database.iter().map(|entry| allocated(entry.key().len()));
+            let (bytes, longest) = lengths.fold((0, 0), |(bytes, longest), one| (bytes + one, one.max(longest)));
+            let mut need = Need::default();
+            need.piece((touched.len() + database.len()) * size_of::<(usize, Box<[u8]>)>());
+            if need.blocks(bytes, longest).piece(longest).fits() {
+                touched.reserve_exact(database.len());
+                touched.extend(database.iter().map(|entry| (index, entry.key().into())));
+            } else {
+                self.changes.touches_all = true;
+            }
         }
     }
 
@@ -445,8 +462,12 @@ impl Keyspace {
                     return true;
                 }
                 let mut due = Vec::new();
-                let (seen, finished) = self.databases[db].find_due(segment, self.now, budget, &mut due);
+                let copier = &mut self.changes.key_copier();
+                let (seen, finished) = self.databases[db].find_due(segment, self.now, budget, copier, &mut due);
                 visited += seen;
+                if copier.has_refused && due.is_empty() {
+                    self.expiry_retry_at = self.now + EXPIRY_RETRY_MS;
+                }
                 let mut keys = self.keys(db);
                 for key in due {
                     visited += keys.expire_due(&key, (3 * budget).saturating_sub(visited));
@@ -466,7 +487,7 @@ impl Keyspace {
         }
         let more = self.databases.iter().any(|db| db.soonest() <= self.now);
         self.backlog &= more;
-        more
+        more && self.expiry_retry_at <= self.now
     }
 
     /// No key and no field expires before this instant (milliseconds since 1970); `None` when none has an expiry.
@@ -475,7 +496,7 @@ impl Keyspace {
             return self.next_local_expiry();
         }
         let soonest = self.databases.iter().map(Database::soonest).min().unwrap_or(i64::MAX);
-        (soonest != i64::MAX).then_some(soonest)
+        (soonest != i64::MAX).then_some(soonest.max(self.expiry_retry_at))
     }
 }
 

@@ -11,7 +11,7 @@ use super::write::{PACKED, PLAIN};
 use super::{lzf, old, types, UNIT};
 use crate::bytes::number::{parse_i64, I64_TEXT};
 use crate::keyspace::{EncodingLimits, Str, Value};
-use crate::memory::room_for;
+use crate::memory::{room_for, UNCHECKED};
 use crate::structures::hash::{Hash, LATEST};
 use crate::structures::intset::Intset;
 use crate::structures::list::{End, Fill, List};
@@ -125,8 +125,13 @@ impl Decoder {
                 let (field, value) = (reader.string()?, reader.string()?);
                 let expiry = if reader.is_valkey && self.kind != types::HASH { valkey_expiry(reader)? } else { expiry };
                 let (field, value) = (field.bytes(&mut one), value.bytes(&mut other));
-                reader.reserve(field.len() + value.len())?;
-                hash.set_if_absent(field, value, limits.hash) && (expiry.is_none() || hash.set_expiry(field, expiry))
+                // Adding a TTL copies the field, so a long value is stored after that.
+                let is_late = expiry.is_some() && field.len() + value.len() > UNCHECKED / 4;
+                reader.reserve(field.len() * if is_late { 3 } else { 1 } + value.len())?;
+                let first_value = if is_late { &[][..] } else { value };
+                hash.set_if_absent(field, first_value, limits.hash)
+                    && (expiry.is_none() || hash.set_expiry(field, expiry))
+                    && !(is_late && hash.set_keeping_expiry(field, value, limits.hash))
             }
         };
         if !is_new {

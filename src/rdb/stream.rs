@@ -225,7 +225,7 @@ impl StreamDecoder {
             // A producer's queue is allocated once, with its first record.
             let queue = if self.has_queue { 0 } else { self.records.min(state.retention().size.into()) as usize };
             reader.index_bytes = state.producer_count();
-            reader.reserve(self.producer.len() + 256 + queue * size_of::<Record>())?;
+            reader.reserve(self.producer.len() + name.len() + 256 + queue * size_of::<Record>())?;
             (self.records, self.has_queue) = (self.records - 1, true);
             let is_valid = !name.is_empty() && !self.producer.is_empty() && id != StreamId::MIN;
             let is_new = state.get_live(&self.producer, &name, i64::MIN).is_none();

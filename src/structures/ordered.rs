@@ -262,6 +262,11 @@ impl<K: Ord> OrderedSet<K> {
         self.map.first_key_value().map(|(key, ())| key)
     }
 
+    /// Removes and returns the first item.
+    pub fn pop_first(&mut self) -> Option<K> {
+        self.map.pop_first().map(|(key, ())| key)
+    }
+
     /// The members in order.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = &K> + ExactSizeIterator + Clone {
         self.map.keys()

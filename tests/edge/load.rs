@@ -7,6 +7,7 @@ use std::cell::RefCell;
 const GROWING: usize = 12;
 
 /// `<l>` is one of five keys for lists, `<s300>` one of 300 for strings; `<v>` is a value, mostly small, `<n>` a number, `<m>` a member;
+/// `<w>` is one of a few names, most of them long, and now and then a key has such a name too;
 /// `<m*>` are up to 500 members, `<p*>` pairs of score and member, `<f*>` of field and value, `<g*>` places on the globe.
 const LINES: &str = "\
 SET <s300> <v>
@@ -186,6 +187,56 @@ HELLO 2
 BLPOP <l> <l> 0.01
 BZPOPMIN <z> 0.01
 XREAD BLOCK 5 STREAMS <x> $
+SET <s20> <v> GET
+SET <s20> <v> KEEPTTL
+SET <s20> <v> IFNE <v> EX 100
+SETNX <s300> <v>
+MSETNX <s300> <v> <s300> <v>
+MSETEX 2 <s300> <v> <s300> <v> EX 100
+HSET <h> <w> <v> <w> <v>
+HSETEX <h> EX 100 FIELDS 1 <w> <v>
+HINCRBYFLOAT <h> <w> 1e300
+HEXPIRE <h> 100 FIELDS 2 <w> <w>
+HGETEX <h> EX 100 FIELDS 2 <w> <w>
+HPEXPIRE <h> 5 FIELDS 2 <w> <w>
+HGETEX <h> PERSIST FIELDS 2 <w> <w>
+HGETDEL <h> FIELDS 2 <w> <w>
+SADD <e> <w> <w>
+SADD <i> <w>
+SMOVE <e> <e> <w>
+ZADD <z> <n> <w> <n> <w>
+ZINCRBY <z> 1 <w>
+GEOADD <g> 10 10 <w>
+RPUSH <l> <w> <v> <w>
+LINSERT <l> AFTER <w> <v>
+BLMOVE <l> <l> LEFT RIGHT 0.01
+XADD <x> * <w> <v> <w> <v>
+XADD <x> IDMP <w> <w> * f v
+XGROUP CREATE <x> <w> 0 MKSTREAM
+XGROUP CREATECONSUMER <x> g <w>
+XREADGROUP GROUP g <w> STREAMS <x> >
+XREADGROUP GROUP <w> <w> COUNT 3 STREAMS <x> >
+XAUTOCLAIM <x> g <w> 0 0
+PFADD <p> <v> <v>
+JSON.SET <j> $ {\"<w>\":\"<v>\",\"a\":[\"x\"]}
+JSON.ARRAPPEND <j> $.a \"<v>\"
+JSON.STRAPPEND <j> $.a[*] \"<v>\"
+JSON.GET <j> $..*
+EVAL return(redis.call('GETSET',KEYS[1],ARGV[1])) 1 <s20> <v>
+EVAL return(redis.call('HSET',KEYS[1],ARGV[1],ARGV[2]..ARGV[2])) 1 <h> <w> <v>
+SUBSCRIBE <w>
+PUBLISH <w> <v>
+CLIENT SETNAME <w>
+CLIENT INFO
+WATCH <s300> <h>
+SWAPDB 1 2
+XINFO GROUPS <x>
+XINFO CONSUMERS <x> g
+PSUBSCRIBE <w>*
+PUBSUB CHANNELS
+PUNSUBSCRIBE
+KEYS <w>*
+SORT <e> ALPHA BY <w>* GET <w>*
 ";
 
 /// A value: mostly short, now and then of some hundred kilobytes.
@@ -198,6 +249,10 @@ pub fn value(rng: &mut Rng) -> Vec<u8> {
 fn member(rng: &mut Rng) -> Vec<u8> {
     let long = if rng.below(50) == 0 { rng.below(300) } else { 0 };
     format!("m{}{}", "x".repeat(long), rng.below(60_000)).into_bytes()
+}
+
+fn name(rng: &mut Rng) -> String {
+    "w".repeat([3, 12_000, 70_000, 300_000][rng.below(4)])
 }
 
 fn fill(place: &str, rng: &mut Rng, words: &mut Vec<Vec<u8>>) {
@@ -221,7 +276,9 @@ fn fill(place: &str, rng: &mut Rng, words: &mut Vec<Vec<u8>>) {
     words.push(match kind {
         "v" => value(rng),
         "m" => member(rng),
+        "w" => name(rng).into_bytes(),
         "n" if most != 100_000 => rng.below(if most > 0 { most } else { 1000 }).to_string().into_bytes(),
+        _ if rng.below(20) == 0 => format!("{kind}{}", name(rng)).into_bytes(),
         _ => format!("{kind}{}", rng.below(if most > 0 { most } else { 5 })).into_bytes(),
     });
 }
@@ -234,7 +291,7 @@ fn line(template: &str, rng: &mut Rng) -> Vec<Vec<u8>> {
                 let from = words.len();
                 fill(place, rng, &mut words);
                 if !before.is_empty() || !after.is_empty() {
-                    let text = [before.as_bytes(), &words[from], after.as_bytes()].concat();
+                    let text = [before.as_bytes(), &words[from], &line(after, rng)[0]].concat();
                     words[from] = text;
                 }
             }

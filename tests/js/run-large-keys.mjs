@@ -378,3 +378,36 @@ test("APPEND and SETRANGE evict nothing if they then fail", async (t) => {
   assertOom(db, "SETRANGE", "key:0", 7 * MB, LONG("v", 900));
   assert.equal(stat(db, "evicted_keys"), evicted);
 });
+
+for (const command of [["FLUSHALL"], ["SWAPDB", 0, 1]]) {
+  test(`${command[0]} of a full database breaks a watch and wakes a blocked client`, async (t) => {
+    const db = open(t, "noeviction", { memoryLimit: 16 * MB });
+    const watcher = db.client();
+    db.call("XGROUP", "CREATE", "stream", "group", "$", "MKSTREAM");
+    const read = db.portable().xreadgroup("group", "consumer", { stream: ">" }, { block: 0 });
+    while (stat(db, "blocked_clients") === 0) await new Promise(setImmediate);
+    assert.throws(() => fillStrings(db, 1_000_000, 1), /OOM/);
+    watcher.call("WATCH", "key:0");
+    db.call(...command);
+    await assert.rejects(read, /NOGROUP|UNBLOCKED/);
+    watcher.call("MULTI");
+    assert.equal(watcher.call("EXEC"), null);
+  });
+}
+
+test("a full cache evicts, expires and lists keys with long names", (t) => {
+  let now = 1_700_000_000_000;
+  const config = { "maxmemory-policy": "allkeys-lru", "notify-keyspace-events": "KEA" };
+  const db = openSync({ memoryLimit: 8 * MB, seed: 1, now: () => now, config });
+  t.after(() => db.close());
+  db.subscribe("other", () => {});
+  for (let round = 0; round < 60; round++) {
+    db.call("SET", `${round}`.padEnd(300_000, "k"), "value", "PX", 5000);
+    for (let at = 0; at < 500; at++) db.set(`key:${round}:${at}`, member(at, 1000));
+    now += 400;
+    assert.ok(db.call("SCAN", 0, "MATCH", "key:*", "COUNT", 100_000)[1].length > 500 * Math.min(round, 3));
+  }
+  assert.ok(stat(db, "evicted_keys") > 0);
+  now += 5000;
+  assert.deepEqual(db.call("KEYS", "*kkk"), []);
+});

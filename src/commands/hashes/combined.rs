@@ -100,7 +100,8 @@ pub(super) fn hsetex(ctx: &mut Context, args: Args) -> Handled {
     if at.is_some() && longest_name > UNCHECKED / 4 {
         // A field is stored, and then copied when it gets its TTL.
         let (mut need, size) = (Need::default(), Size::of_args(args));
-        need.blocks(size.with(32), size.longest).piece(longest_name + 64);
+        let longest_field = size.longest + longest_name.max(UNCHECKED / 4) + 64;
+        need.blocks(size.with(32), longest_field).piece(longest_name + UNCHECKED / 4 + 64);
         ctx.room.add_effects(&mut need, size.plus(names().map(<[u8]>::len).collect()));
         ctx.room.reserve(&need)?;
     }

@@ -30,10 +30,11 @@ pub(super) fn scan(ctx: &mut Context, args: Args) -> Handled {
     let (now, db) = (ctx.keys.now(), ctx.keys.db());
     let (mark, found, mut count) = (ctx.reply.defer(), &mut ctx.reply, 0);
     let mut due: Vec<Box<[u8]>> = Vec::new();
+    let mut copier = ctx.keys.space().changes.key_copier();
     let next = ctx.keys.space().database(db).scan_tagged(from, options.count, &mut |entry| {
         if entry.expire_at().is_some_and(|at| at <= now) {
             // The rest expires in its time.
-            if due.len() < MOST_DUE {
+            if due.len() < MOST_DUE && copier.admits(entry.key()) {
                 due.push(entry.key().into());
             }
             return;
@@ -56,7 +57,7 @@ pub(super) fn scan(ctx: &mut Context, args: Args) -> Handled {
 }
 
 pub(super) fn randomkey(ctx: &mut Context, _args: Args) -> Handled {
-    match ctx.keys.random_key() {
+    match ctx.keys.random_key()? {
         Some(key) => ctx.reply.bulk(&key),
         None => ctx.reply.null(),
     }

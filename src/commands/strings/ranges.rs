@@ -13,9 +13,6 @@ const SPARE: usize = 1 << 20;
 /// Strings up to this size can always be copied within the memory that writes leave free.
 const ALWAYS_GROWS: usize = RESERVE / 2;
 
-/// An entry with a shorter key is too small to need a check.
-const LONG_KEY: usize = 8 << 10;
-
 /// Makes room for `length` bytes in all. `is_logged` says that a log or a replica will repeat the write.
 ///
 /// They have a different memory layout, where the string may be unable to grow in place. Wherever it lies there, one
@@ -59,14 +56,6 @@ pub(in crate::commands) fn grow(
     Ok(())
 }
 
-/// Checks for a copy of a long key. Its entry is allocated again when its value becomes a buffer that can grow.
-fn reserve_entry(room: &mut dyn Room, key: &[u8]) -> Result<(), Fault> {
-    match key.len() > LONG_KEY {
-        true => room.reserve(Need::default().piece(key.len() + LONG_KEY)),
-        false => Ok(()),
-    }
-}
-
 /// Where `more` bytes behind `start` end, unless a string may not be that long.
 fn end(start: u64, more: usize, limit: usize) -> Result<usize, Fault> {
     match start.checked_add(more as u64) {
@@ -79,7 +68,6 @@ pub(super) fn append(ctx: &mut Context, args: Args) -> Handled {
     let (key, more) = (args.at(1), args.at(2));
     let limit = ctx.keys.space().limits.bulk;
     let is_logged = ctx.keys.records_effects();
-    reserve_entry(ctx.room, key)?;
     let length = match ctx.keys.growing_string(key)? {
         Some(held) => {
             let length = end(held.get().len() as u64, more.len(), limit)?;
@@ -89,7 +77,7 @@ pub(super) fn append(ctx: &mut Context, args: Args) -> Handled {
             length
         }
         None => {
-            ctx.room.reserve(Need::storing(more.len()).piece(more.len()).piece(key.len() + LONG_KEY))?;
+            ctx.room.reserve(Need::storing(more.len()).piece(more.len()).piece(key.len()))?;
             ctx.keys.put_string(key, more, Expiry::Never);
             more.len()
         }
@@ -104,7 +92,6 @@ pub(super) fn setrange(ctx: &mut Context, args: Args) -> Handled {
     let offset = u64::try_from(int(args.at(2))?).map_err(|_| Fault::Text("ERR offset is out of range"))?;
     let limit = ctx.keys.space().limits.bulk;
     let is_logged = ctx.keys.records_effects();
-    reserve_entry(ctx.room, key)?;
     let held = ctx.keys.growing_string(key)?;
     // To write nothing neither makes a key nor asks how far away it would be written.
     if part.is_empty() {

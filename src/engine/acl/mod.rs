@@ -318,7 +318,10 @@ impl Acl {
         now: i64,
     ) {
         let Some(session) = sessions.get(id) else { return };
-        let client = session.describe(id, self.user_name(session), now, None);
+        let client = match session.can_describe(self.user_name(session), 0) {
+            true => session.describe(id, self.user_name(session), now, None),
+            false => format!("id={}", session.client_id),
+        };
         let username = name.unwrap_or(self.user_name(session)).to_vec();
         let context = match (self.is_checking_script, &session.transaction) {
             (true, _) => "lua",

@@ -51,6 +51,9 @@ fn is_master(session: &Session) -> bool {
 
 pub(super) fn info(engine: &mut Engine, mut call: Call) -> Handled {
     let session = engine.session(call.session).expect("the caller is open");
+    if !session.can_describe(engine.acl.user_name(session), 0) {
+        return Err(Fault::NO_MEMORY);
+    }
     let line =
         session.describe(call.session, engine.acl.user_name(session), engine.keyspace.now(), Some(call.args)) + "\n";
     call.reply().verbatim("txt", line.as_bytes());
@@ -82,7 +85,13 @@ pub(super) fn list(engine: &mut Engine, mut call: Call) -> Handled {
         let asked_for = wanted_ids.as_ref().and_then(|ids| ids.iter().position(|&id| id == session.client_id));
         (asked_for, session.client_id)
     });
-    let mut text = String::new();
+    let bytes_of = |session: &Session| session.description_bytes(engine.acl.user_name(session));
+    let bytes = sessions.iter().map(|(_, session)| bytes_of(session)).sum();
+    let longest = sessions.iter().map(|&(_, session)| session).max_by_key(|session| bytes_of(session));
+    if longest.is_some_and(|session| !session.can_describe(engine.acl.user_name(session), bytes)) {
+        return Err(Fault::NO_MEMORY);
+    }
+    let mut text = String::with_capacity(bytes);
     for (id, session) in sessions {
         let running = (id == call.session).then_some(args);
         text.push_str(&session.describe(id, engine.acl.user_name(session), engine.keyspace.now(), running));

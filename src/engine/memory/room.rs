@@ -40,6 +40,13 @@ fn stores_separately(spec: &Spec) -> bool {
     matches!(spec.group, "string" | "list" | "hash" | "set" | "sorted-set" | "geo")
 }
 
+/// Whether a command names a key whose copies need a check, which no handler makes.
+fn has_long_key(spec: &Spec, args: Args) -> bool {
+    let mut is_long = false;
+    spec.visit_keys(args, &mut |index, _| is_long |= args.get(index).is_some_and(|key| key.len() > LARGE));
+    is_long
+}
+
 /// The lengths of a command's arguments as they are stored. A hash keeps a field and its value in one allocation, and
 /// its commands end with those pairs.
 fn stored_lengths<'a>(spec: &Spec, args: Args<'a>) -> impl Iterator<Item = usize> + 'a {
@@ -138,7 +145,7 @@ impl Engine {
         let Some(usage) = self.memory.usage() else { return true };
         let mut need = Need::default();
         self.add_command(&mut need, id, command, args, usage.is_tight());
-        if command.spec.is_marked(marks::BUILDS) && args.size() > LARGE {
+        if command.spec.is_marked(marks::BUILDS) && args.size() > LARGE && !has_long_key(command.spec, args) {
             // Only the handler can tell whether eviction would be enough.
             self.memory.is_measuring = !self.secure(&need, usage, Eviction::None);
             return true;
@@ -246,6 +253,17 @@ impl Engine {
         }
         if !keeps && args.size() > LARGE {
             (0..3).for_each(|_| _ = need.piece(LISTED * args.len()));
+            // Its errors quote the names of keys and groups in full.
+            need.piece(if spec.group == "stream" { args.size() + 2 * ELEMENT } else { 0 });
+        }
+        if args.size() > LARGE {
+            spec.visit_keys(args, &mut |index, _| {
+                if let Some(key) = args.get(index).filter(|key| key.len() > LARGE) {
+                    self.keyspace.changes.add_key_copies(need, key.len());
+                    // A waiting command is filed under each key, and listed again when that is written.
+                    (0..if spec.has(flags::BLOCKING) { 3 } else { 0 }).for_each(|_| _ = need.piece(key.len()));
+                }
+            });
         }
         if spec.has(flags::WRITE) && (is_tight || args.size() > LARGE) {
             let size = Size::of_args(args);

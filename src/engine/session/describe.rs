@@ -2,8 +2,12 @@
 
 use super::{Session, SessionId};
 use crate::bytes::c_text;
+use crate::memory::Need;
 use crate::resp::Args;
 use std::fmt::Write;
+
+/// A bound on the length of a line without its names.
+const LINE_BYTES: usize = 640;
 
 /// The size of Redis' fixed reply buffer. Pending output is reported as `obl` if it fits, and otherwise as `omem`.
 const FIXED_BUFFER_BYTES: usize = 16 << 10;
@@ -18,6 +22,18 @@ pub(in crate::engine) fn address(address: &str) -> &str {
 }
 
 impl Session {
+    /// About the length of [`Session::describe`], at most.
+    pub(crate) fn description_bytes(&self, user: &[u8]) -> usize {
+        LINE_BYTES + self.name.len() + self.library.0.len() + self.library.1.len() + user.len()
+    }
+
+    /// Whether there is memory to build that line, beside a buffer of `other` bytes.
+    pub(crate) fn can_describe(&self, user: &[u8], other: usize) -> bool {
+        // A name is copied on its way into the line, which doubles as it grows.
+        let bytes = self.description_bytes(user);
+        Need::default().piece(other).piece(bytes).piece(2 * bytes).piece(4 * bytes).fits()
+    }
+
     /// The session's line in CLIENT LIST, without the line ending. `running` is the command that it is executing.
     pub(crate) fn describe(&self, id: SessionId, user: &[u8], now: i64, running: Option<Args>) -> String {
         let mut flags = String::new();

@@ -8,7 +8,7 @@
 
 use super::id::StreamId;
 use super::ids::IdMap;
-use crate::memory::{Mover, Relocate};
+use crate::memory::{note_element, Mover, Relocate};
 
 /// A delivery that was not acknowledged yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -114,6 +114,7 @@ impl Relocate for Group {
 
 impl Group {
     pub(super) fn new(name: &[u8], last: StreamId, entries_read: Option<i64>) -> Self {
+        note_element(name.len());
         Group { name: name.into(), last, entries_read, ..Group::default() }
     }
 
@@ -137,6 +138,7 @@ impl Group {
     /// Adds a consumer first seen at `now`; none when there is one of that name. O(consumers) small moves.
     pub fn add_consumer(&mut self, name: &[u8], now: i64) -> Option<ConsumerId> {
         let at = self.find(name).err()?;
+        note_element(name.len());
         let consumer = Some(Consumer { name: name.into(), seen: now, active: -1, pending: IdMap::default() });
         let number = match self.consumers.len() == self.order.len() {
             true => {

@@ -7,7 +7,7 @@
 use super::id::StreamId;
 use super::ids::IdMap;
 use crate::bytes::xxh3::xxh3;
-use crate::memory::{allocated, Mover, Relocate};
+use crate::memory::{allocated, note_element, Mover, Relocate};
 use std::collections::VecDeque;
 
 /// How long idempotency IDs are remembered, and how many.
@@ -92,6 +92,8 @@ pub struct Idempotency {
     /// For each producer, the time of its oldest record and its serial number, mapped to its hash.
     oldest: IdMap<u64>,
     next_serial: u64,
+    /// The longest producer or idempotency ID so far.
+    pub longest_name: usize,
     /// The number of records, and the bytes of heap that the producers hold.
     len: usize,
     bytes: usize,
@@ -119,7 +121,17 @@ impl Idempotency {
     /// No records yet.
     pub fn new(retention: Retention) -> Self {
         let (producers, oldest) = Default::default();
-        Idempotency { retention, producers, oldest, next_serial: 0, len: 0, bytes: 0, added: 0, duplicates: 0 }
+        Idempotency {
+            retention,
+            producers,
+            oldest,
+            next_serial: 0,
+            longest_name: 0,
+            len: 0,
+            bytes: 0,
+            added: 0,
+            duplicates: 0,
+        }
     }
 
     /// The stream's settings.
@@ -178,6 +190,8 @@ impl Idempotency {
             self.next_serial += 1;
             key
         });
+        self.longest_name = self.longest_name.max(producer.len()).max(name.len());
+        note_element(self.longest_name);
         let size = self.retention.size as usize;
         self.added = self.added.wrapping_add(1);
         self.update(key, &|producer| {

@@ -1,0 +1,63 @@
+//! Checks for the memory that copies of long keys take.
+//!
+//! A key is copied to be removed, and again for its effect, its events and those who watch it. Short keys fit in the
+//! allocator's reserve. Admission covers the long keys that a command names, and this module covers all others.
+
+use super::Changes;
+use crate::memory::Need;
+
+/// Copies of a key up to this length are not checked.
+const SHORT_KEY: usize = 4 << 10;
+
+/// Bytes that a copy may have beyond the key, such as the prefix of a channel.
+const PREFIX: usize = 64;
+
+/// Copies keys that are about to be removed together.
+pub struct KeyCopier {
+    copies: usize,
+    /// The memory that the long keys so far will still take, and the longest of them.
+    pending: usize,
+    longest: usize,
+    /// There was no memory for some key.
+    pub has_refused: bool,
+}
+
+impl KeyCopier {
+    /// Whether there is memory to copy and remove `key`, in addition to the earlier keys.
+    pub fn admits(&mut self, key: &[u8]) -> bool {
+        if key.len() <= SHORT_KEY {
+            return true;
+        }
+        let (mut need, size) = (Need::default(), key.len() + PREFIX);
+        need.blocks(self.pending, self.longest);
+        (0..self.copies).for_each(|_| _ = need.piece(size));
+        let fits = need.probe(0, &mut |_| false);
+        if fits {
+            (self.pending, self.longest) = (self.pending + (self.copies - 1) * size, self.longest.max(size));
+        }
+        self.has_refused |= !fits;
+        fits
+    }
+}
+
+impl Changes {
+    /// How many copies of a key exist at once if it has this many events.
+    fn copies_of_key(&self, events: usize) -> usize {
+        // Publishing an event and looking for watchers each take one more.
+        let notified = if self.record_events != 0 { events + 1 } else { 0 };
+        let touched = if self.record_touched { events.div_ceil(2) + 1 } else { 0 };
+        1 + 2 * usize::from(self.record_effects) + notified + touched
+    }
+
+    /// Starts a batch of removals.
+    pub fn key_copier(&self) -> KeyCopier {
+        KeyCopier { copies: self.copies_of_key(1), pending: 0, longest: 0, has_refused: false }
+    }
+
+    /// Adds the copies that a command may make of a key that it names.
+    pub fn add_key_copies(&self, need: &mut Need, length: usize) {
+        /// One write can find its key expired, create it, change it, give it a TTL and delete it.
+        const MAX_EVENTS: usize = 5;
+        (0..self.copies_of_key(MAX_EVENTS)).for_each(|_| _ = need.piece(length + PREFIX));
+    }
+}
