@@ -57,6 +57,7 @@ impl Engine {
         mut handled: Handled,
         run: &mut dyn FnMut(&mut Engine, &mut Vec<u8>) -> Handled,
     ) -> Handled {
+        let mut reserved_reply = usize::MAX;
         for _ in 0..MAX_RETRIES {
             if self.keyspace.is_repeated() && lost() {
                 // Nobody reads the reply to a replayed command.
@@ -75,9 +76,11 @@ impl Engine {
             }
             handled = if lost() { Err(Fault::REPLY_LOST) } else { handled };
             out.truncate(start);
-            if reply.is_some() {
+            // A stated need includes the reply, so the buffer from an earlier attempt must not count as well.
+            if reply.is_some() || need.total() > reserved_reply {
                 out.shrink_to(start + 256);
             }
+            reserved_reply = reply.unwrap_or(usize::MAX);
             if !self.provide_for_retry(id, command, args, need) {
                 break;
             }
