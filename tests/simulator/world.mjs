@@ -284,6 +284,8 @@ export class World {
     );
     const copied = sizes.map((size, at) => size * (types[at] === "ReJSON-RL" && hasManyMatches ? 4 : share(at)));
     const storedBytes = sum(await side.sizes(stored));
+    // A later command of the same request can delete the string that an offset has made long.
+    const offsets = request.commands.map(([name, , offset]) => (/^setrange$/i.test(name) && Number(offset)) || 0);
     return {
       request: request.bytes,
       // Scripts and JSON documents have limits of their own.
@@ -293,7 +295,9 @@ export class World {
       elements:
         request.argumentCount + sum(replies.map(({ text }) => countLines(text))) / 2 + storedBytes / MIN_ELEMENT_BYTES,
       result: Math.max(0, growth, storedBytes),
-      assumed: mayStore ? expansion * request.bytes : 0,
+      assumed: mayStore
+        ? expansion * request.bytes + (offsets.length > 1 ? offsets.reduce((a, b) => Math.max(a, b), 0) : 0)
+        : 0,
       copied: request.writes ? sum(copied) : 0,
       preliminary: request.declarations.some(({ group, name }) => /^(?:json|stream)$/.test(group) || name === "restore")
         ? request.bytes + sum(copied) / 2
