@@ -104,9 +104,10 @@ export const directories = (root) => (test) => {
     t.throws(() => files(directory).open(), { name: "StorageTakenError", message: new RegExp(`is open in process ${process.pid}`) });
     store.close();
     if (t.runtime !== "node" || !owner.started) t.skip("here only a lock of the system tells");
-    lock(directory, 2, { ...owner, started: `${owner.started}0` });
+    // With the first file's inode, these would count as copies unless the file system reused that number.
+    lock(directory, 2, { ...owner, inode: undefined, started: `${owner.started}0` });
     files(directory).open().close();
-    lock(directory, 4, owner);
+    lock(directory, 4, { ...owner, inode: undefined });
     t.throws(() => files(directory).open(), { name: "StorageTakenError" });
   });
 
