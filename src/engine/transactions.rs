@@ -146,12 +146,12 @@ fn exec(engine: &mut Engine, mut call: Call) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// A key that at least one session watches.
+/// A key name that at least one session watches, in any database.
 struct WatchedKey {
-    /// See [`qualified_name`].
-    name: Vec<u8>,
-    /// For each session, whether the key had expired at WATCH but could not be deleted, during a pause or on a replica.
-    watchers: OrderedMap<SessionId, bool>,
+    name: Box<[u8]>,
+    /// For each database and session, whether the key had expired at WATCH but could not be deleted, during a pause or
+    /// on a replica.
+    watchers: Vec<(usize, OrderedMap<SessionId, bool>)>,
 }
 
 impl Keyed for WatchedKey {
@@ -160,32 +160,29 @@ impl Keyed for WatchedKey {
     }
 }
 
-/// A key, prefixed with the number of its database.
-fn qualified_name(db: usize, key: &[u8]) -> Vec<u8> {
-    [&(db as u32).to_le_bytes(), key].concat()
-}
-
-/// The sessions that WATCH each key. Mirrors the `watched` list of each session.
+/// The sessions that WATCH each key. Mirrors the `watched` list of each session. Only WATCH copies a name.
 #[derive(Default)]
 pub(super) struct Watches {
     /// Created on first use, because the seed may not be known when the engine is.
     keys: Option<Dict<WatchedKey>>,
+    /// The number of watched keys. A name counts once for each database.
+    len: usize,
     seed: u64,
 }
 
 impl Watches {
     /// The number of watched keys.
     pub(super) fn len(&self) -> usize {
-        self.keys.as_ref().map_or(0, Dict::len)
+        self.len
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.len() == 0
+        self.len == 0
     }
 
     fn watchers(&self, db: usize, key: &[u8]) -> Option<&OrderedMap<SessionId, bool>> {
         let keys = self.keys.as_ref().filter(|keys| !keys.is_empty())?;
-        Some(&keys.get(&qualified_name(db, key))?.watchers)
+        Some(&keys.get(key)?.watchers.iter().find(|each| each.0 == db)?.1)
     }
 
     fn was_expired(&self, id: SessionId, db: usize, key: &[u8]) -> bool {
@@ -203,12 +200,17 @@ impl Watches {
         if session.watch_broken {
             return;
         }
-        let name = qualified_name(db, &key);
         let keys = self.keys.get_or_insert_with(|| Dict::new(self.seed));
         let (entry, _) =
-            keys.get_or_insert_with(&name, || WatchedKey { name: name.clone(), watchers: OrderedMap::new() });
-        if !entry.watchers.contains_key(&id) {
-            entry.watchers.insert(id, is_expired);
+            keys.get_or_insert_with(&key, || WatchedKey { name: key.clone(), watchers: Vec::with_capacity(1) });
+        let at = entry.watchers.iter().position(|each| each.0 == db).unwrap_or_else(|| {
+            entry.watchers.push((db, OrderedMap::new()));
+            self.len += 1;
+            entry.watchers.len() - 1
+        });
+        let watchers = &mut entry.watchers[at].1;
+        if !watchers.contains_key(&id) {
+            watchers.insert(id, is_expired);
             session.watched_bytes += registration_bytes(&key);
             session.watched.push((db, key));
         }
@@ -219,18 +221,23 @@ impl Watches {
         (session.watch_broken, session.watched_bytes) = (false, 0);
         let Some(keys) = &mut self.keys else { return };
         for (db, key) in std::mem::take(&mut session.watched) {
-            let name = qualified_name(db, &key);
-            let Some(entry) = keys.get_mut(&name) else { continue };
-            entry.watchers.remove(&id);
+            let Some(entry) = keys.get_mut(&key) else { continue };
+            let Some(at) = entry.watchers.iter().position(|each| each.0 == db) else { continue };
+            entry.watchers[at].1.remove(&id);
+            if entry.watchers[at].1.is_empty() {
+                entry.watchers.swap_remove(at);
+                self.len -= 1;
+            }
             if entry.watchers.is_empty() {
-                keys.remove(&name);
+                keys.remove(&key);
             }
         }
     }
 
     /// Makes the next EXEC fail for every session that watches any key.
     pub(super) fn break_all(&self, sessions: &mut Sessions) {
-        for &id in self.keys.iter().flat_map(Dict::iter).flat_map(|key| key.watchers.keys()) {
+        let watchers = self.keys.iter().flat_map(Dict::iter).flat_map(|key| &key.watchers);
+        for &id in watchers.flat_map(|each| each.1.keys()) {
             sessions.get_mut(id).into_iter().for_each(|session| session.watch_broken = true);
         }
     }

@@ -8,6 +8,7 @@
 //!
 //! What is sent is a key as it is then, so a key stands once in the notes however often it is written, and nothing is copied for a write.
 
+use super::key_copies::try_copy;
 use super::{Keyspace, SEGMENTS};
 use crate::bytes::{key_slot, SlotSet};
 use crate::memory::{allocated, is_room_for, promised, RESERVE};
@@ -75,6 +76,8 @@ pub enum Next {
     Key(Box<[u8]>),
     /// The rest of the previous key, which has not changed. This repeats until [`Keyspace::exported_key`] is called.
     Rest(Box<[u8]>),
+    /// Nothing, until this many bytes are free for the names of keys.
+    NoMemory(usize),
 }
 
 impl Keyspace {
@@ -142,7 +145,7 @@ impl Keyspace {
                 return Some(Next::Emptied);
             }
             if let Some(key) = &export.current {
-                return Some(Next::Rest(key.clone()));
+                return Some(try_copy(key).map_or(Next::NoMemory(key.len()), Next::Rest));
             }
             let (segment, at) = export.walk;
             let key = match export.found.pop() {
@@ -154,7 +157,12 @@ impl Keyspace {
                 None => None,
             };
             if let Some(key) = key {
-                export.current = Some(key.clone());
+                export.current = try_copy(&key);
+                if export.current.is_none() {
+                    let needed = key.len();
+                    export.found.push(key);
+                    return Some(Next::NoMemory(needed));
+                }
                 return Some(Next::Key(key));
             }
             if segment == SEGMENTS || *budget == 0 {
@@ -163,14 +171,20 @@ impl Keyspace {
             let is_wanted = export.slots.has_some(segment, SEGMENTS);
             let entries = self.databases[0].segments.get(segment).filter(|_| is_wanted).map(|segment| &segment.entries);
             let Export { slots, found, walk, .. } = export;
+            let (mut bytes, mut is_complete) = (0, true);
             let next = entries.map_or(0, |entries| {
                 entries.scan(at, STEP, &mut |entry| {
                     *budget = budget.saturating_sub(1);
                     if slots.has(key_slot(entry.key())) {
-                        found.push(entry.key().into());
+                        bytes += allocated(entry.key().len());
+                        is_complete &= try_copy(entry.key()).map(|key| found.push(key)).is_some();
                     }
                 })
             });
+            if !is_complete {
+                found.clear();
+                return Some(Next::NoMemory(2 * bytes));
+            }
             *walk = if next == 0 { (segment + 1, 0) } else { (segment, next) };
             if is_wanted {
                 self.tracker.note_writes(segment);

@@ -4,7 +4,7 @@
 //! allocator's reserve. Admission covers the long keys that a command names, and this module covers all others.
 
 use super::Changes;
-use crate::memory::Need;
+use crate::memory::{room_for, Need};
 
 /// Copies of a key up to this length are not checked.
 const SHORT_KEY: usize = 4 << 10;
@@ -60,4 +60,11 @@ impl Changes {
         const MAX_EVENTS: usize = 5;
         (0..self.copies_of_key(MAX_EVENTS)).for_each(|_| _ = need.piece(length + PREFIX));
     }
+}
+
+/// Copies a key, unless it is long and there is no memory for it.
+pub(super) fn try_copy(key: &[u8]) -> Option<Box<[u8]>> {
+    let mut copy = if key.len() <= SHORT_KEY { Vec::with_capacity(key.len()) } else { room_for(key.len())? };
+    copy.extend_from_slice(key);
+    Some(copy.into())
 }

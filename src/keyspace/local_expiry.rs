@@ -5,7 +5,7 @@
 
 use super::database::Place;
 use super::entry::NEVER;
-use super::{Keys, Keyspace};
+use super::{KeyCopier, Keys, Keyspace};
 use crate::structures::sorted_set::SortedSet;
 use crate::structures::Limits;
 
@@ -37,8 +37,9 @@ impl Schedule {
         self.0.as_ref()?.at(0).map(|(_, at)| at as i64)
     }
 
-    fn take_due(&mut self, now: i64) -> Option<Box<[u8]>> {
-        self.first_due().filter(|&at| at <= now)?;
+    fn take_due(&mut self, now: i64, copier: &mut KeyCopier) -> Option<Box<[u8]>> {
+        let (key, at) = self.0.as_ref()?.at(0)?;
+        (at as i64 <= now && copier.admits(key.bytes(&mut [0; 20]))).then_some(())?;
         let mut due = None;
         self.0.as_mut()?.take(0, false, |key, _| due = Some(key.into()));
         due
@@ -70,8 +71,9 @@ impl Keyspace {
         if !HAS_REPLICAS {
             return false;
         }
+        let mut copier = self.changes.key_copier();
         for db in 0..self.databases.len() {
-            while let Some(key) = self.databases[db].local_expiry.take_due(self.now) {
+            while let Some(key) = self.databases[db].local_expiry.take_due(self.now, &mut copier) {
                 budget = budget.saturating_sub(1 + self.keys(db).expire_due(&key, budget));
                 let next = self.find(db, &key).map_or(NEVER, |entry| entry.deadline().min(entry.value().soonest()));
                 if next != NEVER {
@@ -81,6 +83,9 @@ impl Keyspace {
                     return true;
                 }
             }
+        }
+        if copier.has_refused {
+            self.expiry_retry_at = self.now + super::EXPIRY_RETRY_MS;
         }
         false
     }

@@ -493,7 +493,7 @@ impl Keyspace {
     /// No key and no field expires before this instant (milliseconds since 1970); `None` when none has an expiry.
     pub fn next_expiry(&self) -> Option<i64> {
         if self.hides_expired {
-            return self.next_local_expiry();
+            return self.next_local_expiry().map(|at| at.max(self.expiry_retry_at));
         }
         let soonest = self.databases.iter().map(Database::soonest).min().unwrap_or(i64::MAX);
         (soonest != i64::MAX).then_some(soonest.max(self.expiry_retry_at))

@@ -7,6 +7,7 @@
 //! ```
 //! The lowest bit of the word says whether there is an expiry (milliseconds since 1970, little-endian). One block where
 //! Redis makes three is most of what a large hash saves; a field that does not expire pays nothing for those that do.
+//! A long pair always has the bytes for an expiry, all ones if there is none, so that a TTL never makes a copy of it.
 
 use super::block::{allocate, release, relocate, roomy};
 use super::dict::Keyed;
@@ -16,6 +17,11 @@ use std::ptr::NonNull;
 /// The latest instant a field can expire at, in milliseconds since 1970: Redis takes no later one either.
 pub const LATEST: i64 = (1 << 46) - 1;
 
+/// A pair with more bytes of name and value than this gets or loses an expiry without allocating.
+pub(super) const MAX_COPIED: usize = 256;
+
+/// The stored expiry of a long pair that has none.
+const NEVER: i64 = (1 << (8 * TIME)) - 1;
 /// Bytes of an expiry.
 const TIME: usize = 6;
 /// The mark of an expiry.
@@ -72,7 +78,8 @@ impl Pair {
             long_size(value.len(), &mut sizes, &mut used);
         }
         note_element(name.len() + value.len());
-        let start = if expiry.is_some() { TIME } else { 0 };
+        let is_timed = expiry.is_some() || name.len() + value.len() > MAX_COPIED;
+        let start = if is_timed { TIME } else { 0 };
         let block = allocate(roomy(start + used + name.len() + value.len(), EXACT));
         // SAFETY: the block has room for the expiry and the three parts, and is new: none of them is in it.
         unsafe {
@@ -87,9 +94,9 @@ impl Pair {
             }
         }
         let mut pair = Pair { word: block };
-        if let Some(at) = expiry {
+        if is_timed {
             pair.word = pair.word.map_addr(|address| address | TIMED);
-            pair.stamp(at);
+            pair.stamp(expiry);
         }
         pair
     }
@@ -105,9 +112,9 @@ impl Pair {
         self.word.addr().get() & TIMED != 0
     }
 
-    /// Writes the expiry of a pair that has one.
-    fn stamp(&mut self, at: i64) {
-        let bytes = at.clamp(0, LATEST).to_le_bytes();
+    /// Writes the expiry of a pair that has the bytes for one.
+    fn stamp(&mut self, expiry: Option<i64>) {
+        let bytes = expiry.map_or(NEVER, |at| at.clamp(0, LATEST)).to_le_bytes();
         debug_assert!(self.is_timed());
         // SAFETY: the block of a pair that is marked begins with `TIME` bytes for it.
         unsafe { self.block().copy_from_nonoverlapping(NonNull::from(&bytes).cast(), TIME) };
@@ -172,7 +179,7 @@ impl Pair {
         let mut bytes = [0; 8];
         // SAFETY: the block of a pair that is marked begins with `TIME` bytes of it.
         unsafe { self.block().copy_to_nonoverlapping(NonNull::from(&mut bytes).cast(), TIME) };
-        Some(i64::from_le_bytes(bytes))
+        Some(i64::from_le_bytes(bytes)).filter(|&at| at != NEVER)
     }
 
     /// Gives it another value: in place if it is as long as the old one. The expiry stays.
@@ -188,11 +195,12 @@ impl Pair {
         }
     }
 
-    /// Sets or takes off the expiry: in place where there is one before and after.
+    /// Sets or takes off the expiry: in place if the pair is long, or has one before and after.
     pub(super) fn set_expiry(&mut self, expiry: Option<i64>) {
         match expiry {
-            Some(at) if self.is_timed() => self.stamp(at),
             None if !self.is_timed() => {}
+            Some(_) if self.is_timed() => self.stamp(expiry),
+            None if self.key().len() + self.value().len() > MAX_COPIED => self.stamp(None),
             _ => *self = Pair::new(self.key(), self.value(), expiry),
         }
     }

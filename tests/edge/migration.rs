@@ -35,6 +35,7 @@ fn source() -> Engine {
     };
     write("SET string".into(), 100_000);
     write("RPUSH list".into(), 300_000);
+    write(format!("SET {}", "k".repeat(300_000)), 10);
     for n in 1..60 {
         for line in ["RPUSH list", "SADD set", &format!("ZADD zset {n}"), &format!("HSET hash {n}")] {
             write(line.into(), 700);

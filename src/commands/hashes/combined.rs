@@ -3,9 +3,7 @@
 use super::expiry::{fields, reserve_copy, tell_deadline, Changed};
 use super::options::{flag, FieldOptions, Syntax};
 use super::{limits, Context, Handled, Outcome};
-use crate::commands::Size;
 use crate::keyspace::Class;
-use crate::memory::{Need, UNCHECKED};
 use crate::resp::{bulk_size, Args, Fault, Reply};
 use crate::structures::hash::Hash;
 
@@ -96,15 +94,6 @@ pub(super) fn hsetex(ctx: &mut Context, args: Args) -> Handled {
         ctx.reply.int(0);
         return Ok(Outcome::Done);
     }
-    let longest_name = names().map(<[u8]>::len).max().unwrap_or(0);
-    if at.is_some() && longest_name > UNCHECKED / 4 {
-        // A field is stored, and then copied when it gets its TTL.
-        let (mut need, size) = (Need::default(), Size::of_args(args));
-        let longest_field = size.longest + longest_name.max(UNCHECKED / 4) + 64;
-        need.blocks(size.with(32), longest_field).piece(longest_name + UNCHECKED / 4 + 64);
-        ctx.room.add_effects(&mut need, size.plus(names().map(<[u8]>::len).collect()));
-        ctx.room.reserve(&need)?;
-    }
     let limits = limits(ctx);
     ctx.keys.hash_fields_or_new(key, names())?.make_room(count, limits);
     // A field that is to expire in the past is set and gone, whatever it was before.
@@ -113,11 +102,6 @@ pub(super) fn hsetex(ctx: &mut Context, args: Args) -> Handled {
     let Some(hash) = hash else { return Err(Fault::WrongType) };
     let mut words = options.words();
     while let (Some(field), Some(value)) = (words.next(), words.next()) {
-        if at.is_some() && !past && value.len() > UNCHECKED / 4 {
-            // The TTL comes first, because adding it would copy the value.
-            hash.set_keeping_expiry(field, b"", limits);
-            hash.set_expiry(field, at);
-        }
         if at.is_some() || keep {
             hash.set_keeping_expiry(field, value, limits);
         } else {

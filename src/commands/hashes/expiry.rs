@@ -6,7 +6,7 @@ use crate::bytes::number::{format_i64, I64_TEXT};
 use crate::commands::int_in;
 use crate::keyspace::Class;
 use crate::keyspace::ValueRef;
-use crate::memory::{largest_element, Need};
+use crate::memory::Need;
 use crate::resp::{Args, Fault};
 
 const NO_FIELDS: Fault = Fault::Text("ERR Mandatory argument FIELDS is missing or not at the right position");
@@ -139,8 +139,7 @@ fn expire_fields(ctx: &mut Context, args: Args, base: i64, unit: i64) -> Handled
     Ok(Outcome::Done)
 }
 
-/// Checks for the memory to copy the largest of these fields, which happens when a field gets or loses its TTL.
-/// `reply` is the size of the reply, if it is long.
+/// Checks for the memory that these fields need to get or lose a TTL. `reply` is the size of the reply, if it is long.
 pub(super) fn reserve_copy(
     ctx: &mut Context,
     key: &[u8],
@@ -148,8 +147,8 @@ pub(super) fn reserve_copy(
     reply: usize,
 ) -> Result<(), Fault> {
     let mut need = Need::default();
-    if let Some(ValueRef::Hash(hash)) = ctx.keys.held(key).filter(|_| largest_element() > 0) {
-        need.piece(fields.filter_map(|field| Some(field.len() + hash.get(field)?.len() + 32)).max().unwrap_or(0));
+    if let Some(ValueRef::Hash(hash)) = ctx.keys.held(key) {
+        hash.add_expiry_need(&mut need, fields);
     }
     ctx.reserve_with_reply(&mut need, reply)
 }

@@ -250,11 +250,12 @@ impl Engine {
                 }
                 Some(Next::Key(key)) => {
                     self.cluster.handover.exports[index].cursor = None;
-                    key
+                    Ok(key)
                 }
-                Some(Next::Rest(key)) => key,
+                Some(Next::Rest(key)) => Ok(key),
+                Some(Next::NoMemory(needed)) => Err(needed),
             };
-            match self.cluster.write_key(&self.keyspace, index, &key, out) {
+            match key.and_then(|key| self.cluster.write_key(&self.keyspace, index, &key, out)) {
                 Ok(true) => self.keyspace.exported_key(id),
                 Ok(false) => {}
                 Err(_) if out.len() > start => break,
@@ -327,7 +328,16 @@ impl Engine {
             }
             // To look at a key costs less than to delete it.
             let looked = self.keyspace.database(0).segment_len(segment) / 16;
-            left -= (self.drop_from(segment, left) + looked + 1).min(left);
+            // A batch ends before a long name that there is no memory to copy.
+            let mut copier = self.keyspace.changes.key_copier();
+            let dropped = self.cluster.handover.dropped.as_ref();
+            let keys = self.keyspace.database(0).segment(segment).map(|entry| entry.key());
+            let keys = keys.filter(|key| dropped.is_some_and(|slots| slots.has(crate::bytes::key_slot(key))));
+            let refused = keys.take(left).position(|key| !copier.admits(key));
+            if refused == Some(0) {
+                return false;
+            }
+            left -= (self.drop_from(segment, refused.unwrap_or(left)) + looked + 1).min(left);
         }
         self.cluster.is_dropping()
     }

@@ -20,12 +20,12 @@ mod timed;
 use super::block::PackedBox;
 use super::dict::{self, Keyed};
 use super::listpack::{self, Item, Listpack};
-use super::pair::Pair;
 pub use super::pair::LATEST;
+use super::pair::{Pair, MAX_COPIED};
 use super::stream::{IdMap, StreamId};
 use super::Limits;
 use crate::bytes::Rng;
-use crate::memory::{Mover, Relocate};
+use crate::memory::{Mover, Need, Relocate};
 use table::{shows, Table};
 
 /// A map from field to value. See the module for its shape and costs.
@@ -280,6 +280,24 @@ impl Hash {
             Form::Pack(pack) => pack.find(pack.first(), field, 1).is_some(),
             Form::Timed(pack) => timed::set_expiry(pack, field, at.unwrap_or(0)),
             Form::Table(table) => table.set_expiry(field, at),
+        }
+    }
+
+    /// Adds the memory that [`Hash::set_expiry`] takes for these fields.
+    pub fn add_expiry_need(&self, need: &mut Need, fields: &mut dyn Iterator<Item = &[u8]>) {
+        /// A field's entry in the order of expiries, in a node that may be half empty.
+        const ORDER_ENTRY: usize = 48;
+        match &self.form {
+            // It is rewritten with the expiries, or becomes a table, and a value is copied when it moves.
+            Form::Pack(pack) | Form::Timed(pack) => {
+                let size = pack.byte_len() + ORDER_ENTRY * pack.len();
+                need.piece(size + size / 8).piece(size + size / 8);
+            }
+            // A short field is copied, and the hole that it leaves is too small for the next one.
+            Form::Table(table) => {
+                let sizes = fields.filter_map(|name| Some(name.len() + table.get(name)?.value().len()));
+                need.blocks(sizes.map(|size| ORDER_ENTRY + if size > MAX_COPIED { 0 } else { size }).sum(), 1024);
+            }
         }
     }
 
