@@ -15,6 +15,9 @@ const MIN_HOLE: usize = 4 << 10;
 /// Allocations up to this size are probed together.
 const SMALL: usize = 16 << 10;
 
+/// A bound on the bytes that an element's allocation has beyond the element.
+const HEADER: usize = 64;
+
 /// Many small blocks are probed as at most this many pieces.
 const MAX_CHUNKS: usize = 128;
 
@@ -59,7 +62,7 @@ impl Need {
         self.scatter(bytes, bytes)
     }
 
-    /// Adds many allocations of `total` bytes, none of which exceeds `largest`.
+    /// Adds many allocations of `total` bytes, for elements of at most `largest` bytes.
     pub fn blocks(&mut self, total: usize, largest: usize) -> &mut Self {
         let largest = largest.min(total);
         if largest <= SMALL {
@@ -67,9 +70,9 @@ impl Need {
         }
         // Often only one of them is large.
         let rest = total - largest;
-        self.piece(largest);
+        self.piece(largest.saturating_add(HEADER));
         if rest <= largest.saturating_mul(8) {
-            return self.piece(rest);
+            return self.piece(rest.saturating_add(8 * HEADER));
         }
         self.scatter(rest, largest)
     }
