@@ -3,7 +3,7 @@
 use super::groups::GroupEffects;
 use super::plan::{Change, Plan};
 use super::{naming, no_group, strict_id, write_fields};
-use crate::commands::{int, int_in, Context, Handled, Options, Outcome, PlainRoom, Room};
+use crate::commands::{int, int_in, Context, Handled, Options, Outcome};
 use crate::memory::Need;
 use crate::resp::{Args, Fault, Reply};
 use crate::structures::stream::{ConsumerId, Delivery, Entry, Group, Log, Stream, StreamId};
@@ -19,18 +19,19 @@ pub(super) fn read_min_idle(text: &[u8]) -> Result<i64, Fault> {
     }
 }
 
-/// Builds the queue that a group needs once it uses CLAIM, if there is memory for it.
-pub(super) fn build_queue(group: &mut Group) -> Result<(), Fault> {
-    if !group.queues_all() {
-        PlainRoom.reserve(Need::default().blocks(group.pending() * QUEUED_BYTES, 0).piece(group.pending()))?;
+/// Builds the queue that makes CLAIM fast, if it takes at most half of the free memory.
+pub(super) fn build_queue(group: &mut Group) {
+    group.has_claimers = true;
+    if !group.queues_all()
+        && Need::default().blocks(2 * group.pending() * QUEUED_BYTES, 0).piece(group.pending()).fits()
+    {
         group.queue_all();
     }
-    Ok(())
 }
 
-/// The pending entries that still exist, longest idle first. The group must have its queue.
+/// The pending entries that still exist, longest idle first.
 pub(super) fn queued<'a>(log: &'a Log, group: &'a Group) -> impl Iterator<Item = (Entry<'a>, &'a Delivery)> {
-    group.queue_from(StreamId::MIN).filter_map(|(_, id, delivery)| Some((log.get(id)?, delivery)))
+    group.longest_idle().filter_map(|(id, delivery)| Some((log.get(id)?, delivery)))
 }
 
 /// Whether an entry has been idle for `least` milliseconds.

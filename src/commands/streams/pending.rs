@@ -237,7 +237,7 @@ pub(super) fn xclaim(ctx: &mut Context, args: Args) -> Handled {
     }
     reply.fill_array(mark, count);
     let position = (group.last, group.entries_read);
-    if count > 0 && group.queues_all() {
+    if count > 0 && group.has_claimers {
         // With FORCE or an earlier time, a blocked XREADGROUP CLAIM is due sooner.
         ctx.keys.wake(key);
     }

@@ -303,7 +303,7 @@ pub(super) fn xreadgroup(ctx: &mut Context, args: Args) -> Handled {
                 redelivered = repeat(reply, (log, group, consumer), *after, reading.most, now, &mut effects);
             }
         }
-        let (position, has_claimers) = ((group.last, group.entries_read), group.queues_all());
+        let (position, has_claimers) = ((group.last, group.entries_read), group.has_claimers);
         super::groups::note(ctx, key, group_name, consumer_name, created, effects);
         if delivered {
             super::groups::note_position(ctx, key, group_name, position);
@@ -334,7 +334,7 @@ fn plan(ctx: &mut Context, args: Args, reading: &Reading, wanted: &[Wanted]) -> 
     for (key, wanted) in args.iter_from(reading.keys_at).zip(wanted) {
         if reading.claim.is_some() && matches!(wanted, Wanted::New) {
             let group = ctx.keys.stream_mut(key)?.and_then(|stream| stream.groups.get_mut(group_name));
-            group.into_iter().try_for_each(claim::build_queue)?;
+            group.into_iter().for_each(claim::build_queue);
         }
         let Some(ValueRef::Stream(Stream { log, groups, .. })) = ctx.keys.held(key) else { continue };
         let Some(group) = groups.get(group_name) else { continue };

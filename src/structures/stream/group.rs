@@ -4,11 +4,16 @@
 //! consumer's own list holds nothing but ids. An entry that XNACK released is pending without a consumer.
 //!
 //! XREADGROUP CLAIM takes released entries in the order of their release, then the others by their time of delivery.
-//! The queue that holds this order has only the released entries until a group first uses CLAIM.
+//! The queue that holds this order has only the released entries until a group first uses CLAIM. Without memory for
+//! that, CLAIM searches the pending entries instead.
 
 use super::id::StreamId;
 use super::ids::IdMap;
-use crate::memory::{note_element, Mover, Relocate};
+use crate::memory::{note_element, room_for, Mover, Relocate};
+use std::collections::BinaryHeap;
+
+/// The fewest entries that one search through the pending entries finds. They fit in the allocator's reserve.
+const MIN_BATCH: usize = 1024;
 
 /// A delivery that was not acknowledged yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,6 +99,8 @@ pub struct Group {
     /// Pending IDs by [`Delivery::position`]: the released ones, and the others too if `queues_all`.
     queue: IdMap<StreamId>,
     queues_all: bool,
+    /// Whether a consumer has used CLAIM.
+    pub has_claimers: bool,
     released: usize,
     next_serial: u32,
 }
@@ -283,6 +290,41 @@ impl Group {
     /// The queue from a position on: each entry's position, ID and delivery. A clone has the same positions.
     pub fn queue_from(&self, position: StreamId) -> impl Iterator<Item = (StreamId, StreamId, &Delivery)> {
         self.queue.iter_from(position).filter_map(|(position, &id)| Some((position, id, self.pending.get(id)?)))
+    }
+
+    /// All pending entries in the order of the queue. If the queue does not have them all, each batch takes a search
+    /// through them, and the batches double as far as memory allows.
+    pub fn longest_idle(&self) -> impl Iterator<Item = (StreamId, &Delivery)> {
+        let queued = self.queues_all.then(|| self.queue_from(StreamId::MIN).map(|(_, id, delivery)| (id, delivery)));
+        let (mut batch, mut last, mut size) = (Vec::new(), None, MIN_BATCH / 2);
+        let searched = std::iter::from_fn(move || {
+            if batch.is_empty() && !self.queues_all {
+                batch = Vec::new();
+                let larger = room_for(2 * size).or_else(|| room_for(size / 2).filter(|_| size > 2 * MIN_BATCH));
+                batch = self.search_after(last, larger.unwrap_or_else(|| Vec::with_capacity(MIN_BATCH)));
+                size = batch.capacity();
+            }
+            let (position, id) = batch.pop()?;
+            last = Some(position);
+            Some((id, self.pending.get(id)?))
+        });
+        queued.into_iter().flatten().chain(searched)
+    }
+
+    /// Fills an empty vector to its capacity with the positions and IDs that follow `last` in the queue, in reverse.
+    fn search_after(&self, last: Option<StreamId>, batch: Vec<(StreamId, StreamId)>) -> Vec<(StreamId, StreamId)> {
+        let mut heap = BinaryHeap::from(batch);
+        let all = self.pending.iter().map(|(id, delivery)| (delivery.position(), id));
+        for found in all.filter(|&(position, _)| Some(position) > last) {
+            if heap.len() < heap.capacity() {
+                heap.push(found);
+            } else if let Some(mut latest) = heap.peek_mut().filter(|latest| found < **latest) {
+                *latest = found;
+            }
+        }
+        let mut batch = heap.into_sorted_vec();
+        batch.reverse();
+        batch
     }
 
     /// The part of [`Group::queue_from`] that was released.
