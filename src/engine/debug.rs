@@ -5,7 +5,6 @@ use super::{digest, Call, Engine, HostError};
 use crate::bytes::number::{parse_f64, parse_i64};
 use crate::commands::{Handled, Outcome};
 use crate::keyspace::{Class, EvictionLog, Order, Ranked, Value, ValueRef};
-use crate::memory::is_room_for;
 use crate::rdb::{self, file::FileReader, file::FileWriter};
 use crate::resp::{Fault, Reply};
 
@@ -46,8 +45,10 @@ const EXAMPLE: f64 = 3.141;
 const PIECE: usize = 256 << 10;
 
 /// Bytes of a value as it stands in an RDB file: a dump without its type, version and checksum.
-fn serialized(value: ValueRef) -> usize {
-    rdb::dump(value).len() - 11
+fn serialized(value: ValueRef) -> Result<usize, Fault> {
+    let mut length = 0;
+    rdb::dump_in_pieces(value, &mut |piece| length += piece.len()).ok_or(Fault::NO_MEMORY)?;
+    Ok(length - 11)
 }
 
 /// Most keys that POPULATE makes at once.
@@ -157,7 +158,7 @@ pub(super) fn debug(engine: &mut Engine, mut call: Call) -> Handled {
             if entry.encoding() != "listpack" {
                 return Err(Fault::Text("ERR Not a listpack encoded object."));
             }
-            let length = engine.keyspace.keys(db).held(args.at(2)).map_or(0, serialized);
+            let length = engine.keyspace.keys(db).held(args.at(2)).map_or(Ok(0), serialized)?;
             let text = format!("DEBUG LISTPACK: {length} bytes");
             engine.config.log(3, text.as_bytes());
             call.reply().simple("Listpack size written to the log");
@@ -242,11 +243,7 @@ fn object(engine: &mut Engine, call: &mut Call) -> Result<(), Fault> {
     let idle = keys.used(call.args.at(2)).idle.unwrap_or(0);
     let entry = keys.peek(call.args.at(2)).ok_or(Fault::NoSuchKey)?;
     let (encoding, used) = (entry.encoding(), entry.access());
-    // The whole dump is made beside the value.
-    if !is_room_for(4 * entry.footprint(1)) {
-        return Err(Fault::NO_MEMORY);
-    }
-    let length = keys.held(call.args.at(2)).map_or(0, serialized);
+    let length = keys.held(call.args.at(2)).map_or(Ok(0), serialized)?;
     let text =
         format!("Value refcount:1 encoding:{encoding} serializedlength:{length} lru:{used} lru_seconds_idle:{idle}");
     call.reply().simple(&text);

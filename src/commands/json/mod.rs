@@ -261,6 +261,11 @@ impl<'a> PathArg<'a> {
         Ok(self.parse()?.select(document)?)
     }
 
+    /// The matches that a read replies with. For a legacy path, that is only the first.
+    fn select_to_read(self, document: &Document, is_legacy: bool) -> Result<path::Selection<'_>, Fault> {
+        Ok(self.parse()?.select_first(document, matches_to_read(is_legacy))?)
+    }
+
     /// The error for a path without a suitable match, which names the path as it was given.
     fn missing_as_given(self, suffix: &str) -> Fault {
         Fault::made([b"ERR Path '", self.shown(), b"' does not exist", suffix.as_bytes()].concat())
@@ -280,6 +285,14 @@ impl<'a> PathArg<'a> {
     /// As much of it as an error message repeats.
     fn shown(self) -> &'a [u8] {
         &self.0[..self.0.len().min(1024)]
+    }
+}
+
+fn matches_to_read(is_legacy: bool) -> usize {
+    if is_legacy {
+        1
+    } else {
+        usize::MAX
     }
 }
 

@@ -1,6 +1,6 @@
 //! The commands that read documents.
 
-use super::{read_document, reply_text, wrong_value, PathArg, NO_FORMAT, NO_KEY};
+use super::{matches_to_read, read_document, reply_text, wrong_value, PathArg, NO_FORMAT, NO_KEY};
 use crate::commands::{Context, Handled, Options, Outcome};
 use crate::resp::{is_lost, Args, Fault, Reply};
 use crate::structures::json::path::{follow, Selection};
@@ -31,7 +31,7 @@ fn print_matches(printer: &mut Printer, matches: &Selection, is_legacy: bool) {
 
 fn reply_matches(reply: &mut Reply, document: &Document, path: PathArg, style: Style) -> Result<(), Fault> {
     let only = follow(path.0, document.root()).map(|(value, _)| value);
-    let all = if only.is_none() { Some(path.select(document)?) } else { None };
+    let all = if only.is_none() { Some(path.select_to_read(document, path.is_legacy())?) } else { None };
     if path.is_legacy() && all.as_ref().is_some_and(|all| all.count() == 0) {
         return Err(path.missing(""));
     }
@@ -90,7 +90,7 @@ fn print_paths(printer: &mut Printer, document: &Document, args: Args, paths: &m
     printer.open(b'{');
     for (position, &index) in paths.iter().enumerate() {
         let path = PathArg(args.at(index));
-        let matches = path.select(document)?;
+        let matches = path.select_to_read(document, is_legacy)?;
         if is_legacy && matches.count() == 0 {
             return Err(path.missing_as_given(""));
         }
@@ -108,7 +108,7 @@ pub(super) fn mget(ctx: &mut Context, args: Args) -> Handled {
     ctx.reply.array(args.len() - 2);
     for index in 1..args.len() - 1 {
         let document = ctx.keys.read_json(args.at(index)).ok().flatten();
-        match document.map(|document| parsed.select(document)).transpose()? {
+        match document.map(|document| parsed.select_first(document, matches_to_read(path.is_legacy()))).transpose()? {
             Some(matches) if matches.count() > 0 || !path.is_legacy() => {
                 reply_text(&mut ctx.reply, Style::default(), &mut |printer| {
                     print_matches(printer, &matches, path.is_legacy());
@@ -135,7 +135,8 @@ impl Query<'_> {
     /// Replies for each match. `answer` returns false, and writes nothing, for a value of the wrong type.
     pub(super) fn run(&self, ctx: &mut Context, answer: &mut dyn FnMut(&mut Reply, &Node) -> bool) -> Handled {
         let reply = &mut ctx.reply;
-        let fault = match read_document(&mut ctx.keys, self.key)?.map(|found| self.path.select(found)).transpose()? {
+        let document = read_document(&mut ctx.keys, self.key)?;
+        let fault = match document.map(|found| self.path.select_to_read(found, self.path.is_legacy())).transpose()? {
             None => (self.no_key)(),
             Some(matches) if !self.path.is_legacy() => {
                 reply.array(matches.count());

@@ -82,11 +82,16 @@ struct Evaluator<'d> {
 impl Path<'_> {
     /// Finds all matches. O(steps) for a path of names and indexes, and never more than O(size of the document).
     pub fn select<'d>(&self, document: &'d Document) -> Result<Selection<'d>> {
+        self.select_first(document, usize::MAX)
+    }
+
+    /// Finds the first `count` matches.
+    pub fn select_first<'d>(&self, document: &'d Document, count: usize) -> Result<Selection<'d>> {
         let max_work = BASE_WORK + WORK_PER_BYTE * document.size().text as u64;
         let (root, hits, matches, frames) = (document.root(), Vec::new(), Vec::new(), Vec::new());
         let mut evaluator = Evaluator { root, hits, matches, frames, work: 0, max_work };
         grow(&mut evaluator.hits, 8)?;
-        evaluator.run(&self.steps, root, usize::MAX)?;
+        evaluator.run(&self.steps, root, count)?;
         Ok(Selection { hits: evaluator.hits, matches: evaluator.matches })
     }
 }
