@@ -50,6 +50,14 @@ fn earliest(a: Option<i64>, b: Option<i64>) -> Option<i64> {
     a.into_iter().chain(b).min()
 }
 
+impl Change {
+    /// Adds a later change to the same segment.
+    pub fn add(&mut self, later: &Change) {
+        self.counts.iter_mut().zip(later.counts).for_each(|(count, more)| *count = count.saturating_add(more));
+        self.next_expiry = earliest(self.next_expiry, later.next_expiry);
+    }
+}
+
 impl Summary {
     /// Counts a key.
     pub fn add_entry(&mut self, entry: &Entry) {

@@ -343,3 +343,26 @@ test("a full database opens although its log would fill the journal", async () =
   }
   await db.close();
 });
+
+test("a database that has filled up since a checkpoint stored deletions as patches opens within its limit", async () => {
+  const place = new Place({ memoryLimit: 16 * MB });
+  const db = place.wake();
+  const page = "x".repeat(12_000) + POOL.slice(0, 4000);
+  for (let index = 0; index < 500; index++) db.set(`{old}:${index}`, page);
+  await place.pass(2000);
+  db.call("BGREWRITEAOF");
+  await place.pass(2000);
+  for (let index = 0; index < 300; index++) db.del(`{old}:${index}`);
+  await place.pass(2000);
+  assert.ok([...place.objects.keys()].some((name) => name.includes(".patch")));
+  await assert.rejects(async () => {
+    for (let index = 0; ; index++) {
+      db.set(`{new}:${index}`, page);
+      await place.pass(10);
+    }
+  }, /OOM/);
+  await place.pass(10_000);
+  const count = db.dbsize();
+  assert.equal(place.wake().keys("*").length, count);
+  place.sleep();
+});

@@ -55,11 +55,24 @@ impl Engine {
         (is_regular && spec.tips.contains("request_policy:multi_shard")).then_some(pieces)
     }
 
+    /// Whether an effect computes a value from other keys, as SUNIONSTORE does. It must not become a patch, which could run
+    /// when the database has grown and no longer has that memory.
+    fn may_need_much_memory(&self, args: Args) -> bool {
+        let (mut reads, mut overwrites) = (false, false);
+        if let Ok(command) = self.table.resolve(args.at(0), args) {
+            command.spec.visit_keys(args, &mut |_, usage| {
+                reads |= usage.starts_with("RO");
+                overwrites |= usage.starts_with("OW");
+            });
+        }
+        reads && overwrites
+    }
+
     /// Adds an effect to the journal. Returns its pieces, or `None` if it could not be added.
     fn file_effect(&mut self, time: i64, db: usize, args: Args) -> Option<Vec<Piece>> {
         // Checked first, because dividing takes memory for each key.
         self.persist.on_demand.as_mut()?.journal.reserve(args.size(), args.len()).then_some(())?;
-        let pieces = self.divide(db, args)?;
+        let pieces = self.divide(db, args).filter(|_| !self.may_need_much_memory(args))?;
         let journal = &mut self.persist.on_demand.as_mut()?.journal;
         for (position, range) in &pieces {
             if !self.keyspace.tracker.is_pinned(*position) {

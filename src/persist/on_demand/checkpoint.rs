@@ -2,7 +2,8 @@
 
 use super::patches::{Carried, FRAME_OVERHEAD};
 use super::{is_deferrable, positions, Journal, Note, OnDemand, PatchWriter, Patches};
-use crate::keyspace::Keyspace;
+use crate::keyspace::{Change, Keyspace, SEGMENTS};
+use crate::memory::{Mover, Relocate};
 use crate::persist::manifest::{Chunk, Manifest};
 use crate::structures::order::sort_by;
 use std::ops::Range;
@@ -60,28 +61,48 @@ pub(super) struct Progress {
     running: Option<Running>,
 }
 
-/// The state when the running snapshot began, and the notes that apply on top of it.
+/// The state when the running snapshot began, and the changes since.
 struct Running {
     records: usize,
     log_cost: u64,
     growth: i64,
-    notes: Vec<Note<'static>>,
+    /// For each database, the sum of the changes to each segment, in order of position.
+    changes: Vec<Vec<Change>>,
+}
+
+impl Running {
+    fn add(&mut self, change: &Change) {
+        let db = change.position as usize / SEGMENTS;
+        self.changes.resize_with(self.changes.len().max(db + 1), Vec::new);
+        let changes = &mut self.changes[db];
+        match changes.binary_search_by_key(&change.position, |other| other.position) {
+            Ok(index) => changes[index].add(change),
+            Err(index) => changes.insert(index, *change),
+        }
+    }
+}
+
+impl Relocate for Progress {
+    fn relocate(&mut self, mover: &mut Mover) {
+        if let Some(Running { changes, .. }) = &mut self.running {
+            changes.iter_mut().for_each(|changes| mover.vector(changes));
+            mover.vector(changes);
+        }
+    }
 }
 
 impl Progress {
     pub(super) fn count_note(&mut self, note: &Note) {
-        let note = match *note {
+        match note {
             Note::Changed(change) => {
                 self.growth = self.growth.saturating_add(change.counts[2]);
-                Note::Changed(change)
+                self.running.iter_mut().for_each(|running| running.add(change));
             }
-            Note::NextExpiry { from, to, at } => Note::NextExpiry { from, to, at },
+            // If the running snapshot's summary is outdated too, it gets a note of its own later.
+            Note::NextExpiry { .. } => {}
             Note::Used { key, .. } => return self.log_cost += key.len() as u64 + 24,
-        };
-        self.log_cost += 16;
-        if let Some(running) = &mut self.running {
-            running.notes.push(note);
         }
+        self.log_cost += 16;
     }
 }
 
@@ -104,6 +125,13 @@ impl OnDemand {
 
     fn stored_bytes(&self) -> u64 {
         self.chunks.iter().map(|chunk| chunk.bytes).sum()
+    }
+
+    /// Whether opening may have to load all chunks at once. They must then have no patches, because a patch takes the
+    /// memory that its keys once had, while the other chunks take what they have now.
+    pub(super) fn is_nearly_too_large(&self) -> bool {
+        let sizes = self.chunks.iter().filter_map(|chunk| chunk.summary).map(|summary| summary.loaded_size());
+        sizes.fold(0, u64::saturating_add) > self.max_deferred / 16 * 15
     }
 
     /// Makes the next snapshot rewrite a segment, because the journal lacks some of its changes.
@@ -151,13 +179,16 @@ impl OnDemand {
     /// Whether a log of this length is `factor` times as long as it should be. `min_size` is `auto-aof-rewrite-min-size`.
     pub(in crate::persist) fn log_exceeds(&self, factor: u64, log_bytes: u64, min_size: u64) -> bool {
         let Progress { log_cost, pinned_bytes, .. } = self.progress;
-        log_cost > factor * MAX_LOG_COST.min(min_size) && log_bytes > factor * pinned_bytes / PINNED_SHARE
+        let is_long = log_cost > factor * MAX_LOG_COST.min(min_size);
+        is_long
+            && log_bytes > factor * if self.avoids_patches { self.stored_bytes() } else { pinned_bytes } / PINNED_SHARE
     }
 
     /// When a checkpoint is due if nothing more is written.
     pub(in crate::persist) fn idle_checkpoint(&self) -> Option<i64> {
         let Progress { is_slow_to_open, pinned_chunks, growth, written_at, .. } = self.progress;
-        (is_slow_to_open || pinned_chunks >= SLOW_OPEN_CHUNKS || growth <= -FREED_BYTES).then_some(written_at + IDLE_MS)
+        let has_many_pins = pinned_chunks >= SLOW_OPEN_CHUNKS && !self.avoids_patches;
+        (is_slow_to_open || has_many_pins || growth <= -FREED_BYTES).then_some(written_at + IDLE_MS)
     }
 
     /// The bytes of each chunk's journal records.
@@ -204,7 +235,7 @@ impl OnDemand {
         // These changes were not logged.
         self.pin_written(space);
         space.forget_measurements();
-        let rewrites_all = !is_checkpoint || self.progress.needs_rewrite;
+        let rewrites_all = !is_checkpoint || self.progress.needs_rewrite || self.is_nearly_too_large();
         let fate = |(chunk, journal): (&Chunk, u64)| {
             let is_written = || positions(chunk, space).any(|position| space.tracker.is_written(position));
             let must_rewrite = match is_deferrable(chunk, space) {
@@ -220,7 +251,7 @@ impl OnDemand {
         let fates = self.chunks.iter().zip(self.journal_sizes()).map(fate).collect();
         (0..space.tracker.len()).for_each(|position| space.tracker.set_pinned(position, false));
         let Progress { log_cost, growth, written_at, .. } = self.progress;
-        let running = Some(Running { records: self.journal.len(), log_cost, growth, notes: Vec::new() });
+        let running = Some(Running { records: self.journal.len(), log_cost, growth, changes: Vec::new() });
         self.progress = Progress { log_cost, growth, written_at, running, ..Progress::default() };
         fates
     }
@@ -254,7 +285,8 @@ impl OnDemand {
     pub(in crate::persist) fn finish_snapshot(&mut self, manifest: &Manifest) {
         let Some(running) = self.progress.running.take() else { return };
         (self.chunks, self.patches) = (manifest.chunks.clone(), Patches::of(manifest));
-        running.notes.iter().for_each(|note| note.update(&mut self.chunks));
+        running.changes.iter().flatten().for_each(|&change| Note::Changed(change).update(&mut self.chunks));
+        self.avoids_patches = self.is_nearly_too_large();
         self.journal.drop_first(running.records);
         self.progress.log_cost -= running.log_cost;
         self.progress.growth = self.progress.growth.saturating_sub(running.growth);

@@ -57,12 +57,15 @@ pub struct OnDemand {
     pub(super) indexing: Option<bool>,
     /// The memory that the unloaded keys will take. It is 0 only if all chunks are loaded.
     unloaded_size: usize,
+    /// The last snapshot was so large that the next one will probably rewrite every chunk that has changed.
+    avoids_patches: bool,
     progress: checkpoint::Progress,
 }
 
 impl crate::memory::Relocate for OnDemand {
     fn relocate(&mut self, mover: &mut crate::memory::Mover) {
         self.journal.relocate(mover);
+        self.progress.relocate(mover);
         mover.vector(&mut self.chunks);
         mover.string(&mut self.patches.name);
     }
@@ -124,6 +127,7 @@ impl OnDemand {
             max_deferred: Self::max_partial_size(memory_limit) as u64,
             indexing: None,
             unloaded_size: 0,
+            avoids_patches: false,
             progress: Default::default(),
         }
     }
@@ -136,6 +140,7 @@ impl OnDemand {
     /// Takes the manifest during recovery. Returns true if its chunks stay unloaded, and false if all must be read.
     pub(super) fn defer(&mut self, manifest: &Manifest, space: &mut Keyspace) -> bool {
         (self.chunks, self.patches) = (manifest.chunks.clone(), Patches::of(manifest));
+        self.avoids_patches = self.is_nearly_too_large();
         let stored = || self.chunks.iter().filter(|chunk| chunk.bytes > 0);
         let size = stored().filter_map(|chunk| chunk.summary).fold(0, |sum, one| one.loaded_size().saturating_add(sum));
         let is_possible = stored().all(|chunk| is_deferrable(chunk, space));
@@ -218,7 +223,7 @@ impl OnDemand {
     /// Forgets the store's contents, because the store has been emptied.
     pub(super) fn reset(&mut self, space: &mut Keyspace) {
         (0..space.tracker.len()).for_each(|position| space.tracker.set_unloaded(position, false));
-        (self.chunks, self.patches, self.progress) = Default::default();
+        (self.chunks, self.patches, self.progress, self.avoids_patches) = Default::default();
         self.journal.drop_first(self.journal.len());
         self.update_totals(space);
     }
