@@ -6,6 +6,7 @@ import { isDeepStrictEqual } from "node:util";
 import { assertContents, contentsOf } from "./contents.mjs";
 import { batches } from "./data.mjs";
 import { excerpt, Failure } from "./failure.mjs";
+import { everywhere } from "./model.mjs";
 import { ask, askAll } from "./wire.mjs";
 
 /** Background expiration has this many rounds to reclaim what is due. */
@@ -102,7 +103,13 @@ export class Expiry {
    */
   async reconcile(keys) {
     const { subject, model, redis, ignoredAspects } = this.#world;
+    // The write may have moved expired fields to another key.
+    const reclaim = everywhere(keys).flatMap(({ db, key }) => [
+      ["SELECT", String(db)],
+      ["HRANDFIELD", key],
+    ]);
     await this.settle();
+    for (const side of [subject, redis]) await side?.control.send(reclaim);
     const [actual, ideal] = [await subject.contents({ keys }), await contentsOf(model.control, { keys })];
     const real = redis?.has(keys) ? await contentsOf(redis.control, { keys }) : undefined;
     if (isDeepStrictEqual(actual, ideal)) {

@@ -41,6 +41,9 @@ export class UnexpectedReply extends Error {}
 export const OVERSIZED = "-OOM out of memory for a request";
 
 const MAX_TICKS = 10_000;
+
+/** The most bytes that Node reads from a socket at once. */
+const SOCKET_READ_BYTES = 64 << 10;
 const CHILDREN_PER_ITEM = { "*": 1, "~": 1, ">": 1, "%": 2 };
 
 /** Splits a stream into replies. Unlike the oracle's reader, it takes linear time for replies of many megabytes. */
@@ -108,7 +111,12 @@ export class EngineConnection {
 
   /** @param {string[][]} commands @returns {Promise<Reply[]>} */
   async send(commands) {
-    this.#session.receive(requestBytes(commands));
+    // As on a socket, replies can leave between two reads.
+    const bytes = requestBytes(commands);
+    for (let at = 0; at < bytes.length; at += SOCKET_READ_BYTES) {
+      if (at > 0) this.#drain();
+      this.#session.receive(bytes.subarray(at, at + SOCKET_READ_BYTES));
+    }
     const isAnswered = () => {
       if (this.#reader.replies.length < commands.length) this.#drain();
       return this.#isClosed || this.#reader.replies.length >= commands.length;

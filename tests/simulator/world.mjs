@@ -201,6 +201,9 @@ export class World {
     if (request.writes && replies.some((reply) => !reply.isError))
       for (const argv of request.commands)
         for (const arg of argv) this.rules.largestElement = Math.max(this.rules.largestElement, arg.length);
+    // Writes leave room for three copies of the longest name. The rules allow for two of the largest element.
+    for (const { name } of request.keys)
+      this.rules.largestElement = Math.max(this.rules.largestElement, 2 * name.length);
     if (request.names[0] === "spop" && !replies[0].isError && !isOpen) return this.#mirrorPop(request, replies[0]);
     const expected = await model.run(request);
     const real = await redis?.run(request);
@@ -270,7 +273,7 @@ export class World {
     const growth = (await side.usedMemory()) - before;
     const stored = everywhere(request.keys.filter(({ isOverwritten }) => isOverwritten).map(({ name }) => name));
     // Before a write runs, the engine has to assume that it stores its arguments. Parsed JSON is larger than its text.
-    const mayStore = request.hasFlag("denyoom") || request.form !== "plain";
+    const mayStore = request.hasFlag("denyoom") || request.names.includes("smove") || request.form !== "plain";
     const expansion = request.declarations.some(({ group }) => group === "json") ? 4 : 1;
     const types = await side.askEach(targets, (key) => ["TYPE", key]);
     // A shared database keeps a copy for rollback. A string moves when it grows, and so does a collection's hash table.
