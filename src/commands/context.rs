@@ -44,6 +44,9 @@ pub trait Room {
     /// changed anything. The engine then makes room and runs it again, if that is possible.
     fn reserve(&mut self, need: &Need) -> Result<(), Fault>;
 
+    /// States what a command that has just run out of memory would have reserved later, so that room is made for both.
+    fn expect(&self, _need: &Need) {}
+
     /// The bytes that the engine uses, or 0 if that is not known.
     fn used(&self) -> usize {
         0

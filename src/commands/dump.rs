@@ -1,7 +1,7 @@
 //! Values as bytes: DUMP hands one out, RESTORE takes one in. The bytes are Redis' own ([`crate::rdb`]), so that
 //! keys move between Cachelet and a server either way.
 
-use super::{int, Context, DataHandler, Handled, Options, Outcome, Size};
+use super::{int, Context, DataHandler, Handled, Options, Outcome, Room, Size};
 use crate::keyspace::Class;
 use crate::memory::{grow_buffer, note_progress, Need};
 use crate::rdb;
@@ -100,10 +100,23 @@ fn restore(ctx: &mut Context, args: Args) -> Handled {
     }
     let body = rdb::open(payload).ok_or(Fault::Text("ERR DUMP payload version or checksum are wrong"))?;
     let (version, before) = (rdb::version_of(payload), ctx.room.used());
+    // Replicas and earlier releases may not know a later version, which most values do not need.
+    let is_rewritten = version > rdb::WRITTEN_FIELDS && ctx.keys.space().changes.record_effects;
+    let is_copied = is_rewritten || ttl > 0 && !options.absolute;
+    // The value is allocated first. This is for the check that it leaves enough memory, also for its effect.
+    let need_after = |room: &dyn Room, cost: usize, length: usize| {
+        let mut need = Need::storing(cost);
+        if is_copied {
+            let bytes = args.size() - payload.len() + length;
+            room.add_effects(&mut need, Size { count: args.len() + 1, bytes, longest: length });
+        }
+        need
+    };
     let value = rdb::restore_version(body, version, &ctx.keys.space().limits).map_err(|damage| match &damage.kind {
         kind if kind.is_unsupported() => Fault::made(format!("ERR Bad data format: {kind}")),
         rdb::Kind::NoMemory => {
             note_progress(damage.offset as usize, body.len());
+            ctx.room.expect(&need_after(ctx.room, 1, payload.len()));
             Fault::NO_MEMORY
         }
         _ => Fault::Text("ERR Bad data format"),
@@ -118,8 +131,6 @@ fn restore(ctx: &mut Context, args: Args) -> Handled {
         ctx.reply.ok();
         return Ok(Outcome::Done);
     }
-    // Replicas and earlier releases may not know a later version, which most values do not need.
-    let is_rewritten = version > rdb::WRITTEN_FIELDS && ctx.keys.space().changes.record_effects;
     let mut rewritten = None;
     if is_rewritten {
         let (mut payload, mut is_complete) = (Vec::new(), true);
@@ -130,15 +141,7 @@ fn restore(ctx: &mut Context, args: Args) -> Handled {
         rdb::dump_in_pieces(value.view(), append).filter(|()| is_complete).ok_or(Fault::NO_MEMORY)?;
         rewritten = Some(payload);
     }
-    // The value is allocated already. This checks that it leaves enough memory, also for its effect.
-    let (mut need, length) = (Need::storing(cost), rewritten.as_deref().unwrap_or(payload).len());
-    let is_copied = is_rewritten || expire_at.is_some() && !options.absolute;
-    if is_copied {
-        ctx.room.add_effects(
-            &mut need,
-            Size { count: args.len() + 1, bytes: args.size() - payload.len() + length, longest: length },
-        );
-    }
+    let need = need_after(ctx.room, cost, rewritten.as_deref().unwrap_or(payload).len());
     ctx.room.reserve(&need)?;
     let replaced = ctx.keys.vacate(key);
     ctx.keys.put(key, value);

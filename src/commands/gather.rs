@@ -4,7 +4,7 @@
 //! not fit, the failure states the memory for the whole command, including what the items will become.
 
 use super::Size;
-use crate::memory::{note_shortage, room_for, sparing, Need};
+use crate::memory::{note_list, note_shortage, room_for, sparing, Need};
 use crate::resp::Fault;
 use crate::structures::order::sort_part;
 use hashbrown::HashTable;
@@ -31,12 +31,21 @@ fn lacks<T>(count: usize, mut rest: Need) -> Fault {
     Fault::NO_MEMORY
 }
 
+/// Returns a list if there is memory to sort `count` of its items, and records it for a later shortage.
+fn checked<T>(items: Vec<T>, count: usize) -> Option<Vec<T>> {
+    let indexes = count * size_of::<usize>();
+    Need::default().piece(indexes).fits().then(|| {
+        note_list(count * size_of::<T>(), indexes);
+        items
+    })
+}
+
 /// An empty vector for `count` items, if there is memory to sort them as well.
 pub(super) fn sortable<T>(count: usize, rest: &dyn Fn() -> Need) -> Result<Vec<T>, Fault> {
     if count <= 256 {
         return Ok(Vec::with_capacity(count));
     }
-    let items = room_for(count).filter(|_| Need::default().piece(count * size_of::<usize>()).fits());
+    let items = room_for(count).and_then(|items| checked(items, count));
     items.ok_or_else(|| lacks::<T>(count, rest()))
 }
 
@@ -55,7 +64,7 @@ pub(super) fn gather<T>(visit: &mut dyn FnMut(Push<T>), destination: Destination
     });
     if let Some(mut items) = items {
         items.shrink_to_fit();
-        if Need::default().piece(size.count * size_of::<usize>()).fits() {
+        if let Some(items) = checked(items, size.count) {
             return Ok((items, size));
         }
     }
@@ -129,7 +138,7 @@ impl<T> Distinct<T> {
         let Distinct { mut items, places, size, is_counting, max } = self;
         drop(places);
         items.shrink_to_fit();
-        if !is_counting && Need::default().piece(size.count * size_of::<usize>()).fits() {
+        if let Some(items) = (!is_counting).then(|| checked(items, size.count)).flatten() {
             return Ok((items, size));
         }
         // The vector and the table are each copied when they double.

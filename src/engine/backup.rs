@@ -99,11 +99,13 @@ fn dump_part(engine: &mut Engine, mut call: Call) -> Handled {
     if cursor == 0 {
         let mut keys = engine.keyspace.keys(db);
         header = keys.peek(key).map(|entry| (type_and_version(entry.value()), entry.expire_at()));
-        let Some(begun) = header.and_then(|_| engine.keyspace.begin_reading(db, key, part_encoder())) else {
+        if header.is_none() {
             call.reply().null();
             return Ok(Outcome::Done);
-        };
-        cursor = begun;
+        }
+        let mut name = crate::memory::room_for(key.len()).ok_or(Fault::NO_MEMORY)?;
+        name.extend_from_slice(key);
+        cursor = engine.keyspace.begin_reading(db, name.into(), part_encoder()).ok_or(Fault::NoSuchKey)?;
     }
     let part = engine.keyspace.read_part((db, key), cursor, limit).map_err(fault_of)?;
     let Some((mut part, next)) = part else {

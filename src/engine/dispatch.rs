@@ -215,6 +215,7 @@ impl Engine {
             self.metrics.end_timing(self.sessions.get(id), command, args, begun, self.keyspace.now());
         }
         promise(0);
+        crate::memory::note_list(0, 0);
         // A command that waits is counted when it has been served.
         self.metrics.count_calls(command, (outcome == Outcome::Done) as u64);
         if self.wants_effects() {

@@ -174,6 +174,9 @@ impl Engine {
         let Setup { seed, now_us, databases } = setup;
         let mut keyspace = Keyspace::new(databases, seed);
         keyspace.set_clock(now_us);
+        if cfg!(feature = "scripts") {
+            crate::lua::preallocate();
+        }
         Engine {
             keyspace,
             sessions: Sessions::new(),

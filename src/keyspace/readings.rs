@@ -10,6 +10,7 @@ use crate::bytes::hash_bytes;
 use crate::memory::{largest_element, promised, room_for};
 use crate::structures::dict::CURSOR_BITS;
 use std::collections::VecDeque;
+use std::rc::Rc;
 
 /// Saved parts are dropped if the reader has not asked for one for this long.
 const IDLE_TIMEOUT_MS: i64 = 60_000;
@@ -59,7 +60,7 @@ enum Source {
 struct Reading {
     cursor: ReadCursor,
     db: usize,
-    key: Box<[u8]>,
+    key: Rc<Vec<u8>>,
     deadline: i64,
     source: Source,
 }
@@ -123,16 +124,17 @@ impl Readings {
 }
 
 impl Keyspace {
-    /// Begins to read the current value of a key. Returns `None` if the key does not exist.
-    pub fn begin_reading(&mut self, db: usize, key: &[u8], encoder: PartEncoder) -> Option<ReadCursor> {
-        let source = Source::Live { encoder, encoding: self.find(db, key)?.value().encoding() };
+    /// Begins to read the current value of a key. Returns `None` if the key does not exist. The name may be long,
+    /// so the caller can share its copy.
+    pub fn begin_reading(&mut self, db: usize, key: Rc<Vec<u8>>, encoder: PartEncoder) -> Option<ReadCursor> {
+        let source = Source::Live { encoder, encoding: self.find(db, &key)?.value().encoding() };
         self.tracker.start(self.databases.len());
-        self.tracker.set_being_read(position_of(db, key), true);
+        self.tracker.set_being_read(position_of(db, &key), true);
         let readings = &mut self.tracker.readings;
         if readings.all.len() == MAX_READINGS {
             readings.end(readings.all[0].cursor);
         }
-        Some(self.keep_reading(Reading { cursor: 0, db, key: key.into(), deadline: 0, source }))
+        Some(self.keep_reading(Reading { cursor: 0, db, key, deadline: 0, source }))
     }
 
     /// Stores a reading under a new cursor, which is positive as an `i64`. Other engines have other seeds and cursors.

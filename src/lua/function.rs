@@ -184,6 +184,11 @@ impl Default for Closure {
     }
 }
 
+/// Allocates what all machines share. Compaction cannot move it, so it should exist before the heap fills.
+pub fn preallocate() {
+    drop(Closure::default());
+}
+
 /// A variable that outlives its function, or a place in a stack until then.
 #[derive(Clone, Copy)]
 pub(crate) struct Upvalue {

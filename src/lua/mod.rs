@@ -45,6 +45,7 @@ mod thread;
 mod value;
 
 pub use budget::excerpt;
+pub use function::preallocate;
 pub use machine::{Failure, Machine, Outcome, Pin};
 pub use value::{Kind, Value};
 

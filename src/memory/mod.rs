@@ -13,8 +13,11 @@ mod probe;
 
 pub use compaction::{Block, Ground, Map, Mover, Relocate, Stretch};
 pub use forwarding::Forwarding;
-pub use largest::{largest_element, note_element, reset_largest_element};
-pub use need::{is_margin_waived, missed, note_progress, note_shortage, take_shortage, waive_margin, Need, UNCHECKED};
+pub use largest::{largest_element, longest_name, note_element, note_name, reset_largest_element, NAME_COPIES};
+pub use need::{
+    held_list, is_margin_waived, missed, note_later_need, note_list, note_progress, note_shortage, take_shortage,
+    waive_margin, Need, UNCHECKED,
+};
 pub use probe::Probe;
 
 use std::alloc::{GlobalAlloc, Layout};
@@ -213,13 +216,26 @@ const SMALL: usize = 4 << 10;
 pub fn leaving<R>(whole: usize, work: impl FnOnce() -> Option<R>) -> Option<R> {
     sparing(|| {
         let mut rest = Vec::<u8>::new();
-        if whole > SMALL && !certainly_fits(whole) && rest.try_reserve_exact(RESERVE / 2).is_err() {
+        if whole > SMALL && !IS_PROBED.get() && !certainly_fits(whole) && rest.try_reserve_exact(RESERVE / 2).is_err() {
             return None;
         }
         let result = work();
         drop_probe(rest);
         result
     })
+}
+
+thread_local! {
+    static IS_PROBED: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Runs `work`, for which a probe has just found memory that includes half a reserve. [`leaving`] does not check for that
+/// again, because its own probe would shift the new blocks, and leave a small hole where a large one is needed.
+pub fn after_probe<R>(work: impl FnOnce() -> R) -> R {
+    let before = IS_PROBED.replace(true);
+    let result = work();
+    IS_PROBED.set(before);
+    result
 }
 
 /// Grows a buffer by `more` bytes, using the reserve if necessary. This is for work that must progress even when memory

@@ -42,6 +42,8 @@ pub struct Need {
     pub stored: usize,
     /// The largest element of any collection once the value is stored, if that is known.
     pub largest_element: usize,
+    /// It keeps only a little memory for a client, and may take that from the margin that writes leave free.
+    pub is_for_client: bool,
     /// Bytes that the operation adds to the log and to the replication stream.
     pub effect_bytes: usize,
 }
@@ -97,6 +99,14 @@ impl Need {
         self.largest_element = self.largest_element.max(other.largest_element);
         self.stored = self.stored.saturating_add(other.stored);
         self.effect_bytes = self.effect_bytes.saturating_add(other.effect_bytes);
+        self
+    }
+
+    /// Adds the allocations of another step of the same operation, which stores the same value and has the same effects.
+    pub fn add_step(&mut self, other: &Need) -> &mut Self {
+        let larger = (self.stored.max(other.stored), self.effect_bytes.max(other.effect_bytes));
+        self.add(other);
+        (self.stored, self.effect_bytes) = larger;
         self
     }
 
@@ -169,6 +179,10 @@ thread_local! {
     static STATED: Cell<Option<(Need, usize)>> = const { Cell::new(None) };
     /// The fraction of its work that the failing command had done.
     static PROGRESS: Cell<Option<(usize, usize)>> = const { Cell::new(None) };
+    /// What the failing command would have needed after the step that failed.
+    static LATER: Cell<Option<Need>> = const { Cell::new(None) };
+    /// The size of the running command's list of items, and of the indexes that sort it.
+    static LIST: Cell<(usize, usize)> = const { Cell::new((0, 0)) };
     static IS_MARGIN_WAIVED: Cell<bool> = const { Cell::new(false) };
 }
 
@@ -188,9 +202,24 @@ pub fn note_progress(done: usize, total: usize) {
     PROGRESS.set(PROGRESS.get().or(Some((done.max(1), total))));
 }
 
+/// States what the failing command needs in addition, once it is past the step that failed.
+pub fn note_later_need(need: Need) {
+    LATER.set(Some(need));
+}
+
+/// States that the running command holds a list of `bytes`, which is contiguous, and briefly needs `indexes` to sort it.
+pub fn note_list(bytes: usize, indexes: usize) {
+    LIST.set((bytes, indexes));
+}
+
+/// The size of the list that the running command holds, or 0.
+pub fn held_list() -> usize {
+    LIST.get().0
+}
+
 /// The bytes that the last failure lacked, or 0. This forgets the failure.
 pub fn missed() -> usize {
-    let (missed, _) = (MISS.take().0, PROGRESS.take());
+    let (missed, ..) = (MISS.take().0, PROGRESS.take(), LATER.take());
     STATED.take().map_or(missed, |(need, _)| need.total())
 }
 
@@ -211,6 +240,12 @@ pub fn take_shortage(used: usize, reply: Option<usize>) -> Need {
     let is_stated = stated.is_some();
     let (mut need, used_then) = stated.unwrap_or((Need::default(), used_at_miss));
     let mut held = used_then.saturating_sub(used);
+    let (list, indexes) = LIST.take();
+    if list <= held && (is_stated || reply.is_some()) {
+        held -= list;
+        // The next attempt has its reply's buffer from the start.
+        need.piece(list).piece(if reply.is_some() { indexes } else { 0 });
+    }
     match reply {
         Some(bytes) => _ = need.piece(bytes),
         None if is_stated => {}
@@ -224,5 +259,6 @@ pub fn take_shortage(used: usize, reply: Option<usize>) -> Need {
         }
     }
     need.blocks(held, if held >= need.largest_element { need.largest_element } else { 0 });
+    need.add(&LATER.take().unwrap_or_default());
     need
 }

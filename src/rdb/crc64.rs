@@ -1,37 +1,49 @@
 //! CRC64 as Redis ends its files and payloads with: the polynomial of Jones, reflected, start 0, nothing added.
 
-use std::sync::OnceLock;
+use crate::memory::Mover;
+use std::cell::RefCell;
 
 /// 0xAD93D23594C935A9 with its bits reversed.
 const POLYNOMIAL: u64 = 0x95AC_9329_AC4B_C9B5;
 
-/// `TABLES[n][b]` is what byte b does to the sum n bytes later. Sixteen kilobytes that do not compress: made at first
-/// use instead of being shipped.
-static TABLES: OnceLock<Box<[[u64; 256]; 8]>> = OnceLock::new();
+/// `tables[n][b]` is what byte b does to the sum n bytes later.
+type Tables = [[u64; 256]; 8];
 
-fn tables() -> &'static [[u64; 256]; 8] {
-    TABLES.get_or_init(|| {
-        let mut tables = Box::new([[0; 256]; 8]);
+thread_local! {
+    /// These 16 KB do not compress, so they are computed at first use instead of being shipped.
+    static TABLES: RefCell<Option<Box<Tables>>> = const { RefCell::new(None) };
+}
+
+#[cold]
+fn compute_tables() -> Box<Tables> {
+    let mut tables = Box::new([[0; 256]; 8]);
+    for byte in 0..256 {
+        let mut crc = byte as u64;
+        for _ in 0..8 {
+            crc = if crc & 1 != 0 { crc >> 1 ^ POLYNOMIAL } else { crc >> 1 };
+        }
+        tables[0][byte] = crc;
+    }
+    for lane in 1..8 {
         for byte in 0..256 {
-            let mut crc = byte as u64;
-            for _ in 0..8 {
-                crc = if crc & 1 != 0 { crc >> 1 ^ POLYNOMIAL } else { crc >> 1 };
-            }
-            tables[0][byte] = crc;
+            let before = tables[lane - 1][byte];
+            tables[lane][byte] = before >> 8 ^ tables[0][before as u8 as usize];
         }
-        for lane in 1..8 {
-            for byte in 0..256 {
-                let before = tables[lane - 1][byte];
-                tables[lane][byte] = before >> 8 ^ tables[0][before as u8 as usize];
-            }
-        }
-        tables
-    })
+    }
+    tables
+}
+
+/// Lets compaction move the tables.
+pub fn relocate_checksum_tables(mover: &mut Mover) {
+    TABLES.with_borrow_mut(|tables| tables.iter_mut().for_each(|tables| mover.boxed(tables)));
 }
 
 /// The sum of `bytes` behind whatever gave `crc`; 0 to begin. Eight bytes a step.
 pub fn crc64(crc: u64, bytes: &[u8]) -> u64 {
-    let tables = tables();
+    TABLES.with_borrow_mut(|tables| sum(tables.get_or_insert_with(compute_tables), crc, bytes))
+}
+
+fn sum(tables: &Tables, crc: u64, bytes: &[u8]) -> u64 {
     let mut crc = crc;
     let mut rest = bytes;
     while let Some((word, tail)) = rest.split_first_chunk() {

@@ -2,7 +2,7 @@
 
 use super::decode::EVIDENCE;
 use super::UNIT;
-use crate::memory::sparing;
+use crate::memory::{room_for, sparing};
 
 /// The incomplete element at the end of the previous piece, followed by the pieces since.
 #[derive(Default)]
@@ -10,9 +10,21 @@ pub struct Input {
     bytes: Vec<u8>,
     /// The length at which parsing can make progress.
     wanted: usize,
+    /// The preallocated buffer, while a larger one is in use.
+    spare: Vec<u8>,
+    /// The capacity of the preallocated buffer, or 0.
+    preallocated: usize,
 }
 
 impl Input {
+    /// Allocates a buffer for pieces of up to `piece` bytes now, if there is memory. It stays in its place from then on.
+    pub fn preallocate(&mut self, piece: usize) {
+        let more = (piece + UNIT).saturating_sub(self.bytes.len());
+        if self.bytes.capacity() <= piece + UNIT && sparing(|| self.bytes.try_reserve_exact(more)).is_ok() {
+            self.preallocated = self.bytes.capacity();
+        }
+    }
+
     /// Appends a piece. If there is no memory for it, nothing changes and the error is the size needed.
     pub fn push(&mut self, piece: &[u8]) -> Result<(), usize> {
         let (held, needed) = (self.bytes.len(), self.bytes.len() + piece.len());
@@ -20,7 +32,12 @@ impl Input {
             // Repeated doubling would need twice the size of a large element.
             let is_known = (needed..=needed.saturating_mul(EVIDENCE)).contains(&self.wanted);
             let capacity = if is_known { self.wanted + piece.len() } else { needed + held };
-            sparing(|| self.bytes.try_reserve_exact(capacity - held)).map_err(|_| capacity)?;
+            if self.preallocated > 0 && self.spare.capacity() == 0 {
+                self.spare = room_for(capacity).ok_or(capacity)?;
+                self.swap_buffers();
+            } else {
+                sparing(|| self.bytes.try_reserve_exact(capacity - held)).map_err(|_| capacity)?;
+            }
         }
         self.bytes.extend_from_slice(piece);
         Ok(())
@@ -40,9 +57,23 @@ impl Input {
     pub fn consume(&mut self, count: usize, wanted: usize) {
         self.bytes.drain(..count);
         self.wanted = wanted;
-        if self.bytes.capacity() > 4 * UNIT && count > 2 * self.bytes.len() {
-            self.bytes = self.bytes.clone();
+        let left = self.bytes.len();
+        if count > 0 && left < self.spare.capacity() {
+            self.swap_buffers();
+            self.spare = Vec::new();
+        } else if self.bytes.capacity() > 4 * UNIT && count > 2 * left {
+            // Without memory for a smaller buffer, the large one stays.
+            let Some(mut rest) = room_for(left) else { return };
+            rest.extend_from_slice(&self.bytes);
+            self.bytes = rest;
         }
+    }
+
+    /// Moves the contents to the spare buffer, which has room for them, and continues with that one.
+    fn swap_buffers(&mut self) {
+        self.spare.clear();
+        self.spare.extend_from_slice(&self.bytes);
+        std::mem::swap(&mut self.bytes, &mut self.spare);
     }
 
     /// Drops everything after the first `length` bytes.

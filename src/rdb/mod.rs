@@ -22,6 +22,7 @@ mod input;
 mod json;
 mod libraries;
 mod lzf;
+mod name;
 mod old;
 mod parts;
 mod read;
@@ -35,12 +36,13 @@ mod piece_tests;
 #[cfg(test)]
 mod tests;
 
-pub use crc64::crc64;
+pub use crc64::{crc64, relocate_checksum_tables};
 pub use damage::{Damage, Kind};
 pub use decode::Decoder;
 pub use encode::{Progress, UNIT};
 pub use input::Input;
 pub use libraries::{dump_libraries, read_libraries};
+pub use name::Name;
 pub use parts::{estimated_size, part_encoder, try_dump, type_and_version};
 pub use read::Reader;
 pub use segment::{Piece, SegmentCursor};

@@ -54,6 +54,9 @@ const REPLY: usize = 1 << 20;
 struct Inner {
     engine: Engine,
     request: Vec<u8>,
+    /// The request buffer of the usual size, while a larger one is in use. Compaction cannot move it, so it keeps the
+    /// place that it got while the heap was small.
+    usual_request: Vec<u8>,
     spans: Vec<Span>,
     reply: Vec<u8>,
     /// A keyspace that is being read back.
@@ -118,6 +121,7 @@ impl Door {
         let inner = Box::leak(Box::new(Inner {
             engine,
             request,
+            usual_request: Vec::new(),
             spans: vec![Span { start: 0, len: 0 }; SPANS],
             reply: Vec::with_capacity(4096),
             recovery: None,
@@ -364,28 +368,25 @@ pub unsafe extern "C" fn door_request(door: *mut u8, length: usize) -> *mut u8 {
     {
         inner.request.resize(head + REQUEST, 0);
     }
-    let held = inner.request.len() - head;
-    if held > 8 * REQUEST && (length <= REQUEST || length > held) {
+    let (held, usual) = (inner.request.len() - head, head + REQUEST);
+    if held > REQUEST && (length > held || held > 8 * REQUEST && length <= REQUEST) {
         // The contents are not needed any more. A buffer that is too small would be in the way of its successor.
-        inner.request.truncate(head + REQUEST);
-        // Shrunk in place, it would split the large free chunk that the next large value needs.
-        match room_for(head + REQUEST) {
-            Some(mut moved) => {
-                moved.extend_from_slice(&inner.request);
-                inner.request = moved;
-            }
-            None => inner.request.shrink_to_fit(),
-        }
+        inner.usual_request.clear();
+        inner.usual_request.extend_from_slice(&inner.request[..usual]);
+        inner.request = std::mem::take(&mut inner.usual_request);
         inner.engine.memory.pin(&inner.request);
     }
     let held = inner.request.len() - head;
     if held < length {
-        let Inner { engine, request, .. } = inner;
-        let mut grow = || leaving(length - held, || request.try_reserve_exact(length - held).ok()).is_some();
-        if !(grow() || engine.make_piece_for_request(head + length) && grow()) {
+        let allocate = || leaving(length - held, || room_for::<u8>(head.checked_add(length)?));
+        let Some(mut larger) =
+            allocate().or_else(|| inner.engine.make_piece_for_request(head.saturating_add(length)).then(allocate)?)
+        else {
             inner.lane.shared.base = inner.request.as_ptr() as u32;
             return std::ptr::null_mut();
-        }
+        };
+        larger.extend_from_slice(&inner.request);
+        inner.usual_request = std::mem::replace(&mut inner.request, larger);
         // `resize` writes one byte at a time when optimized for size.
         // SAFETY: the capacity was reserved above, and the new bytes are initialized before they count.
         unsafe {

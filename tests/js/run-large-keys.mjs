@@ -13,7 +13,8 @@ const WORKER = { memoryLimit: 96 * MB, maxmemory: 48 * MB };
 const member = (index, size = 85) => String(index).padStart(size, "m");
 
 function open(t, policy, { memoryLimit, maxmemory = 0 }) {
-  const db = openSync({ memoryLimit, seed: 1, config: { maxmemory, "maxmemory-policy": policy } });
+  const config = { maxmemory, "maxmemory-policy": policy, "enable-debug-command": "yes" };
+  const db = openSync({ memoryLimit, seed: 1, config });
   t.after(() => db.close());
   return db;
 }
@@ -54,6 +55,7 @@ test("small results from a large sorted set", (t) => {
     assert.deepEqual(db.call("SORT", "board", "ALPHA", "LIMIT", 0, 1), [member(100_000)]);
     assert.equal(db.call("SORT", "board", "BY", "weight:*", "DESC", "LIMIT", 2, 3, "STORE", "page"), 3);
     assert.equal(db.call("ZRANDMEMBER", "board", 5).length, 5);
+    assert.match(db.call("DEBUG", "OBJECT", "board"), /serializedlength:\d{7}/);
     assert.equal(db.call("EXPIRE", "board", 1000), 1);
     db.call("RENAME", "board", "renamed");
   });
@@ -104,6 +106,32 @@ test("without eviction, a 32 MB key can be searched and read again", (t) => {
   });
 });
 
+test("XREADGROUP CLAIM gives the same entries without memory for its index", (t) => {
+  let now = 1_700_000_000_000;
+  const [tight, ample] = [16 * MB, 512 * MB].map((memoryLimit) => {
+    const db = openSync({ memoryLimit, seed: 1, now: () => now });
+    t.after(() => db.close());
+    return db;
+  });
+  const both = (...command) => {
+    const reply = ample.call(...command);
+    assert.deepEqual(tight.call(...command), reply);
+    return reply;
+  };
+  const claim = (count) => both("XREADGROUP", "GROUP", "g", "d", "COUNT", count, "CLAIM", 5, "STREAMS", "s", ">");
+  for (let at = 1; at <= 100_000; at++) both("XADD", "s", at, "f", "v");
+  both("XGROUP", "CREATE", "s", "g", 0);
+  for (let at = 0; at < 100; at++, now++) both("XREADGROUP", "GROUP", "g", "c", "COUNT", 1000, "STREAMS", "s", ">");
+  for (let at = 3; at < 9000; at += 7) both("XCLAIM", "s", "g", "c", 0, at, "IDLE", at % 300);
+  both("XNACK", "s", "g", "FAIL", "IDS", 2, 90_000, 50_000);
+  both("XDEL", "s", 2);
+  fillStrings(tight, Math.floor((12 * MB - stat(tight, "used_memory")) / 1050));
+  const used = stat(tight, "used_memory");
+  assert.match(JSON.stringify(Object.values(claim(3))), /"90000-0".*"50000-0"/);
+  assert.ok(stat(tight, "used_memory") - used < 64 << 10, "no index was built");
+  for (const count of [5000, 3000, 1]) claim(count);
+});
+
 test("SORT takes little memory for a page at any offset", (t) => {
   const db = open(t, "allkeys-lru", WORKER);
   // Periodic, with many ties.
@@ -136,6 +164,10 @@ test("a JSONPath takes memory for its matches, not for the values that it visits
     for (const path of ["$..rare", "$[*].rare", "$..[?(@.id==7)].rare", "$..*..rare"])
       assert.equal(db.call("JSON.GET", "doc", path), "[1]", path);
     assert.equal(db.call("JSON.DEL", "doc", "$..rare"), 1);
+    // A legacy path replies with its first match only.
+    assert.equal(db.call("JSON.GET", "doc", ".[*].id"), "0");
+    assert.deepEqual(db.call("JSON.TYPE", "doc", "..id"), ["integer"]);
+    assert.deepEqual(db.call("JSON.MGET", "doc", "..id"), ["0"]);
   });
 });
 
@@ -410,4 +442,14 @@ test("a full cache evicts, expires and lists keys with long names", (t) => {
   assert.ok(stat(db, "evicted_keys") > 0);
   now += 5000;
   assert.deepEqual(db.call("KEYS", "*kkk"), []);
+});
+
+test("a database that is too full for writes still accepts subscriptions and WATCH", (t) => {
+  const db = open(t, "noeviction", { memoryLimit: 16 * MB });
+  assert.throws(() => {
+    for (let at = 0; ; at++) db.set(`key:${at}`, member(at, 500));
+  }, /OOM/);
+  db.subscribe("news", () => {});
+  assert.equal(db.call("WATCH", "key:1"), "OK");
+  assert.equal(db.call("PUBLISH", "news", "hello"), 1);
 });

@@ -53,6 +53,7 @@ impl Relocate for Owners<'_> {
         self.others.iter_mut().for_each(|owner| owner.relocate(mover));
         #[cfg(feature = "dump")]
         crate::rdb::relocate_compressor(mover);
+        crate::rdb::relocate_checksum_tables(mover);
         self.keyspace.relocate(mover);
     }
 }
@@ -188,7 +189,8 @@ impl Memory {
             self.free_bytes() > bytes && self.clear(owners, ground, bytes)
         };
         // The pieces that a probe holds cannot move, so a few large ones are less in the way than many small ones.
-        if [heap / SHARE, 0].iter().any(|&chunk| need.probe(chunk, &mut make_room)) {
+        // Pieces that found their places one by one may choose other holes once all of those are free.
+        if [heap / SHARE, 0].iter().any(|&chunk| need.probe(chunk, &mut make_room) && need.fits()) {
             return true;
         }
         // A piece in the middle of a gap can leave no place for the next one.
@@ -196,7 +198,7 @@ impl Memory {
         need.total() > UNCHECKED && need.fits()
             || need.large_pieces().skip(1).any(|piece| {
                 joined = joined.saturating_add(piece + JOINT);
-                make_room(joined) && need.probe(0, &mut make_room)
+                make_room(joined) && need.probe(0, &mut make_room) && need.fits()
             })
     }
 

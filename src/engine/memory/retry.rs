@@ -77,7 +77,10 @@ impl Engine {
             handled = if lost() { Err(Fault::REPLY_LOST) } else { handled };
             out.truncate(start);
             // A stated need includes the reply, so the buffer from an earlier attempt must not count as well.
-            if reply.is_some() || need.total() > reserved_reply {
+            if start == 0 && self.keyspace.is_repeated() {
+                // Even a small buffer is in the way of compaction.
+                *out = Vec::new();
+            } else if reply.is_some() || need.total() > reserved_reply {
                 out.shrink_to(start + 256);
             }
             reserved_reply = reply.unwrap_or(usize::MAX);

@@ -10,7 +10,7 @@ use crate::commands::{Room, Size};
 use crate::engine::table::Command;
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::{EncodingLimits, Entry, ValueRef};
-use crate::memory::{is_margin_waived, promise, Need, Usage, RESERVE};
+use crate::memory::{is_margin_waived, promise, Need, Usage, NAME_COPIES, RESERVE};
 use crate::resp::{Args, Fault};
 
 /// The size from which a request is checked even if memory is plentiful, and an argument counts as its own allocation.
@@ -245,6 +245,7 @@ impl Engine {
         if keeps {
             self.memory.add_arguments(need, spec, args);
             need.stored = args.size().max(1);
+            need.is_for_client = !spec.has(flags::WRITE) && !spec.has(flags::DENYOOM) && args.size() <= LARGE;
             if is_tight {
                 self.add_growth_of_keys(need, id, command, args);
             }
@@ -260,6 +261,7 @@ impl Engine {
             spec.visit_keys(args, &mut |index, _| {
                 if let Some(key) = args.get(index).filter(|key| key.len() > LARGE) {
                     self.keyspace.changes.add_key_copies(need, key.len());
+                    need.largest_element = need.largest_element.max(key.len().saturating_mul(NAME_COPIES));
                     // A waiting command is filed under each key, and listed again when that is written.
                     (0..if spec.has(flags::BLOCKING) { 3 } else { 0 }).for_each(|_| _ = need.piece(key.len()));
                 }
@@ -289,9 +291,7 @@ impl Engine {
         }
         let eviction = if may_evict { Eviction::SparingKeys(command, args) } else { Eviction::None };
         // The handler's need includes the stored value, and may include the effects.
-        let larger = (need.stored.max(admitted.stored), need.effect_bytes.max(admitted.effect_bytes));
-        need.add(&admitted);
-        (need.stored, need.effect_bytes) = larger;
+        need.add_step(&admitted);
         self.provide(&need, eviction) && self.secure(&admitted, usage, eviction)
     }
 

@@ -10,10 +10,11 @@ use crate::engine::effects::EffectStream;
 use crate::engine::replication::Replication;
 use crate::engine::table::Command;
 use crate::engine::Engine;
-use crate::keyspace::{Entry, Keyspace, SEGMENTS};
+use crate::keyspace::{Keyspace, SEGMENTS};
 use crate::memory::{
-    grow_buffer, has_piece, is_margin_waived, largest_element, note_shortage, promise, promised, reserve_urgently,
-    reset_largest_element, Need, Relocate, Usage, RESERVE, UNCHECKED,
+    after_probe, grow_buffer, has_piece, held_list, is_margin_waived, largest_element, longest_name, note_later_need,
+    note_shortage, promise, promised, reserve_urgently, reset_largest_element, Need, Relocate, Usage, NAME_COPIES,
+    RESERVE, UNCHECKED,
 };
 use crate::persist::Persistence;
 use crate::rdb::UNIT;
@@ -80,14 +81,15 @@ pub(in crate::engine) fn has_room_for_reply(out: &mut Vec<u8>) -> bool {
 }
 
 /// The memory that a write must leave free. It includes room for a copy of the largest element.
-fn margin(usage: Usage, largest: usize) -> usize {
+fn margin(need: &Need, usage: Usage, largest: usize) -> usize {
     let base = (usage.limit / 32).clamp(MIN_MARGIN, MAX_MARGIN).min(usage.limit / 16);
-    base + if largest > base / 4 { largest + largest / 8 } else { 0 }
+    let share = if need.is_for_client { base / 2 } else { base };
+    share + if largest > base / 4 { largest + largest / 8 } else { 0 }
 }
 
 /// The free memory that a need requires, if the largest element of any collection has `largest` bytes.
 fn required(need: &Need, usage: Usage, largest: usize) -> usize {
-    let margin = if need.stored > 0 { margin(usage, largest.max(need.largest_element)) } else { 0 };
+    let margin = if need.stored > 0 { margin(need, usage, largest.max(need.largest_element)) } else { 0 };
     need.total().saturating_add(need.spare).saturating_add(margin)
 }
 
@@ -113,6 +115,20 @@ pub(in crate::engine) struct Supply<'e> {
 }
 
 impl Supply<'_> {
+    /// A handler's need, with the memory that it must leave free.
+    fn with_margins(&self, need: &Need) -> Need {
+        let mut need = need.clone();
+        if self.is_repeated || is_margin_waived() {
+            (need.stored, need.spare) = (0, 0);
+        }
+        if need.stored > 0 && (self.persist.log.is_some() || self.replication.writes() || self.effects.has_host()) {
+            // A replay has another layout, in which a large block needs more free memory to find a place.
+            let largest = need.pieces().next().unwrap_or(0).max(held_list());
+            need.spare = need.spare.max(if largest > RESERVE { largest } else { 0 });
+        }
+        need
+    }
+
     /// Adds the growth of the log and of the replication stream.
     fn with_buffers(&mut self, need: &Need) -> Need {
         let (mut all, bytes) = (need.clone(), need.effect_bytes);
@@ -139,7 +155,7 @@ impl Supply<'_> {
         let is_available = match need.effect_bytes <= UNCHECKED {
             true => self.grow_buffers(need.effect_bytes) && fits(need),
             // The buffers must not grow by much for a command that is then refused.
-            false => fits(&self.with_buffers(need)) && self.grow_buffers(need.effect_bytes),
+            false => fits(&self.with_buffers(need)) && after_probe(|| self.grow_buffers(need.effect_bytes)),
         };
         is_available && self.memory.set_aside(need)
     }
@@ -147,15 +163,7 @@ impl Supply<'_> {
 
 impl Room for Supply<'_> {
     fn reserve(&mut self, need: &Need) -> Result<(), Fault> {
-        let mut need = need.clone();
-        if self.is_repeated || is_margin_waived() {
-            (need.stored, need.spare) = (0, 0);
-        }
-        if need.stored > 0 && (self.persist.log.is_some() || self.replication.writes() || self.effects.has_host()) {
-            // A replay has another layout, in which a large block needs more free memory to find a place.
-            let largest = need.pieces().next().filter(|&piece| piece > RESERVE).unwrap_or(0);
-            need.spare = need.spare.max(largest);
-        }
+        let mut need = self.with_margins(need);
         let is_too_large = self.has_policy && self.memory.exceeds_maxmemory(&need);
         if !is_too_large && !self.is_measuring && self.has(&need) {
             promise(promised().max(need.total()));
@@ -165,6 +173,10 @@ impl Room for Supply<'_> {
         need.largest_element = if largest_element() <= need.stored { largest_element() } else { 0 };
         note_shortage(need, self.used());
         Err(Fault::NO_MEMORY)
+    }
+
+    fn expect(&self, need: &Need) {
+        note_later_need(self.with_margins(need));
     }
 
     fn used(&self) -> usize {
@@ -202,6 +214,12 @@ impl Engine {
     /// Makes room for the next part of a snapshot or an export, and for its copy. Parts can be shorter, so it evicts only
     /// if compaction cannot provide for the shortest.
     pub fn make_room_for_part(&mut self) {
+        if longest_name() > 0 && self.memory.usage().is_some_and(|usage| usage.is_tight()) {
+            // The part may begin with a copy of a long name.
+            let mut need = Need::default();
+            need.piece(longest_name().saturating_add(3 * UNIT)).piece(5 * UNIT);
+            _ = need.fits() || self.provide(&need, Eviction::None);
+        }
         if self.memory.usage().is_some_and(|usage| usage.is_close()) {
             let mut provide =
                 |bytes, eviction| has_piece(bytes) || self.provide(Need::default().piece(bytes), eviction);
@@ -344,7 +362,9 @@ impl Engine {
                 _ if self.surplus(&need) >= ample / 2 => Effort::MergeHoles,
                 _ => Effort::ClearWindows,
             };
-            if self.with_owners(|memory, owners| memory.compact_for(&need, owners, effort)) {
+            // The effects of eviction may have taken some of the margin.
+            let is_compact = self.with_owners(|memory, owners| memory.compact_for(&need, owners, effort));
+            if is_compact && (need.stored == 0 || self.lacking(&need, 0) == 0) {
                 return true;
             }
             // Another attempt can only succeed with more free memory than this one had.
@@ -390,7 +410,8 @@ impl Engine {
             return false;
         }
         let is_enough = |keyspace: &Keyspace, largest| {
-            let required = required(need, usage, largest).saturating_add(need.total() / 16);
+            // The addition is for fragmentation, and for the deletions in the log and in the replication stream.
+            let required = required(need, usage, largest).saturating_add(need.total() / 6);
             keyspace.can_reclaim(required.saturating_sub(available))
         };
         let largest_piece = need.pieces().next().unwrap_or(0);
@@ -402,7 +423,9 @@ impl Engine {
         }
         let (mut fixed, mut largest) = (Vec::new(), 0);
         for entry in self.keyspace.survivors() {
-            largest = largest.max(if largest_element() > 0 { entry.largest_element() } else { 0 });
+            if largest_element() > 0 {
+                largest = largest.max(entry.largest_element()).max(entry.key().len().saturating_mul(NAME_COPIES));
+            }
             entry.visit_large_blocks(&mut |block| {
                 if block.len() > usage.limit / UNWIELDY {
                     fixed.push(block);
@@ -461,8 +484,11 @@ impl Engine {
         memory.most_used = memory.most_used.max(usage.used);
         memory.may_have_shrunk |= usage.used + largest_element() / 2 < memory.most_used;
         if memory.may_have_shrunk && lacking(largest_element()) > lacking(0) && !self.keyspace.has_garbage() {
-            let entries = (0..self.keyspace.databases()).flat_map(|db| self.keyspace.database(db).iter());
-            reset_largest_element(entries.map(Entry::largest_element).max().unwrap_or(0));
+            let (mut element, mut name) = (0, 0);
+            for entry in (0..self.keyspace.databases()).flat_map(|db| self.keyspace.database(db).iter()) {
+                (element, name) = (element.max(entry.largest_element()), name.max(entry.key().len()));
+            }
+            reset_largest_element(element, name);
             (memory.most_used, memory.may_have_shrunk) = (usage.used, false);
         }
         lacking(largest_element())

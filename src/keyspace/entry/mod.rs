@@ -117,6 +117,7 @@ fn key_at(deadline: i64) -> usize {
 impl Entry {
     /// A key that holds `body` and expires at `deadline`, with this access data.
     pub(super) fn new(key: &[u8], body: Body, deadline: i64, access: u32) -> Self {
+        crate::memory::note_name(key.len());
         let key_at = key_at(deadline);
         let value_at = key_at + length_size(key.len()) + key.len();
         let (flags, size) = body.shape();

@@ -101,7 +101,6 @@ impl Recovery {
         let Some(early) = target.early_reads().filter(has_failed) else { return false };
         (early.phase, early.journal) = (Phase::Off, Journal::new(0));
         self.chunks = std::mem::take(&mut self.after_log);
-        self.logs.clear();
         self.find_logs(self.manifest.log_from);
         (self.sequence, self.log_bytes, self.torn) = (self.manifest.sequence, 0, None);
         (self.report.bytes, self.report.effects, self.stage) = (self.manifest_bytes, 0, Stage::Manifest);

@@ -8,7 +8,7 @@ use crate::persist::frame::{self, Kind, HEAD};
 use crate::rdb::crc64;
 
 /// Frames up to this size are buffered, and read only once.
-const BUFFERED: u64 = 128 << 10;
+pub(super) const BUFFERED: u64 = 128 << 10;
 
 /// The frame's length and checksum, followed by its kind and version.
 const PREFIX: usize = HEAD + 2;
@@ -20,6 +20,8 @@ const FIRST_PIECE: u64 = 64;
 #[derive(Default)]
 pub(super) struct Source {
     names: Vec<String>,
+    /// How many objects were started.
+    opened: usize,
     /// The offset at which each part ends, for the parts that have been read.
     ends: Vec<u64>,
     buffer: Vec<u8>,
@@ -35,7 +37,20 @@ impl Source {
     /// Starts an object with these parts.
     pub(super) fn open(&mut self, names: Vec<String>) {
         self.buffer.clear();
-        *self = Source { names, buffer: std::mem::take(&mut self.buffer), ..Source::default() };
+        self.ends.clear();
+        let (buffer, ends) = (std::mem::take(&mut self.buffer), std::mem::take(&mut self.ends));
+        *self = Source { names, buffer, ends, opened: self.opened + 1, ..Source::default() };
+    }
+
+    /// Allocates its buffers now, for windows of up to `window` bytes and objects in up to `parts` parts.
+    pub(super) fn preallocate(&mut self, window: usize, parts: usize) {
+        let more = (BUFFERED as usize + PREFIX + window).saturating_sub(self.buffer.len());
+        _ = sparing(|| self.buffer.try_reserve_exact(more).and(self.ends.try_reserve_exact(parts)));
+    }
+
+    /// Identifies the part that is wanted.
+    pub(super) fn part_id(&self) -> (usize, usize) {
+        (self.opened, self.part())
     }
 
     fn buffered_end(&self) -> u64 {

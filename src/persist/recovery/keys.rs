@@ -5,7 +5,7 @@ use super::frames::Body;
 use super::{Failure, Target};
 use crate::keyspace::{Keyspace, SEGMENTS};
 use crate::persist::{frame, VERSION};
-use crate::rdb::{Damage, Decoder, Input, Kind, Reader};
+use crate::rdb::{Damage, Decoder, Input, Kind, Name, Reader};
 
 /// A key whose value has not been read completely.
 struct PartialKey {
@@ -26,7 +26,7 @@ pub(super) struct KeyLoader {
     segment: usize,
     /// Before format 4, the number of keys left in the frame.
     left: Option<u32>,
-    key: Vec<u8>,
+    key: Name,
     partial: Option<PartialKey>,
     /// Everything is ignored until a frame starts with a new key.
     skips: bool,
@@ -37,9 +37,15 @@ fn invalid() -> Failure {
 }
 
 impl KeyLoader {
+    /// Frees its buffers, between two chunks.
+    pub(super) fn free_buffers(&mut self) {
+        (self.input, self.key) = Default::default();
+    }
+
     /// Drops the key that is being read, with the rest of its frame and the frames that continue it.
     pub(super) fn skip(&mut self) {
-        (self.input, self.partial, self.skips) = (Input::default(), None, true);
+        self.free_buffers();
+        (self.partial, self.skips) = (None, true);
     }
 
     /// Returns whether the last key of a chunk or frame is complete, and prepares for the next one.
@@ -96,7 +102,7 @@ impl KeyLoader {
         }
         // Older formats do not mark where the next key starts, so the rest of the segment is lost too.
         match self.left.is_none() && self.partial.is_some() {
-            true => evictor.lose_key(&self.key),
+            true => evictor.lose_key(self.key.bytes()),
             false => evictor.lose_segment(self.segment, self.left.unwrap_or(1), target.space()),
         }
         self.skip();
@@ -137,10 +143,8 @@ impl KeyLoader {
             let key = reader.raw(length.into())?;
             let (expire_at, access) = read(reader)?;
             let kind = reader.byte()?;
-            // One copy is made here, and one in the keyspace.
-            reader.reserve(2 * key.len())?;
-            self.key.clear();
-            self.key.extend_from_slice(key);
+            self.key.set(key, reader)?;
+            self.key.hold_place(1, reader)?;
             self.partial = Some(PartialKey { expire_at, access, decoder: Decoder::new(kind, reader), cost: 0 });
             return Ok(());
         };
@@ -150,13 +154,15 @@ impl KeyLoader {
         let (value, expire_at, access) = (value?, partial.expire_at, partial.access);
         self.partial = None;
         self.left = self.left.map(|left| left.wrapping_sub(1));
-        if evictor.is_lost(&self.key) {
-            evictor.lose_key(&self.key);
-        } else if space.keys(self.db).load(&self.key, value, expire_at, access) {
+        self.key.free_place();
+        if evictor.is_lost(self.key.bytes()) {
+            evictor.lose_key(self.key.bytes());
+        } else if space.keys(self.db).load(self.key.bytes(), value, expire_at, access) {
             self.count += 1;
         } else {
             return reader.damage(Kind::DoubledKey);
         }
+        self.key.clear();
         Ok(())
     }
 }

@@ -1,5 +1,8 @@
 //! Reading a keyspace back: the manifest, the chunks it names, the log behind them. What is damaged is refused, with the
 //! object, the offset and the way out; only the end of the log may be missing, as a crash leaves it.
+//!
+//! Compaction cannot move the recovery's own blocks, and one in the middle of the heap could leave no gap for a large value.
+//! They are therefore allocated early, while the heap is small.
 
 mod chunk;
 mod early;
@@ -17,7 +20,7 @@ use super::manifest::{part_names, Chunk, Found, Manifest};
 use super::on_demand::{Patches, IS_BUILT};
 use super::{OnDemand, Store, CHUNKS, LOGS, MANIFEST};
 use crate::keyspace::{Keyspace, SEGMENTS};
-use crate::memory::Usage;
+use crate::memory::{Usage, SMALL_INSTANCE};
 use crate::resp::Args;
 use crate::structures::order::sort_by;
 use evict::Evictor;
@@ -34,6 +37,9 @@ pub use report::{Cause, Damaged, Mode, Report};
 
 /// Stored bytes are copied into the engine in pieces of this size.
 const WINDOW: usize = 64 << 10;
+
+/// With less memory, buffers of their full size would take too much of it.
+const MIN_LIMIT_TO_PREALLOCATE: usize = 8 << 20;
 
 /// The assumed size of a log object, for prefetching.
 const LOG_PIECE: u64 = super::state::LOG_PART as u64;
@@ -83,6 +89,14 @@ enum Stage {
     Done,
 }
 
+/// A segment of the log that has yet to be read.
+struct LogSegment {
+    number: u64,
+    names: Vec<String>,
+    /// It was stored as one object, not in parts.
+    is_single: bool,
+}
+
 /// A recovery in progress. It asks for the bytes of one object after another, a window at a time.
 pub struct Recovery {
     store: Store,
@@ -99,7 +113,8 @@ pub struct Recovery {
     shortage: Option<Shortage>,
     /// What is still to be read, the next one last.
     chunks: Vec<Chunk>,
-    logs: Vec<(u64, u32)>,
+    logs: Vec<LogSegment>,
+    is_preallocated: bool,
     /// With early reads: the chunks while the log is being read, and the bytes that were read before the log.
     after_log: Vec<Chunk>,
     manifest_bytes: u64,
@@ -139,6 +154,7 @@ impl Recovery {
             shortage: None,
             chunks: Vec::new(),
             logs: Vec::new(),
+            is_preallocated: false,
             after_log: Vec::new(),
             manifest_bytes: 0,
             sequence: 0,
@@ -184,24 +200,33 @@ impl Recovery {
             has_room = add(&names, part_size(chunk));
         }
         let mut logs = self.logs.iter().rev();
-        while let Some(&log) = logs.next().filter(|_| has_room && !self.store.appends) {
-            let mut names = Vec::new();
-            self.log_names(log, &mut names);
-            has_room = add(&names, LOG_PIECE);
+        while let Some(log) = logs.next().filter(|_| has_room && !self.store.appends) {
+            has_room = add(&log.names, LOG_PIECE);
         }
         list
     }
 
-    /// Adds the names of a log segment in so many parts; whether it is a single object.
-    fn log_names(&self, (number, parts): (u64, u32), names: &mut Vec<String>) -> bool {
-        let name = log_name(number);
+    fn log_segment(&self, number: u64, parts: u32) -> LogSegment {
+        let (name, mut names) = (log_name(number), Vec::new());
         // One in parts has names with numbers even if only the first is there.
-        let single = self.listed.binary_search(&name).is_ok();
-        match single {
+        let is_single = self.listed.binary_search(&name).is_ok();
+        match is_single {
             true => names.push(name),
-            false => part_names(&name, parts, names),
+            false => part_names(&name, parts, &mut names),
         }
-        single
+        LogSegment { number, names, is_single }
+    }
+
+    /// Allocates the buffers at their full size, once the store turns out not to be small.
+    fn preallocate(&mut self, target: &dyn Target) {
+        let is_large = self.manifest.data_memory().max(target.usage().used as u64) > SMALL_INSTANCE as u64;
+        if self.is_preallocated || !is_large || self.is_deferred || target.usage().limit < MIN_LIMIT_TO_PREALLOCATE {
+            return;
+        }
+        self.is_preallocated = true;
+        let parts = self.logs.iter().map(|log| log.names.len()).max().unwrap_or(0);
+        self.frames.source.preallocate(WINDOW, parts);
+        self.replayer.preallocate(frames::BUFFERED as usize);
     }
 
     /// Reads what it needs from a range of the wanted object, which is `None` if the object does not exist. `is_end`
@@ -213,9 +238,8 @@ impl Recovery {
         copy: &mut dyn FnMut(usize, &mut [u8]),
         target: &mut dyn Target,
     ) -> Result<(), Damaged> {
-        let Some((name, mut offset)) = self.wanted().map(|(name, offset)| (name.to_owned(), offset)) else {
-            return Ok(());
-        };
+        let Some((_, mut offset)) = self.wanted() else { return Ok(()) };
+        let part = self.frames.source.part_id();
         let Some(range) = range else { return self.feed_window(None, true, &mut |_| {}, target) };
         loop {
             let length = range.end.saturating_sub(offset).min(WINDOW as u64);
@@ -223,7 +247,7 @@ impl Recovery {
                 ((offset.min(range.end) - range.start) as usize, is_end && offset + length >= range.end);
             self.feed_window(Some(length as usize), ends_object, &mut |window| copy(from, window), target)?;
             match self.wanted() {
-                Some((next, at)) if next == name && range.contains(&at) => offset = at,
+                Some((_, at)) if self.frames.source.part_id() == part && range.contains(&at) => offset = at,
                 _ => return Ok(()),
             }
         }
@@ -236,6 +260,7 @@ impl Recovery {
         copy: &mut dyn FnMut(&mut [u8]),
         target: &mut dyn Target,
     ) -> Result<(), Damaged> {
+        self.preallocate(target);
         let knew_length = self.frames.source.length.is_some();
         while !self.frames.source.push(length, is_end, copy) {
             if !matches!(self.evictor.make_room(target, 3 * WINDOW, 0), Ok(true)) {
@@ -267,12 +292,22 @@ impl Recovery {
         Ok(())
     }
 
+    /// The name of the object that is being read, for errors.
+    fn name(&self) -> String {
+        match &self.stage {
+            Stage::Chunk(chunk) => chunk.name(),
+            Stage::Patches => Patches::of(&self.manifest).name,
+            Stage::Log(number) => log_name(*number),
+            Stage::Manifest | Stage::Done => MANIFEST.into(),
+        }
+    }
+
     /// Processes the buffered frames of a chunk or a log segment. Returns true when the object needs no more input.
     fn read_frames(&mut self, target: &mut dyn Target) -> Result<bool, Damaged> {
-        let (name, kind) = match &self.stage {
-            Stage::Chunk(chunk) => (chunk.name(), Kind::Segment),
-            Stage::Patches => (Patches::of(&self.manifest).name, Kind::Patch),
-            Stage::Log(number) => (log_name(*number), Kind::Log),
+        let kind = match self.stage {
+            Stage::Chunk(_) => Kind::Segment,
+            Stage::Patches => Kind::Patch,
+            Stage::Log(_) => Kind::Log,
             _ => return Ok(true),
         };
         let mut frames = std::mem::take(&mut self.frames);
@@ -283,25 +318,25 @@ impl Recovery {
             }
             match frames.next(kind) {
                 Event::NeedsInput => break false,
-                Event::Newer(frame) => return Err(newer(name, frame.start, frame.version)),
-                Event::Body(body) => self.read_body(&name, kind, &body, target)?,
+                Event::Newer(frame) => return Err(newer(self.name(), frame.start, frame.version)),
+                Event::Body(body) => self.read_body(kind, &body, target)?,
                 Event::End => {
                     if !self.keys.reset() {
-                        self.damage(name, frames.source.position(), "its last value is incomplete")?;
+                        self.damage(self.name(), frames.source.position(), "its last value is incomplete")?;
                     }
                     break true;
                 }
                 Event::Corrupt { offset, .. } if kind != Kind::Log => {
                     self.keys.skip();
-                    self.damage(name.clone(), offset, "segment checksum mismatch")?;
+                    self.damage(self.name(), offset, "segment checksum mismatch")?;
                 }
                 // A crash cuts off the end of a log, so intact frames after the damage point to another cause. Objects
                 // that are written whole are never cut.
                 Event::Corrupt { offset, has_more } if has_more || !self.may_tear => {
-                    self.end_log(name.clone(), offset, "frame checksum mismatch")?;
+                    self.end_log(self.name(), offset, "frame checksum mismatch")?;
                 }
                 Event::Corrupt { offset, .. } => {
-                    self.torn = Some((name.clone(), offset, frames.source.position() - offset));
+                    self.torn = Some((self.name(), offset, frames.source.position() - offset));
                 }
             }
         };
@@ -309,20 +344,20 @@ impl Recovery {
         Ok(is_read)
     }
 
-    fn read_body(&mut self, name: &str, kind: Kind, body: &Body, target: &mut dyn Target) -> Result<(), Damaged> {
+    fn read_body(&mut self, kind: Kind, body: &Body, target: &mut dyn Target) -> Result<(), Damaged> {
         let result = match kind {
-            Kind::Log => self.read_log(name, body, target)?,
+            Kind::Log => self.read_log(body, target)?,
             Kind::Patch => self.replayer.replay_patch(body, target, &mut self.evictor),
             _ => self.keys.load(body, target, &mut self.evictor),
         };
         match result {
             Ok(()) => Ok(()),
-            Err(Failure::Lacks(family)) => Err(lacking(name.into(), body.frame.start, family)),
+            Err(Failure::Lacks(family)) => Err(lacking(self.name(), body.frame.start, family)),
             Err(Failure::Databases) => Err(too_few_databases(target)),
-            Err(Failure::Corrupt(what)) if kind == Kind::Log => self.end_log(name.into(), body.frame.start, what),
+            Err(Failure::Corrupt(what)) if kind == Kind::Log => self.end_log(self.name(), body.frame.start, what),
             Err(Failure::Corrupt(what)) => {
                 self.keys.skip();
-                self.damage(name.into(), body.frame.start, what)
+                self.damage(self.name(), body.frame.start, what)
             }
             Err(Failure::NoMemory(needed)) => {
                 self.run_out_of_memory(needed, target);
@@ -420,16 +455,17 @@ impl Recovery {
         Ok(true)
     }
 
-    /// Numbers of the log's segments that are listed, with their parts.
+    /// Lists the log's segments from a number on.
     fn find_logs(&mut self, from: u64) {
+        let mut found: Vec<(u64, u32)> = Vec::new();
         for (number, _) in self.listed.iter().filter_map(|name| log_number(name)) {
-            match self.logs.last_mut() {
+            match found.last_mut() {
                 Some(last) if last.0 == number => last.1 += 1,
-                _ if number >= from => self.logs.push((number, 1)),
+                _ if number >= from => found.push((number, 1)),
                 _ => {}
             }
         }
-        self.logs.reverse();
+        self.logs = found.into_iter().rev().map(|(number, parts)| self.log_segment(number, parts)).collect();
     }
 
     /// Moves on to the next object.
@@ -442,6 +478,7 @@ impl Recovery {
             self.stage = Stage::Chunk(chunk);
             return Ok(());
         }
+        self.keys.free_buffers();
         let has_replayed = target.early_reads().is_some_and(|early| early.is_serving());
         if !has_replayed && !matches!(self.stage, Stage::Patches | Stage::Log(_)) {
             // Only what the log changes from here on differs from the snapshot.
@@ -458,11 +495,10 @@ impl Recovery {
         // The manifest's summaries already include the patches.
         target.space().take_measured();
         if let Some(log) = self.logs.pop().filter(|_| !self.ended) {
-            let single = self.log_names(log, &mut names);
-            self.frames.open(names);
+            self.frames.open(log.names);
             // What is written as one object stands whole or not at all.
-            self.may_tear = self.store.appends || !single;
-            self.stage = Stage::Log(log.0);
+            self.may_tear = self.store.appends || !log.is_single;
+            self.stage = Stage::Log(log.number);
             return Ok(());
         }
         self.stage = Stage::Done;
@@ -517,7 +553,7 @@ impl Recovery {
     }
 
     /// Takes a piece of a log frame. The outer error is for a gap in the log.
-    fn read_log(&mut self, name: &str, body: &Body, target: &mut dyn Target) -> Result<Result<(), Failure>, Damaged> {
+    fn read_log(&mut self, body: &Body, target: &mut dyn Target) -> Result<Result<(), Failure>, Damaged> {
         let (mut bytes, frame) = (body.bytes, body.frame);
         if body.is_first {
             let Some(header) = Header::take(&mut bytes, frame.version) else {
@@ -530,7 +566,7 @@ impl Recovery {
                 return Ok(Ok(()));
             }
             if is_current && header.first > self.sequence + 1 {
-                let (object, offset, _) = self.torn.take().unwrap_or((name.into(), frame.start, 0));
+                let (object, offset, _) = self.torn.take().unwrap_or((self.name(), frame.start, 0));
                 let what = format!("log records {} to {} are missing", self.sequence + 1, header.first - 1);
                 return self.end_log(object, offset, what).map(Ok);
             }

@@ -9,12 +9,16 @@ use crate::persist::Note;
 use crate::rdb::Input;
 use crate::resp::{Args, Span};
 
+/// The list of arguments has room for this many. A longer one is freed after its effect.
+const USUAL_ARGUMENTS: usize = 2048;
+
 #[derive(Default)]
 pub(super) struct Replayer {
     /// The number of effects read from the current frame.
     pub count: u64,
     input: Input,
     spans: Vec<Span>,
+    long_spans: Vec<Span>,
     /// The time of the current unit, in milliseconds since 1970.
     time: i64,
     is_inside_unit: bool,
@@ -30,12 +34,18 @@ pub(super) struct Replayer {
 enum Item {
     /// A unit starts, this many milliseconds after the previous one.
     Unit(i64),
-    /// An effect in this database. Its arguments are in `Replayer::spans`.
+    /// An effect in this database. Its arguments are in `Replayer::spans`, or in `Replayer::long_spans`.
     Effect(usize),
     UnitEnd,
 }
 
 impl Replayer {
+    /// Allocates its buffers now, for pieces of up to `piece` bytes.
+    pub(super) fn preallocate(&mut self, piece: usize) {
+        self.input.preallocate(piece);
+        self.spans.reserve_exact(USUAL_ARGUMENTS);
+    }
+
     pub(super) fn begin_frame(&mut self, kind: Kind) {
         self.is_patch = kind == Kind::Patch;
         (self.count, self.time, self.is_inside_unit, self.skipped) = (0, 0, false, None);
@@ -124,7 +134,9 @@ impl Replayer {
                 }
                 Item::UnitEnd => self.is_inside_unit = false,
                 Item::Effect(db) => {
-                    let (args, is_incomplete) = (Args::new(bytes, &self.spans), self.skipped.take().is_some());
+                    let long_spans = std::mem::take(&mut self.long_spans);
+                    let spans = if long_spans.is_empty() { &self.spans } else { &long_spans };
+                    let (args, is_incomplete) = (Args::new(bytes, spans), self.skipped.take().is_some());
                     evictor.replay(target, (self.time, db, args), is_incomplete)?;
                     self.count += !Note::is_note(args) as u64;
                 }
@@ -144,7 +156,9 @@ impl Replayer {
             return Ok(Item::UnitEnd);
         }
         let db: u32 = frame::take(rest).ok_or(None)?;
-        self.spans.clear();
+        self.long_spans.clear();
+        let spans = if count as usize > USUAL_ARGUMENTS { &mut self.long_spans } else { &mut self.spans };
+        spans.clear();
         for _ in 0..count {
             let prefix = total - rest.len();
             let len: u32 = frame::take(rest).ok_or(None)?;
@@ -154,8 +168,7 @@ impl Replayer {
                 return Err(None);
             };
             *rest = after;
-            push_sparing(&mut self.spans, Span { start: start as u32, len })
-                .ok_or(Some(2 * size_of_val(&self.spans[..])))?;
+            push_sparing(spans, Span { start: start as u32, len }).ok_or(Some(2 * size_of_val(&spans[..])))?;
         }
         Ok(Item::Effect(db as usize))
     }

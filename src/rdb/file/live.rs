@@ -6,6 +6,10 @@ use super::ops;
 use super::write::{FileWriter, KeyHeaders};
 use crate::keyspace::{Entry, Keyspace, ReadCursor, SEGMENTS};
 use crate::memory::{has_piece, room_for};
+use std::rc::Rc;
+
+/// A longer name is written in parts of this size, without compression.
+const NAME_PART: usize = UNIT / 4;
 
 /// Why a file cannot be continued.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,7 +34,9 @@ pub struct LiveWriter {
     queue: Vec<Vec<u8>>,
     db: usize,
     /// The key whose value is incomplete in the file.
-    current: Option<(Vec<u8>, ReadCursor)>,
+    current: Option<(Rc<Vec<u8>>, ReadCursor)>,
+    /// The bytes at the end of its name that have yet to be written.
+    name_left: usize,
 }
 
 fn is_live(space: &Keyspace, entry: &Entry) -> bool {
@@ -47,16 +53,25 @@ impl LiveWriter {
         // Without memory to grow a piece, it ends after one key or one short part of a value.
         let (limit, full_at) = if has_piece(5 * UNIT) { (limit, limit) } else { (limit.min(UNIT / 4), 1) };
         while !self.is_complete && self.writer.bytes().len() < full_at {
-            if let Some((key, cursor)) = self.current.take() {
-                self.continue_value(space, key, cursor, limit)?;
+            let ends_long_name =
+                self.name_left == 0 && self.current.as_ref().is_some_and(|(key, _)| key.len() > NAME_PART);
+            let result = if let Some((key, cursor)) = self.current.take() {
+                self.continue_value(space, key, cursor, limit)
             } else if let Some(key) = self.queue.pop() {
-                self.begin_value(space, key)?;
+                self.begin_value(space, key)
             } else if self.walk.0 < space.databases() {
-                self.walk_on(space, full_at).ok_or(ExportError::NoMemory)?;
+                self.walk_on(space, full_at).ok_or(ExportError::NoMemory)
             } else {
                 self.writer.byte(ops::EOF);
                 (self.is_complete, is_last) = (true, true);
+                Ok(())
+            };
+            // The caller makes room between pieces, also for the next long name. A step without memory is repeated then.
+            let needs_room = result == Err(ExportError::NoMemory) || result.is_ok() && ends_long_name;
+            if needs_room && !self.writer.bytes().is_empty() {
+                break;
             }
+            result?;
         }
         self.sum = crc64(self.sum, self.writer.bytes());
         if is_last {
@@ -77,10 +92,14 @@ impl LiveWriter {
     fn walk_on(&mut self, space: &Keyspace, limit: usize) -> Option<()> {
         let (db, segment, from) = self.walk;
         let (entries, next) = space.entries_from(db, segment, from);
-        let mut queue = Vec::new();
+        let (mut queue, start, keys) = (Vec::new(), self.writer.bytes().len(), self.keys.clone());
         for entry in entries.into_iter().filter(|entry| is_live(space, entry)) {
-            if self.writer.bytes().len() >= limit || !self.write_small(space, db, entry)? {
-                let mut key = room_for(entry.key().len())?;
+            if self.writer.bytes().len() >= limit || self.write_small(space, db, entry) != Some(true) {
+                let Some(mut key) = room_for(entry.key().len()) else {
+                    self.writer.buffer().truncate(start);
+                    self.keys = keys;
+                    return None;
+                };
                 key.extend_from_slice(entry.key());
                 queue.push(key);
             }
@@ -94,9 +113,9 @@ impl LiveWriter {
         Some(())
     }
 
-    /// Writes a key unless its value is large. Returns whether it did, or `None` if there is no memory.
+    /// Writes a key unless its name or its value is large. Returns whether it did, or `None` if there is no memory.
     fn write_small(&mut self, space: &Keyspace, db: usize, entry: &Entry) -> Option<bool> {
-        if estimated_size(entry) > UNIT / 2 {
+        if entry.key().len() > NAME_PART || estimated_size(entry) > UNIT / 2 {
             return Some(false);
         }
         self.reserve(entry)?;
@@ -114,7 +133,7 @@ impl LiveWriter {
 
     /// Reserves ahead, so that a piece of many small keys is not moved for each of them.
     fn reserve(&mut self, entry: &Entry) -> Option<()> {
-        let (out, needed) = (self.writer.buffer(), entry.key().len() + UNIT / 2);
+        let (out, needed) = (self.writer.buffer(), entry.key().len().min(NAME_PART) + UNIT / 2);
         let has_room = out.capacity() - out.len() >= needed + 2 * UNIT;
         (has_room || reserve_piece(out, needed + 2 * UNIT).or_else(|| reserve_piece(out, needed)).is_some())
             .then_some(())
@@ -122,10 +141,21 @@ impl LiveWriter {
 
     fn begin_value(&mut self, space: &mut Keyspace, key: Vec<u8>) -> Result<(), ExportError> {
         let Some(entry) = space.find(self.db, &key).filter(|entry| is_live(space, entry)) else { return Ok(()) };
-        if !self.write_small(space, self.db, entry).ok_or(ExportError::NoMemory)? {
-            self.reserve(entry).ok_or(ExportError::NoMemory)?;
-            self.keys.write(&mut self.writer, space, self.db, entry);
-            self.current = space.begin_reading(self.db, &key, part_encoder()).map(|cursor| (key, cursor));
+        let written = self.write_small(space, self.db, entry);
+        let Some(is_written) = written.filter(|&is_written| is_written || self.reserve(entry).is_some()) else {
+            self.queue.push(key);
+            return Err(ExportError::NoMemory);
+        };
+        if !is_written {
+            self.keys.write_before_name(&mut self.writer, space, self.db, entry);
+            if key.len() > NAME_PART {
+                self.writer.length(key.len() as u64);
+                self.name_left = key.len();
+            } else {
+                self.writer.string(&key);
+            }
+            let key = Rc::new(key);
+            self.current = space.begin_reading(self.db, key.clone(), part_encoder()).map(|cursor| (key, cursor));
         }
         Ok(())
     }
@@ -133,13 +163,23 @@ impl LiveWriter {
     fn continue_value(
         &mut self,
         space: &mut Keyspace,
-        key: Vec<u8>,
+        key: Rc<Vec<u8>>,
         cursor: ReadCursor,
         limit: usize,
     ) -> Result<(), ExportError> {
+        if self.name_left > 0 {
+            let part = &key[key.len() - self.name_left..][..self.name_left.min(NAME_PART)];
+            self.current = Some((key.clone(), cursor));
+            reserve_piece(self.writer.buffer(), part.len()).ok_or(ExportError::NoMemory)?;
+            self.writer.raw(part);
+            self.name_left -= part.len();
+            return Ok(());
+        }
         let limit = (limit - self.writer.bytes().len()).min(UNIT);
-        let read = space.read_part((self.db, &key), cursor, limit).map_err(|_| ExportError::Changed)?;
-        let Some((part, next)) = read else {
+        let has_room =
+            self.writer.bytes().is_empty() || reserve_piece(self.writer.buffer(), limit.max(UNIT / 2)).is_some();
+        let read = has_room.then(|| space.read_part((self.db, &key), cursor, limit)).transpose();
+        let Some((part, next)) = read.map_err(|_| ExportError::Changed)?.flatten() else {
             self.current = Some((key, cursor));
             return Err(ExportError::NoMemory);
         };
@@ -147,7 +187,6 @@ impl LiveWriter {
         if self.writer.bytes().is_empty() {
             *self.writer.buffer() = part.bytes;
         } else {
-            reserve_piece(self.writer.buffer(), part.bytes.len()).ok_or(ExportError::NoMemory)?;
             self.writer.raw(&part.bytes);
         }
         Ok(())

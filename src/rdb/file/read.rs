@@ -1,11 +1,11 @@
 //! Reading files into a keyspace.
 
 use super::super::skip::{metadata_class, Skipper};
-use super::super::{crc64, dump, read::module_name, seal, types, Damage, Decoder, Input, Kind, Reader};
+use super::super::{crc64, dump, read::module_name, seal, types, Damage, Decoder, Input, Kind, Name, Reader};
 use super::super::{FOOTER, NEWEST, UNIT, VALKEY};
 use super::{ops, MAGIC, VALKEY_MAGIC};
 use crate::bytes::number::I64_TEXT;
-use crate::keyspace::{Expiry, Keyspace, Value};
+use crate::keyspace::{Changes, Expiry, Keyspace, Value};
 use crate::memory::{has_piece, sparing};
 
 /// Bytes of the header.
@@ -84,7 +84,7 @@ pub struct FileReader {
     idle: Option<u64>,
     frequency: Option<u8>,
     /// The string that was read last, and whether it is the key of the value that is being read.
-    word: Vec<u8>,
+    word: Name,
     in_value: bool,
     key_offset: u64,
     /// Bytes passed to the parser, counting each retry of an incomplete value.
@@ -174,7 +174,7 @@ impl FileReader {
 
     /// Database and name of the key whose value is being read; `None` where it is something else.
     pub fn key(&self) -> Option<(usize, &[u8])> {
-        self.in_value.then_some((self.db, &self.word))
+        self.in_value.then_some((self.db, self.word.bytes()))
     }
 
     /// Bytes of the file that it holds.
@@ -187,9 +187,7 @@ impl FileReader {
     #[inline(never)]
     fn word(&mut self, reader: &mut Reader) -> Result<(), Damage> {
         let text = reader.element()?;
-        self.word.clear();
-        self.word.extend_from_slice(text.bytes(&mut [0; I64_TEXT]));
-        Ok(())
+        self.word.set(text.bytes(&mut [0; I64_TEXT]), reader)
     }
 
     /// One item; true when it was the end.
@@ -239,18 +237,18 @@ impl FileReader {
             ops::AUX => {
                 self.word(reader)?;
                 // Names of before and since 7.0.
-                let is_preamble = matches!(&self.word[..], b"aof-preamble" | b"aof-base");
-                let is_database = self.word == b"repl-stream-db";
+                let is_preamble = matches!(self.word.bytes(), b"aof-preamble" | b"aof-base");
+                let is_database = self.word.bytes() == b"repl-stream-db";
                 self.word(reader)?;
                 if is_database {
-                    let number = crate::bytes::number::parse_i64(&self.word);
+                    let number = crate::bytes::number::parse_i64(self.word.bytes());
                     self.report.stream_database = number.and_then(|db| usize::try_from(db).ok());
                 }
-                self.preamble |= is_preamble && self.word == b"1";
+                self.preamble |= is_preamble && self.word.bytes() == b"1";
             }
             ops::FUNCTION => {
                 self.word(reader)?;
-                self.libraries.push(self.word.as_slice().into());
+                self.libraries.push(self.word.bytes().into());
                 self.report.functions += 1;
             }
             ops::MODULE_AUX => self.skip_module_data(module_name(reader.length()?)),
@@ -273,8 +271,8 @@ impl FileReader {
             kind => {
                 self.key_offset = reader.offset();
                 self.word(reader)?;
-                // The key is copied again when it is stored.
-                reader.reserve(self.word.len())?;
+                let Changes { record_touched, record_effects, .. } = space.changes;
+                self.word.hold_place(1 + 2 * usize::from(record_touched) + 2 * usize::from(record_effects), reader)?;
                 (self.in_value, self.decoder) = (true, Some(Decoder::new(kind, reader)));
                 self.is_large = false;
                 self.payload.clear();
@@ -313,6 +311,7 @@ impl FileReader {
             value => Some(value?),
         };
         self.decoder = None;
+        self.word.free_place();
         if self.store(value, space) {
             Ok(())
         } else {
@@ -332,7 +331,7 @@ impl FileReader {
             self.report.empty += 1;
             return true;
         };
-        let (db, key) = (self.db, &self.word[..]);
+        let (db, key) = (self.db, self.word.bytes());
         // Replicas and earlier releases may not know the types of later versions, which most values do not need.
         let is_late = self.payload[0] > types::STREAM_LISTPACKS_3 && self.report.version > 12;
         let rewritten = (is_late && space.changes.record_effects && !self.is_large).then(|| dump(value.view()));

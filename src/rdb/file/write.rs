@@ -63,6 +63,11 @@ pub(super) struct KeyHeaders {
 
 impl KeyHeaders {
     pub(super) fn write(&mut self, writer: &mut Writer, space: &Keyspace, db: usize, entry: &Entry) {
+        self.write_before_name(writer, space, db, entry);
+        writer.string(entry.key());
+    }
+
+    pub(super) fn write_before_name(&mut self, writer: &mut Writer, space: &Keyspace, db: usize, entry: &Entry) {
         if self.selected.replace(db) != Some(db) {
             writer.byte(ops::SELECT);
             writer.length(db as u64);
@@ -87,7 +92,6 @@ impl KeyHeaders {
             _ => {}
         }
         writer.kind(entry.value());
-        writer.string(entry.key());
     }
 }
 

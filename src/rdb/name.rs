@@ -1,0 +1,67 @@
+//! Holds the name of a key while its value is being read.
+
+use super::read::{Read, Reader};
+use super::UNIT;
+use crate::memory::room_for;
+
+/// Copies of a name up to this length fit in the memory that the reader checks for anyway.
+const SHORT: usize = 4 << 10;
+
+/// A key's name. Storing the key cannot fail, so a long name also holds the memory for that.
+#[derive(Default)]
+pub struct Name {
+    short: Vec<u8>,
+    long: Vec<u8>,
+    place: Vec<u8>,
+}
+
+impl Name {
+    /// The name.
+    pub fn bytes(&self) -> &[u8] {
+        if self.long.is_empty() {
+            &self.short
+        } else {
+            &self.long
+        }
+    }
+
+    /// Replaces the name with a copy of `bytes`.
+    pub fn set(&mut self, bytes: &[u8], reader: &mut Reader) -> Read<()> {
+        self.clear();
+        if bytes.len() <= SHORT {
+            self.short.extend_from_slice(bytes);
+        } else {
+            self.long = allocate(bytes.len(), 0, reader)?;
+            self.long.extend_from_slice(bytes);
+        }
+        Ok(())
+    }
+
+    /// Holds the memory for the `copies` of the name that storing its key will make.
+    pub fn hold_place(&mut self, copies: usize, reader: &mut Reader) -> Read<()> {
+        let length = self.bytes().len();
+        if length <= SHORT {
+            return reader.reserve(length * (copies + 1));
+        }
+        // The key's table may grow first, and take some of the place.
+        let place = allocate(length.saturating_mul(copies).saturating_add(UNIT), length, reader);
+        self.place = place.inspect_err(|_| self.clear())?;
+        Ok(())
+    }
+
+    /// Frees the place. Call it just before the key is stored.
+    pub fn free_place(&mut self) {
+        self.place = Vec::new();
+    }
+
+    /// Forgets the name, and frees the memory of a long one.
+    pub fn clear(&mut self) {
+        self.short.clear();
+        (self.long, self.place) = (Vec::new(), Vec::new());
+    }
+}
+
+/// Allocates `bytes`. A retry also has to allocate `held` bytes again.
+fn allocate(bytes: usize, held: usize, reader: &mut Reader) -> Read<Vec<u8>> {
+    room_for(bytes).map_or_else(|| reader.out_of_memory(bytes.saturating_add(held)), Ok)
+}
