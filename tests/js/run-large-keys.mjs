@@ -453,3 +453,23 @@ test("a database that is too full for writes still accepts subscriptions and WAT
   assert.equal(db.call("WATCH", "key:1"), "OK");
   assert.equal(db.call("PUBLISH", "news", "hello"), 1);
 });
+
+test("large requests and replies of many clients do not empty the cache", (t) => {
+  const encode = (...words) => `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join("")}`;
+  const value = "v".repeat(3 * MB);
+  for (const request of [encode("GET", "large").repeat(6), encode("SET", "large", value)]) {
+    const db = open(t, "allkeys-lru", { memoryLimit: 32 * MB, maxmemory: 16 * MB });
+    fillStrings(db, 11_000);
+    db.set("large", value);
+    const count = db.dbsize();
+    // These clients never read their replies.
+    const sessions = Array.from({ length: 15 }, () => db.instance.connect({ write: () => false, close() {} }));
+    const bytes = Buffer.from(request);
+    for (let at = 0; at < bytes.length; at += 65_536)
+      for (const session of sessions) session.receive(bytes.subarray(at, at + 65_536));
+    assert.equal(db.set("small", "value"), "OK");
+    assert.ok(db.dbsize() > count / 2, `${db.dbsize()} of ${count} keys are left`);
+    for (const session of sessions) session.close();
+    assert.equal(db.set("large", value), "OK");
+  }
+});

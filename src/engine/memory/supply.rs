@@ -399,10 +399,19 @@ impl Engine {
         need.total().saturating_add(self.memory.pinned.len() + self.memory.input_in_use) > usage.limit / 10 * 7
     }
 
+    /// Whether a large need comes on top of the large requests and replies of other clients. Each of them may be
+    /// reasonable, but evicting for them all would empty the database.
+    fn is_crowded(&self, need: &Need, usage: Usage) -> bool {
+        let buffers = self.sessions.buffer_bytes();
+        need.total() > (usage.limit / 64).max(2 * RESERVE)
+            && need.total().saturating_add(buffers) > usage.limit / 8 * 5
+            && buffers - self.sessions.largest_buffer_bytes() > usage.limit / 16
+    }
+
     /// Whether a need would fit after all evictable keys are gone.
     fn could_provide(&mut self, need: &Need, eviction: Eviction) -> bool {
         let Some(usage) = self.memory.usage().filter(|_| !matches!(eviction, Eviction::None)) else { return false };
-        if self.memory.exceeds_maxmemory(need) {
+        if self.memory.exceeds_maxmemory(need) || self.is_crowded(need, usage) {
             return false;
         }
         let available = usage.free() + self.keyspace.tracker.held();
