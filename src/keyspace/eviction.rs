@@ -14,7 +14,7 @@ use super::database::{Database, Place, Segment};
 use super::entry::{Entry, NEVER};
 use super::{Evicted, EvictionLog, Keyspace, Ranked, SEGMENTS};
 use crate::bytes::{hash_bytes, Rng};
-use crate::memory::{collect_sparing, room_for};
+use crate::memory::room_for;
 use crate::structures::order::sort_indices;
 
 /// Most candidates that are remembered.
@@ -213,7 +213,8 @@ impl Keyspace {
                 next => (db, next),
             };
             let Some(victims) = self.best_quarter(db, segment, volatile_only, order) else {
-                // One after the other takes no room.
+                // One after the other takes no room. The next call finds that out without a walk to this segment.
+                self.eviction.next = (db, segment);
                 return count + (self.evict_one() > 0) as usize;
             };
             for hash in victims {
@@ -239,16 +240,17 @@ impl Keyspace {
     /// is no memory to rank them.
     fn best_quarter(&mut self, db: usize, segment: usize, volatile_only: bool, order: Order) -> Option<Vec<u64>> {
         let segment = &self.databases[db].segments[segment];
+        let (count, going) = (segment.weight(volatile_only), segment.weight(volatile_only).div_ceil(4));
+        let (mut scored, mut ranks, mut victims) = (room_for(count)?, room_for(count)?, room_for(going)?);
         segment.prefetch();
-        let count = segment.weight(volatile_only);
-        let (mut scored, mut ranks) = (room_for(count)?, collect_sparing(0..count)?);
+        ranks.extend(0..count);
         for entry in segment.entries.iter().filter(|entry| !volatile_only || entry.deadline() != NEVER) {
             let lot = if order == Order::Random { self.rng.next_u64() >> 1 } else { 0 };
             scored.push((score(&self.access, entry, order, self.now, lot), entry));
         }
-        let going = count.div_ceil(4);
         sort_indices(&mut ranks, 0..going, &mut |&a, &b| scored[b].0.cmp(&scored[a].0));
-        collect_sparing(ranks[..going].iter().map(|&at| hash_bytes(self.seed, scored[at].1.key())))
+        victims.extend(ranks[..going].iter().map(|&at| hash_bytes(self.seed, scored[at].1.key())));
+        Some(victims)
     }
 
     /// Offers some keys of a database to the pool, chosen by chance; how many were looked at for that.

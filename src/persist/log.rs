@@ -9,6 +9,12 @@ use crate::memory::{buffer_growth, grow_buffer};
 const HEAD: usize = 48;
 const MODEST: usize = 64 << 10;
 
+/// Notes wait for the end of their unit until they have this many bytes. A script can make any number of them.
+const MAX_WAITING_NOTES: usize = 4 << 10;
+
+/// A bound on the notes of one command, which has at most one for each segment.
+const MAX_NEW_NOTES: usize = 40 << 10;
+
 /// Effects that were not handed to a store yet, as they will stand in the log.
 #[derive(Default)]
 pub struct LogBuffer {
@@ -85,12 +91,25 @@ impl LogBuffer {
 
     /// Makes room for `bytes` more of effects, and for the head of their frame; false where memory has none.
     pub fn reserve(&mut self, bytes: usize) -> bool {
-        grow_buffer(&mut self.units, bytes.saturating_add(HEAD))
+        let more = self.with_overhead(bytes);
+        grow_buffer(&mut self.units, more)
     }
 
     /// The allocation that [`LogBuffer::reserve`] would make, or 0.
     pub fn growth(&self, bytes: usize) -> usize {
-        buffer_growth(&self.units, bytes.saturating_add(HEAD))
+        buffer_growth(&self.units, self.with_overhead(bytes))
+    }
+
+    /// The bytes that so many bytes of effects take with their frame's head and with the notes.
+    fn with_overhead(&self, bytes: usize) -> usize {
+        let notes = self.notes.as_ref().map_or(0, |notes| notes.len() + bytes.saturating_mul(2).min(MAX_NEW_NOTES));
+        bytes.saturating_add(HEAD + notes)
+    }
+
+    fn write_notes(&mut self) {
+        if let Some(notes) = &mut self.notes {
+            self.units.extend_from_slice(&std::mem::take(notes));
+        }
     }
 
     /// The memory of the buffer.
@@ -107,7 +126,14 @@ impl LogBuffer {
     /// `memory` is the number of bytes that the engine uses.
     pub(super) fn frame(&mut self, epoch: u64, memory: usize) -> Vec<u8> {
         let open = self.open.take().map(|open| {
-            let effects = self.units.split_off(open.effects);
+            // Only the shorter side is copied. The open unit of a script can take most of the memory.
+            let effects = if self.units.len() - open.effects > open.start.max(MODEST) {
+                let whole = self.units[..open.start].to_vec();
+                self.units.drain(..open.effects);
+                std::mem::replace(&mut self.units, whole)
+            } else {
+                self.units.split_off(open.effects)
+            };
             self.units.truncate(open.start);
             let seen = (self.last, self.count - open.before.1);
             (self.last, self.count) = open.before;
@@ -136,9 +162,16 @@ impl LogBuffer {
         }
         frame::seal(&mut out, start);
         self.count = 0;
-        if let Some((time, effects, seen)) = open {
+        if let Some((time, mut effects, seen)) = open {
             self.begin(self.last + 1, time);
-            self.units.extend_from_slice(&effects);
+            if effects.len() > MODEST {
+                effects.reserve_exact(self.units.len());
+                effects.extend_from_slice(&self.units);
+                effects.rotate_right(self.units.len());
+                self.units = effects;
+            } else {
+                self.units.extend_from_slice(&effects);
+            }
             (self.last, self.count) = seen;
         }
         out
@@ -162,13 +195,14 @@ impl EffectReader for LogBuffer {
         self.is_extended |= is_extended_effect(words.len(), |at| words.at(at));
         self.count += 1;
         self.last += 1;
+        if self.notes.as_ref().is_some_and(|notes| notes.len() > MAX_WAITING_NOTES) {
+            self.write_notes();
+        }
     }
 
     fn end(&mut self) {
         if let Some(open) = self.open.take() {
-            if let Some(notes) = &mut self.notes {
-                self.units.extend_from_slice(&std::mem::take(notes));
-            }
+            self.write_notes();
             self.units.push(0);
             self.time = open.time;
         }

@@ -42,3 +42,19 @@ fn a_unit_that_is_open_is_handed_over_when_it_is_whole() {
     assert_eq!(log.last(), 11);
     assert_eq!(read(&log.frame(1, 0)), (8, vec![(1500, "bcd".into()), (1400, "e".into())]));
 }
+
+#[test]
+fn a_long_open_unit_stays_in_its_buffer() {
+    let (mut log, long) = (LogBuffer::new(0), "k".repeat(2 * MODEST));
+    log.begin(1, 1000);
+    set(&mut log, "a");
+    log.end();
+    log.begin(2, 1500);
+    set(&mut log, &long);
+    let buffer = log.units.as_ptr();
+    assert_eq!(read(&log.frame(1, 0)), (1, vec![(1000, "a".into())]));
+    assert_eq!(log.units.as_ptr(), buffer);
+    set(&mut log, "b");
+    log.end();
+    assert_eq!(read(&log.frame(1, 0)), (2, vec![(1500, long + "b")]));
+}

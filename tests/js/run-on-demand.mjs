@@ -366,3 +366,17 @@ test("a database that has filled up since a checkpoint stored deletions as patch
   assert.equal(place.wake().keys("*").length, count);
   place.sleep();
 });
+
+test("a script with very many small writes runs until memory is full, and its writes are stored", async () => {
+  for (const megabytes of [8, 12, 20]) {
+    const place = new Place({ memoryLimit: megabytes * MB });
+    const db = place.wake();
+    await place.pass(2000);
+    const script = "for i = 1, 1e6 do redis.call('ZADD', 'board', i, 'player:' .. i) end";
+    await assert.rejects(db.portable().call("EVAL", script, 0), /OOM/);
+    const count = db.zcard("board");
+    assert.ok(count > 2000 * megabytes, `${count} members`);
+    assert.equal(place.wake().zcard("board"), count);
+    place.sleep();
+  }
+});
