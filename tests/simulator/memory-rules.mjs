@@ -45,7 +45,9 @@ export class MemoryRules {
   buffered = 0;
 
   /** `report` takes each Failure. The run goes on, because all sides still have the same data. */
-  constructor({ memoryLimit, maxmemory, policy }, report) {
+  constructor({ memoryLimit, maxmemory, policy, store }, report) {
+    // The log's record of an eviction takes back some of its memory, until the command ends.
+    this.deletionBytes = store === "none" ? 0 : 24;
     Object.assign(this, { memoryLimit, maxmemory, policy, report });
   }
 
@@ -100,7 +102,7 @@ export class MemoryRules {
     const added = 2 * counted.request + counted.result + BYTES_PER_ELEMENT * counted.elements;
     const allowed = Math.max(this.#overMaxmemory(used, added), this.#overLimit(used, counted));
     // The last victim can be much larger than the memory that was still missing.
-    const excess = total - sizes.reduce((a, b) => Math.max(a, b), 0);
+    const excess = total - sizes.reduce((a, b) => Math.max(a, b), 0) - this.deletionBytes * sizes.length;
     if (this.policy !== "noeviction" && allowed > 0 && excess <= 1.25 * allowed) return;
     const kind = isRefused
       ? "eviction for a refused request"
