@@ -15,6 +15,7 @@ import { Rest } from "../../http/rest.js";
 import { hideHostClient } from "../../http/session-control.js";
 import { refusedUpgrade } from "../../http/websocket.js";
 import { openSync } from "../../platform/workerd.js";
+import { watchEngine } from "../../server/lost.js";
 import { durableObject } from "../../storage/durable-object.js";
 import { attach, type Attached, type Remote } from "../attached-session.js";
 import { Member, type MemberCalls, type Membership, membershipOf } from "../cluster/member.js";
@@ -171,6 +172,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
     instance.onSchedule = (at) => this.#scheduleTick(at);
     // The next request starts a new object from the stored data.
     instance.onShutdown = () => ctx.abort("a client sent SHUTDOWN");
+    watchEngine(instance, (error) => ctx.abort(error.message));
     instance.arrange();
     if (membership) this.#join(membership);
     this.#sockets = new Sockets(ctx, instance);
