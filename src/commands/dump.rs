@@ -2,10 +2,10 @@
 //! keys move between Cachelet and a server either way.
 
 use super::{int, Context, DataHandler, Handled, Options, Outcome, Room, Size};
-use crate::keyspace::Class;
-use crate::memory::{grow_buffer, note_progress, Need};
+use crate::keyspace::{Class, ValueRef};
+use crate::memory::{grow_buffer, note_progress, note_shortage, Need, RESERVE, UNCHECKED};
 use crate::rdb;
-use crate::resp::{Args, Fault};
+use crate::resp::{is_lost, lost, Args, Fault};
 
 crate::commands! {
     /// The commands that turn values into bytes and back.
@@ -44,9 +44,16 @@ crate::commands! {
 fn dump(ctx: &mut Context, args: Args) -> Handled {
     match ctx.keys.read(args.at(1)) {
         Some(value) => {
-            let mark = ctx.reply.defer();
+            let is_long = matches!(value, ValueRef::Str(text) if text.len() > UNCHECKED) || value.is_large();
+            let (mark, lacks_table) = (ctx.reply.defer(), is_long && !rdb::can_compress());
             rdb::dump_in_pieces(value, &mut |piece| ctx.reply.raw(piece)).ok_or(Fault::NO_MEMORY)?;
             ctx.reply.fill_bulk(mark);
+            if is_lost() && lacks_table {
+                // Memory for the compressor may be all that it takes for the reply to fit.
+                lost();
+                note_shortage(Need::default().piece(3 * RESERVE).clone(), 0);
+                return Err(Fault::NO_MEMORY);
+            }
         }
         None => ctx.reply.null(),
     }

@@ -125,6 +125,11 @@ pub fn compressor_bytes() -> usize {
     }
 }
 
+/// Allocates the table of DUMP's compressor. Returns false if there is no memory for it.
+pub fn can_compress() -> bool {
+    DUMPS.with_borrow_mut(|writer| writer.compressor.allocate_table())
+}
+
 /// Lets compaction move the table of DUMP's compressor.
 pub fn relocate_compressor(mover: &mut crate::memory::Mover) {
     DUMPS.with_borrow_mut(|writer| crate::memory::Relocate::relocate(writer, mover));

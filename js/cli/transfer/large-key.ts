@@ -92,6 +92,10 @@ export async function sendLargeKey(
   } catch (error) {
     if (!(error instanceof ReplyError)) throw error;
     await target.run(item.db, [["UNLINK", name]]);
+    if (options.deletesFirst && error.code === "OOM")
+      return new ReplyError(
+        `${error.message} Any previous value was deleted to make room. Raise the limit, or import with --storage`,
+      );
     return error;
   }
 }

@@ -244,8 +244,13 @@ impl Engine {
             self.persist.push_frame();
         }
         let all = self.supply().with_buffers(&need);
-        self.with_owners(|memory, owners| memory.compact_for(&all, owners, Effort::MergeHoles));
+        self.compact_for(&all);
         self.supply().grow_buffers(need.effect_bytes);
+    }
+
+    /// Compacts the heap for a need that does not fit. It changes no data, so it can run while effects are passed on.
+    pub(in crate::engine) fn compact_for(&mut self, need: &Need) {
+        self.with_owners(|memory, owners| memory.compact_for(need, owners, Effort::MergeHoles));
     }
 
     /// Makes room in a long output for a short reply, so that the outcome of the next command is not lost.

@@ -7,7 +7,7 @@ use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome};
 use crate::engine::session::{Follower, FollowerStage as Stage};
 use crate::engine::{Call, Config, Engine, SessionId, Sessions};
-use crate::memory::leaving;
+use crate::memory::{leaving, Need, RESERVE};
 use crate::resp::{Fault, Reply};
 
 /// Milliseconds between two checks for replicas that have timed out.
@@ -310,6 +310,15 @@ impl Engine {
 
     #[inline(never)]
     fn send_written(&mut self) {
+        // Each replica gets a copy, which needs contiguous memory. Without one it would have to synchronize again.
+        let whole = self.replication.writer.as_ref().map_or(0, |writer| writer.whole_len());
+        if whole > RESERVE {
+            let mut need = Need::default();
+            for session in self.replication.followers.iter().filter_map(|&id| self.sessions.get(id)) {
+                need.piece(whole + session.out.len() + RESERVE / 2);
+            }
+            self.compact_for(&need);
+        }
         let Some(mut writer) = self.replication.writer.take() else { return };
         writer.take_whole(|bytes| self.pass_on(bytes));
         self.replication.writer = Some(writer);
@@ -325,7 +334,12 @@ impl Engine {
             let is_online = follower.stage == Stage::Online;
             let buffer = if is_online { &mut session.out } else { &mut follower.waiting };
             let fits = buffer.capacity() - buffer.len() >= bytes.len();
-            if !fits && leaving(buffer.len() + bytes.len(), || buffer.try_reserve(bytes.len()).ok()).is_none() {
+            if !fits
+                && leaving(buffer.len() + bytes.len(), || {
+                    buffer.try_reserve(bytes.len()).or_else(|_| buffer.try_reserve_exact(bytes.len())).ok()
+                })
+                .is_none()
+            {
                 self.config.notice("Disconnecting a replica: out of memory for its output buffer");
                 self.replication.lost_snapshots = self.replication.lost_snapshots.saturating_add(!is_online as u8);
                 self.kill(id);

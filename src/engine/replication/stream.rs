@@ -75,9 +75,14 @@ impl StreamWriter {
         }
     }
 
+    /// Bytes of the units that are complete.
+    pub(super) fn whole_len(&self) -> usize {
+        self.open.map_or(self.bytes.len(), |(start, _)| start)
+    }
+
     /// Hands all whole units to `take`.
     pub(super) fn take_whole(&mut self, take: impl FnOnce(&[u8])) {
-        let end = self.open.map_or(self.bytes.len(), |(start, _)| start);
+        let end = self.whole_len();
         if end == 0 {
             return;
         }
