@@ -102,7 +102,7 @@ impl EffectStream {
     }
 
     /// Ends the unit here for all who read. What still follows in it is another one.
-    fn cut_unit(&mut self, persist: &mut Persistence, replication: &mut Replication) {
+    pub(super) fn cut_unit(&mut self, persist: &mut Persistence, replication: &mut Replication) {
         let told = std::mem::take(&mut self.told);
         if told != 0 {
             readers(&mut persist.log, &mut self.host, replication)

@@ -380,3 +380,14 @@ test("a script with very many small writes runs until memory is full, and its wr
     place.sleep();
   }
 });
+
+test("a script that evicts until its log cannot grow fails with OOM, and its writes are stored", async () => {
+  const place = new Place({ memoryLimit: 16 * MB, config: { maxmemory: "8mb", "maxmemory-policy": "allkeys-lru" } });
+  const db = place.wake();
+  await place.pass(2000);
+  await assert.rejects(db.portable().call("EVAL", "for i = 1, 1e6 do redis.call('SET', 'k' .. i, i) end", 0), /OOM/);
+  const count = db.dbsize();
+  assert.ok(count > 50_000, `${count} keys`);
+  assert.equal(place.wake().dbsize(), count);
+  place.sleep();
+});

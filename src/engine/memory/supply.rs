@@ -245,7 +245,28 @@ impl Engine {
         }
         let all = self.supply().with_buffers(&need);
         self.compact_for(&all);
-        self.supply().grow_buffers(need.effect_bytes);
+        if !self.supply().grow_buffers(need.effect_bytes) && self.effects.is_in_unit() {
+            // The buffers of a long script cannot grow any more. The rest of it goes to new ones, as another unit.
+            self.effects.cut_unit(&mut self.persist, &mut self.replication);
+            self.persist.push_frame();
+            self.feed_followers();
+            self.supply().grow_buffers(need.effect_bytes);
+        }
+    }
+
+    /// Whether the deletions of another batch of evicted keys can be recorded. The effects of a script or a transaction
+    /// stay in one buffer until it ends, and a large buffer may have no room to grow.
+    fn can_record_evictions(&mut self) -> bool {
+        let mut need = Need::default();
+        need.effect_bytes = UNCHECKED;
+        if !self.effects.is_in_unit() {
+            return true;
+        }
+        let all = self.supply().with_buffers(&need);
+        all.total() <= 2 * RESERVE || self.supply().grow_buffers(UNCHECKED) || {
+            self.compact_for(&all);
+            self.supply().grow_buffers(UNCHECKED)
+        }
     }
 
     /// Compacts the heap for a need that does not fit. It changes no data, so it can run while effects are passed on.
@@ -409,7 +430,7 @@ impl Engine {
     fn is_crowded(&self, need: &Need, usage: Usage) -> bool {
         let buffers = self.sessions.buffer_bytes();
         need.total() > (usage.limit / 64).max(2 * RESERVE)
-            && need.total().saturating_add(buffers) > usage.limit / 8 * 5
+            && need.total().saturating_add(buffers) > usage.limit / 2
             && buffers - self.sessions.largest_buffer_bytes() > usage.limit / 16
     }
 
@@ -474,7 +495,7 @@ impl Engine {
                     self.keyspace.free_some(GARBAGE);
                     true
                 }
-                false if !evicts => false,
+                false if !evicts || !self.can_record_evictions() => false,
                 // A snapshot would copy the keys that are evicted.
                 false if self.keyspace.give_up_cuts() => true,
                 // Bulk eviction ranks the keys within each segment, which means nothing if a segment has only a few.
