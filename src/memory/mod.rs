@@ -181,6 +181,10 @@ pub fn grow_buffer(buffer: &mut Vec<u8>, more: usize) -> bool {
 
 /// Room for `count` items, if it can be had without the reserve.
 pub fn room_for<T>(count: usize) -> Option<Vec<T>> {
+    #[cfg(test)]
+    if count > tests::MOST.get() {
+        return None;
+    }
     let mut room = Vec::new();
     sparing(|| room.try_reserve_exact(count)).ok()?;
     Some(room)
