@@ -103,8 +103,7 @@ fn dump_part(engine: &mut Engine, mut call: Call) -> Handled {
             call.reply().null();
             return Ok(Outcome::Done);
         }
-        let mut name = crate::memory::room_for(key.len()).ok_or(Fault::NO_MEMORY)?;
-        name.extend_from_slice(key);
+        let name = crate::memory::copy_sparing(key).ok_or(Fault::NO_MEMORY)?;
         cursor = engine.keyspace.begin_reading(db, name.into(), part_encoder()).ok_or(Fault::NoSuchKey)?;
     }
     let part = engine.keyspace.read_part((db, key), cursor, limit).map_err(fault_of)?;

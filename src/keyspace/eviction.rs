@@ -240,7 +240,8 @@ impl Keyspace {
     /// is no memory to rank them.
     fn best_quarter(&mut self, db: usize, segment: usize, volatile_only: bool, order: Order) -> Option<Vec<u64>> {
         let segment = &self.databases[db].segments[segment];
-        let (count, going) = (segment.weight(volatile_only), segment.weight(volatile_only).div_ceil(4));
+        let count = segment.weight(volatile_only);
+        let going = count.div_ceil(4);
         let (mut scored, mut ranks, mut victims) = (room_for(count)?, room_for(count)?, room_for(going)?);
         segment.prefetch();
         ranks.extend(0..count);

@@ -7,7 +7,7 @@
 use super::database::place;
 use super::{position_of, Entry, Keyspace, ValueRef, SEGMENTS};
 use crate::bytes::hash_bytes;
-use crate::memory::{largest_element, promised, room_for};
+use crate::memory::{copy_sparing, largest_element, promised, room_for};
 use crate::structures::dict::CURSOR_BITS;
 use std::collections::VecDeque;
 use std::rc::Rc;
@@ -214,8 +214,7 @@ impl Keyspace {
             parts.try_reserve(1).ok()?;
             let part = encoder(value, SAVED_PART)?;
             // The encoder's buffer is several times as large as its contents.
-            let mut bytes = room_for(part.bytes.len())?;
-            bytes.extend_from_slice(&part.bytes);
+            let bytes = copy_sparing(&part.bytes)?;
             parts.push_back(Part { bytes, ..part });
         }
         Some(parts)

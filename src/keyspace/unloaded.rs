@@ -51,10 +51,14 @@ fn earliest(a: Option<i64>, b: Option<i64>) -> Option<i64> {
 }
 
 impl Change {
-    /// Adds a later change to the same segment.
-    pub fn add(&mut self, later: &Change) {
-        self.counts.iter_mut().zip(later.counts).for_each(|(count, more)| *count = count.saturating_add(more));
-        self.next_expiry = earliest(self.next_expiry, later.next_expiry);
+    /// Adds it to a list that has one entry for each segment, in order of position.
+    pub fn add_to(&self, changes: &mut Vec<Change>) {
+        let index = changes.partition_point(|change| change.position < self.position);
+        let Some(sum) = changes.get_mut(index).filter(|sum| sum.position == self.position) else {
+            return changes.insert(index, *self);
+        };
+        sum.counts.iter_mut().zip(self.counts).for_each(|(count, more)| *count = count.saturating_add(more));
+        sum.next_expiry = earliest(sum.next_expiry, self.next_expiry);
     }
 }
 
@@ -178,14 +182,8 @@ impl Keyspace {
         let next = next.map(|key| (key.0, key.1, meter.measure(&self.databases, key, false)));
         meter.open = next;
         let Some(((position, _, before), after)) = open.zip(after) else { return };
-        let position = position as u32;
-        let index = meter.changes.partition_point(|change| change.position < position);
-        if meter.changes.get(index).is_none_or(|change| change.position != position) {
-            meter.changes.insert(index, Change { position, ..Change::default() });
-        }
-        let change = &mut meter.changes[index];
-        (0..3).for_each(|at| change.counts[at] += after.counts()[at] - before.counts()[at]);
-        change.next_expiry = earliest(change.next_expiry, after.next_expiry);
+        let counts = std::array::from_fn(|at| after.counts()[at] - before.counts()[at]);
+        Change { position: position as u32, counts, next_expiry: after.next_expiry }.add_to(&mut meter.changes);
     }
 
     /// Returns an entry for each segment that was opened for writing since the last call.

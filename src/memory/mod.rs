@@ -203,13 +203,11 @@ pub fn push_sparing<T>(items: &mut Vec<T>, item: T) -> Option<()> {
     Some(())
 }
 
-/// All items, if there is room for them without the reserve.
-pub fn collect_sparing<T>(items: impl Iterator<Item = T>) -> Option<Vec<T>> {
-    let mut all = Vec::new();
-    for item in items {
-        push_sparing(&mut all, item)?;
-    }
-    Some(all)
+/// A copy of some bytes, if there is room for it without the reserve.
+pub fn copy_sparing(bytes: &[u8]) -> Option<Vec<u8>> {
+    let mut copy = room_for(bytes.len())?;
+    copy.extend_from_slice(bytes);
+    Some(copy)
 }
 
 /// What is next to nothing, in bytes.

@@ -2,7 +2,7 @@
 
 use super::decode::EVIDENCE;
 use super::UNIT;
-use crate::memory::{room_for, sparing};
+use crate::memory::{copy_sparing, room_for, sparing};
 
 /// The incomplete element at the end of the previous piece, followed by the pieces since.
 #[derive(Default)]
@@ -12,8 +12,7 @@ pub struct Input {
     wanted: usize,
     /// The preallocated buffer, while a larger one is in use.
     spare: Vec<u8>,
-    /// The capacity of the preallocated buffer, or 0.
-    preallocated: usize,
+    is_preallocated: bool,
 }
 
 impl Input {
@@ -21,7 +20,7 @@ impl Input {
     pub fn preallocate(&mut self, piece: usize) {
         let more = (piece + UNIT).saturating_sub(self.bytes.len());
         if self.bytes.capacity() <= piece + UNIT && sparing(|| self.bytes.try_reserve_exact(more)).is_ok() {
-            self.preallocated = self.bytes.capacity();
+            self.is_preallocated = true;
         }
     }
 
@@ -32,7 +31,7 @@ impl Input {
             // Repeated doubling would need twice the size of a large element.
             let is_known = (needed..=needed.saturating_mul(EVIDENCE)).contains(&self.wanted);
             let capacity = if is_known { self.wanted + piece.len() } else { needed + held };
-            if self.preallocated > 0 && self.spare.capacity() == 0 {
+            if self.is_preallocated && self.spare.capacity() == 0 {
                 self.spare = room_for(capacity).ok_or(capacity)?;
                 self.swap_buffers();
             } else {
@@ -63,8 +62,7 @@ impl Input {
             self.spare = Vec::new();
         } else if self.bytes.capacity() > 4 * UNIT && count > 2 * left {
             // Without memory for a smaller buffer, the large one stays.
-            let Some(mut rest) = room_for(left) else { return };
-            rest.extend_from_slice(&self.bytes);
+            let Some(rest) = copy_sparing(&self.bytes) else { return };
             self.bytes = rest;
         }
     }

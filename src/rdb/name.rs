@@ -10,30 +10,23 @@ const SHORT: usize = 4 << 10;
 /// A key's name. Storing the key cannot fail, so a long name also holds the memory for that.
 #[derive(Default)]
 pub struct Name {
-    short: Vec<u8>,
-    long: Vec<u8>,
+    bytes: Vec<u8>,
     place: Vec<u8>,
 }
 
 impl Name {
     /// The name.
     pub fn bytes(&self) -> &[u8] {
-        if self.long.is_empty() {
-            &self.short
-        } else {
-            &self.long
-        }
+        &self.bytes
     }
 
     /// Replaces the name with a copy of `bytes`.
     pub fn set(&mut self, bytes: &[u8], reader: &mut Reader) -> Read<()> {
         self.clear();
-        if bytes.len() <= SHORT {
-            self.short.extend_from_slice(bytes);
-        } else {
-            self.long = allocate(bytes.len(), 0, reader)?;
-            self.long.extend_from_slice(bytes);
+        if bytes.len() > SHORT {
+            self.bytes = allocate(bytes.len(), 0, reader)?;
         }
+        self.bytes.extend_from_slice(bytes);
         Ok(())
     }
 
@@ -56,8 +49,10 @@ impl Name {
 
     /// Forgets the name, and frees the memory of a long one.
     pub fn clear(&mut self) {
-        self.short.clear();
-        (self.long, self.place) = (Vec::new(), Vec::new());
+        match self.bytes.len() > SHORT {
+            true => *self = Name::default(),
+            false => self.bytes.clear(),
+        }
     }
 }
 

@@ -43,7 +43,8 @@ async function assertCopy(db, count, names) {
 }
 
 for (const length of [30_000, 200_000, MB, 2 * MB, 5 * MB]) {
-  test(`names of ${length} bytes are exported and replicated`, async (t) => {
+  const outcome = length > 2 * MB ? "are refused, and the other keys are" : "are";
+  test(`names of ${length} bytes ${outcome} exported and replicated`, async (t) => {
     const [master, replica] = [openSync(LIMITS), openSync(LIMITS)];
     t.after(() => [replica, master].forEach((db) => db.close()));
     const names = fill(master, length);
@@ -61,7 +62,7 @@ for (const length of [30_000, 200_000, MB, 2 * MB, 5 * MB]) {
     assert.equal(replica.dbsize(), master.dbsize());
   });
 
-  test(`names of ${length} bytes are saved and loaded`, async (t) => {
+  test(`a full database that was sent names of ${length} bytes is saved and loaded`, async (t) => {
     const directory = mkdtempSync(join(tmpdir(), "cachelet-names-"));
     let db = await open({ ...LIMITS, storage: files(directory) });
     t.after(async () => {

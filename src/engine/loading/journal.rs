@@ -32,7 +32,10 @@ fn words_of<'a>(args: Args<'a>, range: Range<usize>) -> Vec<&'a [u8]> {
 
 impl Engine {
     /// Divides an effect into pieces that can be replayed independently, or returns `None` if that is not possible.
-    fn divide(&self, db: usize, args: Args) -> Option<Vec<Piece>> {
+    ///
+    /// With `for_patch`, it also refuses an effect that computes a value from other keys, as SUNIONSTORE does. A patch
+    /// could run when the database has grown and no longer has that memory.
+    fn divide(&self, db: usize, args: Args, for_patch: bool) -> Option<Vec<Piece>> {
         let command = self.table.resolve(args.at(0), args).ok()?;
         let spec = command.spec;
         let reaches_further = spec.is_marked(marks::WHOLE_KEYSPACE | marks::OTHER_DATABASE);
@@ -40,12 +43,18 @@ impl Engine {
             return None;
         }
         let mut pieces: Vec<Piece> = room_for(args.len())?;
-        spec.visit_keys(args, &mut |index, _| {
+        let (mut reads, mut overwrites) = (false, false);
+        spec.visit_keys(args, &mut |index, usage| {
+            reads |= usage.starts_with("RO");
+            overwrites |= usage.starts_with("OW");
             if let Some(key) = args.get(index) {
                 pieces.last_mut().into_iter().for_each(|(_, range)| range.end = index);
                 pieces.push((position_of(db, key), index..args.len()));
             }
         });
+        if for_patch && reads && overwrites {
+            return None;
+        }
         let (first, range) = pieces.first()?.clone();
         if pieces.iter().all(|(position, _)| *position == first) {
             return Some(vec![(first, 1..args.len())]);
@@ -55,24 +64,11 @@ impl Engine {
         (is_regular && spec.tips.contains("request_policy:multi_shard")).then_some(pieces)
     }
 
-    /// Whether an effect computes a value from other keys, as SUNIONSTORE does. It must not become a patch, which could run
-    /// when the database has grown and no longer has that memory.
-    fn may_need_much_memory(&self, args: Args) -> bool {
-        let (mut reads, mut overwrites) = (false, false);
-        if let Ok(command) = self.table.resolve(args.at(0), args) {
-            command.spec.visit_keys(args, &mut |_, usage| {
-                reads |= usage.starts_with("RO");
-                overwrites |= usage.starts_with("OW");
-            });
-        }
-        reads && overwrites
-    }
-
     /// Adds an effect to the journal. Returns its pieces, or `None` if it could not be added.
     fn file_effect(&mut self, time: i64, db: usize, args: Args) -> Option<Vec<Piece>> {
         // Checked first, because dividing takes memory for each key.
         self.persist.on_demand.as_mut()?.journal.reserve(args.size(), args.len()).then_some(())?;
-        let pieces = self.divide(db, args).filter(|_| !self.may_need_much_memory(args))?;
+        let pieces = self.divide(db, args, true)?;
         let journal = &mut self.persist.on_demand.as_mut()?.journal;
         for (position, range) in &pieces {
             if !self.keyspace.tracker.is_pinned(*position) {
@@ -85,7 +81,7 @@ impl Engine {
     /// Files an effect of the log, which runs once its chunk has been loaded. Returns `None` if that is not possible.
     pub(super) fn file_for_early_reads(&mut self, time: i64, db: usize, args: Args) -> Option<()> {
         self.loading.early.as_mut()?.journal.reserve(args.size(), args.len()).then_some(())?;
-        for (position, range) in self.divide(db, args)? {
+        for (position, range) in self.divide(db, args, false)? {
             self.loading.early.as_mut()?.journal.push(position, time, &words_of(args, range));
         }
         Some(())

@@ -74,11 +74,7 @@ impl Running {
     fn add(&mut self, change: &Change) {
         let db = change.position as usize / SEGMENTS;
         self.changes.resize_with(self.changes.len().max(db + 1), Vec::new);
-        let changes = &mut self.changes[db];
-        match changes.binary_search_by_key(&change.position, |other| other.position) {
-            Ok(index) => changes[index].add(change),
-            Err(index) => changes.insert(index, *change),
-        }
+        change.add_to(&mut self.changes[db]);
     }
 }
 

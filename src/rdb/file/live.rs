@@ -5,7 +5,7 @@ use super::super::{crc64, estimated_size, part_encoder, Progress, Writer, UNIT};
 use super::ops;
 use super::write::{FileWriter, KeyHeaders};
 use crate::keyspace::{Entry, Keyspace, ReadCursor, SEGMENTS};
-use crate::memory::{has_piece, room_for};
+use crate::memory::{copy_sparing, has_piece};
 use std::rc::Rc;
 
 /// A longer name is written in parts of this size, without compression.
@@ -95,12 +95,11 @@ impl LiveWriter {
         let (mut queue, start, keys) = (Vec::new(), self.writer.bytes().len(), self.keys.clone());
         for entry in entries.into_iter().filter(|entry| is_live(space, entry)) {
             if self.writer.bytes().len() >= limit || self.write_small(space, db, entry) != Some(true) {
-                let Some(mut key) = room_for(entry.key().len()) else {
+                let Some(key) = copy_sparing(entry.key()) else {
                     self.writer.buffer().truncate(start);
                     self.keys = keys;
                     return None;
                 };
-                key.extend_from_slice(entry.key());
                 queue.push(key);
             }
         }
