@@ -54,11 +54,17 @@ impl Changes {
         KeyCopier { copies: self.copies_of_key(1), pending: 0, longest: 0, has_refused: false }
     }
 
-    /// Adds the copies that a command may make of a key that it names.
-    pub fn add_key_copies(&self, need: &mut Need, length: usize) {
+    /// Adds the copies that a command may make of a key that it names. A key that cannot change is only tracked, or
+    /// reported as a miss.
+    pub fn add_key_copies(&self, need: &mut Need, length: usize, may_change: bool) {
         /// One write can find its key expired, create it, change it, give it a TTL and delete it.
         const MAX_EVENTS: usize = 5;
-        (0..self.copies_of_key(MAX_EVENTS)).for_each(|_| _ = need.piece(length + PREFIX));
+        let copies = if may_change {
+            self.copies_of_key(MAX_EVENTS)
+        } else {
+            usize::from(self.record_touched) + 2 * usize::from(self.record_events != 0)
+        };
+        (0..copies).for_each(|_| _ = need.piece(length + PREFIX));
     }
 }
 

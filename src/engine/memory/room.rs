@@ -258,9 +258,12 @@ impl Engine {
             need.piece(if spec.group == "stream" { args.size() + 2 * ELEMENT } else { 0 });
         }
         if args.size() > LARGE {
+            let db = self.session(id).map_or(0, |session| session.db);
             spec.visit_keys(args, &mut |index, _| {
                 if let Some(key) = args.get(index).filter(|key| key.len() > LARGE) {
-                    self.keyspace.changes.add_key_copies(need, key.len());
+                    // A read can find that a key or its fields have expired.
+                    let may_change = spec.has(flags::WRITE) || self.keyspace.find(db, key).is_some();
+                    self.keyspace.changes.add_key_copies(need, key.len(), may_change);
                     need.largest_element = need.largest_element.max(key.len().saturating_mul(NAME_COPIES));
                     // A waiting command is filed under each key, and listed again when that is written.
                     (0..if spec.has(flags::BLOCKING) { 3 } else { 0 }).for_each(|_| _ = need.piece(key.len()));
