@@ -92,7 +92,8 @@ test("a promoted replica is followed by the others, and by its old master, witho
   await caughtUp(old, next, other);
   await next.call("REPLICAOF", "NO", "ONE");
   await write(next, writer(seed + 60), 300);
-  for (const replica of [old, other]) await follow(replica, next);
+  // The old master goes last. It disconnects its replicas, and one that reconnected to it could lose its position.
+  for (const replica of [other, old]) await follow(replica, next);
   await settled(next, old, other);
   assert.match(await next.call("INFO", "stats"), /sync_full:0\r\nsync_partial_ok:2\r\n/);
   assert.match(await next.call("ROLE"), /^master/);
