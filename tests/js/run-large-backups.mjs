@@ -16,7 +16,7 @@ import { encodeCommands } from "../../dist/resp/codec.js";
 import { listen } from "../../dist/server/index.js";
 import { files } from "../../dist/storage/files.js";
 import * as large from "../clients/_large-keys.mjs";
-import { succeeds } from "../clients/_transfer.mjs";
+import { fails, succeeds } from "../clients/_transfer.mjs";
 import { until } from "../support/wait.mjs";
 
 const { addLargeKey, addSmallKeys, FAR_FUTURE, fileOf, infoField, MB, stateOfFile, TYPES } = large;
@@ -266,6 +266,27 @@ test("the commands restore and back up keys of every type, over TCP and in a dir
   await succeeds("import", sample, "--storage", store, "--replace");
   await succeeds("export", rdb, "--storage", store);
   assert.deepEqual(stateOfFile(rdb), expected);
+});
+
+test("import --replace deletes the previous value first only if the new one then fits", async (t) => {
+  const db = opened(t, { memoryLimit: "32mb" });
+  const listener = await listen(db, { port: 0 });
+  t.after(() => listener.close());
+  const importOf = (count, letter) => {
+    const file = join(directory, "replace.rdb");
+    const fill = (source) => {
+      for (let page = 0; page < count; page++) source.hset("pages", `page:${page}`, letter.repeat(100_000));
+    };
+    writeFileSync(file, fileOf(fill));
+    return ["import", file, "-p", listener.port, "--replace"];
+  };
+  const state = () => [db.dbsize(), db.hlen("pages"), db.hget("pages", "page:0")[0]];
+  await succeeds(...importOf(160, "a"));
+  await succeeds(...importOf(170, "b"));
+  assert.deepEqual(state(), [1, 170, "b"]);
+
+  await fails(/OOM.* The key is unchanged/, ...importOf(320, "c"));
+  assert.deepEqual(state(), [1, 170, "b"]);
 });
 
 test("MIGRATE refuses a value that does not fit, without evicting or connecting", async (t) => {

@@ -30,6 +30,7 @@ import {
 import { clusterIn, openForImport, openStaging, type StoppedCluster } from "./directory.js";
 import { CLOCK_MARGIN_MS, encodedCommands, sendLargeKey } from "./large-key.js";
 import { type DataFile, dataFiles } from "./log-files.js";
+import { shouldDeleteFirst } from "./replace.js";
 import { warn, watchBytes, watchKeys } from "./report.js";
 import { connectServer, infoOf, type Server, totalKeys } from "./server.js";
 
@@ -37,9 +38,6 @@ import { connectServer, infoOf, type Server, totalKeys } from "./server.js";
 const MAX_LISTED = 10;
 
 const DEFAULT_DATABASES = 16;
-
-/** Allows for a value that takes more memory on the target than in the staging database. */
-const SIZE_MARGIN = 1.5;
 
 /** Returns the exit code. */
 export async function runImport(options: Options): Promise<number> {
@@ -210,7 +208,7 @@ async function sendKeys(server: Server, file: Cachelet, options: Options, outcom
     const [first] = items as [Item];
     const pieces = splitsKeys && !isBytes(first.payload) ? encodedCommands(file, first) : [];
     if (pieces.length > 0) {
-      const deletesFirst = options.replace && !(await hasRoomFor(masters[0]!, file, first));
+      const deletesFirst = options.replace && (await shouldDeleteFirst(server, file, first, pieces));
       const error = await sendLargeKey(server, first, pieces, { replace: options.replace, deletesFirst });
       // A user who may only run RESTORE can still import a value that the server has room for.
       if (error?.code !== "NOPERM") return [error];
@@ -235,20 +233,6 @@ async function sendKeys(server: Server, file: Cachelet, options: Options, outcom
     if (!isBytes(items[0]!.payload)) await sending;
   }
   await sending;
-}
-
-/** Whether a server can hold a key in addition to its current data. In a cluster, INFO may describe another node. */
-async function hasRoomFor(master: Connection, file: Cachelet, { db, key }: Item): Promise<boolean> {
-  if ((await infoOf(master, "cluster")).get("cluster_enabled") === "1") return false;
-  const info = await infoOf(master, "memory");
-  const limit = Math.min(Number(info.get("maxmemory")) || Infinity, Number(info.get("total_system_memory")));
-  const client = file.client();
-  try {
-    client.call("SELECT", db);
-    return Number(info.get("used_memory")) + SIZE_MARGIN * Number(client.call("MEMORY", "USAGE", key)) <= limit;
-  } finally {
-    client.close();
-  }
 }
 
 async function sendLibraries(masters: Connection[], file: Cachelet, options: Options, outcome: Outcome): Promise<void> {

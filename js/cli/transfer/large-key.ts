@@ -12,7 +12,7 @@ import { type Arg, concat, Decoder, type Reply } from "../../resp/codec.js";
 import { encode } from "../../resp/text.js";
 
 /** The commands of one request have about this many bytes. */
-const BATCH_BYTES = 512 << 10;
+export const BATCH_BYTES = 512 << 10;
 
 /** The temporary key expires this long after the last request. */
 const TEMPORARY_TTL_MS = 120_000;
@@ -92,11 +92,11 @@ export async function sendLargeKey(
   } catch (error) {
     if (!(error instanceof ReplyError)) throw error;
     await target.run(item.db, [["UNLINK", name]]);
-    if (options.deletesFirst && error.code === "OOM")
-      return new ReplyError(
-        `${error.message} Any previous value was deleted to make room. Raise the limit, or import with --storage`,
-      );
-    return error;
+    if (error.code !== "OOM") return error;
+    const advice = options.deletesFirst
+      ? "The previous value was deleted to make room. Raise the limit"
+      : `The key is unchanged. ${options.replace ? "Delete it first, raise" : "Raise"} the limit`;
+    return new ReplyError(`${error.message} ${advice}, or import with --storage`);
   }
 }
 

@@ -38,8 +38,11 @@ export async function connectServer(options: ConnectionOptions, waitMs: number):
 }
 
 export async function infoOf(connection: Connection, section: string): Promise<Map<string, string>> {
-  const fields = textOf(await ask(connection, 0, "INFO", section)).matchAll(/^(\w+):([^\r\n]*)/gm);
-  return new Map(Array.from(fields, ([, name, value]) => [name!, value!]));
+  return parseInfo(textOf(await ask(connection, 0, "INFO", section)));
+}
+
+export function parseInfo(text: string): Map<string, string> {
+  return new Map(Array.from(text.matchAll(/^(\w+):([^\r\n]*)/gm), ([, name, value]) => [name!, value!]));
 }
 
 export async function totalKeys(masters: readonly Connection[]): Promise<number> {

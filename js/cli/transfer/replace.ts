@@ -1,0 +1,58 @@
+// Decides whether `import --replace` deletes a large key before it sends the new value.
+//
+// Normally the previous value stays until the new one is complete. It is deleted first only if the server cannot hold
+// both, and the new value is expected to fit then. A value that would be refused anyway must not cost the previous one.
+import type { Cachelet } from "../../client/client.js";
+import { ReplyError } from "../../errors/index.js";
+import { type Item, textOf } from "../../redis-files/items.js";
+import { BATCH_BYTES } from "./large-key.js";
+import { infoOf, parseInfo, type Server } from "./server.js";
+
+/** Allows for a value that takes more memory on the target than in the staging database. */
+const SIZE_MARGIN = 1.25;
+
+/** A request is received, stored, logged and replicated, and a write leaves room for another copy of its elements. */
+const REQUEST_COPIES = 6;
+
+/** The part of `memoryLimit` that writes cannot use: reserves and fragmentation. */
+const UNUSABLE_SHARE = 1 / 8;
+
+/** `pieces` are the encoded commands that build the new value. */
+export async function shouldDeleteFirst(
+  server: Server,
+  file: Cachelet,
+  item: Item,
+  pieces: readonly Uint8Array[],
+): Promise<boolean> {
+  const [previous] = await server.run(item.db, [["MEMORY", "USAGE", item.key, "SAMPLES", 0]]);
+  const info = typeof previous === "number" && (await memoryOfOwner(server, item));
+  if (!info) return false;
+  const request = pieces.reduce((largest, piece) => Math.max(largest, piece.length), BATCH_BYTES);
+  const limit = Math.min(
+    (Number(info.get("maxmemory")) || Infinity) - 2 * request,
+    Number(info.get("total_system_memory")) * (1 - UNUSABLE_SHARE) - REQUEST_COPIES * request,
+  );
+  const withBoth = Number(info.get("used_memory")) + SIZE_MARGIN * sizeIn(file, item);
+  // Such a policy would evict the previous value in the end, and other keys before it.
+  const evictsAnyKey = info.get("maxmemory_policy")?.startsWith("allkeys") ?? false;
+  return withBoth > limit && (evictsAnyKey || withBoth - previous <= limit);
+}
+
+/** The `memory` section of INFO for the node that has a key, or undefined if it cannot be read. */
+async function memoryOfOwner(server: Server, { db, key }: Item): Promise<Map<string, string> | undefined> {
+  const [master] = await server.masters();
+  if ((await infoOf(master!, "cluster")).get("cluster_enabled") !== "1") return infoOf(master!, "memory");
+  // A script is routed by its key, also through the Worker of a Durable Object cluster.
+  const [reply] = await server.run(db, [["EVAL_RO", "return redis.call('INFO', 'memory')", 1, key]]);
+  return reply instanceof ReplyError ? undefined : parseInfo(textOf(reply));
+}
+
+function sizeIn(file: Cachelet, { db, key }: Item): number {
+  const client = file.client();
+  try {
+    client.call("SELECT", db);
+    return Number(client.call("MEMORY", "USAGE", key, "SAMPLES", 0));
+  } finally {
+    client.close();
+  }
+}
