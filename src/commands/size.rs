@@ -76,7 +76,8 @@ impl Size {
         self.with(bulk_size(self.longest) - self.longest)
     }
 
-    fn as_value(self, overhead: usize) -> Need {
+    /// The memory for a value of these elements, each of which takes `overhead` more bytes.
+    pub(super) fn as_value(self, overhead: usize) -> Need {
         let mut need = Need::default();
         // The index of a large value is contiguous, and is copied when it doubles.
         need.value(self.with(overhead), self.longest).piece(self.count);

@@ -257,9 +257,11 @@ fn elements<'e>(value: ValueRef<'e>, start: usize, reverse: bool) -> Box<dyn Ite
 /// where that has no meaning, they go by their bytes.
 fn choose<'e>(keys: &mut Keys, plan: &Plan, value: ValueRef<'e>) -> Result<Vec<Item<'e>>, Fault> {
     let range = plan.range(value.len());
-    // Which elements are chosen is not known yet, so the first ones stand in for them.
+    // Which elements are chosen is not known yet, so the first ones stand in for them. GET can replace them all.
+    let has_elements = plan.gets.is_empty() || plan.gets.iter().any(|get| matches!(get, Pattern::Element));
     let result = || {
-        let size: Size = elements(value, range.start, false).take(range.len()).map(|element| element.len()).collect();
+        let length = |element: Item| if has_elements { element.len() } else { 0 };
+        let size: Size = elements(value, range.start, false).take(range.len()).map(length).collect();
         if plan.store.is_some() {
             size.as_list()
         } else {

@@ -106,7 +106,11 @@ fn dump_part(engine: &mut Engine, mut call: Call) -> Handled {
         let name = crate::memory::copy_sparing(key).ok_or(Fault::NO_MEMORY)?;
         cursor = engine.keyspace.begin_reading(db, name.into(), part_encoder()).ok_or(Fault::NoSuchKey)?;
     }
-    let part = engine.keyspace.read_part((db, key), cursor, limit).map_err(fault_of)?;
+    let mut read = |limit| engine.keyspace.read_part((db, key), cursor, limit).map_err(fault_of);
+    let part = match read(limit)? {
+        None if limit > MIN_PART => read(MIN_PART)?,
+        part => part,
+    };
     let Some((mut part, next)) = part else {
         engine.keyspace.tracker.readings.end(cursor);
         return Err(Fault::NO_MEMORY);

@@ -342,7 +342,7 @@ impl Engine {
     #[inline(never)]
     fn settle_recorded(&mut self) {
         let changes = &mut self.keyspace.changes;
-        changes.eviction_bytes = 0;
+        (changes.eviction_bytes, changes.removed_bytes) = (0, 0);
         let whole = std::mem::take(&mut changes.whole);
         if let Some(state) = self.persist.on_demand.as_mut().filter(|_| whole) {
             state.count_flush(&mut self.keyspace);

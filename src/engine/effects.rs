@@ -243,6 +243,7 @@ impl Engine {
         // Keys that were due would have gone without it.
         let is_own = args.is_some() || !changes.effects.is_empty();
         changes.removals.clear();
+        changes.removed_bytes = 0;
         changes.effects.clear();
         let logs = self.persist.log.is_some() && (removals > 0 || deaf & LOG == 0);
         if logs {

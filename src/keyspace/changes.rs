@@ -131,6 +131,8 @@ pub struct Changes {
     /// About the memory that the pending records of evictions take. It does not count towards `maxmemory`: the records
     /// of a small key are larger than the key, so evicting for them would empty the database.
     pub eviction_bytes: usize,
+    /// The size of the names of expired and evicted keys and fields in the pending records.
+    pub removed_bytes: usize,
     /// Keys that were evicted. They count as unsaved changes, but not as changes of the running command.
     pub evictions: u64,
 }
@@ -143,11 +145,12 @@ impl Changes {
         self.removal(db, key);
         self.notify(Class::EVICTED, "evicted", key, db);
         self.touch(db, key);
+        self.count_removed(key);
         // An event is the largest record, and a vector may have room for twice its elements.
         self.eviction_bytes += (self.record_count() - before) * (2 * size_of::<Event>() + key.len());
     }
 
-    fn record_count(&self) -> usize {
+    pub(super) fn record_count(&self) -> usize {
         self.removals.len() + self.events.len() + self.touched.len()
     }
 

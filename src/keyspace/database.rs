@@ -204,10 +204,20 @@ impl Database {
     }
 
     pub(crate) fn remove(&mut self, place: Place, key: &[u8]) -> Option<Entry> {
+        let entry = self.segments.get_mut(place.segment)?.entries.remove_hashed(place.hash, key)?;
+        self.count_removal(place, entry)
+    }
+
+    /// Removes an entry at a place that passes a test, without a copy of its key.
+    pub(super) fn remove_if(&mut self, place: Place, test: &dyn Fn(&Entry) -> bool) -> Option<Entry> {
+        let entry = self.segments.get_mut(place.segment)?.entries.take_hashed(place.hash, |entry| test(entry))?;
+        self.count_removal(place, entry)
+    }
+
+    fn count_removal(&mut self, place: Place, entry: Entry) -> Option<Entry> {
         let segment = self.segments.get_mut(place.segment)?;
-        let entry = segment.entries.remove_hashed(place.hash, key)?;
         self.len -= 1;
-        self.local_expiry.remove(key);
+        self.local_expiry.remove(entry.key());
         if entry.deadline() != NEVER {
             segment.volatile -= 1;
             self.volatile -= 1;
@@ -275,7 +285,7 @@ impl Database {
                     soonest = soonest.min(next);
                     return;
                 }
-                if !copier.admits(entry.key()) {
+                if !copier.add(entry.key()) {
                     soonest = soonest.min(next);
                     return;
                 }
@@ -285,7 +295,7 @@ impl Database {
                     soonest = soonest.min(entry.deadline());
                 }
             });
-            if cursor == 0 || seen >= budget {
+            if cursor == 0 || seen >= budget || copier.is_full() {
                 break;
             }
         }

@@ -200,7 +200,7 @@ impl Keyspace {
         let (mut freed, mut count) = (0, 0);
         let mut key = Vec::new();
         for _ in 0..self.databases.len() * SEGMENTS {
-            if freed >= bytes || count >= max_keys {
+            if freed >= bytes || count >= max_keys || count > 0 && self.changes.is_batch_full() {
                 break;
             }
             let (db, segment) = self.eviction.next;
@@ -218,7 +218,7 @@ impl Keyspace {
                 return count + (self.evict_one() > 0) as usize;
             };
             for hash in victims {
-                if freed >= bytes || count >= max_keys {
+                if freed >= bytes || count >= max_keys || count > 0 && self.changes.is_batch_full() {
                     break;
                 }
                 let place = Place { segment, hash };

@@ -11,6 +11,9 @@ use crate::structures::hash::Hash;
 /// further accesses and by active expiry: no access holds the thread for as long as a large hash may ask for.
 pub(super) const AT_ONCE: usize = 100;
 
+/// A bound on the copies of a removed field: its effect, its event, and the growing log and replication stream.
+const NAME_COPIES: usize = 8;
+
 impl Keys<'_> {
     /// Opens a hash to write `fields`, if the key is there: those of them that are due are gone then.
     #[inline]
@@ -62,7 +65,7 @@ impl Keys<'_> {
     }
 
     /// Removes all fields of the hash at `key` that are due: for commands that look at all fields in any case.
-    /// During a pause and on a replica, they are only hidden.
+    /// During a pause and on a replica, they are only hidden. So are most of them if memory is short.
     pub fn settle_hash(&mut self, key: &[u8]) {
         let place = self.place(key);
         self.settle(place, key);
@@ -99,8 +102,15 @@ impl Keys<'_> {
         let recorded = space.changes.record_effects || space.changes.records_fields();
         let database = &mut space.databases[self.db];
         let entry = database.find_mut(place, key);
+        let ungrown = space.garbage_limit.source.map(|usage| usage()).map(|usage| usage.limit.saturating_sub(usage.total));
+        let has_ample_memory = ungrown.zip(entry.as_ref()).is_none_or(|(bytes, entry)| bytes / NAME_COPIES > entry.footprint(1));
         let Some(hash) = entry.and_then(Entry::get_mut::<Hash>) else { return 0 };
-        let mut gone = Vec::new();
+        let (mut gone, mut copier) = (Vec::new(), space.changes.key_copier());
+        let is_batched = recorded && !(budget == usize::MAX && has_ample_memory);
+        let budget = if is_batched { hash.limit_expiry(space.now, budget, &mut |name| copier.add(name)) } else { budget };
+        if copier.has_refused && budget == 0 {
+            space.expiry_retry_at = space.now + super::EXPIRY_RETRY_MS;
+        }
         let count = hash.expire(space.now, budget, &mut |field| {
             if recorded {
                 gone.push(Box::from(field));
@@ -123,12 +133,14 @@ impl Keys<'_> {
         space.stats.expired_fields += count as u64;
         space.changes.notify(Class::HASH, "hexpired", key, db);
         space.changes.event_fields(gone.iter().map(|field| &**field));
+        gone.iter().for_each(|field| space.changes.count_name(field));
         if space.changes.record_effects {
             let mut argv = vec![Box::from(&b"HDEL"[..]), key.into()];
             argv.extend(gone);
             space.changes.removals.push(Effect { db, argv });
         }
         space.changes.touch(db, key);
+        space.changes.count_removed(key);
         if empty {
             space.databases[db].remove(place, key);
             space.changes.notify(Class::GENERIC, "del", key, db);

@@ -1,7 +1,8 @@
-//! Checks for the memory that copies of long keys take.
+//! Checks for the memory that copies of keys and hash fields take.
 //!
-//! A key is copied to be removed, and again for its effect, its events and those who watch it. Short keys fit in the
-//! allocator's reserve. Admission covers the long keys that a command names, and this module covers all others.
+//! A name is copied to be removed, and again for its effect, its events and those who watch it. Short names are removed
+//! in batches that fit in the memory that writes leave free. Admission covers the long keys that a command names, and
+//! this module covers all others.
 
 use super::Changes;
 use crate::memory::{room_for, Need};
@@ -12,9 +13,14 @@ const SHORT_KEY: usize = 4 << 10;
 /// Bytes that a copy may have beyond the key, such as the prefix of a channel.
 const PREFIX: usize = 64;
 
+/// A batch of removals ends once its names have this many bytes, each counted with [`PREFIX`].
+const BATCH_BYTES: usize = 64 << 10;
+
 /// Copies keys that are about to be removed together.
 pub struct KeyCopier {
     copies: usize,
+    /// The bytes of the batch, including earlier removals whose records have not been passed on.
+    batch_bytes: usize,
     /// The memory that the long keys so far will still take, and the longest of them.
     pending: usize,
     longest: usize,
@@ -23,6 +29,18 @@ pub struct KeyCopier {
 }
 
 impl KeyCopier {
+    /// Whether the records of the batch must be passed on before more is removed.
+    pub fn is_full(&self) -> bool {
+        self.batch_bytes >= BATCH_BYTES
+    }
+
+    /// Adds a name to the batch, unless the batch is full or there is no memory for the name.
+    pub fn add(&mut self, name: &[u8]) -> bool {
+        let is_added = !self.is_full() && self.admits(name);
+        self.batch_bytes += if is_added { name.len() + PREFIX } else { 0 };
+        is_added
+    }
+
     /// Whether there is memory to copy and remove `key`, in addition to the earlier keys.
     pub fn admits(&mut self, key: &[u8]) -> bool {
         if key.len() <= SHORT_KEY {
@@ -51,7 +69,25 @@ impl Changes {
 
     /// Starts a batch of removals.
     pub fn key_copier(&self) -> KeyCopier {
-        KeyCopier { copies: self.copies_of_key(1), pending: 0, longest: 0, has_refused: false }
+        let (copies, batch_bytes) = (self.copies_of_key(1), self.removed_bytes);
+        KeyCopier { copies, batch_bytes, pending: 0, longest: 0, has_refused: false }
+    }
+
+    /// Whether the records of removals must be passed on before more is removed.
+    pub fn is_batch_full(&self) -> bool {
+        self.removed_bytes >= BATCH_BYTES
+    }
+
+    /// Counts a key whose removal has just been recorded, if anything was.
+    pub(super) fn count_removed(&mut self, key: &[u8]) {
+        if self.record_count() > 0 {
+            self.count_name(key);
+        }
+    }
+
+    /// Counts a name that is copied into a record of a removal.
+    pub(super) fn count_name(&mut self, name: &[u8]) {
+        self.removed_bytes += name.len() + PREFIX;
     }
 
     /// Adds the copies that a command may make of a key that it names. A key that cannot change is only tracked, or

@@ -137,6 +137,7 @@ impl Keys<'_> {
             self.space.changes.removal(self.db, key);
             self.space.changes.notify(Class::EXPIRED, "expired", key, self.db);
             self.space.changes.touch(self.db, key);
+            self.space.changes.count_removed(key);
         }
     }
 
@@ -490,7 +491,7 @@ impl Keys<'_> {
             if !due {
                 return Ok(Some(key));
             }
-            if !self.space.retains_expired() {
+            if !self.space.retains_expired() && !self.space.changes.is_batch_full() {
                 self.expire_now(&key);
             }
         }

@@ -39,7 +39,7 @@ impl Schedule {
 
     fn take_due(&mut self, now: i64, copier: &mut KeyCopier) -> Option<Box<[u8]>> {
         let (key, at) = self.0.as_ref()?.at(0)?;
-        (at as i64 <= now && copier.admits(key.bytes(&mut [0; 20]))).then_some(())?;
+        (at as i64 <= now && copier.add(key.bytes(&mut [0; 20]))).then_some(())?;
         let mut due = None;
         self.0.as_mut()?.take(0, false, |key, _| due = Some(key.into()));
         due
@@ -79,7 +79,7 @@ impl Keyspace {
                 if next != NEVER {
                     self.databases[db].local_expiry.add(&key, next, self.seed);
                 }
-                if budget == 0 {
+                if budget == 0 || copier.is_full() || self.changes.is_batch_full() {
                     return true;
                 }
             }

@@ -444,6 +444,30 @@ impl Keyspace {
         self.hides_expired || self.defers_expiry
     }
 
+    /// Drops the keys that pass a test and records nothing, during recovery. It copies no names, because memory is full.
+    /// Returns their number.
+    pub fn drop_where(&mut self, test: &dyn Fn(&Entry) -> bool) -> u64 {
+        const BATCH: usize = 128;
+        let (mut count, mut places, seed) = (0, Vec::new(), self.seed);
+        for db in 0..self.databases.len() {
+            let mut cursor = 0;
+            loop {
+                cursor = self.databases[db].scan(cursor, BATCH, &mut |entry| {
+                    places.extend(test(entry).then(|| database::place(seed, entry.key())));
+                });
+                for place in places.drain(..) {
+                    // Only exports need the name, and none is running.
+                    self.keys(db).will_write(place, b"");
+                    count += u64::from(self.databases[db].remove_if(place, test).is_some());
+                }
+                if cursor == 0 {
+                    break;
+                }
+            }
+        }
+        count
+    }
+
     /// One slice of active expiry: visits about `budget` entries of segments in which something is due, removes
     /// keys and fields that have expired, about twice as many at most, and says whether more may be due now.
     pub fn expire_some(&mut self, budget: usize) -> bool {
@@ -458,7 +482,7 @@ impl Keyspace {
         for _ in 0..segments {
             let (db, segment) = self.expiry_at;
             if self.databases[db].segment_due(segment, self.now) {
-                if visited >= budget {
+                if visited >= budget || self.changes.is_batch_full() {
                     return true;
                 }
                 let mut due = Vec::new();

@@ -104,6 +104,16 @@ impl Compressor {
         self.begin(0).is_some()
     }
 
+    /// Like [`Compressor::allocate_table`], for output that cannot go on uncompressed. It may take the last free memory.
+    pub fn require_table(&mut self) -> bool {
+        if self.places.is_empty() {
+            let Some(places) = room_for(1 << HASH_BITS) else { return false };
+            self.places = places;
+            self.places.resize(1 << HASH_BITS, 0);
+        }
+        true
+    }
+
     /// Whether the table has been allocated.
     pub fn has_table(&self) -> bool {
         !self.places.is_empty()

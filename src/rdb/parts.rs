@@ -30,9 +30,9 @@ pub fn part_encoder() -> PartEncoder {
     let (mut progress, mut needs_table) = (Progress::default(), false);
     Box::new(move |value, limit| {
         let mut writer = Writer::new();
-        reserve_piece(writer.buffer(), limit)?;
         // A string whose compressed size has been stated cannot continue without compression.
-        (!needs_table || writer.compressor.allocate_table()).then_some(())?;
+        (!needs_table || writer.compressor.require_table()).then_some(())?;
+        reserve_piece(writer.buffer(), limit)?;
         let is_last = writer.value_piece(value, &mut progress, limit);
         needs_table = matches!(value, ValueRef::Str(_)) && writer.compressor.has_table();
         Some(Part { bytes: writer.into_bytes(), is_last })

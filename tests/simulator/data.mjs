@@ -20,8 +20,8 @@ export function member(index, size) {
   return `m${String(index).padStart(7, "0")}${bytes(index, Math.max(0, size - 8))}`;
 }
 
-/** Field names and JSON member names stay short enough to be listed when memory is full. */
-export const fieldSize = (size) => Math.min(size, 40);
+/** Field names stay short enough to be listed when memory is full. Some take as much memory as their values. */
+export const fieldSize = (size) => Math.min(size, size % 3 === 0 ? 240 : 40);
 
 const JSON_DOCUMENTS = {
   array: (count, size) => JSON.stringify({ a: range(count, (index) => (size ? member(index, size) : index)), b: true }),

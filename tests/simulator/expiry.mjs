@@ -37,6 +37,20 @@ async function assertUnreadable(connection, targets, where = "") {
   }
 }
 
+/** Removes expired keys and fields from memory. HRANDFIELD reclaims all fields, or one batch if memory is short. */
+async function reclaim(connection, targets) {
+  const commandsFor = ({ db, key, fields }) => [
+    ["SELECT", String(db)],
+    [fields ? "HLEN" : "EXISTS", key],
+    [fields ? "HRANDFIELD" : "EXISTS", key],
+    [fields ? "HLEN" : "EXISTS", key],
+  ];
+  while (targets.length > 0) {
+    const replies = await connection.send(targets.flatMap(commandsFor));
+    targets = targets.filter((_, at) => replies[4 * at + 1].text !== replies[4 * at + 3].text);
+  }
+}
+
 export class Expiry {
   #world;
   /** Expired keys and fields that may still be in memory. */
@@ -84,12 +98,7 @@ export class Expiry {
     const expired = await this.#stillMissing(this.#due.splice(0));
     if (copy) await assertUnreadable(copy, expired, " on the replica");
     await assertUnreadable(subject.control, expired);
-    // A hash exists until its last field is reclaimed, which HRANDFIELD does for all of them.
-    const reclaim = expired.flatMap(({ db, key, fields }) => [
-      ["SELECT", String(db)],
-      [fields ? "HRANDFIELD" : "EXISTS", key],
-    ]);
-    if (reclaim.length > 0) for (const side of [subject, redis]) await side?.control.send(reclaim);
+    for (const side of [subject, redis]) if (side) await reclaim(side.control, expired);
     await assertUnreadable(
       subject.control,
       expired.filter(({ isLast }) => isLast).map(({ db, key }) => ({ db, key })),
@@ -104,12 +113,9 @@ export class Expiry {
   async reconcile(keys) {
     const { subject, model, redis, ignoredAspects } = this.#world;
     // The write may have moved expired fields to another key.
-    const reclaim = everywhere(keys).flatMap(({ db, key }) => [
-      ["SELECT", String(db)],
-      ["HRANDFIELD", key],
-    ]);
+    const hashes = everywhere(keys).map((target) => ({ ...target, fields: [] }));
     await this.settle();
-    for (const side of [subject, redis]) await side?.control.send(reclaim);
+    for (const side of [subject, redis]) if (side) await reclaim(side.control, hashes);
     const [actual, ideal] = [await subject.contents({ keys }), await contentsOf(model.control, { keys })];
     const real = redis?.has(keys) ? await contentsOf(redis.control, { keys }) : undefined;
     if (isDeepStrictEqual(actual, ideal)) {

@@ -30,6 +30,7 @@ const isRefusal = (reply) => isOutOfMemory(reply) || reply.text.startsWith("-TRY
 const MIN_ELEMENT_BYTES = 40;
 
 const sum = (numbers) => numbers.reduce((total, number) => total + number, 0);
+const integerOf = ({ text }) => Number(/^:(\d+)/m.exec(text)?.[1] ?? 0);
 
 function countLines(text) {
   let count = 0;
@@ -152,6 +153,8 @@ export class World {
       isOpen = !(await this.#mirror(accepted, own, isOpen));
     }
     await this.#forget(victims);
+    // A victim is reported with the number that its database had at the time.
+    if (victims.length > 0 && request.names.includes("swapdb")) await this.discard(victims.map(({ key }) => key));
     if (isOpen && request.writes) await this.discard(request.keyNames, request.usesOtherKeys && failedInside);
     else if (refused.includes(true) && request.writes) await this.#checkUnchanged(request);
     else if (request.writes && this.expiry.affects(request)) await this.expiry.reconcile(request.keyNames);
@@ -287,6 +290,8 @@ export class World {
     );
     const copied = sizes.map((size, at) => size * (types[at] === "ReJSON-RL" && hasManyMatches ? 4 : share(at)));
     const storedBytes = sum(await side.sizes(stored));
+    // The elements of a list can be much smaller than that estimate.
+    const storedItems = request.names.includes("sort") && stored.length > 0 ? sum(replies.map(integerOf)) : 0;
     // A later command of the same request can delete the string that an offset has made long.
     const offsets = request.commands.map(([name, , offset]) => (/^setrange$/i.test(name) && Number(offset)) || 0);
     return {
@@ -296,7 +301,9 @@ export class World {
         ? Infinity
         : sum(replies.map(({ text }) => text.length)),
       elements:
-        request.argumentCount + sum(replies.map(({ text }) => countLines(text))) / 2 + storedBytes / MIN_ELEMENT_BYTES,
+        request.argumentCount +
+        sum(replies.map(({ text }) => countLines(text))) / 2 +
+        Math.max(storedBytes / MIN_ELEMENT_BYTES, storedItems),
       result: Math.max(0, growth, storedBytes),
       assumed: mayStore
         ? expansion * request.bytes + (offsets.length > 1 ? offsets.reduce((a, b) => Math.max(a, b), 0) : 0)

@@ -3,6 +3,8 @@
 use super::expiry::{fields, reserve_copy, tell_deadline, Changed};
 use super::options::{flag, FieldOptions, Syntax};
 use super::{limits, Context, Handled, Outcome};
+use crate::bytes::number::I64_TEXT;
+use crate::commands::Size;
 use crate::keyspace::Class;
 use crate::resp::{bulk_size, Args, Fault, Reply};
 use crate::structures::hash::Hash;
@@ -76,6 +78,9 @@ pub(super) fn hgetex(ctx: &mut Context, args: Args) -> Handled {
     Ok(Outcome::Done)
 }
 
+/// About the bytes that each argument of HSETEX takes in a hash beyond its own.
+const TIMED_FIELD: usize = 32;
+
 /// Whether the conditions of HSETEX hold for the hash, which may be missing.
 fn allows(options: &FieldOptions, hash: Option<&Hash>) -> bool {
     let refuses =
@@ -93,6 +98,9 @@ pub(super) fn hsetex(ctx: &mut Context, args: Args) -> Handled {
     if !allows(&options, ctx.keys.hash_fields(key, names())?.as_deref()) {
         ctx.reply.int(0);
         return Ok(Outcome::Done);
+    }
+    if ctx.keys.records_effects() && (keep || at.is_some()) {
+        reserve_deadline_effects(ctx, args, &options)?;
     }
     let limits = limits(ctx);
     ctx.keys.hash_fields_or_new(key, names())?.make_room(count, limits);
@@ -141,10 +149,35 @@ fn tell_values(ctx: &mut Context, key: &[u8], options: &FieldOptions) -> Result<
     let mut argv: Vec<&[u8]> = vec![b"HSET", key];
     argv.extend(options.words());
     ctx.keys.effect(&argv);
+    argv.clear();
+    if let Some(at) = options.deadline {
+        argv.extend(options.fields());
+        tell_deadline(ctx, key, at, &argv);
+        return Ok(());
+    }
     for field in options.fields() {
         if let Some(at) = ctx.keys.hash_mut(key)?.and_then(|hash| hash.expiry(field)).flatten() {
             tell_deadline(ctx, key, at, &[field]);
         }
     }
     Ok(())
+}
+
+/// Checks for the memory of [`tell_values`], which names each field twice. With KEEPTTL, it repeats the key too.
+fn reserve_deadline_effects(ctx: &mut Context, args: Args, options: &FieldOptions) -> Result<(), Fault> {
+    let (key, mut words) = (args.at(1), Size::of_args(args));
+    let add_command = |words: &mut Size| [key.len(), 10, I64_TEXT, 6, I64_TEXT].into_iter().for_each(|n| words.add(n));
+    if options.deadline.is_some() {
+        add_command(&mut words);
+        options.fields().for_each(|field| words.add(field.len()));
+    } else if let Some(hash) = ctx.keys.hash_mut(key)? {
+        for field in options.fields().filter(|field| hash.expiry(field).flatten().is_some()) {
+            add_command(&mut words);
+            words.add(field.len());
+        }
+    }
+    // The values are stored at the same time.
+    let mut need = Size::of_args(args).as_value(TIMED_FIELD);
+    ctx.room.add_effects(&mut need, words);
+    ctx.room.reserve(&need)
 }

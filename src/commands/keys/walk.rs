@@ -5,9 +5,6 @@ use crate::commands::scan::{answer, cursor, ScanOptions, Scanned};
 use crate::commands::{Context, Handled, Outcome};
 use crate::resp::Args;
 
-/// Most keys that one SCAN removes because they are due.
-const MOST_DUE: usize = 1000;
-
 pub(super) fn keys(ctx: &mut Context, args: Args) -> Handled {
     let (pattern, now, db) = (args.at(1), ctx.keys.now(), ctx.keys.db());
     let all = pattern == b"*";
@@ -34,7 +31,7 @@ pub(super) fn scan(ctx: &mut Context, args: Args) -> Handled {
     let next = ctx.keys.space().database(db).scan_tagged(from, options.count, &mut |entry| {
         if entry.expire_at().is_some_and(|at| at <= now) {
             // The rest expires in its time.
-            if due.len() < MOST_DUE && copier.admits(entry.key()) {
+            if copier.add(entry.key()) {
                 due.push(entry.key().into());
             }
             return;

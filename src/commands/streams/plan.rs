@@ -5,7 +5,7 @@ use crate::memory::Need;
 use crate::resp::{bulk_size, Fault};
 use crate::structures::stream::{Entry, Group, StreamId};
 
-/// The most IDs in one XCLAIM effect.
+/// The most IDs in one effect.
 pub(super) const EFFECT_IDS: usize = 1024;
 
 /// Bytes of a pending entry in the indexes of its group and of its consumer, and in the queue of XREADGROUP CLAIM.

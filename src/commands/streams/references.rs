@@ -1,8 +1,10 @@
 //! XDELEX and XACKDEL: deletion that minds what the groups of a stream still hold of an entry.
 
+use super::plan::EFFECT_IDS;
 use super::strict_id;
-use crate::commands::{int_in, Context, Handled, Outcome};
+use crate::commands::{int_in, Context, Handled, Outcome, Size};
 use crate::keyspace::Class;
+use crate::memory::Need;
 use crate::resp::{Args, Fault};
 use crate::structures::stream::{Stream, StreamId};
 
@@ -65,17 +67,22 @@ fn delete(ctx: &mut Context, args: Args, group: Option<&[u8]>) -> Handled {
     }
     let (policy, texts) = read(args, if group.is_some() { 3 } else { 2 })?;
     let stream = ctx.keys.stream_mut(key)?;
-    let Some(stream) = stream.filter(|stream| group.is_none_or(|name| stream.groups.get(name).is_some())) else {
+    if !stream.is_some_and(|stream| group.is_none_or(|name| stream.groups.get(name).is_some())) {
         ctx.reply.array(texts.len());
         texts.iter().for_each(|_| ctx.reply.int(ABSENT));
         return Ok(Outcome::Done);
-    };
+    }
     let ids: Vec<StreamId> = texts.into_iter().map(|text| strict_id(text, 0)).collect::<Result<_, _>>()?;
+    if ctx.keys.records_effects() {
+        reserve_effects(ctx, args, &ids, policy == Policy::Drop)?;
+    }
+    let is_recording = ctx.keys.records_effects();
+    let Some(stream) = ctx.keys.stream_mut(key)? else { return Err(Fault::NoSuchKey) };
     ctx.reply.array(ids.len());
     let (mut deleted, mut changed) = (0, 0);
-    // In the words of servers that do not have these commands: from which groups an id went, and whether it is gone itself.
-    let mut left: Vec<(Box<[u8]>, StreamId)> = Vec::new();
-    let mut removed: Vec<StreamId> = Vec::new();
+    // The effects are XACK and XDEL, which every server has. Other groups are listed by their position.
+    let (mut acknowledged, mut removed) = (Vec::new(), Vec::new());
+    let mut forgotten: Vec<(usize, StreamId)> = Vec::new();
     for id in ids {
         let Stream { log, groups, .. } = &mut *stream;
         let mut touched = false;
@@ -85,12 +92,11 @@ fn delete(ctx: &mut Context, args: Args, group: Option<&[u8]>) -> Handled {
                 continue;
             }
             touched = true;
-            left.push((name.into(), id));
+            acknowledged.push(id);
         }
         if policy == Policy::Drop {
-            left.extend(
-                groups.iter().filter(|group| group.delivery(id).is_some()).map(|group| (group.name().into(), id)),
-            );
+            let holders = groups.iter().enumerate().filter(|(_, group)| is_recording && group.delivery(id).is_some());
+            forgotten.extend(holders.map(|(position, _)| (position, id)));
             touched |= groups.forget(id);
         }
         let kept = policy == Policy::Respect && groups.need(id);
@@ -106,18 +112,56 @@ fn delete(ctx: &mut Context, args: Args, group: Option<&[u8]>) -> Handled {
         deleted += u64::from(gone);
         changed += u64::from(gone || touched);
     }
+    let mut by_group: Vec<(Box<[u8]>, Vec<StreamId>)> = Vec::new();
+    if !forgotten.is_empty() {
+        by_group.extend(stream.groups.iter().map(|group| (group.name().into(), Vec::new())));
+        forgotten.into_iter().for_each(|(position, id)| by_group[position].1.push(id));
+    }
     if deleted > 0 {
         ctx.keys.modified(key, Class::STREAM, "xdel");
         changed -= 1;
     }
     ctx.keys.dirty(changed);
-    for (group, id) in left {
-        ctx.keys.effect(&[b"XACK", key, &group, &id.text()]);
-    }
-    for id in removed {
-        ctx.keys.effect(&[b"XDEL", key, &id.text()]);
-    }
+    record_ids(ctx, &[b"XACK", key, group.unwrap_or_default()], &acknowledged);
+    by_group.iter().for_each(|(group, ids)| record_ids(ctx, &[b"XACK", key, group], ids));
+    record_ids(ctx, &[b"XDEL", key], &removed);
     Ok(Outcome::Done)
+}
+
+/// Records the effect that consists of `command` and `ids`, unless there are none.
+fn record_ids(ctx: &mut Context, command: &[&[u8]], ids: &[StreamId]) {
+    if !ctx.keys.records_effects() {
+        return;
+    }
+    for ids in ids.chunks(EFFECT_IDS) {
+        let texts: Vec<_> = ids.iter().map(|id| id.text()).collect();
+        let words: Vec<&[u8]> = command.iter().copied().chain(texts.iter().map(|text| &text[..])).collect();
+        ctx.keys.effect(&words);
+    }
+}
+
+/// Checks for the memory of the effects of deleting `ids`. With `is_in_all_groups`, each group may acknowledge them.
+fn reserve_effects(ctx: &mut Context, args: Args, ids: &[StreamId], is_in_all_groups: bool) -> Result<(), Fault> {
+    let (key, mut words, mut need) = (args.at(1), Size::default(), Need::default());
+    let mut add = |group: &[u8], ids: &mut dyn Iterator<Item = &StreamId>| {
+        for (index, id) in ids.enumerate() {
+            if index % EFFECT_IDS == 0 {
+                ["XACK".len(), key.len(), group.len()].into_iter().for_each(|length| words.add(length));
+            }
+            words.add(id.text().len());
+        }
+    };
+    add(b"", &mut ids.iter());
+    add(args.at(2), &mut ids.iter());
+    let stream = ctx.keys.stream_mut(key)?.filter(|_| is_in_all_groups);
+    for group in stream.iter().flat_map(|stream| stream.groups.iter()) {
+        add(group.name(), &mut ids.iter().filter(|&&id| group.delivery(id).is_some()));
+        need.blocks(group.name().len() + 64, group.name().len());
+    }
+    // Two lists of the ids grow by doubling.
+    need.piece(3 * size_of::<StreamId>() * words.count).blocks(2 * size_of::<StreamId>() * words.count, 0);
+    ctx.room.add_effects(&mut need, words);
+    ctx.room.reserve(&need)
 }
 
 pub(super) fn xdelex(ctx: &mut Context, args: Args) -> Handled {

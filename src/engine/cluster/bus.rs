@@ -66,11 +66,6 @@ impl ClusterNode {
         let is_there = !self.drops_slot(slot);
         entries.filter(move |entry| is_there && key_slot(entry.key()) == slot)
     }
-
-    /// The keys of a slot, `most` of them.
-    pub(super) fn keys_of_slot(&self, keyspace: &Keyspace, slot: u16, most: usize) -> Vec<Box<[u8]>> {
-        self.entries_of_slot(keyspace, slot).take(most).map(|entry| entry.key().into()).collect()
-    }
 }
 
 impl Engine {

@@ -328,16 +328,16 @@ impl Engine {
             }
             // To look at a key costs less than to delete it.
             let looked = self.keyspace.database(0).segment_len(segment) / 16;
-            // A batch ends before a long name that there is no memory to copy.
+            // A batch ends once it is full, or before a long name that there is no memory to copy.
             let mut copier = self.keyspace.changes.key_copier();
             let dropped = self.cluster.handover.dropped.as_ref();
             let keys = self.keyspace.database(0).segment(segment).map(|entry| entry.key());
             let keys = keys.filter(|key| dropped.is_some_and(|slots| slots.has(crate::bytes::key_slot(key))));
-            let refused = keys.take(left).position(|key| !copier.admits(key));
-            if refused == Some(0) {
+            let refused = keys.take(left).position(|key| !copier.add(key));
+            if refused == Some(0) && copier.has_refused {
                 return false;
             }
-            left -= (self.drop_from(segment, refused.unwrap_or(left)) + looked + 1).min(left);
+            left -= (self.drop_from(segment, refused.map_or(left, |count| count.max(1))) + looked + 1).min(left);
         }
         self.cluster.is_dropping()
     }

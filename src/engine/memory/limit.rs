@@ -18,7 +18,7 @@ use super::supply::Eviction;
 use crate::commands::spec::{flags, marks};
 use crate::engine::table::Command;
 use crate::engine::{Engine, SessionId};
-use crate::memory::{Ground, Usage};
+use crate::memory::{Ground, Usage, UNCHECKED};
 use crate::resp::{Args, Fault};
 use std::ops::Range;
 
@@ -101,6 +101,8 @@ pub struct Memory {
     pub(super) last_missed: usize,
     /// The largest piece that compaction has provided since it last failed.
     pub(super) proven_piece: usize,
+    /// The buffer and the whole size of an incomplete request that has been found worth evicting for.
+    pub(super) receiving: (usize, usize),
     /// The next command lacks memory, and only runs to find out how much.
     pub(in crate::engine) is_measuring: bool,
 }
@@ -143,6 +145,7 @@ impl Default for Memory {
             may_have_shrunk: true,
             last_missed: 0,
             proven_piece: 0,
+            receiving: (0, 0),
             is_measuring: false,
         }
     }
@@ -408,6 +411,7 @@ impl Engine {
     #[cold]
     fn make_room(&mut self, mut bulk_keys: usize) -> Room {
         let mut steps = 0;
+        let pending = self.pending_effect_bytes();
         let mut excess;
         let room = loop {
             excess = self.excess();
@@ -430,6 +434,9 @@ impl Engine {
             } else if self.memory.is_exhausted() && self.keyspace.give_up_cuts() {
                 // What is evicted would be copied for them first.
                 steps += 1;
+            } else if self.pending_effect_bytes() > pending + UNCHECKED && !self.can_record_evictions(true) {
+                // The rest follows once the log has been written.
+                break Room::Soon;
             } else if !self.load_eviction_candidates(excess) {
                 // Sampling chooses better, and suffices if the values are large. Bulk eviction is faster for small ones.
                 if steps >= self.memory.slice.min(DEFAULT_SLICE) {
@@ -447,6 +454,9 @@ impl Engine {
                     0 if self.keyspace.spares_keys() => self.keyspace.spare(Vec::new()),
                     0 => break Room::None,
                     looked => steps += 1 + looked / LOOKED,
+                }
+                if self.keyspace.changes.is_batch_full() {
+                    self.settle_changes();
                 }
             }
         };

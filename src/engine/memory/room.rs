@@ -10,7 +10,7 @@ use crate::commands::{Room, Size};
 use crate::engine::table::Command;
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::{EncodingLimits, Entry, ValueRef};
-use crate::memory::{is_margin_waived, promise, Need, Usage, NAME_COPIES, RESERVE};
+use crate::memory::{is_margin_waived, promise, Need, Usage, NAME_COPIES, RESERVE, UNCHECKED};
 use crate::resp::{Args, Fault};
 
 /// The size from which a request is checked even if memory is plentiful, and an argument counts as its own allocation.
@@ -269,6 +269,17 @@ impl Engine {
                     (0..if spec.has(flags::BLOCKING) { 3 } else { 0 }).for_each(|_| _ = need.piece(key.len()));
                 }
             });
+        }
+        if !spec.has(flags::WRITE) && args.size() > UNCHECKED {
+            // A read removes the keys that it finds expired.
+            let db = self.session(id).map_or(0, |session| session.db);
+            let mut due = Size::default();
+            spec.visit_keys(args, &mut |index, _| {
+                let entry = args.get(index).and_then(|key| self.keyspace.find(db, key));
+                entry.filter(|entry| entry.deadline() <= self.keyspace.now()).inspect(|entry| due.add(entry.key().len()));
+            });
+            self.supply().add_effects(need, due);
+            need.blocks(due.bytes + 2 * ELEMENT * due.count, due.longest);
         }
         if spec.has(flags::WRITE) && (is_tight || args.size() > LARGE) {
             let size = Size::of_args(args);

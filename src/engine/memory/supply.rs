@@ -255,18 +255,26 @@ impl Engine {
     }
 
     /// Whether the deletions of another batch of evicted keys can be recorded. The effects of a script or a transaction
-    /// stay in one buffer until it ends, and a large buffer may have no room to grow.
-    fn can_record_evictions(&mut self) -> bool {
+    /// stay in one buffer until it ends, and a large buffer may have no room to grow. Keys that consist mostly of their
+    /// names free no memory until the log is written. `is_long` says that this eviction has already recorded a batch.
+    pub(super) fn can_record_evictions(&mut self, is_long: bool) -> bool {
         let mut need = Need::default();
         need.effect_bytes = UNCHECKED;
-        if !self.effects.is_in_unit() {
+        if !self.effects.is_in_unit() && !is_long {
             return true;
         }
         let all = self.supply().with_buffers(&need);
-        all.total() <= 2 * RESERVE || self.supply().grow_buffers(UNCHECKED) || {
+        !is_long && all.total() <= 2 * RESERVE || self.supply().grow_buffers(UNCHECKED) || {
+            self.persist.push_frame();
+            let all = self.supply().with_buffers(&need);
             self.compact_for(&all);
             self.supply().grow_buffers(UNCHECKED)
         }
+    }
+
+    /// The memory of effects that the store or a replica has not taken yet.
+    pub(super) fn pending_effect_bytes(&self) -> usize {
+        self.persist.buffer_bytes() + self.replication.follower_bytes(&self.sessions)
     }
 
     /// Compacts the heap for a need that does not fit. It changes no data, so it can run while effects are passed on.
@@ -316,7 +324,11 @@ impl Engine {
     /// size could then be stored.
     #[cold]
     pub(in crate::engine) fn make_piece_for_input(&mut self, bytes: usize, size: usize) -> bool {
-        let eviction = if self.is_worth_evicting(size) { Eviction::Any } else { Eviction::None };
+        // The buffer grows in steps. The part that has arrived must not reverse the decision, after keys were evicted.
+        let is_later_step = bytes > self.memory.receiving.0 && size == self.memory.receiving.1;
+        let evicts = is_later_step || self.is_worth_evicting(size);
+        self.memory.receiving = if evicts && bytes < size { (bytes, size) } else { (0, 0) };
+        let eviction = if evicts { Eviction::Any } else { Eviction::None };
         self.provide(Need::default().piece(bytes.saturating_add(RESERVE / 2)), eviction)
     }
 
@@ -338,6 +350,8 @@ impl Engine {
     #[cold]
     pub(super) fn provide(&mut self, need: &Need, eviction: Eviction) -> bool {
         if need.effect_bytes > 0 && self.persist.log.as_ref().is_some_and(|log| log.growth(need.effect_bytes) > 0) {
+            // A new buffer is smaller than a copy of the full one.
+            self.persist.push_frame();
             self.persist.forget_early_log();
         }
         let all = self.supply().with_buffers(need);
@@ -444,9 +458,11 @@ impl Engine {
         if self.is_overwhelming(need, usage) && need.total() > available + usage.limit / 16 {
             return false;
         }
+        // A piece that takes much of the heap often finds no place, even if enough is free.
+        let slack_share = if need.pieces().next().is_some_and(|piece| piece > usage.limit / 8) { 3 } else { 6 };
         let is_enough = |keyspace: &Keyspace, largest| {
             // The addition is for fragmentation, and for the deletions in the log and in the replication stream.
-            let required = required(need, usage, largest).saturating_add(need.total() / 6);
+            let required = required(need, usage, largest).saturating_add(need.total() / slack_share);
             keyspace.can_reclaim(required.saturating_sub(available))
         };
         let largest_piece = need.pieces().next().unwrap_or(0);
@@ -485,17 +501,24 @@ impl Engine {
 
     /// Frees garbage, and evicts if `evicts`, until the free memory exceeds a need by `extra`. Returns whether it does.
     fn free_until(&mut self, need: &Need, extra: usize, evicts: bool) -> bool {
+        let limit = self.memory.usage().map_or(0, |usage| usage.limit);
+        let (was_pending, was_lacking) = (self.pending_effect_bytes(), self.lacking(need, extra));
         loop {
             let lacking = self.lacking(need, extra);
             if lacking == 0 {
                 return true;
             }
+            let pending = self.pending_effect_bytes();
+            let recorded = pending.saturating_sub(was_pending);
+            // If the log takes back most of what eviction frees, it stops once writing the log would free enough.
+            let is_futile = recorded > was_lacking.saturating_sub(lacking).saturating_mul(2).max(UNCHECKED)
+                && pending > lacking.max(limit / 32).max(2 * RESERVE);
             let goes_on = match self.keyspace.has_garbage() {
                 true => {
                     self.keyspace.free_some(GARBAGE);
                     true
                 }
-                false if !evicts || !self.can_record_evictions() => false,
+                false if !evicts || is_futile || !self.can_record_evictions(recorded > UNCHECKED) => false,
                 // A snapshot would copy the keys that are evicted.
                 false if self.keyspace.give_up_cuts() => true,
                 // Bulk eviction ranks the keys within each segment, which means nothing if a segment has only a few.

@@ -8,11 +8,15 @@ use super::{Backlog, Contents, HistoryId};
 use crate::bytes::number::parse_i64;
 use crate::engine::Engine;
 use crate::keyspace::{Changes, Keyspace};
+use crate::memory::{Mover, Relocate};
 use crate::rdb::file::FileReader;
 use crate::rdb::{Damage, Kind};
 
 /// Bytes of the mark behind a snapshot whose length was not known.
 const MARK: usize = 40;
+
+/// How often the heap is compacted for one step of loading.
+const MAX_COMPACTIONS: usize = 3;
 
 /// A snapshot that is being read.
 pub(super) struct Loading {
@@ -38,6 +42,12 @@ impl Loading {
             }
             _ => reason,
         }
+    }
+}
+
+impl Relocate for Loading {
+    fn relocate(&mut self, mover: &mut Mover) {
+        self.space.relocate(mover);
     }
 }
 
@@ -78,7 +88,8 @@ impl Replication {
 impl Engine {
     /// Runs a step of loading. If memory runs out, the old data is dropped and the step is repeated.
     fn load_step<T>(&mut self, step: impl Fn(&mut Loading) -> Result<T, Damage>) -> Result<T, String> {
-        let mut has_compacted = false;
+        // A step can need several large allocations, which fail one after the other.
+        let mut compactions = 0..MAX_COMPACTIONS;
         loop {
             let loading = self.replication.loading()?;
             let (damage, needed) = match step(loading) {
@@ -90,7 +101,7 @@ impl Engine {
                 loading.length.zip(self.memory.usage()).is_some_and(|(length, usage)| length > usage.limit as u64);
             let can_retry = damage.kind == Kind::NoMemory
                 && !is_too_large
-                && (self.drop_old_data() || !std::mem::replace(&mut has_compacted, true) && self.make_piece(needed));
+                && (self.drop_old_data() || compactions.next().is_some() && self.make_piece(needed));
             if !can_retry {
                 return Err(self.replication.loading()?.explain(&damage));
             }

@@ -474,6 +474,9 @@ impl crate::memory::Relocate for Replication {
         }
         mover.vector(&mut self.followers);
         self.master.iter_mut().for_each(|master| mover.boxed(master));
+        if let Some(replica::Stage::Snapshot(loading)) = self.master.as_mut().map(|master| &mut master.stage) {
+            loading.relocate(mover);
+        }
         self.backlog.iter_mut().for_each(|backlog| backlog.relocate(mover));
         self.writer().into_iter().for_each(|writer| writer.relocate(mover));
     }

@@ -6,7 +6,7 @@
 
 use super::{Failure, Target};
 use crate::bytes::{hash_bytes, key_slot};
-use crate::keyspace::{Entry, Keyspace, SEGMENTS};
+use crate::keyspace::{Keyspace, SEGMENTS};
 use crate::resp::Args;
 
 /// Bits in the bitmap for keys. One more bit for each segment follows them.
@@ -14,9 +14,6 @@ const BITS: usize = 1 << 20;
 
 /// Each round of eviction loses this many bits, and so a random share of the keys.
 const ROUND: usize = BITS / 32;
-
-/// Keys that are examined between deletions.
-const BATCH: usize = 128;
 
 #[derive(Default)]
 pub(super) struct Evictor {
@@ -63,7 +60,7 @@ impl Evictor {
     pub(super) fn lose_segment(&mut self, segment: usize, count: u32, space: &mut Keyspace) {
         self.set(BITS + segment);
         self.keys += u64::from(count.max(1));
-        self.delete_where(space, &|entry| key_slot(entry.key()) as usize % SEGMENTS == segment);
+        self.keys += space.drop_where(&|entry| key_slot(entry.key()) as usize % SEGMENTS == segment);
     }
 
     /// Frees memory after an allocation of `needed` bytes failed for a value that already takes `held` bytes. Returns
@@ -90,31 +87,15 @@ impl Evictor {
         let before = self.keys;
         if size > used / 4 {
             self.set(bit);
-            self.delete_where(space, &|entry| key_bit(entry.key()) == bit);
+            self.keys += space.drop_where(&|entry| key_bit(entry.key()) == bit);
         }
         while self.keys == before && self.swept < BITS {
             let swept = self.swept + ROUND;
             self.lost[..swept / 8].fill(0xFF);
             self.swept = swept;
-            self.delete_where(space, &|entry| key_bit(entry.key()) < swept);
+            self.keys += space.drop_where(&|entry| key_bit(entry.key()) < swept);
         }
         self.keys > before
-    }
-
-    fn delete_where(&mut self, space: &mut Keyspace, is_lost: &dyn Fn(&Entry) -> bool) {
-        for db in 0..space.databases() {
-            let (mut cursor, mut keys) = (0, Vec::<Box<[u8]>>::new());
-            loop {
-                cursor = space.database(db).scan(cursor, BATCH, &mut |entry| {
-                    keys.extend(is_lost(entry).then(|| entry.key().into()));
-                });
-                self.keys += keys.len() as u64;
-                keys.drain(..).for_each(|key| drop(space.keys(db).take(&key)));
-                if cursor == 0 {
-                    break;
-                }
-            }
-        }
     }
 
     /// After any eviction, frees enough for the database to accept writes and save a snapshot.

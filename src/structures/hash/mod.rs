@@ -235,6 +235,14 @@ impl Hash {
         }
     }
 
+    /// Lowers the `budget` of [`Hash::expire`], so that a table stops before the first name that `admits` refuses.
+    pub fn limit_expiry(&self, now: i64, budget: usize, admits: &mut dyn FnMut(&[u8]) -> bool) -> usize {
+        match &self.form {
+            Form::Table(table) => table.limit_expiry(now, budget, admits),
+            _ => budget,
+        }
+    }
+
     /// Hides the fields that expire by `until` and keeps them, or shows all again. A small hash that has some becomes a table.
     pub fn hide(&mut self, until: Option<i64>, limits: Limits) {
         if until.is_some_and(|until| self.soonest().is_some_and(|soonest| soonest <= until)) {

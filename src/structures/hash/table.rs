@@ -174,6 +174,20 @@ impl Table {
         count
     }
 
+    /// See [`super::Hash::limit_expiry`].
+    pub(super) fn limit_expiry(&self, now: i64, budget: usize, admits: &mut dyn FnMut(&[u8]) -> bool) -> usize {
+        let Some(timer) = &self.timer else { return budget };
+        let mut count = 0;
+        for (mark, ()) in timer.order.iter_from(StreamId::MIN) {
+            let mut fields = self.dict.all_hashed(mark.seq).filter(|field| field.expiry() == Some(mark.ms as i64));
+            if mark.ms as i64 > now || count >= budget || !fields.all(|field| admits(field.key())) {
+                break;
+            }
+            count += 1;
+        }
+        count
+    }
+
     /// See [`super::Hash::expiring_from`].
     pub(super) fn expiring_from(&self, from: StreamId) -> Option<(StreamId, Vec<&[u8]>)> {
         let (mark, ()) = self.timer.as_ref()?.order.iter_from(from).next()?;
