@@ -6,7 +6,7 @@
 
 use super::gather::{reply_need, sortable, Top};
 use super::sort_offset::skip;
-use super::{int, Context, DataHandler, Handled, Options, Outcome, Room, Size};
+use super::{int, Context, DataHandler, Handled, Options, Outcome, PlainRoom, Room, Size};
 use crate::bytes::number::{parse_f64, I64_TEXT};
 use crate::keyspace::{Class, Keys, StrRef, Value, ValueRef};
 use crate::memory::{missed, sparing, UNCHECKED};
@@ -253,6 +253,11 @@ fn elements<'e>(value: ValueRef<'e>, start: usize, reverse: bool) -> Box<dyn Ite
     }
 }
 
+/// Checks that there is memory to read another key of a pattern. It may be reported as missing, or have expired.
+fn check_records(keys: &mut Keys) -> Result<(), Fault> {
+    keys.space().changes.need_for_more_records().map_or(Ok(()), |need| PlainRoom.reserve(&need))
+}
+
 /// The elements within LIMIT, in their order. Elements that compare the same stay in the order of their key. In a set,
 /// where that has no meaning, they go by their bytes.
 fn choose<'e>(keys: &mut Keys, plan: &Plan, value: ValueRef<'e>) -> Result<Vec<Item<'e>>, Fault> {
@@ -278,6 +283,7 @@ fn choose<'e>(keys: &mut Keys, plan: &Plan, value: ValueRef<'e>) -> Result<Vec<I
         // First all keys are read, which counts and may remove some; then their values can be borrowed together.
         for element in elements(value, 0, false) {
             by.key(element, &mut name)?;
+            check_records(keys)?;
             keys.read(&name);
         }
     }
@@ -385,6 +391,9 @@ fn visit_result(
             Pattern::Nothing => None,
             Pattern::Key { .. } => {
                 get.key(element, &mut name)?;
+                if reads {
+                    check_records(keys)?;
+                }
                 if reads { keys.read(&name) } else { keys.held(&name) }.and_then(|value| get.pick(value))
             }
         };

@@ -12,6 +12,7 @@ mod export;
 mod fields;
 mod footprint;
 mod key_copies;
+mod record_memory;
 mod keys;
 mod lazy_free;
 mod local_expiry;

@@ -129,9 +129,39 @@ test("commands whose effects repeat a long key or many groups are refused if tho
   assert.equal(db.xlen("stream"), ids.length);
 
   for (let index = 1000; index < others; index++) db.del(`key:${index}`);
-  await db.durable();
+  await db.portable().save();
   db.call("XACKDEL", "stream", "group:3", "DELREF", "IDS", 1100, ...ids.slice(0, 1100));
   const reopened = await state.reopen();
   assert.equal(reopened.xlen("stream"), 1900);
   for (const group of ["group:3", "group:19"]) assert.equal(reopened.call("XPENDING", "stream", group)[0], 1900);
 });
+
+const KEYS = range(10_000, (at) => `wide:${at}`);
+const WIDE_COMMANDS = {
+  "MSET of new keys": { command: ["MSET", ...KEYS.flatMap((key) => [key, "1"])] },
+  DEL: { setUp: (key) => ["SET", key, "1"], command: ["DEL", ...KEYS] },
+  "MGET of missing keys": { command: ["MGET", ...KEYS] },
+  "EXISTS of hashes with expired fields": {
+    setUp: (key) => ["HSETEX", key, "PX", 1000, "FIELDS", 1, "field", "1"],
+    command: ["EXISTS", ...KEYS],
+  },
+  "SORT by missing keys": { setUp: (key) => ["RPUSH", "list", key], command: ["SORT", "list", "BY", "none:*"] },
+};
+
+for (const [name, { setUp, command }] of Object.entries(WIDE_COMMANDS)) {
+  test(`${name} is refused until there is memory for its ${KEYS.length} events`, async (t) => {
+    const state = await stored(t, { config: { "notify-keyspace-events": "KEAmn", "enable-debug-command": "yes" } });
+    const { db } = state;
+    db.call("DEBUG", "SET-ACTIVE-EXPIRE", 0);
+    db.client().psubscribe("__keyspace@0__:none", () => {});
+    if (setUp) for (const key of KEYS) db.call(...setUp(key));
+    let left = await topUp(db);
+    state.now += 2000;
+    assert.ok(!attempt(db, ...command));
+    while (!attempt(db, ...command)) {
+      assert.ok(left > 0, "it is refused in an empty database");
+      for (const end = Math.max(0, left - 150); left > end;) db.del(`key:${--left}`);
+      await db.portable().save();
+    }
+  });
+}

@@ -13,7 +13,7 @@
 //! `supply.rs` enforces the other limit, `memoryLimit`.
 
 use super::piece::Moves;
-use super::room::LARGE;
+use super::room::{is_large, LARGE};
 use super::supply::Eviction;
 use crate::commands::spec::{flags, marks};
 use crate::engine::table::Command;
@@ -347,7 +347,7 @@ impl Engine {
         let grows = command.spec.flags & flags::DENYOOM != 0;
         let queues = self.session(id).is_some_and(|session| session.transaction.is_some());
         let needs = command.needs.any || command.spec.flags & (flags::BLOCKING | flags::PUBSUB) != 0;
-        if self.memory.limit > 0 || needs || queues || args.size() > LARGE {
+        if self.memory.limit > 0 || needs || queues || is_large(args) {
             self.memory.admitting = if args.size() > LARGE { args.size() } else { 0 };
             let is_admitted = self.hold_to_limit(id, command, args, grows);
             self.memory.admitting = 0;

@@ -66,6 +66,8 @@ impl Engine {
             if !self.has_run_short(command, &handled) {
                 break;
             }
+            // The attempt may have removed expired keys, whose records take memory.
+            self.settle_changes();
             let used = self.memory.usage().map_or(0, |usage| usage.used);
             let reply = is_lost().then(|| whole_size(out));
             let mut need = take_shortage(used, reply);

@@ -10,11 +10,14 @@ use crate::commands::{Room, Size};
 use crate::engine::table::Command;
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::{EncodingLimits, Entry, ValueRef};
-use crate::memory::{is_margin_waived, promise, Need, Usage, NAME_COPIES, RESERVE, UNCHECKED};
+use crate::memory::{is_margin_waived, promise, Need, Usage, NAME_COPIES, RESERVE};
 use crate::resp::{Args, Fault};
 
 /// The size from which a request is checked even if memory is plentiful, and an argument counts as its own allocation.
 pub(super) const LARGE: usize = 16 << 10;
+
+/// The number of arguments from which the records of a command's keys are checked.
+const WIDE: usize = 32;
 
 /// Bytes that a stored argument takes beyond its own, in an index and in the allocator.
 const ELEMENT: usize = 32;
@@ -24,6 +27,12 @@ const LISTED: usize = 16;
 
 /// Bytes up to which a compact encoding is short.
 const SHORT: usize = 1 << 20;
+
+/// Whether a request is checked even if it stores nothing.
+#[inline]
+pub(super) fn is_large(args: Args) -> bool {
+    args.size() > LARGE || args.len() > WIDE
+}
 
 /// Whether the settings keep compact encodings short.
 fn are_short(limits: &EncodingLimits) -> bool {
@@ -134,7 +143,7 @@ impl Engine {
     #[inline]
     pub(in crate::engine) fn check_room(&mut self, id: SessionId, command: Command, args: Args) -> Result<(), Fault> {
         self.load_for_session(id, command, args)?;
-        match (command.needs.any || args.size() > LARGE) && !self.is_room_for(id, command, args) {
+        match (command.needs.any || is_large(args)) && !self.is_room_for(id, command, args) {
             true => Err(Fault::NO_MEMORY),
             false => Ok(()),
         }
@@ -270,16 +279,8 @@ impl Engine {
                 }
             });
         }
-        if !spec.has(flags::WRITE) && args.size() > UNCHECKED {
-            // A read removes the keys that it finds expired.
-            let db = self.session(id).map_or(0, |session| session.db);
-            let mut due = Size::default();
-            spec.visit_keys(args, &mut |index, _| {
-                let entry = args.get(index).and_then(|key| self.keyspace.find(db, key));
-                entry.filter(|entry| entry.deadline() <= self.keyspace.now()).inspect(|entry| due.add(entry.key().len()));
-            });
-            self.supply().add_effects(need, due);
-            need.blocks(due.bytes + 2 * ELEMENT * due.count, due.longest);
+        if is_large(args) && !spec.runs_script() && (is_tight || args.size() > LARGE) {
+            self.add_records(need, id, spec, args);
         }
         if spec.has(flags::WRITE) && (is_tight || args.size() > LARGE) {
             let size = Size::of_args(args);
@@ -290,6 +291,26 @@ impl Engine {
                 self.supply().add_effects(need, size);
             }
         }
+    }
+
+    /// Adds the events and other records for the keys of a command, and the removal of those that have expired.
+    fn add_records(&mut self, need: &mut Need, id: SessionId, spec: &Spec, args: Args) {
+        let (space, db) = (&self.keyspace, self.session(id).map_or(0, |session| session.db));
+        if space.changes.records_fields() && spec.group == "hash" && spec.has(flags::WRITE) {
+            // Up to two events list the fields, and each is published as one message.
+            let listed = args.size() + ELEMENT * args.len();
+            need.blocks(2 * listed, 0).piece(LISTED * args.len()).piece(LISTED * args.len()).piece(2 * listed);
+        }
+        let may_be_due = space.database(db).expiring() > 0;
+        let mut records = space.changes.records_for(spec.has(flags::WRITE), spec.has(flags::DENYOOM));
+        if !may_be_due && records.is_empty_per_key() {
+            return;
+        }
+        spec.visit_keys(args, &mut |index, _| {
+            let key = args.get(index).unwrap_or_default();
+            records.add_key(key, may_be_due.then(|| space.find(db, key)).flatten(), space.now());
+        });
+        records.add_to(need);
     }
 
     /// Makes room for what a command has turned out to need, together with what its admission had secured, which
