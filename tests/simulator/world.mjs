@@ -29,6 +29,8 @@ const isRefusal = (reply) => isOutOfMemory(reply) || reply.text.startsWith("-TRY
 /** About the least memory of a stored member, from which their number is estimated. */
 const MIN_ELEMENT_BYTES = 40;
 
+const LARGE_ARGUMENT = 64 << 10;
+
 const sum = (numbers) => numbers.reduce((total, number) => total + number, 0);
 const integerOf = ({ text }) => Number(/^:(\d+)/m.exec(text)?.[1] ?? 0);
 
@@ -311,9 +313,16 @@ export class World {
       copied: request.writes ? sum(copied) : 0,
       preliminary: request.declarations.some(({ group, name }) => /^(?:json|stream)$/.test(group) || name === "restore")
         ? request.bytes + sum(copied) / 2
-        : 0,
+        : this.#receivedBeforeLastPart(request),
       named: sum(sizes),
     };
+  }
+
+  /** A socket's request looks complete until its last large argument is announced. Returns the large ones before that. */
+  #receivedBeforeLastPart({ commands }) {
+    if (this.settings.transport !== "socket") return 0;
+    const lengths = commands.flat().map(({ length }) => length);
+    return sum(lengths.filter((length) => length > LARGE_ARGUMENT).slice(0, -1));
   }
 
   /** The part of `used` that eviction cannot free. */
