@@ -194,7 +194,7 @@ try {
   if (words.length === 0) (await page.evaluate((hasFiles) => window.suites(hasFiles), kinds.includes("opfs"))).forEach(add);
   if (words.length === 0 || words.includes("erasure")) (await page.evaluate((hasFiles) => window.erasure(hasFiles), kinds.includes("opfs"))).forEach(add);
   const whole = wholeBrowsers({ root, url, launchIn, startIn, kinds, ...(name !== "chromium" && { kills: 1 }) });
-  const suites = { "among tabs": browsers({ context, url, clear, freeze, kinds }), "taken away": takenAway({ context, url, clear, kinds }), stalls: stalls({ context, url }), fencing: fencing({ context, url, kinds }), "whole browsers": whole };
+  const suites = { "among tabs": browsers({ context, url, clear, freeze, kinds }), "taken away": takenAway({ context, url, clear, kinds: name === "chromium" && words.length === 0 ? ["indexeddb"] : kinds }), stalls: stalls({ context, url }), fencing: fencing({ context, url, kinds }), "whole browsers": whole };
   const chosen = Object.entries(suites).filter(([suite]) => words.length === 0 || words.some((word) => suite.includes(word)));
   add(await run(Object.fromEntries(chosen), {}, name));
   console.log(summary(counts));

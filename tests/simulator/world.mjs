@@ -310,7 +310,8 @@ export class World {
       assumed: mayStore
         ? expansion * request.bytes + (offsets.length > 1 ? offsets.reduce((a, b) => Math.max(a, b), 0) : 0)
         : 0,
-      copied: request.writes ? sum(copied) : 0,
+      // A script holds its arguments as Lua strings, and joins them again for each command.
+      copied: (request.writes ? sum(copied) : 0) + (/^(?:eval|fcall)/.test(request.form) ? request.bytes : 0),
       preliminary: request.declarations.some(({ group, name }) => /^(?:json|stream)$/.test(group) || name === "restore")
         ? request.bytes + sum(copied) / 2
         : this.#receivedBeforeLastPart(request),
