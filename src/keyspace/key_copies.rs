@@ -69,13 +69,18 @@ impl Changes {
 
     /// Starts a batch of removals.
     pub fn key_copier(&self) -> KeyCopier {
-        let (copies, batch_bytes) = (self.copies_of_key(1), self.removed_bytes);
+        let (copies, batch_bytes) = (self.copies_of_key(1), self.batch_bytes());
         KeyCopier { copies, batch_bytes, pending: 0, longest: 0, has_refused: false }
     }
 
     /// Whether the records of removals must be passed on before more is removed.
     pub fn is_batch_full(&self) -> bool {
-        self.removed_bytes >= BATCH_BYTES
+        self.batch_bytes() >= BATCH_BYTES
+    }
+
+    /// The count is reset when records are passed on, so it means nothing while there are none.
+    fn batch_bytes(&self) -> usize {
+        if self.record_count() > 0 { self.removed_bytes } else { 0 }
     }
 
     /// Counts a key whose removal has just been recorded, if anything was.
@@ -87,7 +92,7 @@ impl Changes {
 
     /// Counts a name that is copied into a record of a removal.
     pub(super) fn count_name(&mut self, name: &[u8]) {
-        self.removed_bytes += name.len() + PREFIX;
+        self.removed_bytes = self.removed_bytes.saturating_add(name.len() + PREFIX);
     }
 
     /// Adds the copies that a command may make of a key that it names. A key that cannot change is only tracked, or

@@ -104,7 +104,7 @@ impl super::Memory {
     }
 
     /// Adds what a value may allocate at once when it grows by an element. O(1).
-    fn add_growth(&self, need: &mut Need, entry: &Entry) {
+    fn add_growth(&self, need: &mut Need, entry: &Entry, node_limit: usize) {
         let value = entry.value();
         let bytes = match value {
             // A large string checks for itself. A short one lies in its entry, which moves.
@@ -122,9 +122,9 @@ impl super::Memory {
             ValueRef::Stream(stream) => {
                 let stream = stream.if_built();
                 need.piece(stream.idempotency.as_ref().map_or(0, |state| state.largest_growth()));
-                // A node that holds one large entry is full, and does not grow.
+                // A node that holds one large entry is full, and does not grow. A limit of 0 is none.
                 let node = stream.log.last_node_bytes();
-                let node = if node > SHORT && !self.has_long_forms { 0 } else { node };
+                let node = if node > node_limit.max(LARGE) && node_limit > 0 { 0 } else { node };
                 stream.log.node_count() + 2 * node + LARGE
             }
             // Every allocation of a document can fail safely.
@@ -332,6 +332,7 @@ impl Engine {
 
     fn add_growth_of_keys(&mut self, need: &mut Need, id: SessionId, command: Command, args: Args) {
         let db = self.session(id).map_or(0, |session| session.db);
+        let node_limit = self.keyspace.limits.stream.bytes;
         let (memory, mut keys) = (&self.memory, self.keyspace.keys(db));
         let spec = command.spec;
         spec.visit_keys(args, &mut |index, usage| {
@@ -342,7 +343,7 @@ impl Engine {
             match args.get(index).and_then(|key| keys.peek(key)) {
                 // A command for keys of any type changes only the entry.
                 Some(entry) if spec.group == "generic" => _ = need.piece(entry.block_bytes()),
-                Some(entry) => memory.add_growth(need, entry),
+                Some(entry) => memory.add_growth(need, entry, node_limit),
                 None => {}
             }
         });
