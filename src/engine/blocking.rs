@@ -47,6 +47,11 @@ pub(crate) struct Waits {
 }
 
 impl Waits {
+    /// The allocation that waiting for `count` further keys would cause, or 0.
+    pub(super) fn growth(&self, count: usize) -> usize {
+        self.queues.growth(count)
+    }
+
     /// Notes that a key was written.
     pub(crate) fn written(&mut self, db: usize, key: &[u8]) {
         if self.queues.is_empty() {

@@ -84,7 +84,10 @@ impl Engine {
                 let queues = session.transaction.is_some() && !command.spec.is_marked(marks::UNQUEUED);
                 if queues {
                     let transaction = session.transaction.as_mut().expect("checked above");
-                    transaction.push(command, KeptArgs::new(args));
+                    // As in Redis, a transaction that will be aborted takes no more memory.
+                    if !transaction.spoiled {
+                        transaction.push(command, KeptArgs::new(args));
+                    }
                     Reply::new(out, false).raw(b"+QUEUED\r\n");
                     // What is queued is input that was not worked off.
                     if transaction.size() > limit {
@@ -300,7 +303,7 @@ impl Engine {
         }
         if self.tracking.is_active() {
             if let Some(session) = self.sessions.get_mut(id) {
-                self.tracking.remember_keys(id, session, command, args);
+                self.tracking.remember_keys(id, session, command, args, &self.memory);
             }
         }
         self.sessions.set_current(outer);

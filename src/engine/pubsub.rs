@@ -11,7 +11,8 @@ use super::{Call, Engine, PowerHandler, ReplyMode, Session, SessionId};
 use crate::bytes::glob;
 use crate::commands::{Handled, Outcome};
 use crate::keyspace::{Class, Event};
-use crate::resp::{Fault, Reply};
+use crate::memory::Need;
+use crate::resp::{Args, Fault, Reply};
 use crate::structures::ordered::{OrderedMap, OrderedSet};
 
 crate::commands! {
@@ -172,6 +173,22 @@ impl Subscriptions {
             Kind::Pattern => &self.patterns,
             Kind::Shard => &self.shard_channels,
         }
+    }
+
+    /// Adds the growth of the lists that `count` further subscriptions of a session go into.
+    pub(super) fn add_growth(&self, need: &mut Need, session: &Session, count: usize) {
+        let own = [&session.channels, &session.patterns, &session.shard_channels].map(|names| names.growth(count));
+        let all = Kind::ALL.map(|kind| self.of(kind).growth(count));
+        for growth in [own, all] {
+            need.piece(growth.into_iter().max().unwrap_or(0));
+        }
+    }
+
+    /// The number of subscriptions that a message on `channel` goes to.
+    fn receivers(&self, kind: Kind, channel: &[u8]) -> usize {
+        let patterns = self.patterns.iter().filter(|_| kind == Kind::Channel);
+        let matching = patterns.filter(|(pattern, _)| glob::matches(pattern, channel, false));
+        self.of(kind).get(channel).map_or(0, OrderedSet::len) + matching.map(|(_, ids)| ids.len()).sum::<usize>()
     }
 
     /// Takes a listener off a name; a name that nobody listens to is forgotten.
@@ -336,7 +353,15 @@ fn sunsubscribe(engine: &mut Engine, call: Call) -> Handled {
     leave(engine, call, Kind::Shard)
 }
 
+/// Makes room for the subscribers' copies of a message, if memory is nearly full.
+fn make_room_for_message(engine: &mut Engine, kind: Kind, args: Args) {
+    if !engine.subscriptions.is_empty() && engine.memory.usage().is_some_and(|usage| usage.is_close()) {
+        engine.make_room_for_copies(engine.subscriptions.receivers(kind, args.at(1)), args.size());
+    }
+}
+
 fn publish(engine: &mut Engine, mut call: Call) -> Handled {
+    make_room_for_message(engine, Kind::Channel, call.args);
     let receivers = engine.publish(call.args.at(1), call.args.at(2));
     match engine.cluster.is_enabled() {
         // There the bus brings it to all.
@@ -348,6 +373,7 @@ fn publish(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn spublish(engine: &mut Engine, mut call: Call) -> Handled {
+    make_room_for_message(engine, Kind::Shard, call.args);
     let (channel, message) = (call.args.at(1), call.args.at(2));
     let receivers = engine.publish_to_shard(channel, message);
     match engine.cluster.is_enabled() {

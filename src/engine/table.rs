@@ -255,7 +255,7 @@ impl Table {
 /// What a command needs memory for beyond its reply.
 #[derive(Clone, Copy)]
 pub(in crate::engine) struct Needs {
-    /// For anything: what writes leaves effects at the least.
+    /// For anything. A write has effects, and a blocking command registers its client.
     pub any: bool,
     /// For what it keeps, so that it must not run where there is none.
     pub keeps: bool,
@@ -264,7 +264,7 @@ pub(in crate::engine) struct Needs {
 impl Needs {
     pub(in crate::engine) const fn of(spec: &Spec) -> Self {
         let keeps = spec.has(flags::DENYOOM) || spec.is_marked(marks::KEEPS);
-        Needs { any: keeps || spec.has(flags::WRITE), keeps }
+        Needs { any: keeps || spec.flags & (flags::WRITE | flags::BLOCKING) != 0, keeps }
     }
 }
 

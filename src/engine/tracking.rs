@@ -5,7 +5,11 @@
 //! for each input. A table entry names a session and the client that had it then, so that entries of clients that are
 //! gone cost nothing to leave behind: they go with the key's next change, or with the limit
 //! `tracking-table-max-keys`.
+//!
+//! The table is also limited to a share of the memory. If a key cannot be recorded at all, every client is told that all
+//! keys have changed, which is always safe.
 
+use super::memory::Memory;
 use super::session::{ClientRef, Sessions, Tracks};
 use super::table::Command;
 use super::{Call, Engine, PowerHandler, Session, SessionId};
@@ -13,6 +17,7 @@ use crate::bytes::number::parse_i64;
 use crate::bytes::Rng;
 use crate::commands::spec::flags;
 use crate::commands::{Handled, Outcome};
+use crate::memory::{Usage, RESERVE};
 use crate::resp::{Args, Fault, Reply};
 use crate::structures::dict::{Dict, Keyed};
 use crate::structures::ordered::{OrderedMap, OrderedSet};
@@ -62,6 +67,20 @@ const CHANNEL: &[u8] = b"__redis__:invalidate";
 /// Most keys that are pushed out of a full table before one command.
 const EVICTIONS: usize = 100;
 
+/// The table may take this part of `memoryLimit`, and twice that part of `maxmemory`.
+const MEMORY_SHARE: usize = 16;
+
+/// About the bytes of a key in the table, beyond its name and its holders.
+const KEY_BYTES: usize = 80;
+
+/// The most changed keys that one message for a prefix lists.
+const MAX_CHANGED: usize = 4096;
+
+/// Whether a copy of `key` leaves enough memory for replies and deletions.
+fn has_room_for(key: &[u8], usage: Option<Usage>) -> bool {
+    usage.is_none_or(|usage| !usage.exhausted && usage.free() > RESERVE.min(usage.limit / 32) + 2 * key.len())
+}
+
 /// A key and who read it.
 struct TrackedKey {
     key: Box<[u8]>,
@@ -89,6 +108,11 @@ pub(crate) struct TrackingTable {
     limit: usize,
     keys: Dict<TrackedKey>,
     holders: usize,
+    /// The total length of the keys, and the limit for [`TrackingTable::bytes`].
+    name_bytes: usize,
+    max_bytes: usize,
+    /// A read or a change was not recorded. All keys are invalidated once the current input has been answered.
+    has_overflowed: bool,
     prefixes: OrderedMap<Box<[u8]>, Prefix>,
     /// Some prefix has changes to tell.
     changed: bool,
@@ -106,6 +130,9 @@ impl TrackingTable {
             limit: 1_000_000,
             keys: Dict::new(seed),
             holders: 0,
+            name_bytes: 0,
+            max_bytes: usize::MAX,
+            has_overflowed: false,
             prefixes: OrderedMap::new(),
             changed: false,
             found_full: 0,
@@ -135,9 +162,14 @@ impl TrackingTable {
         self.limit = limit;
     }
 
-    /// Whether the table holds more keys than `tracking-table-max-keys` allows.
+    /// About the memory of the table.
+    fn bytes(&self) -> usize {
+        self.name_bytes + KEY_BYTES * self.keys.len() + size_of::<ClientRef>() * self.holders
+    }
+
+    /// Whether the table holds more than `tracking-table-max-keys` or its share of the memory.
     fn is_over_limit(&self) -> bool {
-        self.limit > 0 && self.keys.len() > self.limit
+        self.limit > 0 && self.keys.len() > self.limit || self.bytes() > self.max_bytes
     }
 
     /// Milliseconds until keys should be evicted, if there are too many. `interval` is the period of `hz`.
@@ -147,7 +179,7 @@ impl TrackingTable {
 
     fn clear_keys(&mut self) {
         self.keys = Dict::new(self.seed);
-        self.holders = 0;
+        (self.holders, self.name_bytes) = (0, 0);
     }
 
     /// Ends a session's tracking.
@@ -165,11 +197,12 @@ impl TrackingTable {
         self.sessions -= 1;
         if self.sessions == 0 {
             self.clear_keys();
+            self.has_overflowed = false;
         }
     }
 
     /// Remembers the keys that a session's command read, and ends what CLIENT CACHING said.
-    pub(super) fn remember_keys(&mut self, id: SessionId, session: &mut Session, command: Command, args: Args) {
+    pub(super) fn remember_keys(&mut self, id: SessionId, session: &mut Session, command: Command, args: Args, memory: &Memory) {
         let holder = ClientRef { session: id, client: session.client_id };
         let in_transaction = session.transaction.is_some();
         let Some(tracks) = session.tracks.as_deref_mut() else { return };
@@ -192,8 +225,14 @@ impl TrackingTable {
                 return;
             }
             let key = args.at(at);
+            // Keys are pushed out only between commands, and a script can read any number of them.
+            self.has_overflowed |= self.bytes() / 2 > self.max_bytes || !has_room_for(key, memory.usage());
+            if self.has_overflowed {
+                return;
+            }
             let make = || TrackedKey { key: key.into(), holders: Vec::with_capacity(1) };
-            let (entry, _) = self.keys.get_or_insert_with(key, make);
+            let (entry, is_new) = self.keys.get_or_insert_with(key, make);
+            self.name_bytes += if is_new { key.len() } else { 0 };
             // Session IDs are reused. Replacing the previous client bounds the list by the peak number of connections.
             match entry.holders.binary_search_by_key(&id, |other| other.session) {
                 Ok(place) => entry.holders[place] = holder,
@@ -238,9 +277,14 @@ impl Engine {
     pub(super) fn invalidate(&mut self, key: &[u8]) {
         let by = self.sessions.current();
         for (prefix, state) in self.tracking.prefixes.iter_mut() {
-            if key.starts_with(prefix) {
-                state.changed.insert(key.into(), by);
-                self.tracking.changed = true;
+            if key.starts_with(prefix) && !self.tracking.has_overflowed {
+                if state.changed.len() >= MAX_CHANGED || !has_room_for(key, self.memory.usage()) {
+                    self.tracking.has_overflowed = true;
+                    state.changed.clear();
+                } else {
+                    state.changed.insert(key.into(), by);
+                    self.tracking.changed = true;
+                }
             }
         }
         self.tell_holders(key, by);
@@ -249,6 +293,7 @@ impl Engine {
     fn tell_holders(&mut self, key: &[u8], by: Option<ClientRef>) {
         let Some(entry) = self.tracking.keys.remove(key) else { return };
         self.tracking.holders -= entry.holders.len();
+        self.tracking.name_bytes -= key.len();
         for holder in entry.holders {
             let tracks = live(&self.sessions, holder).and_then(|session| session.tracks.as_deref());
             let own = by == Some(holder);
@@ -274,6 +319,10 @@ impl Engine {
 
     /// Tells those who track prefixes what has changed under them since the last time.
     pub(super) fn broadcast_changes(&mut self) {
+        if std::mem::take(&mut self.tracking.has_overflowed) {
+            self.tracking.prefixes.values_mut().for_each(|state| state.changed.clear());
+            self.invalidate_all();
+        }
         if !std::mem::take(&mut self.tracking.changed) {
             return;
         }
@@ -300,7 +349,10 @@ impl Engine {
 
     /// Pushes keys out of a table that holds more than it may.
     pub(super) fn limit_tracking(&mut self) {
+        let limit = self.memory.usage().map_or(usize::MAX, |usage| usage.limit);
+        let maxmemory = if self.memory.limit() > 0 { self.memory.limit().saturating_mul(2) } else { usize::MAX };
         let table = &mut self.tracking;
+        table.max_bytes = (limit.min(maxmemory) / MEMORY_SHARE).max(RESERVE);
         if !table.is_over_limit() {
             table.found_full = 0;
             return;
@@ -310,7 +362,7 @@ impl Engine {
             let table = &mut self.tracking;
             let Some(key) = table.keys.random(&mut table.rng).map(|entry| entry.key.clone()) else { break };
             self.tell_holders(&key, None);
-            if self.tracking.keys.len() <= self.tracking.limit {
+            if !self.tracking.is_over_limit() {
                 self.tracking.found_full = 0;
                 return;
             }

@@ -3,7 +3,7 @@
 //! Recording cannot fail, so it is checked in advance. Copies of long names are counted in `key_copies`.
 
 use super::{Changes, Class, Effect, Entry, Event};
-use crate::memory::{Need, UNCHECKED};
+use crate::memory::{list_growth, Need, UNCHECKED};
 
 /// Bytes that an allocation of a name takes beyond the name.
 const BLOCK: usize = 16;
@@ -89,12 +89,10 @@ impl Changes {
 
     /// The memory that reading another key may take, and passing on the pending records. `None` while they are few.
     pub fn need_for_more_records(&self) -> Option<Need> {
-        fn growth<T>(list: &Vec<T>) -> usize {
-            usize::from(list.capacity() - list.len() < 2) * 2 * list.capacity() * size_of::<T>()
-        }
         (self.record_count() >= UNCHECKED_RECORDS).then(|| {
             let mut need = Need::default();
-            need.piece(growth(&self.events)).piece(growth(&self.touched)).piece(growth(&self.removals));
+            need.piece(list_growth(&self.events, 2)).piece(list_growth(&self.touched, 2));
+            need.piece(list_growth(&self.removals, 2));
             need.piece(self.removed_bytes).piece(self.removed_bytes).piece(2 * UNCHECKED);
             need.blocks(self.touched.len() * TOUCHED, 0).clone()
         })

@@ -173,6 +173,15 @@ pub fn buffer_growth(buffer: &Vec<u8>, more: usize) -> usize {
     }
 }
 
+/// The largest allocation that pushing `more` items would cause, or 0 if the list has room.
+pub fn list_growth<T>(list: &Vec<T>, more: usize) -> usize {
+    let needed = list.len().saturating_add(more);
+    match needed <= list.capacity() {
+        true => 0,
+        false => (if needed <= 2 * list.capacity() { list.capacity() } else { needed }).saturating_mul(2).saturating_mul(size_of::<T>()),
+    }
+}
+
 /// Makes room for `more` bytes in a buffer of effects, without the reserve. Returns false if there is no memory.
 pub fn grow_buffer(buffer: &mut Vec<u8>, more: usize) -> bool {
     let Some(ample) = buffer_growth(buffer, more).checked_sub(buffer.len() + 1) else { return true };

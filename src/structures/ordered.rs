@@ -6,7 +6,7 @@
 //! bytes of a plain copy, some microseconds at ten thousand entries. For data, and for anything that may reach
 //! millions, there is [`super::dict`].
 
-use crate::memory::allocated;
+use crate::memory::{allocated, list_growth};
 use std::borrow::Borrow;
 
 /// A map in the order of its keys.
@@ -50,6 +50,11 @@ impl<K: Ord, V> OrderedMap<K, V> {
     /// Bytes that its table takes, without what keys and values own.
     pub fn heap_bytes(&self) -> usize {
         allocated(self.entries.capacity() * size_of::<(K, V)>())
+    }
+
+    /// The allocation that `more` further entries would cause, or 0.
+    pub fn growth(&self, more: usize) -> usize {
+        list_growth(&self.entries, more)
     }
 
     fn position<Q: Ord + ?Sized>(&self, key: &Q) -> Result<usize, usize>
@@ -234,6 +239,11 @@ impl<K: Ord> OrderedSet<K> {
     /// Whether it has none.
     pub fn is_empty(&self) -> bool {
         self.map.is_empty()
+    }
+
+    /// See [`OrderedMap::growth`].
+    pub fn growth(&self, more: usize) -> usize {
+        self.map.growth(more)
     }
 
     /// Whether `key` is a member.

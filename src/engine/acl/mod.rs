@@ -18,6 +18,7 @@ use super::session::{Session, Sessions, UserId, DEFAULT, NOBODY};
 use super::table::{Command, Table};
 use super::{Engine, SessionId};
 use crate::bytes::sha256::{sha256, write_hex};
+use crate::memory::{list_growth, Need};
 use crate::resp::{Args, Fault};
 use crate::structures::ordered::OrderedMap;
 use check::{allows_channel, Denial, Reason};
@@ -92,6 +93,11 @@ impl Acl {
 
     pub(crate) fn is_unrestricted(&self, id: UserId) -> bool {
         id == NOBODY || self.user(id).is_some_and(User::is_unrestricted)
+    }
+
+    /// Adds the growth of the lists for another user.
+    pub(super) fn add_growth(&self, need: &mut Need) {
+        need.piece(self.names.growth(1)).piece(list_growth(&self.users, 1));
     }
 
     fn put(&mut self, name: &[u8], user: User) -> UserId {

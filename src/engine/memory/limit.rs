@@ -103,6 +103,8 @@ pub struct Memory {
     pub(super) proven_piece: usize,
     /// The buffer and the whole size of an incomplete request that has been found worth evicting for.
     pub(super) receiving: (usize, usize),
+    /// The smallest need that found no place despite eviction, until one of that size has.
+    pub(super) unplaced: usize,
     /// The next command lacks memory, and only runs to find out how much.
     pub(in crate::engine) is_measuring: bool,
 }
@@ -146,6 +148,7 @@ impl Default for Memory {
             last_missed: 0,
             proven_piece: 0,
             receiving: (0, 0),
+            unplaced: usize::MAX,
             is_measuring: false,
         }
     }
@@ -156,7 +159,7 @@ impl Memory {
     #[inline]
     pub(crate) fn suffices(&self, command: &Command, args: Args) -> bool {
         match self.source {
-            Some(_) if args.size() > LARGE => false,
+            Some(_) if is_large(args) => false,
             Some(source) if self.limit > 0 || command.needs.any => {
                 let usage = source();
                 let within = usage.used + self.unloaded <= self.limit || self.limit == 0;
@@ -346,7 +349,7 @@ impl Engine {
         self.load_for_session(id, command, args)?;
         let grows = command.spec.flags & flags::DENYOOM != 0;
         let queues = self.session(id).is_some_and(|session| session.transaction.is_some());
-        let needs = command.needs.any || command.spec.flags & (flags::BLOCKING | flags::PUBSUB) != 0;
+        let needs = command.needs.any || command.spec.has(flags::PUBSUB);
         if self.memory.limit > 0 || needs || queues || is_large(args) {
             self.memory.admitting = if args.size() > LARGE { args.size() } else { 0 };
             let is_admitted = self.hold_to_limit(id, command, args, grows);
@@ -359,6 +362,10 @@ impl Engine {
     fn hold_to_limit(&mut self, id: SessionId, command: Command, args: Args, mut grows: bool) -> bool {
         let queue = self.session(id).and_then(|session| session.transaction.as_ref());
         let is_queued = queue.is_some() && !command.spec.is_marked(marks::UNQUEUED);
+        if is_queued && queue.is_some_and(|queue| queue.spoiled) && self.may_evict() {
+            // The command is not stored, so nothing is evicted for it.
+            return true;
+        }
         let (queued, mut incoming) = (queue.map_or(0, |queue| queue.size()), args.size());
         // EXEC is refused for the commands that it would run.
         let executes = queue.filter(|_| command.spec.name == "exec").map(|queue| {

@@ -10,7 +10,7 @@ use crate::commands::{Room, Size};
 use crate::engine::table::Command;
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::{EncodingLimits, Entry, ValueRef};
-use crate::memory::{is_margin_waived, promise, Need, Usage, NAME_COPIES, RESERVE};
+use crate::memory::{is_margin_waived, list_growth, promise, Need, Usage, NAME_COPIES, RESERVE};
 use crate::resp::{Args, Fault};
 
 /// The size from which a request is checked even if memory is plentiful, and an argument counts as its own allocation.
@@ -21,6 +21,9 @@ const WIDE: usize = 32;
 
 /// Bytes that a stored argument takes beyond its own, in an index and in the allocator.
 const ELEMENT: usize = 32;
+
+/// Bytes of the small allocations for a subscription, or for a key that a client watches or waits for.
+const REGISTRATION: usize = 96;
 
 /// Bytes per argument of the lists that handlers make of their arguments.
 const LISTED: usize = 16;
@@ -261,6 +264,9 @@ impl Engine {
         } else if spec.flags & (flags::BLOCKING | flags::PUBSUB) != 0 {
             need.piece(args.size()).piece(args.size()).blocks(2 * ELEMENT * args.len(), 0);
         }
+        if keeps && !spec.has(flags::WRITE) && !spec.runs_script() || spec.has(flags::BLOCKING) {
+            self.add_registrations(need, id, spec, args.len());
+        }
         if !keeps && args.size() > LARGE {
             (0..3).for_each(|_| _ = need.piece(LISTED * args.len()));
             // Its errors quote the names of keys and groups in full.
@@ -290,6 +296,19 @@ impl Engine {
             } else {
                 self.supply().add_effects(need, size);
             }
+        }
+    }
+
+    /// Adds the memory for up to `count` entries in the lists that a command registers its client or a user in.
+    fn add_registrations(&self, need: &mut Need, id: SessionId, spec: &Spec, count: usize) {
+        let Some(session) = self.session(id) else { return };
+        need.blocks(REGISTRATION * count, 0);
+        match spec.group {
+            _ if spec.has(flags::BLOCKING) => _ = need.piece(self.waits.growth(count)),
+            "pubsub" => self.subscriptions.add_growth(need, session, count),
+            "transactions" => _ = need.piece(list_growth(&session.watched, count)),
+            "server" => self.acl.add_growth(need),
+            _ => {}
         }
     }
 

@@ -346,6 +346,23 @@ impl Engine {
         }
     }
 
+    /// Makes room for a message of `bytes` in the outputs of `count` clients. It evicts only while all outputs together
+    /// stay moderate, so that clients that do not read cannot empty the database.
+    #[cold]
+    pub(in crate::engine) fn make_room_for_copies(&mut self, count: usize, bytes: usize) {
+        let (mut need, each) = (Need::default(), bytes.saturating_add(SHORT_REPLY));
+        need.blocks(each.saturating_mul(count), each);
+        if need.total() <= UNCHECKED {
+            return;
+        }
+        need.piece(RESERVE / 2);
+        if !need.fits() {
+            let outputs = need.total().saturating_add(self.sessions.buffer_bytes());
+            let is_moderate = self.memory.usage().is_some_and(|usage| outputs <= usage.limit / 4);
+            self.provide(&need, if is_moderate { Eviction::Any } else { Eviction::None });
+        }
+    }
+
     /// Makes a need fit, if that is possible, and returns whether it does.
     #[cold]
     pub(super) fn provide(&mut self, need: &Need, eviction: Eviction) -> bool {
@@ -379,8 +396,10 @@ impl Engine {
         // Compaction needs free memory beyond the need, because some holes are too small for the blocks that it moves.
         let share = if self.is_overwhelming(&need, usage) { 0 } else { total.min(usage.limit / 8) };
         let ample = (share + usage.limit / 16).max(4 * RESERVE);
-        // However much is free, some eviction is better than a refusal for fragmentation.
-        let (mut extra, max_extra) = (0, ample.max(self.surplus(&need) + share + RESERVE));
+        // However much is free, some eviction is better than a refusal for fragmentation. But a request that is refused
+        // again and again must not evict more each time.
+        let has_failed = total >= self.memory.unplaced;
+        let (mut extra, max_extra) = (0, if has_failed { ample } else { ample.max(self.surplus(&need) + share + RESERVE) });
         let mut may_evict = None;
         loop {
             if !self.free_until(&need, extra, false) {
@@ -406,11 +425,15 @@ impl Engine {
             // The effects of eviction may have taken some of the margin.
             let is_compact = self.with_owners(|memory, owners| memory.compact_for(&need, owners, effort));
             if is_compact && (need.stored == 0 || self.lacking(&need, 0) == 0) {
+                self.memory.unplaced = if has_failed { usize::MAX } else { self.memory.unplaced };
                 return true;
             }
             // Another attempt can only succeed with more free memory than this one had.
             let surplus = self.surplus(&need);
             if extra.max(surplus) >= max_extra {
+                if may_evict == Some(true) {
+                    self.memory.unplaced = self.memory.unplaced.min(total);
+                }
                 return false;
             }
             extra = (surplus + (surplus / 2).max(total / 8).max(RESERVE / 2)).min(max_extra);
