@@ -202,7 +202,14 @@ impl TrackingTable {
     }
 
     /// Remembers the keys that a session's command read, and ends what CLIENT CACHING said.
-    pub(super) fn remember_keys(&mut self, id: SessionId, session: &mut Session, command: Command, args: Args, memory: &Memory) {
+    pub(super) fn remember_keys(
+        &mut self,
+        id: SessionId,
+        session: &mut Session,
+        command: Command,
+        args: Args,
+        memory: &Memory,
+    ) {
         let holder = ClientRef { session: id, client: session.client_id };
         let in_transaction = session.transaction.is_some();
         let Some(tracks) = session.tracks.as_deref_mut() else { return };

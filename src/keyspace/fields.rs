@@ -102,12 +102,15 @@ impl Keys<'_> {
         let recorded = space.changes.record_effects || space.changes.records_fields();
         let database = &mut space.databases[self.db];
         let entry = database.find_mut(place, key);
-        let ungrown = space.garbage_limit.source.map(|usage| usage()).map(|usage| usage.limit.saturating_sub(usage.total));
-        let has_ample_memory = ungrown.zip(entry.as_ref()).is_none_or(|(bytes, entry)| bytes / NAME_COPIES > entry.footprint(1));
+        let ungrown =
+            space.garbage_limit.source.map(|usage| usage()).map(|usage| usage.limit.saturating_sub(usage.total));
+        let has_ample_memory =
+            ungrown.zip(entry.as_ref()).is_none_or(|(bytes, entry)| bytes / NAME_COPIES > entry.footprint(1));
         let Some(hash) = entry.and_then(Entry::get_mut::<Hash>) else { return 0 };
         let (mut gone, mut copier) = (Vec::new(), space.changes.key_copier());
         let is_batched = recorded && !(budget == usize::MAX && has_ample_memory);
-        let budget = if is_batched { hash.limit_expiry(space.now, budget, &mut |name| copier.add(name)) } else { budget };
+        let budget =
+            if is_batched { hash.limit_expiry(space.now, budget, &mut |name| copier.add(name)) } else { budget };
         if copier.has_refused && budget == 0 {
             space.expiry_retry_at = space.now + super::EXPIRY_RETRY_MS;
         }

@@ -80,7 +80,11 @@ impl Changes {
 
     /// The count is reset when records are passed on, so it means nothing while there are none.
     fn batch_bytes(&self) -> usize {
-        if self.record_count() > 0 { self.removed_bytes } else { 0 }
+        if self.record_count() > 0 {
+            self.removed_bytes
+        } else {
+            0
+        }
     }
 
     /// Counts a key whose removal has just been recorded, if anything was.

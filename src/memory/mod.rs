@@ -178,7 +178,9 @@ pub fn list_growth<T>(list: &Vec<T>, more: usize) -> usize {
     let needed = list.len().saturating_add(more);
     match needed <= list.capacity() {
         true => 0,
-        false => (if needed <= 2 * list.capacity() { list.capacity() } else { needed }).saturating_mul(2).saturating_mul(size_of::<T>()),
+        false => (if needed <= 2 * list.capacity() { list.capacity() } else { needed })
+            .saturating_mul(2)
+            .saturating_mul(size_of::<T>()),
     }
 }
 

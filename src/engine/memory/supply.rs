@@ -399,7 +399,8 @@ impl Engine {
         // However much is free, some eviction is better than a refusal for fragmentation. But a request that is refused
         // again and again must not evict more each time.
         let has_failed = total >= self.memory.unplaced;
-        let (mut extra, max_extra) = (0, if has_failed { ample } else { ample.max(self.surplus(&need) + share + RESERVE) });
+        let (mut extra, max_extra) =
+            (0, if has_failed { ample } else { ample.max(self.surplus(&need) + share + RESERVE) });
         let mut may_evict = None;
         loop {
             if !self.free_until(&need, extra, false) {
