@@ -475,6 +475,8 @@ impl Keyspace {
         if self.holds_expiry || self.defers_expiry {
             return false;
         }
+        // Each slice is a batch of its own, so that it makes progress whatever was recorded before.
+        self.changes.removed_bytes = 0;
         if self.hides_expired {
             return self.expire_local(budget);
         }
