@@ -210,7 +210,7 @@ impl Database {
 
     /// Removes an entry at a place that passes a test, without a copy of its key.
     pub(super) fn remove_if(&mut self, place: Place, test: &dyn Fn(&Entry) -> bool) -> Option<Entry> {
-        let entry = self.segments.get_mut(place.segment)?.entries.take_hashed(place.hash, |entry| test(entry))?;
+        let entry = self.segments.get_mut(place.segment)?.entries.take_hashed(place.hash, test)?;
         self.count_removal(place, entry)
     }
 

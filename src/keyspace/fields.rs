@@ -12,7 +12,7 @@ use crate::structures::hash::Hash;
 pub(super) const AT_ONCE: usize = 100;
 
 /// A bound on the copies of a removed field: its effect, its event, and the growing log and replication stream.
-const NAME_COPIES: usize = 8;
+const FIELD_COPIES: usize = 8;
 
 impl Keys<'_> {
     /// Opens a hash to write `fields`, if the key is there: those of them that are due are gone then.
@@ -102,13 +102,12 @@ impl Keys<'_> {
         let recorded = space.changes.record_effects || space.changes.records_fields();
         let database = &mut space.databases[self.db];
         let entry = database.find_mut(place, key);
-        let ungrown =
-            space.garbage_limit.source.map(|usage| usage()).map(|usage| usage.limit.saturating_sub(usage.total));
-        let has_ample_memory =
-            ungrown.zip(entry.as_ref()).is_none_or(|(bytes, entry)| bytes / NAME_COPIES > entry.footprint(1));
+        let has_ample_memory = |entry: &Entry| {
+            space.garbage_limit.source.is_none_or(|usage| usage().ungrown() / FIELD_COPIES > entry.footprint(1))
+        };
+        let is_batched = recorded && !(budget == usize::MAX && entry.as_deref().is_some_and(has_ample_memory));
         let Some(hash) = entry.and_then(Entry::get_mut::<Hash>) else { return 0 };
         let (mut gone, mut copier) = (Vec::new(), space.changes.key_copier());
-        let is_batched = recorded && !(budget == usize::MAX && has_ample_memory);
         let budget =
             if is_batched { hash.limit_expiry(space.now, budget, &mut |name| copier.add(name)) } else { budget };
         if copier.has_refused && budget == 0 {

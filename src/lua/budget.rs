@@ -101,7 +101,7 @@ impl Heap {
     #[cold]
     fn poll_host(&self) -> Result<(), Fault> {
         if let Some(usage) = self.host_usage.map(|source| source()) {
-            let free = usage.limit.saturating_sub(usage.total) + usage.heap.saturating_sub(usage.used + RESERVE);
+            let free = usage.ungrown() + usage.heap.saturating_sub(usage.used + RESERVE);
             let free = free.checked_sub(RESERVE / 2).filter(|_| !usage.exhausted).ok_or(Fault::Memory)?;
             self.threshold.set(self.threshold.get().min(self.threshold_for(free)));
         }

@@ -47,20 +47,26 @@ impl Usage {
     /// The total free memory, however fragmented, without the reserve.
     pub fn free(&self) -> usize {
         let reserve = if self.exhausted { 0 } else { RESERVE };
-        self.limit.saturating_sub(self.total) + self.heap.saturating_sub(self.used + reserve)
+        self.ungrown() + self.heap.saturating_sub(self.used + reserve)
+    }
+
+    /// Bytes by which the heap may still grow.
+    #[inline]
+    pub fn ungrown(&self) -> usize {
+        self.limit.saturating_sub(self.total)
     }
 
     /// Whether memory could end in one command: what is left is less than twice what is in use, with the reserve.
     #[inline]
     pub fn is_tight(&self) -> bool {
-        self.limit.saturating_sub(self.total) / 2 < self.used + RESERVE
+        self.ungrown() / 2 < self.used + RESERVE
     }
 
     /// Whether memory could end in one command that copies no key: what is left is less than half of what is in use, with the
     /// reserve twice: an index that doubles is a small part of its elements.
     #[inline]
     pub fn is_close(&self) -> bool {
-        self.limit.saturating_sub(self.total) < self.used / 2 + 2 * RESERVE
+        self.ungrown() < self.used / 2 + 2 * RESERVE
     }
 }
 
@@ -176,12 +182,12 @@ pub fn buffer_growth(buffer: &Vec<u8>, more: usize) -> usize {
 /// The largest allocation that pushing `more` items would cause, or 0 if the list has room.
 pub fn list_growth<T>(list: &Vec<T>, more: usize) -> usize {
     let needed = list.len().saturating_add(more);
-    match needed <= list.capacity() {
-        true => 0,
-        false => (if needed <= 2 * list.capacity() { list.capacity() } else { needed })
-            .saturating_mul(2)
-            .saturating_mul(size_of::<T>()),
+    if needed <= list.capacity() {
+        return 0;
     }
+    // A list that doubles more than once ends below twice its length.
+    let before = if needed <= 2 * list.capacity() { list.capacity() } else { needed };
+    before.saturating_mul(2 * size_of::<T>())
 }
 
 /// Makes room for `more` bytes in a buffer of effects, without the reserve. Returns false if there is no memory.

@@ -8,22 +8,12 @@ import { test } from "node:test";
 import { open, openSync } from "../../dist/platform/node.js";
 import { exportRdb, importRdb } from "../../dist/rdb.js";
 import { files } from "../../dist/storage/files.js";
+import { attempt } from "../support/attempt.mjs";
 import { until } from "../support/wait.mjs";
 import { connectReplica } from "./memory-rule/link.mjs";
 
 const MB = 1 << 20;
 const LIMITS = { memoryLimit: 24 * MB, seed: 1 };
-
-/** Runs a command, and returns false if there is no memory for it. */
-function attempt(db, ...command) {
-  try {
-    db.call(...command);
-    return true;
-  } catch (error) {
-    assert.match(error.message, /OOM|out of memory/);
-    return false;
-  }
-}
 
 /** Stores keys with names of this length, if they are accepted, and then fills the memory. Returns their names. */
 function fill(db, length) {

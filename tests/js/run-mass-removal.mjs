@@ -7,6 +7,7 @@ import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { open } from "../../dist/platform/node.js";
 import { files } from "../../dist/storage/files.js";
+import { attempt } from "../support/attempt.mjs";
 import { MB, noise, range } from "./memory-rule/values.mjs";
 
 const POOL = noise(1, MB).toString("base64");
@@ -28,17 +29,6 @@ async function stored(t, options = {}) {
   });
   await state.reopen();
   return state;
-}
-
-/** Runs a command, and returns false if there is no memory for it. */
-function attempt(db, ...command) {
-  try {
-    db.call(...command);
-    return true;
-  } catch (error) {
-    assert.match(error.message, /OOM|out of memory/);
-    return false;
-  }
 }
 
 /** Repeats a command until it is refused, and returns how often it was accepted. */

@@ -67,16 +67,16 @@ fn delete(ctx: &mut Context, args: Args, group: Option<&[u8]>) -> Handled {
     }
     let (policy, texts) = read(args, if group.is_some() { 3 } else { 2 })?;
     let stream = ctx.keys.stream_mut(key)?;
-    if !stream.is_some_and(|stream| group.is_none_or(|name| stream.groups.get(name).is_some())) {
+    if stream.is_none_or(|stream| group.is_some_and(|name| stream.groups.get(name).is_none())) {
         ctx.reply.array(texts.len());
         texts.iter().for_each(|_| ctx.reply.int(ABSENT));
         return Ok(Outcome::Done);
     }
     let ids: Vec<StreamId> = texts.into_iter().map(|text| strict_id(text, 0)).collect::<Result<_, _>>()?;
-    if ctx.keys.records_effects() {
+    let is_recording = ctx.keys.records_effects();
+    if is_recording {
         reserve_effects(ctx, args, &ids, policy == Policy::Drop)?;
     }
-    let is_recording = ctx.keys.records_effects();
     let Some(stream) = ctx.keys.stream_mut(key)? else { return Err(Fault::NoSuchKey) };
     ctx.reply.array(ids.len());
     let (mut deleted, mut changed) = (0, 0);

@@ -34,10 +34,13 @@ pub(super) fn getkeysinslot(engine: &mut Engine, mut call: Call) -> Handled {
     let (slot, most) = slot.zip(most).ok_or(Fault::NotInteger)?;
     let slot = u16::try_from(slot).ok().filter(|&slot| slot < SLOTS).zip(usize::try_from(most).ok());
     let (slot, most) = slot.ok_or(Fault::Text("ERR Invalid slot or number of keys"))?;
-    let entries = || engine.cluster.entries_of_slot(&engine.keyspace, slot).take(most);
     let mut reply = call.reply();
-    reply.array(entries().count());
-    entries().for_each(|entry| reply.bulk(entry.key()));
+    let (mark, mut count) = (reply.defer(), 0);
+    for entry in engine.cluster.entries_of_slot(&engine.keyspace, slot).take(most) {
+        reply.bulk(entry.key());
+        count += 1;
+    }
+    reply.fill_array(mark, count);
     Ok(Outcome::Done)
 }
 

@@ -131,7 +131,7 @@ impl Memory {
 
     /// Bytes by which the heap may still grow.
     fn ungrown(&self) -> usize {
-        self.usage().map_or(0, |usage| usage.limit.saturating_sub(usage.total))
+        self.usage().map_or(0, |usage| usage.ungrown())
     }
 
     /// Grows the heap to its limit. The allocator grows only by a whole request, so it would never join the free end of
@@ -206,7 +206,7 @@ impl Memory {
     /// that survives has no place to move to. `surviving` lists those of the remaining keys. O(all blocks).
     pub(super) fn fits_between_fixed(&self, need: &Need, owners: &mut Owners, surviving: &[Range<usize>]) -> bool {
         let (Some(ground), Some(usage)) = (self.ground, self.usage()) else { return true };
-        let Some(mut map) = Map::new(ground, usage.limit.saturating_sub(usage.total)) else { return true };
+        let Some(mut map) = Map::new(ground, usage.ungrown()) else { return true };
         map.exclude_immovable(ground, owners);
         surviving.iter().for_each(|block| map.pin(block.clone()));
         let mut pin = |block: Range<usize>| map.pin(if block.len() > usage.limit / UNWIELDY { block } else { 0..0 });

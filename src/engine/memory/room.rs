@@ -313,7 +313,7 @@ impl Engine {
     }
 
     /// Adds the events and other records for the keys of a command, and the removal of those that have expired.
-    fn add_records(&mut self, need: &mut Need, id: SessionId, spec: &Spec, args: Args) {
+    fn add_records(&self, need: &mut Need, id: SessionId, spec: &Spec, args: Args) {
         let (space, db) = (&self.keyspace, self.session(id).map_or(0, |session| session.db));
         if space.changes.records_fields() && spec.group == "hash" && spec.has(flags::WRITE) {
             // Up to two events list the fields, and each is published as one message.

@@ -528,11 +528,8 @@ impl Engine {
     fn free_until(&mut self, need: &Need, extra: usize, evicts: bool) -> bool {
         let limit = self.memory.usage().map_or(0, |usage| usage.limit);
         let (was_pending, was_lacking) = (self.pending_effect_bytes(), self.lacking(need, extra));
-        loop {
-            let lacking = self.lacking(need, extra);
-            if lacking == 0 {
-                return true;
-            }
+        let mut lacking = was_lacking;
+        while lacking > 0 {
             let pending = self.pending_effect_bytes();
             let recorded = pending.saturating_sub(was_pending);
             // If the log takes back most of what eviction frees, it stops once writing the log would free enough.
@@ -556,7 +553,9 @@ impl Engine {
             if !goes_on {
                 return false;
             }
+            lacking = self.lacking(need, extra);
         }
+        true
     }
 
     /// How many more bytes must be free for a need and `extra`.

@@ -3,6 +3,7 @@
 use super::SessionId;
 use crate::commands::Wait;
 use crate::engine::table::Command;
+use crate::memory::list_growth;
 use crate::resp::{Args, Span};
 use crate::structures::ordered::OrderedSet;
 
@@ -98,8 +99,7 @@ impl Transaction {
 
     /// The allocation that the next [`Transaction::push`] makes for the list of commands, or 0.
     pub(crate) fn growth(&self) -> usize {
-        let is_full = self.queue.len() == self.queue.capacity();
-        usize::from(is_full) * 2 * self.queue.len() * size_of::<(Command, KeptArgs)>()
+        list_growth(&self.queue, 1)
     }
 
     /// Bytes that the queue takes, including its bookkeeping.
