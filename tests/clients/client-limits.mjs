@@ -17,9 +17,8 @@ servers.push(ours);
 const names = (count, prefix) => Array.from({ length: count }, (_, at) => `${prefix}:${at}`);
 
 for (const [name, { port }] of Object.entries({ Cachelet: ours, Redis: await redis() })) {
-  const admin = await Raw.open(port);
+  let admin = await Raw.open(port);
   after(() => admin.close());
-  await admin.call("CLIENT", "NO-EVICT", "ON");
   await admin.call("SET", "large", VALUE);
   const configure = async (/** @type {string[]} */ ...args) =>
     assert.equal(await admin.call("CONFIG", "SET", ...args), "OK");
@@ -29,6 +28,13 @@ for (const [name, { port }] of Object.entries({ Cachelet: ours, Redis: await red
   /** Resets the limits and opens a client. `field()` reads its line in CLIENT LIST, and is NaN once it is closed. */
   async function begin(/** @type {import("node:test").TestContext} */ t) {
     await configure("maxmemory-clients", "0", "client-output-buffer-limit", "normal 0 0 0 replica 0 0 0 pubsub 0 0 0");
+    // Redis counts the buffers of NO-EVICT clients too, and shrinks them only after seconds. Those of an earlier test
+    // would make it evict every other client.
+    const [previous, previousId] = [admin, await admin.call("CLIENT", "ID")];
+    admin = await Raw.open(port);
+    await admin.call("CLIENT", "KILL", "ID", previousId);
+    previous.close();
+    await admin.call("CLIENT", "NO-EVICT", "ON");
     await admin.call("CONFIG", "RESETSTAT");
     const client = await Raw.open(port);
     t.after(() => client.close());
