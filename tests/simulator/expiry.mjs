@@ -55,6 +55,8 @@ export class Expiry {
   #world;
   /** Expired keys and fields that may still be in memory. */
   #due = [];
+  /** The hashes whose expired fields were reclaimed, by database and key. */
+  #reclaimed = new Map();
 
   constructor(world) {
     this.#world = world;
@@ -72,6 +74,11 @@ export class Expiry {
     this.#world.count("expired keys and hashes", due.targets.length);
     model.now = simulation.now;
     if (redis) redis.now = simulation.now;
+  }
+
+  /** As in Redis, expiration alone causes no snapshot. Without a log, expired fields are in memory again after a restart. */
+  noteRestart() {
+    this.#due = this.#due.concat([...this.#reclaimed.values()]);
   }
 
   /** Whether a request can meet expired data that has not been reclaimed. */
@@ -96,6 +103,7 @@ export class Expiry {
     const { subject, redis } = world;
     if (this.#due.length === 0) return;
     const expired = await this.#stillMissing(this.#due.splice(0));
+    for (const { db, key, fields } of expired) if (fields) this.#reclaimed.set(`${db} ${key}`, { db, key, fields });
     if (copy) await assertUnreadable(copy, expired, " on the replica");
     await assertUnreadable(subject.control, expired);
     for (const side of [subject, redis]) if (side) await reclaim(side.control, expired);

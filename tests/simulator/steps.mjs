@@ -136,6 +136,7 @@ export const STEPS = {
     await world.openSubject();
     world.history.isReloaded = true;
     await world.absorbEvictions("restart");
+    if (world.settings.store.includes("snapshot-only")) world.expiry.noteRestart();
     await world.expiry.settle();
     if (compare) await world.compare("restart");
   },
