@@ -464,7 +464,9 @@ export class Door {
 
   /** Opens a session; an internal one is a client in this program and need not authenticate. */
   open(internal: boolean): number {
-    return this.guard((exports) => exports.door_open(this.address, internal ? 1 : 0, this.now()));
+    const session = this.guard((exports) => exports.door_open(this.address, internal ? 1 : 0, this.now()));
+    if (session < 0) throw new RangeError("out of memory for another client");
+    return session;
   }
 
   /** CLIENT ID of a session. */

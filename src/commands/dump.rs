@@ -54,6 +54,10 @@ fn dump(ctx: &mut Context, args: Args) -> Handled {
                 note_shortage(Need::default().piece(3 * RESERVE).clone(), 0);
                 return Err(Fault::NO_MEMORY);
             }
+            if is_lost() {
+                // These pieces are contiguous, and the reply's buffer must not take their place.
+                note_shortage(rdb::need_for_pieces(), 0);
+            }
         }
         None => ctx.reply.null(),
     }

@@ -7,6 +7,7 @@ use super::call::OnWait;
 use super::session::{Blocked, KeptArgs, Session, Sessions};
 use super::{Command, Engine, SessionId};
 use crate::commands::{TimeoutReply, Wait};
+use crate::memory::Need;
 use crate::resp::{join, Args, Fault, Reply};
 use crate::structures::ordered::{OrderedMap, OrderedSet};
 use std::collections::VecDeque;
@@ -36,8 +37,10 @@ pub(crate) struct Waits {
     deadlines: OrderedSet<(i64, SessionId)>,
     /// Keys that were written and that somebody waits for, in order.
     ready: VecDeque<(usize, Box<[u8]>)>,
-    /// Written keys whose blocked clients could not be served because of a pause.
+    /// Written keys whose blocked clients could not be served because of a pause, or of `has_yielded`.
     deferred: OrderedSet<(usize, Box<[u8]>)>,
+    /// Earlier replies take so much memory that the host must send them before further clients are served.
+    has_yielded: bool,
     acks: Vec<AckWait>,
     store: Vec<StoreWait>,
     /// The number of blocked sessions.
@@ -47,9 +50,32 @@ pub(crate) struct Waits {
 }
 
 impl Waits {
-    /// The allocation that waiting for `count` further keys would cause, or 0.
-    pub(super) fn growth(&self, count: usize) -> usize {
-        self.queues.growth(count)
+    /// Adds the growth of the lists for another client that waits for `count` keys.
+    pub(super) fn add_growth(&self, need: &mut Need, count: usize) {
+        need.piece(self.queues.growth(count)).piece(self.deadlines.growth(1));
+    }
+
+    /// The number of blocked sessions.
+    pub(super) fn count(&self) -> usize {
+        self.count
+    }
+
+    /// Whether some clients are to be served at the next tick.
+    pub(super) fn has_yielded(&self) -> bool {
+        self.has_yielded
+    }
+
+    /// Whether a session is among them. Its data came in time, so it must not time out.
+    fn awaits_turn(&self, id: SessionId) -> bool {
+        let is_queued = |name| self.queues.get(name).is_some_and(|queue| queue.contains(&id));
+        self.has_yielded && self.deferred.iter().any(is_queued)
+    }
+
+    /// Makes the keys of those clients ready again.
+    pub(super) fn resume_yielded(&mut self) {
+        if std::mem::take(&mut self.has_yielded) {
+            self.resume_deferred();
+        }
     }
 
     /// Notes that a key was written.
@@ -189,6 +215,17 @@ impl Waits {
     }
 }
 
+impl crate::memory::Relocate for Waits {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        self.queues.relocate_with(mover, |(_, key), queue, mover| {
+            mover.bytes(key);
+            mover.deque(queue);
+        });
+        self.deadlines.relocate_entries(mover);
+        mover.deque(&mut self.ready);
+    }
+}
+
 impl TimeoutReply {
     pub(crate) fn write(self, reply: &mut Reply) {
         match self {
@@ -271,7 +308,7 @@ impl Engine {
     /// Ends the waits whose time is up.
     pub(super) fn time_out_waits(&mut self) {
         while let Some(&(deadline, id)) = self.waits.deadlines.first() {
-            if deadline > self.keyspace.now() {
+            if deadline > self.keyspace.now() || self.waits.awaits_turn(id) {
                 break;
             }
             if !(cfg!(feature = "streams") && self.retry_soon(id, deadline)) {
@@ -306,9 +343,16 @@ impl Engine {
         if self.keyspace.holds_expiry || self.scripts.is_running() || self.shared.is_passive() {
             return;
         }
+        let buffered = self.sessions.buffer_bytes();
         while let Some((db, key)) = self.waits.ready.pop_front() {
             let Some(queue) = self.waits.queues.get(&(db, key.clone())) else { continue };
             for id in queue.clone() {
+                let replies = self.sessions.buffer_bytes().saturating_sub(buffered);
+                if !self.shared.is_enabled() && self.memory.should_send_first(replies) {
+                    self.waits.deferred.insert((db, key));
+                    self.waits.has_yielded = true;
+                    break;
+                }
                 if self.session(id).is_some_and(|session| !session.asks) {
                     self.retry_for(id, db, &key);
                 }

@@ -93,6 +93,11 @@ impl EffectStream {
         self.depth > 0
     }
 
+    /// Whether every recorded effect belongs to a complete unit.
+    pub(super) fn is_between_effects(&self) -> bool {
+        self.told == 0
+    }
+
     /// Ends what [`EffectStream::begin_unit`] began. The unit is whole with the last end.
     pub(super) fn end_unit(&mut self, persist: &mut Persistence, replication: &mut Replication) {
         self.depth -= 1;

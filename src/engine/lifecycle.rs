@@ -1,16 +1,29 @@
 //! Opens and closes sessions, and releases what other parts of the engine hold for them.
 
 use super::{Engine, SessionId};
+use crate::resp::Fault;
 
 impl Engine {
     /// Opens a session. An `internal` one is an in-process client: it need not authenticate, and it uses RESP3.
     pub fn open(&mut self, internal: bool) -> SessionId {
-        let (id, session) = self.sessions.insert(internal, self.keyspace.now());
+        self.insert_session(internal, true)
+    }
+
+    /// Like [`Engine::open`], but checks for memory. Without it, a network client gets an error reply and is closed,
+    /// and an in-process client gets no session.
+    pub fn try_open(&mut self, internal: bool) -> Option<SessionId> {
+        let fits = self.make_room_for_session(internal);
+        (fits || !internal).then(|| self.insert_session(internal, fits))
+    }
+
+    fn insert_session(&mut self, internal: bool, fits: bool) -> SessionId {
+        let (id, session) = self.sessions.insert(internal, fits, self.keyspace.now());
         self.acl.assign_initial_user(session);
         self.metrics.stats.sessions += 1;
         if session.refused {
             self.metrics.stats.rejected += 1;
-            self.write_to(id, |reply| reply.raw(b"-ERR max number of clients reached\r\n"));
+            let error = if fits { "ERR max number of clients reached" } else { "OOM no memory for another client" };
+            self.write_to(id, |reply| reply.error(&Fault::Text(error)));
             if let Some(session) = self.session_mut(id) {
                 session.closing = true;
             }

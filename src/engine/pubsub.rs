@@ -11,7 +11,7 @@ use super::{Call, Engine, PowerHandler, ReplyMode, Session, SessionId};
 use crate::bytes::glob;
 use crate::commands::{Handled, Outcome};
 use crate::keyspace::{Class, Event};
-use crate::memory::Need;
+use crate::memory::{Need, Usage};
 use crate::resp::{Args, Fault, Reply};
 use crate::structures::ordered::{OrderedMap, OrderedSet};
 
@@ -150,9 +150,27 @@ pub(crate) struct Subscriptions {
     shard_channels: Listeners,
     /// `notify-keyspace-events`: the classes of events, and the kinds of channels that they go to.
     notify: u32,
+    /// The sum of [`registration_bytes`] over all subscriptions.
+    bytes: usize,
+}
+
+impl crate::memory::Relocate for Subscriptions {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        for kind in Kind::ALL {
+            self.of_mut(kind).relocate_with(mover, |name, ids, mover| {
+                mover.bytes(name);
+                ids.relocate_entries(mover);
+            });
+        }
+    }
 }
 
 impl Subscriptions {
+    /// The approximate memory of all subscriptions.
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.channels.is_empty() && self.patterns.is_empty() && self.shard_channels.is_empty()
     }
@@ -195,10 +213,11 @@ impl Subscriptions {
     fn remove(&mut self, kind: Kind, name: &[u8], id: SessionId) {
         let listeners = self.of_mut(kind);
         if let Some(ids) = listeners.get_mut(name) {
-            ids.remove(&id);
+            let was_subscribed = ids.remove(&id);
             if ids.is_empty() {
                 listeners.remove(name);
             }
+            self.bytes -= if was_subscribed { registration_bytes(name) } else { 0 };
         }
     }
 
@@ -297,6 +316,7 @@ fn listen(engine: &mut Engine, mut call: Call, kind: Kind) -> Handled {
     for name in call.args.iter_from(1) {
         if kind.of(engine.caller(&call)).insert(name.into()) {
             engine.caller(&call).subscribed_bytes += registration_bytes(name);
+            engine.subscriptions.bytes += registration_bytes(name);
             engine.subscriptions.of_mut(kind).or_default(name.into()).insert(call.session);
         }
         confirm(engine, &mut call, kind, kind.words().0, Some(name));
@@ -353,15 +373,19 @@ fn sunsubscribe(engine: &mut Engine, call: Call) -> Handled {
     leave(engine, call, Kind::Shard)
 }
 
-/// Makes room for the subscribers' copies of a message, if memory is nearly full.
-fn make_room_for_message(engine: &mut Engine, kind: Kind, args: Args) {
-    if !engine.subscriptions.is_empty() && engine.memory.usage().is_some_and(|usage| usage.is_close()) {
-        engine.make_room_for_copies(engine.subscriptions.receivers(kind, args.at(1)), args.size());
+/// Makes room for the subscribers' copies of a message, if they could use up the memory.
+fn make_room_for_message(engine: &mut Engine, kind: Kind, args: Args) -> Result<(), Fault> {
+    let may_lack = |usage: Usage| {
+        usage.is_close() || args.size().saturating_mul(engine.sessions.open_count()) > usage.ungrown() / 2
+    };
+    if engine.subscriptions.is_empty() || !engine.memory.usage().is_some_and(may_lack) {
+        return Ok(());
     }
+    engine.make_room_for_copies(engine.subscriptions.receivers(kind, args.at(1)), args.size())
 }
 
 fn publish(engine: &mut Engine, mut call: Call) -> Handled {
-    make_room_for_message(engine, Kind::Channel, call.args);
+    make_room_for_message(engine, Kind::Channel, call.args)?;
     let receivers = engine.publish(call.args.at(1), call.args.at(2));
     match engine.cluster.is_enabled() {
         // There the bus brings it to all.
@@ -373,7 +397,7 @@ fn publish(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn spublish(engine: &mut Engine, mut call: Call) -> Handled {
-    make_room_for_message(engine, Kind::Shard, call.args);
+    make_room_for_message(engine, Kind::Shard, call.args)?;
     let (channel, message) = (call.args.at(1), call.args.at(2));
     let receivers = engine.publish_to_shard(channel, message);
     match engine.cluster.is_enabled() {
@@ -444,16 +468,15 @@ impl Engine {
             return 0;
         }
         let mut receivers = self.deliver(Kind::Channel, channel, &[b"message", channel, message]);
-        if !self.subscriptions.patterns.is_empty() {
-            let matching: Vec<Box<[u8]>> = (self.subscriptions.patterns.keys())
-                .filter(|pattern| glob::matches(pattern, channel, false))
-                .cloned()
-                .collect();
-            for pattern in matching {
-                receivers += self.deliver(Kind::Pattern, &pattern, &[b"pmessage", &pattern, channel, message]);
-            }
+        // A delivery can close a session, which removes its patterns.
+        let mut previous = None;
+        loop {
+            let matches = |pattern: &[u8]| glob::matches(pattern, channel, false);
+            let next = self.subscriptions.patterns.keys_after(previous.as_ref()).find(|pattern| matches(pattern));
+            let Some(pattern) = next.cloned() else { return receivers };
+            receivers += self.deliver(Kind::Pattern, &pattern, &[b"pmessage", &pattern, channel, message]);
+            previous = Some(pattern);
         }
-        receivers
     }
 
     /// Sends a message to everybody who listens to a shard channel; how many received it.
@@ -491,7 +514,9 @@ impl Engine {
         let (channel, by_pattern) = (parts[parts.len() - 2], kind == Kind::Pattern);
         let may_receive = |&id: &SessionId| self.session(id).is_some_and(|one| one.may_receive(channel, by_pattern));
         let listeners: Vec<SessionId> = listeners.iter().copied().filter(may_receive).collect();
+        let size = parts.iter().map(|part| part.len()).sum();
         for &id in &listeners {
+            self.make_room_for_push(id, size);
             self.write_to(id, |reply| {
                 reply.push(parts.len());
                 parts.iter().for_each(|part| reply.bulk(part));

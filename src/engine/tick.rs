@@ -21,6 +21,8 @@ impl Engine {
         }
         self.expire_pauses();
         self.sweep_sessions();
+        self.waits.resume_yielded();
+        self.serve_waits();
         self.time_out_waits();
         self.limit_tracking();
         let now = self.keyspace.now();
@@ -52,7 +54,7 @@ impl Engine {
     /// When [`Engine::tick`] is wanted, in milliseconds since 1970; `None` while nothing waits for time.
     pub fn next_tick(&self) -> Option<i64> {
         let now = self.keyspace.now();
-        if self.scripts.is_running() || self.sessions.yielded() > 0 {
+        if self.scripts.is_running() || self.sessions.yielded() > 0 || self.waits.has_yielded() {
             return Some(now);
         }
         // Active expiry need not be punctual: nobody sees an expired key. `hz` rounds a second bound its cost.

@@ -141,6 +141,12 @@ impl TrackingTable {
         }
     }
 
+    /// Adds the growth of the lists that `count` further prefixes of a session go into.
+    pub(super) fn add_growth(&self, need: &mut crate::memory::Need, session: &Session, count: usize) {
+        need.piece(self.prefixes.growth(count));
+        need.piece(session.tracks.as_ref().map_or(0, |tracks| tracks.prefixes.growth(count)));
+    }
+
     /// Keys in the table, entries over all of them, and prefixes.
     pub(crate) fn counts(&self) -> (usize, usize, usize) {
         (self.keys.len(), self.holders, self.prefixes.len())
@@ -333,7 +339,8 @@ impl Engine {
         if !std::mem::take(&mut self.tracking.changed) {
             return;
         }
-        let prefixes: Vec<Box<[u8]>> = self.tracking.prefixes.keys().cloned().collect();
+        let changed = self.tracking.prefixes.iter().filter(|(_, state)| !state.changed.is_empty());
+        let prefixes: Vec<Box<[u8]>> = changed.map(|(prefix, _)| prefix.clone()).collect();
         for prefix in prefixes {
             let Some(state) = self.tracking.prefixes.get_mut(&prefix) else { continue };
             let changed = std::mem::take(&mut state.changed);
@@ -597,6 +604,10 @@ impl crate::memory::Relocate for TrackingTable {
     fn relocate(&mut self, mover: &mut crate::memory::Mover) {
         if cfg!(feature = "tracking") {
             self.keys.relocate(mover);
+            self.prefixes.relocate_with(mover, |prefix, state, mover| {
+                mover.bytes(prefix);
+                state.holders.relocate_entries(mover);
+            });
         }
     }
 }

@@ -5,7 +5,7 @@ use super::session::{registration_bytes, Session, Sessions, Transaction};
 use super::{Call, Engine, PowerHandler, SessionId};
 use crate::commands::{Handled, Outcome};
 use crate::keyspace::Keyspace;
-use crate::memory::is_room_for;
+use crate::memory::{is_room_for, Mover, Relocate};
 use crate::resp::Fault;
 use crate::structures::dict::{Dict, Keyed};
 use crate::structures::ordered::OrderedMap;
@@ -167,10 +167,31 @@ pub(super) struct Watches {
     keys: Option<Dict<WatchedKey>>,
     /// The number of watched keys. A name counts once for each database.
     len: usize,
+    /// The sum of every session's `watched_bytes`.
+    bytes: usize,
     seed: u64,
 }
 
+impl Relocate for WatchedKey {
+    fn relocate(&mut self, mover: &mut Mover) {
+        mover.bytes(&mut self.name);
+        mover.vector(&mut self.watchers);
+        self.watchers.iter_mut().for_each(|(_, sessions)| sessions.relocate_entries(mover));
+    }
+}
+
+impl Relocate for Watches {
+    fn relocate(&mut self, mover: &mut Mover) {
+        self.keys.iter_mut().for_each(|keys| keys.relocate(mover));
+    }
+}
+
 impl Watches {
+    /// The approximate memory of all watched keys.
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// The number of watched keys.
     pub(super) fn len(&self) -> usize {
         self.len
@@ -212,12 +233,14 @@ impl Watches {
         if !watchers.contains_key(&id) {
             watchers.insert(id, is_expired);
             session.watched_bytes += registration_bytes(&key);
+            self.bytes += registration_bytes(&key);
             session.watched.push((db, key));
         }
     }
 
     /// Unwatches all keys of a session.
     pub(super) fn remove_session(&mut self, id: SessionId, session: &mut Session) {
+        self.bytes -= session.watched_bytes;
         (session.watch_broken, session.watched_bytes) = (false, 0);
         let Some(keys) = &mut self.keys else { return };
         for (db, key) in std::mem::take(&mut session.watched) {

@@ -579,5 +579,19 @@ impl Relocate for Keyspace {
     }
 }
 
+impl Keyspace {
+    /// The length of all function libraries. They are saved and loaded in one piece, so for memory they count as one
+    /// long key name.
+    pub fn library_bytes(&self) -> usize {
+        self.libraries.iter().map(|code| code.len()).sum()
+    }
+
+    /// Replaces the function libraries.
+    pub fn set_libraries(&mut self, libraries: Vec<Rc<[u8]>>) {
+        self.libraries = libraries;
+        crate::memory::note_name(self.library_bytes());
+    }
+}
+
 #[cfg(test)]
 mod tests;

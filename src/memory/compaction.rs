@@ -549,6 +549,12 @@ impl<'m> Mover<'m> {
         *bytes = vector.into_boxed_slice();
     }
 
+    /// Moves a list of byte strings, and each of them.
+    pub fn names(&mut self, names: &mut Vec<Box<[u8]>>) {
+        self.vector(names);
+        names.iter_mut().for_each(|name| self.bytes(name));
+    }
+
     /// Moves what a box holds.
     pub fn boxed<T>(&mut self, held: &mut Box<T>) {
         let layout = Layout::new::<T>();

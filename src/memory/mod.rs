@@ -22,6 +22,7 @@ pub use probe::Probe;
 
 use std::alloc::{GlobalAlloc, Layout};
 use std::cell::Cell;
+use std::collections::VecDeque;
 use std::ops::Range;
 use std::ptr::{null_mut, NonNull};
 use std::sync::atomic::{AtomicBool, AtomicPtr, AtomicUsize, Ordering::Relaxed};
@@ -218,6 +219,17 @@ pub fn push_sparing<T>(items: &mut Vec<T>, item: T) -> Option<()> {
     }
     items.push(item);
     Some(())
+}
+
+/// Adds an entry to the front of a diagnostic log of at most `limit` entries. If memory is short, the log shrinks to
+/// its newest entries instead of growing.
+pub fn push_recent<T>(log: &mut VecDeque<T>, entry: T, limit: usize) {
+    const MIN_ENTRIES: usize = 8;
+    if log.len() >= MIN_ENTRIES && !(sparing(|| log.try_reserve(1)).is_ok() && can_reserve(RESERVE)) {
+        log.truncate(log.len() - 2);
+    }
+    log.push_front(entry);
+    log.truncate(limit);
 }
 
 /// A copy of some bytes, if there is room for it without the reserve.

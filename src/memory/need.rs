@@ -79,6 +79,11 @@ impl Need {
         self.scatter(rest, largest)
     }
 
+    /// Adds a string of `bytes` that is built in a buffer that doubles, and then copied a few times.
+    pub fn text(&mut self, bytes: usize) -> &mut Self {
+        self.piece(bytes.saturating_mul(2)).piece(bytes.saturating_mul(2)).piece(bytes).piece(bytes)
+    }
+
     fn scatter(&mut self, total: usize, largest: usize) -> &mut Self {
         self.scattered = self.scattered.saturating_add(total);
         self.largest_scattered = self.largest_scattered.max(largest);

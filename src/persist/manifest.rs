@@ -2,6 +2,7 @@
 
 use super::frame::{self, Kind, Unframed};
 use crate::keyspace::Summary;
+use crate::memory::{copy_sparing, reserve_urgently};
 use serde::{Deserialize, Serialize};
 use std::rc::Rc;
 
@@ -133,8 +134,8 @@ impl Manifest {
         to
     }
 
-    /// The objects to write, the manifest's own last.
-    pub(super) fn write(&self, limit: usize) -> Vec<(String, Vec<u8>)> {
+    /// The objects to write, the manifest's own last. Returns `None` if there is no memory for the function libraries.
+    pub(super) fn write(&self, limit: usize) -> Option<Vec<(String, Vec<u8>)>> {
         let framed = |root: &Root| {
             let mut out = Vec::new();
             let has_patches = self.chunks.iter().any(|chunk| chunk.patch > 0);
@@ -151,23 +152,25 @@ impl Manifest {
                 if is_extended {
                     out.extend(self.chunks.iter().map(|chunk| u8::from(chunk.is_extended)));
                 }
+                let texts = self.libraries.iter().map(|code| code.len()).chain(self.position.as_ref().map(Vec::len));
+                reserve_urgently(&mut out, texts.map(|length| length + size_of::<u64>()).sum()).then_some(())?;
                 self.libraries.iter().for_each(|code| frame::put_bytes(&mut out, code));
                 self.position.iter().for_each(|position| frame::put_bytes(&mut out, &[b"\0", &position[..]].concat()));
             }
             frame::seal(&mut out, start);
-            out
+            Some(out)
         };
-        let whole = framed(&Root::Whole(self.clone()));
+        let whole = framed(&Root::Whole(self.clone()))?;
         if whole.len() <= limit {
-            return vec![(super::MANIFEST.into(), whole)];
+            return Some(vec![(super::MANIFEST.into(), whole)]);
         }
         let parts = whole.len().div_ceil(limit) as u32;
         let mut objects = Vec::new();
         for (name, piece) in Self::part_names(self.snapshot, parts).into_iter().zip(whole.chunks(limit)) {
-            objects.push((name, piece.to_vec()));
+            objects.push((name, copy_sparing(piece)?));
         }
-        objects.push((super::MANIFEST.into(), framed(&Root::Elsewhere { snapshot: self.snapshot, parts })));
-        objects
+        objects.push((super::MANIFEST.into(), framed(&Root::Elsewhere { snapshot: self.snapshot, parts })?));
+        Some(objects)
     }
 
     /// Reads the object under the manifest's name, or its parts put together.

@@ -51,7 +51,7 @@ pub use log::LogBuffer;
 pub use on_demand::{Journal, Note, OnDemand, Reader};
 pub use recovery::{Cause, Damaged, EarlyReads, Failure, LoadError, Mode, Recovery, Report, Target};
 pub(crate) use state::Reason;
-pub use state::{Fsync, Goal, Operation, Persistence, Store, Want, Write};
+pub use state::{Fsync, Goal, Operation, Persistence, Spill, Store, Want, Write};
 
 /// Begins to keep track of which segments of a keyspace are written.
 pub fn track(space: &mut crate::keyspace::Keyspace) {

@@ -45,6 +45,8 @@ pub(super) enum Slice {
 pub(super) struct Plan {
     /// What the next manifest will say; its chunks are those that are done or stay.
     pub manifest: Manifest,
+    /// The encoded object that commits the snapshot, once all chunks are encoded.
+    pub root: Vec<u8>,
     /// Chunks of the last manifest that this one replaces.
     pub replaced: Vec<Chunk>,
     /// Ranges of positions to be written, the next one last.
@@ -75,7 +77,7 @@ pub(super) struct Plan {
 impl Plan {
     /// The memory of the chunk that is being encoded.
     pub(super) fn buffer_bytes(&self) -> usize {
-        self.chunk.buffer_bytes()
+        self.chunk.buffer_bytes() + self.root.capacity()
     }
 
     /// Decides what is to be written, and marks it as wanted.
@@ -126,6 +128,7 @@ impl Plan {
         let from = ranges.last().map_or(0, |range| range.0);
         Plan {
             origin: next.snapshot,
+            root: Vec::new(),
             chunk: ChunkWriter::new((next.snapshot, layout.first), layout.part),
             manifest: Manifest { chunks: kept, ..next },
             replaced,
@@ -231,6 +234,7 @@ impl crate::memory::Relocate for Plan {
     fn relocate(&mut self, mover: &mut crate::memory::Mover) {
         self.chunk.relocate(mover);
         self.manifest.relocate(mover);
+        mover.vector(&mut self.root);
         mover.vector(&mut self.replaced);
         mover.vector(&mut self.ranges);
     }

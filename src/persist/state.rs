@@ -5,7 +5,10 @@ mod on_demand;
 mod pace;
 mod places;
 mod snapshots;
+mod spill;
 mod writes;
+
+pub use spill::Spill;
 
 use super::log::LogBuffer;
 use super::manifest::Manifest;
@@ -129,7 +132,7 @@ enum Step {
 
 /// A frame of the log on its way.
 struct Frame {
-    bytes: Vec<u8>,
+    bytes: spill::FrameBytes,
     last: u64,
     epoch: u64,
 }
@@ -582,7 +585,7 @@ impl Persistence {
         if let Some(log) = self.log.as_mut() {
             self.sequence = log.last();
             if !log.is_empty() {
-                let bytes = log.frame(epoch, memory);
+                let bytes = spill::FrameBytes::Held(log.frame(epoch, memory));
                 self.frames.push(Frame { bytes, last: log.last(), epoch });
             }
         }
@@ -657,7 +660,7 @@ impl Persistence {
 impl crate::memory::Relocate for Persistence {
     fn relocate(&mut self, mover: &mut crate::memory::Mover) {
         let sent = if let Some(Step::Log { frame, .. }) = &mut self.step { Some(frame) } else { None };
-        self.frames.iter_mut().chain(sent).for_each(|frame| mover.vector(&mut frame.bytes));
+        self.frames.iter_mut().chain(sent).for_each(|frame| frame.bytes.relocate(mover));
         self.chunks.iter_mut().for_each(|(_, bytes)| mover.vector(bytes));
         self.log.iter_mut().for_each(|log| log.relocate(mover));
         self.plan.iter_mut().for_each(|(plan, ..)| plan.relocate(mover));

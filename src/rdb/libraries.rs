@@ -5,21 +5,25 @@ use super::{seal_as, Reader, Writer, WRITTEN};
 use crate::bytes::number::I64_TEXT;
 use std::rc::Rc;
 
-/// Writes libraries by their texts.
-pub(super) fn write_libraries(writer: &mut Writer, codes: &[Rc<[u8]>]) {
+/// Writes libraries by their texts. Returns `None` if there is no memory for them.
+pub(super) fn write_libraries(writer: &mut Writer, codes: &[Rc<[u8]>]) -> Option<()> {
+    // The compressor overshoots a little before it gives up. The constant covers lengths and a payload's footer.
+    let size = codes.iter().map(|code| code.len() + code.len() / 16 + 128).sum();
+    crate::memory::grow_buffer(writer.buffer(), size).then_some(())?;
     for code in codes {
         writer.byte(ops::FUNCTION);
         writer.string(code);
     }
+    Some(())
 }
 
-/// The payload that FUNCTION DUMP answers. O(bytes).
-pub fn dump_libraries(codes: &[Rc<[u8]>]) -> Vec<u8> {
+/// The payload that FUNCTION DUMP answers, if there is memory for it. O(bytes).
+pub fn dump_libraries(codes: &[Rc<[u8]>]) -> Option<Vec<u8>> {
     let mut writer = Writer::new();
-    write_libraries(&mut writer, codes);
+    write_libraries(&mut writer, codes)?;
     let mut payload = writer.into_bytes();
     seal_as(&mut payload, WRITTEN);
-    payload
+    Some(payload)
 }
 
 /// The texts of the libraries in the body of such a payload; what is wrong where it holds something else. O(bytes).
@@ -33,7 +37,8 @@ pub fn read_libraries(body: &[u8]) -> Result<Vec<Box<[u8]>>, &'static str> {
             _ => return Err("ERR given type is not a function"),
         }
         let code = reader.string().map_err(|_| "ERR Failed loading library payload")?;
-        codes.push(code.bytes(&mut [0; I64_TEXT]).into());
+        let code = crate::memory::copy_sparing(code.bytes(&mut [0; I64_TEXT]));
+        codes.push(code.ok_or("OOM no memory for the libraries")?.into());
     }
     Ok(codes)
 }

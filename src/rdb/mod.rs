@@ -146,13 +146,17 @@ pub fn dump(value: ValueRef) -> Vec<u8> {
     })
 }
 
+/// The working memory of [`dump_in_pieces`]. A piece ends with a unit, which may be copied or compressed first.
+pub fn need_for_pieces() -> crate::memory::Need {
+    crate::memory::Need::default().piece(3 * UNIT).piece(UNIT).clone()
+}
+
 /// Passes the payload of [`dump`] to `take` in pieces of bounded size. Returns `None` if there is no memory for a piece.
 pub fn dump_in_pieces(value: ValueRef, take: &mut dyn FnMut(&[u8])) -> Option<()> {
     DUMPS.with_borrow_mut(|writer| {
         let is_short = matches!(value, ValueRef::Str(text) if text.len() < UNIT / 16);
         if !is_short {
-            // A piece ends with a unit, which may be copied or compressed first.
-            crate::memory::Need::default().piece(3 * UNIT).piece(UNIT).fits().then_some(())?;
+            need_for_pieces().fits().then_some(())?;
             writer.buffer().reserve_exact(3 * UNIT);
         }
         writer.kind(value);

@@ -80,7 +80,9 @@ impl Fault {
     /// A fault that repeats a client's word as Redis does: as a C string, so up to its first zero byte, whatever the
     /// other bytes are.
     pub fn naming(before: &str, word: &[u8], after: &str) -> Self {
-        Fault::made([before.as_bytes(), c_text(word), after.as_bytes()].concat())
+        // If memory is short, the start of a long word has to do.
+        let word = if crate::memory::is_room_for(word.len().saturating_mul(4)) { c_text(word) } else { quoted(word) };
+        Fault::made([before.as_bytes(), word, after.as_bytes()].concat())
     }
 
     /// What Redis answers to the arguments of a known subcommand that fit none of its forms.

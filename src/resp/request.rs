@@ -443,6 +443,7 @@ pub fn split_inline(line: &[u8], bytes: &mut Vec<u8>, spans: &mut Vec<Span>) -> 
 impl crate::memory::Relocate for Parser {
     fn relocate(&mut self, mover: &mut crate::memory::Mover) {
         mover.vector(&mut self.spans);
+        mover.vector(&mut self.unquoted);
     }
 }
 

@@ -6,7 +6,7 @@
 //! bytes of a plain copy, some microseconds at ten thousand entries. For data, and for anything that may reach
 //! millions, there is [`super::dict`].
 
-use crate::memory::{allocated, list_growth};
+use crate::memory::{allocated, list_growth, Mover};
 use std::borrow::Borrow;
 
 /// A map in the order of its keys.
@@ -43,8 +43,14 @@ impl<K: Ord, V> OrderedMap<K, V> {
     }
 
     /// Lets compaction move the list of entries, but not what they own.
-    pub fn relocate_entries(&mut self, mover: &mut crate::memory::Mover) {
+    pub fn relocate_entries(&mut self, mover: &mut Mover) {
         mover.vector(&mut self.entries);
+    }
+
+    /// Lets compaction move the list, and through `each` the blocks of its entries. Keys must keep their values.
+    pub fn relocate_with(&mut self, mover: &mut Mover, each: impl Fn(&mut K, &mut V, &mut Mover)) {
+        self.relocate_entries(mover);
+        self.entries.iter_mut().for_each(|(key, value)| each(key, value, mover));
     }
 
     /// Bytes that its table takes, without what keys and values own.
@@ -162,6 +168,12 @@ impl<K: Ord, V> OrderedMap<K, V> {
         self.entries[at..].iter().map(|(key, value)| (key, value))
     }
 
+    /// The keys after `key`, or all keys. This continues a walk during which the map changes.
+    pub fn keys_after(&self, key: Option<&K>) -> impl Iterator<Item = &K> {
+        let at = key.map_or(0, |key| self.position(key).map_or_else(|at| at, |at| at + 1));
+        self.entries[at..].iter().map(|(key, _)| key)
+    }
+
     /// The keys in order.
     pub fn keys(&self) -> impl DoubleEndedIterator<Item = &K> + ExactSizeIterator + Clone {
         self.entries.iter().map(|(key, _)| key)
@@ -246,6 +258,11 @@ impl<K: Ord> OrderedSet<K> {
         self.map.growth(more)
     }
 
+    /// See [`OrderedMap::relocate_entries`].
+    pub fn relocate_entries(&mut self, mover: &mut Mover) {
+        self.map.relocate_entries(mover);
+    }
+
     /// Whether `key` is a member.
     pub fn contains<Q: Ord + ?Sized>(&self, key: &Q) -> bool
     where
@@ -290,6 +307,12 @@ impl<K: Ord> OrderedSet<K> {
     /// Removes all members.
     pub fn clear(&mut self) {
         self.map.clear();
+    }
+}
+
+impl crate::memory::Relocate for OrderedSet<Box<[u8]>> {
+    fn relocate(&mut self, mover: &mut Mover) {
+        self.map.relocate_with(mover, |name, (), mover| mover.bytes(name));
     }
 }
 

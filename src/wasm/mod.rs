@@ -23,6 +23,7 @@ mod shapes;
 #[cfg(feature = "shared")]
 mod shared;
 mod slots;
+mod spill;
 mod storage;
 #[cfg(feature = "fast-paths")]
 mod text;
@@ -133,6 +134,7 @@ impl Door {
         }));
         inner.engine.set_memory_source(Some(allocator::usage));
         inner.engine.memory.set_ground(allocator::ground());
+        inner.engine.memory.set_spill(&spill::HostMemory);
         Door { inner }
     }
 
@@ -457,13 +459,13 @@ pub unsafe extern "C" fn door_receive(door: *mut u8, session: SessionId, length:
     allocator::settle();
 }
 
-/// Opens a session; `internal` is a client in this program.
+/// Opens a session; `internal` is a client in this program. Returns -1 if there is no memory for it.
 ///
 /// # Safety
 /// See [`door_request`].
 #[no_mangle]
 pub unsafe extern "C" fn door_open(door: *mut u8, internal: bool, now: f64) -> SessionId {
-    unsafe { enter(door, now) }.engine.open(internal)
+    unsafe { enter(door, now) }.engine.try_open(internal).unwrap_or(SessionId::MAX)
 }
 
 /// Closes a session.

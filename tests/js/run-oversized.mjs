@@ -76,7 +76,7 @@ test("redis.pcall returns an error table however long the message is", (t) => {
   assert.equal(long - short, 795_000);
 });
 
-test("an error that is too long for memory is replaced by OOM", () => {
+test("an error that is too long for memory is shortened", () => {
   const messages = [];
   for (let size = 1e6; size <= 2.4e6; size += 2e5) {
     const db = openSync({ memoryLimit: "6mb" });
@@ -85,7 +85,7 @@ test("an error that is too long for memory is replaced by OOM", () => {
     assert.equal(db.incr("n"), 1);
     db.close();
   }
-  assert.ok(messages.includes("OOM the reply does not fit in memory"));
+  assert.ok(messages.includes(`ERR unknown argument: ${"x".repeat(128)}`));
 });
 
 test("a transaction near the memory limit runs completely or not at all", () => {

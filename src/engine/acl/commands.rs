@@ -223,6 +223,7 @@ fn write_selector(reply: &mut Reply, selector: &super::rules::Selector) {
 }
 
 fn getuser(engine: &mut Engine, mut call: Call) -> Handled {
+    engine.make_room_for_text(engine.acl.bytes_of(call.args.at(2)))?;
     let Some((_, user)) = engine.acl.find(call.args.at(2)) else {
         call.reply().null();
         return Ok(Outcome::Done);
@@ -246,6 +247,7 @@ fn getuser(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn list(engine: &mut Engine, mut call: Call) -> Handled {
+    engine.make_room_for_text(engine.acl.names.keys().map(|name| engine.acl.bytes_of(name)).max().unwrap_or(0))?;
     write_all(&mut call.reply(), engine.acl.user_lines());
     Ok(Outcome::Done)
 }
@@ -268,6 +270,7 @@ fn log(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn setuser(engine: &mut Engine, mut call: Call) -> Handled {
+    engine.make_room_for_text(engine.acl.bytes_of(call.args.at(2)) + call.args.size())?;
     let user = engine.acl.with_rules(&engine.table, call.args.at(2), call.args.iter_from(3))?;
     engine.config.store_changes(&[directive::change(call.args.at(2), Some(&user))])?;
     engine.put_user(Some(call.session), call.args.at(2), user);
@@ -283,10 +286,7 @@ fn users(engine: &mut Engine, mut call: Call) -> Handled {
 fn whoami(engine: &mut Engine, mut call: Call) -> Handled {
     match engine.caller(&call).user {
         NOBODY => call.reply().null(),
-        user => {
-            let name = engine.acl.name(user).to_vec();
-            call.reply().bulk(&name);
-        }
+        user => call.reply().bulk(engine.acl.name(user)),
     }
     Ok(Outcome::Done)
 }

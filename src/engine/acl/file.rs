@@ -16,6 +16,7 @@ const NO_FILE: Fault = Fault::Text(
 type Users = OrderedMap<Box<[u8]>, User>;
 
 pub(super) fn save(engine: &mut Engine, mut call: Call) -> Handled {
+    engine.make_room_for_text(engine.acl.bytes())?;
     let mut text = Vec::new();
     engine.acl.user_lines().for_each(|line| text.extend([&line[..], b"\n"].concat()));
     engine.config.host().save_acl(&text).map_err(|error| match error {
@@ -33,6 +34,8 @@ pub(super) fn load(engine: &mut Engine, mut call: Call) -> Handled {
         HostError::Unsupported => NO_FILE,
         HostError::Failed(why) => Fault::made(format!("ERR {why}")),
     })?;
+    // A parsed user takes several times the length of its line.
+    engine.make_room_for_text(text.len().saturating_mul(4))?;
     let file = engine.config.parameter("aclfile").unwrap_or_default();
     let users = engine.acl.read_users(&engine.table, &file, &text).map_err(|errors| {
         Fault::made(format!(

@@ -72,8 +72,7 @@ impl Log {
                 Entry { count: 1, reason, context, object, username, client, id, created: now, updated: now }
             }
         };
-        self.entries.push_front(entry);
-        self.entries.truncate(self.longest);
+        crate::memory::push_recent(&mut self.entries, entry, self.longest);
     }
 
     pub(crate) fn clear(&mut self) {
@@ -115,6 +114,17 @@ impl Log {
                 reply.bulk(name.as_bytes());
                 reply.int(number);
             }
+        }
+    }
+}
+
+impl crate::memory::Relocate for Log {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        mover.deque(&mut self.entries);
+        for entry in &mut self.entries {
+            mover.bytes(&mut entry.object);
+            mover.bytes(&mut entry.username);
+            mover.string(&mut entry.client);
         }
     }
 }

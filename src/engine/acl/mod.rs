@@ -18,7 +18,8 @@ use super::session::{Session, Sessions, UserId, DEFAULT, NOBODY};
 use super::table::{Command, Table};
 use super::{Engine, SessionId};
 use crate::bytes::sha256::{sha256, write_hex};
-use crate::memory::{list_growth, Need};
+use crate::engine::session::registration_bytes;
+use crate::memory::{list_growth, Mover, Need, Relocate};
 use crate::resp::{Args, Fault};
 use crate::structures::ordered::OrderedMap;
 use check::{allows_channel, Denial, Reason};
@@ -37,6 +38,8 @@ pub type Entropy = Box<dyn FnMut(&mut [u8]) + Send>;
 pub struct Acl {
     names: OrderedMap<Box<[u8]>, UserId>,
     users: Vec<Option<User>>,
+    /// The approximate memory of the users that were added or changed.
+    bytes: usize,
     /// Nobody needs to authenticate: the default user is on and takes any password.
     open: bool,
     /// `acl-pubsub-default`: new selectors allow every channel.
@@ -49,12 +52,24 @@ pub struct Acl {
     entropy: Option<Entropy>,
 }
 
+impl Relocate for Acl {
+    fn relocate(&mut self, mover: &mut Mover) {
+        if cfg!(feature = "acl") {
+            self.names.relocate_with(mover, |name, _, mover| mover.bytes(name));
+            mover.vector(&mut self.users);
+            self.users.iter_mut().flatten().for_each(|user| user.relocate(mover));
+            self.log.relocate(mover);
+        }
+    }
+}
+
 impl Acl {
     /// The default user alone.
     pub(crate) fn new(table: &Table) -> Self {
         Acl {
             names: OrderedMap::single(DEFAULT_NAME.into(), DEFAULT),
             users: vec![Some(User::open(table))],
+            bytes: 0,
             open: true,
             all_channels: false,
             log: Log::default(),
@@ -100,6 +115,34 @@ impl Acl {
         need.piece(self.names.growth(1)).piece(list_growth(&self.users, 1));
     }
 
+    /// The approximate memory of all users. O(1).
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// The approximate memory of one user, or 0 if there is none of that name.
+    fn bytes_of(&self, name: &[u8]) -> usize {
+        self.find(name).map_or(0, |(_, user)| user.bytes() + registration_bytes(name))
+    }
+
+    /// The approximate memory of the default user.
+    pub(super) fn default_user_bytes(&self) -> usize {
+        if cfg!(feature = "acl") {
+            self.bytes_of(DEFAULT_NAME)
+        } else {
+            0
+        }
+    }
+
+    fn replace(&mut self, id: UserId, name: &[u8], user: Option<User>) {
+        let size = |user: &Option<User>| user.as_ref().map_or(0, |user| user.bytes() + registration_bytes(name));
+        let place = &mut self.users[id as usize];
+        if cfg!(feature = "acl") {
+            self.bytes = (self.bytes + size(&user)).saturating_sub(size(place));
+        }
+        *place = user;
+    }
+
     fn put(&mut self, name: &[u8], user: User) -> UserId {
         let id = self.id_of(name).unwrap_or_else(|| {
             let free = self.users.iter().position(Option::is_none).unwrap_or(self.users.len());
@@ -109,7 +152,7 @@ impl Acl {
             self.names.insert(name.into(), free as UserId);
             free as UserId
         });
-        self.users[id as usize] = Some(user);
+        self.replace(id, name, Some(user));
         self.open = self.user(DEFAULT).is_some_and(|user| user.enabled && user.nopass);
         id
     }
@@ -414,7 +457,7 @@ impl Engine {
     /// Removes a user and closes its sessions; whether there was one.
     fn remove_user(&mut self, caller: SessionId, name: &[u8]) -> bool {
         let Some(user) = self.acl.names.remove(name) else { return false };
-        self.acl.users[user as usize] = None;
+        self.acl.replace(user, name, None);
         let gone = self.sessions.select(&|session| session.user == user);
         gone.into_iter().for_each(|id| self.deauthenticate_and_close(Some(caller), id));
         true

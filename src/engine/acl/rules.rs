@@ -517,3 +517,32 @@ pub(crate) fn in_category(table: &Table, category: &str) -> Vec<&'static Spec> {
     let specs = table.commands().iter().map(|command| command.spec);
     specs.filter(|spec| spec.categories().contains(&category)).collect()
 }
+
+impl User {
+    /// Its approximate memory, which also bounds the length of its description.
+    pub(super) fn bytes(&self) -> usize {
+        const PER_RULE: usize = 24;
+        const PER_PASSWORD: usize = 72;
+        let mut bytes = size_of::<User>() + self.selectors.capacity() * size_of::<Selector>();
+        for Selector { commands, rules, keys, channels, .. } in &self.selectors {
+            let texts = rules.iter().chain(channels).chain(keys.iter().map(|key| &key.pattern));
+            bytes += size_of_val(&commands[..]) + texts.map(|text| text.len() + PER_RULE).sum::<usize>();
+        }
+        bytes + PER_PASSWORD * self.passwords.capacity()
+    }
+}
+
+impl crate::memory::Relocate for User {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        mover.vector(&mut self.passwords);
+        mover.vector(&mut self.selectors);
+        for selector in &mut self.selectors {
+            mover.vector(&mut selector.commands);
+            selector.first_args.relocate_with(mover, |_, names, mover| mover.names(names));
+            mover.names(&mut selector.rules);
+            mover.names(&mut selector.channels);
+            mover.vector(&mut selector.keys);
+            selector.keys.iter_mut().for_each(|key| mover.bytes(&mut key.pattern));
+        }
+    }
+}

@@ -139,6 +139,11 @@ impl Config {
         own.map(|(index, parameter)| Named::Own(index, parameter))
     }
 
+    /// The length of all string values that were set.
+    fn text_bytes(&self) -> usize {
+        self.changed.iter().map(|(_, value)| if let Value::Text(text) = value { text.len() } else { 0 }).sum()
+    }
+
     fn shown(&self, named: Named) -> Vec<u8> {
         match named {
             Named::Own(index, parameter) => parameter.kind.show(&self.value(index)),
@@ -324,6 +329,7 @@ fn setting(parameter: &Parameter, value: &Value) -> Setting {
 }
 
 fn get(engine: &mut Engine, mut call: Call) -> Handled {
+    engine.make_room_for_text(engine.config.text_bytes())?;
     let mut found: Vec<(Cow<[u8]>, Vec<u8>)> = Vec::new();
     let mut seen = OrderedSet::new();
     for pattern in call.args.iter_from(2) {
@@ -359,6 +365,7 @@ fn failed(name: &[u8], why: &str) -> Fault {
 }
 
 fn set(engine: &mut Engine, mut call: Call) -> Handled {
+    engine.make_room_for_text(engine.config.text_bytes() + engine.acl.default_user_bytes())?;
     let args = call.args;
     if args.len() % 2 != 0 {
         return Err(Fault::Syntax);
@@ -435,6 +442,7 @@ fn resetstat(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn rewrite(engine: &mut Engine, mut call: Call) -> Handled {
+    engine.make_room_for_text(engine.config.text_bytes() + engine.acl.bytes())?;
     rewrite_all(engine, false)?;
     call.reply().ok();
     Ok(Outcome::Done)

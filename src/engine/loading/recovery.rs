@@ -89,7 +89,7 @@ impl Engine {
             self.config.log(3, damaged.to_string().as_bytes());
             return Err(UNREAD);
         }
-        self.keyspace.libraries.clone_from(&beside.libraries);
+        self.keyspace.set_libraries(beside.libraries.clone());
         self.keyspace.adopt(beside);
         self.scripts.reload_functions(&self.keyspace);
         self.config.log(2, b"Append Only File loaded by DEBUG LOADAOF");

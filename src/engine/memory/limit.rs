@@ -19,6 +19,7 @@ use crate::commands::spec::{flags, marks};
 use crate::engine::table::Command;
 use crate::engine::{Engine, SessionId};
 use crate::memory::{Ground, Usage, UNCHECKED};
+use crate::persist::Spill;
 use crate::resp::{Args, Fault};
 use std::ops::Range;
 
@@ -91,6 +92,8 @@ pub struct Memory {
     /// The heap that the data is in, and what was moved in it.
     pub(super) ground: Option<&'static dyn Ground>,
     pub(super) moves: Moves,
+    /// Takes the log of a long eviction.
+    pub(super) spill: Option<&'static dyn Spill>,
     /// The addresses of the host's request buffer.
     pub(super) pinned: Range<usize>,
     /// Bytes that were free, and wanted in one piece, when that was last not to be had.
@@ -105,6 +108,8 @@ pub struct Memory {
     pub(super) receiving: (usize, usize),
     /// The smallest need that found no place despite eviction, until one of that size has.
     pub(super) unplaced: usize,
+    /// A failed compaction of many keys is slow, so this many snapshot parts follow before the next one for a long part.
+    pub(super) short_parts: u8,
     /// The next command lacks memory, and only runs to find out how much.
     pub(in crate::engine) is_measuring: bool,
 }
@@ -140,6 +145,7 @@ impl Default for Memory {
             over_before: 0,
             has_long_forms: false,
             ground: None,
+            spill: None,
             moves: Moves::default(),
             pinned: 0..0,
             in_vain: None,
@@ -149,6 +155,7 @@ impl Default for Memory {
             proven_piece: 0,
             receiving: (0, 0),
             unplaced: usize::MAX,
+            short_parts: 0,
             is_measuring: false,
         }
     }
@@ -186,6 +193,11 @@ impl Memory {
     #[inline]
     pub fn set_host_buffers(&mut self, bytes: usize) {
         self.host_buffers = bytes;
+    }
+
+    /// Gives the engine a place for log frames that its own memory cannot hold.
+    pub fn set_spill(&mut self, spill: &'static dyn Spill) {
+        self.spill = Some(spill);
     }
 
     /// Whether the allocator is at its end.
@@ -272,6 +284,7 @@ impl Engine {
 
     /// Bytes that do not count towards `maxmemory`. Eviction would add to some: effects, the log, the copies for snapshots
     /// and the output for replicas. The others are temporary: requests, replies and the values of scripts.
+    /// The state of many clients has a bound of its own.
     pub(super) fn not_counted(&self) -> usize {
         let journal = self.persist.on_demand.as_ref().map_or(0, |state| state.journal.heap_bytes());
         let records = journal + self.keyspace.eviction.log.heap_bytes() + self.keyspace.changes.eviction_bytes;
@@ -283,7 +296,7 @@ impl Engine {
         // Reads alone never cause eviction through their buffers.
         let has_written = self.memory.settled_changes != Some(self.persist.changes);
         let temporary: usize = temporary.iter().filter(|&&bytes| !has_written || bytes > ORDINARY_BUFFERS).sum();
-        self.effects.bytes() + records + copies + temporary
+        self.effects.bytes() + records + copies + temporary + self.client_bytes().saturating_sub(ORDINARY_BUFFERS)
     }
 
     /// By how much memory is over its limit, and since when that is so.

@@ -7,10 +7,10 @@
 use super::supply::Eviction;
 use crate::commands::spec::{flags, marks, Spec};
 use crate::commands::{Room, Size};
-use crate::engine::table::Command;
+use crate::engine::table::{Command, Run};
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::{EncodingLimits, Entry, ValueRef};
-use crate::memory::{is_margin_waived, list_growth, promise, Need, Usage, NAME_COPIES, RESERVE};
+use crate::memory::{is_margin_waived, promise, Need, Usage, NAME_COPIES, RESERVE};
 use crate::resp::{Args, Fault};
 
 /// The size from which a request is checked even if memory is plentiful, and an argument counts as its own allocation.
@@ -22,11 +22,13 @@ const WIDE: usize = 32;
 /// Bytes that a stored argument takes beyond its own, in an index and in the allocator.
 const ELEMENT: usize = 32;
 
-/// Bytes of the small allocations for a subscription, or for a key that a client watches or waits for.
-const REGISTRATION: usize = 96;
-
 /// Bytes per argument of the lists that handlers make of their arguments.
 const LISTED: usize = 16;
+
+/// Keys are evicted for a queue of up to this part of the memory limit. A large value and the few commands after it,
+/// such as EXPIRE, may take more.
+const QUEUE_SHARE: usize = 8;
+const FEW_COMMANDS: usize = 8;
 
 /// Bytes up to which a compact encoding is short.
 const SHORT: usize = 1 << 20;
@@ -50,6 +52,23 @@ fn are_short(limits: &EncodingLimits) -> bool {
 /// Whether a command stores each large argument in an allocation of its own, rather than in a compact encoding.
 fn stores_separately(spec: &Spec) -> bool {
     matches!(spec.group, "string" | "list" | "hash" | "set" | "sorted-set" | "geo")
+}
+
+/// Whether a command keeps memory that is not data, such as a subscription, a user or a cached script.
+fn registers(command: Command) -> bool {
+    command.needs.keeps && !command.spec.has(flags::WRITE) && !command.spec.runs_script()
+}
+
+/// Whether a command adds function libraries.
+fn loads_library(command: Command) -> bool {
+    command.spec.group == "scripting" && command.spec.has(flags::DENYOOM)
+}
+
+/// Whether a command's arguments are names and options, which its handler copies and quotes without checks.
+fn takes_text(Command { spec, run, needs, .. }: Command) -> bool {
+    let is_administrative = matches!(spec.group, "server" | "connection" | "cluster" | "sentinel")
+        || spec.group == "scripting" && !needs.keeps;
+    matches!(run, Run::Power(_)) && is_administrative && !spec.is_marked(marks::HARMLESS) && !spec.has(flags::READONLY)
 }
 
 /// Whether a command names a key whose copies need a check, which no handler makes.
@@ -155,8 +174,16 @@ impl Engine {
     /// Whether there is memory for a command. Evicts and compacts for it if that helps.
     pub(super) fn is_room_for(&mut self, id: SessionId, command: Command, args: Args) -> bool {
         let Some(usage) = self.memory.usage() else { return true };
+        // A connection's own settings replace earlier ones, and clients send them as they connect.
+        if registers(command) && command.spec.group != "connection" && self.is_client_share_used(usage) {
+            return false;
+        }
         let mut need = Need::default();
         self.add_command(&mut need, id, command, args, usage.is_tight());
+        if loads_library(command) && need.largest_element > usage.limit / 5 {
+            // Eviction cannot free libraries or the room for their copies, so they would displace every key.
+            return self.secure(&need, usage, Eviction::None);
+        }
         if command.spec.is_marked(marks::BUILDS) && args.size() > LARGE && !has_long_key(command.spec, args) {
             // Only the handler can tell whether eviction would be enough.
             self.memory.is_measuring = !self.secure(&need, usage, Eviction::None);
@@ -172,15 +199,21 @@ impl Engine {
         let is_harmless = !command.needs.keeps && queued + args.size() <= LARGE;
         let mut need = Need::storing(if is_harmless { 0 } else { args.size() });
         // The list of commands doubles.
-        let list = self.session(id).and_then(|session| session.transaction.as_ref()).map_or(0, |queue| queue.growth());
+        let queue = self.session(id).and_then(|session| session.transaction.as_ref());
+        let (list, held, count) =
+            queue.map_or((0, 0, 0), |queue| (queue.growth(), queue.heap_bytes(), queue.queue.len()));
         need.piece(args.size()).piece(LISTED * args.len()).piece(list);
         let may_run = (queued + args.size()).saturating_mul(self.copies_of_request()) < usage.limit;
+        // The length of a transaction is unknown until it ends, so this bounds the eviction for one that is too long.
+        let may_run = may_run && (held < usage.limit / QUEUE_SHARE || count < FEW_COMMANDS);
         self.secure(&need, usage, if may_run { Eviction::Any } else { Eviction::None })
     }
 
     /// Whether there is memory for the arguments of all commands of a transaction, so that it does not stop halfway.
     pub(super) fn is_room_to_execute(&mut self, id: SessionId) -> bool {
-        let queue = self.session(id).and_then(|session| session.transaction.as_ref());
+        // A transaction that is about to be discarded needs nothing.
+        let session = self.session(id).filter(|session| !session.watch_broken);
+        let queue = session.and_then(|session| session.transaction.as_ref()).filter(|queue| !queue.spoiled);
         let (Some(usage), Some(queue)) = (self.memory.usage(), queue) else { return true };
         let (mut stored, mut written) = (Size::default(), Size::default());
         let mut need = Need::default();
@@ -264,7 +297,13 @@ impl Engine {
         } else if spec.flags & (flags::BLOCKING | flags::PUBSUB) != 0 {
             need.piece(args.size()).piece(args.size()).blocks(2 * ELEMENT * args.len(), 0);
         }
-        if keeps && !spec.has(flags::WRITE) && !spec.runs_script() || spec.has(flags::BLOCKING) {
+        if args.size() > LARGE && takes_text(command) {
+            need.text(with_companion(args.size()));
+        }
+        if loads_library(command) {
+            need.largest_element = (self.keyspace.library_bytes() + args.size()).saturating_mul(NAME_COPIES);
+        }
+        if registers(command) || spec.has(flags::BLOCKING) {
             self.add_registrations(need, id, spec, args.len());
         }
         if !keeps && args.size() > LARGE {
@@ -299,25 +338,15 @@ impl Engine {
         }
     }
 
-    /// Adds the memory for up to `count` entries in the lists that a command registers its client or a user in.
-    fn add_registrations(&self, need: &mut Need, id: SessionId, spec: &Spec, count: usize) {
-        let Some(session) = self.session(id) else { return };
-        need.blocks(REGISTRATION * count, 0);
-        match spec.group {
-            _ if spec.has(flags::BLOCKING) => _ = need.piece(self.waits.growth(count)),
-            "pubsub" => self.subscriptions.add_growth(need, session, count),
-            "transactions" => _ = need.piece(list_growth(&session.watched, count)),
-            "server" => self.acl.add_growth(need),
-            _ => {}
-        }
-    }
-
     /// Adds the events and other records for the keys of a command, and the removal of those that have expired.
     fn add_records(&self, need: &mut Need, id: SessionId, spec: &Spec, args: Args) {
         let (space, db) = (&self.keyspace, self.session(id).map_or(0, |session| session.db));
         if space.changes.records_fields() && spec.group == "hash" && spec.has(flags::WRITE) {
             // Up to two events list the fields, and each is published as one message.
-            let listed = args.size() + ELEMENT * args.len();
+            // A command that stores values ends with pairs, whose values are not listed.
+            let width = if spec.has(flags::DENYOOM) { 2 } else { 1 };
+            let fields = (1..=args.len() - width).rev().step_by(width).map(|at| args.at(at).len());
+            let listed = fields.sum::<usize>() + args.at(1).len() + ELEMENT * args.len();
             need.blocks(2 * listed, 0).piece(LISTED * args.len()).piece(LISTED * args.len()).piece(2 * listed);
         }
         let may_be_due = space.database(db).expiring() > 0;

@@ -24,7 +24,7 @@ use crate::resp::{Args, Fault};
 const GARBAGE: usize = 1000;
 
 /// A bound on the size of a number or an error in a reply.
-const SHORT_REPLY: usize = 256;
+pub(super) const SHORT_REPLY: usize = 256;
 
 /// An output of more than this size is checked before each command, and grows by at least as much.
 const OUTPUT_STEP: usize = 8 * SHORT_REPLY;
@@ -32,6 +32,9 @@ const OUTPUT_STEP: usize = 8 * SHORT_REPLY;
 /// Writes leave a part of memory free for replies, deletions and snapshots. These are its bounds.
 const MIN_MARGIN: usize = 2 * RESERVE;
 const MAX_MARGIN: usize = 16 << 20;
+
+/// The most bytes of the log that wait outside the engine's memory.
+const MAX_SPILL: usize = 8 << 20;
 
 /// With more keys than this, a walk over the heap is a noticeable pause.
 const MANY_KEYS: usize = 16 * SEGMENTS;
@@ -215,17 +218,23 @@ impl Engine {
     /// if compaction cannot provide for the shortest.
     pub fn make_room_for_part(&mut self) {
         if longest_name() > 0 && self.memory.usage().is_some_and(|usage| usage.is_tight()) {
-            // The part may begin with a copy of a long name.
+            // The part may begin with a copy of a long name, or with two of the function libraries.
             let mut need = Need::default();
-            need.piece(longest_name().saturating_add(3 * UNIT)).piece(5 * UNIT);
+            need.piece(longest_name().saturating_add(3 * UNIT)).piece(self.keyspace.library_bytes().max(5 * UNIT));
             _ = need.fits() || self.provide(&need, Eviction::None);
         }
         if self.memory.usage().is_some_and(|usage| usage.is_close()) {
+            let short_parts = self.memory.short_parts;
             let mut provide =
                 |bytes, eviction| has_piece(bytes) || self.provide(Need::default().piece(bytes), eviction);
-            _ = [7 * UNIT, 4 * UNIT, 5 * UNIT / 2].into_iter().any(|bytes| provide(bytes, Eviction::None))
+            let is_long = short_parts == 0 && (provide(7 * UNIT, Eviction::None) || provide(4 * UNIT, Eviction::None));
+            _ = is_long
+                || provide(5 * UNIT / 2, Eviction::None)
                 || provide(4 * UNIT, Eviction::Any)
                 || provide(3 * UNIT / 2, Eviction::None);
+            let is_slow =
+                !is_long && (0..self.keyspace.databases()).any(|db| self.keyspace.database(db).len() > MANY_KEYS);
+            self.memory.short_parts = if is_slow { short_parts.checked_sub(1).unwrap_or(u8::MAX) } else { 0 };
         }
     }
 
@@ -346,21 +355,14 @@ impl Engine {
         }
     }
 
-    /// Makes room for a message of `bytes` in the outputs of `count` clients. It evicts only while all outputs together
-    /// stay moderate, so that clients that do not read cannot empty the database.
-    #[cold]
-    pub(in crate::engine) fn make_room_for_copies(&mut self, count: usize, bytes: usize) {
-        let (mut need, each) = (Need::default(), bytes.saturating_add(SHORT_REPLY));
-        need.blocks(each.saturating_mul(count), each);
-        if need.total() <= UNCHECKED {
-            return;
-        }
-        need.piece(RESERVE / 2);
-        if !need.fits() {
-            let outputs = need.total().saturating_add(self.sessions.buffer_bytes());
-            let is_moderate = self.memory.usage().is_some_and(|usage| outputs <= usage.limit / 4);
-            self.provide(&need, if is_moderate { Eviction::Any } else { Eviction::None });
-        }
+    /// Makes room for a command of the engine that builds a string of `bytes` without further checks.
+    pub(in crate::engine) fn make_room_for_text(&mut self, bytes: usize) -> Result<(), Fault> {
+        let mut need = Need::default();
+        need.text(bytes);
+        let is_moderate = self.memory.usage().is_some_and(|usage| need.total() <= usage.limit / 2);
+        let eviction = if is_moderate { Eviction::Any } else { Eviction::None };
+        let fits = self.supply().has(&need) || self.provide(&need, eviction) && self.supply().has(&need);
+        fits.then_some(()).ok_or(Fault::NO_MEMORY)
     }
 
     /// Makes a need fit, if that is possible, and returns whether it does.
@@ -419,6 +421,7 @@ impl Engine {
             while !need.fits() && self.keyspace.free_some(64 * GARBAGE) {}
             let effort = match eviction {
                 Eviction::None => Effort::LastResort,
+                _ if has_failed && self.surplus(&need) >= max_extra => Effort::LastResort,
                 // Until then, evicting a few more keys is much faster.
                 _ if self.surplus(&need) >= ample / 2 => Effort::MergeHoles,
                 _ => Effort::ClearWindows,
@@ -448,13 +451,17 @@ impl Engine {
 
     fn with_owners<R>(&mut self, work: impl FnOnce(&mut Memory, &mut Owners) -> R) -> R {
         self.memory.release_aside();
-        let others: [&mut dyn Relocate; 6] = [
+        let others: [&mut dyn Relocate; 10] = [
             &mut self.persist,
             &mut self.replication,
             &mut self.sessions,
             &mut self.metrics,
             &mut self.tracking,
             &mut self.scripts,
+            &mut self.subscriptions,
+            &mut self.watches,
+            &mut self.waits,
+            &mut self.acl,
         ];
         work(&mut self.memory, &mut Owners { keyspace: &mut self.keyspace, others })
     }
@@ -497,7 +504,7 @@ impl Engine {
         if !checks_layout && is_enough(&self.keyspace, largest_element()) {
             return true;
         }
-        let (mut fixed, mut largest) = (Vec::new(), 0);
+        let (mut fixed, mut largest) = (Vec::new(), self.keyspace.library_bytes().saturating_mul(NAME_COPIES));
         for entry in self.keyspace.survivors() {
             if largest_element() > 0 {
                 largest = largest.max(entry.largest_element()).max(entry.key().len().saturating_mul(NAME_COPIES));
@@ -528,6 +535,8 @@ impl Engine {
     fn free_until(&mut self, need: &Need, extra: usize, evicts: bool) -> bool {
         let limit = self.memory.usage().map_or(0, |usage| usage.limit);
         let (was_pending, was_lacking) = (self.pending_effect_bytes(), self.lacking(need, extra));
+        // Evictions before the first write of a script or a transaction need not be part of it.
+        let precedes_unit = self.effects.is_between_effects() && !self.shared.is_enabled();
         let mut lacking = was_lacking;
         while lacking > 0 {
             let pending = self.pending_effect_bytes();
@@ -550,6 +559,12 @@ impl Engine {
                 false => self.keyspace.evict_one() > 0,
             };
             self.settle_changes();
+            if precedes_unit {
+                self.effects.cut_unit(&mut self.persist, &mut self.replication);
+            }
+            if let Some(spill) = self.memory.spill.filter(|_| evicts && self.effects.is_between_effects()) {
+                self.persist.spill_log(spill, MAX_SPILL.min(limit / 2));
+            }
             if !goes_on {
                 return false;
             }
@@ -566,7 +581,7 @@ impl Engine {
         memory.most_used = memory.most_used.max(usage.used);
         memory.may_have_shrunk |= usage.used + largest_element() / 2 < memory.most_used;
         if memory.may_have_shrunk && lacking(largest_element()) > lacking(0) && !self.keyspace.has_garbage() {
-            let (mut element, mut name) = (0, 0);
+            let (mut element, mut name) = (0, self.keyspace.library_bytes());
             for entry in (0..self.keyspace.databases()).flat_map(|db| self.keyspace.database(db).iter()) {
                 (element, name) = (element.max(entry.largest_element()), name.max(entry.key().len()));
             }

@@ -301,12 +301,12 @@ impl Metrics {
             });
         }
         let address = address(&session.address).to_owned();
-        let name = session.name.clone();
+        let name = crate::memory::copy_sparing(&session.name).unwrap_or_default();
         let time = now.div_euclid(1000);
         let log = &mut self.slowlog;
-        log.entries.push_front(Entry { id: log.next, time, micros, args: kept, address, name });
+        let entry = Entry { id: log.next, time, micros, args: kept, address, name };
+        crate::memory::push_recent(&mut log.entries, entry, log.limit);
         log.next += 1;
-        log.entries.truncate(log.limit);
     }
 }
 

@@ -180,14 +180,14 @@ impl Engine {
     /// Puts what was loaded in the place of what was there.
     fn take_over(&mut self) {
         let Some(master) = &mut self.replication.master else { return };
-        let Stage::Snapshot(loading) = std::mem::replace(&mut master.stage, Stage::Sizing) else { return };
+        let Stage::Snapshot(mut loading) = std::mem::replace(&mut master.stage, Stage::Sizing) else { return };
         self.config.notice("MASTER <-> REPLICA sync: Loading DB in memory");
         for (name, count) in &loading.reader.report.skipped {
             self.config.notice(&format!("MASTER <-> REPLICA sync: Skipped {count} keys of unsupported type '{name}'"));
         }
         self.keyspace.adopt(loading.space);
         self.persist.changes += loading.reader.report.keys + loading.reader.report.functions;
-        self.keyspace.libraries = loading.reader.libraries.iter().map(|code| code[..].into()).collect();
+        self.keyspace.set_libraries(loading.reader.libraries.drain(..).map(Into::into).collect());
         self.scripts.detach();
         self.metrics.last_rdb_load = Some((loading.reader.report.keys, loading.reader.report.expired));
         self.scripts.ready_functions(&mut self.keyspace, &self.memory);

@@ -117,16 +117,16 @@ impl Engine {
     fn with_functions<T>(
         &mut self,
         changes: bool,
-        act: impl FnOnce(&mut Interpreter) -> Result<T, Fault>,
+        act: impl FnOnce(&mut Engine, &mut Interpreter) -> Result<T, Fault>,
     ) -> Result<T, Fault> {
         let mut scripts = self.scripts.take(&mut self.keyspace, &self.memory);
-        let done = act(&mut scripts);
+        let done = act(self, &mut scripts);
         for (level, text) in std::mem::take(&mut scripts.functions.lines) {
             self.config.log(level, &text);
         }
         if changes && done.is_ok() {
             let libraries = scripts.functions.libraries.iter();
-            self.keyspace.libraries = libraries.map(|(_, library)| library.code.clone()).collect();
+            self.keyspace.set_libraries(libraries.map(|(_, library)| library.code.clone()).collect());
             // Neither a rollback nor a snapshot in progress can go back to the earlier libraries.
             self.keyspace.tracker.wholes = self.keyspace.tracker.wholes.wrapping_add(self.shared.is_enabled() as u32);
             self.keyspace.changes.dirty += 1;
@@ -139,7 +139,7 @@ impl Engine {
 
     /// Loads a library that stands in a file.
     pub(in crate::engine) fn load_library(&mut self, code: &[u8], replaces: bool) -> Result<(), Fault> {
-        self.with_functions(true, |scripts| scripts.load_function(code, replaces).map(drop))?;
+        self.with_functions(true, |_, scripts| scripts.load_function(code, replaces).map(drop))?;
         self.keyspace.changes.effect(0, &[b"FUNCTION", b"LOAD", b"REPLACE", code]);
         Ok(())
     }
@@ -150,15 +150,20 @@ fn load(engine: &mut Engine, mut call: Call) -> Handled {
     if let Some(word) = (2..last).map(|at| call.args.at(at)).find(|word| !word.eq_ignore_ascii_case(b"replace")) {
         return Err(Fault::naming("ERR Unknown option given: ", word, ""));
     }
-    let name = engine.with_functions(true, |scripts| scripts.load_function(call.args.at(last), last > 2))?;
+    let code = call.args.at(last);
+    let name = engine.with_functions(true, |engine, scripts| {
+        engine.compiling(scripts, code.len(), |scripts| scripts.load_function(code, last > 2))
+    })?;
     call.reply().bulk(&name);
     Ok(Outcome::Done)
 }
 
 fn delete(engine: &mut Engine, mut call: Call) -> Handled {
-    engine.with_functions(true, |scripts| match scripts.functions.remove(&mut scripts.machine, call.args.at(2)) {
-        true => Ok(()),
-        false => Err(Fault::Text("ERR Library not found")),
+    engine.with_functions(true, |_, scripts| {
+        match scripts.functions.remove(&mut scripts.machine, call.args.at(2)) {
+            true => Ok(()),
+            false => Err(Fault::Text("ERR Library not found")),
+        }
     })?;
     call.reply().ok();
     Ok(Outcome::Done)
@@ -172,7 +177,7 @@ fn flush(engine: &mut Engine, mut call: Call) -> Handled {
     if args.len() == 3 && !args.is(2, "sync") && !args.is(2, "async") {
         return Err(Fault::Text("ERR FUNCTION FLUSH only supports SYNC|ASYNC option"));
     }
-    engine.with_functions(true, |scripts| {
+    engine.with_functions(true, |_, scripts| {
         scripts.functions.clear(&mut scripts.machine);
         Ok(())
     })?;
@@ -187,7 +192,8 @@ fn kill(engine: &mut Engine, mut call: Call) -> Handled {
 }
 
 fn dump(engine: &mut Engine, mut call: Call) -> Handled {
-    call.reply().bulk(&dump_libraries(&engine.keyspace.libraries));
+    engine.make_room_for_part();
+    call.reply().bulk(&dump_libraries(&engine.keyspace.libraries).ok_or(Fault::NO_MEMORY)?);
     Ok(Outcome::Done)
 }
 
@@ -203,7 +209,7 @@ fn restore(engine: &mut Engine, mut call: Call) -> Handled {
     }
     let body = open(args.at(2)).ok_or(Fault::Text("ERR DUMP payload version or checksum are wrong"))?;
     let codes = read_libraries(body).map_err(Fault::Text)?;
-    engine.with_functions(true, |scripts| {
+    engine.with_functions(true, |_, scripts| {
         let mut restored = Functions::default();
         for code in &codes {
             if let Err(fault) = restored.load(&mut scripts.machine, scripts.environment, code, false) {
@@ -233,7 +239,7 @@ fn list(engine: &mut Engine, mut call: Call) -> Handled {
         }
         at += 1;
     }
-    engine.with_functions(false, |scripts| {
+    engine.with_functions(false, |_, scripts| {
         let is_asked = |name: &[u8]| pattern.is_none_or(|pattern| glob::matches(pattern, name, true));
         let asked = scripts.functions.libraries.iter().filter(|(name, _)| is_asked(name));
         let mut reply = call.reply();

@@ -318,6 +318,10 @@ impl Functions {
             return Err(Fault::naming("ERR Library '", &name, "' already exists"));
         }
         // Copy the code first, because running it may use up the memory.
+        let mut need = crate::memory::Need::default();
+        if !need.blocks(code.len(), code.len()).piece(self.names.growth(1)).piece(self.libraries.growth(1)).fits() {
+            return Err(Fault::NO_MEMORY);
+        }
         let code: Rc<[u8]> = code.into();
         let functions = register_all(machine, globals, &code[start..], &mut self.lines)?;
         let mut loaded = Functions::default();

@@ -6,6 +6,7 @@ mod command_flags;
 mod convert;
 pub(super) mod function_commands;
 mod functions;
+mod headroom;
 mod library;
 mod outcome;
 mod recent;
@@ -21,6 +22,7 @@ use crate::resp::{Args, Fault};
 use cache::Cache;
 pub(super) use cache::Script;
 use functions::{Environment, Functions};
+use headroom::{Headroom, CHECK_STEPS};
 use library::Words;
 use slices::Paused;
 use std::ptr::NonNull;
@@ -290,6 +292,7 @@ struct Run {
     /// The database that it has selected, and that of its caller.
     db: usize,
     callers_db: usize,
+    headroom: Headroom,
 }
 
 impl Run {
@@ -337,7 +340,9 @@ fn run_script(engine: &mut Engine, mut call: Call, by_sha: bool) -> Handled {
     let mut scripts = engine.scripts.take(&mut engine.keyspace, &engine.memory);
     let found = match by_sha {
         true => scripts.cache.find(args.at(1)),
-        false => scripts.cache.load(&mut scripts.machine, args.at(1), true, is_request),
+        false => engine.compiling(&mut scripts, args.at(1).len(), |scripts| {
+            scripts.cache.load(&mut scripts.machine, args.at(1), true, is_request)
+        }),
     };
     engine.metrics.stats.evicted_scripts += std::mem::take(&mut scripts.cache.evicted);
     let handled = found.and_then(|script| engine.begin_script(&mut scripts, &mut call, script, keys));
@@ -348,7 +353,10 @@ fn run_script(engine: &mut Engine, mut call: Call, by_sha: bool) -> Handled {
 fn load(engine: &mut Engine, mut call: Call) -> Handled {
     let is_request = engine.caller(&call).is_request;
     let mut scripts = engine.scripts.take(&mut engine.keyspace, &engine.memory);
-    let loaded = scripts.cache.load(&mut scripts.machine, call.args.at(2), false, is_request);
+    let source = call.args.at(2);
+    let loaded = engine.compiling(&mut scripts, source.len(), |scripts| {
+        scripts.cache.load(&mut scripts.machine, source, false, is_request)
+    });
     engine.scripts.put(scripts);
     call.reply().bulk(&loaded?.name);
     Ok(Outcome::Done)
@@ -444,6 +452,7 @@ impl Engine {
             slot,
             db,
             callers_db: db,
+            headroom: Headroom::new(scripts.machine.used()),
         };
         self.show_monitors(id, call.spec, call.args, false);
         let machine = &mut scripts.machine;
@@ -494,18 +503,25 @@ impl Engine {
             session.db = run.db;
         }
         self.scripts.is_executing = true;
-        let mut left = SLICE;
+        let is_close = self.memory.usage().is_some_and(|usage| usage.is_close());
+        let mut left = SLICE as i64;
         let ended = loop {
-            match scripts.machine.run(left) {
+            let mut steps = left;
+            if is_close {
+                self.keep_headroom(scripts, run);
+                steps = left.min(CHECK_STEPS);
+            }
+            match scripts.machine.run(steps as u64) {
                 lua::Outcome::Call(number) => {
                     self.serve_script(scripts, run, number);
                     scripts.machine.charge(COMMAND);
-                    left = scripts.machine.steps_left().max(0) as u64;
-                    if left == 0 {
-                        break lua::Outcome::OutOfSteps;
-                    }
                 }
+                lua::Outcome::OutOfSteps if steps < left => {}
                 ended => break ended,
+            }
+            left -= steps - scripts.machine.steps_left();
+            if left <= 0 {
+                break lua::Outcome::OutOfSteps;
             }
         };
         self.scripts.is_executing = false;

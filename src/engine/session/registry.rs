@@ -1,7 +1,7 @@
 //! All open sessions, and the queues that decide which of them is served next.
 
 use super::{ClientRef, HostBuffer, Link, Purpose, Session, SessionId, SessionLimits, ASKED, NOBODY};
-use crate::memory::is_room_for;
+use crate::memory::{is_room_for, list_growth};
 use crate::resp::Reply;
 use crate::structures::order::sort_by_key;
 use std::collections::VecDeque;
@@ -87,20 +87,33 @@ impl Sessions {
         self.slots.len() as SessionId
     }
 
-    /// Adds a session. A network session beyond `maxclients` is marked as `refused`.
-    pub(in crate::engine) fn insert(&mut self, internal: bool, now: i64) -> (SessionId, &mut Session) {
+    /// The number of open sessions.
+    pub(in crate::engine) fn open_count(&self) -> usize {
+        self.slots.len() - self.free.len()
+    }
+
+    /// Adds a session. A network session is marked as `refused` beyond `maxclients`, or unless it `fits` in memory.
+    pub(in crate::engine) fn insert(&mut self, internal: bool, fits: bool, now: i64) -> (SessionId, &mut Session) {
         let mut session = Session::new(self.next_client_id, now);
         session.internal = internal;
         session.resp3 = internal;
-        session.refused = !internal && self.connections >= self.limits.clients;
+        session.refused = !internal && (!fits || self.connections >= self.limits.clients);
         self.connections += !(internal || session.refused) as usize;
         self.next_client_id += 1;
         self.next_epoch();
         let id = self.free.pop().unwrap_or_else(|| {
             self.slots.push(None);
+            // Closing a session or writing to one cannot fail, so their lists grow now.
+            self.free.reserve(self.slots.len());
+            self.listed.reserve(self.slots.len().saturating_sub(self.listed.len()));
             self.id_limit() - 1
         });
         (id, self.slots[id as usize].insert(Box::new(session)))
+    }
+
+    /// The allocation that another session would cause in each of the three lists that hold all sessions, or 0.
+    pub(in crate::engine) fn growth(&self) -> usize {
+        list_growth(&self.slots, usize::from(self.free.is_empty()))
     }
 
     /// Removes a session and frees its ID.
@@ -451,10 +464,24 @@ impl crate::memory::Relocate for Sessions {
                 session.link.iter_mut().for_each(|link| mover.boxed(link));
             }
             mover.vector(&mut session.watched);
+            session.watched.iter_mut().for_each(|(_, key)| mover.bytes(key));
+            for names in [&mut session.channels, &mut session.patterns, &mut session.shard_channels] {
+                names.relocate(mover);
+            }
+            if let Some(tracks) = &mut session.tracks {
+                mover.boxed(tracks);
+                tracks.prefixes.relocate(mover);
+            }
+            if let Some(blocked) = &mut session.blocked {
+                blocked.args.relocate(mover);
+                mover.boxed(&mut blocked.wait);
+                mover.names(&mut blocked.wait.keys);
+            }
             mover.vector(&mut session.out);
             mover.vector(&mut session.pending);
-            for (_, args) in session.transaction.iter_mut().flat_map(|transaction| &mut transaction.queue) {
-                args.relocate(mover);
+            if let Some(transaction) = &mut session.transaction {
+                mover.vector(&mut transaction.queue);
+                transaction.queue.iter_mut().for_each(|(_, args)| args.relocate(mover));
             }
         }
     }

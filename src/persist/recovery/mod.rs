@@ -417,6 +417,11 @@ impl Recovery {
             }
             return Ok(true);
         }
+        // Reading copies the function libraries.
+        let length = source.bytes().len();
+        if length > crate::memory::UNCHECKED && !crate::memory::has_piece(length) {
+            return Err(Shortage::new(target.usage(), length.saturating_mul(2)).error());
+        }
         let manifest = match Manifest::read(source.bytes()) {
             Ok(Found::Manifest(manifest)) => manifest,
             Ok(Found::Parts(names)) if !names.is_empty() => {
@@ -434,7 +439,7 @@ impl Recovery {
         if manifest.chunks.iter().any(|chunk| chunk.patch > 0 && chunk.from as usize >= segments) {
             return Err(too_few_databases(target));
         }
-        target.space().libraries.clone_from(&manifest.libraries);
+        target.space().set_libraries(manifest.libraries.clone());
         (self.report.found, self.report.snapshot_at) = (manifest.snapshot > 0, manifest.at);
         (self.bare, self.sequence) = (false, manifest.sequence);
         self.chunks =

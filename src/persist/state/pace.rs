@@ -145,23 +145,31 @@ impl Persistence {
         if !self.is_encoding() || queued >= QUEUED || self.pace.is_stalled && !is_drained || self.take_patches(space) {
             return;
         }
-        let Some((plan, _, phase)) = &mut self.plan else { return };
+        let Some((plan, _, _)) = &mut self.plan else { return };
         let was_stalled = self.pace.is_stalled;
         let slice = plan.go_on(space, budget, &mut self.chunks);
         self.pace.is_stalled = slice == Slice::Stalled;
         self.pace.debt = self.pace.debt.saturating_sub(if slice == Slice::Last { 0 } else { budget });
         match slice {
-            Slice::Last => {
-                *phase = Phase::Settling;
-                // A manifest too long for one object stands in parts, which its own object names.
-                let mut parts = plan.manifest.write(self.store.map_or(usize::MAX, |store| store.object));
-                parts.pop();
-                self.chunks.append(&mut parts);
-            }
+            Slice::Last => self.encode_manifest(space),
             Slice::Failed => self.restart(space, Lost::Memory),
             Slice::Stalled if was_stalled && self.chunks.is_empty() => self.restart(space, Lost::Memory),
             Slice::Partial | Slice::Stalled => {}
         }
+    }
+
+    /// Encodes the manifest after the last chunk. Without memory for it, the snapshot restarts.
+    pub(super) fn encode_manifest(&mut self, space: &mut Keyspace) {
+        let Some((plan, _, phase)) = &mut self.plan else { return };
+        plan.root = Vec::new();
+        // A manifest too long for one object stands in parts, which its own object names.
+        let Some(mut parts) = plan.manifest.write(self.store.map_or(usize::MAX, |store| store.object)) else {
+            return self.restart(space, Lost::Memory);
+        };
+        *phase = Phase::Settling;
+        plan.root = parts.pop().expect("the manifest's own object").1;
+        self.chunks.retain(|(name, _)| parts.iter().all(|(part, _)| part != name));
+        self.chunks.append(&mut parts);
     }
 
     /// Restarts a snapshot that has lost its point in time, which also frees its buffers.

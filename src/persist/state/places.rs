@@ -119,8 +119,11 @@ impl Persistence {
         }
         self.shared.looked = true;
         let leaving = self.leaving(&newest, now);
-        if let Some((plan, _, _)) = &mut self.plan {
+        if let Some((plan, _, phase)) = &mut self.plan {
             plan.manifest.leaving = leaving;
+            if *phase == Phase::Settling {
+                self.encode_manifest(space);
+            }
         }
     }
 

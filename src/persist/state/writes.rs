@@ -5,7 +5,7 @@ use super::{Fsync, Operation, Persistence, Phase, Reason, Step, Store, Write, FL
 use crate::keyspace::Keyspace;
 use crate::memory::is_room_for;
 use crate::persist::manifest::part_name;
-use crate::persist::LOGS;
+use crate::persist::{LOGS, MANIFEST};
 
 impl Persistence {
     /// The next thing to write, if something is due; [`Persistence::wrote`] says how it went. What is more than the store
@@ -42,8 +42,8 @@ impl Persistence {
     fn next_whole(&mut self, store: Store, now: i64, flushing: u32) -> Option<Write> {
         let flushing = if self.is_hurried() { 0 } else { flushing };
         if self.bare && !store.eventual && self.snapshot_is_due(now) {
+            let (name, bytes) = self.manifest.write(usize::MAX)?.remove(0);
             self.step = Some(Step::First);
-            let (name, bytes) = self.manifest.write(usize::MAX).remove(0);
             return Some(Write { operations: vec![(Operation::Put, name, bytes)], durable: true });
         }
         // On an asynchronous store, constant writes would always have log data waiting, so the log takes turns.
@@ -114,15 +114,15 @@ impl Persistence {
     /// Copies the next bytes of the frame that is being written. The frame itself stays, in case the write fails.
     fn next_of_frame(&mut self, store: Store) -> Write {
         let Some(Step::Log { frame, sent, parts, segment, durable }) = &mut self.step else { return Write::default() };
-        let rest = &frame.bytes[*sent..];
+        let rest = *sent..frame.bytes.len();
         let most = if is_room_for(2 * rest.len().min(QUEUED)) { QUEUED } else { LOG_PART };
         let size = store.object.min(if store.appends { most } else { LOG_PART });
         let (name, mut operations) = (format!("{LOGS}{segment:012}"), Vec::new());
-        for piece in rest.chunks(size).take(most / size) {
+        for start in rest.step_by(size).take(most / size) {
             let operation = if store.appends { Operation::Append } else { Operation::Put };
             let name = if *parts == 1 { name.clone() } else { part_name(&name, (*sent / size) as u32) };
-            operations.push((operation, name, piece.to_vec()));
-            *sent += piece.len();
+            *sent = frame.bytes.len().min(start + size);
+            operations.push((operation, name, frame.bytes.copy(start..*sent)));
         }
         Write { operations, durable: *durable && *sent == frame.bytes.len() }
     }
@@ -152,8 +152,7 @@ impl Persistence {
             return write;
         }
         // Before this object nothing has happened.
-        let (name, content) = plan.manifest.write(store.object).pop().expect("one at least");
-        write.operations.push((Operation::Put, name, content));
+        write.operations.push((Operation::Put, MANIFEST.into(), std::mem::take(&mut plan.root)));
         self.step = Some(Step::Manifest);
         write
     }

@@ -47,7 +47,7 @@ impl LiveWriter {
     /// The next piece, of about `limit` bytes, or an empty one at the end. An error is final.
     pub fn next(&mut self, space: &mut Keyspace, limit: usize) -> Result<Vec<u8>, ExportError> {
         if !std::mem::replace(&mut self.has_header, true) {
-            self.writer = FileWriter::begin_file(space);
+            self.writer = FileWriter::begin_file(space).ok_or(ExportError::NoMemory)?;
         }
         let mut is_last = false;
         // Without memory to grow a piece, it ends after one key or one short part of a value.

@@ -144,10 +144,7 @@ impl FileWriter {
     /// # Cost
     /// O(bytes).
     pub fn next(&mut self, space: &Keyspace, least: usize) -> Option<Vec<u8>> {
-        let (mut db, mut segment) = self.at.unwrap_or_else(|| {
-            self.header(space);
-            (0, 0)
-        });
+        let (mut db, mut segment) = self.at.or_else(|| self.header(space).map(|()| (0, 0)))?;
         if db > space.databases() {
             return Some(Vec::new());
         }
@@ -225,17 +222,19 @@ impl FileWriter {
     }
 
     /// A writer that holds the header of an export, including its function libraries.
-    pub(super) fn begin_file(space: &Keyspace) -> Writer {
+    pub(super) fn begin_file(space: &Keyspace) -> Option<Writer> {
         let mut file = FileWriter::default();
-        file.header(space);
-        file.writer
+        file.header(space)?;
+        Some(file.writer)
     }
 
-    /// The header, and when the file was written.
-    fn header(&mut self, space: &Keyspace) {
+    /// The header, and when the file was written. Returns `None` if there is no memory for the function libraries.
+    fn header(&mut self, space: &Keyspace) -> Option<()> {
+        // An earlier attempt may have written a part.
+        self.writer.buffer().clear();
         if let Some(head) = self.head.as_ref().filter(|head| !head.is_empty()) {
             self.writer.is_for_valkey = head.starts_with(VALKEY_MAGIC);
-            return self.writer.raw(head);
+            return crate::memory::grow_buffer(self.writer.buffer(), head.len()).then(|| self.writer.raw(head));
         }
         let version = (0..space.databases()).map(|db| version_needed(space.database(db))).fold(WRITTEN, u16::max);
         let writer = &mut self.writer;
@@ -255,9 +254,10 @@ impl FileWriter {
             writer.string(b"repl-stream-db");
             writer.number(db);
         }
-        write_libraries(writer, &space.libraries);
+        write_libraries(writer, &space.libraries)?;
         if let Some(head) = &mut self.head {
-            *head = self.writer.bytes().to_vec();
+            *head = crate::memory::copy_sparing(self.writer.bytes())?;
         }
+        Some(())
     }
 }

@@ -1,0 +1,107 @@
+//! Provides and bounds the memory of clients: sessions, subscriptions, watched keys, users and messages.
+//!
+//! None of this is data, and eviction cannot free it. It may displace keys from only a share of `memoryLimit`, so that no
+//! number of clients can empty the database.
+
+use super::supply::{Eviction, SHORT_REPLY};
+use super::Memory;
+use crate::commands::spec::{flags, Spec};
+use crate::engine::{Engine, Session, SessionId};
+use crate::memory::{buffer_growth, grow_buffer, list_growth, Need, Usage, RESERVE, UNCHECKED};
+use crate::resp::{Fault, Parser};
+
+/// Keys are evicted for the state of clients, or for their messages, up to this part of the memory limit.
+const SHARE: usize = 4;
+
+/// This many clients can connect, or block, however full memory is. They are needed to delete keys.
+const MIN_CLIENTS: usize = 64;
+
+/// Bytes of the small allocations for a subscription, or for a key that a client watches or waits for.
+const REGISTRATION: usize = 96;
+
+impl Memory {
+    /// Whether `bytes` of new replies should leave the engine before more are written.
+    pub(in crate::engine) fn should_send_first(&self, bytes: usize) -> bool {
+        bytes > UNCHECKED && self.usage().is_some_and(|usage| bytes > usage.free() / 4)
+    }
+}
+
+impl Engine {
+    /// The approximate memory of all sessions, their registrations and the users, without buffers. O(1).
+    pub(super) fn client_bytes(&self) -> usize {
+        let sessions = self.sessions.open_count() * (size_of::<Session>() + size_of::<Parser>());
+        let names = self.waits.count() + self.waits.keys() + self.tracking.counts().2;
+        sessions + REGISTRATION * names + self.subscriptions.bytes() + self.watches.bytes() + self.acl.bytes()
+    }
+
+    /// Whether clients and their cached scripts have used up their share, and more would displace keys.
+    pub(super) fn is_client_share_used(&self, usage: Usage) -> bool {
+        usage.free() < usage.limit / 8
+            && self.may_evict()
+            && self.client_bytes() + self.scripts.heap_bytes() > (usage.limit / SHARE).max(2 * RESERVE)
+    }
+
+    /// Makes room for another session, and returns whether there is some.
+    pub(in crate::engine) fn make_room_for_session(&mut self, internal: bool) -> bool {
+        if self.sessions.open_count() < MIN_CLIENTS {
+            return true;
+        }
+        let Some(usage) = self.memory.usage().filter(Usage::is_close) else { return true };
+        let mut need = Need::default();
+        (0..3).for_each(|_| _ = need.piece(self.sessions.growth()));
+        // The host needs sessions of its own after network clients have taken all that they can.
+        need.spare = if internal { RESERVE / 2 } else { RESERVE.min(usage.limit / 32).max(RESERVE / 2) };
+        // Outside a command, an eviction would be missing from a shared log, or interrupt a script.
+        let may_evict = !self.is_client_share_used(usage) && !self.shared.is_enabled() && !self.scripts.is_running();
+        self.supply().has(&need) || self.provide(&need, if may_evict { Eviction::Any } else { Eviction::None })
+    }
+
+    /// Adds the memory for up to `count` entries in the lists that a command registers its client or a user in.
+    pub(super) fn add_registrations(&self, need: &mut Need, id: SessionId, spec: &Spec, count: usize) {
+        let Some(session) = self.session(id) else { return };
+        need.blocks(REGISTRATION * count, 0);
+        match spec.group {
+            _ if spec.has(flags::BLOCKING) => {
+                self.waits.add_growth(need, count);
+                need.spare = need.spare.max(if self.waits.count() < MIN_CLIENTS { 0 } else { RESERVE / 2 });
+            }
+            "pubsub" => self.subscriptions.add_growth(need, session, count),
+            "transactions" => _ = need.piece(list_growth(&session.watched, count)),
+            "connection" => self.tracking.add_growth(need, session, count),
+            "server" => self.acl.add_growth(need),
+            _ => {}
+        }
+    }
+
+    /// Makes room for a message of `bytes` in the outputs of `count` clients.
+    ///
+    /// If the copies cannot fit, the message is refused, so that its subscribers stay connected. But if earlier output
+    /// is what fills the memory, it goes ahead and closes the clients that do not read.
+    #[cold]
+    pub(in crate::engine) fn make_room_for_copies(&mut self, count: usize, bytes: usize) -> Result<(), Fault> {
+        let (mut need, each) = (Need::default(), bytes.saturating_add(SHORT_REPLY));
+        need.blocks(each.saturating_mul(count), each);
+        if need.total() <= UNCHECKED || need.piece(RESERVE / 2).fits() {
+            return Ok(());
+        }
+        let buffered = self.sessions.buffer_bytes();
+        let is_moderate = |usage: Usage| need.total().saturating_add(buffered) <= usage.limit / SHARE;
+        let eviction = if self.memory.usage().is_some_and(is_moderate) { Eviction::Any } else { Eviction::None };
+        // Another engine has already accepted a replayed message.
+        let goes_ahead =
+            self.provide(&need, eviction) || buffered > bytes.saturating_mul(count) || self.keyspace.is_repeated();
+        goes_ahead.then_some(()).ok_or(Fault::Text("OOM no memory to copy the message for all subscribers"))
+    }
+
+    /// Makes room in a session's output for a push with `bytes` of content. It only compacts, because events are
+    /// published while changes are passed on.
+    pub(in crate::engine) fn make_room_for_push(&mut self, id: SessionId, bytes: usize) {
+        let Some(session) = self.sessions.get_mut(id) else { return };
+        let more = bytes.saturating_add(SHORT_REPLY / 4);
+        let size = buffer_growth(&session.out, more);
+        if size > 0 && !session.killed && !grow_buffer(&mut session.out, more) {
+            self.compact_for(Need::default().piece(size).piece(RESERVE / 2));
+            self.session_mut(id).map(|session| grow_buffer(&mut session.out, more));
+        }
+    }
+}

@@ -1,0 +1,80 @@
+//! Makes room for the values of scripts when memory is nearly full.
+//!
+//! The machine cannot wait for eviction in the middle of an instruction, and a script that has written cannot run again.
+//! So the engine interrupts it often, and keeps free memory ahead of it in proportion to what it has allocated.
+
+use super::{Engine, Interpreter, Run};
+use crate::memory::{Usage, RESERVE};
+use crate::resp::Fault;
+
+/// Steps between two checks. An allocation counts as one step for 64 bytes.
+pub(super) const CHECK_STEPS: i64 = 256;
+
+/// A script that has allocated less than this makes do with the memory that writes leave free.
+const MIN_GROWTH: usize = 16 << 10;
+
+/// The free memory as a multiple of the allocated memory. Decoded JSON is about this much larger than its text.
+const FACTOR: usize = 8;
+
+/// Keys are evicted for at most this part of the memory limit, so that a runaway script cannot empty the database.
+const SHARE: usize = 8;
+
+/// Follows the growth of the Lua heap during one script.
+pub(super) struct Headroom {
+    start: usize,
+    /// The growth at which more room is made.
+    next: usize,
+}
+
+impl Headroom {
+    pub(super) fn new(used: usize) -> Self {
+        Headroom { start: used, next: MIN_GROWTH }
+    }
+
+    /// The free memory that the script should get now, if it has grown enough since the last time.
+    fn wanted(&mut self, used: usize, usage: Usage) -> Option<usize> {
+        self.start = self.start.min(used);
+        let growth = Some(used - self.start).filter(|&growth| growth >= self.next)?;
+        self.next = growth + growth / 2;
+        Some((usage.limit / SHARE).checked_sub(growth)?.min(growth.saturating_mul(FACTOR)))
+    }
+}
+
+impl Engine {
+    /// Makes room for the next steps of a script. Nothing may borrow from its machine.
+    #[cold]
+    pub(super) fn keep_headroom(&mut self, Interpreter { machine, cache, .. }: &mut Interpreter, run: &mut Run) {
+        // Functions can keep their values from one call to the next.
+        let usage = self.memory.usage().filter(|usage| machine.used() < 2 * (usage.limit / SHARE));
+        if let Some(bytes) = usage.and_then(|usage| run.headroom.wanted(machine.used(), usage)) {
+            self.lending(machine, cache, |engine| engine.make_room_for_script(bytes, 1, true));
+        }
+    }
+
+    /// Runs `compile` for a source of `bytes`. If it lacks memory, this makes room and runs it once more.
+    pub(super) fn compiling<T>(
+        &mut self,
+        scripts: &mut Interpreter,
+        bytes: usize,
+        mut compile: impl FnMut(&mut Interpreter) -> Result<T, Fault>,
+    ) -> Result<T, Fault> {
+        compile(scripts).or_else(|fault| match self.make_room_to_compile(scripts, bytes, &fault) {
+            true => compile(scripts),
+            false => Err(fault),
+        })
+    }
+
+    #[cold]
+    fn make_room_to_compile(&mut self, scripts: &mut Interpreter, bytes: usize, fault: &Fault) -> bool {
+        let Interpreter { machine, cache, .. } = scripts;
+        let lacks_memory = fault.is_for_memory() || fault.bytes().ends_with(b"not enough memory");
+        let Some(usage) = self.memory.usage().filter(|usage| lacks_memory && usage.is_close()) else { return false };
+        // The machine's own lists double.
+        let wanted = bytes.saturating_mul(FACTOR).saturating_add(machine.used() + RESERVE);
+        let is_moderate = wanted < 2 * (usage.limit / SHARE);
+        if is_moderate {
+            self.lending(machine, cache, |engine| engine.make_room_for_script(wanted, 1, true));
+        }
+        is_moderate
+    }
+}
