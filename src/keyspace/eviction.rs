@@ -199,6 +199,8 @@ impl Keyspace {
         let Policy { volatile_only, order: Some(order) } = self.eviction.policy else { return 0 };
         let (mut freed, mut count) = (0, 0);
         let mut key = Vec::new();
+        // A segment may have only a few keys, or only keys in frequent use.
+        let cutoff = self.median_score(volatile_only, order);
         for _ in 0..self.databases.len() * SEGMENTS {
             if freed >= bytes || count >= max_keys || count > 0 && self.changes.is_batch_full() {
                 break;
@@ -212,7 +214,7 @@ impl Keyspace {
                 SEGMENTS => ((db + 1) % self.databases.len(), 0),
                 next => (db, next),
             };
-            let Some(victims) = self.best_quarter(db, segment, volatile_only, order) else {
+            let Some(victims) = self.best_quarter((db, segment), volatile_only, order, cutoff) else {
                 // One after the other takes no room. The next call finds that out without a walk to this segment.
                 self.eviction.next = (db, segment);
                 return count + (self.evict_one() > 0) as usize;
@@ -236,9 +238,36 @@ impl Keyspace {
         count
     }
 
-    /// The hashes of the quarter of a segment's keys that the policy evicts first, in that order. Returns `None` if there
-    /// is no memory to rank them.
-    fn best_quarter(&mut self, db: usize, segment: usize, volatile_only: bool, order: Order) -> Option<Vec<u64>> {
+    /// The median score of a sample of the keys that the policy may evict.
+    fn median_score(&mut self, volatile_only: bool, order: Order) -> u64 {
+        const SAMPLES: usize = 15;
+        let total: usize = self.databases.iter().map(|database| database.weight(volatile_only)).sum();
+        let may_go = |entry: &&Entry| !volatile_only || entry.deadline() != NEVER;
+        let mut sample = || {
+            let mut at = self.rng.below(total.max(1));
+            let database = self.databases.iter_mut().find(|database| {
+                let weight = database.weight(volatile_only);
+                at.checked_sub(weight).map(|rest| at = rest).is_none()
+            })?;
+            let segment = database.draw_segment(volatile_only, &mut self.rng)?;
+            let entries = &database.segments[segment].entries;
+            let entry = entries.random(&mut self.rng).filter(may_go).or_else(|| entries.iter().find(may_go))?;
+            Some(score(&self.access, entry, order, self.now, 0))
+        };
+        let scores: [u64; SAMPLES] = std::array::from_fn(|_| sample().unwrap_or(0));
+        let is_low = |one: &u64| scores.iter().filter(|&other| other >= one).count() > SAMPLES / 2;
+        scores.into_iter().filter(is_low).max().unwrap_or(0)
+    }
+
+    /// The hashes of the quarter of a segment's keys that the policy evicts first, in that order, without those that score
+    /// below `cutoff`. Returns `None` if there is no memory to rank them.
+    fn best_quarter(
+        &mut self,
+        (db, segment): (usize, usize),
+        volatile_only: bool,
+        order: Order,
+        cutoff: u64,
+    ) -> Option<Vec<u64>> {
         let segment = &self.databases[db].segments[segment];
         let count = segment.weight(volatile_only);
         let going = count.div_ceil(4);
@@ -250,7 +279,8 @@ impl Keyspace {
             scored.push((score(&self.access, entry, order, self.now, lot), entry));
         }
         sort_indices(&mut ranks, 0..going, &mut |&a, &b| scored[b].0.cmp(&scored[a].0));
-        victims.extend(ranks[..going].iter().map(|&at| hash_bytes(self.seed, scored[at].1.key())));
+        let chosen = ranks[..going].iter().filter(|&&at| scored[at].0 >= cutoff);
+        victims.extend(chosen.map(|&at| hash_bytes(self.seed, scored[at].1.key())));
         Some(victims)
     }
 

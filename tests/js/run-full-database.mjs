@@ -6,6 +6,7 @@ import { ask } from "../simulator/wire.mjs";
 import { attempt } from "../support/attempt.mjs";
 import { built } from "./memory-rule/build.mjs";
 import { nameOf, openFull, sendRaw } from "./memory-rule/full.mjs";
+import { Simulation } from "./memory-rule/simulation.mjs";
 import { STORES } from "./memory-rule/stores.mjs";
 import { MB, range } from "./memory-rule/values.mjs";
 
@@ -38,10 +39,7 @@ for (const policy of ["noeviction", "allkeys-lru"]) {
 
   test(`${policy}: in-process clients that do not fit are refused`, async (t) => {
     const full = await openFull(t, { policy });
-    assert.throws(
-      () => range(20_000, () => full.db.client()),
-      /^RangeError: out of memory for another client/,
-    );
+    assert.throws(() => range(20_000, () => full.db.client()), /^RangeError: out of memory for another client/);
     assertKept(full, 0.5);
   });
 
@@ -181,4 +179,48 @@ test("field events need no memory for a large value", async (t) => {
   const subscriber = sendRaw(db, "PSUBSCRIBE *:hset\r\n");
   assert.equal(db.call("HSET", "page", "body", "x".repeat(1.2e6)), 1);
   assert.match(subscriber.output, /body/);
+});
+
+const READ = "redis.call('GET', KEYS[1])";
+for (const [what, run] of Object.entries({
+  "a script": (db) => db.call("EVAL_RO", `return #${READ}`, 1, "large"),
+  "a script that returns it": (db) => db.call("EVAL_RO", `return ${READ}`, 1, "large"),
+  "a script that keeps copies": (db) =>
+    db.call("EVAL_RO", `local t = {} for i = 1, 20 do t[i] = redis.call('GETRANGE', KEYS[1], i, -1) end`, 1, "large"),
+  "a transaction": (db) => db.multi().get("large").get("large").get("large").ping().exec(),
+})) {
+  test(`${what} reads a large key without emptying the cache`, async (t) => {
+    for (const bytes of [3, 6, 7.5, 8.5, 10, 12].map((size) => size * MB)) {
+      const db = await new Simulation(t).open({
+        memoryLimit: 32 * MB,
+        config: { maxmemory: 16 * MB, "maxmemory-policy": "allkeys-lru" },
+      });
+      db.set("large", "x".repeat(bytes));
+      for (let index = 0; index < (15e6 - bytes) / 1e4; index++) db.set(nameOf(index), "x".repeat(1e4));
+      const size = db.dbsize();
+      try {
+        run(db);
+      } catch (error) {
+        assert.match(error.message, /OOM|memory limit/);
+      }
+      assert.equal(db.strlen("large"), bytes);
+      assertKept({ db, size }, 0.6);
+      db.close();
+    }
+  });
+}
+
+test("eviction for a large write takes old keys, however few share their segment", async (t) => {
+  const { db, simulation } = await openFull(t, {
+    memoryLimit: 32 * MB,
+    config: { maxmemory: 8 * MB },
+    valueBytes: 4000,
+  });
+  simulation.now += 60_000;
+  const recent = range(60, (index) => `recent:${index}`);
+  for (const key of recent) db.set(key, "1");
+  db.call("SETRANGE", "large", 5 * MB, "x");
+  await simulation.step();
+  assert.ok(db.dbsize() < 1000);
+  assert.equal(db.exists("large", ...recent), 61);
 });

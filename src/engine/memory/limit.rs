@@ -412,7 +412,7 @@ impl Engine {
             self.memory.lend(incoming);
             self.memory.evicting = true;
             // The new value must not be among the keys that are evicted to make up for it.
-            Eviction::SparingKeys(command, args).apply(&mut self.keyspace);
+            Eviction::SparingKeys(command, args).apply(&mut self.keyspace, &[]);
         }
         fits
     }

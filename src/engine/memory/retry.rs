@@ -1,10 +1,11 @@
 //! Runs a command again after making room for what it lacked.
 
+use super::supply::Eviction;
 use crate::commands::spec::flags;
 use crate::commands::Handled;
 use crate::engine::table::{Command, Run};
 use crate::engine::{Engine, SessionId};
-use crate::memory::{missed, take_shortage, RESERVE};
+use crate::memory::{missed, take_shortage, Need, RESERVE};
 use crate::resp::{is_lost, lost, lost_bytes, Args, Fault};
 
 /// A command may learn its need in steps, such as first its working memory and then its reply.
@@ -30,7 +31,8 @@ impl Engine {
         lost();
         out.truncate(start);
         out.shrink_to(start);
-        if self.make_piece(size) {
+        let eviction = self.eviction_for_temporary(size + start, Eviction::Any);
+        if self.provide(Need::default().piece(size + RESERVE / 2), eviction) {
             _ = crate::memory::sparing(|| out.try_reserve_exact(size - start));
         }
         true
@@ -86,7 +88,7 @@ impl Engine {
                 out.shrink_to(start + 256);
             }
             reserved_reply = reply.unwrap_or(usize::MAX);
-            if !self.provide_for_retry(id, command, args, need) {
+            if !self.provide_for_retry(id, command, args, need, start) {
                 break;
             }
             _ = crate::memory::sparing(|| out.try_reserve_exact(reply.unwrap_or(start) - start));

@@ -344,7 +344,7 @@ impl Engine {
         if space.changes.records_fields() && spec.group == "hash" && spec.has(flags::WRITE) {
             // Up to two events list the fields, and each is published as one message.
             // A command that stores values ends with pairs, whose values are not listed.
-            let width = if spec.has(flags::DENYOOM) { 2 } else { 1 };
+            let width = if spec.has(flags::DENYOOM) && !spec.is_marked(marks::KEEPS) { 2 } else { 1 };
             let fields = (1..=args.len() - width).rev().step_by(width).map(|at| args.at(at).len());
             let listed = fields.sum::<usize>() + args.at(1).len() + ELEMENT * args.len();
             need.blocks(2 * listed, 0).piece(LISTED * args.len()).piece(LISTED * args.len()).piece(2 * listed);
@@ -362,17 +362,26 @@ impl Engine {
     }
 
     /// Makes room for what a command has turned out to need, together with what its admission had secured, which
-    /// eviction may have used up. Returns whether the command should run again.
-    pub(super) fn provide_for_retry(&mut self, id: SessionId, command: Command, args: Args, mut need: Need) -> bool {
+    /// eviction may have used up. `replies` is the size of the earlier replies in its output. Returns whether the
+    /// command should run again.
+    pub(super) fn provide_for_retry(
+        &mut self,
+        id: SessionId,
+        command: Command,
+        args: Args,
+        mut need: Need,
+        replies: usize,
+    ) -> bool {
         let Some(usage) = self.memory.usage() else { return false };
         let mut admitted = Need::default();
         self.add_command(&mut admitted, id, command, args, true);
-        // A value and its reply fit in memory together, so only a read that repeats data can need more than half.
-        let may_evict = command.spec.has(flags::WRITE) && need.stored > 0 || need.total() <= usage.limit / 2;
+        let mut eviction = Eviction::SparingKeys(command, args);
+        if !command.spec.has(flags::WRITE) || need.stored == 0 {
+            eviction = self.eviction_for_temporary(need.total().saturating_add(replies), eviction);
+        }
         if self.keyspace.is_repeated() || is_margin_waived() {
             (admitted.stored, need.stored, need.spare) = (0, 0, 0);
         }
-        let eviction = if may_evict { Eviction::SparingKeys(command, args) } else { Eviction::None };
         // The handler's need includes the stored value, and may include the effects.
         need.add_step(&admitted);
         self.provide(&need, eviction) && self.secure(&admitted, usage, eviction)

@@ -61,9 +61,10 @@ impl<'a> Eviction<'a> {
         Eviction::SparingSources(command, args)
     }
 
-    /// Protects the spared keys, and no others, from eviction.
-    pub(super) fn apply(self, keyspace: &mut Keyspace) {
+    /// Protects the spared keys and those with the hashes in `also`, and no others, from eviction.
+    pub(super) fn apply(self, keyspace: &mut Keyspace, also: &[u64]) {
         let mut keys = Vec::new();
+        also.iter().for_each(|&hash| _ = crate::memory::push_sparing(&mut keys, hash));
         if let Eviction::SparingSources(command, args) | Eviction::SparingKeys(command, args) = self {
             let spares_written = matches!(self, Eviction::SparingKeys(..));
             command.spec.visit_keys(args, &mut |index, usage| {
@@ -342,16 +343,34 @@ impl Engine {
     }
 
     /// Makes room for a script's copies of `bytes` in `count` values. `is_contiguous` says that they are one buffer.
+    /// `reply` is the memory of the reply that they are copied from, or 0.
     #[cold]
-    pub(in crate::engine) fn make_room_for_script(&mut self, bytes: usize, count: usize, is_contiguous: bool) {
+    pub(in crate::engine) fn make_room_for_script(
+        &mut self,
+        bytes: usize,
+        count: usize,
+        is_contiguous: bool,
+        reply: usize,
+    ) {
         let mut need = Need::default();
         // The interpreter stops short of the last free memory.
         need.spare = RESERVE;
         need.blocks(bytes, if is_contiguous { bytes } else { bytes / count.max(1) });
         // Its arrays of values and of strings double.
         need.piece(count.saturating_mul(16)).piece(count.saturating_mul(40)).blocks(count.saturating_mul(32), 0);
-        if !self.supply().has(&need) && self.memory.usage().is_some_and(|usage| need.total() < usage.limit / 2) {
-            self.provide(&need, Eviction::Any);
+        if !self.supply().has(&need) {
+            self.provide(&need, self.eviction_for_temporary(need.total().saturating_add(reply), Eviction::Any));
+        }
+    }
+
+    /// Allows `eviction` for `bytes` of temporary memory only if they take at most half of the limit, together with the
+    /// values of a running script. A value and its reply fit in memory together, so only repeated copies need more.
+    pub(super) fn eviction_for_temporary<'a>(&self, bytes: usize, eviction: Eviction<'a>) -> Eviction<'a> {
+        let bytes = bytes.saturating_add(self.scripts.running_bytes());
+        if self.memory.usage().is_some_and(|usage| bytes <= usage.limit / 2) {
+            eviction
+        } else {
+            Eviction::None
         }
     }
 
@@ -359,8 +378,7 @@ impl Engine {
     pub(in crate::engine) fn make_room_for_text(&mut self, bytes: usize) -> Result<(), Fault> {
         let mut need = Need::default();
         need.text(bytes);
-        let is_moderate = self.memory.usage().is_some_and(|usage| need.total() <= usage.limit / 2);
-        let eviction = if is_moderate { Eviction::Any } else { Eviction::None };
+        let eviction = self.eviction_for_temporary(need.total(), Eviction::Any);
         let fits = self.supply().has(&need) || self.provide(&need, eviction) && self.supply().has(&need);
         fits.then_some(()).ok_or(Fault::NO_MEMORY)
     }
@@ -379,7 +397,7 @@ impl Engine {
         if self.may_evict() && self.memory.exceeds_maxmemory(need) {
             return false;
         }
-        eviction.apply(&mut self.keyspace);
+        eviction.apply(&mut self.keyspace, self.scripts.keys_in_use());
         let fits = self.make_fit(need, eviction) || {
             // The copies that a snapshot holds cannot move. It starts again if they are all that is in the way of a write.
             let is_write = need.stored > 0 || need.effect_bytes > 0;
@@ -554,7 +572,7 @@ impl Engine {
                 false if self.keyspace.give_up_cuts() => true,
                 // Bulk eviction ranks the keys within each segment, which means nothing if a segment has only a few.
                 false if lacking > MANY && self.keyspace.eviction_candidates() > 4 * SEGMENTS => {
-                    self.keyspace.evict_many(lacking, MAX_BULK) > 0
+                    self.keyspace.evict_many(lacking, MAX_BULK) > 0 || self.keyspace.evict_one() > 0
                 }
                 false => self.keyspace.evict_one() > 0,
             };

@@ -4,8 +4,9 @@
 //! So the engine interrupts it often, and keeps free memory ahead of it in proportion to what it has allocated.
 
 use super::{Engine, Interpreter, Run};
+use crate::commands::spec::Spec;
 use crate::memory::{Usage, RESERVE};
-use crate::resp::Fault;
+use crate::resp::{Args, Fault};
 
 /// Steps between two checks. An allocation counts as one step for 64 bytes.
 pub(super) const CHECK_STEPS: i64 = 256;
@@ -40,14 +41,46 @@ impl Headroom {
     }
 }
 
+/// The hashes of the first few keys that a script has declared, or has read much from. They are not evicted while it runs.
+#[derive(Default)]
+pub(super) struct KeysInUse {
+    hashes: [u64; 32],
+    count: usize,
+}
+
+impl KeysInUse {
+    pub(super) fn hashes(&self) -> &[u64] {
+        &self.hashes[..self.count]
+    }
+
+    pub(super) fn clear(&mut self) {
+        self.count = 0;
+    }
+
+    fn add(&mut self, hash: u64) {
+        if self.count < self.hashes.len() && !self.hashes().contains(&hash) {
+            self.hashes[self.count] = hash;
+            self.count += 1;
+        }
+    }
+}
+
 impl Engine {
+    /// Protects a command's keys from eviction until the script ends.
+    #[cold]
+    pub(super) fn spare_for_script(&mut self, spec: &Spec, args: Args) {
+        spec.visit_keys(args, &mut |index, _| {
+            self.scripts.keys_in_use.add(self.keyspace.hash_of(args.get(index).unwrap_or_default()));
+        });
+    }
+
     /// Makes room for the next steps of a script. Nothing may borrow from its machine.
     #[cold]
     pub(super) fn keep_headroom(&mut self, Interpreter { machine, cache, .. }: &mut Interpreter, run: &mut Run) {
         // Functions can keep their values from one call to the next.
         let usage = self.memory.usage().filter(|usage| machine.used() < 2 * (usage.limit / SHARE));
         if let Some(bytes) = usage.and_then(|usage| run.headroom.wanted(machine.used(), usage)) {
-            self.lending(machine, cache, |engine| engine.make_room_for_script(bytes, 1, true));
+            self.lending(machine, cache, |engine| engine.make_room_for_script(bytes, 1, true, 0));
         }
     }
 
@@ -73,7 +106,7 @@ impl Engine {
         let wanted = bytes.saturating_mul(FACTOR).saturating_add(machine.used() + RESERVE);
         let is_moderate = wanted < 2 * (usage.limit / SHARE);
         if is_moderate {
-            self.lending(machine, cache, |engine| engine.make_room_for_script(wanted, 1, true));
+            self.lending(machine, cache, |engine| engine.make_room_for_script(wanted, 1, true, 0));
         }
         is_moderate
     }

@@ -151,7 +151,7 @@ impl Engine {
         let Interpreter { machine, cache, words, .. } = scripts;
         let (size, count) = (argument_size(machine), machine.arguments().len());
         if size > RETAINED {
-            self.lending(machine, cache, |engine| engine.make_room_for_script(size, count, true));
+            self.lending(machine, cache, |engine| engine.make_room_for_script(size, count, true, 0));
         }
         let answer = match gather(machine, words) {
             Ok(()) => self
@@ -159,11 +159,16 @@ impl Engine {
                 .map_err(|fault| self.count_rejection(words, fault)),
             Err(text) => Err((Fault::Text(text), false)),
         };
-        if words.reply.len() > RETAINED {
+        if answer.is_ok() && words.reply.len() > RETAINED {
             let lines = words.reply.iter().filter(|&&byte| byte == b'\n').count();
             let is_aggregate = !matches!(words.reply[0], b'$' | b'=');
             let (size, count) = (words.reply.len(), if is_aggregate { lines / 2 } else { 1 });
-            self.lending(machine, cache, |engine| engine.make_room_for_script(size, count, !is_aggregate));
+            // The buffer may have doubled for its last bytes.
+            words.reply.shrink_to_fit();
+            if let Ok(command) = find_command(&self.table, words.args()) {
+                self.spare_for_script(command.spec, words.args());
+            }
+            self.lending(machine, cache, |engine| engine.make_room_for_script(size, count, !is_aggregate, size));
         }
         let (value, failed) = match answer {
             Ok(()) => (

@@ -22,7 +22,7 @@ use crate::resp::{Args, Fault};
 use cache::Cache;
 pub(super) use cache::Script;
 use functions::{Environment, Functions};
-use headroom::{Headroom, CHECK_STEPS};
+use headroom::{Headroom, KeysInUse, CHECK_STEPS};
 use library::Words;
 use slices::Paused;
 use std::ptr::NonNull;
@@ -151,6 +151,7 @@ pub struct Scripts {
     taken_bytes: usize,
     /// `busy-reply-threshold`, in milliseconds. With 0, other clients wait however long a script runs.
     busy_threshold: i64,
+    keys_in_use: KeysInUse,
 }
 
 impl Default for Scripts {
@@ -163,6 +164,7 @@ impl Default for Scripts {
             step_limit: STEPS,
             taken_bytes: 0,
             busy_threshold: 5000,
+            keys_in_use: KeysInUse::default(),
         }
     }
 }
@@ -224,6 +226,7 @@ impl Scripts {
         if interpreter.paused.is_none() {
             interpreter.machine.set_argument_globals([lua::Value::NIL; 2]);
             interpreter.machine.clean_up();
+            self.keys_in_use.clear();
         }
         (self.interpreter, self.taken_bytes) = (Some(interpreter), 0);
     }
@@ -231,6 +234,16 @@ impl Scripts {
     /// The memory of the scripts' values, including garbage.
     pub(super) fn heap_bytes(&self) -> usize {
         self.interpreter.as_ref().map_or(self.taken_bytes, |scripts| scripts.machine.used())
+    }
+
+    /// The memory of the Lua heap while a script runs, otherwise 0.
+    pub(super) fn running_bytes(&self) -> usize {
+        self.taken_bytes
+    }
+
+    /// The hashes of the keys that the running script needs.
+    pub(super) fn keys_in_use(&self) -> &[u64] {
+        self.keys_in_use.hashes()
     }
 
     /// Removes the interpreter with its cached scripts. The next script creates a new one.
@@ -254,7 +267,7 @@ impl Scripts {
     /// Compiles the libraries that were loaded with the keyspace.
     pub(super) fn ready_functions(&mut self, keyspace: &mut Keyspace, memory: &Memory) {
         if cfg!(feature = "scripts") && !keyspace.libraries.is_empty() {
-            self.interpreter = Some(self.take(keyspace, memory));
+            (self.interpreter, self.taken_bytes) = (Some(self.take(keyspace, memory)), 0);
         }
     }
 }
@@ -464,6 +477,9 @@ impl Engine {
         machine.set_clock((self.keyspace.now_us() - self.metrics.started_us()) as f64 / 1e6, self.metrics.stopwatch());
         machine.start(machine.pinned(function), if is_function { &given } else { &[] });
 
+        if self.memory.usage().is_some_and(|usage| usage.is_tight()) {
+            self.spare_for_script(call.spec, call.args);
+        }
         self.effects.begin_unit();
         let mut left = self.scripts.step_limit;
         loop {
@@ -479,6 +495,7 @@ impl Engine {
                     self.effects.end_unit(&mut self.persist, &mut self.replication);
                     let (start, is_done) = (call.out.len(), matches!(ended, lua::Outcome::Done));
                     let handled = scripts.answer(&self.table, &mut self.metrics, &run, ended, &mut call.reply());
+                    self.scripts.taken_bytes = scripts.machine.used();
                     if !(is_done && crate::resp::is_lost() && self.make_room_for_lost_reply(call.out, start)) {
                         return handled;
                     }
@@ -491,6 +508,7 @@ impl Engine {
     /// Runs `work` for a script, and lets compaction move the blocks of its machine meanwhile.
     #[inline(always)]
     fn lending<R>(&mut self, machine: &mut Machine, cache: &mut Cache, work: impl FnOnce(&mut Engine) -> R) -> R {
+        self.scripts.taken_bytes = machine.used();
         self.scripts.lent = Some((machine.into(), cache.into()));
         let result = work(self);
         self.scripts.lent = None;
