@@ -26,6 +26,12 @@ const MAX_BATCH_SIZE = 512 << 10;
 /** A first conflict only shows that the instance was behind. After this many, it takes a ticket. */
 const CONFLICTS_BEFORE_TICKET = 2;
 
+/**
+ * A write to a key that is too large to copy cannot be rolled back, so its conflict costs a reload. This many of the
+ * following writes take a ticket first, which costs about as much as one reload of a full shard.
+ */
+const WRITES_WITH_TICKET = 5_000;
+
 /** Active expiration turns a read into a commit, so reads run it at most this often. */
 const READ_EXPIRY_INTERVAL_MS = 1_000;
 
@@ -54,6 +60,8 @@ export class Shard implements Endpoint, Dispatcher {
   /** Whether the current round directly follows another, so that a third is likely. */
   #isBusy = false;
   #expiredAt = -Infinity;
+  /** How many more writes take a ticket before their first attempt. */
+  #writesWithTicket = 0;
   #lastRoundFailed = false;
   #isClosed = false;
 
@@ -214,11 +222,14 @@ export class Shard implements Endpoint, Dispatcher {
     const has = (test: (args: Args) => boolean) => batch.some(({ exchange }) => exchange.commands.some(test));
     const mayWrite = has((args) => !isRepeatable(args));
     const sweeps = mayWrite && has(isSweeping);
+    const avoidsRollback = mayWrite && this.#writesWithTicket > 0;
+    if (avoidsRollback) this.#writesWithTicket--;
+    const startsWithTurn = sweeps || avoidsRollback;
     if (sync.turns.isQueued && !mayWrite) await sync.releaseTurn();
     const { isQueued } = sync.turns;
-    let isCurrent = !isQueued && (!mayWrite || sweeps || !sync.isProbablyCurrent);
+    let isCurrent = !isQueued && (!mayWrite || startsWithTurn || !sync.isProbablyCurrent);
     if (isCurrent) await sync.catchUp();
-    for (let conflicts = 0, needsTurn = sweeps || isQueued || (mayWrite && !sync.turns.mayWrite); ;) {
+    for (let conflicts = 0, needsTurn = startsWithTurn || isQueued || (mayWrite && !sync.turns.mayWrite); ;) {
       if (needsTurn) await sync.acquireTurn(conflicts);
       sync.turns.countRound(batch.length);
       const replica = sync.replica!;
@@ -227,7 +238,7 @@ export class Shard implements Endpoint, Dispatcher {
       const effects = replica.uncommitted;
       let outcome: Outcome;
       try {
-        if (effects) outcome = await sync.append(effects.bytes, this.#isBusy);
+        if (effects) outcome = await sync.append(effects.bytes, this.#isBusy, avoidsRollback);
         else outcome = isCurrent || needsTurn || !draft.hasResults ? { isAccepted: true } : await sync.validate();
       } catch (error) {
         const isUndecided = error instanceof UndecidedCommit;
@@ -244,6 +255,7 @@ export class Shard implements Endpoint, Dispatcher {
       }
       sync.rollBack();
       const wasLost = sync.replica !== replica;
+      if (wasLost && !sweeps) this.#writesWithTicket = WRITES_WITH_TICKET;
       await sync.catchUp(outcome.page);
       isCurrent = true;
       if (effects) conflicts++;

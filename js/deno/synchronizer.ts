@@ -188,14 +188,21 @@ export class Synchronizer {
     return this.turns.release();
   }
 
-  /** Appends a draft's effects, unless it is another instance's turn. With `expectsMore`, this one keeps its turn. */
-  async append(effects: Uint8Array, expectsMore: boolean): Promise<Outcome> {
+  /**
+   * Appends a draft's effects, unless it is another instance's turn. With `expectsMore`, this one keeps its turn. With
+   * `avoidsRollback`, it tries once more if only a new ticket was in the way.
+   */
+  async append(effects: Uint8Array, expectsMore: boolean, avoidsRollback: boolean): Promise<Outcome> {
     const { turns, log } = this;
     if (!turns.mayWrite) return { isAccepted: false };
     const startedAt = this.#options.clock.elapsed();
     const end = turns.hasTicket && (!expectsMore || turns.isOver) ? turns.end(expectsMore) : undefined;
     const amend: Amend = (commit, isLast) => (isLast ? end?.amend(commit) : turns.renew(commit));
     const { isCommitted, page } = await log.append(effects, amend);
+    if (avoidsRollback && !isCommitted && page?.entries.length === 0) {
+      log.head = page.head;
+      return this.append(effects, false, false);
+    }
     if (isCommitted) this.currentAt = startedAt;
     if (isCommitted && end) {
       end.done();

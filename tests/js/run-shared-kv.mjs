@@ -39,6 +39,23 @@ describe("cost", () => {
     });
   }
 
+  test("writes to a key that is too large to copy stop causing reloads", async (t) => {
+    const [a, b] = await pair(t, { memoryLimit: "8mb" });
+    for (let at = 0; at < 90; at++) await a.binary().call("HSET", "large", at, noise(50_000));
+    let received = 0;
+    const write = (db) => db.multi().hincrby("large", "count", 1).publish("news", "changed").exec();
+    const writeAll = async () => {
+      for (let round = 0; round < 5; round++) await Promise.all([write(a), write(b)]);
+      for (const db of [a, a, b, b, a, b]) await write(db);
+    };
+    await writeAll();
+    let subscriptions = 0;
+    for (const db of [a, b]) await db.subscribe("news", () => received++, { onSubscribe: () => subscriptions++ });
+    await writeAll();
+    assert.deepEqual([await a.hget("large", "count"), await b.hget("large", "count"), subscriptions], ["32", "32", 2]);
+    await until(() => received === 32);
+  });
+
   test("the log stays short, and only one snapshot remains", async (t) => {
     const [a, b, fleet] = await pair(t);
     for (let at = 0; at < 400; at++) await (at % 40 < 20 ? a : b).binary().set(`k${at % 10}`, noise(10_000));
