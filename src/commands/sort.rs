@@ -263,10 +263,12 @@ fn check_records(keys: &mut Keys) -> Result<(), Fault> {
 fn choose<'e>(keys: &mut Keys, plan: &Plan, value: ValueRef<'e>) -> Result<Vec<Item<'e>>, Fault> {
     let range = plan.range(value.len());
     // Which elements are chosen is not known yet, so the first ones stand in for them. GET can replace them all.
-    let has_elements = plan.gets.is_empty() || plan.gets.iter().any(|get| matches!(get, Pattern::Element));
+    let copies =
+        usize::from(plan.gets.is_empty()) + plan.gets.iter().filter(|get| matches!(get, Pattern::Element)).count();
     let result = || {
-        let length = |element: Item| if has_elements { element.len() } else { 0 };
-        let size: Size = elements(value, range.start, false).take(range.len()).map(length).collect();
+        let length = |element: Item| if copies > 0 { element.len() } else { 0 };
+        let mut size: Size = elements(value, range.start, false).take(range.len()).map(length).collect();
+        size.bytes = size.bytes.saturating_mul(copies).min(usize::MAX / 4).max(size.bytes);
         if plan.store.is_some() {
             size.as_list()
         } else {

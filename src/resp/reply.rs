@@ -40,14 +40,19 @@ pub fn bulk_size(length: usize) -> usize {
 /// The least that an output grows by where memory is too short to double it.
 const STEP: usize = 64 << 10;
 
+/// The room that a long output keeps for the short replies that follow.
+pub const REPLY_SLACK: usize = 4 << 10;
+
 /// Makes room for `more` bytes, of which about `exact` will be written. After a failure, it only counts them.
 #[cold]
 #[inline(never)]
 fn make_room(out: &mut Vec<u8>, more: usize, exact: usize) -> bool {
     let whole = out.len().saturating_add(more);
     let grow = || {
-        let done = out.try_reserve(more).is_ok()
-            || out.try_reserve_exact(more.max(STEP)).is_ok()
+        // Without some slack, the next few bytes would make a long output move.
+        let slack = if more > STEP { REPLY_SLACK } else { 0 };
+        let done = out.try_reserve(more.saturating_add(slack)).is_ok()
+            || out.try_reserve_exact(more.max(STEP).saturating_add(slack)).is_ok()
             || out.try_reserve_exact(more).is_ok();
         done.then_some(())
     };

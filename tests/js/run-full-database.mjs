@@ -224,3 +224,10 @@ test("eviction for a large write takes old keys, however few share their segment
   assert.ok(db.dbsize() < 1000);
   assert.equal(db.exists("large", ...recent), 61);
 });
+
+test("a SORT that repeats its elements beyond the limit evicts nothing", async (t) => {
+  const prepare = (db) => range(11_000, (index) => db.rpush("list", String(index).padEnd(200)));
+  const full = await openFull(t, { prepare, policy: "volatile-lru", ttl: 1e6 });
+  assert.throws(() => full.db.call("SORT_RO", "list", "ALPHA", "GET", "#", "GET", "#"), /OOM/);
+  assertKept(full, 1);
+});

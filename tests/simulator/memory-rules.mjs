@@ -93,6 +93,15 @@ export class MemoryRules {
       report("OOM although eviction would make room");
   }
 
+  /** Checks that a short read, alone or in a script, has not evicted its own keys from a database that was not full. */
+  checkSpared(request, used, victims) {
+    const isShortRead = !request.writes && request.wire.length === 1 && request.bytes < 1024;
+    if (!isShortRead || this.#overMaxmemory(used, 0) > 0 || this.#overLimit(used, NO_COST) > 0) return;
+    const own = victims.find(({ key }) => request.keyNames.includes(key));
+    if (own)
+      this.report(new Failure(`a read evicts its key: ${request.label}`, `${own.key}, ${kilobytes(used)} in use`));
+  }
+
   /** Checks the eviction of keys of these `sizes`. With `isRefused`, the request failed nevertheless. */
   checkEviction(label, { before, after }, cost, sizes, isRefused = false) {
     const counted = isRefused ? { ...NO_COST, copied: cost.preliminary } : cost;

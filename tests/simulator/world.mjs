@@ -118,6 +118,7 @@ export class World {
       this.count("reply lines", countLines(text));
     }
     const reported = subject.takeEvicted();
+    this.rules.checkSpared(request, used, reported);
     const later = await this.#observe(reported.length);
     // Otherwise the keys were evicted before the request ran, or it makes no difference.
     const isUsed = ({ key }) => request.usesOtherKeys || request.keyNames.includes(key);

@@ -6,7 +6,7 @@ use crate::commands::Handled;
 use crate::engine::table::{Command, Run};
 use crate::engine::{Engine, SessionId};
 use crate::memory::{missed, take_shortage, Need, RESERVE};
-use crate::resp::{is_lost, lost, lost_bytes, Args, Fault};
+use crate::resp::{is_lost, lost, lost_bytes, Args, Fault, REPLY_SLACK};
 
 /// A command may learn its need in steps, such as first its working memory and then its reply.
 const MAX_RETRIES: usize = 8;
@@ -85,7 +85,7 @@ impl Engine {
                 // Even a small buffer is in the way of compaction.
                 *out = Vec::new();
             } else if reply.is_some() || need.total() > reserved_reply {
-                out.shrink_to(start + 256);
+                out.shrink_to(start + start.clamp(256, REPLY_SLACK));
             }
             reserved_reply = reply.unwrap_or(usize::MAX);
             if !self.provide_for_retry(id, command, args, need, start) {

@@ -303,7 +303,9 @@ impl Engine {
     #[cold]
     fn grow_output(&mut self, out: &mut Vec<u8>) {
         let more = OUTPUT_STEP;
-        _ = self.make_piece(out.len() + more) && grow_buffer(out, more) || reserve_urgently(out, more);
+        let eviction = self.eviction_for_temporary(out.len().saturating_mul(2), Eviction::Any);
+        _ = self.provide(Need::default().piece(out.len() + more + RESERVE / 2), eviction) && grow_buffer(out, more)
+            || reserve_urgently(out, more);
     }
 
     /// Makes room for the host's buffer for a request of `bytes`, and returns whether there is some.
