@@ -287,6 +287,11 @@ test("import --replace deletes the previous value first only if the new one then
 
   await fails(/OOM.* The key is unchanged/, ...importOf(320, "c"));
   assert.deepEqual(state(), [1, 170, "b"]);
+
+  db.call("CONFIG", "SET", "maxmemory", "20mb", "maxmemory-policy", "volatile-lru");
+  db.set("session", "1", { ex: 3600 });
+  await fails(/OOM.* The key is unchanged/, ...importOf(170, "d"));
+  assert.deepEqual(state(), [2, 170, "b"]);
 });
 
 test("MIGRATE refuses a value that does not fit, without evicting or connecting", async (t) => {

@@ -209,6 +209,7 @@ async function sendKeys(server: Server, file: Cachelet, options: Options, outcom
     const pieces = splitsKeys && !isBytes(first.payload) ? encodedCommands(file, first) : [];
     if (pieces.length > 0) {
       const deletesFirst = options.replace && (await shouldDeleteFirst(server, file, first, pieces));
+      if (typeof deletesFirst !== "boolean") return [deletesFirst];
       const error = await sendLargeKey(server, first, pieces, { replace: options.replace, deletesFirst });
       // A user who may only run RESTORE can still import a value that the server has room for.
       if (error?.code !== "NOPERM") return [error];

@@ -17,25 +17,35 @@ const REQUEST_COPIES = 6;
 /** The part of `memoryLimit` that writes cannot use: reserves and fragmentation. */
 const UNUSABLE_SHARE = 1 / 8;
 
-/** `pieces` are the encoded commands that build the new value. */
+/** `pieces` are the encoded commands that build the new value. An error says that it must not be sent. */
 export async function shouldDeleteFirst(
   server: Server,
   file: Cachelet,
   item: Item,
   pieces: readonly Uint8Array[],
-): Promise<boolean> {
-  const [previous] = await server.run(item.db, [["MEMORY", "USAGE", item.key, "SAMPLES", 0]]);
+): Promise<boolean | ReplyError> {
+  const [previous, ttl] = await server.run(item.db, [
+    ["MEMORY", "USAGE", item.key, "SAMPLES", 0],
+    ["TTL", item.key],
+  ]);
   const info = typeof previous === "number" && (await memoryOfOwner(server, item));
   if (!info) return false;
   const request = pieces.reduce((largest, piece) => Math.max(largest, piece.length), BATCH_BYTES);
+  const [maxmemory, size] = [Number(info.get("maxmemory")) || Infinity, sizeIn(file, item)];
   const limit = Math.min(
-    (Number(info.get("maxmemory")) || Infinity) - 2 * request,
+    maxmemory - 2 * request,
     Number(info.get("total_system_memory")) * (1 - UNUSABLE_SHARE) - REQUEST_COPIES * request,
   );
-  const withBoth = Number(info.get("used_memory")) + SIZE_MARGIN * sizeIn(file, item);
+  const withBoth = Number(info.get("used_memory")) + SIZE_MARGIN * size;
   // Such a policy would evict the previous value in the end, and other keys before it.
   const evictsAnyKey = info.get("maxmemory_policy")?.startsWith("allkeys") ?? false;
-  return withBoth > limit && (evictsAnyKey || withBoth - previous <= limit);
+  if (withBoth > limit && (evictsAnyKey || withBoth - previous <= limit)) return true;
+  // Such a policy would evict every key with a TTL, and then the incomplete value.
+  const isHopeless = info.get("maxmemory_policy")?.startsWith("volatile") && ttl === -1 && previous + size > maxmemory;
+  if (!isHopeless) return false;
+  return new ReplyError(
+    "OOM both values together exceed maxmemory. The key is unchanged. Delete it first, raise the limit, or import with --storage",
+  );
 }
 
 /** The `memory` section of INFO for the node that has a key, or undefined if it cannot be read. */
