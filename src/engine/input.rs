@@ -150,10 +150,11 @@ impl Engine {
         self.memory.input_in_use += pending.capacity();
         let done = start + self.process(id, &pending[start..], TURN_BYTES);
         self.memory.input_in_use -= pending.capacity();
+        let max_idle = self.max_idle_buffer();
         if let Some(session) = self.session_mut(id) {
             if done == pending.len() {
                 // Keep a modest buffer: the next request will want it.
-                if pending.capacity() <= 64 << 10 {
+                if pending.capacity() <= max_idle {
                     pending.clear();
                     session.pending = pending;
                 }
@@ -245,12 +246,13 @@ impl Engine {
         self.keyspace.end_prefetch();
         self.metrics.carry(false);
         self.memory.output_in_use = 0;
+        let max_idle = self.max_idle_buffer();
         let Some(session) = self.session_mut(id) else { return bytes.len() };
         if session.killed {
             out.clear();
         }
         session.out = out;
-        parser.trim();
+        parser.trim(max_idle);
         session.parser = Some(parser);
         if session.unsent() > 0 || session.closing || session.killed {
             self.sessions.list(id);

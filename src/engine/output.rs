@@ -76,14 +76,14 @@ impl Engine {
     /// Records that the host took `count` bytes of a session's output. Returns true if that resumed a stalled session,
     /// whose commands may have written data.
     pub fn sent(&mut self, id: SessionId, count: usize) -> bool {
-        let now = self.keyspace.now();
+        let (now, max_idle) = (self.keyspace.now(), self.max_idle_buffer());
         let Some(session) = self.session_mut(id) else { return false };
         let count = count.min(session.unsent());
         session.active = session.active.max(now);
         session.out_sent += count;
         session.traffic.1 += count as u64;
         if session.out_sent == session.out.len() {
-            if session.out.capacity() > 64 << 10 {
+            if session.out.capacity() > max_idle {
                 session.out = Vec::new();
             } else {
                 session.out.clear();

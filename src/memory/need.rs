@@ -239,8 +239,9 @@ pub fn is_margin_waived() -> bool {
 }
 
 /// What a command that has failed needs in order to succeed. `used` is the memory in use after it has released its own.
-/// `reply` is the size of its reply, if that is what did not fit.
-pub fn take_shortage(used: usize, reply: Option<usize>) -> Need {
+/// `reply` is the size of its reply, if that is what did not fit. With `is_contiguous`, the memory that it held counts as one
+/// allocation.
+pub fn take_shortage(used: usize, reply: Option<usize>, is_contiguous: bool) -> Need {
     let ((missed, used_at_miss), stated, progress) = (MISS.take(), STATED.take(), PROGRESS.take());
     let is_stated = stated.is_some();
     let (mut need, used_then) = stated.unwrap_or((Need::default(), used_at_miss));
@@ -263,7 +264,8 @@ pub fn take_shortage(used: usize, reply: Option<usize>) -> Need {
             need.piece(missed);
         }
     }
-    need.blocks(held, if held >= need.largest_element { need.largest_element } else { 0 });
+    let largest = if held >= need.largest_element { need.largest_element } else { 0 };
+    need.blocks(held, if is_contiguous { held } else { largest });
     need.add(&LATER.take().unwrap_or_default());
     need
 }

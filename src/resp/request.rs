@@ -362,16 +362,22 @@ impl Parser {
     }
 
     /// Gives back memory that an unusually large request took; between requests only, progress is kept.
-    pub fn trim(&mut self) {
+    /// No buffer stays larger than `max_bytes`.
+    pub fn trim(&mut self, max_bytes: usize) {
         if self.missing.is_some() {
             return;
         }
-        if self.spans.capacity() > 1024 {
+        if self.spans.capacity() > 1024.min(max_bytes / size_of::<Span>()) {
             self.spans = Vec::new();
         }
-        if self.unquoted.capacity() > 1024 {
+        if self.unquoted.capacity() > 1024.min(max_bytes) {
             self.unquoted = Vec::new();
         }
+    }
+
+    /// The memory of its buffers.
+    pub fn heap_bytes(&self) -> usize {
+        self.spans.capacity() * size_of::<Span>() + self.unquoted.capacity()
     }
 }
 

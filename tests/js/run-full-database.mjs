@@ -231,3 +231,15 @@ test("a SORT that repeats its elements beyond the limit evicts nothing", async (
   assert.throws(() => full.db.call("SORT_RO", "list", "ALPHA", "GET", "#", "GET", "#"), /OOM/);
   assertKept(full, 1);
 });
+
+test("idle connections do not keep the buffers of their last commands", async (t) => {
+  const full = await openFull(t, { config: { maxmemory: 4 * MB } });
+  const page = "x".repeat(30_000);
+  for (let index = 0; index < 400; index++) {
+    const client = sendRaw(full.db, `*2\r\n$4\r\nECHO\r\n$${page.length}\r\n${page}`);
+    client.session.receive(Buffer.from(`\r\nEXISTS ${"key ".repeat(1000)}\r\n`));
+    assert.ok(client.output.endsWith("x\r\n:0\r\n"));
+  }
+  full.db.set("last", "1");
+  assertKept(full, 0.8);
+});

@@ -13,6 +13,10 @@ use crate::resp::{Fault, Parser};
 /// Keys are evicted for the state of clients, or for their messages, up to this part of the memory limit.
 const SHARE: usize = 4;
 
+/// Sessions keep empty buffers of up to this size, while all buffers take less than this part of the memory limit.
+const MAX_IDLE_BUFFER: usize = 64 << 10;
+const IDLE_SHARE: usize = 128;
+
 /// This many clients can connect, or block, however full memory is. They are needed to delete keys.
 const MIN_CLIENTS: usize = 64;
 
@@ -39,6 +43,18 @@ impl Engine {
         usage.free() < usage.limit / 8
             && self.may_evict()
             && self.client_bytes() + self.scripts.heap_bytes() > (usage.limit / SHARE).max(2 * RESERVE)
+    }
+
+    /// The largest empty buffer that a session may keep for its next request or reply.
+    #[inline]
+    pub(in crate::engine) fn max_idle_buffer(&self) -> usize {
+        let total = self.sessions.buffer_bytes();
+        let is_crowded = total > RESERVE && self.memory.usage().is_some_and(|usage| total > usage.limit / IDLE_SHARE);
+        if is_crowded {
+            SHORT_REPLY
+        } else {
+            MAX_IDLE_BUFFER
+        }
     }
 
     /// Makes room for another session, and returns whether there is some.

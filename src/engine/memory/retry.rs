@@ -60,7 +60,7 @@ impl Engine {
         run: &mut dyn FnMut(&mut Engine, &mut Vec<u8>) -> Handled,
     ) -> Handled {
         let mut reserved_reply = usize::MAX;
-        for _ in 0..MAX_RETRIES {
+        for retry in 0..MAX_RETRIES {
             if self.keyspace.is_repeated() && lost() {
                 // Nobody reads the reply to a replayed command.
                 out.truncate(start);
@@ -72,7 +72,8 @@ impl Engine {
             self.settle_changes();
             let used = self.memory.usage().map_or(0, |usage| usage.used);
             let reply = is_lost().then(|| whole_size(out));
-            let mut need = take_shortage(used, reply);
+            // Only the total of a command's own allocations is known. If that much was provided in vain, one must be large.
+            let mut need = take_shortage(used, reply, retry >= MAX_RETRIES - 3);
             need.piece(RESERVE / 2);
             if self.scripts.is_executing() {
                 // The script gets a copy.

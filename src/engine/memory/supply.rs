@@ -368,8 +368,10 @@ impl Engine {
     /// Allows `eviction` for `bytes` of temporary memory only if they take at most half of the limit, together with the
     /// values of a running script. A value and its reply fit in memory together, so only repeated copies need more.
     pub(super) fn eviction_for_temporary<'a>(&self, bytes: usize, eviction: Eviction<'a>) -> Eviction<'a> {
-        let bytes = bytes.saturating_add(self.scripts.running_bytes());
-        if self.memory.usage().is_some_and(|usage| bytes <= usage.limit / 2) {
+        let values = self.scripts.running_bytes();
+        // A script usually goes on to allocate more, and would fail after all.
+        let tenths = if values > 0 { 4 } else { 5 };
+        if self.memory.usage().is_some_and(|usage| bytes.saturating_add(values) <= usage.limit / 10 * tenths) {
             eviction
         } else {
             Eviction::None

@@ -35,7 +35,8 @@ impl Session {
     /// The memory of its input, output and transaction. The output of a replica is accounted for by replication.
     pub(super) fn buffer_bytes(&self) -> usize {
         let queued = self.transaction.as_ref().map_or(0, |transaction| transaction.heap_bytes());
-        self.pending.capacity() + queued + if self.follower.is_some() { 0 } else { self.out.capacity() }
+        let input = self.pending.capacity() + self.parser.as_ref().map_or(0, |parser| parser.heap_bytes());
+        input + queued + if self.follower.is_some() { 0 } else { self.out.capacity() }
     }
 
     /// Bytes that the client costs, including output that waits in the host or for the end of a full synchronization.
