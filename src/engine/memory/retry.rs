@@ -31,7 +31,10 @@ impl Engine {
         lost();
         out.truncate(start);
         out.shrink_to(start);
-        let eviction = self.eviction_for_temporary(size + start, Eviction::Any);
+        // This is the script's last need, so a moderate one is worth evicting for, however large its values are.
+        let is_moderate = self.memory.usage().is_some_and(|usage| size <= usage.limit / 8);
+        let eviction =
+            if is_moderate { Eviction::Any } else { self.eviction_for_temporary(size + start, Eviction::Any) };
         if self.provide(Need::default().piece(size + RESERVE / 2), eviction) {
             _ = crate::memory::sparing(|| out.try_reserve_exact(size - start));
         }

@@ -18,7 +18,7 @@ use crate::commands::spec::{flags, Spec};
 use crate::commands::{Handled, Outcome};
 use crate::keyspace::Keyspace;
 use crate::lua::{self, Machine};
-use crate::resp::{Args, Fault};
+use crate::resp::{is_lost, Args, Fault, Reply};
 use cache::Cache;
 pub(super) use cache::Script;
 use functions::{Environment, Functions};
@@ -493,16 +493,30 @@ impl Engine {
                 lua::Outcome::OutOfSteps if left > 0 => {}
                 ended => {
                     self.effects.end_unit(&mut self.persist, &mut self.replication);
-                    let (start, is_done) = (call.out.len(), matches!(ended, lua::Outcome::Done));
-                    let handled = scripts.answer(&self.table, &mut self.metrics, &run, ended, &mut call.reply());
-                    self.scripts.taken_bytes = scripts.machine.used();
-                    if !(is_done && crate::resp::is_lost() && self.make_room_for_lost_reply(call.out, start)) {
-                        return handled;
-                    }
-                    return scripts.answer(&self.table, &mut self.metrics, &run, lua::Outcome::Done, &mut call.reply());
+                    let resp3 = call.reply().resp3();
+                    return self.answer_script(scripts, &run, ended, call.out, resp3);
                 }
             }
         }
+    }
+
+    /// Writes the reply of a script that has ended. If it does not fit, this makes room and writes it again.
+    fn answer_script(
+        &mut self,
+        scripts: &mut Interpreter,
+        run: &Run,
+        ended: lua::Outcome,
+        out: &mut Vec<u8>,
+        resp3: bool,
+    ) -> Handled {
+        let (start, is_done) = (out.len(), matches!(ended, lua::Outcome::Done));
+        let handled = scripts.answer(&self.table, &mut self.metrics, run, ended, &mut Reply::new(out, resp3));
+        let Interpreter { machine, cache, .. } = scripts;
+        if !(is_done && is_lost() && self.lending(machine, cache, |engine| engine.make_room_for_lost_reply(out, start)))
+        {
+            return handled;
+        }
+        scripts.answer(&self.table, &mut self.metrics, run, lua::Outcome::Done, &mut Reply::new(out, resp3))
     }
 
     /// Runs `work` for a script, and lets compaction move the blocks of its machine meanwhile.

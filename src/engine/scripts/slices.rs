@@ -8,7 +8,7 @@ use crate::commands::{Outcome, TimeoutReply, Wait};
 use crate::engine::session::Blocked;
 use crate::engine::{Engine, SessionId, Sessions, Stopwatch};
 use crate::lua;
-use crate::resp::{join, lost, Fault, Reply};
+use crate::resp::{join, lost, Fault};
 use std::rc::Rc;
 
 /// The `kind` of the wait for a script's end.
@@ -150,8 +150,7 @@ impl Engine {
         let id = paused.run.session;
         let resp3 = self.session(id).is_some_and(|session| session.resp3);
         let mut out = Vec::new();
-        let handled =
-            scripts.answer(&self.table, &mut self.metrics, &paused.run, ended, &mut Reply::new(&mut out, resp3));
+        let handled = self.answer_script(&mut scripts, &paused.run, ended, &mut out, resp3);
         self.scripts.put(scripts);
 
         if let Err(fault) = if lost() { Err(Fault::REPLY_LOST) } else { handled } {
