@@ -243,3 +243,12 @@ test("idle connections do not keep the buffers of their last commands", async (t
   full.db.set("last", "1");
   assertKept(full, 0.8);
 });
+
+for (const [what, steps] of Object.entries({ short: 1, suspended: 5e6 })) {
+  test(`keys are evicted for the whole reply of a ${what} script`, async (t) => {
+    const full = await openFull(t, { memoryLimit: 16 * MB });
+    const script = `for i = 1, ${steps} do end local t = {} for i = 1, 400 do t[i] = ARGV[1] end return t`;
+    assert.equal((await ask(full.connect(), "EVAL", script, 0, "x".repeat(5000))).length, 400);
+    assertKept(full, 0.7);
+  });
+}

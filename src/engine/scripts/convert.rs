@@ -2,7 +2,7 @@
 
 use crate::bytes::number::parse_f64;
 use crate::lua::{Machine, Value};
-use crate::resp::{is_lost, own_piece, Args, Fault, Piece, Reply};
+use crate::resp::{lost_bytes, own_piece, Args, Fault, Piece, Reply};
 use std::ops::Range;
 
 /// A table that is being filled with the replies that follow.
@@ -225,16 +225,14 @@ pub(super) fn write(machine: &mut Machine, value: Value, reply: &mut Reply, resp
         if size > MAX_SIZE {
             return Err(TOO_LARGE);
         }
-        if is_lost() {
-            return Ok(());
-        }
+        // A reply that does not fit is still visited to its end, so that its size is known.
         if value.is_table() {
-            let start = reply.written();
+            let start = reply.written() + lost_bytes();
             if let Some(table) = write_table(machine, value, reply, &mut size) {
                 open.push(table);
                 depth += 1;
             }
-            size += TABLE_SIZE + reply.written() - start;
+            size += TABLE_SIZE + reply.written() + lost_bytes() - start;
             // Steps count the work that produces no output, such as skipping the empty slots of a table.
             if size > MAX_SIZE || steps - machine.steps_left() > MAX_SIZE as i64 {
                 return Err(TOO_LARGE);

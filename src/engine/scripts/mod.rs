@@ -493,8 +493,7 @@ impl Engine {
                 lua::Outcome::OutOfSteps if left > 0 => {}
                 ended => {
                     self.effects.end_unit(&mut self.persist, &mut self.replication);
-                    let resp3 = call.reply().resp3();
-                    return self.answer_script(scripts, &run, ended, call.out, resp3);
+                    return self.answer_script(scripts, &run, ended, call.out, call.resp3);
                 }
             }
         }
@@ -512,7 +511,10 @@ impl Engine {
         let (start, is_done) = (out.len(), matches!(ended, lua::Outcome::Done));
         let handled = scripts.answer(&self.table, &mut self.metrics, run, ended, &mut Reply::new(out, resp3));
         let Interpreter { machine, cache, .. } = scripts;
-        if !(is_done && is_lost() && self.lending(machine, cache, |engine| engine.make_room_for_lost_reply(out, start)))
+        if !(is_done
+            && handled.is_ok()
+            && is_lost()
+            && self.lending(machine, cache, |engine| engine.make_room_for_lost_reply(out, start)))
         {
             return handled;
         }
