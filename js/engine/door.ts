@@ -15,7 +15,7 @@ import {
 import type { Recovered } from "./recovered.js";
 import { type Arg, Decoder, type Reply } from "../resp/codec.js";
 import type { Operation, Store } from "../storage/adapter.js";
-import { encode, readAscii, roomFor, type TextCodec, writeNumber, writeText, WRITTEN } from "../resp/text.js";
+import { countBytes, encode, LONG, readAscii, roomFor, type TextCodec, writeNumber, writeText, WRITTEN } from "../resp/text.js";
 import { createGlue, type Door as Engine, type InitOutput } from "../wasm/glue.js";
 
 /** What an engine is made with. */
@@ -68,6 +68,17 @@ const SHORT = SMALL_REQUEST / 9;
 export const isShort = (given: unknown): given is Short => (typeof given === "string" ? given.length <= SHORT : typeof given === "number");
 
 const tooLarge = (bytes: number) => new RangeError(`out of memory for a request of ${bytes} bytes`);
+
+/** The bytes that {@link roomFor} counts needlessly. A string needs its extra room only while it is being written. */
+function unusedRoom(args: readonly Arg[], first: number): number {
+  let [total, largest] = [0, 0];
+  for (const arg of args.slice(first)) {
+    const extra = typeof arg === "string" && arg.length < LONG ? roomFor(arg) - countBytes(arg) : 0;
+    total += extra;
+    largest = Math.max(largest, extra);
+  }
+  return total - largest;
+}
 
 /** One engine: its instance, its memory, its buffers. Every method throws {@link EngineLostError} once it trapped. */
 export class Door {
@@ -279,6 +290,7 @@ export class Door {
       const arg = args[i]!;
       most += typeof arg === "string" ? roomFor(arg) : typeof arg === "number" ? 24 : isBytes(arg) ? arg.byteLength : String(arg).length;
     }
+    if (most > LONG) most -= unusedRoom(args, first);
     if (most > this.requestSize || count > this.spansSize || this.bytes.length === 0) {
       if (!this.tryReserve(most, count)) {
         this.guard(() => this.engine!.refuse_request(session));

@@ -155,8 +155,12 @@ export const BEYOND_ASCII = /[^\0-\x7f]/;
 
 /** Bytes that a text takes at most. Of a long one they are counted: memory for all that it could be may not be there. */
 export function roomFor(text: string): number {
+  return text.length < LONG ? text.length * 3 : countBytes(text);
+}
+
+/** The length of a string in UTF-8, or a little more if it has surrogates. */
+export function countBytes(text: string): number {
   const { length } = text;
-  if (length < LONG) return length * 3;
   if (!BEYOND_ASCII.test(text)) return length;
   let bytes = length;
   for (let at = 0; at < length; at++) {

@@ -252,3 +252,13 @@ for (const [what, steps] of Object.entries({ short: 1, suspended: 5e6 })) {
     assertKept(full, 0.7);
   });
 }
+
+test("a request of many strings needs memory only for their bytes", async (t) => {
+  const { db } = await openFull(t, { storage: STORES.memory(t) });
+  const items = [
+    ...range(2400, (index) => `${["", "é", "€", "😀"][index % 4]}${index}`.padEnd(280)),
+    "x".repeat(50_000),
+  ];
+  assert.equal(db.rpush("list", ...items), items.length);
+  assert.deepEqual(db.lrange("list", 0, -1), items);
+});
