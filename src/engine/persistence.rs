@@ -245,6 +245,7 @@ impl Engine {
         if self.loading.history.due().is_some() && self.persist.has_pending_log() {
             self.write_notes();
         }
+        self.make_room_for_log_part();
         self.persist.next(self.keyspace.now(), flushing)
     }
 

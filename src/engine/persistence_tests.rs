@@ -111,6 +111,21 @@ fn a_save_that_fails_answers_err_and_refuses_writes_until_one_succeeds() {
     assert_eq!(ask(&mut engine, a, "SET a 2"), "+OK\r\n");
 }
 
+#[test]
+fn a_save_that_lacked_memory_refuses_no_writes_after_a_later_rewrite() {
+    let (mut engine, a) = kept(&[("save", "900 1")]);
+    ask(&mut engine, a, "SET a 1");
+    crate::memory::tests::LARGEST.set(1000);
+    let mut reply = ask(&mut engine, a, "SAVE");
+    settle(&mut engine);
+    reply += &text(&mut engine, a);
+    assert!(reply.starts_with("-OOM"), "{reply}");
+    crate::memory::tests::LARGEST.set(usize::MAX);
+    assert!(ask(&mut engine, a, "BGREWRITEAOF").starts_with('+'));
+    settle(&mut engine);
+    assert_eq!(ask(&mut engine, a, "SET a 2"), "+OK\r\n");
+}
+
 /// Has the store take everything but the manifest, whose write is under way when this returns.
 fn until_the_manifest(engine: &mut Engine) {
     for _ in 0..50 {

@@ -389,11 +389,16 @@ impl Keyspace {
     pub fn give_up_cuts(&mut self) -> bool {
         let tracker = &mut self.tracker;
         let is_open = |cut: &Cut| tracker.cuts & cut.flag() != 0 && tracker.lost(*cut).is_none();
+        // A lost cut keeps its copies until its reader notices.
+        let has_copies = |cut: &Cut| tracker.kept[cut.0].entries.keys().next().is_some();
         let is_read = |cut: &Cut| tracker.flags.iter().all(|flags| flags & cut.flag() == 0);
-        let open: Vec<Cut> = (0..=Cut::MORE).map(Cut).filter(|cut| is_open(cut) && !is_read(cut)).collect();
+        let open: Vec<Cut> = (0..=Cut::MORE)
+            .map(Cut)
+            .filter(|cut| is_open(cut) && !is_read(cut) || tracker.lost(*cut).is_some() && has_copies(cut))
+            .collect();
         for &cut in &open {
             tracker.drop_kept(cut);
-            tracker.kept[cut.0].lost = Some(Lost::Memory);
+            tracker.kept[cut.0].lost.get_or_insert(Lost::Memory);
         }
         tracker.readings.give_up() || !open.is_empty()
     }

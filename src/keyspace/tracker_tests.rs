@@ -143,3 +143,19 @@ fn what_is_kept_for_cuts_is_counted_until_the_last_of_them_has_read_it() {
     cuts.into_iter().for_each(|cut| space.end_cut(cut));
     assert_eq!(space.tracker.held(), 0);
 }
+
+#[test]
+fn giving_up_frees_the_copies_of_a_cut_that_is_already_lost() {
+    let mut space = Keyspace::new(1, 7);
+    space.keys(0).put(b"small", Value::string(&[b'x'; 5000]));
+    space.keys(0).put(b"large", Value::string(&[b'x'; 50_000]));
+    let cut = space.cut().unwrap();
+    space.tracker.limit_copies(cut, 10_000);
+    space.keys(0).delete(b"small");
+    space.keys(0).delete(b"large");
+    assert!(space.tracker.held() > 5000);
+    assert!(space.give_up_cuts());
+    assert_eq!(space.tracker.held(), 0);
+    assert!(matches!(space.tracker.lost(cut), Some(Lost::Large(_))));
+    assert!(!space.give_up_cuts());
+}

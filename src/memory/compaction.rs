@@ -255,6 +255,13 @@ impl Map {
         }
     }
 
+    /// Excludes the windows with blocks of `bytes` or more.
+    pub fn exclude_large(&mut self, ground: &dyn Ground, bytes: usize) {
+        for chunk in chunks(ground, self.start).filter(|chunk| chunk.is_used && chunk.range.len() >= bytes) {
+            self.pin(chunk.range);
+        }
+    }
+
     /// Excludes the windows with blocks that none of the `owners` can move. O(all their blocks).
     pub fn exclude_immovable(&mut self, ground: &dyn Ground, owners: &mut dyn Relocate) {
         let own = [
@@ -385,8 +392,8 @@ pub struct Mover<'m> {
     window: Range<usize>,
     /// Blocks that were moved.
     pub moved: u64,
-    /// There was no room for one.
-    is_stuck: bool,
+    /// The size of the block that found no place. Nothing is moved after it.
+    pub stuck: Option<usize>,
     task: Task<'m>,
 }
 
@@ -425,7 +432,7 @@ impl<'m> Mover<'m> {
     }
 
     fn with(ground: &'m dyn Ground, window: Range<usize>, task: Task<'m>) -> Self {
-        Mover { ground, window, moved: 0, is_stuck: false, task }
+        Mover { ground, window, moved: 0, stuck: None, task }
     }
 
     /// Whether a block may lie in the window, of which only the address is known yet.
@@ -438,14 +445,14 @@ impl<'m> Mover<'m> {
     /// new one of the same size, for which there is room then. What is no block of this heap stays.
     #[inline]
     pub fn wants<T>(&mut self, block: *const T, bytes: usize) -> bool {
-        self.size_to_move(block as usize, bytes).is_some_and(|size| self.count_move(has_piece(size)))
+        self.size_to_move(block as usize, bytes).is_some_and(|size| self.count_move(size, has_piece(size)))
     }
 
     /// The usable size of the block at `block`, if it is in the window.
     fn size_to_move(&mut self, block: usize, bytes: usize) -> Option<usize> {
         let at = block.wrapping_sub(WORD);
         let overlaps = at < self.window.end && at + bytes + 16 * WORD > self.window.start;
-        if !overlaps || self.is_stuck || bytes == 0 || at % WORD != 0 || !self.ground.extent().contains(&at) {
+        if !overlaps || self.stuck.is_some() || bytes == 0 || at % WORD != 0 || !self.ground.extent().contains(&at) {
             return None;
         }
         // SAFETY: a word in the heap. Where it is no chunk's the sizes do not fit, and nothing is done.
@@ -461,8 +468,8 @@ impl<'m> Mover<'m> {
     }
 
     /// Records whether there is memory for a block that has to move, and returns that.
-    fn count_move(&mut self, has_room: bool) -> bool {
-        self.is_stuck |= !has_room && matches!(self.task, Task::Clear);
+    fn count_move(&mut self, bytes: usize, has_room: bool) -> bool {
+        self.stuck = (!has_room && matches!(self.task, Task::Clear)).then_some(bytes);
         self.moved += has_room as u64;
         has_room
     }
@@ -479,7 +486,7 @@ impl<'m> Mover<'m> {
                     return self.reallocate(block, layout);
                 }
                 let moved = NonNull::new(sparing(|| alloc(layout)));
-                self.count_move(moved.is_some());
+                self.count_move(layout.size(), moved.is_some());
                 if let Some(moved) = moved {
                     moved.copy_from_nonoverlapping(*block, layout.size());
                     dealloc(block.as_ptr(), layout);

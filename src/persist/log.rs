@@ -3,7 +3,7 @@
 use super::extended::is_extended_effect;
 use super::frame::{self, Kind};
 use crate::keyspace::{EffectReader, Words};
-use crate::memory::{buffer_growth, grow_buffer};
+use crate::memory::{buffer_growth, grow_buffer, room_for};
 
 /// Bytes of a frame's head at most, and of a buffer that is kept for what follows.
 const HEAD: usize = 48;
@@ -139,14 +139,16 @@ impl LogBuffer {
             (self.last, self.count) = open.before;
             (open.time, effects, seen)
         });
-        let mut out = Vec::with_capacity(HEAD + if self.units.capacity() <= MODEST { self.units.len() } else { 0 });
+        let copy = if self.units.capacity() <= MODEST { room_for(HEAD + self.units.len()) } else { None };
+        let is_copied = copy.is_some();
+        let mut out = copy.unwrap_or_else(|| Vec::with_capacity(HEAD));
         let start = frame::begin_versioned(&mut out, Kind::Log, self.notes.is_some(), self.is_extended);
         frame::put(&mut out, &(epoch, self.last + 1 - self.count, (memory >> 10) as u32));
         if self.is_extended {
             out.push(self.notes.is_some().into());
         }
         self.is_extended &= open.is_some();
-        if self.units.capacity() <= MODEST {
+        if is_copied {
             out.extend_from_slice(&self.units);
             // The next command will want the buffer.
             self.units.clear();

@@ -200,6 +200,8 @@ pub(crate) struct Past {
     /// Milliseconds that the last one took; -1 before the first.
     pub took: i64,
     pub failed: bool,
+    /// The failure was a lack of memory, and not an error of the store.
+    lacked_memory: bool,
     /// How many have failed since the last success.
     pub failures: u64,
     /// Bytes copied before writes.
@@ -634,7 +636,7 @@ impl Persistence {
     pub(crate) fn refuses(&self) -> bool {
         let stops = self.saves.failed && self.stop_writes && !self.save_points.is_empty();
         // Deleting keys is the remedy for a lack of memory, so that failure must not block writes.
-        self.log_failure.is_some() || stops && !self.lacked_memory()
+        self.log_failure.is_some() || stops && !self.saves.lacked_memory
     }
 
     /// Whether the last snapshot failed for lack of memory.

@@ -381,9 +381,12 @@ pub unsafe extern "C" fn door_request(door: *mut u8, length: usize) -> *mut u8 {
     let held = inner.request.len() - head;
     if held < length {
         let allocate = || leaving(length - held, || room_for::<u8>(head.checked_add(length)?));
-        let Some(mut larger) =
-            allocate().or_else(|| inner.engine.make_piece_for_request(head.saturating_add(length)).then(allocate)?)
-        else {
+        let Some(mut larger) = allocate().or_else(|| {
+            inner
+                .engine
+                .make_piece_for_request(head.saturating_add(length))
+                .then(|| crate::memory::after_probe(allocate))?
+        }) else {
             inner.lane.shared.base = inner.request.as_ptr() as u32;
             return std::ptr::null_mut();
         };
@@ -413,7 +416,7 @@ pub unsafe extern "C" fn door_spans(door: *mut u8, count: usize) -> *mut Span {
         let Inner { engine, spans, .. } = inner;
         let bytes = count.saturating_mul(size_of::<Span>());
         let mut grow = || leaving(bytes, || spans.try_reserve_exact(more).ok()).is_some();
-        if !(grow() || engine.make_piece_for_request(bytes) && grow()) {
+        if !(grow() || engine.make_piece_for_request(bytes) && crate::memory::after_probe(grow)) {
             return std::ptr::null_mut();
         }
         inner.spans.resize(count, Span { start: 0, len: 0 });

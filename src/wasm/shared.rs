@@ -80,6 +80,7 @@ impl Door {
 
     /// The next piece of the snapshot, which is empty at its end. `undefined` if the snapshot cannot be completed.
     pub fn next_snapshot_piece(&mut self, size: usize) -> Option<Uint8Array> {
+        self.inner.engine.make_room_for_part();
         let Engine { shared, keyspace, .. } = &mut self.inner.engine;
         shared.next_snapshot_piece(keyspace, size).map(|piece| Uint8Array::from(&piece[..]))
     }

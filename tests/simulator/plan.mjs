@@ -52,6 +52,9 @@ const MAX_KEYS_PER_STEP = 3000;
 const CROWD_INTERVAL = 61;
 const MAX_CROWD_CAPACITY = 6 * MB;
 
+/** Some seeds first replace all data a few times at `memoryLimit`, as a cache does. That leaves the least free memory. */
+const startsWithTurnover = (seed, memoryLimit) => seed % 10 === 7 && memoryLimit > 0 && memoryLimit <= 16 * MB;
+
 function settingsOf(seed, random, featured) {
   const megabytes = Number(random.weighted({ 4: 15, 6: 15, 8: 30, 12: 12, 16: 12, 32: 8, 96: 3, 0: 5 }));
   const memoryLimit = megabytes * MB;
@@ -71,6 +74,10 @@ function settingsOf(seed, random, featured) {
     transport: isShared || random.percent(30) ? "in-process" : "socket",
     resp: isShared ? 3 : random.pick([2, 3]),
     config: isShared || random.percent(60) ? {} : { "auto-aof-rewrite-min-size": random.pick(["16kb", "256kb"]) },
+    ...(startsWithTurnover(seed, memoryLimit) && {
+      maxmemory: 0,
+      policy: random.pick(POLICIES.filter((name) => name.startsWith("allkeys"))),
+    }),
   };
 }
 
@@ -123,9 +130,9 @@ class Planner {
   }
 
   /** Many keys of one size. Together they take up to a little more than the database can hold. */
-  populate() {
+  populate(shares = [0.05, 0.3, 0.5, 0.8, 1.1]) {
     const { random, settings } = this;
-    const bytes = (settings.maxmemory || this.capacity) * random.pick([0.05, 0.3, 0.5, 0.8, 1.1]);
+    const bytes = (settings.maxmemory || this.capacity) * random.pick(shares);
     const group = random.pick(
       this.isAboutExpiry ? ["string", "hash", "hash"] : ["string", "string", "string", "list", "hash"],
     );
@@ -230,12 +237,13 @@ export function planOf(seed, references) {
     (at) => DATA_COMMANDS[(seed * FEATURED_COMMANDS + at) % DATA_COMMANDS.length],
   );
   const settings = settingsOf(seed, random, featured);
+  const hasTurnover = startsWithTurnover(seed, settings.memoryLimit);
   const types = Object.keys(KEYS_BY_GROUP);
   const extraGroups = range(1 + random.below(2), () => random.pick([...types, "set", "hash", "hash", "sorted-set"]));
   const groups = [...featured.map(({ group }) => group), ...extraGroups].filter((group) => types.includes(group));
   const some = (count, matches) => random.shuffled(DATA_COMMANDS.filter(matches)).slice(0, count);
   // Seeds that concentrate on expiration have smaller keys, so they can take more steps.
-  const isAboutExpiry = random.percent(35);
+  const isAboutExpiry = random.percent(35) && !hasTurnover;
   if (isAboutExpiry) groups.push("hash");
   const subset = [
     ...featured,
@@ -266,7 +274,13 @@ export function planOf(seed, references) {
     save: hasStore ? random.pick([0, 2]) : 0,
     replica: settings.replicaLimit === null ? 0 : 1.5,
   };
+  const turnover = () => [
+    planner.populate([0.8, 1.1]),
+    ...(settings.replicaLimit === null ? [] : [planner.replica()]),
+    ...(hasStore ? [planner[random.pick(["save", "restart", "restart"])]()] : []),
+  ];
   const steps = [
+    ...range(hasTurnover ? 3 : 0, turnover).flat(),
     ...(random.percent(70) ? [planner.populate()] : []),
     ...planner.groups.flatMap((group) => range(1 + random.below(2), () => planner.fill(group))),
     ...featured.map(({ name }) => planner.request(name)),

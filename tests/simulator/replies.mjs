@@ -25,8 +25,12 @@ function scoresText({ items: [cursor, page] }) {
   return [cursor.body, ...pairs.sort()].join();
 }
 
+/** When memory is short, an error quotes only the start of a very long argument. */
+const isShortenedError = (a, b) =>
+  a.type === "-" && b.text.length > 16 << 10 && a.text.length > 128 && b.text.startsWith(a.text.slice(0, 128));
+
 function isSameFrame(a, b, name, argv, { isReloaded, hasReread }) {
-  if (a.text === b.text) return true;
+  if (a.text === b.text || isShortenedError(a, b)) return true;
   if (TIMES.test(name)) return false;
   if (PER_INSTANCE.test(name)) return true;
   if (isReloaded && /^(?:xinfo\|(?:stream|consumers)|xreadgroup)$/.test(name)) {

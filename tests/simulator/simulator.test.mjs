@@ -1,7 +1,8 @@
-// The simulator's fixed seeds. main.mjs runs others.
+// The simulator's fixed seeds, and the saved plans of faults that it has found. main.mjs runs others.
 //
 // needs: redis-server, redis8-server, libfaketime
 import assert from "node:assert/strict";
+import { readdirSync, readFileSync } from "node:fs";
 import { after, test } from "node:test";
 import { range } from "../js/memory-rule/values.mjs";
 import { DATA_COMMANDS, declarationOf } from "./commands.mjs";
@@ -38,5 +39,13 @@ for (const seed of SEEDS) {
     const report = describeFailure(await shrink(supervisor, plan, failure, shrinkMs));
     shrinkMs = 0;
     assert.fail(`${report}\nReplay: node tests/simulator/main.mjs --seed ${seed}`);
+  });
+}
+
+const plans = new URL("plans/", import.meta.url);
+for (const name of readdirSync(plans)) {
+  test(name.replace(".json", "").replaceAll("-", " "), async () => {
+    const { failures } = await supervisor.run(JSON.parse(readFileSync(new URL(name, plans), "utf8")));
+    assert.deepEqual(failures, []);
   });
 }

@@ -28,7 +28,8 @@ export class Subject {
     this.#options = limitsOf(settings);
     const { store, seed } = settings;
     // Only evictions are read, but all other events take memory too.
-    this.#options.config["notify-keyspace-events"] = seed % 5 === 3 ? "KEAmnocSTIV" : "Ee";
+    this.hasAllEvents = seed % 5 === 3;
+    this.#options.config["notify-keyspace-events"] = this.hasAllEvents ? "KEAmnocSTIV" : "Ee";
     if (store === "on demand") Object.assign(this.#options, { storage: STORES.memory(t), loadOnDemand: true });
     else if (store !== "none") this.#options.storage = STORES[store](t);
     if (store !== "none") this.#options.config.appendfsync = seed % 2 ? "no" : "everysec";

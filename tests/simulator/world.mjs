@@ -275,7 +275,11 @@ export class World {
       await side.copyFrom(model.control, [...new Set([...request.keyNames, ...patternKeys])]);
     }
     const before = await side.usedMemory();
+    const countMisses = async () => Number((await infoOf(side.control, "stats"))("keyspace_misses"));
+    const earlierMisses = await countMisses();
     const replies = request.names[0] === "select" ? [] : await side.run(request);
+    // Each key that a pattern of SORT does not find is an event, which waits until the command ends.
+    const events = this.subject.hasAllEvents && request.usesOtherKeys ? (await countMisses()) - earlierMisses : 0;
     const growth = (await side.usedMemory()) - before;
     const stored = everywhere(request.keys.filter(({ isOverwritten }) => isOverwritten).map(({ name }) => name));
     // Before a write runs, the engine has to assume that it stores its arguments. Parsed JSON is larger than its text.
@@ -305,6 +309,7 @@ export class World {
         : sum(replies.map(({ text }) => text.length)),
       elements:
         request.argumentCount +
+        2 * events +
         sum(replies.map(({ text }) => countLines(text))) / 2 +
         Math.max(storedBytes / MIN_ELEMENT_BYTES, storedItems),
       result: Math.max(0, growth, storedBytes),

@@ -5,8 +5,15 @@
 
 use super::Import;
 use crate::engine::{Engine, SessionId};
+use crate::keyspace::Keyspace;
 use crate::rdb::file::FileReader;
 use crate::rdb::{Damage, Kind};
+
+/// A step can need several large allocations, which fail one after the other.
+const MAX_COMPACTIONS: usize = 8;
+
+/// The bytes that follow the file, once it has ended.
+type Parsed = Result<Option<Vec<u8>>, Damage>;
 
 impl Engine {
     /// Begins an import, or its next file, in `session`. Keys that are there already are replaced when `replaces`, else a
@@ -33,7 +40,9 @@ impl Engine {
         let Some(import) = &mut self.loading.import else { return Ok(None) };
         // A host that takes the effects has no snapshot to fall back on.
         import.reader.may_omit_effects = !self.effects.has_host();
-        let read = import.reader.feed(bytes, last, &mut self.keyspace);
+        let read = self.import_step(&|reader, _| reader.push(bytes).map(|()| None));
+        let read = read.and_then(|_| self.import_step(&|reader, space| reader.parse(last, space)));
+        let Some(import) = &mut self.loading.import else { return read };
         let (offset, replaces) = (import.reader.offset(), import.replaces);
         let libraries = std::mem::take(&mut import.reader.libraries);
         if std::mem::take(&mut import.reader.has_omitted_effect) {
@@ -57,6 +66,21 @@ impl Engine {
             return Err(Damage::new(offset, Kind::NoMemory));
         }
         read
+    }
+
+    /// Runs a step of the file's reader, and repeats it if compaction provides the memory that it lacked.
+    fn import_step(&mut self, step: &dyn Fn(&mut FileReader, &mut Keyspace) -> Parsed) -> Parsed {
+        // A step that records effects cannot be repeated.
+        let mut retries = 0..if self.keyspace.changes.record_effects { 0 } else { MAX_COMPACTIONS };
+        loop {
+            let Some(import) = &mut self.loading.import else { return Ok(None) };
+            let result = step(&mut import.reader, &mut self.keyspace);
+            let needed = import.reader.needed();
+            let lacks_memory = result.as_ref().is_err_and(|damage| damage.kind == Kind::NoMemory);
+            if !(lacks_memory && retries.next().is_some() && self.make_piece_for_loading(needed)) {
+                return result;
+            }
+        }
     }
 
     /// Turns the log off until the import ends, and returns whether it was on. It would hold a second copy of the data

@@ -21,6 +21,11 @@ const EVICTED_SHARE: u64 = 8;
 /// Milliseconds until expiration tries again after a chunk could not be loaded.
 const EXPIRY_RETRY_MS: i64 = 60_000;
 
+/// A chunk that does not fit is tried again so often. The second retry evicts twice `1 / LOAD_SHARE` of the memory, and
+/// each later one doubles that.
+const MAX_LOAD_RETRIES: usize = 4;
+const LOAD_SHARE: usize = 64;
+
 /// Runs the effects of one chunk. They are data commands, so they need no session.
 struct ChunkTarget<'a> {
     space: &'a mut Keyspace,
@@ -130,11 +135,16 @@ impl Engine {
 
     fn load_chunk(&mut self, index: usize) -> Result<(), Fault> {
         self.loading.history.resample();
-        match self.try_load(index) {
-            Err(LoadError::Object(_, Failure::NoMemory(needed))) if self.make_piece(needed) => self.try_load(index),
-            result => result,
+        let mut result = self.try_load(index);
+        for retry in 0..MAX_LOAD_RETRIES {
+            let Err(LoadError::Object(_, Failure::NoMemory(needed))) = result else { break };
+            // A failed attempt frees what it has loaded. If compaction does not help, more than that must be free.
+            if !(self.make_piece(needed) && (retry == 0 || self.evict_share(LOAD_SHARE >> retry))) {
+                break;
+            }
+            result = self.try_load(index);
         }
-        .map_err(describe)
+        result.map_err(describe)
     }
 
     /// Loads the segment at a position, if it is not loaded.
@@ -173,8 +183,9 @@ impl Engine {
         if !self.persist.on_demand.is_some() || unloaded == 0 {
             return Ok(());
         }
+        let excess = self.persist.on_demand.as_ref().map_or(0, OnDemand::loading_excess);
         let is_near_limit = |usage: Usage| {
-            let size = usage.used.saturating_add(unloaded).saturating_add(3 * args.size());
+            let size = usage.used.saturating_add(unloaded).saturating_add(excess).saturating_add(3 * args.size());
             size > OnDemand::max_partial_size(usage.limit.saturating_add(unloaded))
         };
         if spec.is_marked(marks::ALL_KEYS | marks::WHOLE_KEYSPACE) {

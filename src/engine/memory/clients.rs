@@ -3,7 +3,8 @@
 //! None of this is data, and eviction cannot free it. It may displace keys from only a share of `memoryLimit`, so that no
 //! number of clients can empty the database.
 
-use super::supply::{Eviction, SHORT_REPLY};
+use super::buffers::SHORT_REPLY;
+use super::supply::Eviction;
 use super::Memory;
 use crate::commands::spec::{flags, Spec};
 use crate::engine::{Engine, Session, SessionId};

@@ -1,6 +1,7 @@
 //! MEMORY: what keys and the engine itself occupy; and what holds the engine to the memory that there is. What keys take their
 //! structures know, what is in use in all only the allocator does ([`Engine::set_memory_source`]).
 
+mod buffers;
 mod clients;
 mod figures;
 mod limit;
@@ -9,9 +10,10 @@ mod retry;
 mod room;
 mod supply;
 
+pub(super) use buffers::has_room_for_reply;
 pub(super) use figures::info;
 pub use limit::Memory;
-pub(super) use supply::{has_room_for_reply, Supply};
+pub(super) use supply::Supply;
 
 use super::{Call, Engine, PowerHandler};
 use crate::bytes::number::parse_i64;

@@ -27,13 +27,19 @@ const MAX_STRETCH_BLOCK: usize = 16 << 10;
 const LONG: usize = 256 << 10;
 
 /// Windows that are tried where something in one cannot be moved.
-const TRIES: usize = 8;
+const TRIES: usize = 10;
+
+/// After this many windows, those with a block as large as one that found no hole are skipped.
+const TRIES_WITH_ANY_BLOCKS: usize = 6;
 
 /// A block of more than this part of the memory limit may find no hole to move to.
 pub(super) const UNWIELDY: usize = 16;
 
 /// How often holes are merged for one need. Each pass about halves their number.
 const MERGES: usize = 4;
+
+/// The same for [`Effort::Exhaustive`]. Holes that are far apart take many passes to meet.
+const EXHAUSTIVE_MERGES: usize = 16;
 
 /// A bound on the bytes between two adjacent blocks.
 const JOINT: usize = 32;
@@ -66,6 +72,8 @@ pub(super) enum Effort {
     MergeHoles,
     /// The same, and no eviction can follow. Such a request may be repeated often, so an earlier failure is final.
     LastResort,
+    /// It merges holes many times, whatever failed earlier, because a failure would keep the data from loading.
+    Exhaustive,
 }
 
 /// Counters for INFO.
@@ -164,11 +172,15 @@ impl Memory {
             owners.relocate(&mut mover);
             map.relocate(&mut mover);
             self.moves.blocks += mover.moved;
+            let stuck = mover.stuck;
             drop(mover);
             if has_piece(bytes) {
                 return true;
             }
             map.look_again(ground, &window);
+            if let Some(bytes) = stuck.filter(|_| attempt + 1 >= TRIES_WITH_ANY_BLOCKS) {
+                map.exclude_large(ground, bytes);
+            }
         }
         false
     }
@@ -224,7 +236,11 @@ impl Memory {
         }
         let has_failed = |(then, least): (usize, usize)| total >= least && free < then + then / 16 + RESERVE / 4;
         let ground = self.ground.filter(|_| effort != Effort::LastResort || !self.in_vain.is_some_and(has_failed));
-        let merges = if effort == Effort::ClearWindows { 0 } else { MERGES };
+        let merges = match effort {
+            Effort::ClearWindows => 0,
+            Effort::MergeHoles | Effort::LastResort => MERGES,
+            Effort::Exhaustive => EXHAUSTIVE_MERGES,
+        };
         let mut compact = |ground| {
             self.clear_for(need, owners, ground)
                 || (0..merges)

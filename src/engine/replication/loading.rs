@@ -101,7 +101,7 @@ impl Engine {
                 loading.length.zip(self.memory.usage()).is_some_and(|(length, usage)| length > usage.limit as u64);
             let can_retry = damage.kind == Kind::NoMemory
                 && !is_too_large
-                && (self.drop_old_data() || compactions.next().is_some() && self.make_piece(needed));
+                && (self.drop_old_data() || compactions.next().is_some() && self.make_piece_for_loading(needed));
             if !can_retry {
                 return Err(self.replication.loading()?.explain(&damage));
             }

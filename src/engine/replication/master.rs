@@ -303,13 +303,21 @@ impl Engine {
     /// Sends what was written to the stream.
     #[inline]
     pub(in crate::engine) fn feed_followers(&mut self) {
-        if IS_HERE && self.replication.writer.as_ref().is_some_and(|writer| writer.len() > 0) {
+        if IS_HERE && self.replication.writer.as_ref().is_some_and(|writer| writer.len() > 0 || writer.is_incomplete) {
             self.send_written();
         }
     }
 
     #[inline(never)]
     fn send_written(&mut self) {
+        if self.replication.writer.as_ref().is_some_and(|writer| writer.is_incomplete) {
+            self.config.notice("Disconnecting all replicas: out of memory for the replication stream");
+            // WAIT may be waiting for this offset.
+            self.replication.offset = self.replication.written();
+            self.replication.drop_backlog(self.keyspace.now_us());
+            self.cut_followers();
+            return self.refresh_listeners();
+        }
         // Each replica gets a copy, which needs contiguous memory. Without one it would have to synchronize again.
         let whole = self.replication.writer.as_ref().map_or(0, |writer| writer.whole_len());
         if whole > RESERVE {

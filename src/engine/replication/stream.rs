@@ -3,6 +3,7 @@
 
 use crate::keyspace::{EffectReader, Words};
 use crate::memory::{buffer_growth, grow_buffer};
+use crate::resp::{lost, lost_bytes, Reply};
 
 const MULTI: &[u8] = b"*1\r\n$5\r\nMULTI\r\n";
 const EXEC: &[u8] = b"*1\r\n$4\r\nEXEC\r\n";
@@ -18,11 +19,13 @@ pub(in crate::engine) struct StreamWriter {
     open: Option<(usize, usize)>,
     /// The database that readers have selected; none after a snapshot.
     db: Option<usize>,
+    /// Bytes are missing for lack of memory, so no replica may receive these or later ones.
+    pub(super) is_incomplete: bool,
 }
 
 /// Appends a command as RESP.
 pub(super) fn command<'a>(out: &mut Vec<u8>, words: impl ExactSizeIterator<Item = &'a [u8]>) {
-    let mut reply = crate::resp::Reply::new(out, false);
+    let mut reply = Reply::new(out, false);
     reply.array(words.len());
     words.for_each(|word| reply.bulk(word));
 }
@@ -61,7 +64,18 @@ impl StreamWriter {
     /// Writes a command that is about no database, within the unit that is open if there is one.
     pub(super) fn say(&mut self, words: &[&[u8]]) {
         self.count();
-        command(&mut self.bytes, words.iter().copied());
+        self.append(|out| command(out, words.iter().copied()));
+    }
+
+    /// Runs `write`, which appends through a [`Reply`], and records whether that left anything out.
+    fn append(&mut self, write: impl FnOnce(&mut Vec<u8>)) {
+        let before = lost_bytes();
+        write(&mut self.bytes);
+        self.is_incomplete |= lost_bytes() != before;
+        if before == 0 {
+            // The client's reply is complete.
+            lost();
+        }
     }
 
     /// Counts a command of the open unit; the second one shows that it needs brackets.
@@ -70,7 +84,10 @@ impl StreamWriter {
             *count += 1;
             if *count == 2 {
                 let start = *start;
-                self.bytes.splice(start..start, MULTI.iter().copied());
+                self.append(|out| Reply::new(out, false).raw(MULTI));
+                if !self.is_incomplete {
+                    self.bytes[start..].rotate_right(MULTI.len());
+                }
             }
         }
     }
@@ -105,15 +122,15 @@ impl EffectReader for StreamWriter {
     fn effect(&mut self, db: usize, words: Words) {
         self.count();
         if self.db.replace(db) != Some(db) {
-            command(&mut self.bytes, [b"SELECT", db.to_string().as_bytes()].into_iter());
+            self.append(|out| command(out, [b"SELECT", db.to_string().as_bytes()].into_iter()));
         }
         let count = words.len();
-        command(&mut self.bytes, (0..count).map(|at| words.at(at)));
+        self.append(|out| command(out, (0..count).map(|at| words.at(at))));
     }
 
     fn end(&mut self) {
         if self.open.take().is_some_and(|(_, count)| count > 1) {
-            self.bytes.extend_from_slice(EXEC);
+            self.append(|out| Reply::new(out, false).raw(EXEC));
         }
     }
 }
@@ -155,6 +172,16 @@ mod tests {
         assert_eq!(text(&mut writer), "MULTI SELECT 2 SET b 1 SET c 1 PUBLISH d e EXEC ");
         writer.say(&[b"PING"]);
         assert_eq!(text(&mut writer), "PING ");
+    }
+
+    #[test]
+    fn bytes_that_do_not_fit_make_the_stream_incomplete() {
+        let mut writer = StreamWriter::default();
+        writer.say(&[b"PING"]);
+        assert!(!writer.is_incomplete);
+        writer.append(|out| assert!(Reply::new(out, false).reserve(usize::MAX).is_err()));
+        assert!(writer.is_incomplete);
+        assert!(!lost(), "the client's reply is not affected");
     }
 
     #[test]

@@ -57,6 +57,10 @@ pub struct OnDemand {
     pub(super) indexing: Option<bool>,
     /// The memory that the unloaded keys will take. It is 0 only if all chunks are loaded.
     unloaded_size: usize,
+    /// The position and the memory of the largest chunk, before the log was read.
+    largest_chunk: (u32, u64),
+    /// See [`OnDemand::loading_excess`].
+    loading_excess: usize,
     /// The last snapshot was so large that the next one will probably rewrite every chunk that has changed.
     avoids_patches: bool,
     progress: checkpoint::Progress,
@@ -127,6 +131,8 @@ impl OnDemand {
             max_deferred: Self::max_partial_size(memory_limit) as u64,
             indexing: None,
             unloaded_size: 0,
+            largest_chunk: (0, 0),
+            loading_excess: 0,
             avoids_patches: false,
             progress: Default::default(),
         }
@@ -148,6 +154,8 @@ impl OnDemand {
         if !is_possible || size > self.max_deferred || size == 0 && stored().next().is_none() {
             return false;
         }
+        let sizes = stored().map(|chunk| (chunk.from, chunk.summary.unwrap_or_default().loaded_size()));
+        self.largest_chunk = sizes.max_by_key(|&(_, size)| size).unwrap_or_default();
         stored().for_each(|chunk| space.unload(positions(chunk, space)));
         self.update_totals(space);
         true
@@ -162,6 +170,12 @@ impl OnDemand {
     #[inline]
     pub fn unloaded_size(&self) -> usize {
         self.unloaded_size
+    }
+
+    /// An estimate of the memory that loading takes temporarily beyond [`OnDemand::unloaded_size`]. A chunk is loaded as it
+    /// was stored, and only then are later deletions applied.
+    pub fn loading_excess(&self) -> usize {
+        self.loading_excess
     }
 
     /// The index of the chunk that covers a segment.
@@ -179,12 +193,17 @@ impl OnDemand {
     /// Tells the keyspace and the host how much is still unloaded.
     pub fn update_totals(&mut self, space: &mut Keyspace) {
         let (mut totals, mut size) = (vec![Summary::default(); space.databases()], 0u64);
+        let mut excess = 0;
         for (index, summary) in self.unloaded(space) {
-            totals[self.chunks[index].from as usize / SEGMENTS].add(&summary);
+            let Chunk { from, bytes, .. } = self.chunks[index];
+            let stored = if from == self.largest_chunk.0 { self.largest_chunk.1.max(bytes) } else { bytes };
+            excess = excess.max(stored.saturating_sub(summary.loaded_size()));
+            totals[from as usize / SEGMENTS].add(&summary);
             size = size.saturating_add(summary.loaded_size().max(1));
         }
         totals.into_iter().enumerate().for_each(|(db, totals)| space.set_unloaded_totals(db, totals));
         self.unloaded_size = size.min(usize::MAX as u64 / 2) as usize;
+        self.loading_excess = usize::try_from(excess).unwrap_or(usize::MAX);
         self.reader.reserve(self.unloaded_size);
     }
 

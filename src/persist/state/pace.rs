@@ -18,8 +18,11 @@ const LARGE_KEY: usize = 2 << 20;
 /// The most segments that are saved first. Each costs one restart, and blocks the thread while it is written.
 const MAX_URGENT: usize = 4;
 
-/// After this many attempts that ran out of memory, a snapshot is exclusive. If that fails too, the snapshot fails.
+/// After this many attempts that ran out of memory, a snapshot is exclusive.
 const SHARED_ATTEMPTS: u8 = 2;
+
+/// After this many, it fails. Even an exclusive snapshot starts again when keys are evicted for its buffers.
+const MAX_ATTEMPTS: u8 = SHARED_ATTEMPTS + 3;
 
 /// While compaction is overdue, each byte added to the log is matched by this many bytes of snapshot.
 const CATCH_UP: usize = 4;
@@ -182,7 +185,7 @@ impl Persistence {
     /// Replaces a snapshot that cannot continue with one of the present moment.
     pub(super) fn restart(&mut self, space: &mut Keyspace, lost: Lost) {
         match lost {
-            Lost::Memory if self.pace.attempts >= SHARED_ATTEMPTS => {
+            Lost::Memory if self.pace.attempts + 1 >= MAX_ATTEMPTS => {
                 self.snapshot_failure = Some(NO_MEMORY.into());
                 self.abandon(space, false);
                 self.forget_early_log();

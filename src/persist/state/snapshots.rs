@@ -279,12 +279,13 @@ impl Persistence {
     }
 
     fn note(&mut self, reason: Reason, copied: usize, took_us: i64, failed: bool) {
+        let lacked_memory = failed && self.lacked_memory();
         let past = match reason {
             Reason::Save => &mut self.saves,
             Reason::Rewrite => &mut self.rewrites,
         };
         let failures = if failed { past.failures + 1 } else { 0 };
-        *past = Past { count: past.count + 1, took: took_us.div_euclid(1000), failed, failures, copied };
+        *past = Past { count: past.count + 1, took: took_us.div_euclid(1000), failed, lacked_memory, failures, copied };
     }
 
     /// Leaves the running snapshot, and what it has written so far.

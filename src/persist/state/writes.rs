@@ -39,6 +39,15 @@ impl Persistence {
         self.rest.is_some() || matches!(&self.step, Some(Step::Log { frame, sent, .. }) if *sent < frame.bytes.len())
     }
 
+    /// A bound on the bytes that the next write copies from the log when memory is short.
+    pub(crate) fn next_log_part(&self) -> usize {
+        let bytes = match &self.step {
+            Some(Step::Log { frame, sent, .. }) => frame.bytes.len() - sent,
+            _ => self.frames.first().map_or(self.pending_log(), |frame| frame.bytes.len()),
+        };
+        bytes.min(LOG_PART)
+    }
+
     fn next_whole(&mut self, store: Store, now: i64, flushing: u32) -> Option<Write> {
         let flushing = if self.is_hurried() { 0 } else { flushing };
         if self.bare && !store.eventual && self.snapshot_is_due(now) {

@@ -1,0 +1,234 @@
+//! Makes room for allocations that no command's admission covers: requests, replies, the values of scripts, the log and
+//! the parts of snapshots. Each decides here whether it is worth evicting for, and `supply.rs` does the work.
+
+use super::piece::Effort;
+use super::supply::{Eviction, MANY_KEYS};
+use crate::commands::Size;
+use crate::engine::Engine;
+use crate::memory::{grow_buffer, has_piece, longest_name, reserve_urgently, Need, RESERVE, UNCHECKED};
+use crate::rdb::UNIT;
+use crate::resp::{Args, Fault};
+
+/// A bound on the size of a number or an error in a reply.
+pub(super) const SHORT_REPLY: usize = 256;
+
+/// An output of more than this size is checked before each command, and grows by at least as much.
+const OUTPUT_STEP: usize = 8 * SHORT_REPLY;
+
+/// Whether an output has room for a short reply, or can grow for one without eviction.
+#[inline]
+pub(in crate::engine) fn has_room_for_reply(out: &mut Vec<u8>) -> bool {
+    out.capacity() - out.len() >= SHORT_REPLY || out.len() <= OUTPUT_STEP || grow_buffer(out, OUTPUT_STEP)
+}
+
+impl Engine {
+    /// Makes `bytes` available in one piece, if that is possible, and returns whether they are.
+    #[cold]
+    pub fn make_piece(&mut self, bytes: usize) -> bool {
+        self.provide(Need::default().piece(bytes.saturating_add(RESERVE / 2)), Eviction::Any)
+    }
+
+    /// Like [`Engine::make_piece`], without eviction. Data that only just fits leaves less spare memory than usual.
+    #[cold]
+    pub(in crate::engine) fn make_piece_for_loading(&mut self, bytes: usize) -> bool {
+        let sizes = [bytes.saturating_add(RESERVE / 2), bytes.max(UNCHECKED + 1)];
+        sizes.into_iter().any(|bytes| self.provide(Need::default().piece(bytes), Eviction::None))
+    }
+
+    /// Evicts `1 / share` of the heap, for a need whose size is unknown. Returns false if the policy does not allow that much.
+    #[cold]
+    pub(in crate::engine) fn evict_share(&mut self, share: usize) -> bool {
+        let mut need = Need::default();
+        need.spare = self.memory.usage().map_or(0, |usage| usage.free().saturating_add(usage.heap / share));
+        self.provide(&need, Eviction::Any)
+    }
+
+    /// Makes room for the next part of a snapshot or an export, and for its copy. Parts can be shorter, so it evicts only
+    /// if compaction cannot provide for the shortest.
+    pub fn make_room_for_part(&mut self) {
+        if longest_name() > 0 && self.memory.usage().is_some_and(|usage| usage.is_tight()) {
+            // The part may begin with a copy of a long name, or with two of the function libraries.
+            let mut need = Need::default();
+            need.piece(longest_name().saturating_add(3 * UNIT)).piece(self.keyspace.library_bytes().max(5 * UNIT));
+            _ = need.fits() || self.provide(&need, Eviction::None);
+        }
+        if self.memory.usage().is_some_and(|usage| usage.is_close()) {
+            let short_parts = self.memory.short_parts;
+            let mut provide =
+                |bytes, eviction| has_piece(bytes) || self.provide(Need::default().piece(bytes), eviction);
+            let is_long = short_parts == 0 && (provide(7 * UNIT, Eviction::None) || provide(4 * UNIT, Eviction::None));
+            _ = is_long
+                || provide(5 * UNIT / 2, Eviction::None)
+                || provide(4 * UNIT, Eviction::Any)
+                || provide(3 * UNIT / 2, Eviction::None);
+            let is_slow =
+                !is_long && (0..self.keyspace.databases()).any(|db| self.keyspace.database(db).len() > MANY_KEYS);
+            self.memory.short_parts = if is_slow { short_parts.checked_sub(1).unwrap_or(u8::MAX) } else { 0 };
+        }
+    }
+
+    /// Makes room for the copy of the log that the store receives. It normally comes from the allocator's reserve if
+    /// necessary, but a snapshot may hold that.
+    pub(in crate::engine) fn make_room_for_log_part(&mut self) {
+        let is_exhausted = self.memory.usage().is_some_and(|usage| usage.exhausted);
+        // A frame is copied when it is sealed, and again when it is sent.
+        if is_exhausted
+            && self.persist.next_log_part() > 0
+            && !has_piece(2 * self.persist.next_log_part() + SHORT_REPLY)
+        {
+            let mut need = Need::default();
+            need.piece(2 * UNCHECKED + SHORT_REPLY);
+            _ = self.provide(&need, Eviction::None) || self.provide(&need, Eviction::Any);
+        }
+    }
+
+    /// Makes room in the log and in the replication stream for the deletions of evicted and expired keys, and for the
+    /// effects that follow them. No admission has checked for these, and they cannot be refused.
+    pub(in crate::engine) fn make_room_for_removals(&mut self, args: Option<Args>) {
+        let changes = &self.keyspace.changes;
+        let words = changes.removals.iter().chain(&changes.effects).flat_map(|effect| &effect.argv);
+        let size = words.map(|word| word.len()).collect::<Size>().plus(args.map_or(Size::default(), Size::of_args));
+        let mut need = Need::default();
+        need.effect_bytes = size.as_effects();
+        if self.supply().grow_buffers(need.effect_bytes) {
+            return;
+        }
+        if !self.effects.is_in_unit() {
+            self.persist.push_frame();
+        }
+        let all = self.supply().with_buffers(&need);
+        self.compact_for(&all);
+        if !self.supply().grow_buffers(need.effect_bytes) {
+            // The buffers cannot grow any more, so they are emptied. The rest of a long script becomes another unit.
+            self.effects.cut_unit(&mut self.persist, &mut self.replication);
+            self.persist.push_frame();
+            self.feed_followers();
+            self.supply().grow_buffers(need.effect_bytes);
+        }
+    }
+
+    /// Whether the deletions of another batch of evicted keys can be recorded. The effects of a script or a transaction
+    /// stay in one buffer until it ends, and a large buffer may have no room to grow. Keys that consist mostly of their
+    /// names free no memory until the log is written. `is_long` says that this eviction has already recorded a batch.
+    pub(super) fn can_record_evictions(&mut self, is_long: bool) -> bool {
+        let mut need = Need::default();
+        need.effect_bytes = UNCHECKED;
+        if !self.effects.is_in_unit() && !is_long {
+            return true;
+        }
+        let all = self.supply().with_buffers(&need);
+        !is_long && all.total() <= 2 * RESERVE || self.supply().grow_buffers(UNCHECKED) || {
+            self.persist.push_frame();
+            let all = self.supply().with_buffers(&need);
+            self.compact_for(&all);
+            self.supply().grow_buffers(UNCHECKED)
+        }
+    }
+
+    /// The memory of effects that the store or a replica has not taken yet.
+    pub(super) fn pending_effect_bytes(&self) -> usize {
+        self.persist.buffer_bytes() + self.replication.follower_bytes(&self.sessions)
+    }
+
+    /// Compacts the heap for a need that does not fit. It changes no data, so it can run while effects are passed on.
+    pub(in crate::engine) fn compact_for(&mut self, need: &Need) {
+        if need.pieces().next().is_some_and(|largest| largest <= self.memory.free_bytes()) {
+            self.with_owners(|memory, owners| memory.compact_for(need, owners, Effort::MergeHoles));
+        }
+    }
+
+    /// Makes room in a long output for a short reply, so that the outcome of the next command is not lost.
+    #[inline]
+    pub(in crate::engine) fn make_room_for_reply(&mut self, out: &mut Vec<u8>) {
+        if !has_room_for_reply(out) {
+            self.grow_output(out);
+        }
+    }
+
+    #[cold]
+    fn grow_output(&mut self, out: &mut Vec<u8>) {
+        let more = OUTPUT_STEP;
+        let eviction = self.eviction_for_temporary(out.len().saturating_mul(2), Eviction::Any);
+        _ = self.provide(Need::default().piece(out.len() + more + RESERVE / 2), eviction) && grow_buffer(out, more)
+            || reserve_urgently(out, more);
+    }
+
+    /// Makes room for the host's buffer for a request of `bytes`, and returns whether there is some.
+    ///
+    /// The buffer cannot move. If it takes much of the heap, it could leave no place for the value that is copied from
+    /// it, so both are cleared at once. Otherwise two small windows are much cheaper to clear than one large one.
+    #[cold]
+    pub fn make_piece_for_request(&mut self, bytes: usize) -> bool {
+        let is_huge = self.memory.usage().is_some_and(|usage| bytes > usage.limit / 8);
+        if is_huge && self.is_worth_evicting(bytes) {
+            // Both pieces are needed. Joining them is optional, and not worth more eviction.
+            self.provide(Need::default().piece(bytes).piece(bytes), Eviction::Any);
+        }
+        is_huge
+            && self.provide(Need::default().piece(bytes.saturating_mul(2).saturating_add(RESERVE / 2)), Eviction::None)
+            || self.make_piece_for_input(bytes, bytes)
+    }
+
+    /// Whether eviction would let a write of `size` bytes be stored.
+    fn is_worth_evicting(&mut self, size: usize) -> bool {
+        let mut write = Need::storing(size);
+        (0..self.copies_of_request()).for_each(|_| _ = write.piece(size));
+        self.keyspace.spare(Vec::new());
+        size <= UNCHECKED || self.evicts() && self.could_provide(&write, Eviction::Any)
+    }
+
+    /// Makes room for a buffer of `bytes` that receives a request of `size` bytes. It evicts only if a write of that
+    /// size could then be stored.
+    #[cold]
+    pub(in crate::engine) fn make_piece_for_input(&mut self, bytes: usize, size: usize) -> bool {
+        // The buffer grows in steps. The part that has arrived must not reverse the decision, after keys were evicted.
+        let is_later_step = bytes > self.memory.receiving.0 && size == self.memory.receiving.1;
+        let evicts = is_later_step || self.is_worth_evicting(size);
+        self.memory.receiving = if evicts && bytes < size { (bytes, size) } else { (0, 0) };
+        let eviction = if evicts { Eviction::Any } else { Eviction::None };
+        self.provide(Need::default().piece(bytes.saturating_add(RESERVE / 2)), eviction)
+    }
+
+    /// Makes room for a script's copies of `bytes` in `count` values. `is_contiguous` says that they are one buffer.
+    /// `reply` is the memory of the reply that they are copied from, or 0.
+    #[cold]
+    pub(in crate::engine) fn make_room_for_script(
+        &mut self,
+        bytes: usize,
+        count: usize,
+        is_contiguous: bool,
+        reply: usize,
+    ) {
+        let mut need = Need::default();
+        // The interpreter stops short of the last free memory.
+        need.spare = RESERVE;
+        need.blocks(bytes, if is_contiguous { bytes } else { bytes / count.max(1) });
+        // Its arrays of values and of strings double.
+        need.piece(count.saturating_mul(16)).piece(count.saturating_mul(40)).blocks(count.saturating_mul(32), 0);
+        if !self.supply().has(&need) {
+            self.provide(&need, self.eviction_for_temporary(need.total().saturating_add(reply), Eviction::Any));
+        }
+    }
+
+    /// Allows `eviction` for `bytes` of temporary memory only if they take at most half of the limit, together with the
+    /// values of a running script. A value and its reply fit in memory together, so only repeated copies need more.
+    pub(super) fn eviction_for_temporary<'a>(&self, bytes: usize, eviction: Eviction<'a>) -> Eviction<'a> {
+        let values = self.scripts.running_bytes();
+        // A script usually goes on to allocate more, and would fail after all.
+        let tenths = if values > 0 { 4 } else { 5 };
+        if self.memory.usage().is_some_and(|usage| bytes.saturating_add(values) <= usage.limit / 10 * tenths) {
+            eviction
+        } else {
+            Eviction::None
+        }
+    }
+
+    /// Makes room for a command of the engine that builds a string of `bytes` without further checks.
+    pub(in crate::engine) fn make_room_for_text(&mut self, bytes: usize) -> Result<(), Fault> {
+        let mut need = Need::default();
+        need.text(bytes);
+        let eviction = self.eviction_for_temporary(need.total(), Eviction::Any);
+        let fits = self.supply().has(&need) || self.provide(&need, eviction) && self.supply().has(&need);
+        fits.then_some(()).ok_or(Fault::NO_MEMORY)
+    }
+}
