@@ -262,3 +262,14 @@ test("a request of many strings needs memory only for their bytes", async (t) =>
   assert.equal(db.rpush("list", ...items), items.length);
   assert.deepEqual(db.lrange("list", 0, -1), items);
 });
+
+test("writes that outrun an asynchronous store are refused before their log evicts the cache", async (t) => {
+  const storage = STORES["async store with small objects"](t);
+  const full = await openFull(t, { storage, memoryLimit: 16 * MB, config: { maxmemory: 6 * MB } });
+  const { db, simulation } = full;
+  const value = "x".repeat(20_000);
+  assert.throws(() => range(2000, () => db.set("draft", value)), { code: "OOM" });
+  assertKept(full, 0.9);
+  await simulation.finish("the log", db.durable());
+  assert.equal(db.set("draft", value), "OK");
+});

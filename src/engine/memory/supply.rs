@@ -12,8 +12,8 @@ use crate::engine::table::Command;
 use crate::engine::Engine;
 use crate::keyspace::{Keyspace, SEGMENTS};
 use crate::memory::{
-    after_probe, held_list, is_margin_waived, largest_element, note_later_need, note_shortage, promise, promised,
-    reset_largest_element, Need, Relocate, Usage, NAME_COPIES, RESERVE, UNCHECKED,
+    after_probe, held_list, is_margin_waived, largest_element, longest_name, note_later_need, note_shortage, promise,
+    promised, reset_largest_element, Need, Relocate, Usage, NAME_COPIES, RESERVE, UNCHECKED,
 };
 use crate::persist::Persistence;
 use crate::resp::{Args, Fault};
@@ -27,6 +27,9 @@ const MAX_MARGIN: usize = 16 << 20;
 
 /// The most bytes of the log that wait outside the engine's memory.
 const MAX_SPILL: usize = 8 << 20;
+
+/// Until so many keys are evicted, a buffer that has just grown says nothing about the cost of their deletions.
+const FEW_EVICTIONS: u64 = 64;
 
 /// With more keys than this, a walk over the heap is a noticeable pause.
 pub(super) const MANY_KEYS: usize = 16 * SEGMENTS;
@@ -319,6 +322,10 @@ impl Engine {
         if self.memory.exceeds_maxmemory(need) || self.is_crowded(need, usage) {
             return false;
         }
+        // Writes that outrun an asynchronous store would replace every key with their log, and then fail anyway.
+        if need.stored > 0 && self.persist.buffer_bytes() > usage.limit / 2 {
+            return false;
+        }
         let available = usage.free() + self.keyspace.tracker.held();
         if self.is_overwhelming(need, usage) && need.total() > available + usage.limit / 16 {
             return false;
@@ -370,13 +377,14 @@ impl Engine {
         let (was_pending, was_lacking) = (self.pending_effect_bytes(), self.lacking(need, extra));
         // Evictions before the first write of a script or a transaction need not be part of it.
         let precedes_unit = self.effects.is_between_effects() && !self.shared.is_enabled();
-        let mut lacking = was_lacking;
+        let (mut lacking, was_evicted) = (was_lacking, self.keyspace.stats.evicted);
         while lacking > 0 {
             let pending = self.pending_effect_bytes();
             let recorded = pending.saturating_sub(was_pending);
             // If the log takes back most of what eviction frees, it stops once writing the log would free enough.
             let is_futile = recorded > was_lacking.saturating_sub(lacking).saturating_mul(2).max(UNCHECKED)
-                && pending > lacking.max(limit / 32).max(2 * RESERVE);
+                && pending > lacking.max(limit / 32).max(2 * RESERVE)
+                && (self.keyspace.stats.evicted - was_evicted >= FEW_EVICTIONS || longest_name() > 0);
             let goes_on = match self.keyspace.has_garbage() {
                 true => {
                     self.keyspace.free_some(GARBAGE);
