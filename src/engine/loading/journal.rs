@@ -126,6 +126,7 @@ impl Engine {
     /// Takes an effect of the log during recovery. It runs only where its segments are loaded, unless it cannot be filed.
     pub(super) fn index_effect(&mut self, time: i64, db: usize, args: Args, has_notes: bool) -> Result<(), Failure> {
         self.count_effect(args.size(), time);
+        self.load_all_near_limit(args);
         let may_defer = has_notes && self.memory.unloaded > 0;
         let pieces = may_defer.then(|| self.file_effect(time, db, args)).flatten();
         let is_loaded = |engine: &Engine, piece: &Piece| !engine.keyspace.tracker.is_unloaded(piece.0);

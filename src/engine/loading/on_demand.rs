@@ -177,23 +177,31 @@ impl Engine {
         }
     }
 
+    /// Loads everything if a write would bring the database near the memory limit.
+    pub(super) fn load_all_near_limit(&mut self, args: Args) {
+        let unloaded = self.memory.unloaded;
+        let excess = self.persist.on_demand.as_ref().map_or(0, OnDemand::loading_excess);
+        let is_near_limit = |usage: Usage| {
+            let size = usage.used.saturating_add(unloaded).saturating_add(excess).saturating_add(3 * args.size());
+            size > OnDemand::max_partial_size(usage.limit.saturating_add(unloaded))
+        };
+        if unloaded > 0 && self.memory.usage().is_some_and(is_near_limit) {
+            // If this fails, the write can still run as long as its own keys can be loaded.
+            _ = self.load_all();
+        }
+    }
+
     /// Loads what a command can touch.
     pub(in crate::engine) fn load_for(&mut self, db: usize, command: Command, args: Args) -> Result<(), Fault> {
         let (spec, unloaded) = (command.spec, self.memory.unloaded);
         if !self.persist.on_demand.is_some() || unloaded == 0 {
             return Ok(());
         }
-        let excess = self.persist.on_demand.as_ref().map_or(0, OnDemand::loading_excess);
-        let is_near_limit = |usage: Usage| {
-            let size = usage.used.saturating_add(unloaded).saturating_add(excess).saturating_add(3 * args.size());
-            size > OnDemand::max_partial_size(usage.limit.saturating_add(unloaded))
-        };
         if spec.is_marked(marks::ALL_KEYS | marks::WHOLE_KEYSPACE) {
             return self.load_all();
         }
-        // If this fails, the command can still run as long as its own keys can be loaded.
-        if command.needs.keeps && self.memory.usage().is_some_and(is_near_limit) {
-            let _ = self.load_all();
+        if command.needs.keeps {
+            self.load_all_near_limit(args);
         }
         let databases = if spec.is_marked(marks::OTHER_DATABASE) { 0..self.keyspace.databases() } else { db..db + 1 };
         let mut result = Ok(());

@@ -220,9 +220,10 @@ impl Recovery {
     }
 
     /// Allocates the buffers at their full size, once the store turns out not to be small.
-    fn preallocate(&mut self, target: &dyn Target) {
+    fn preallocate(&mut self, target: &mut dyn Target) {
+        let is_partial = self.is_deferred && target.on_demand().is_some_and(|(state, _)| state.unloaded_size() > 0);
         let is_large = self.manifest.data_memory().max(target.usage().used as u64) > SMALL_INSTANCE as u64;
-        if self.window.is_some() || !is_large || self.is_deferred {
+        if self.window.is_some() || !is_large || is_partial {
             return;
         }
         let window = if target.usage().limit < MIN_LIMIT_FOR_WINDOW { SMALL_WINDOW } else { WINDOW };
