@@ -7,7 +7,7 @@ use crate::engine::replay::Replayed;
 use crate::engine::replication::ErrorBehavior;
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::Keyspace;
-use crate::memory::Usage;
+use crate::memory::{Usage, RESERVE};
 use crate::persist::{Damaged, EarlyReads, Failure, Mode, Note, OnDemand, Recovery, Report, Store, Target};
 use crate::resp::{Args, Fault};
 
@@ -194,7 +194,8 @@ impl Target for Engine {
     fn compact(&mut self, bytes: usize) -> bool {
         // The journal can be larger now than it was when the data was written, and the data matters more.
         let is_freed = self.on_demand().is_some_and(|(state, space)| state.give_up_journal(space));
-        self.make_piece_for_loading(bytes) || is_freed
+        // A full store may lack the spare memory that a piece normally includes.
+        self.make_piece(bytes) || self.make_piece(bytes.saturating_sub(RESERVE / 2)) || is_freed
     }
 
     fn on_demand(&mut self) -> Option<(&mut OnDemand, &mut Keyspace)> {
