@@ -388,14 +388,13 @@ impl Keyspace {
     /// Gives up the cuts that have segments to read, where memory ends: what is evicted from those would be kept. Whether there were any.
     pub fn give_up_cuts(&mut self) -> bool {
         let tracker = &mut self.tracker;
-        let is_open = |cut: &Cut| tracker.cuts & cut.flag() != 0 && tracker.lost(*cut).is_none();
-        // A lost cut keeps its copies until its reader notices.
-        let has_copies = |cut: &Cut| tracker.kept[cut.0].entries.keys().next().is_some();
         let is_read = |cut: &Cut| tracker.flags.iter().all(|flags| flags & cut.flag() == 0);
-        let open: Vec<Cut> = (0..=Cut::MORE)
-            .map(Cut)
-            .filter(|cut| is_open(cut) && !is_read(cut) || tracker.lost(*cut).is_some() && has_copies(cut))
-            .collect();
+        let is_open = |cut: &Cut| match tracker.lost(*cut) {
+            // A lost cut keeps its copies until its reader notices.
+            Some(_) => !tracker.kept[cut.0].entries.is_empty(),
+            None => tracker.cuts & cut.flag() != 0 && !is_read(cut),
+        };
+        let open: Vec<Cut> = (0..=Cut::MORE).map(Cut).filter(is_open).collect();
         for &cut in &open {
             tracker.drop_kept(cut);
             tracker.kept[cut.0].lost.get_or_insert(Lost::Memory);

@@ -276,10 +276,11 @@ export class World {
     }
     const before = await side.usedMemory();
     const countMisses = async () => Number((await infoOf(side.control, "stats"))("keyspace_misses"));
-    const earlierMisses = await countMisses();
+    const hasMissEvents = this.subject.hasAllEvents && request.usesOtherKeys;
+    const earlierMisses = hasMissEvents ? await countMisses() : 0;
     const replies = request.names[0] === "select" ? [] : await side.run(request);
     // Each key that a pattern of SORT does not find is an event, which waits until the command ends.
-    const events = this.subject.hasAllEvents && request.usesOtherKeys ? (await countMisses()) - earlierMisses : 0;
+    const events = hasMissEvents ? (await countMisses()) - earlierMisses : 0;
     const growth = (await side.usedMemory()) - before;
     const stored = everywhere(request.keys.filter(({ isOverwritten }) => isOverwritten).map(({ name }) => name));
     // Before a write runs, the engine has to assume that it stores its arguments. Parsed JSON is larger than its text.

@@ -21,10 +21,8 @@ const EVICTED_SHARE: u64 = 8;
 /// Milliseconds until expiration tries again after a chunk could not be loaded.
 const EXPIRY_RETRY_MS: i64 = 60_000;
 
-/// A chunk that does not fit is tried again so often. The second retry evicts twice `1 / LOAD_SHARE` of the memory, and
-/// each later one doubles that.
-const MAX_LOAD_RETRIES: usize = 4;
-const LOAD_SHARE: usize = 64;
+/// The share of the heap that is evicted before each retry of a chunk that does not fit: none, then a 32nd, and so on.
+const RETRY_SHARES: [Option<usize>; 4] = [None, Some(32), Some(16), Some(8)];
 
 /// Runs the effects of one chunk. They are data commands, so they need no session.
 struct ChunkTarget<'a> {
@@ -136,10 +134,10 @@ impl Engine {
     fn load_chunk(&mut self, index: usize) -> Result<(), Fault> {
         self.loading.history.resample();
         let mut result = self.try_load(index);
-        for retry in 0..MAX_LOAD_RETRIES {
+        for share in RETRY_SHARES {
             let Err(LoadError::Object(_, Failure::NoMemory(needed))) = result else { break };
             // A failed attempt frees what it has loaded. If compaction does not help, more than that must be free.
-            if !(self.make_piece(needed) && (retry == 0 || self.evict_share(LOAD_SHARE >> retry))) {
+            if !(self.make_piece(needed) && share.is_none_or(|share| self.evict_share(share))) {
                 break;
             }
             result = self.try_load(index);

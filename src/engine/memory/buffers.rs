@@ -70,12 +70,12 @@ impl Engine {
     /// Makes room for the copy of the log that the store receives. It normally comes from the allocator's reserve if
     /// necessary, but a snapshot may hold that.
     pub(in crate::engine) fn make_room_for_log_part(&mut self) {
-        let is_exhausted = self.memory.usage().is_some_and(|usage| usage.exhausted);
+        if !self.memory.usage().is_some_and(|usage| usage.exhausted) {
+            return;
+        }
+        let part = self.persist.next_log_part();
         // A frame is copied when it is sealed, and again when it is sent.
-        if is_exhausted
-            && self.persist.next_log_part() > 0
-            && !has_piece(2 * self.persist.next_log_part() + SHORT_REPLY)
-        {
+        if part > 0 && !has_piece(2 * part + SHORT_REPLY) {
             let mut need = Need::default();
             need.piece(2 * UNCHECKED + SHORT_REPLY);
             _ = self.provide(&need, Eviction::None) || self.provide(&need, Eviction::Any);
