@@ -214,6 +214,29 @@ impl Database {
         self.count_removal(place, entry)
     }
 
+    /// Fills `hashes` with those of the next keys of a segment that pass a test, and returns their number, or `None` at the
+    /// end of the segment. The caller must remove these keys before it asks again. Unlike a scan, it allocates nothing.
+    pub(super) fn find_where(
+        &self,
+        seed: u64,
+        segment: usize,
+        cursor: &mut u64,
+        test: &dyn Fn(&Entry) -> bool,
+        hashes: &mut [u64],
+    ) -> Option<usize> {
+        let (entries, range) =
+            self.segments.get(segment).filter(|_| *cursor >> CURSOR_BITS == 0)?.entries.table_at(*cursor);
+        let mut found = 0;
+        for (hash, entry) in hashes.iter_mut().zip(entries.filter(|entry| test(entry))) {
+            *hash = place(seed, entry.key()).hash;
+            found += 1;
+        }
+        if found < hashes.len() {
+            *cursor = range.end;
+        }
+        Some(found)
+    }
+
     fn count_removal(&mut self, place: Place, entry: Entry) -> Option<Entry> {
         let segment = self.segments.get_mut(place.segment)?;
         self.len -= 1;

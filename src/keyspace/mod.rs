@@ -445,24 +445,18 @@ impl Keyspace {
         self.hides_expired || self.defers_expiry
     }
 
-    /// Drops the keys that pass a test and records nothing, during recovery. It copies no names, because memory is full.
+    /// Drops the keys that pass a test and records nothing, during recovery. It works without free memory.
     /// Returns their number.
     pub fn drop_where(&mut self, test: &dyn Fn(&Entry) -> bool) -> u64 {
-        const BATCH: usize = 128;
-        let (mut count, mut places, seed) = (0, Vec::new(), self.seed);
-        for db in 0..self.databases.len() {
-            let mut cursor = 0;
-            loop {
-                cursor = self.databases[db].scan(cursor, BATCH, &mut |entry| {
-                    places.extend(test(entry).then(|| database::place(seed, entry.key())));
-                });
-                for place in places.drain(..) {
+        let (mut count, mut hashes) = (0, [0; 128]);
+        for position in 0..self.databases.len() * SEGMENTS {
+            let (db, segment, mut cursor) = (position / SEGMENTS, position % SEGMENTS, 0);
+            while let Some(found) = self.databases[db].find_where(self.seed, segment, &mut cursor, test, &mut hashes) {
+                for &hash in &hashes[..found] {
+                    let place = database::Place { segment, hash };
                     // Only exports need the name, and none is running.
                     self.keys(db).will_write(place, b"");
                     count += u64::from(self.databases[db].remove_if(place, test).is_some());
-                }
-                if cursor == 0 {
-                    break;
                 }
             }
         }

@@ -62,7 +62,7 @@ test("commands work after a request with too many arguments for memory", (t) => 
     }, /OOM/);
     while (filled > 100) db.del(`filler:${--filled}`);
     db.set("key", "value");
-    assert.throws(() => db.del(Array(count).fill("k")), ERRORS.direct.command);
+    assert.throws(() => db.del(Array(count).fill("abc")), ERRORS.direct.command);
     assert.equal(db.call("RPUSH", "list", "a", "b"), 2);
     assert.equal(db.get("key"), "value");
     assert.equal(db.set("large", "x".repeat(5e5)), "OK");

@@ -289,5 +289,7 @@ export function planOf(seed, references) {
     ...(settings.replicaLimit === null ? [] : [{ kind: "replica", action: "compare", delay: 0 }]),
     hasStore ? { ...planner.restart(), compare: true } : planner.backup(),
   ];
+  if (hasStore && settings.store !== "shared log" && random.percent(50))
+    steps.push({ kind: "restart", downtime: 0, compare: true, squeeze: random.pick([0.3, 0.6, 0.9, 1.1]) });
   return { settings, steps };
 }

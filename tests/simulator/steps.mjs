@@ -14,6 +14,8 @@ const MAX_REPLY_LINES = 1_500_000;
 /** LCS takes time and memory for the product of its inputs' lengths, in Redis too. */
 const MAX_LCS_CELLS = 50_000;
 
+const MIN_LIMIT = 3 << 20;
+
 const COLLECTIONS = {
   set: { scan: "SSCAN", add: "SADD", remove: "SREM", width: 1 },
   hash: { scan: "HSCAN", add: "HSET", remove: "HDEL", width: 2 },
@@ -129,12 +131,15 @@ export const STEPS = {
     await world.absorbEvictions(command);
   },
 
-  async restart(world, { downtime, compare }) {
+  /** With `squeeze`, the store is first opened with about that share of the memory that it needs. */
+  async restart(world, { downtime, compare, squeeze }) {
     await world.closeSubject();
+    const hasLost = squeeze && (await world.subject.squeeze(Math.max(MIN_LIMIT, Math.ceil(world.used * squeeze))));
     world.simulation.now += downtime;
     await world.expiry.follow();
     await world.openSubject();
     world.history.isReloaded = true;
+    if (hasLost) await world.forgetMissingKeys();
     await world.absorbEvictions("restart");
     if (world.settings.store.includes("snapshot-only")) world.expiry.noteRestart();
     await world.expiry.settle();

@@ -49,6 +49,14 @@ export class Subject {
     return this.#simulation.close(this.db);
   }
 
+  /** Opens the closed store with `recover: "evict"` and less memory, and closes it. Returns whether it reported a loss. */
+  async squeeze(memoryLimit) {
+    const config = { ...this.#options.config, maxmemory: 0, "maxmemory-policy": "noeviction" };
+    const db = await this.#simulation.open({ ...this.#options, memoryLimit, config, recover: "evict" });
+    await this.#simulation.close(db);
+    return db.recovered.lost.length > 0;
+  }
+
   /** The keys that were reported as evicted since the last call. */
   takeEvicted() {
     return this.#listener.take().map(({ value: [, , channel, key] }) => ({ db: Number(/\d+/.exec(channel)), key }));

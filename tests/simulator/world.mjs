@@ -49,6 +49,7 @@ export class World {
   used = 0;
   #buffered = 0;
   #evictions = 0;
+  #evictedInClose = [];
   #t;
   #scratch;
 
@@ -92,12 +93,15 @@ export class World {
     this.#evictions = 0;
     if (!this.isShared) await ask(this.subject.client, "HELLO", this.settings.resp);
     await ask(this.subject.client, "SELECT", this.selected);
+    // close() stores the changes that precede it. A key that it evicts to do so may return.
+    if (this.#evictedInClose.length > 0) await askAll(this.subject.control, deletions(this.#evictedInClose));
   }
 
   async closeSubject() {
     await this.absorbEvictions("background work");
     await this.subject.close();
-    await this.#absorb("close()", this.used, this.subject.takeEvicted());
+    this.#evictedInClose = this.subject.takeEvicted();
+    await this.#absorb("close()", this.used, this.#evictedInClose);
   }
 
   /** Runs commands on all sides. Returns the database's replies, or undefined if a limit interfered. */
@@ -383,6 +387,13 @@ export class World {
       for (const key of keys) missing.push({ db, key });
     }
     return missing;
+  }
+
+  /** Accepts that recovery has dropped any keys. */
+  async forgetMissingKeys() {
+    const missing = await this.#missingKeys();
+    this.count("keys dropped by recovery", missing.length);
+    await this.#forget(missing);
   }
 
   async #forget(victims) {

@@ -160,7 +160,7 @@ fn plan_claims(ctx: &mut Context, args: Args, just_id: bool, claims: Claims) -> 
     let Some(ValueRef::Stream(Stream { log, groups, .. })) = ctx.keys.held(args.at(1)) else { return Ok(()) };
     let Some(group) = groups.get(args.at(2)) else { return Ok(()) };
     let mut plan = Plan::default();
-    plan.begin_group(args.at(1), args.at(2), args.at(3));
+    plan.begin_group(args.at(1), group, args.at(3));
     let change = claims(log, group, &mut |id, is_claimed| match log.get(id) {
         Some(entry) if is_claimed => {
             plan.add_delivery(id, group.delivery(id).map_or(0, |delivery| delivery.count));

@@ -37,6 +37,8 @@ pub(super) struct Plan {
     need: Need,
     /// Bytes of the key, group and consumer that each effect repeats.
     names: usize,
+    /// The pending entries of the consumer, if there is one.
+    owned: Option<usize>,
     /// Deliveries since the last call of [`Plan::finish_group`].
     count: usize,
     /// The delivery count of the open effect, and its number of IDs.
@@ -45,8 +47,9 @@ pub(super) struct Plan {
 
 impl Plan {
     /// Starts on the entries of one stream.
-    pub(super) fn begin_group(&mut self, key: &[u8], group: &[u8], consumer: &[u8]) {
-        (self.names, self.run) = (key.len() + group.len() + consumer.len(), None);
+    pub(super) fn begin_group(&mut self, key: &[u8], group: &Group, consumer: &[u8]) {
+        self.owned = Some(group.find_consumer(consumer).map_or(0, |id| group.consumer(id).pending()));
+        (self.names, self.run) = (key.len() + group.name().len() + consumer.len(), None);
         self.reply = self.reply.saturating_add(key.len() + 128);
         self.need.piece(consumer.len());
         // For a new consumer, and for the group's position.
@@ -104,13 +107,14 @@ impl Plan {
     pub(super) fn finish_group(&mut self, group: &Group, change: Change) {
         let count = std::mem::take(&mut self.count);
         // Insertions can split each full chunk, and leave both halves half empty.
-        let scattered = group.pending().min(count.saturating_mul(CHUNK)).saturating_add(2 * count);
+        let among = |entries: usize| entries.min(count.saturating_mul(CHUNK)).saturating_add(2 * count);
+        let (scattered, owned) = (among(group.pending()), among(self.owned.unwrap_or(group.pending())));
         let appended = count + count / 8;
         let (pending, owned, queued) = match change {
             Change::Repeated => (0, 0, appended),
-            Change::Claimed => (0, scattered, scattered),
+            Change::Claimed => (0, owned, scattered),
             Change::Appended => (appended, appended, appended),
-            Change::Inserted => (scattered, scattered, scattered),
+            Change::Inserted => (scattered, owned, scattered),
         };
         let queued = if group.queues_all() { queued } else { 0 };
         let kept = [(pending, PENDING), (owned, OWNED), (queued, QUEUED)];

@@ -338,7 +338,7 @@ fn plan(ctx: &mut Context, args: Args, reading: &Reading, wanted: &[Wanted]) -> 
         }
         let Some(ValueRef::Stream(Stream { log, groups, .. })) = ctx.keys.held(key) else { continue };
         let Some(group) = groups.get(group_name) else { continue };
-        plan.begin_group(key, group_name, consumer_name);
+        plan.begin_group(key, group, consumer_name);
         if let Wanted::History(after) = wanted {
             let consumer = group.find_consumer(consumer_name).map(|consumer| group.consumer(consumer));
             let start = after.next().unwrap_or(StreamId::MAX);

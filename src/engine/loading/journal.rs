@@ -123,23 +123,37 @@ impl Engine {
         }
     }
 
+    /// Runs an effect, apart from its pieces in unloaded segments.
+    fn repeat_where_loaded(&mut self, db: usize, args: Args, pieces: &[Piece]) -> Result<(), Failure> {
+        if !pieces.iter().any(|piece| self.keyspace.tracker.is_unloaded(piece.0)) {
+            return self.repeat(db, args);
+        }
+        for (position, range) in pieces {
+            if !self.keyspace.tracker.is_unloaded(*position) {
+                with_args(&words_of(args, range.clone()), |args| self.repeat(db, args))
+                    .map_err(Failure::NoMemory)??;
+            }
+        }
+        Ok(())
+    }
+
     /// Takes an effect of the log during recovery. It runs only where its segments are loaded, unless it cannot be filed.
     pub(super) fn index_effect(&mut self, time: i64, db: usize, args: Args, has_notes: bool) -> Result<(), Failure> {
         self.count_effect(args.size(), time);
         self.load_all_near_limit(args);
         let may_defer = has_notes && self.memory.unloaded > 0;
         let pieces = may_defer.then(|| self.file_effect(time, db, args)).flatten();
-        let is_loaded = |engine: &Engine, piece: &Piece| !engine.keyspace.tracker.is_unloaded(piece.0);
-        match &pieces {
-            Some(pieces) if !pieces.iter().all(|piece| is_loaded(self, piece)) => {
-                for piece in pieces {
-                    if is_loaded(self, piece) {
-                        with_args(&words_of(args, piece.1.clone()), |args| self.repeat(db, args))
-                            .map_err(Failure::NoMemory)??;
-                    }
+        if let Err(failure) = self.repeat_where_loaded(db, args, pieces.as_deref().unwrap_or_default()) {
+            // Recovery may try again, and must not file the effect twice. Pieces in unloaded segments come from
+            // commands like MSET, for which a repetition is harmless.
+            for &(position, _) in pieces.iter().flatten() {
+                if let Some(state) =
+                    self.persist.on_demand.as_mut().filter(|_| !self.keyspace.tracker.is_unloaded(position))
+                {
+                    state.pin(position, &mut self.keyspace);
                 }
             }
-            _ => self.repeat(db, args)?,
+            return Err(failure);
         }
         // With everything loaded, recovery may repeat an effect after making room, so it is filed only once it has run.
         let is_filed = pieces.is_some() || has_notes && !may_defer && self.file_effect(time, db, args).is_some();

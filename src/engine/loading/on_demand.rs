@@ -63,7 +63,7 @@ impl Target for ChunkTarget<'_> {
         }
     }
 
-    fn visit_keys(&mut self, _: Args, _: &mut dyn FnMut(usize, bool)) -> bool {
+    fn visit_keys(&mut self, _: Args, _: &mut dyn FnMut(&[u8], bool, &mut Keyspace)) -> bool {
         true
     }
 

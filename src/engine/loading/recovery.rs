@@ -7,7 +7,7 @@ use crate::engine::replay::Replayed;
 use crate::engine::replication::ErrorBehavior;
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::Keyspace;
-use crate::memory::{Usage, RESERVE};
+use crate::memory::Usage;
 use crate::persist::{Damaged, EarlyReads, Failure, Mode, Note, OnDemand, Recovery, Report, Store, Target};
 use crate::resp::{Args, Fault};
 
@@ -172,11 +172,11 @@ impl Target for Engine {
         repeated
     }
 
-    fn visit_keys(&mut self, args: Args, visit: &mut dyn FnMut(usize, bool)) -> bool {
+    fn visit_keys(&mut self, args: Args, visit: &mut dyn FnMut(&[u8], bool, &mut Keyspace)) -> bool {
         let Ok(command) = self.find(args) else { return true };
         command.spec.visit_keys(args, &mut |index, kind| {
-            if index < args.len() {
-                visit(index, !kind.starts_with("RO"));
+            if let Some(key) = args.get(index) {
+                visit(key, !kind.starts_with("RO"), &mut self.keyspace);
             }
         });
         // A cluster client may split these commands by key.
@@ -194,8 +194,7 @@ impl Target for Engine {
     fn compact(&mut self, bytes: usize) -> bool {
         // The journal can be larger now than it was when the data was written, and the data matters more.
         let is_freed = self.on_demand().is_some_and(|(state, space)| state.give_up_journal(space));
-        // A full store may lack the spare memory that a piece normally includes.
-        self.make_piece(bytes) || self.make_piece(bytes.saturating_sub(RESERVE / 2)) || is_freed
+        self.make_piece_for_loading(bytes) || is_freed
     }
 
     fn on_demand(&mut self) -> Option<(&mut OnDemand, &mut Keyspace)> {

@@ -259,7 +259,13 @@ impl Engine {
         self.memory.add_arguments(&mut need, command.spec, args);
         self.add_growth_of_keys(&mut need, id, command, args);
         need.piece(RESERVE / 8);
-        let fits = need.probe(0, &mut |_| false) || self.provide(&need, Eviction::for_write(command, args));
+        // The buffers for reading the log may have taken the margin that writes leave free.
+        need.stored = 0;
+        // Like the original write, a small one can rely on the allocator's reserve.
+        let fits = |engine: &Engine| {
+            need.probe(0, &mut |_| false) || engine.memory.usage().is_some_and(|usage| !usage.exhausted) && need.fits()
+        };
+        let fits = fits(self) || self.provide(&need, Eviction::for_write(command, args)) && fits(self);
         fits.then_some(()).ok_or(need.total())
     }
 

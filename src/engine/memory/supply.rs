@@ -253,7 +253,9 @@ impl Engine {
             // Garbage cannot move.
             while !need.fits() && self.keyspace.free_some(64 * GARBAGE) {}
             let effort = match eviction {
-                Eviction::None if self.replication.is_loading_snapshot() => Effort::Exhaustive,
+                Eviction::None if self.loading.is_recovering() || self.replication.is_loading_snapshot() => {
+                    Effort::Exhaustive
+                }
                 Eviction::None => Effort::LastResort,
                 _ if has_failed && self.surplus(&need) >= max_extra => Effort::LastResort,
                 // Until then, evicting a few more keys is much faster.

@@ -67,6 +67,10 @@ impl Evictor {
     /// true if the caller should try again, and false if it should drop that value instead.
     pub(super) fn make_room(&mut self, target: &mut dyn Target, needed: usize, held: usize) -> Result<bool, Failure> {
         let usage = target.usage();
+        let may_fit = needed.saturating_add(held) <= usage.limit / 2;
+        if may_fit && self.evict_if_full(target) {
+            return Ok(true);
+        }
         // If the same allocation fails again, compaction did not help.
         if self.compacted != Some((needed, usage.used)) && target.compact(needed) {
             self.compacted = Some((needed, target.usage().used));
@@ -75,7 +79,16 @@ impl Evictor {
         if self.lost.is_empty() {
             return Err(Failure::NoMemory(needed));
         }
-        Ok(needed.saturating_add(held) <= usage.limit / 2 && self.evict(target.space(), usage.used))
+        Ok(may_fit && self.evict(target.space(), usage.used))
+    }
+
+    /// Compacting a full heap is slow. After the first eviction it is also useless, because [`Evictor::finish`] will free
+    /// much more. Returns whether keys were evicted.
+    fn evict_if_full(&mut self, target: &mut dyn Target) -> bool {
+        let usage = self.has_evicted().then(|| target.usage());
+        usage.is_some_and(|usage| {
+            usage.used > usage.limit / 4 * 3 && usage.free() < usage.limit / 8 && self.evict(target.space(), usage.used)
+        })
     }
 
     /// Evicts the largest key if it dominates, and otherwise a random share of the keys. Returns false if none are left.
@@ -113,16 +126,14 @@ impl Evictor {
         is_incomplete: bool,
     ) -> Result<(), Failure> {
         let mut must_skip = is_incomplete;
+        self.evict_if_full(target);
         loop {
-            let (mut involves_lost, mut written) = (false, Vec::new());
+            let mut involves_lost = false;
             let is_independent = (must_skip || self.has_evicted())
-                && target.visit_keys(args, &mut |key, is_written| {
-                    involves_lost |= self.is_lost(args.at(key));
-                    written.extend(is_written.then_some(key));
-                });
-            if must_skip || involves_lost && !is_independent {
+                && target.visit_keys(args, &mut |key, _, _| involves_lost |= self.is_lost(key));
+            must_skip |= involves_lost && !is_independent;
+            if must_skip {
                 self.records += 1;
-                written.iter().for_each(|&key| self.set(key_bit(args.at(key))));
             } else {
                 match target.replay(time, db, args) {
                     Err(Failure::NoMemory(needed)) => {
@@ -132,14 +143,23 @@ impl Evictor {
                     result => result?,
                 }
             }
-            // COPY and MOVE may write to another database.
-            let space = target.space();
-            for key in written.into_iter().map(|key| args.at(key)) {
-                for db in 0..if self.is_lost(key) { space.databases() } else { 0 } {
-                    self.keys += (space.find(db, key).is_some() && space.keys(db).take(key).is_some()) as u64;
-                }
+            if must_skip || involves_lost {
+                self.drop_written(target, args, must_skip);
             }
             return Ok(());
         }
+    }
+
+    /// Drops the lost keys that an effect writes. If it was skipped, they are all lost.
+    fn drop_written(&mut self, target: &mut dyn Target, args: Args, is_skipped: bool) {
+        target.visit_keys(args, &mut |key, is_written, space| {
+            if is_written && is_skipped {
+                self.set(key_bit(key));
+            }
+            // COPY and MOVE may write to another database.
+            for db in 0..if is_written && self.is_lost(key) { space.databases() } else { 0 } {
+                self.keys += (space.find(db, key).is_some() && space.keys(db).take(key).is_some()) as u64;
+            }
+        });
     }
 }

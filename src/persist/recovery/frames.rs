@@ -31,6 +31,8 @@ pub(super) struct Source {
     /// The object's length, once its end or a missing part has been reached.
     pub length: Option<u64>,
     pub is_missing: bool,
+    /// Replaces [`BUFFERED`] once the buffer has been allocated.
+    buffered: Option<u64>,
 }
 
 impl Source {
@@ -39,12 +41,15 @@ impl Source {
         self.buffer.clear();
         self.ends.clear();
         let (buffer, ends) = (std::mem::take(&mut self.buffer), std::mem::take(&mut self.ends));
-        *self = Source { names, buffer, ends, opened: self.opened + 1, ..Source::default() };
+        *self = Source { names, buffer, ends, opened: self.opened + 1, buffered: self.buffered, ..Source::default() };
     }
 
-    /// Allocates its buffers now, for windows of up to `window` bytes and objects in up to `parts` parts.
+    /// Allocates its buffers now, for windows of up to `window` bytes and objects in up to `parts` parts. Frames of up to
+    /// two windows are buffered.
     pub(super) fn preallocate(&mut self, window: usize, parts: usize) {
-        let more = (BUFFERED as usize + PREFIX + window).saturating_sub(self.buffer.len());
+        self.buffered = Some(2 * window as u64);
+        let more = (3 * window + PREFIX).saturating_sub(self.buffer.len());
+        self.buffer.shrink_to(3 * window + PREFIX);
         _ = sparing(|| self.buffer.try_reserve_exact(more).and(self.ends.try_reserve_exact(parts)));
     }
 
@@ -224,7 +229,7 @@ impl Frames {
         if length < 2 || bytes[HEAD] != kind as u8 || source.length.is_some_and(|all| self.frame.end > all) {
             return self.reject();
         }
-        if length <= BUFFERED && source.buffered_end() < self.frame.end {
+        if length <= source.buffered.unwrap_or(BUFFERED) && source.buffered_end() < self.frame.end {
             return Some(Event::NeedsInput);
         }
         source.at += HEAD;

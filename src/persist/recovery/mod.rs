@@ -39,7 +39,8 @@ pub use report::{Cause, Damaged, Mode, Report};
 const WINDOW: usize = 64 << 10;
 
 /// With less memory, buffers of their full size would take too much of it.
-const MIN_LIMIT_TO_PREALLOCATE: usize = 8 << 20;
+const MIN_LIMIT_FOR_WINDOW: usize = 8 << 20;
+const SMALL_WINDOW: usize = WINDOW / 4;
 
 /// The assumed size of a log object, for prefetching.
 const LOG_PIECE: u64 = super::state::LOG_PART as u64;
@@ -50,9 +51,9 @@ pub trait Target {
     fn space(&mut self) -> &mut Keyspace;
     /// Runs an effect in a database, at a time in milliseconds since 1970. [`Failure::NoMemory`] changes nothing.
     fn replay(&mut self, time: i64, db: usize, args: Args) -> Result<(), Failure>;
-    /// Visits the index of each key in an effect, and whether it is written. Returns true if the effect treats its keys
+    /// Visits each key of an effect, and says whether it is written. Returns true if the effect treats its keys
     /// independently, as MSET does.
-    fn visit_keys(&mut self, args: Args, visit: &mut dyn FnMut(usize, bool)) -> bool;
+    fn visit_keys(&mut self, args: Args, visit: &mut dyn FnMut(&[u8], bool, &mut Keyspace)) -> bool;
     /// The allocator's statistics.
     fn usage(&self) -> Usage;
     /// The `maxmemory` setting.
@@ -114,7 +115,8 @@ pub struct Recovery {
     /// What is still to be read, the next one last.
     chunks: Vec<Chunk>,
     logs: Vec<LogSegment>,
-    is_preallocated: bool,
+    /// The size of the pieces that are read, once the buffers have been allocated for it.
+    window: Option<usize>,
     /// With early reads: the chunks while the log is being read, and the bytes that were read before the log.
     after_log: Vec<Chunk>,
     manifest_bytes: u64,
@@ -154,7 +156,7 @@ impl Recovery {
             shortage: None,
             chunks: Vec::new(),
             logs: Vec::new(),
-            is_preallocated: false,
+            window: None,
             after_log: Vec::new(),
             manifest_bytes: 0,
             sequence: 0,
@@ -218,15 +220,19 @@ impl Recovery {
     }
 
     /// Allocates the buffers at their full size, once the store turns out not to be small.
-    fn preallocate(&mut self, target: &dyn Target) {
+    fn preallocate(&mut self, target: &mut dyn Target) {
+        let is_partial = self.is_deferred && target.on_demand().is_some_and(|(state, _)| state.unloaded_size() > 0);
         let is_large = self.manifest.data_memory().max(target.usage().used as u64) > SMALL_INSTANCE as u64;
-        if self.is_preallocated || !is_large || self.is_deferred || target.usage().limit < MIN_LIMIT_TO_PREALLOCATE {
+        if self.window.is_some() || !is_large || is_partial {
             return;
         }
-        self.is_preallocated = true;
+        let window = if target.usage().limit < MIN_LIMIT_FOR_WINDOW { SMALL_WINDOW } else { WINDOW };
+        self.window = Some(window);
         let parts = self.logs.iter().map(|log| log.names.len()).max().unwrap_or(0);
-        self.frames.source.preallocate(WINDOW, parts);
-        self.replayer.preallocate(frames::BUFFERED as usize);
+        self.frames.source.preallocate(window, parts);
+        if window == WINDOW {
+            self.replayer.preallocate(frames::BUFFERED as usize);
+        }
     }
 
     /// Reads what it needs from a range of the wanted object, which is `None` if the object does not exist. `is_end`
@@ -242,7 +248,8 @@ impl Recovery {
         let part = self.frames.source.part_id();
         let Some(range) = range else { return self.feed_window(None, true, &mut |_| {}, target) };
         loop {
-            let length = range.end.saturating_sub(offset).min(WINDOW as u64);
+            self.preallocate(target);
+            let length = range.end.saturating_sub(offset).min(self.window.unwrap_or(WINDOW) as u64);
             let (from, ends_object) =
                 ((offset.min(range.end) - range.start) as usize, is_end && offset + length >= range.end);
             self.feed_window(Some(length as usize), ends_object, &mut |window| copy(from, window), target)?;
@@ -260,7 +267,6 @@ impl Recovery {
         copy: &mut dyn FnMut(&mut [u8]),
         target: &mut dyn Target,
     ) -> Result<(), Damaged> {
-        self.preallocate(target);
         let knew_length = self.frames.source.length.is_some();
         while !self.frames.source.push(length, is_end, copy) {
             if !matches!(self.evictor.make_room(target, 3 * WINDOW, 0), Ok(true)) {
