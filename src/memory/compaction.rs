@@ -194,6 +194,16 @@ struct Part {
     blocks: usize,
     /// Whether a block here could not be moved.
     is_fixed: bool,
+    /// The size class of the largest block here.
+    class: u8,
+}
+
+/// Sizes are divided into classes, four for each power of two.
+const CLASSES: usize = 4 * usize::BITS as usize;
+
+fn size_class(bytes: usize) -> usize {
+    let shift = (bytes | 4).ilog2() - 2;
+    4 * shift as usize + (bytes >> shift & 3)
 }
 
 /// How the heap is used, part by part.
@@ -204,6 +214,8 @@ pub struct Map {
     parts: Vec<Part>,
     /// The large chunks, both used and free.
     large: Vec<Chunk>,
+    /// For each size class, the bytes of all holes of that class or a higher one.
+    holes: [usize; CLASSES],
     /// Bytes by which the heap may still grow.
     ungrown: usize,
 }
@@ -220,7 +232,7 @@ impl Map {
             Some((step, count, room_for(count)?))
         })?;
         parts.resize(count, Part::default());
-        let mut map = Map { start: extent.start, shift: step.ilog2(), parts, large, ungrown };
+        let mut map = Map { start: extent.start, shift: step.ilog2(), parts, large, holes: [0; CLASSES], ungrown };
         map.walk(ground);
         Some(map)
     }
@@ -229,12 +241,17 @@ impl Map {
         let extent = ground.extent();
         let large = extent.len() / LARGE_SHARE + 1;
         self.large.clear();
+        self.holes.fill(0);
         for mut chunk in chunks(ground, self.start) {
+            let class = size_class(chunk.range.len());
             if chunk.is_used {
                 self.visit_parts(chunk.range.clone(), |part, bytes, begins| {
                     part.used += bytes;
                     part.blocks += usize::from(begins);
+                    part.class = part.class.max(class as u8);
                 });
+            } else {
+                self.holes[class] += chunk.range.len();
             }
             // The free chunk at the end grows with the heap.
             if PLANS_MOVES && !chunk.is_used && chunk.range.end + 16 * WORD >= extent.end {
@@ -245,6 +262,7 @@ impl Map {
                 self.large.push(chunk);
             }
         }
+        (1..CLASSES).rev().for_each(|class| self.holes[class - 1] += self.holes[class]);
     }
 
     /// Excludes the windows that overlap `block`, which cannot move.
@@ -358,10 +376,46 @@ impl Map {
         best
     }
 
+    /// A window of `least` to `most` bytes whose blocks very likely all find holes, the longer the better.
+    ///
+    /// [`Map::window`] prefers large blocks. In a nearly full heap they rarely fit elsewhere, and each failure costs a walk.
+    pub fn safe_window(&self, least: usize, most: usize) -> Option<Range<usize>> {
+        /// The load of blocks that fill all the holes that are large enough for them.
+        const FULL: u64 = 1 << 20;
+        let step = 1usize << self.shift;
+        // The free bytes of a part count too, because its own holes cannot be used.
+        let load = |part: &Part| match self.holes[usize::from(part.class) + usize::from(part.used > 0)] {
+            holes if part.is_fixed || holes == 0 => FULL,
+            holes => FULL * step as u64 / holes as u64,
+        };
+        let mut bytes = most;
+        loop {
+            let count = (bytes >> self.shift) + 2;
+            let (mut best, mut total, mut cost) = (None, 0, 0);
+            for (at, part) in self.parts.iter().enumerate() {
+                (total, cost) = (total + load(part), cost + part.blocks + part.used / BLOCK_COST);
+                let Some(first) = (at + 1).checked_sub(count) else { continue };
+                let start = self.start + first * step;
+                if total <= FULL / 4 * 3
+                    && best.is_none_or(|(lowest, _)| cost < lowest)
+                    && (!PLANS_MOVES || self.plan_moves(&(start..start.saturating_add(count * step))).is_some())
+                {
+                    best = Some((cost, start));
+                }
+                let part = &self.parts[first];
+                (total, cost) = (total - load(part), cost - part.blocks - part.used / BLOCK_COST);
+            }
+            if best.is_some() || bytes <= least {
+                return best.map(|(_, start)| start..start.saturating_add(count * step));
+            }
+            bytes = least.max(bytes / 3 * 2);
+        }
+    }
+
     /// Looks again after `window` was cleared: what is still in use there cannot be moved.
     pub fn look_again(&mut self, ground: &dyn Ground, window: &Range<usize>) {
         for part in &mut self.parts {
-            (part.used, part.blocks) = (0, 0);
+            (part.used, part.blocks, part.class) = (0, 0, 0);
         }
         self.walk(ground);
         for index in (window.start - self.start) >> self.shift..(window.end - self.start) >> self.shift {

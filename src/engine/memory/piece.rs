@@ -67,6 +67,7 @@ impl Relocate for Owners<'_> {
 /// How hard compaction tries.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Effort {
+    /// More eviction can follow, so for a small piece it tries only the windows that are likely to work.
     ClearWindows,
     /// It also merges holes, which copies much of the heap.
     MergeHoles,
@@ -150,7 +151,7 @@ impl Memory {
     }
 
     /// Moves the blocks of some window to the holes outside it. Returns whether `bytes` are then free in one piece.
-    fn clear(&mut self, owners: &mut Owners, ground: &'static dyn Ground, bytes: usize) -> bool {
+    fn clear(&mut self, owners: &mut Owners, ground: &'static dyn Ground, bytes: usize, effort: Effort) -> bool {
         self.grow_to_limit();
         let usage = self.usage().unwrap_or_default();
         if has_piece(bytes) {
@@ -161,12 +162,15 @@ impl Memory {
         }
         let Some(mut map) = Map::new(ground, self.ungrown()) else { return false };
         map.pin(self.pinned.clone());
+        let is_hasty = effort == Effort::ClearWindows && bytes < usage.heap / SHARE / 2;
         for attempt in 0..TRIES {
             if attempt == 1 {
                 // Finding out what cannot move takes a walk of its own, which is not needed if the first window works.
                 map.exclude_immovable(ground, owners);
             }
-            let window = map.window(bytes.max(usage.heap / SHARE)).or_else(|| map.window(bytes));
+            let most = bytes.max(usage.heap / SHARE);
+            let any_window = || map.window(most).or_else(|| map.window(bytes)).filter(|_| !is_hasty);
+            let window = map.safe_window(bytes, most).or_else(any_window);
             let Some(window) = window else { break };
             let mut mover = Mover::new(ground, window.clone());
             owners.relocate(&mut mover);
@@ -194,11 +198,11 @@ impl Memory {
     }
 
     /// Clears a window for each piece of a need that has no place, and returns whether all fit.
-    fn clear_for(&mut self, need: &Need, owners: &mut Owners, ground: &'static dyn Ground) -> bool {
+    fn clear_for(&mut self, need: &Need, owners: &mut Owners, ground: &'static dyn Ground, effort: Effort) -> bool {
         let heap = self.usage().map_or(0, |usage| usage.heap);
         let mut make_room = |bytes: usize| {
             let bytes = bytes.max(UNCHECKED);
-            self.free_bytes() > bytes && self.clear(owners, ground, bytes)
+            self.free_bytes() > bytes && self.clear(owners, ground, bytes, effort)
         };
         // The pieces that a probe holds cannot move, so a few large ones are less in the way than many small ones.
         // Pieces that found their places one by one may choose other holes once all of those are free.
@@ -242,9 +246,11 @@ impl Memory {
             Effort::Exhaustive => EXHAUSTIVE_MERGES,
         };
         let mut compact = |ground| {
-            self.clear_for(need, owners, ground)
+            self.clear_for(need, owners, ground, effort)
                 || (0..merges)
-                    .map_while(|_| self.merge_holes(owners, ground).then(|| self.clear_for(need, owners, ground)))
+                    .map_while(|_| {
+                        self.merge_holes(owners, ground).then(|| self.clear_for(need, owners, ground, effort))
+                    })
                     .any(|fits| fits)
         };
         let fits = need.probe(0, &mut |_| false) || ground.map_or_else(|| need.fits(), &mut compact);
