@@ -76,7 +76,8 @@ impl Evictor {
             self.compacted = Some((needed, target.usage().used));
             return Ok(true);
         }
-        if self.lost.is_empty() {
+        // A lost key must not return with its chunk.
+        if self.lost.is_empty() || !target.load_deferred() {
             return Err(Failure::NoMemory(needed));
         }
         Ok(may_fit && self.evict(target.space(), usage.used))
