@@ -21,6 +21,7 @@ export class Subject {
   #settings;
   #options;
   #listener;
+  #isOpening = false;
 
   constructor(t, simulation, settings) {
     this.#simulation = simulation;
@@ -30,13 +31,19 @@ export class Subject {
     // Only evictions are read, but all other events take memory too.
     this.hasAllEvents = seed % 5 === 3;
     this.#options.config["notify-keyspace-events"] = this.hasAllEvents ? "KEAmnocSTIV" : "Ee";
+    const delay = async () => this.#isOpening || simulation.nextTurn();
     if (store === "on demand") Object.assign(this.#options, { storage: STORES.memory(t), loadOnDemand: true });
-    else if (store !== "none") this.#options.storage = STORES[store](t);
+    else if (store !== "none") this.#options.storage = STORES[store](t, delay);
     if (store !== "none") this.#options.config.appendfsync = seed % 2 ? "no" : "everysec";
   }
 
+  #open(options) {
+    this.#isOpening = true;
+    return this.#simulation.open(options).finally(() => (this.#isOpening = false));
+  }
+
   async open() {
-    const db = (this.db = await this.#simulation.open(this.#options));
+    const db = (this.db = await this.#open(this.#options));
     assert.deepEqual(db.recovered?.lost ?? [], []);
     const connect = () => new EngineConnection(db, (isAnswered) => this.#simulation.until("a reply", isAnswered));
     this.client = this.#settings.transport === "socket" ? connect() : new InProcessConnection(db);
@@ -52,7 +59,7 @@ export class Subject {
   /** Opens the closed store with `recover: "evict"` and less memory, and closes it. Returns whether it reported a loss. */
   async squeeze(memoryLimit) {
     const config = { ...this.#options.config, maxmemory: 0, "maxmemory-policy": "noeviction" };
-    const db = await this.#simulation.open({ ...this.#options, memoryLimit, config, recover: "evict" });
+    const db = await this.#open({ ...this.#options, memoryLimit, config, recover: "evict" });
     await this.#simulation.close(db);
     return db.recovered.lost.length > 0;
   }

@@ -29,6 +29,9 @@ const isRefusal = (reply) => isOutOfMemory(reply) || reply.text.startsWith("-TRY
 /** About the least memory of a stored member, from which their number is estimated. */
 const MIN_ELEMENT_BYTES = 40;
 
+/** How many operations an asynchronous store completes after each request, depending on the seed. */
+const STORE_TURNS = [0, 1, 2, 1, 4, 1, 8];
+
 const LARGE_ARGUMENT = 64 << 10;
 
 const sum = (numbers) => numbers.reduce((total, number) => total + number, 0);
@@ -167,6 +170,10 @@ export class World {
     else if (request.writes && this.expiry.affects(request)) await this.expiry.reconcile(request.keyNames);
     if (simulation.now !== started) await this.expiry.settle();
     await this.redis?.converge(this.model, request.keyNames);
+    for (let turns = STORE_TURNS[this.settings.seed % STORE_TURNS.length]; turns > 0 && simulation.isAwaited; turns--) {
+      await simulation.turn();
+      await this.absorbEvictions("background work");
+    }
     // The replica lags by a varying number of requests.
     if (this.replica && (this.statistics.requests + this.settings.seed) % 7 < 3) {
       this.replica.deliver();

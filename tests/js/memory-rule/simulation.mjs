@@ -17,6 +17,7 @@ export class Simulation {
   #seed;
   #opened = 0;
   #instances = [];
+  #waiting = [];
 
   constructor(t, seed = 1) {
     this.#seed = seed;
@@ -39,11 +40,26 @@ export class Simulation {
     });
   }
 
+  /** Resolves in the next {@link turn}. A store that waits for this does not depend on the speed of the test. */
+  nextTurn() {
+    return new Promise((resolve) => this.#waiting.push(resolve));
+  }
+
+  get isAwaited() {
+    return this.#waiting.length > 0;
+  }
+
+  /** Lets asynchronous operations complete, without advancing the clock. */
+  turn() {
+    for (const resolve of this.#waiting.splice(0)) resolve();
+    return setImmediate();
+  }
+
   async step() {
     this.now += STEP_MS;
     this.#instances = this.#instances.filter((instance) => !instance.closed);
     for (const instance of this.#instances) instance.tick();
-    await setImmediate();
+    await this.turn();
     // The speed of the disk must not affect the number of steps.
     const isFlushing = ({ closed, persistence }) => !closed && persistence?.store.flushing > 0;
     while (this.#instances.some(isFlushing)) await sleep(1);

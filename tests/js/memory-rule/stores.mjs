@@ -21,12 +21,15 @@ export function directoryBytes(directory) {
   return readdirSync(directory).reduce((sum, name) => sum + statSync(join(directory, name)).size, 0);
 }
 
-/** A third-party adapter: it has only the required methods of `Store`, so no `read`, and it enforces its limits. */
-export function minimalStorage(capabilities, objects = new Map()) {
+/**
+ * A third-party adapter: it has only the required methods of `Store`, so no `read`, and it enforces its limits.
+ * An asynchronous operation runs once `delay()` has resolved.
+ */
+export function minimalStorage({ delay = setImmediate, ...capabilities } = {}, objects = new Map()) {
   const description = "minimal storage";
   const open = () => {
     const backend = memory(objects).open();
-    const run = (operation) => (store.synchronous ? operation() : setImmediate().then(operation));
+    const run = (operation) => (store.synchronous ? operation() : delay().then(operation));
     const store = {
       description,
       limits: backend.limits,
@@ -55,11 +58,17 @@ export const STORES = {
   memory: () => memory(),
   files: (t) => files(temporaryDirectory(t)),
   // The limits are close to those of Deno KV.
-  "async store with small objects": () =>
-    minimalStorage({ synchronous: false, appends: false, limits: { object: 60_000, operations: 100, bytes: 750_000 } }),
-  // The limits are those of Workers KV.
-  "eventual snapshot-only store": () =>
+  "async store with small objects": (_, delay) =>
     minimalStorage({
+      delay,
+      synchronous: false,
+      appends: false,
+      limits: { object: 60_000, operations: 100, bytes: 750_000 },
+    }),
+  // The limits are those of Workers KV.
+  "eventual snapshot-only store": (_, delay) =>
+    minimalStorage({
+      delay,
       synchronous: false,
       appends: false,
       logs: false,
