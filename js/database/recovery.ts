@@ -59,10 +59,10 @@ function* openSteps(instance: Kept, storage: Storage, options: RecoverOptions, r
   let { discarded } = store;
   let { door } = instance;
   let listed: string[];
-  const begin = () => {
+  const begin = (loadOnDemand = options.loadOnDemand) => {
     // Before that nobody knows whether the store is fit for a log; after it, the log that is there could not go on.
     for (const [name, value] of Object.entries(defaults(store))) if (!(name in config)) door.configure(name, [value]);
-    if (options.loadOnDemand) readOnDemand(door, store);
+    if (loadOnDemand) readOnDemand(door, store);
     door.beginRecovery(store, listed, recover === "salvage", recover === "evict");
   };
   try {
@@ -77,8 +77,8 @@ function* openSteps(instance: Kept, storage: Storage, options: RecoverOptions, r
       // Somebody may have said SHUTDOWN.
       if (instance.closed) throw new ClosedError();
     };
-    try {
-      yield* readStore(
+    const read = () =>
+      readStore(
         door,
         store,
         () => {
@@ -87,16 +87,24 @@ function* openSteps(instance: Kept, storage: Storage, options: RecoverOptions, r
         },
         options.onProgress,
       );
+    try {
+      yield* read();
     } catch (error) {
       // The engine sets `unreadable`. An error of the store itself, or too few databases, is no reason to discard data.
       const why = error instanceof EngineLostError ? error.message : (error as { unreadable?: string })?.unreadable;
-      if (!discard || !restart || !why) throw error;
-      discarded = why;
+      if (!(discard || (recover === "evict" && options.loadOnDemand)) || !restart || !why) throw error;
       ({ door } = instance = restart());
-      yield* erase(store);
-      listed = [];
-      begin();
-      door.recover(undefined);
+      if (discard) {
+        discarded = why;
+        yield* erase(store);
+        listed = [];
+        begin();
+        door.recover(undefined);
+      } else {
+        // The snapshot may fit although the log does not, and eviction needs all keys in memory.
+        begin(false);
+        yield* read();
+      }
     }
     const recovered = door.endRecovery();
     // A store that its platform can delete exists once it is open, so its log may as well start now.

@@ -120,3 +120,15 @@ for (const [name, writes] of Object.entries(CASES)) {
     }
   }
 }
+
+test("tiny keys are evicted when no memory is left (memory())", async (t) => {
+  const simulation = new Simulation(t);
+  const storage = memory();
+  const first = await simulation.open({ storage });
+  const textOf = (key) => key.padEnd(30, "x");
+  for (let at = 0; at < 150_000; at++) first.set(`session:${at}`, textOf(`session:${at}`));
+  await simulation.close(first);
+  const db = await simulation.open({ storage, memoryLimit: 6 * MB, recover: "evict" });
+  assert.ok(db.dbsize() > 30_000 && db.dbsize() < 150_000, `${db.dbsize()} keys`);
+  for (const key of db.keys("*77")) assert.equal(db.get(key), textOf(key));
+});

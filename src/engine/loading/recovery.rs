@@ -201,10 +201,6 @@ impl Target for Engine {
         Some((self.persist.on_demand.as_mut()?, &mut self.keyspace))
     }
 
-    fn load_deferred(&mut self) -> bool {
-        self.load_all().is_ok()
-    }
-
     fn early_reads(&mut self) -> Option<&mut EarlyReads> {
         self.loading.early.as_deref_mut()
     }

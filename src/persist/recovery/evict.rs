@@ -76,8 +76,7 @@ impl Evictor {
             self.compacted = Some((needed, target.usage().used));
             return Ok(true);
         }
-        // A lost key must not return with its chunk.
-        if self.lost.is_empty() || !target.load_deferred() {
+        if self.lost.is_empty() {
             return Err(Failure::NoMemory(needed));
         }
         Ok(may_fit && self.evict(target.space(), usage.used))

@@ -64,10 +64,6 @@ pub trait Target {
     fn on_demand(&mut self) -> Option<(&mut OnDemand, &mut Keyspace)> {
         None
     }
-    /// Loads the chunks that were left in the store. Returns whether all keys are in memory.
-    fn load_deferred(&mut self) -> bool {
-        true
-    }
     /// The state for early reads, if this recovery may serve them.
     fn early_reads(&mut self) -> Option<&mut EarlyReads> {
         None
@@ -459,7 +455,8 @@ impl Recovery {
         sort_by(&mut self.chunks, |a, b| largest(a).cmp(&largest(b)));
         self.is_deferred = IS_BUILT && target.on_demand().is_some_and(|(state, space)| state.defer(&manifest, space));
         if self.is_deferred {
-            self.chunks = Vec::new();
+            // The data fits, and evicting from a part of it would be wrong.
+            (self.chunks, self.evictor) = (Vec::new(), Evictor::new(false));
         }
         self.begin_early_reads(&manifest, target);
         if manifest.log {
