@@ -124,6 +124,8 @@ impl Rule {
                 let session = engine.sessions.get_mut(id).expect("the caller is open");
                 engine.cluster.check_slots(&mut engine.keyspace, session, command, args, writes)
             }
+            // A pause prevents eviction, so memory is checked when the command resumes.
+            Rule::Memory if engine.pauses.is_active() && engine.is_paused_for(id, command, args) => Ok(()),
             Rule::Memory => engine.check_memory(id, command, args),
             Rule::Store if request().writes() || spec.name == "ping" => engine.persist.refusal().map_or(Ok(()), Err),
             Rule::Role => engine.replication.check_role(&engine.sessions, request(), engine.keyspace.now()),

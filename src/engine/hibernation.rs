@@ -30,6 +30,7 @@ impl Engine {
             || session.follower.is_some()
             || session.reply_mode != ReplyMode::On
             || session.unprocessed() + session.unsent() > 0
+            || !session.overflow.is_empty()
             || session.closing
             || session.killed;
         let user = if session.user == NOBODY { &b""[..] } else { self.acl.name(session.user) };

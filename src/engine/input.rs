@@ -49,9 +49,9 @@ impl Engine {
     }
 
     /// Runs or keeps a client's input.
-    fn accept(&mut self, id: SessionId, input: &[u8]) {
+    pub(super) fn accept(&mut self, id: SessionId, input: &[u8]) {
         let Some(session) = self.session(id) else { return };
-        if session.pending.is_empty() && !session.holds_input() && !session.stalled {
+        if session.pending.is_empty() && session.overflow.is_empty() && !session.holds_input() && !session.stalled {
             self.take_in(id, input);
         } else if self.keep(id, input) {
             self.go_on(id);
@@ -75,14 +75,17 @@ impl Engine {
         let (whole, needed) = session.parser.as_ref().map_or((0, 0), |parser| parser.progress());
         let length = session.unprocessed() + rest.len();
         if length - whole.min(length) > limit {
-            self.metrics.stats.input_limit_closed += 1;
-            self.kill(id);
+            self.close_for_input(id);
             return false;
         }
         let held = session.pending.len();
         // It doubles, but not beyond what is coming.
         let coming = if needed > 0 { needed.saturating_sub(session.unprocessed()) } else { held };
         let more = rest.len().max(coming.min(held));
+        let may_spill = !session.overflow.is_empty() || cfg!(feature = "server") && self.pauses.is_active();
+        if may_spill && self.spill_input(id, rest) {
+            return false;
+        }
         let grow = |engine: &mut Self| {
             let pending = engine.session_mut(id).map(|session| &mut session.pending);
             pending.is_some_and(|pending| {
@@ -110,6 +113,12 @@ impl Engine {
         self.session(id).is_some_and(|session| !session.killed)
     }
 
+    /// Closes a session whose input cannot be held.
+    pub(super) fn close_for_input(&mut self, id: SessionId) {
+        self.metrics.stats.input_limit_closed += 1;
+        self.kill(id);
+    }
+
     /// Lets go of a request for which memory has no room, and of what is still to come of it: it is answered as one that is refused.
     /// Closes a session of which anything else should be kept.
     #[cold]
@@ -132,8 +141,7 @@ impl Engine {
             self.go_on(id);
             self.accept(id, rest);
         } else {
-            self.metrics.stats.input_limit_closed += 1;
-            self.kill(id);
+            self.close_for_input(id);
         }
         self.sessions.note_buffers(id);
         false
@@ -141,6 +149,13 @@ impl Engine {
 
     /// Goes on with a session's kept input.
     pub(super) fn go_on(&mut self, id: SessionId) {
+        self.process_pending(id);
+        if self.session(id).is_some_and(|session| !session.overflow.is_empty()) {
+            self.resume_spilled_input(id);
+        }
+    }
+
+    fn process_pending(&mut self, id: SessionId) {
         let Some(session) = self.session_mut(id) else { return };
         if session.pending.is_empty() || session.holds_input() || session.stalled {
             return;

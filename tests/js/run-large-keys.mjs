@@ -7,6 +7,7 @@ import { test } from "node:test";
 import { open as openStored, openSync } from "../../dist/platform/node.js";
 import { files } from "../../dist/storage/files.js";
 import { memory } from "../../dist/storage/memory.js";
+import { EngineConnection } from "../simulator/wire.mjs";
 
 const MB = 1 << 20;
 const WORKER = { memoryLimit: 96 * MB, maxmemory: 48 * MB };
@@ -472,4 +473,28 @@ test("large requests and replies of many clients do not empty the cache", (t) =>
     for (const session of sessions) session.close();
     assert.equal(db.set("large", value), "OK");
   }
+});
+
+test("writes that pile up in a paused, full cache run in order afterwards", async (t) => {
+  const db = open(t, "allkeys-lru", { memoryLimit: 8 * MB });
+  const resume = async (isAnswered) => {
+    await Promise.resolve();
+    db.call("CLIENT", "UNPAUSE");
+    for (let ticks = 0; ticks < 100 && !isAnswered(); ticks++) db.instance.tick();
+  };
+  const clients = Array.from({ length: 20 }, () => new EngineConnection(db, resume));
+  fillStrings(db, 9000);
+  db.call("CLIENT", "PAUSE", 100_000, "WRITE");
+  const values = Array.from({ length: 10 }, (_, at) => member(at, 20_000));
+  const pipeline = (id) =>
+    values.flatMap((value, at) => [
+      ["SET", `page:${id}:${at}`, value],
+      ["ECHO", String(at)],
+    ]);
+  const expected = values.flatMap((_, at) => ["OK", String(at)]);
+  for (const replies of await Promise.all(clients.map((client, id) => client.send(pipeline(id)))))
+    assert.deepEqual(
+      replies.map(({ value }) => value),
+      expected,
+    );
 });

@@ -50,6 +50,11 @@ impl Pauses {
         self.has(PauseReason::Failover) || self.has(PauseReason::Shutdown)
     }
 
+    /// Whether writes wait for an exclusive snapshot.
+    pub(crate) fn is_for_snapshot(&self) -> bool {
+        self.has(PauseReason::Snapshot)
+    }
+
     fn has(&self, reason: PauseReason) -> bool {
         self.deadlines[reason as usize].is_some()
     }

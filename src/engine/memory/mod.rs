@@ -5,6 +5,7 @@ mod buffers;
 mod clients;
 mod figures;
 mod limit;
+mod paused_input;
 mod piece;
 mod retry;
 mod room;

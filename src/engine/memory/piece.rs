@@ -29,6 +29,9 @@ const LONG: usize = 256 << 10;
 /// Windows that are tried where something in one cannot be moved.
 const TRIES: usize = 10;
 
+/// A walk over a heap of up to this size is so quick that any window is worth trying before more is evicted.
+const SMALL_HEAP: usize = 16 << 20;
+
 /// After this many windows, those with a block as large as one that found no hole are skipped.
 const TRIES_WITH_ANY_BLOCKS: usize = 6;
 
@@ -162,7 +165,7 @@ impl Memory {
         }
         let Some(mut map) = Map::new(ground, self.ungrown()) else { return false };
         map.pin(self.pinned.clone());
-        let is_hasty = effort == Effort::ClearWindows && bytes < usage.heap / SHARE / 2;
+        let is_hasty = effort == Effort::ClearWindows && usage.heap > SMALL_HEAP && bytes < usage.heap / SHARE / 2;
         for attempt in 0..TRIES {
             if attempt == 1 {
                 // Finding out what cannot move takes a walk of its own, which is not needed if the first window works.

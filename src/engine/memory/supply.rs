@@ -26,7 +26,7 @@ const MIN_MARGIN: usize = 2 * RESERVE;
 const MAX_MARGIN: usize = 16 << 20;
 
 /// The most bytes of the log that wait outside the engine's memory.
-const MAX_SPILL: usize = 8 << 20;
+pub(super) const MAX_SPILL: usize = 8 << 20;
 
 /// Until so many keys are evicted, a buffer that has just grown says nothing about the cost of their deletions.
 const FEW_EVICTIONS: u64 = 64;

@@ -7,6 +7,7 @@ mod follower;
 mod limits;
 mod link;
 mod memory;
+mod overflow;
 mod registry;
 mod state;
 
@@ -148,6 +149,8 @@ pub struct Session {
     pub(crate) yields: bool,
     /// A pause holds its next command back.
     pub(crate) paused: bool,
+    /// Input that arrived during a pause, when memory was short.
+    pub(crate) overflow: overflow::Overflow,
     /// It was turned away when it came: there were too many.
     pub(crate) refused: bool,
     /// It speaks Upstash's REST protocol, whose scripts may have a flag more.
@@ -216,6 +219,7 @@ impl Session {
             stalled: false,
             yields: false,
             paused: false,
+            overflow: Default::default(),
             refused: false,
             is_request: false,
             internal: false,
