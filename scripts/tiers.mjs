@@ -17,7 +17,7 @@ const TEST_FILES = {
   projects: /^run\.mjs$/,
   scripts: /^[^_].*\.mjs$/,
   simulator: /\.test\.mjs$/,
-  soak: /^(?:main|backups|chains|endurance|memory|reconnection|resync|tabs)\.mjs$/,
+  soak: /^(?:main|backups|chains|endurance|memory|reconnection|resync|simulator|tabs)\.mjs$/,
 };
 
 /**

@@ -136,10 +136,10 @@ fn one_large_allocation_cannot_take_the_place_of_a_deferred_reserve() {
     heap.release();
 }
 
-/// A heap of chunks of two words, all in use.
-struct Full([usize; 64]);
+/// A heap whose chunks are laid out by the test.
+struct Words(Vec<usize>);
 
-unsafe impl Ground for Full {
+unsafe impl Ground for Words {
     fn move_reserve(&self) {}
 
     fn set_aside(&self, _: usize) -> bool {
@@ -162,13 +162,27 @@ unsafe impl Ground for Full {
 
 #[test]
 fn a_stretch_lists_its_blocks_and_reads_their_contents() {
-    let ground = Full(std::array::from_fn(|at| if at % 2 == 0 { (2 * size_of::<usize>()) | 2 } else { at }));
+    let ground = Words((0..64).map(|at| if at % 2 == 0 { (2 * size_of::<usize>()) | 2 } else { at }).collect());
     ground.extent();
     let stretch = unsafe { Stretch::from(&ground, &ground.0[1], 20 * size_of::<usize>()) };
     let blocks = stretch.expect("there is room").blocks;
     assert_eq!(blocks.len(), 10);
     let mut bytes = [0; 64];
     assert_eq!(blocks[1].read(&mut bytes), 3usize.to_ne_bytes());
+}
+
+#[test]
+fn a_safe_window_avoids_blocks_that_fit_in_no_hole() {
+    const HALF: usize = 4 << 20;
+    // Blocks of 16 KB, and then blocks of 128 bytes with holes of 1 KB between them.
+    let large = std::iter::repeat_n((16 << 10, 2), HALF >> 14);
+    let small = (0..HALF >> 12).flat_map(|_| std::iter::repeat_n((128, 2), 24).chain([(1024, 0)]));
+    let words = |(bytes, flags): (usize, usize)| std::iter::repeat_n(bytes | flags, bytes / size_of::<usize>());
+    let ground = Words(large.chain(small).flat_map(words).collect());
+    let (map, middle) = (Map::new(&ground, 0).expect("there is room"), ground.extent().start + HALF);
+    let window = map.safe_window(100_000, HALF).expect("the small blocks can move");
+    assert!(window.start >= middle && (100_000..HALF / 4).contains(&window.len()));
+    assert_eq!(map.safe_window(HALF / 2, HALF), None);
 }
 
 // SAFETY: the tests do not walk this heap.

@@ -9,12 +9,16 @@ import { DATA_COMMANDS, declarationOf } from "./commands.mjs";
 import { describeFailure, shrink } from "./shrink.mjs";
 import { Supervisor } from "./supervisor.mjs";
 
+/** These run only in the full tier, which keeps CI's run to about two minutes. */
+const SLOW_SEEDS = [1, 3, 4, 12, 14, 16, 17, 30, 31, 35, 38, 41, 42, 45, 46, 47, 48, 49, 50, 516];
+const isSelected = (seed) => process.env.CACHELET_ALL_CASES === "1" || !SLOW_SEEDS.includes(seed);
+
 /**
  * The first 60 cover the command table. The others depend on the layout of the heap: many small copies for a snapshot,
  * a push of two large elements, a replica's input buffer, hash order, eviction in a shared log, a replay, and
  * a pipeline whose output cannot grow.
  */
-const SEEDS = [...range(60, (at) => at + 1), 324, 444, 514, 516, 520, 568, 7072];
+const SEEDS = [...range(60, (at) => at + 1), 324, 444, 514, 516, 520, 568, 7072].filter(isSelected);
 
 /** Only the first failure is shrunk, so that a broken build does not hold up the run. */
 let shrinkMs = 20_000;
