@@ -143,6 +143,9 @@ export async function serve(db: Cachelet, options: ServeOptions = {}): Promise<S
     throw error;
   }
   hideHostClient(db);
+  // A replica announces this port, and FAILOVER and Sentinel connect to it.
+  const plain = port !== false && resp.find((listener) => listener.port > 0);
+  if (plain) db.instance.door.setHostParameter("port", String(plain.port));
   if (http.length > 0 && isHttpReadOnly()) {
     (options.onWarning ?? warnOnce)("the HTTP port refuses writes and needs no token, because only a read-only token is set. Set an HTTP token or a password to allow writes");
   }

@@ -166,10 +166,7 @@ async function run(
   if (secured) secured.listeners = server.resp.filter(({ renew }) => renew);
   // Where any was asked for, replicas and sentinels tell others the one it got.
   const got = server.resp.find(({ port }) => port > 0);
-  if (settings.port === "any" && got) {
-    settings.port = got.port;
-    db.instance.door.setHostParameter("port", String(got.port));
-  }
+  if (settings.port === "any" && got) settings.port = got.port;
   // Other nodes can reach it now.
   db.instance.door.rarely((engine) => engine.join_cluster(Date.now()));
   // A master that was named is called.
