@@ -123,7 +123,20 @@ fn restore(ctx: &mut Context, args: Args) -> Handled {
         }
         need
     };
-    let value = rdb::restore_version(body, version, &ctx.keys.space().limits).map_err(|damage| match &damage.kind {
+    // As in Redis a sum past 64 bits comes round to the distant past.
+    let expire_at = (ttl > 0).then(|| if options.absolute { ttl } else { ttl.wrapping_add(ctx.keys.now()) });
+    let value = rdb::restore_version(body, version, &ctx.keys.space().limits);
+    // Validating the rest of an expired value is not worth an eviction.
+    let is_corrupt = value.as_ref().is_err_and(|damage| damage.kind != rdb::Kind::NoMemory);
+    if !is_corrupt && expire_at.is_some_and(|at| ctx.keys.is_past(at)) {
+        drop(value);
+        if ctx.keys.delete(key) {
+            ctx.keys.effect(&[b"DEL", key]);
+        }
+        ctx.reply.ok();
+        return Ok(Outcome::Done);
+    }
+    let value = value.map_err(|damage| match &damage.kind {
         kind if kind.is_unsupported() => Fault::made(format!("ERR Bad data format: {kind}")),
         rdb::Kind::NoMemory => {
             note_progress(damage.offset as usize, body.len());
@@ -132,16 +145,7 @@ fn restore(ctx: &mut Context, args: Args) -> Handled {
         }
         _ => Fault::Text("ERR Bad data format"),
     })?;
-    let (now, cost) = (ctx.keys.now(), ctx.room.used().saturating_sub(before).max(1));
-    // As in Redis a sum past 64 bits comes round to the distant past.
-    let expire_at = (ttl > 0).then(|| if options.absolute { ttl } else { ttl.wrapping_add(now) });
-    if expire_at.is_some_and(|at| ctx.keys.is_past(at)) {
-        if ctx.keys.delete(key) {
-            ctx.keys.effect(&[b"DEL", key]);
-        }
-        ctx.reply.ok();
-        return Ok(Outcome::Done);
-    }
+    let cost = ctx.room.used().saturating_sub(before).max(1);
     let mut rewritten = None;
     if is_rewritten {
         let (mut payload, mut is_complete) = (Vec::new(), true);

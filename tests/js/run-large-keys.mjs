@@ -498,3 +498,13 @@ test("writes that pile up in a paused, full cache run in order afterwards", asyn
       expected,
     );
 });
+
+test("RESTORE of an expired value evicts nothing", (t) => {
+  const db = open(t, "allkeys-lru", { memoryLimit: 16 * MB });
+  db.call("SETRANGE", "zeros", 4 * MB, "x");
+  const payload = db.dump("zeros");
+  db.set("zeros", "old");
+  fillStrings(db, 12_000);
+  assert.equal(db.call("RESTORE", "zeros", 50, payload, "REPLACE", "ABSTTL"), "OK");
+  assert.equal(db.dbsize(), 12_000);
+});

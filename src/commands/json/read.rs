@@ -2,10 +2,13 @@
 
 use super::{matches_to_read, read_document, reply_text, wrong_value, PathArg, NO_FORMAT, NO_KEY};
 use crate::commands::{Context, Handled, Options, Outcome};
-use crate::resp::{is_lost, Args, Fault, Reply};
+use crate::resp::{lost_bytes, Args, Fault, Reply};
 use crate::structures::json::path::{follow, Selection};
 use crate::structures::json::{push, Document, Node, Number, Printer, Style};
 use crate::structures::order::sort_indices;
+
+/// A reply that does not fit is still measured, for the next attempt. Repeated matches could make that take very long.
+const MAX_MEASURED: usize = 16 << 20;
 
 /// Prints the first match for a legacy path, or an array of all matches.
 fn print_values<'d>(printer: &mut Printer, value_at: &dyn Fn(usize) -> Option<&'d Node>, is_legacy: bool) {
@@ -141,7 +144,7 @@ impl Query<'_> {
             Some(matches) if !self.path.is_legacy() => {
                 reply.array(matches.count());
                 for value in matches.values() {
-                    if !is_lost() && !answer(reply, value) {
+                    if lost_bytes() < MAX_MEASURED && !answer(reply, value) {
                         reply.null();
                     }
                 }
