@@ -42,8 +42,9 @@ pub struct Need {
     pub stored: usize,
     /// The largest element of any collection once the value is stored, if that is known.
     pub largest_element: usize,
-    /// It keeps only a little memory for a client, and may take that from the margin that writes leave free.
-    pub is_for_client: bool,
+    /// It may use half of the memory that writes leave free. A full database must still take a client's own state, and
+    /// a replica the writes that its equally full master has accepted.
+    pub halves_margin: bool,
     /// Bytes that the operation adds to the log and to the replication stream.
     pub effect_bytes: usize,
 }

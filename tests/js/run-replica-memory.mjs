@@ -4,8 +4,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Network } from "../../dist/database/network.js";
 import { openSync } from "../../dist/platform/node.js";
+import { serve } from "../../dist/server/index.js";
 import { memory } from "../../dist/storage/memory.js";
 import { until } from "../support/wait.mjs";
+import { connectReplica } from "./memory-rule/link.mjs";
+import { Simulation } from "./memory-rule/simulation.mjs";
 
 /** @typedef {import("node:test").TestContext} TestContext */
 /** @typedef {(string | number)[]} Command */
@@ -230,4 +233,56 @@ test("a replica keeps the delivery times of a master whose clock is ahead", (t) 
   write(...[">", "0"].map((id) => ["XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", id]));
   lag = 0;
   assert.deepEqual(replica.call("XPENDING", "s", "g", "-", "+", 1), [["1-0", "c", 50, 2]]);
+});
+
+/** A master that is full to its memory limit, and an empty database with the same limit. @param {TestContext} t */
+async function openFullPair(t) {
+  const simulation = new Simulation(t);
+  const options = { memoryLimit: 32 * MB, config: { "maxmemory-policy": "volatile-lru" } };
+  const [master, replica] = [await simulation.open(options), await simulation.open(options)];
+  const addPage = (/** @type {number} */ at) =>
+    master.set(`page:${at}`, "x".repeat((at * 7919) % 20_000), { ex: 9999 });
+  master.set("permanent", "yes");
+  times(4000, addPage);
+  const isCurrent = () =>
+    field(replica, "master_link_status") === "up" &&
+    field(replica, "master_repl_offset") === field(master, "master_repl_offset");
+  return { simulation, master, replica, isCurrent };
+}
+
+test("a replica stays connected to a master that is full to the same limit", async (t) => {
+  const { simulation, master, replica, isCurrent } = await openFullPair(t);
+  const deliver = connectReplica(replica, master);
+  for (let round = 0; round < 300; round++) {
+    times(20, (at) => master.set(`session:${round}:${at}`, "x".repeat(200)));
+    await simulation.until("the replica is current", isCurrent, deliver);
+  }
+  assert.deepEqual([field(master, "sync_full"), field(master, "sync_partial_ok")], ["1", "0"]);
+});
+
+test("a replica that has dropped its data for a snapshot reports no key as missing", async (t) => {
+  const { simulation, master, replica, isCurrent } = await openFullPair(t);
+  replica.set("permanent", "yes");
+  times(2000, (at) => replica.set(`old:${at}`, "x".repeat(10_000)));
+  const [deliver, results] = [connectReplica(replica, master), new Set()];
+  await simulation.until("the replica is current", isCurrent, () => {
+    deliver();
+    try {
+      results.add(replica.get("permanent"));
+    } catch (error) {
+      results.add(/** @type {any} */ (error).code);
+    }
+  });
+  assert.deepEqual([...results], ["yes", "LOADING"]);
+});
+
+test("FAILOVER reaches a replica that was started with serve()", async (t) => {
+  const [master, replica] = [openSync(), openSync()];
+  const servers = await Promise.all([master, replica].map((db) => serve(db, { port: "any", httpPort: "none" })));
+  t.after(() => Promise.all([...servers, master, replica].map((resource) => resource.close())));
+  replica.call("REPLICAOF", "127.0.0.1", servers[0].resp[0].port);
+  await until("the replica is online", () => field(master, "slave0")?.includes("online"));
+  master.call("FAILOVER");
+  await until("the roles are exchanged", () => field(master, "master_link_status") === "up");
+  assert.equal(field(replica, "role"), "master");
 });

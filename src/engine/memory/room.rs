@@ -296,7 +296,8 @@ impl Engine {
         if keeps {
             self.memory.add_arguments(need, spec, args);
             need.stored = args.size().max(1);
-            need.is_for_client = !spec.has(flags::WRITE) && !spec.has(flags::DENYOOM) && args.size() <= LARGE;
+            let is_for_client = !spec.has(flags::WRITE) && !spec.has(flags::DENYOOM) && args.size() <= LARGE;
+            need.halves_margin = is_for_client || self.keyspace.is_repeated();
             if is_tight {
                 self.add_growth_of_keys(need, id, command, args);
             }

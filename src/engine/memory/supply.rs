@@ -76,7 +76,7 @@ impl<'a> Eviction<'a> {
 /// The memory that a write must leave free. It includes room for a copy of the largest element.
 fn margin(need: &Need, usage: Usage, largest: usize) -> usize {
     let base = (usage.limit / 32).clamp(MIN_MARGIN, MAX_MARGIN).min(usage.limit / 16);
-    let share = if need.is_for_client { base / 2 } else { base };
+    let share = if need.halves_margin { base / 2 } else { base };
     share + if largest > base / 4 { largest + largest / 8 } else { 0 }
 }
 
@@ -253,7 +253,11 @@ impl Engine {
             // Garbage cannot move.
             while !need.fits() && self.keyspace.free_some(64 * GARBAGE) {}
             let effort = match eviction {
-                Eviction::None if self.loading.is_recovering() || self.replication.is_loading_snapshot() => {
+                Eviction::None
+                    if self.loading.is_recovering()
+                        || self.replication.is_loading_snapshot()
+                        || self.keyspace.is_repeated() =>
+                {
                     Effort::Exhaustive
                 }
                 Eviction::None => Effort::LastResort,

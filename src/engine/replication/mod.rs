@@ -381,6 +381,9 @@ impl Replication {
     /// Fails on a replica that has lost its master and is configured not to serve stale data, or has no data to serve.
     pub(super) fn check_stale(&self) -> Result<(), Fault> {
         let Replication { master, settings, .. } = self;
+        if IS_HERE && self.contents == Contents::Discarded {
+            return Err(super::loading::LOADING);
+        }
         if IS_HERE && self.contents == Contents::Lost {
             return Err(Fault::Text(
                 "MASTERDOWN This replica has no data until it has synchronized. See master_sync_last_error in INFO replication",
