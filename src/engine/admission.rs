@@ -5,7 +5,6 @@
 //! - The fast path, [`Engine::is_exempt`], takes a data command to which no rule applies.
 //! - The general path evaluates the rules that apply, in [`Engine::admit`].
 
-use super::loading::LOADING;
 use super::session::{ReplyMode, Session, SessionId};
 use super::table::Command;
 use super::Engine;
@@ -135,7 +134,7 @@ impl Rule {
                 spec.name
             ))),
             Rule::Loading if engine.loading.serves_early() => Ok(()),
-            Rule::Loading if !engine.loading.is_loader(id) && !session().loads(command) => Err(LOADING),
+            Rule::Loading if !engine.loading.is_loader(id) && !session().loads(command) => Err(Fault::LOADING),
             // An in-process client cannot wait for the script to end.
             Rule::Script
                 if !spec.has(flags::ALLOW_BUSY) && (session().internal || engine.scripts.is_overdue(engine.keyspace.now_us())) =>

@@ -56,6 +56,9 @@ impl Fault {
     /// What a command that would grow answers where memory is short.
     pub const NO_MEMORY: Fault = Fault::Text("OOM command not allowed when used memory > 'maxmemory'.");
 
+    /// The reply to a command that needs data which is not loaded yet.
+    pub const LOADING: Fault = Fault::Text("LOADING Redis is loading the dataset in memory");
+
     /// What stands for a reply that is larger than the memory that is left.
     pub const REPLY_LOST: Fault = Fault::Text("OOM the reply does not fit in memory");
 

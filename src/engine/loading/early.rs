@@ -10,9 +10,6 @@ use crate::keyspace::position_of;
 use crate::persist::{EarlyReads, Mode};
 use crate::resp::{Args, Fault};
 
-/// The reply to a command that needs data which is not loaded yet.
-pub(in crate::engine) const LOADING: Fault = Fault::Text("LOADING Redis is loading the dataset in memory");
-
 impl Engine {
     /// Lets the next recovery serve reads before it is complete, if the store is large enough to benefit.
     pub fn allow_early_reads(&mut self) {
@@ -68,7 +65,7 @@ impl Engine {
     pub(in crate::engine) fn refuse_early(&mut self, id: SessionId, args: Args, out: &mut Vec<u8>) -> bool {
         let Some(session) = self.sessions.get_mut(id).filter(|_| self.loading.serves_early()) else { return false };
         session.paused = false;
-        self.reject(id, args, &LOADING, out);
+        self.reject(id, args, &Fault::LOADING, out);
         true
     }
 }

@@ -13,8 +13,6 @@ use super::session::SessionId;
 use crate::persist::EarlyReads;
 use crate::rdb::file::FileReader;
 
-pub(super) use early::LOADING;
-
 /// An import in progress.
 struct Import {
     /// Whether imported keys and libraries replace existing ones.

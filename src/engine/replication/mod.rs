@@ -382,7 +382,7 @@ impl Replication {
     pub(super) fn check_stale(&self) -> Result<(), Fault> {
         let Replication { master, settings, .. } = self;
         if IS_HERE && self.contents == Contents::Discarded {
-            return Err(super::loading::LOADING);
+            return Err(Fault::LOADING);
         }
         if IS_HERE && self.contents == Contents::Lost {
             return Err(Fault::Text(
