@@ -253,6 +253,8 @@ async function openFullPair(t) {
 test("a replica stays connected to a master that is full to the same limit", async (t) => {
   const { simulation, master, replica, isCurrent } = await openFullPair(t);
   const deliver = connectReplica(replica, master);
+  // A replica has some state of its own.
+  times(20, (at) => replica.call("ACL", "SETUSER", `user${at}`, `~${"x".repeat(10_000)}`));
   for (let round = 0; round < 300; round++) {
     times(20, (at) => master.set(`session:${round}:${at}`, "x".repeat(200)));
     await simulation.until("the replica is current", isCurrent, deliver);
