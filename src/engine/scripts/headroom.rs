@@ -5,7 +5,7 @@
 
 use super::{Engine, Interpreter, Run};
 use crate::commands::spec::Spec;
-use crate::memory::{Usage, RESERVE};
+use crate::memory::{Need, Usage, RESERVE};
 use crate::resp::{Args, Fault};
 
 /// Steps between two checks. An allocation counts as one step for 64 bytes.
@@ -79,9 +79,13 @@ impl Engine {
     pub(super) fn keep_headroom(&mut self, Interpreter { machine, cache, .. }: &mut Interpreter, run: &mut Run) {
         // Functions can keep their values from one call to the next.
         let usage = self.memory.usage().filter(|usage| machine.used() < 2 * (usage.limit / SHARE));
-        if let Some(bytes) = usage.and_then(|usage| run.headroom.wanted(machine.used(), usage)) {
-            self.lending(machine, cache, |engine| engine.make_room_for_script(bytes, 1, true, 0));
-        }
+        let Some(bytes) = usage.and_then(|usage| run.headroom.wanted(machine.used(), usage)) else { return };
+        // The script may never need one large piece, so in a heap that is far from full, none is worth an eviction.
+        let is_ample = usage.is_some_and(|usage| usage.free() > usage.limit / SHARE + bytes + RESERVE);
+        self.lending(machine, cache, |engine| match is_ample {
+            true => engine.compact_for(Need::default().piece(bytes)),
+            false => engine.make_room_for_script(bytes, 1, true, 0),
+        });
     }
 
     /// Runs `compile` for a source of `bytes`. If it lacks memory, this makes room and runs it once more.
