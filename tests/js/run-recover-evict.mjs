@@ -64,6 +64,14 @@ const CASES = {
     early: () => [...keys(200), ...hash(16_000)],
     late: () => [["HINCRBY", "hash", "count", 1], ["RENAME", "hash", "key:0"], ...keys(200, "late:")],
   },
+  "a command of many arguments larger than the limit": {
+    early: () => keys(200),
+    late: () => [
+      ["MSET", ...range(14_000, (at) => [`many:${at}`, noise(at, 1000)]).flat(), "key:0", "new"],
+      ["APPEND", "many:13999", "more"],
+      ...keys(200, "late:"),
+    ],
+  },
   "a string larger than the limit": {
     early: () => [...keys(200), ["SET", "string", noise(0, 14 * MB)]],
     late: () => [["APPEND", "string", "more"], ...keys(200, "late:")],

@@ -15,12 +15,16 @@ const BITS: usize = 1 << 20;
 /// Each round of eviction loses this many bits, and so a random share of the keys.
 const ROUND: usize = BITS / 32;
 
+/// Longer arguments of a discarded effect are not read, so all keys with such names are lost with it.
+pub(super) const LONG_NAME: usize = 16 << 10;
+
 #[derive(Default)]
 pub(super) struct Evictor {
     /// Empty if eviction is not allowed.
     lost: Vec<u8>,
     /// All bits below this one are set.
     swept: usize,
+    has_lost_long_names: bool,
     /// The number of keys evicted, and of log records skipped.
     pub keys: u64,
     pub records: u64,
@@ -44,6 +48,7 @@ impl Evictor {
     pub(super) fn is_lost(&self, key: &[u8]) -> bool {
         let is_set = |bit: usize| self.lost[bit / 8] & 1 << (bit % 8) != 0;
         self.has_evicted() && (is_set(key_bit(key)) || is_set(BITS + key_slot(key) as usize % SEGMENTS))
+            || self.has_lost_long_names && key.len() > LONG_NAME
     }
 
     fn set(&mut self, bit: usize) {
@@ -54,6 +59,20 @@ impl Evictor {
     pub(super) fn lose_key(&mut self, key: &[u8]) {
         self.set(key_bit(key));
         self.keys += 1;
+    }
+
+    /// Records an argument of an effect that is too large for memory, because it may be a key. `None` is a long one.
+    pub(super) fn lose_name(&mut self, name: Option<&[u8]>) {
+        match name {
+            Some(name) => self.set(key_bit(name)),
+            None => self.has_lost_long_names = true,
+        }
+    }
+
+    /// Drops the keys that [`Evictor::lose_name`] has recorded for one effect.
+    pub(super) fn discard_effect(&mut self, space: &mut Keyspace) {
+        self.records += 1;
+        self.keys += space.drop_where(&|entry| self.is_lost(entry.key()));
     }
 
     /// Records that `count` unknown keys of a segment were not loaded.
@@ -118,14 +137,9 @@ impl Evictor {
         while self.has_evicted() && target.usage().used > goal && self.evict(target.space(), usage.used) {}
     }
 
-    /// Replays an effect at its time and in its database, unless it involves a lost key or lacks an argument.
-    pub(super) fn replay(
-        &mut self,
-        target: &mut dyn Target,
-        (time, db, args): (i64, usize, Args),
-        is_incomplete: bool,
-    ) -> Result<(), Failure> {
-        let mut must_skip = is_incomplete;
+    /// Replays an effect at its time and in its database, unless it involves a lost key.
+    pub(super) fn replay(&mut self, target: &mut dyn Target, time: i64, db: usize, args: Args) -> Result<(), Failure> {
+        let mut must_skip = false;
         self.evict_if_full(target);
         loop {
             let mut involves_lost = false;

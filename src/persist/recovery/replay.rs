@@ -1,6 +1,6 @@
 //! Replays the effects in a log frame, one at a time as they arrive. `log.rs` writes them.
 
-use super::evict::Evictor;
+use super::evict::{Evictor, LONG_NAME};
 use super::frames::Body;
 use super::{Failure, Target};
 use crate::memory::push_sparing;
@@ -24,10 +24,13 @@ pub(super) struct Replayer {
     is_inside_unit: bool,
     /// In a patch, each unit's time is absolute.
     is_patch: bool,
-    /// If the input ends inside an argument: the offset of its length, and the offset of its end.
-    incomplete: Option<(usize, usize)>,
-    /// An argument of the current effect did not fit in memory, and this many of its bytes have yet to be skipped.
-    skipped: Option<usize>,
+    /// If the input ends inside an argument, the offset of its end. Otherwise 0.
+    argument_end: usize,
+    /// The next effect does not fit in memory. Its arguments are read one by one, and all count as lost keys.
+    must_discard: bool,
+    /// The remaining arguments of that effect, and the remaining bytes of a long one.
+    discarded: u32,
+    skipped: usize,
 }
 
 /// An item of a frame's body.
@@ -36,6 +39,8 @@ enum Item {
     Unit(i64),
     /// An effect in this database. Its arguments are in `Replayer::spans`, or in `Replayer::long_spans`.
     Effect(usize),
+    /// A part of an effect that does not fit in memory.
+    Discarded,
     UnitEnd,
 }
 
@@ -48,7 +53,8 @@ impl Replayer {
 
     pub(super) fn begin_frame(&mut self, kind: Kind) {
         self.is_patch = kind == Kind::Patch;
-        (self.count, self.time, self.is_inside_unit, self.skipped) = (0, 0, false, None);
+        (self.count, self.time, self.is_inside_unit) = (0, 0, false);
+        (self.must_discard, self.discarded, self.skipped) = (false, 0, 0);
         self.input.truncate(0);
     }
 
@@ -74,26 +80,18 @@ impl Replayer {
         evictor: &mut Evictor,
     ) -> Result<(), Failure> {
         loop {
-            if let Some(left) = &mut self.skipped {
-                let skipped = bytes.len().min(*left);
-                (bytes, *left) = (&bytes[skipped..], *left - skipped);
-                if *left > 0 {
-                    return if is_last { Err(invalid()) } else { Ok(()) };
-                }
-            }
+            let skipped = bytes.len().min(self.skipped);
+            (bytes, self.skipped) = (&bytes[skipped..], self.skipped - skipped);
             let Err(needed) = self.input.push(bytes) else { break };
             if !evictor.make_room(target, needed, 0)? {
-                self.skip_argument().ok_or(Failure::NoMemory(needed))?;
+                self.must_discard = self.discarded == 0;
+                if self.replay_input(target, evictor)? == 0 {
+                    return Err(Failure::NoMemory(needed));
+                }
             }
         }
         if self.input.is_ready() || is_last {
-            let mut input = std::mem::take(&mut self.input);
-            let used = self.replay_complete(input.bytes(), target, evictor)?;
-            self.incomplete = self.incomplete.map(|(start, end)| (start - used, end - used));
-            // An effect is parsed from its start each time, so the waits must grow for one with many arguments.
-            let left = input.bytes().len() - used;
-            input.consume(used, self.incomplete.map_or(0, |(_, end)| end).max(left + left / 8));
-            self.input = input;
+            self.replay_input(target, evictor)?;
         }
         if is_last && (self.is_inside_unit || !self.input.bytes().is_empty()) {
             return Err(invalid());
@@ -101,13 +99,29 @@ impl Replayer {
         Ok(())
     }
 
-    /// Replaces an incomplete argument with an empty one. The effect will be discarded, but its keys must be known.
-    fn skip_argument(&mut self) -> Option<()> {
-        let held = self.input.bytes().len();
-        let (start, end) = self.incomplete.take().filter(|&(_, end)| end > held)?;
-        self.input.truncate(start);
-        self.skipped = Some(end - held);
-        self.input.push(&[0]).ok()
+    /// Replays and drops the complete items of the input, and returns their length.
+    fn replay_input(&mut self, target: &mut dyn Target, evictor: &mut Evictor) -> Result<usize, Failure> {
+        let mut input = std::mem::take(&mut self.input);
+        let used = self.replay_complete(input.bytes(), target, evictor)?;
+        // An effect is parsed from its start each time, so the waits must grow for one with many arguments.
+        let left = input.bytes().len() - used;
+        input.consume(used, self.argument_end.saturating_sub(used).max(left + left / 8));
+        self.input = input;
+        Ok(used)
+    }
+
+    /// Reads an argument of a discarded effect. Returns `None` if it needs more input.
+    fn discard_argument(&mut self, rest: &mut &[u8], target: &mut dyn Target, evictor: &mut Evictor) -> Option<Item> {
+        let length = frame::take::<u32>(rest)? as usize;
+        evictor.lose_name(if length > LONG_NAME { None } else { Some(rest.get(..length)?) });
+        self.skipped = length.saturating_sub(rest.len());
+        *rest = rest.get(length..).unwrap_or_default();
+        self.discarded -= 1;
+        if self.discarded == 0 {
+            evictor.discard_effect(target.space());
+            self.count += 1;
+        }
+        Some(Item::Discarded)
     }
 
     /// Replays the complete items in `bytes`, and returns their length.
@@ -120,24 +134,31 @@ impl Replayer {
         let mut used = 0;
         loop {
             let mut rest = &bytes[used..];
-            self.incomplete = None;
-            let item = match self.parse(bytes.len(), &mut rest) {
+            self.argument_end = 0;
+            let parsed = match self.discarded {
+                0 => self.parse(bytes.len(), &mut rest),
+                _ => self.discard_argument(&mut rest, target, evictor).ok_or(None),
+            };
+            let item = match parsed {
                 Ok(item) => item,
                 Err(None) => return Ok(used),
-                Err(Some(needed)) if evictor.make_room(target, needed, 0)? => continue,
-                Err(Some(needed)) => return Err(Failure::NoMemory(needed)),
+                Err(Some(needed)) => {
+                    self.must_discard = !evictor.make_room(target, needed, 0)?;
+                    continue;
+                }
             };
             match item {
                 Item::Unit(since) => {
                     self.time = if self.is_patch { since } else { self.time.checked_add(since).ok_or_else(invalid)? };
                     self.is_inside_unit = true;
                 }
+                Item::Discarded => {}
                 Item::UnitEnd => self.is_inside_unit = false,
                 Item::Effect(db) => {
                     let long_spans = std::mem::take(&mut self.long_spans);
                     let spans = if long_spans.is_empty() { &self.spans } else { &long_spans };
-                    let (args, is_incomplete) = (Args::new(bytes, spans), self.skipped.take().is_some());
-                    evictor.replay(target, (self.time, db, args), is_incomplete)?;
+                    let args = Args::new(bytes, spans);
+                    evictor.replay(target, self.time, db, args)?;
                     self.count += !Note::is_note(args) as u64;
                 }
             }
@@ -156,15 +177,18 @@ impl Replayer {
             return Ok(Item::UnitEnd);
         }
         let db: u32 = frame::take(rest).ok_or(None)?;
+        if std::mem::take(&mut self.must_discard) {
+            (self.discarded, self.long_spans) = (count, Vec::new());
+            return Ok(Item::Discarded);
+        }
         self.long_spans.clear();
         let spans = if count as usize > USUAL_ARGUMENTS { &mut self.long_spans } else { &mut self.spans };
         spans.clear();
         for _ in 0..count {
-            let prefix = total - rest.len();
             let len: u32 = frame::take(rest).ok_or(None)?;
             let start = total - rest.len();
             let Some(after) = rest.get(len as usize..) else {
-                self.incomplete = Some((prefix, start.saturating_add(len as usize)));
+                self.argument_end = start.saturating_add(len as usize);
                 return Err(None);
             };
             *rest = after;
