@@ -6,10 +6,10 @@
 
 use super::gather::{reply_need, sortable, Top};
 use super::sort_offset::skip;
-use super::{int, Context, DataHandler, Handled, Options, Outcome, PlainRoom, Room, Size};
+use super::{int, Context, DataHandler, Handled, Options, Outcome, Room, Size};
 use crate::bytes::number::{parse_f64, I64_TEXT};
 use crate::keyspace::{Class, Keys, StrRef, Value, ValueRef};
-use crate::memory::{missed, sparing, UNCHECKED};
+use crate::memory::{missed, note_shortage, sparing, UNCHECKED};
 use crate::resp::{Args, Fault, Reply};
 use crate::structures::list::{End, Fill, List};
 use crate::structures::listpack::Item;
@@ -255,7 +255,13 @@ fn elements<'e>(value: ValueRef<'e>, start: usize, reverse: bool) -> Box<dyn Ite
 
 /// Checks that there is memory to read another key of a pattern. It may be reported as missing, or have expired.
 fn check_records(keys: &mut Keys) -> Result<(), Fault> {
-    keys.space().changes.need_for_more_records().map_or(Ok(()), |need| PlainRoom.reserve(&need))
+    let changes = &keys.space().changes;
+    let Some(mut need) = changes.need_for_more_records().filter(|need| !need.fits()) else { return Ok(()) };
+    // The next attempt makes these events again, and must get further.
+    let list = size_of_val(&changes.events[..]);
+    need.piece(2 * list).blocks(2 * list + changes.events.iter().map(|event| 2 * event.key.len()).sum::<usize>(), 0);
+    note_shortage(need, 0);
+    Err(Fault::NO_MEMORY)
 }
 
 /// The elements within LIMIT, in their order. Elements that compare the same stay in the order of their key. In a set,

@@ -292,6 +292,8 @@ export class World {
     const replies = request.names[0] === "select" ? [] : await side.run(request);
     // Each key that a pattern of SORT does not find is an event, which waits until the command ends.
     const events = hasMissEvents ? (await countMisses()) - earlierMisses : 0;
+    // Its name contains the element.
+    const eventNames = events > 0 ? sum(sizes) * request.commands.flat().filter((arg) => arg.includes("*")).length : 0;
     const growth = (await side.usedMemory()) - before;
     const stored = everywhere(request.keys.filter(({ isOverwritten }) => isOverwritten).map(({ name }) => name));
     // Before a write runs, the engine has to assume that it stores its arguments. Parsed JSON is larger than its text.
@@ -329,7 +331,8 @@ export class World {
         ? expansion * request.bytes + (offsets.length > 1 ? offsets.reduce((a, b) => Math.max(a, b), 0) : 0)
         : 0,
       // A script holds its arguments as Lua strings, and joins them again for each command.
-      copied: (request.writes ? sum(copied) : 0) + (/^(?:eval|fcall)/.test(request.form) ? request.bytes : 0),
+      copied:
+        eventNames + (request.writes ? sum(copied) : 0) + (/^(?:eval|fcall)/.test(request.form) ? request.bytes : 0),
       preliminary: request.declarations.some(({ group, name }) => /^(?:json|stream)$/.test(group) || name === "restore")
         ? request.bytes + sum(copied) / 2
         : this.#receivedBeforeLastPart(request),
