@@ -61,12 +61,18 @@ impl Keyspace {
     }
 
     /// Whether eviction can free `bytes`. It visits about as many keys as that eviction would remove.
-    pub fn can_reclaim(&self, mut bytes: usize) -> bool {
+    pub fn can_reclaim(&self, bytes: usize) -> bool {
+        self.can_reclaim_net(bytes, &|_| 0)
+    }
+
+    /// The same, if evicting a key also takes memory, which `cost` computes from its name.
+    pub fn can_reclaim_net(&self, mut bytes: usize, cost: &dyn Fn(&[u8]) -> usize) -> bool {
         /// Members of a set from which its size is estimated.
         const SAMPLES: usize = 32;
         bytes == 0
             || self.evictable().any(|(_, entry)| {
-                bytes = bytes.saturating_sub(entry.footprint(SAMPLES) + size_of::<Entry>());
+                let freed = entry.footprint(SAMPLES) + size_of::<Entry>();
+                bytes = bytes.saturating_sub(freed.saturating_sub(cost(entry.key())));
                 bytes == 0
             })
     }

@@ -10,7 +10,7 @@ use crate::engine::effects::EffectStream;
 use crate::engine::replication::Replication;
 use crate::engine::table::Command;
 use crate::engine::Engine;
-use crate::keyspace::{Keyspace, SEGMENTS};
+use crate::keyspace::{Class, Keyspace, SEGMENTS};
 use crate::memory::{
     after_probe, held_list, is_margin_waived, largest_element, longest_name, note_later_need, note_shortage, promise,
     promised, reset_largest_element, Need, Relocate, Usage, NAME_COPIES, RESERVE, UNCHECKED,
@@ -27,6 +27,10 @@ const MAX_MARGIN: usize = 16 << 20;
 
 /// The most bytes of the log that wait outside the engine's memory.
 pub(super) const MAX_SPILL: usize = 8 << 20;
+
+/// Bytes of a DEL in the replication stream and of an `evicted` event, beyond the key's name.
+const DELETION: usize = 20;
+const EVENT: usize = 52;
 
 /// Until so many keys are evicted, a buffer that has just grown says nothing about the cost of their deletions.
 const FEW_EVICTIONS: u64 = 64;
@@ -336,10 +340,19 @@ impl Engine {
         }
         // A piece that takes much of the heap often finds no place, even if enough is free.
         let slack_share = if need.pieces().next().is_some_and(|piece| piece > usage.limit / 8) { 3 } else { 6 };
+        let is_replicated = self.replication.writes();
+        let is_published = self.keyspace.changes.record_events & Class::EVICTED != 0;
+        let cost = |key: &[u8]| {
+            usize::from(is_replicated) * (key.len() + DELETION) + usize::from(is_published) * (key.len() + EVENT)
+        };
         let is_enough = |keyspace: &Keyspace, largest| {
             // The addition is for fragmentation, and for the deletions in the log and in the replication stream.
             let required = required(need, usage, largest).saturating_add(need.total() / slack_share);
-            keyspace.can_reclaim(required.saturating_sub(available))
+            let lacking = required.saturating_sub(available);
+            // Deletions and events wait in memory for their receivers. If they get in the way of a small eviction, the
+            // next attempt succeeds. A large one must not empty the database in vain.
+            (is_replicated || is_published) && keyspace.can_reclaim(lacking.saturating_mul(3))
+                || keyspace.can_reclaim_net(lacking, &cost)
         };
         let largest_piece = need.pieces().next().unwrap_or(0);
         // Checking the layout takes a walk over all blocks. In a large heap, an earlier success will do instead.
