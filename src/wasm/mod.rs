@@ -49,6 +49,11 @@ const SMALL_REQUEST: usize = 12 << 10;
 /// Most spans a plain call may have before it asks for more.
 const SPANS: usize = 1024;
 
+/// After a request with more bytes or spans than these, js/engine/door.ts asks for the next request's sizes. After a
+/// smaller one it does not, so larger buffers must be freed at that point.
+const MAX_KEPT_REQUEST: usize = 1 << 20;
+const MAX_KEPT_SPANS: usize = 1 << 16;
+
 /// Reply buffers above this are given back after use.
 const REPLY: usize = 1 << 20;
 
@@ -371,7 +376,9 @@ pub unsafe extern "C" fn door_request(door: *mut u8, length: usize) -> *mut u8 {
         inner.request.resize(head + REQUEST, 0);
     }
     let (held, usual) = (inner.request.len() - head, head + REQUEST);
-    if held > REQUEST && (length > held || held > 8 * REQUEST && length <= REQUEST) {
+    let is_oversized =
+        held > 8 * REQUEST && length <= REQUEST || held > MAX_KEPT_REQUEST && length <= MAX_KEPT_REQUEST.max(held / 2);
+    if held > REQUEST && (length > held || is_oversized) {
         // The contents are not needed any more. A buffer that is too small would be in the way of its successor.
         inner.usual_request.clear();
         inner.usual_request.extend_from_slice(&inner.request[..usual]);
@@ -420,8 +427,8 @@ pub unsafe extern "C" fn door_spans(door: *mut u8, count: usize) -> *mut Span {
             return std::ptr::null_mut();
         }
         inner.spans.resize(count, Span { start: 0, len: 0 });
-    } else if inner.spans.len() > 64 * SPANS && count <= SPANS {
-        inner.spans.truncate(SPANS);
+    } else if inner.spans.len() > MAX_KEPT_SPANS && count <= MAX_KEPT_SPANS {
+        inner.spans.truncate(count.max(SPANS));
         inner.spans.shrink_to_fit();
     }
     inner.spans.as_mut_ptr()

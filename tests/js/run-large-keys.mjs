@@ -256,6 +256,24 @@ test("a full cache accepts large writes and serves large reads", (t) => {
   }
 });
 
+test("the buffers of a large request are freed, whatever the size of the next one", (t) => {
+  const requests = {
+    bytes: (size) => ["EXISTS", "x".repeat(size)],
+    arguments: (size) => ["EXISTS", ...Array(Math.ceil(size / 80)).fill("")],
+  };
+  for (const [name, request] of Object.entries(requests)) {
+    for (const next of [10, 100_000, 300_000]) {
+      const db = open(t, "noeviction", WORKER);
+      db.call(...request(next));
+      const before = stat(db, "used_memory");
+      db.call(...request(8 * MB));
+      db.call(...request(next));
+      const kept = stat(db, "used_memory") - before;
+      assert.ok(kept < MB / 2, `${name}, then ${next}: ${kept} bytes stay in use`);
+    }
+  }
+});
+
 test("JSON documents of mixed sizes cause proportionate eviction", (t) => {
   const db = open(t, "allkeys-lru", { memoryLimit: 16 * MB });
   const documentOf = (items) =>
