@@ -293,9 +293,10 @@ impl Engine {
         let temporary =
             [buffers, self.persist.buffer_bytes(), self.scripts.heap_bytes(), crate::rdb::compressor_bytes()];
         // After a write, buffers of an ordinary size count, so that `used_memory` stays within the limit.
-        // Reads alone never cause eviction through their buffers.
+        // Reads alone never cause eviction through their buffers. Nor does a large request, which may yet be refused.
         let has_written = self.memory.settled_changes != Some(self.persist.changes);
-        let temporary: usize = temporary.iter().filter(|&&bytes| !has_written || bytes > ORDINARY_BUFFERS).sum();
+        let counts_ordinary = has_written && self.memory.input_in_use <= ORDINARY_BUFFERS / 2;
+        let temporary: usize = temporary.iter().filter(|&&bytes| !counts_ordinary || bytes > ORDINARY_BUFFERS).sum();
         self.effects.bytes() + records + copies + temporary + self.client_bytes().saturating_sub(ORDINARY_BUFFERS)
     }
 
