@@ -12,6 +12,9 @@ use crate::resp::{Args, Span};
 /// The list of arguments has room for this many. A longer one is freed after its effect.
 const USUAL_ARGUMENTS: usize = 2048;
 
+/// A bound on the bytes of an effect that changes whole databases.
+const SHORT_EFFECT: usize = 256;
+
 #[derive(Default)]
 pub(super) struct Replayer {
     /// The number of effects read from the current frame.
@@ -83,8 +86,10 @@ impl Replayer {
             let skipped = bytes.len().min(self.skipped);
             (bytes, self.skipped) = (&bytes[skipped..], self.skipped - skipped);
             let Err(needed) = self.input.push(bytes) else { break };
-            if !evictor.make_room(target, needed, 0)? {
-                self.must_discard = self.discarded == 0;
+            if !evictor.make_room(target, needed, 0)? && self.replay_input(target, evictor)? == 0 {
+                // The input is the beginning of one effect. A short one, such as FLUSHALL, may change keys that it does
+                // not name, so it cannot be discarded.
+                self.must_discard = self.discarded == 0 && self.input.bytes().len() > SHORT_EFFECT;
                 if self.replay_input(target, evictor)? == 0 {
                     return Err(Failure::NoMemory(needed));
                 }
