@@ -349,31 +349,41 @@ impl Map {
     /// The window of `bytes` that takes the least time to clear, among those whose blocks may be movable and fit
     /// elsewhere. Of equal ones the last. A few large values are cheaper to move than many small keys.
     pub fn window(&self, bytes: usize) -> Option<Range<usize>> {
-        let (step, count) = (1usize << self.shift, (bytes >> self.shift) + 2);
+        let step = 1usize << self.shift;
         let free: usize = self.parts.iter().map(|part| step.saturating_sub(part.used)).sum();
         let (mut best, mut least) = (None, usize::MAX);
-        let (mut used, mut blocks, mut fixed) = (0, 0, 0);
-        for (at, part) in self.parts.iter().enumerate() {
-            used += part.used;
-            blocks += part.blocks;
-            fixed += usize::from(part.is_fixed);
-            let Some(first) = (at + 1).checked_sub(count) else { continue };
+        let weigh = |part: &Part| [part.used as u64, part.blocks as u64, u64::from(part.is_fixed)];
+        for (window, sums) in self.windows(bytes, weigh) {
+            let [used, blocks, fixed] = sums.map(|sum| sum as usize);
             // The free memory outside is fragmented, and some pieces are too small.
-            let outside = free.saturating_sub((count * step).saturating_sub(used));
+            let outside = free.saturating_sub(window.len().saturating_sub(used));
             if fixed == 0 && outside >= used + used / 4 && blocks + used / BLOCK_COST <= least {
-                let start = self.start + first * step;
-                let window = start..start.saturating_add(count * step);
                 let large = if PLANS_MOVES { self.plan_moves(&window) } else { Some(0) };
                 let cost = large.map(|large| blocks + large.max(used) / BLOCK_COST);
                 if let Some(cost) = cost.filter(|&cost| cost <= least) {
                     (best, least) = (Some(window), cost);
                 }
             }
-            used -= self.parts[first].used;
-            blocks -= self.parts[first].blocks;
-            fixed -= usize::from(self.parts[first].is_fixed);
         }
         best
+    }
+
+    /// Each run of parts that is long enough for a block of `bytes`, with the sums of its parts' weights.
+    fn windows<'m, const N: usize>(
+        &'m self,
+        bytes: usize,
+        weigh: impl Fn(&Part) -> [u64; N] + 'm,
+    ) -> impl Iterator<Item = (Range<usize>, [u64; N])> + 'm {
+        let (step, count) = (1usize << self.shift, (bytes >> self.shift) + 2);
+        let mut sums = [0; N];
+        self.parts.iter().enumerate().filter_map(move |(at, part)| {
+            sums.iter_mut().zip(weigh(part)).for_each(|(sum, weight)| *sum += weight);
+            let first = (at + 1).checked_sub(count)?;
+            let start = self.start + first * step;
+            let window = (start..start.saturating_add(count * step), sums);
+            sums.iter_mut().zip(weigh(&self.parts[first])).for_each(|(sum, weight)| *sum -= weight);
+            Some(window)
+        })
     }
 
     /// A window of `least` to `most` bytes whose blocks very likely all find holes, the longer the better.
@@ -388,25 +398,17 @@ impl Map {
             holes if part.is_fixed || holes == 0 => FULL,
             holes => FULL * step as u64 / holes as u64,
         };
+        let weigh = |part: &Part| [load(part), (part.blocks + part.used / BLOCK_COST) as u64];
         let mut bytes = most;
         loop {
-            let count = (bytes >> self.shift) + 2;
-            let (mut best, mut total, mut cost) = (None, 0, 0);
-            for (at, part) in self.parts.iter().enumerate() {
-                (total, cost) = (total + load(part), cost + part.blocks + part.used / BLOCK_COST);
-                let Some(first) = (at + 1).checked_sub(count) else { continue };
-                let start = self.start + first * step;
-                if total <= FULL / 4 * 3
-                    && best.is_none_or(|(lowest, _)| cost < lowest)
-                    && (!PLANS_MOVES || self.plan_moves(&(start..start.saturating_add(count * step))).is_some())
-                {
-                    best = Some((cost, start));
+            let (mut best, mut lowest) = (None, u64::MAX);
+            for (window, [load, cost]) in self.windows(bytes, weigh) {
+                if load <= FULL / 4 * 3 && cost < lowest && (!PLANS_MOVES || self.plan_moves(&window).is_some()) {
+                    (best, lowest) = (Some(window), cost);
                 }
-                let part = &self.parts[first];
-                (total, cost) = (total - load(part), cost - part.blocks - part.used / BLOCK_COST);
             }
             if best.is_some() || bytes <= least {
-                return best.map(|(_, start)| start..start.saturating_add(count * step));
+                return best;
             }
             bytes = least.max(bytes / 3 * 2);
         }

@@ -172,7 +172,7 @@ impl Memory {
                 map.exclude_immovable(ground, owners);
             }
             let most = bytes.max(usage.heap / SHARE);
-            let any_window = || map.window(most).or_else(|| map.window(bytes)).filter(|_| !is_hasty);
+            let any_window = || if is_hasty { None } else { map.window(most).or_else(|| map.window(bytes)) };
             let window = map.safe_window(bytes, most).or_else(any_window);
             let Some(window) = window else { break };
             let mut mover = Mover::new(ground, window.clone());

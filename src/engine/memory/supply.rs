@@ -25,7 +25,7 @@ const GARBAGE: usize = 1000;
 const MIN_MARGIN: usize = 2 * RESERVE;
 const MAX_MARGIN: usize = 16 << 20;
 
-/// The most bytes of the log that wait outside the engine's memory.
+/// The most bytes of the log, or of paused clients' input, that wait outside the engine's memory.
 pub(super) const MAX_SPILL: usize = 8 << 20;
 
 /// Bytes of a DEL in the replication stream and of an `evicted` event, beyond the key's name.
