@@ -300,7 +300,7 @@ export class Door {
     let at = this.request;
     for (let i = first; i < count; i++) at = this.put(this.spans + 2 * i, at, args[i]!);
     // Have the engine give large buffers back at the next call.
-    if (most > 1 << 20 || count > 1 << 16) this.requestSize = this.spansSize = 0;
+    if (most > 64 << 10 || count > 1024) this.requestSize = this.spansSize = 0;
     return undefined;
   }
 

@@ -49,10 +49,8 @@ const SMALL_REQUEST: usize = 12 << 10;
 /// Most spans a plain call may have before it asks for more.
 const SPANS: usize = 1024;
 
-/// After a request with more bytes or spans than these, js/engine/door.ts asks for the next request's sizes. After a
-/// smaller one it does not, so larger buffers must be freed at that point.
-const MAX_KEPT_REQUEST: usize = 1 << 20;
-const MAX_KEPT_SPANS: usize = 1 << 16;
+/// A request buffer of up to this size is kept for the next large request.
+const MAX_IDLE_REQUEST: usize = 1 << 20;
 
 /// Reply buffers above this are given back after use.
 const REPLY: usize = 1 << 20;
@@ -64,6 +62,8 @@ struct Inner {
     /// place that it got while the heap was small.
     usual_request: Vec<u8>,
     spans: Vec<Span>,
+    /// Like `usual_request`, for the spans.
+    usual_spans: Vec<Span>,
     reply: Vec<u8>,
     /// A keyspace that is being read back.
     recovery: Option<crate::persist::Recovery>,
@@ -129,6 +129,7 @@ impl Door {
             request,
             usual_request: Vec::new(),
             spans: vec![Span { start: 0, len: 0 }; SPANS],
+            usual_spans: Vec::new(),
             reply: Vec::with_capacity(4096),
             recovery: None,
             wants: 0,
@@ -375,15 +376,18 @@ pub unsafe extern "C" fn door_request(door: *mut u8, length: usize) -> *mut u8 {
     {
         inner.request.resize(head + REQUEST, 0);
     }
-    let (held, usual) = (inner.request.len() - head, head + REQUEST);
-    let is_oversized =
-        held > 8 * REQUEST && length <= REQUEST || held > MAX_KEPT_REQUEST && length <= MAX_KEPT_REQUEST.max(held / 2);
-    if held > REQUEST && (length > held || is_oversized) {
-        // The contents are not needed any more. A buffer that is too small would be in the way of its successor.
-        inner.usual_request.clear();
-        inner.usual_request.extend_from_slice(&inner.request[..usual]);
-        inner.request = std::mem::take(&mut inner.usual_request);
+    let held = inner.request.len() - head;
+    if held > REQUEST && (length > held || length <= REQUEST.max(held / 2)) {
+        let large = std::mem::replace(&mut inner.request, std::mem::take(&mut inner.usual_request));
+        inner.engine.memory.swap_idle_request(if held <= MAX_IDLE_REQUEST { large } else { Vec::new() });
         inner.engine.memory.pin(&inner.request);
+    }
+    if inner.request.len() - head < length {
+        // A buffer that is too small is dropped, because it would be in the way of its successor.
+        let idle = inner.engine.memory.swap_idle_request(Vec::new());
+        if idle.len() >= head.saturating_add(length) {
+            inner.usual_request = std::mem::replace(&mut inner.request, idle);
+        }
     }
     let held = inner.request.len() - head;
     if held < length {
@@ -418,18 +422,20 @@ pub unsafe extern "C" fn door_request(door: *mut u8, length: usize) -> *mut u8 {
 #[no_mangle]
 pub unsafe extern "C" fn door_spans(door: *mut u8, count: usize) -> *mut Span {
     let inner = unsafe { at(door) };
+    let held = inner.spans.len();
+    if held > SPANS && (count > held || count <= SPANS.max(held / 2)) {
+        inner.spans = std::mem::take(&mut inner.usual_spans);
+    }
     if inner.spans.len() < count {
-        let more = count - inner.spans.len();
-        let Inner { engine, spans, .. } = inner;
         let bytes = count.saturating_mul(size_of::<Span>());
-        let mut grow = || leaving(bytes, || spans.try_reserve_exact(more).ok()).is_some();
-        if !(grow() || engine.make_piece_for_request(bytes) && crate::memory::after_probe(grow)) {
+        let allocate = || leaving(bytes, || room_for(count));
+        let Some(mut larger) = allocate()
+            .or_else(|| inner.engine.make_piece_for_request(bytes).then(|| crate::memory::after_probe(allocate))?)
+        else {
             return std::ptr::null_mut();
-        }
-        inner.spans.resize(count, Span { start: 0, len: 0 });
-    } else if inner.spans.len() > MAX_KEPT_SPANS && count <= MAX_KEPT_SPANS {
-        inner.spans.truncate(count.max(SPANS));
-        inner.spans.shrink_to_fit();
+        };
+        larger.resize(count, Span { start: 0, len: 0 });
+        inner.usual_spans = std::mem::replace(&mut inner.spans, larger);
     }
     inner.spans.as_mut_ptr()
 }

@@ -245,14 +245,16 @@ test("a value above maxmemory is refused rather than evicted after all other key
 });
 
 test("a full cache accepts large writes and serves large reads", (t) => {
-  const db = open(t, "allkeys-lru", { memoryLimit: 16 * MB });
-  const value = "x".repeat(3 * MB);
-  for (let round = 0; round < 3; round++) {
-    fillStrings(db, 20_000);
-    db.call("SET", "large", value);
-    fillStrings(db, 3000);
-    if (db.call("EXISTS", "large")) assert.equal(db.call("GET", "large"), value);
-    assert.ok(db.call("DBSIZE") > 4000);
+  for (const size of [3 * MB, 4 * MB]) {
+    const db = open(t, "allkeys-lru", { memoryLimit: 16 * MB });
+    const value = "x".repeat(size);
+    for (let round = 0; round < 3; round++) {
+      fillStrings(db, 20_000);
+      db.call("SET", "large", value);
+      fillStrings(db, 3000);
+      if (db.call("EXISTS", "large")) assert.equal(db.call("GET", "large"), value);
+      assert.ok(db.call("DBSIZE") > (size === 3 * MB ? 4000 : 2000));
+    }
   }
 });
 

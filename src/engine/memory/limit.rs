@@ -96,6 +96,8 @@ pub struct Memory {
     pub(super) spill: Option<&'static dyn Spill>,
     /// The addresses of the host's request buffer.
     pub(super) pinned: Range<usize>,
+    /// The host's buffer for large requests, while none is running.
+    pub(super) idle_request: Vec<u8>,
     /// Bytes that were free, and wanted in one piece, when that was last not to be had.
     pub(super) in_vain: Option<(usize, usize)>,
     /// The most memory in use since the largest element was measured, and whether that element may be gone.
@@ -148,6 +150,7 @@ impl Default for Memory {
             spill: None,
             moves: Moves::default(),
             pinned: 0..0,
+            idle_request: Vec::new(),
             in_vain: None,
             most_used: 0,
             may_have_shrunk: true,
@@ -186,7 +189,8 @@ impl Memory {
 
     /// The memory of the buffers that the running command's request and earlier replies are in.
     fn buffers_in_use(&self) -> usize {
-        (self.pinned.len() + self.input_in_use).max(self.admitting) + self.output_in_use + self.host_buffers
+        let request = (self.pinned.len() + self.input_in_use).max(self.admitting);
+        request + self.idle_request.len() + self.output_in_use + self.host_buffers
     }
 
     /// Records the memory of the host's buffers for replies and for the positions of arguments.

@@ -88,6 +88,10 @@ pub(in crate::engine) struct Moves {
     pub misses: u64,
 }
 
+fn addresses(buffer: &[u8]) -> Range<usize> {
+    buffer.as_ptr() as usize..buffer.as_ptr() as usize + buffer.len()
+}
+
 impl Memory {
     /// Lends the engine the heap that its data is in, so that it can move what lies in the way of a large value.
     pub fn set_ground(&mut self, ground: &'static dyn Ground) {
@@ -96,7 +100,12 @@ impl Memory {
 
     /// Records where the host's request buffer is. It cannot move, so windows that contain it are not tried.
     pub fn pin(&mut self, buffer: &[u8]) {
-        self.pinned = buffer.as_ptr() as usize..buffer.as_ptr() as usize + buffer.len();
+        self.pinned = addresses(buffer);
+    }
+
+    /// Exchanges the buffer that is kept for the host's next large request. The engine frees it if it is in the way.
+    pub fn swap_idle_request(&mut self, buffer: Vec<u8>) -> Vec<u8> {
+        std::mem::replace(&mut self.idle_request, buffer)
     }
 
     /// Bytes that are free in all, wherever they lie; the reserve is not among them.
@@ -165,6 +174,7 @@ impl Memory {
         }
         let Some(mut map) = Map::new(ground, self.ungrown()) else { return false };
         map.pin(self.pinned.clone());
+        map.pin(addresses(&self.idle_request));
         let is_hasty = effort == Effort::ClearWindows && usage.heap > SMALL_HEAP && bytes < usage.heap / SHARE / 2;
         for attempt in 0..TRIES {
             if attempt == 1 {

@@ -85,7 +85,7 @@ impl Engine {
             handled = if lost() { Err(Fault::REPLY_LOST) } else { handled };
             out.truncate(start);
             // A stated need includes the reply, so the buffer from an earlier attempt must not count as well.
-            if start == 0 && self.keyspace.is_repeated() {
+            if start == 0 && (self.keyspace.is_repeated() || reply.is_some_and(|bytes| bytes > RESERVE)) {
                 // Even a small buffer is in the way of compaction.
                 *out = Vec::new();
             } else if reply.is_some() || need.total() > reserved_reply {

@@ -216,6 +216,11 @@ impl Engine {
         if self.may_evict() && self.memory.exceeds_maxmemory(need) {
             return false;
         }
+        // The idle buffer divides the heap. Finding a new place for it is slow, so it stays if a small eviction will do.
+        let is_large = self.memory.usage().is_some_and(|usage| all.total() > usage.limit / UNWIELDY);
+        if is_large || !self.evicts() {
+            self.memory.idle_request = Vec::new();
+        }
         eviction.apply(&mut self.keyspace, self.scripts.keys_in_use());
         let fits = self.make_fit(need, eviction) || {
             // The copies that a snapshot holds cannot move. It starts again if they are all that is in the way of a write.
