@@ -623,6 +623,8 @@ export class Door {
 
   /** Takes the wanted object's bytes from `start` on, or `undefined` if it is missing. Throws if the store cannot be loaded. */
   recover(bytes: Uint8Array | undefined, start = 0, isEnd = true): void {
+    // The request buffer cannot move, so it must get its usual size before the data fills the heap.
+    if (bytes && !this.isToBegin) this.tryReserve(bytes.length > 256 << 10 ? 64 << 10 : 0, 0);
     this.guard(() => this.engine?.recover(bytes, start, isEnd));
   }
 

@@ -48,7 +48,7 @@ impl<K: Ord, V> OrderedMap<K, V> {
     }
 
     /// Lets compaction move the list, and through `each` the blocks of its entries. Keys must keep their values.
-    pub fn relocate_with(&mut self, mover: &mut Mover, each: impl Fn(&mut K, &mut V, &mut Mover)) {
+    pub fn relocate_with(&mut self, mover: &mut Mover, mut each: impl FnMut(&mut K, &mut V, &mut Mover)) {
         self.relocate_entries(mover);
         self.entries.iter_mut().for_each(|(key, value)| each(key, value, mover));
     }

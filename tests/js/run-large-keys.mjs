@@ -219,6 +219,22 @@ test("scripts that were compiled in a full cache leave room for a large value, a
   for (const [round, sha] of scripts.entries()) assert.equal(db.call("EVALSHA", sha, 0), 3 + 2 * round);
 });
 
+test("functions that were loaded into a full cache still run after compaction", (t) => {
+  const db = open(t, "allkeys-lru", { memoryLimit: 16 * MB });
+  fillStrings(db, 20_000);
+  const numbers = Array.from({ length: 300 }, (_, at) => at);
+  const register = (at) =>
+    `redis.register_function{function_name='Fn${at}', description='${member(at, 900)}', callback=function() return ${at} end}`;
+  db.call("FUNCTION", "LOAD", `#!lua name=numbers\n${numbers.map(register).join("\n")}`);
+  const listed = db.call("FUNCTION", "LIST");
+  for (let round = 0; round < 4; round++) {
+    fillStrings(db, 10_000);
+    assert.equal(db.call("SET", `large:${round}`, "x".repeat(2 * MB)), "OK");
+  }
+  assert.deepEqual(db.call("FUNCTION", "LIST"), listed);
+  for (const at of numbers) assert.equal(db.call("FCALL", `fn${at}`, 0), at);
+});
+
 test("a request that can never fit evicts nothing", (t) => {
   for (const maxmemory of [0, 8 * MB]) {
     const db = open(t, "allkeys-lru", { memoryLimit: 16 * MB, maxmemory });

@@ -9,6 +9,7 @@ use super::library::{argument_size, log_line, register_constants, set_api, Line,
 use super::outcome::failure_text;
 use super::{Script, COMMAND};
 use crate::lua::{Machine, Outcome, Pin, Value};
+use crate::memory::{Forwarding, Mover, Relocate};
 use crate::resp::{split_inline, Fault};
 use crate::structures::ordered::OrderedMap;
 use std::rc::Rc;
@@ -39,8 +40,8 @@ pub(super) struct Library {
 #[derive(Default)]
 pub(super) struct Functions {
     pub libraries: OrderedMap<Rc<[u8]>, Library>,
-    /// Functions by their names in lower case, each with its library's.
-    names: OrderedMap<Vec<u8>, (Script, Rc<[u8]>)>,
+    /// Functions by their names in lower case, each with its index in its library and that library's name.
+    names: OrderedMap<Vec<u8>, (usize, Rc<[u8]>)>,
     /// What libraries had for the log while they were loaded.
     pub lines: Vec<Line>,
     /// The size of the Lua heap after the last library was loaded.
@@ -298,7 +299,12 @@ fn read_flags(machine: &Machine, list: Value) -> Result<u8, &'static str> {
 impl Functions {
     /// The function of that name, in any case.
     pub fn find(&self, name: &[u8]) -> Option<Script> {
-        self.names.get(&name.to_ascii_lowercase()).map(|(script, _)| script.clone())
+        self.find_lower(&name.to_ascii_lowercase()).cloned()
+    }
+
+    fn find_lower(&self, name: &[u8]) -> Option<&Script> {
+        let (index, library) = self.names.get(name)?;
+        Some(&self.libraries.get(library)?.functions.get(*index)?.script)
     }
 
     pub fn count(&self) -> usize {
@@ -370,7 +376,7 @@ impl Functions {
     pub fn join(&mut self, machine: &mut Machine, mut others: Functions, replaces: bool) -> Result<(), Fault> {
         let taken = others.libraries.keys().find(|name| self.libraries.contains_key(*name) && !replaces);
         let stays = |lower| self.names.get(lower).is_some_and(|(_, library)| !others.libraries.contains_key(library));
-        let doubled = || others.names.iter().find(|(lower, _)| stays(*lower)).map(|(_, (script, _))| &script.name);
+        let doubled = || Some(&others.find_lower(others.names.keys().find(|lower| stays(*lower))?)?.name);
         let clash = taken.map(|name| ("ERR Library ", name)).or_else(|| doubled().map(|name| ("ERR Function ", name)));
         if let Some((what, name)) = clash {
             let fault = Fault::naming(what, name, " already exists");
@@ -386,9 +392,9 @@ impl Functions {
     }
 
     fn link(&mut self, name: Rc<[u8]>, library: Library) {
-        for Function { script, .. } in &library.functions {
+        for (index, Function { script, .. }) in library.functions.iter().enumerate() {
             // Two whose names differ in case alone are one to callers: the first.
-            self.names.get_or_insert_with(script.name.to_ascii_lowercase(), || (script.clone(), name.clone()));
+            self.names.get_or_insert_with(script.name.to_ascii_lowercase(), || (index, name.clone()));
         }
         self.libraries.insert(name, library);
     }
@@ -405,5 +411,24 @@ impl Functions {
     pub fn clear(&mut self, machine: &mut Machine) {
         self.libraries.values().for_each(|library| release(machine, &library.functions));
         *self = Functions::default();
+    }
+}
+
+/// A library's code stays in its place, because the keyspace and snapshots share it.
+impl Relocate for Functions {
+    fn relocate(&mut self, mover: &mut Mover) {
+        let mut names = Forwarding::default();
+        self.libraries.relocate_with(mover, |name, library, mover| {
+            names.bytes(name, mover);
+            mover.vector(&mut library.functions);
+            for Function { script, description } in &mut library.functions {
+                Forwarding::default().bytes(&mut script.name, mover);
+                description.iter_mut().for_each(|text| mover.bytes(text));
+            }
+        });
+        self.names.relocate_with(mover, |lower, (_, library), mover| {
+            mover.vector(lower);
+            names.follow(library);
+        });
     }
 }

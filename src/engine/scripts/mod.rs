@@ -585,6 +585,7 @@ impl crate::memory::Relocate for Scripts {
         if let Some(scripts) = self.interpreter.as_mut().filter(|scripts| scripts.paused.is_none()) {
             scripts.machine.relocate(mover);
             scripts.cache.relocate(mover);
+            scripts.functions.relocate(mover);
             scripts.words.relocate(mover);
             mover.boxed(scripts);
         }
