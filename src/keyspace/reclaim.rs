@@ -4,6 +4,7 @@ use super::entry::{Entry, NEVER};
 use super::Keyspace;
 use crate::bytes::hash_bytes;
 use crate::structures::order::sort_by_key;
+use crate::structures::sorted_set::SortedSet;
 
 impl Keyspace {
     /// The hash by which [`Keyspace::spare`] knows a key.
@@ -58,6 +59,16 @@ impl Keyspace {
         let segments = self.databases.iter_mut().flat_map(|database| &mut database.segments);
         segments.for_each(|segment| segment.entries.for_each_mut(&mut Entry::trim_buffer));
         true
+    }
+
+    /// Frees the slots that sorted sets have kept for removed members, and returns whether there were any. A snapshot
+    /// loads members in another order, so the replay of a removal can free less than the original did. O(members).
+    pub fn pack_sorted_sets(&mut self) -> bool {
+        let mut has_freed = false;
+        for segment in self.databases.iter_mut().flat_map(|database| &mut database.segments) {
+            segment.entries.for_each_mut(&mut |entry| has_freed |= entry.get_mut().is_some_and(SortedSet::pack));
+        }
+        has_freed
     }
 
     /// Whether eviction can free `bytes`. It visits about as many keys as that eviction would remove.

@@ -226,7 +226,9 @@ impl Engine {
             // The copies that a snapshot holds cannot move. It starts again if they are all that is in the way of a write.
             let is_write = need.stored > 0 || need.effect_bytes > 0;
             let is_in_the_way = is_write && self.surplus(&all) > 0 && self.keyspace.tracker.held() > UNCHECKED;
-            let has_freed = self.keyspace.trim_strings() || is_in_the_way && self.keyspace.give_up_cuts();
+            let has_freed = self.keyspace.trim_strings()
+                || self.loading.is_recovering() && self.keyspace.pack_sorted_sets()
+                || is_in_the_way && self.keyspace.give_up_cuts();
             (has_freed || !matches!(eviction, Eviction::None)) && self.make_fit(need, Eviction::None)
         };
         self.keyspace.spare(Vec::new());

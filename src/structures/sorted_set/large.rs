@@ -86,6 +86,20 @@ impl Large {
         !self.has_dead()
     }
 
+    /// See [`Members::pack`].
+    pub fn pack(&mut self) -> bool {
+        self.purge(usize::MAX);
+        let tree = &mut self.tree;
+        self.members.pack(&mut |members, old, new| {
+            let (score, member) = (members.score(new), members.member(new));
+            let compare = |s, id| order(members, (s, if id == old { new } else { id }), score, member);
+            if let Some(place) = tree.find_last(|s, id| compare(s, id) != Ordering::Greater) {
+                tree.remove(&place);
+                tree.insert((score, new), |s, id| compare(s, id) == Ordering::Less);
+            }
+        })
+    }
+
     /// Before a change: works off some dead members, should nobody else come to it.
     #[inline]
     fn tidy(&mut self) {

@@ -1,6 +1,6 @@
 //! The members of a large sorted set: a slab of (score, member) slots named by id, and an index from member to id.
 //!
-//! An id never changes while its member stays, so the id doubles as the scan position: whoever was there from the
+//! Only [`Members::pack`] changes a member's id, so the id doubles as the scan position: whoever was there from the
 //! first call to the last is seen exactly once, whatever else comes and goes. Neither half ever stops the world:
 //! slots come in chunks of [`CHUNK`], and the index is a hash table per segment under an extendible directory,
 //! where a full segment splits in two (some ten microseconds).
@@ -71,6 +71,8 @@ pub struct Members {
     directory: Vec<u32>,
     segments: Vec<Segment>,
     seed: u64,
+    /// Tags scan cursors. It changes when ids do.
+    scan_seed: u64,
     len: usize,
     /// Bytes of chunks, long members and index tables.
     bytes: usize,
@@ -114,6 +116,7 @@ impl Members {
             directory: vec![0],
             segments: vec![Segment { table: HashTable::new(), depth: 0 }],
             seed,
+            scan_seed: seed,
             len: 0,
             bytes: 0,
         }
@@ -261,7 +264,10 @@ impl Members {
             note_element(member.len());
             Member::Heap(member.into())
         };
-        let slot = Slot { score, member };
+        self.place(Slot { score, member })
+    }
+
+    fn place(&mut self, slot: Slot) -> u32 {
         let index = match self.open.last() {
             Some(&index) => index,
             None => {
@@ -313,6 +319,33 @@ impl Members {
         }
     }
 
+    /// Moves all members into the first chunks, and returns whether that has freed any. `update` gets the old and the
+    /// new id of each member that has moved. Scans start again.
+    pub fn pack(&mut self, update: &mut dyn FnMut(&Members, u32, u32)) -> bool {
+        let needed = self.len.div_ceil(CHUNK);
+        if self.chunks.iter().filter(|chunk| chunk.used > 0).count() <= needed {
+            return false;
+        }
+        self.scan_seed = hash_bytes(self.scan_seed, b"packed");
+        self.open.retain(|&index| (index as usize) < needed);
+        while let Some(last) = self.chunks.len().checked_sub(1).filter(|&last| last >= needed) {
+            for at in 0..self.chunks[last].slots.len() {
+                let (old, slot) = ((last * CHUNK + at) as u32, &mut self.chunks[last].slots[at]);
+                if matches!(slot.member, Member::Free(_)) {
+                    continue;
+                }
+                let slot = Slot { score: slot.score, member: std::mem::replace(&mut slot.member, Member::Free(END)) };
+                let new = self.place(slot);
+                let hash = self.hash(self.member(new));
+                let segment = self.segment_of(hash);
+                self.segments[segment].table.find_mut(hash, |&id| id == old).into_iter().for_each(|id| *id = new);
+                update(self, old, new);
+            }
+            self.bytes -= self.chunks.pop().map_or(0, |chunk| chunk.slots.capacity() * size_of::<Slot>());
+        }
+        true
+    }
+
     /// Whether `id` has a member, and with that score.
     pub fn holds(&self, id: u32, score: f64) -> bool {
         let slot = self.chunks.get(id as usize / CHUNK).and_then(|chunk| chunk.slots.get(id as usize % CHUNK));
@@ -323,7 +356,7 @@ impl Members {
     /// throughout is visited once. Ids depend on insertion order, which differs in another engine instance, so a cursor
     /// with the tag of another seed restarts the scan.
     pub fn scan(&self, cursor: u64, count: usize, visit: impl FnMut(u32)) -> u64 {
-        cursor::step(self.seed, cursor, count, |from, count| self.scan_slots(from, count, visit))
+        cursor::step(self.scan_seed, cursor, count, |from, count| self.scan_slots(from, count, visit))
     }
 
     /// Like [`Members::scan`], with slot numbers instead of cursors.

@@ -384,6 +384,14 @@ impl SortedSet {
         matches!(&self.form, Form::Large(large) if large.has_dead())
     }
 
+    /// Frees the slots of removed members, and returns whether there were any to free. Scans start again.
+    pub fn pack(&mut self) -> bool {
+        match &mut self.form {
+            Form::Large(large) => large.pack(),
+            _ => false,
+        }
+    }
+
     /// Gives back the memory of about `budget` members that were taken out; true once that is done.
     pub fn purge(&mut self, budget: usize) -> bool {
         match &mut self.form {

@@ -398,3 +398,21 @@ fn random_picks_reach_everyone() {
         assert_eq!(seen.len(), 100);
     }
 }
+
+#[test]
+fn packing_frees_the_slots_of_removed_members() {
+    let mut rng = Rng::new(5);
+    let (mut set, mut model) = (SortedSet::new(), Model::default());
+    for _ in 0..3 {
+        for _ in 0..8000 {
+            let (member, score) = (member(&mut rng, 20_000), rng.below(50) as f64);
+            set.insert(&member, score, &LARGE);
+            model.0.insert(member, score);
+        }
+        model.0.retain(|member, _| rng.below(3) == 0 || set.remove(member).is_none());
+        let before = set.heap_bytes();
+        assert!(set.pack() && !set.pack());
+        assert!(set.heap_bytes() < before / 4 * 3);
+        check(&set, &model, &mut rng);
+    }
+}
