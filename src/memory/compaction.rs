@@ -182,9 +182,6 @@ const SHORTEST: usize = 4096;
 /// A chunk of at least this part of the heap is large: a [`Map`] checks that there is a place to move it to.
 const LARGE_SHARE: usize = 256;
 
-/// Without planning, a window whose large blocks have no place to go is only discovered by trying it.
-const PLANS_MOVES: bool = cfg!(feature = "fast-paths");
-
 /// One of the equal parts into which a [`Map`] divides the heap.
 #[derive(Clone, Copy, Default)]
 struct Part {
@@ -224,7 +221,7 @@ impl Map {
     /// Walks a heap that may grow by `ungrown` bytes. Returns `None` if there is no memory for the map.
     pub fn new(ground: &dyn Ground, ungrown: usize) -> Option<Map> {
         let extent = ground.extent();
-        let large = room_for(if PLANS_MOVES { LARGE_SHARE + 1 } else { 0 })?;
+        let large = room_for(LARGE_SHARE + 1)?;
         // A heap without a hole for a fine map needs compaction the most.
         let (step, count, mut parts) = [PARTS, PARTS / 4, PARTS / 16].into_iter().find_map(|most| {
             let step = (extent.len() / most).next_power_of_two().max(SHORTEST);
@@ -254,11 +251,11 @@ impl Map {
                 self.holes[class] += chunk.range.len();
             }
             // The free chunk at the end grows with the heap.
-            if PLANS_MOVES && !chunk.is_used && chunk.range.end + 16 * WORD >= extent.end {
+            if !chunk.is_used && chunk.range.end + 16 * WORD >= extent.end {
                 chunk.range.end = chunk.range.end.saturating_add(self.ungrown);
             }
             // The list must not be reallocated during the walk.
-            if PLANS_MOVES && chunk.range.len() >= large && self.large.len() < self.large.capacity() {
+            if chunk.range.len() >= large && self.large.len() < self.large.capacity() {
                 self.large.push(chunk);
             }
         }
@@ -358,7 +355,7 @@ impl Map {
             // The free memory outside is fragmented, and some pieces are too small.
             let outside = free.saturating_sub(window.len().saturating_sub(used));
             if fixed == 0 && outside >= used + used / 4 && blocks + used / BLOCK_COST <= least {
-                let large = if PLANS_MOVES { self.plan_moves(&window) } else { Some(0) };
+                let large = self.plan_moves(&window);
                 let cost = large.map(|large| blocks + large.max(used) / BLOCK_COST);
                 if let Some(cost) = cost.filter(|&cost| cost <= least) {
                     (best, least) = (Some(window), cost);
@@ -403,7 +400,7 @@ impl Map {
         loop {
             let (mut best, mut lowest) = (None, u64::MAX);
             for (window, [load, cost]) in self.windows(bytes, weigh) {
-                if load <= FULL / 4 * 3 && cost < lowest && (!PLANS_MOVES || self.plan_moves(&window).is_some()) {
+                if load <= FULL / 4 * 3 && cost < lowest && self.plan_moves(&window).is_some() {
                     (best, lowest) = (Some(window), cost);
                 }
             }
