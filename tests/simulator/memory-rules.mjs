@@ -45,7 +45,9 @@ export class MemoryRules {
   buffered = 0;
 
   /** `report` takes each Failure. The run goes on, because all sides still have the same data. */
-  constructor({ memoryLimit, maxmemory, policy, store }, report) {
+  constructor({ memoryLimit, maxmemory, policy, store, replicaLimit }, report) {
+    // docs/memory.md states this limit. It applies before the command is known, so also to one that stores nothing.
+    this.maxRequest = store !== "none" && replicaLimit !== null && memoryLimit > 0 ? memoryLimit / 8 : Infinity;
     // The log's record of an eviction takes back some of its memory, until the command ends.
     this.deletionBytes = store === "none" ? 0 : 24;
     Object.assign(this, { memoryLimit, maxmemory, policy, report });
@@ -89,7 +91,7 @@ export class MemoryRules {
     const report = (kind) =>
       this.report(new Failure(`${kind}: ${request.label}`, `${error}: ${this.#describe(used, cost)}`));
     if (fits(used)) report("OOM with enough free memory");
-    else if (this.policy.startsWith("allkeys") && fits(baseline + cost.named))
+    else if (this.policy.startsWith("allkeys") && cost.request <= this.maxRequest && fits(baseline + cost.named))
       report("OOM although eviction would make room");
   }
 
