@@ -56,45 +56,47 @@ pub mod flags {
 pub mod marks {
     /// It does not store its arguments as they are, and checks for the memory of what it builds from them.
     /// It must call `Room::reserve` before every change, because it may run without having been admitted.
-    pub const BUILDS: u16 = 1 << 0;
+    pub const BUILDS: u32 = 1 << 0;
     /// It keeps some memory though it is not declared to grow data.
-    pub const KEEPS: u16 = 1 << 1;
+    pub const KEEPS: u32 = 1 << 1;
     /// It is run at once while a transaction is open.
-    pub const UNQUEUED: u16 = 1 << 2;
+    pub const UNQUEUED: u32 = 1 << 2;
     /// A subscriber that speaks RESP2 may call it.
-    pub const LISTENS: u16 = 1 << 3;
+    pub const LISTENS: u32 = 1 << 3;
     /// Clients have no method for it: they do it in a way of their own, or it is none of their business.
-    pub const NO_METHOD: u16 = 1 << 4;
+    pub const NO_METHOD: u32 = 1 << 4;
     /// After it the connection speaks otherwise than a client expects.
-    pub const TAKES_OVER: u16 = 1 << 5;
+    pub const TAKES_OVER: u32 = 1 << 5;
     /// It concerns the connection's state, and means nothing where every request has a session of its own.
-    pub const SESSION: u16 = 1 << 6;
+    pub const SESSION: u32 = 1 << 6;
     /// Clients may resend it after a lost connection, as they do a `READONLY` command: it only reports something, changes
     /// only its own session, or is idempotent and harmless to repeat. The engine ignores this mark.
-    pub const REPEATS: u16 = 1 << 7;
+    pub const REPEATS: u32 = 1 << 7;
     /// It reads no key and changes nothing, or delimits a transaction. Read-only sessions may run it.
-    pub const HARMLESS: u16 = 1 << 8;
+    pub const HARMLESS: u32 = 1 << 8;
     /// It reveals keys that the caller did not name. Read-only sessions may not run it.
-    pub const ALL_KEYS: u16 = 1 << 9;
+    pub const ALL_KEYS: u32 = 1 << 9;
 
     /// It reads or changes what its connection keeps for the commands to come.
-    pub const STATE: u16 = 1 << 10;
+    pub const STATE: u32 = 1 << 10;
 
     /// It runs the script whose source is its first argument.
-    pub const RUNS_SOURCE: u16 = 1 << 11;
+    pub const RUNS_SOURCE: u32 = 1 << 11;
     /// It runs the cached script whose SHA-1 hash is its first argument.
-    pub const RUNS_SHA: u16 = 1 << 12;
+    pub const RUNS_SHA: u32 = 1 << 12;
     /// It runs the function whose name is its first argument.
-    pub const RUNS_FUNCTION: u16 = 1 << 13;
+    pub const RUNS_FUNCTION: u32 = 1 << 13;
 
     /// It may use keys that its arguments do not name, so a database that loads on demand loads everything first.
     /// [`ALL_KEYS`] implies this.
-    pub const WHOLE_KEYSPACE: u16 = 1 << 14;
+    pub const WHOLE_KEYSPACE: u32 = 1 << 14;
     /// It may use its keys in a database other than the selected one.
-    pub const OTHER_DATABASE: u16 = 1 << 15;
+    pub const OTHER_DATABASE: u32 = 1 << 15;
+    /// It gives a TTL to each pair of name and value, so its effects have more words than its arguments.
+    pub const TIMED_PAIRS: u32 = 1 << 16;
 
     /// The names of the marks that code generation reads.
-    pub const NAMES: &[(u16, &str)] = &[
+    pub const NAMES: &[(u32, &str)] = &[
         (STATE, "state"),
         (KEEPS, "keeps"),
         (UNQUEUED, "unqueued"),
@@ -168,7 +170,7 @@ pub struct Spec {
     /// ACL categories beyond those that follow from group and flags, parted by blanks.
     pub also: &'static str,
     /// Of [`marks`].
-    pub marks: u16,
+    pub marks: u32,
     /// The arguments that must never be shown or stored: `*` for all. Otherwise the number of arguments before the options,
     /// and then each option whose values are secret, with the number of values. Other options are assumed to take one value.
     /// List those that do not with a `-`, as in `5 AUTH 1 -COPY 0 -KEYS *`, where `*` stands for all that follow.
@@ -184,7 +186,7 @@ impl Spec {
 
     /// Whether it has one of `marks`.
     #[inline]
-    pub const fn is_marked(&self, marks: u16) -> bool {
+    pub const fn is_marked(&self, marks: u32) -> bool {
         self.marks & marks != 0
     }
 

@@ -157,6 +157,7 @@ crate::commands! {
         since "8.4.0", cost "O(N) for N keys", flags [WRITE DENYOOM MOVABLEKEYS],
         args "numkeys:int data=(key@OW.update value)... [condition=(NX | XX)] [expiration=(EX seconds:int | PX milliseconds:int | EXAT unix-time-seconds:time | PXAT unix-time-milliseconds:time | KEEPTTL)]",
         reply "int",
+        marks [TIMED_PAIRS],
         run msetex,
     }
     /// Sets several keys to strings, only if none of them exist.

@@ -70,6 +70,15 @@ impl Records {
     }
 }
 
+impl Effect {
+    /// Adds the memory that `count` effects of one command take, apart from their words.
+    pub fn add_list(need: &mut Need, count: usize) {
+        // The list doubles, and each effect's own list is an allocation.
+        let bytes = count * size_of::<Effect>();
+        need.piece(2 * bytes).piece(bytes).blocks(count * 2 * size_of::<usize>(), 0);
+    }
+}
+
 impl Changes {
     /// Starts to count the records of a command, which may write, and may also create keys.
     pub fn records_for(&self, writes: bool, creates: bool) -> Records {

@@ -99,7 +99,7 @@ pub(super) fn hsetex(ctx: &mut Context, args: Args) -> Handled {
         ctx.reply.int(0);
         return Ok(Outcome::Done);
     }
-    if ctx.keys.records_effects() && (keep || at.is_some()) {
+    if ctx.keys.records_effects() && keep {
         reserve_deadline_effects(ctx, args, &options)?;
     }
     let limits = limits(ctx);
@@ -163,21 +163,22 @@ fn tell_values(ctx: &mut Context, key: &[u8], options: &FieldOptions) -> Result<
     Ok(())
 }
 
-/// Checks for the memory of [`tell_values`], which names each field twice. With KEEPTTL, it repeats the key too.
+/// Checks for the memory of [`tell_values`] with KEEPTTL, which has an effect for each field that expires.
 fn reserve_deadline_effects(ctx: &mut Context, args: Args, options: &FieldOptions) -> Result<(), Fault> {
-    let (key, mut words) = (args.at(1), Size::of_args(args));
-    let add_command = |words: &mut Size| [key.len(), 10, I64_TEXT, 6, I64_TEXT].into_iter().for_each(|n| words.add(n));
-    if options.deadline.is_some() {
-        add_command(&mut words);
-        options.fields().for_each(|field| words.add(field.len()));
-    } else if let Some(hash) = ctx.keys.hash_mut(key)? {
+    let (key, mut words, mut count) = (args.at(1), Size::default(), 0);
+    if let Some(hash) = ctx.keys.hash_mut(key)? {
         for field in options.fields().filter(|field| hash.expiry(field).flatten().is_some()) {
-            add_command(&mut words);
-            words.add(field.len());
+            [key.len(), 10, I64_TEXT, 6, I64_TEXT, field.len()].into_iter().for_each(|length| words.add(length));
+            count += 1;
         }
+    }
+    // Admission has counted one such effect.
+    if count <= 1 {
+        return Ok(());
     }
     // The values are stored at the same time.
     let mut need = Size::of_args(args).as_value(TIMED_FIELD);
-    ctx.room.add_effects(&mut need, words);
+    crate::keyspace::Effect::add_list(&mut need, count);
+    ctx.room.add_effects(&mut need, words.plus(Size::of_args(args)));
     ctx.room.reserve(&need)
 }

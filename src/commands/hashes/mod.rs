@@ -228,6 +228,7 @@ crate::commands! {
         since "8.0.0", cost "O(1) per field", flags [DENYOOM FAST WRITE],
         args "key@RW.update [key-condition=(NX | XX)] [condition=(FNX | FXX)] [expiration=(EX seconds:int | PX milliseconds:int | EXAT unix-time-seconds:time | PXAT unix-time-milliseconds:time | KEEPTTL)] FIELDS fields=(numfields:int data=(field value)...)",
         reply "int",
+        marks [TIMED_PAIRS],
         run hsetex,
     }
 }

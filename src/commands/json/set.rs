@@ -3,8 +3,8 @@
 use super::update::{at_match, check_growth, edit, supply};
 use super::{parse_value, seed, write_document, PathArg, NO_FORMAT};
 use crate::commands::{Context, Handled, Options, Outcome, Room, Size};
-use crate::keyspace::Class;
-use crate::memory::{note_shortage, Need, UNCHECKED};
+use crate::keyspace::{Class, Effect};
+use crate::memory::{has_piece, note_shortage, Need, UNCHECKED};
 use crate::resp::{Args, Fault};
 use crate::structures::json::path::Targets;
 use crate::structures::json::{grow, push, Document, Editor, Journal, Node, Printer, Style};
@@ -156,6 +156,9 @@ fn prepare(ctx: &mut Context, args: Args, at: usize, grown: &mut usize) -> Resul
     let Some(document) = document else {
         let document = Document::new(value)?;
         *grown += document.size().heap;
+        if !has_piece(size_of::<Document>()) {
+            return Err(Fault::NO_MEMORY);
+        }
         return Ok(Pending::Created(Box::new(document)));
     };
     let before = document.size().heap;
@@ -169,6 +172,28 @@ fn prepare(ctx: &mut Context, args: Args, at: usize, grown: &mut usize) -> Resul
     stored.map(|_| Pending::Unchanged)
 }
 
+/// What JSON.MSET needs beyond its documents, which have grown by `grown` bytes: the new keys, and a record and an effect
+/// for each change.
+fn need_to_commit(ctx: &mut Context, args: Args, grown: usize) -> Need {
+    /// Bytes of a key beyond its name, in its entry and in the table.
+    const KEY: usize = 64;
+    let keys = || args.iter_from(1).step_by(3);
+    let names: Size = keys().filter(|key| ctx.keys.held(key).is_none()).map(<[u8]>::len).collect();
+    let stored = grown + names.with(KEY);
+    let mut need = Need::storing(if stored > UNCHECKED { stored } else { 0 });
+    need.blocks(names.with(KEY), names.longest);
+    let mut records = ctx.keys.space().changes.records_for(true, true);
+    keys().for_each(|key| records.add_key(key, None, ctx.keys.now()));
+    records.add_to(&mut need);
+    if ctx.keys.records_effects() {
+        let (mut words, count) = (Size::of_args(args), args.len() / 3);
+        words.add_many(count, "JSON.SET".len());
+        Effect::add_list(&mut need, count);
+        ctx.room.add_effects(&mut need, words);
+    }
+    need
+}
+
 pub(super) fn mset(ctx: &mut Context, args: Args) -> Handled {
     if args.len() % 3 != 1 {
         return Err(Fault::Arity(ctx.name));
@@ -179,9 +204,10 @@ pub(super) fn mset(ctx: &mut Context, args: Args) -> Handled {
         let pending = at_match(index, args.len() / 3, prepare(ctx, args, 1 + 3 * index, &mut grown))?;
         Ok(push(&mut all, pending)?)
     });
-    // Each change becomes an effect of its own.
-    let mut need = Need::storing(if grown > UNCHECKED { grown } else { 0 });
-    ctx.room.add_effects(&mut need, Size::of_args(args));
+    let need = need_to_commit(ctx, args, grown);
+    if prepared.as_ref().is_err_and(Fault::is_for_memory) {
+        ctx.room.expect(&need);
+    }
     if let Err(fault) = prepared.and_then(|()| ctx.room.reserve(&need)) {
         while let Some(pending) = all.pop() {
             if let (Pending::Changed(journal), Ok(Some(document))) =

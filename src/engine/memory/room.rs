@@ -5,11 +5,12 @@
 //! memory themselves: see [`mod@crate::commands`].
 
 use super::supply::Eviction;
+use crate::bytes::number::I64_TEXT;
 use crate::commands::spec::{flags, marks, Spec};
 use crate::commands::{Room, Size};
 use crate::engine::table::{Command, Run};
 use crate::engine::{Engine, SessionId};
-use crate::keyspace::{EncodingLimits, Entry, ValueRef};
+use crate::keyspace::{Effect, EncodingLimits, Entry, ValueRef};
 use crate::memory::{is_margin_waived, promise, Need, Usage, NAME_COPIES, RESERVE};
 use crate::resp::{Args, Fault};
 
@@ -89,6 +90,21 @@ fn stored_lengths<'a>(spec: &Spec, args: Args<'a>) -> impl Iterator<Item = usize
 /// The size of an allocation that holds a large argument and something short: a key's value, or a computed number.
 fn with_companion(length: usize) -> usize {
     length + ELEMENT + (length / 8).min(LARGE / 2)
+}
+
+/// Adds the lists that the effects of a command with [`marks::TIMED_PAIRS`] take, and returns their additional words.
+fn add_deadline_effects(need: &mut Need, spec: &Spec, args: Args) -> Size {
+    let pairs = args.len() / 2;
+    if spec.group == "hash" {
+        // A second effect names the key and the fields again.
+        need.piece(LISTED * pairs);
+        return (1..args.len() - 1).rev().step_by(2).chain([1]).map(|at| args.at(at).len()).collect();
+    }
+    // Each key has a SET of its own.
+    Effect::add_list(need, pairs);
+    let mut words = Size::default();
+    ["SET".len(), "PXAT".len(), I64_TEXT].into_iter().for_each(|length| words.add_many(pairs, length));
+    words
 }
 
 impl super::Memory {
@@ -339,6 +355,9 @@ impl Engine {
             if spec.is_marked(marks::BUILDS) {
                 // Its handler checks for an effect that differs from the command.
                 need.effect_bytes += if self.wants_effects() { size.as_effects() } else { 0 };
+            } else if spec.is_marked(marks::TIMED_PAIRS) && self.wants_effects() {
+                let words = size.plus(add_deadline_effects(need, spec, args));
+                self.supply().add_effects(need, words);
             } else {
                 self.supply().add_effects(need, size);
             }
