@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { open as openStored, openSync } from "../../dist/platform/node.js";
+import { open as openSlim } from "cachelet/slim";
 import { files } from "../../dist/storage/files.js";
 import { memory } from "../../dist/storage/memory.js";
 import { EngineConnection } from "../simulator/wire.mjs";
@@ -233,6 +234,16 @@ test("functions that were loaded into a full cache still run after compaction", 
   }
   assert.deepEqual(db.call("FUNCTION", "LIST"), listed);
   for (const at of numbers) assert.equal(db.call("FCALL", `fn${at}`, 0), at);
+});
+
+test("the slim engine's slow log leaves room for a large value", async (t) => {
+  const config = { "maxmemory-policy": "allkeys-random", "slowlog-log-slower-than": 0 };
+  const db = await openSlim({ memoryLimit: 16 * MB, seed: 1, config });
+  t.after(() => db.close());
+  for (let at = 0; at < 40_000; at += 10) {
+    db.call("MSET", ...Array.from({ length: 10 }, (_, key) => [at + key, member(key, (at * key) % 1999)]).flat());
+  }
+  assert.equal(db.call("SET", "large", "x".repeat(2 * MB)), "OK");
 });
 
 test("a request that can never fit evicts nothing", (t) => {

@@ -208,9 +208,7 @@ impl crate::memory::Relocate for Metrics {
             self.error_stats = self.error_stats.clone();
         }
         self.error_stats.relocate_entries(mover);
-        if cfg!(feature = "monitoring") {
-            self.slowlog.relocate(mover);
-            self.latency.relocate(mover);
-        }
+        self.slowlog.relocate(mover);
+        self.latency.relocate(mover);
     }
 }
