@@ -4,7 +4,7 @@
 //! not fit, the failure states the memory for the whole command, including what the items will become.
 
 use super::Size;
-use crate::memory::{note_list, note_shortage, room_for, sparing, Need};
+use crate::memory::{note_list, note_shortage, room_for, sparing, Need, UNCHECKED};
 use crate::resp::Fault;
 use crate::structures::order::sort_part;
 use hashbrown::HashTable;
@@ -200,4 +200,21 @@ impl<'o, T> Top<'o, T> {
         self.items.drain(..range.start);
         self.items
     }
+}
+
+/// An empty list for `count` parsed arguments. One that grew by doubling would take more than admission has secured.
+pub fn argument_list<T>(count: usize) -> Result<Vec<T>, Fault> {
+    match count * size_of::<T>() <= UNCHECKED / 4 {
+        true => Ok(Vec::with_capacity(count)),
+        false => room_for(count).ok_or(Fault::NO_MEMORY),
+    }
+}
+
+/// Collects parsed arguments into an [`argument_list`], up to the first error.
+pub fn list_arguments<T>(items: impl Iterator<Item = Result<T, Fault>>) -> Result<Vec<T>, Fault> {
+    let mut list = argument_list(items.size_hint().1.unwrap_or(0))?;
+    for item in items {
+        list.push(item?);
+    }
+    Ok(list)
 }

@@ -4,7 +4,7 @@
 //! Elements and the values of other keys are borrowed where they lie. Only the elements within or near LIMIT are
 //! kept while sorting, so memory follows the result. The size of what GET returns is bounded.
 
-use super::gather::{reply_need, sortable, Top};
+use super::gather::{argument_list, reply_need, sortable, Top};
 use super::sort_offset::skip;
 use super::{int, Context, DataHandler, Handled, Options, Outcome, Room, Size};
 use crate::bytes::number::{parse_f64, I64_TEXT};
@@ -136,7 +136,7 @@ struct Plan<'a> {
 
 impl<'a> Plan<'a> {
     fn read(args: Args<'a>, stores: bool) -> Result<Self, Fault> {
-        let mut plan = Plan::default();
+        let mut plan = Plan { gets: argument_list(args.len() / 2 - 1)?, ..Plan::default() };
         let mut options = Options::new(args, 2);
         while options.left() > 0 {
             if options.take("asc") {

@@ -18,6 +18,7 @@ mod tests;
 
 use super::{help, int, Context, DataHandler, Handled, Outcome};
 use crate::bytes::c_text;
+use crate::commands::gather::list_arguments;
 use crate::keyspace::Class;
 use crate::resp::{Args, Fault, Reply};
 use crate::structures::stream::{Entry, StreamId};
@@ -325,7 +326,7 @@ fn xlen(ctx: &mut Context, args: Args) -> Handled {
 
 /// Reads the ids from argument `from` on, before anything is done with one.
 fn read_ids(args: Args, from: usize) -> Result<Vec<StreamId>, Fault> {
-    args.iter_from(from).map(|text| strict_id(text, 0)).collect()
+    list_arguments(args.iter_from(from).map(|text| strict_id(text, 0)))
 }
 
 fn xdel(ctx: &mut Context, args: Args) -> Handled {

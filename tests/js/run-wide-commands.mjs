@@ -11,7 +11,7 @@ const each = (names, rest) => names.split(" ").map((name) => `${name} ${rest}`);
 
 /**
  * Commands by the data that they start with. The part in brackets is repeated N times. In it, # is a number that counts
- * up, and ~ is padding.
+ * up, and ~ is padding, which the key k also gets.
  */
 const CASES = {
   "": [
@@ -71,11 +71,14 @@ const CASES = {
   ],
 };
 
+/** These learn much of their need only after room was made for their arguments. See docs/memory.md. */
+const STEPWISE = /^(?:JSON.MSET|HSETEX k KEEPTTL|Z[A-Z]+STORE|GEOPOS|XREADGROUP|XCLAIM|XNACK) /;
+
 const BATCH = 200;
 const FILLER = "x".repeat(4000);
 
 function expand(template, { first = 1, count, padding }) {
-  const fill = (word, number) => word.replace("#", number).replace("~", "p".repeat(padding));
+  const fill = (word, number) => word.replace(/^k$/, "k~").replace("#", number).replace("~", "p".repeat(padding));
   return template.match(/\[[^\]]+\]|\S+/g).flatMap((part) => {
     if (!/^\[.+\]$/.test(part)) return part === "N" ? count : fill(part, first);
     const words = part.slice(1, -1).split(" ");
@@ -121,6 +124,7 @@ async function isAccepted(setup, template, { count, padding, events, isFull }) {
     if (isFull) await fillWithEvictableKeys(db);
     const before = db.dbsize();
     if (await attempt(db, expand(template, { count, padding }))) return true;
+    if (STEPWISE.test(template)) return false;
     // Eviction for the request itself cannot be undone, but the command must not add much to it.
     const evicted = (before - db.dbsize()) * FILLER.length;
     assert.ok(
@@ -139,7 +143,7 @@ test("the cases cover every data command that takes a list", () => {
   assert.deepEqual(missing, []);
 });
 
-const wideTest = sampledTest(/^(?:[MH]SETEX.* EX|JSON.MSET \[k#|ZUNION )/);
+const wideTest = sampledTest(/^(?:[MH]SETEX.* EX|JSON.MSET \[k#|ZUNION |SORT_RO|BITFIELD_RO)/);
 
 const VARIANTS = [
   { padding: 0, events: "" },
@@ -152,7 +156,7 @@ const VARIANTS = [
 for (const [setup, templates] of Object.entries(CASES)) {
   for (const template of templates) {
     wideTest(template, async () => {
-      for (const variant of VARIANTS.filter(({ padding }) => padding === 0 || template.includes("~"))) {
+      for (const variant of VARIANTS) {
         // A function call takes about 120,000 arguments.
         const width = expand(template, { count: 100, padding: 0 }).length / 100;
         let [accepted, refused] = [100, 110_000 / width];
@@ -162,6 +166,9 @@ for (const [setup, templates] of Object.entries(CASES)) {
           else refused = count;
         }
         assert.ok(accepted > 500, `${JSON.stringify(variant)}: only ${accepted} were accepted`);
+        // A list that doubles is largest just after it has grown.
+        for (let count = 2048; variant.isFull && count < accepted; count *= 2)
+          await isAccepted(setup, template, { count: count + 1, ...variant });
       }
     });
   }

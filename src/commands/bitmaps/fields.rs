@@ -2,6 +2,7 @@
 
 use super::{checked_offset, with_room, BAD_OFFSET};
 use crate::bytes::number::{parse_i64, I64_TEXT};
+use crate::commands::gather::argument_list;
 use crate::commands::{int, Context, Handled, Outcome};
 use crate::keyspace::Class;
 use crate::resp::{Args, Fault};
@@ -173,7 +174,7 @@ fn field_offset(text: &[u8], bits: u32, limit: usize) -> Result<u64, Fault> {
 
 /// Reads all operations.
 fn operations(args: Args, limit: usize) -> Result<Vec<Operation>, Fault> {
-    let mut operations = Vec::new();
+    let mut operations = argument_list(args.len() / 3)?;
     let mut overflow = Overflow::Wrap;
     let mut at = 2;
     while at < args.len() {

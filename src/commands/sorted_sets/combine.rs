@@ -6,10 +6,10 @@
 use super::{open_entries, store, write_entry};
 use crate::bytes::hash_bytes;
 use crate::bytes::number::push_f64;
-use crate::commands::gather::{gather, reply_need, Destination, Distinct};
+use crate::commands::gather::{argument_list, gather, list_arguments, reply_need, Destination, Distinct};
 use crate::commands::{double, int, int_in, Context, Handled, Options, Outcome, Room, Size};
 use crate::keyspace::{Keys, ValueRef};
-use crate::memory::{room_for, Need, UNCHECKED};
+use crate::memory::Need;
 use crate::resp::{Args, Fault};
 use crate::structures::listpack::Item;
 use crate::structures::order::{sort_by, sort_by_key};
@@ -142,14 +142,6 @@ enum Purpose {
     Count,
 }
 
-/// An empty list with room for an item for each input. A short one can come from the allocator's reserve.
-fn list_for<T>(inputs: usize) -> Result<Vec<T>, Fault> {
-    match inputs * size_of::<T>() <= UNCHECKED / 4 {
-        true => Ok(Vec::with_capacity(inputs)),
-        false => room_for(inputs).ok_or(Fault::NO_MEMORY),
-    }
-}
-
 /// Reads `numkeys key...` from argument `at` on and the options behind.
 fn read<'a>(
     ctx: &mut Context,
@@ -166,7 +158,7 @@ fn read<'a>(
         return Err(Fault::Syntax);
     }
     let count = count as usize;
-    let mut inputs = list_for(count)?;
+    let mut inputs = argument_list(count)?;
     for key in args.iter_from(at + 1).take(count) {
         inputs.push(Input { key, weight: 1.0, len: Source::of(ctx.keys.read(key))?.len() });
     }
@@ -213,11 +205,7 @@ impl Combination<'_> {
     /// The inputs' values with their weights.
     fn sources<'k>(&self, keys: &'k Keys) -> Result<Vec<(Source<'k>, f64)>, Fault> {
         // All inputs were read, which removed what had expired; an empty one stands in for one that went meanwhile.
-        let mut sources = list_for(self.inputs.len())?;
-        for input in &self.inputs {
-            sources.push((Source::of(keys.held(input.key))?, input.weight));
-        }
-        Ok(sources)
+        list_arguments(self.inputs.iter().map(|input| Ok((Source::of(keys.held(input.key))?, input.weight))))
     }
 
     /// The entries of the result in the order of a sorted set, and the size of their members.

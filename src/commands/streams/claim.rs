@@ -3,6 +3,7 @@
 use super::groups::GroupEffects;
 use super::plan::{Change, Plan};
 use super::{naming, no_group, strict_id, write_fields};
+use crate::commands::gather::list_arguments;
 use crate::commands::{int, int_in, Context, Handled, Options, Outcome};
 use crate::memory::Need;
 use crate::resp::{Args, Fault, Reply};
@@ -107,7 +108,7 @@ impl Release {
                 if number > options.left() as i64 {
                     return Err(Fault::Text("ERR number of IDs doesn't match numids"));
                 }
-                texts = (0..number).map(|_| options.value()).collect::<Result<_, _>>()?;
+                texts = list_arguments((0..number).map(|_| options.value()))?;
             } else if options.take("FORCE") {
                 force = true;
             } else if options.left() > 1 && options.take("RETRYCOUNT") {
@@ -122,7 +123,7 @@ impl Release {
         if texts.is_empty() {
             return Err(Fault::Text("ERR syntax error, expected IDS keyword"));
         }
-        let ids = texts.into_iter().map(|text| strict_id(text, 0)).collect::<Result<_, _>>()?;
+        let ids = list_arguments(texts.into_iter().map(|text| strict_id(text, 0)))?;
         Ok(Release { mode, count, force, ids })
     }
 }

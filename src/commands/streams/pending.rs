@@ -3,6 +3,7 @@
 use super::groups::{member, note, note_position, GroupEffects};
 use super::plan::{Change, Plan};
 use super::{interval_end, interval_start, naming, no_group, strict_id, write_entry, write_id};
+use crate::commands::gather::list_arguments;
 use crate::commands::{int, int_in, Context, Handled, Options, Outcome};
 use crate::keyspace::ValueRef;
 use crate::resp::{Args, Fault, Reply};
@@ -118,7 +119,7 @@ struct Claim {
 
 impl Claim {
     fn read(args: Args, now: i64, is_repeated: bool) -> Result<Self, Fault> {
-        let ids: Vec<StreamId> = args.iter_from(5).map_while(|text| StreamId::parse(text, 0)).collect();
+        let ids = list_arguments(args.iter_from(5).map_while(|text| StreamId::parse(text, 0)).map(Ok))?;
         let mut options = Options::new(args, 5 + ids.len());
         let mut claim = Claim { ids, time: -1, count: None, force: false, just_id: false, last: StreamId::MIN };
         let number = |text, fault| int_in(text, i64::MIN..=i64::MAX, Fault::Text(fault));

@@ -5,6 +5,7 @@ use super::groups::{member, GroupEffects};
 use super::plan::{Change, Plan};
 use super::{interval_end, interval_start, naming, strict_id, write_entry, write_id};
 use crate::bytes::c_text;
+use crate::commands::gather::argument_list;
 use crate::commands::{int, Context, Handled, Outcome, TimeoutReply, Wait};
 use crate::keyspace::ValueRef;
 use crate::resp::{Args, Fault, Reply};
@@ -182,7 +183,7 @@ fn close(reply: &mut Reply, mark: crate::resp::Mark, streams: usize) {
 
 pub(super) fn xread(ctx: &mut Context, args: Args) -> Handled {
     let reading = Reading::read(args, false, ctx.keys.now())?;
-    let mut after = Vec::new();
+    let mut after = argument_list(args.len() / 2)?;
     let mut resolved = false;
     for at in reading.keys_at..reading.keys_at + reading.keys {
         let stream = ctx.keys.read_stream(args.at(at))?;
@@ -244,7 +245,7 @@ pub(super) fn xreadgroup(ctx: &mut Context, args: Args) -> Handled {
     let now = ctx.keys.now();
     let reading = Reading::read(args, true, now)?;
     let (group_name, consumer_name) = reading.group.ok_or(Fault::Syntax)?;
-    let mut wanted = Vec::new();
+    let mut wanted = argument_list(args.len() / 2)?;
     for at in reading.keys_at..reading.keys_at + reading.keys {
         let key = args.at(at);
         let stream = ctx.keys.read_stream(key)?;

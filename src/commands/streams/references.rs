@@ -2,6 +2,7 @@
 
 use super::plan::EFFECT_IDS;
 use super::strict_id;
+use crate::commands::gather::list_arguments;
 use crate::commands::{int_in, Context, Handled, Outcome, Size};
 use crate::keyspace::Class;
 use crate::memory::Need;
@@ -72,7 +73,7 @@ fn delete(ctx: &mut Context, args: Args, group: Option<&[u8]>) -> Handled {
         texts.iter().for_each(|_| ctx.reply.int(ABSENT));
         return Ok(Outcome::Done);
     }
-    let ids: Vec<StreamId> = texts.into_iter().map(|text| strict_id(text, 0)).collect::<Result<_, _>>()?;
+    let ids: Vec<StreamId> = list_arguments(texts.into_iter().map(|text| strict_id(text, 0)))?;
     let is_recording = ctx.keys.records_effects();
     if is_recording {
         reserve_effects(ctx, args, &ids, policy == Policy::Drop)?;
