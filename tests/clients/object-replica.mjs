@@ -334,15 +334,18 @@ test("an object that runs out of memory remembers its failures across restarts, 
   await until("it fails", async () => /master_sync_last_error:.*'setrange'/.test(await info()));
   // An object that forgot its failures would ask for the same command forever.
   await until(
-    "it has the later write",
+    "it asks for a new snapshot",
     async () => {
       await assert.rejects(ask("SMALL/fall"));
       await sleep(100);
-      return (await ask("SMALL/read", "a"))[0] === "2";
+      await ask("SMALL/read", "a");
+      return (await syncs(large))[0] > 1;
     },
     { intervalMs: 100 },
   );
-  assert.equal((await syncs(large))[0], 2);
+  // The last restart may have interrupted that snapshot, so the object can need one more.
+  await has("SMALL", "a", "2");
+  assert.ok((await syncs(large))[0] <= 3);
   assert.equal(await ask("SMALL/rows"), 1);
   assert.doesNotMatch(await info(), /master_sync_last_error/);
 });
