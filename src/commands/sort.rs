@@ -8,8 +8,8 @@ use super::gather::{argument_list, reply_need, sortable, Top};
 use super::sort_offset::skip;
 use super::{int, Context, DataHandler, Handled, Options, Outcome, Room, Size};
 use crate::bytes::number::{parse_f64, I64_TEXT};
-use crate::keyspace::{Class, Keys, StrRef, Value, ValueRef};
-use crate::memory::{missed, note_shortage, sparing, UNCHECKED};
+use crate::keyspace::{Class, Event, Keys, StrRef, Value, ValueRef};
+use crate::memory::{allocated, missed, note_shortage, sparing, Need, UNCHECKED};
 use crate::resp::{Args, Fault, Reply};
 use crate::structures::list::{End, Fill, List};
 use crate::structures::listpack::Item;
@@ -136,7 +136,7 @@ struct Plan<'a> {
 
 impl<'a> Plan<'a> {
     fn read(args: Args<'a>, stores: bool) -> Result<Self, Fault> {
-        let mut plan = Plan { gets: argument_list(args.len() / 2 - 1)?, ..Plan::default() };
+        let mut plan = Plan::default();
         let mut options = Options::new(args, 2);
         while options.left() > 0 {
             if options.take("asc") {
@@ -155,6 +155,9 @@ impl<'a> Plan<'a> {
                 plan.unsorted |= !matches!(pattern, Pattern::Key { .. });
                 plan.by = Some(pattern);
             } else if options.left() >= 2 && options.take("get") {
+                if plan.gets.is_empty() {
+                    plan.gets = argument_list(options.left().div_ceil(2))?;
+                }
                 plan.gets.push(Pattern::new(options.value()?));
             } else {
                 return Err(Fault::Syntax);
@@ -254,12 +257,33 @@ fn elements<'e>(value: ValueRef<'e>, start: usize, reverse: bool) -> Box<dyn Ite
 }
 
 /// Checks that there is memory to read another key of a pattern. It may be reported as missing, or have expired.
-fn check_records(keys: &mut Keys) -> Result<(), Fault> {
+///
+/// A shortage includes the events for the `unread` elements, and the `rest` that the command needs afterwards.
+fn check_records(
+    keys: &mut Keys,
+    patterns: &[Pattern],
+    unread: &mut dyn Iterator<Item = Item>,
+    rest: &dyn Fn() -> Need,
+) -> Result<(), Fault> {
     let changes = &keys.space().changes;
     let Some(mut need) = changes.need_for_more_records().filter(|need| !need.fits()) else { return Ok(()) };
-    // The next attempt makes these events again, and must get further.
-    let list = size_of_val(&changes.events[..]);
-    need.piece(2 * list).blocks(2 * list + changes.events.iter().map(|event| 2 * event.key.len()).sum::<usize>(), 0);
+    // The next attempt makes these events again.
+    let mut names: Size = changes.events.iter().map(|event| event.key.len()).collect();
+    if changes.record_events & Class::KEY_MISS != 0 {
+        let mut name = Vec::new();
+        for element in unread {
+            for pattern in patterns.iter().filter(|pattern| matches!(pattern, Pattern::Key { .. })) {
+                pattern.key(element, &mut name)?;
+                if keys.held(&name).is_none() {
+                    names.add(name.len());
+                }
+            }
+        }
+    }
+    // The list doubles.
+    let list = (names.count + 1).next_power_of_two().saturating_mul(size_of::<Event>());
+    need.piece(list).piece(list / 2).add(&rest());
+    need.blocks(names.count.saturating_mul(allocated(1)).saturating_add(names.bytes), names.longest);
     note_shortage(need, 0);
     Err(Fault::NO_MEMORY)
 }
@@ -287,17 +311,19 @@ fn choose<'e>(keys: &mut Keys, plan: &Plan, value: ValueRef<'e>) -> Result<Vec<I
         return Ok(chosen);
     }
     let mut name = Vec::new();
+    let rest = || result().piece(range.len() * size_of::<Item>()).clone();
     if let Some(by) = &plan.by {
+        let sorting = || rest().piece(range.len().saturating_mul(size_of::<Weighed>())).clone();
         // First all keys are read, which counts and may remove some; then their values can be borrowed together.
-        for element in elements(value, 0, false) {
+        let mut unread = elements(value, 0, false);
+        while let Some(element) = unread.next() {
             by.key(element, &mut name)?;
-            check_records(keys)?;
+            check_records(keys, std::slice::from_ref(by), &mut unread, &sorting)?;
             keys.read(&name);
         }
     }
     let is_set = matches!(value, ValueRef::Set(_));
     let order = |a: &Weighed, b: &Weighed| compare(plan, a, b, is_set);
-    let rest = || result().piece(range.len() * size_of::<Item>()).clone();
     let keys = &*keys;
     let visit = &mut |push: &mut dyn FnMut(_)| {
         for (position, element) in elements(value, 0, false).enumerate() {
@@ -393,14 +419,16 @@ fn visit_result(
     }
     let mut allowance = Allowance::new(keys.space().limits.bulk, chosen.len().saturating_mul(gets.len()))?;
     let mut name = Vec::new();
-    for (&element, get) in chosen.iter().flat_map(|element| gets.iter().map(move |get| (element, get))) {
+    let rest = || Need::default().piece(size_of_val(chosen)).clone();
+    for (at, get) in (0..chosen.len()).flat_map(|at| gets.iter().map(move |get| (at, get))) {
+        let element = chosen[at];
         let found = match get {
             Pattern::Element => Some(element),
             Pattern::Nothing => None,
             Pattern::Key { .. } => {
                 get.key(element, &mut name)?;
                 if reads {
-                    check_records(keys)?;
+                    check_records(keys, gets, &mut chosen[at..].iter().copied(), &rest)?;
                 }
                 if reads { keys.read(&name) } else { keys.held(&name) }.and_then(|value| get.pick(value))
             }
