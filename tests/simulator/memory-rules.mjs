@@ -47,7 +47,8 @@ export class MemoryRules {
   /** `report` takes each Failure. The run goes on, because all sides still have the same data. */
   constructor({ memoryLimit, maxmemory, policy, store, replicaLimit }, report) {
     // docs/memory.md states this limit. It applies before the command is known, so also to one that stores nothing.
-    this.maxRequest = store !== "none" && replicaLimit !== null && memoryLimit > 0 ? memoryLimit / 8 : Infinity;
+    const readers = Number(store !== "none") + Number(replicaLimit !== null);
+    this.maxRequest = readers > 0 && memoryLimit > 0 ? memoryLimit / (readers === 1 ? 6 : 8) : Infinity;
     // The log's record of an eviction takes back some of its memory, until the command ends.
     this.deletionBytes = store === "none" ? 0 : 24;
     Object.assign(this, { memoryLimit, maxmemory, policy, report });
