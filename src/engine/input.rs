@@ -9,6 +9,10 @@ use crate::resp::{join, Args, Fault, Parsed, Reply};
 /// Bytes of buffered input that one session may process before the others get their turn.
 const TURN_BYTES: usize = 256 << 10;
 
+/// A buffer grows to the whole size of an argument once this part of it has arrived. One that doubled to the end would
+/// become too large to move, and leave no place for its successor.
+const ARRIVED_SHARE: usize = 16;
+
 /// Prefetches the keys of the requests at the start of `input`. Returns the length of those requests.
 #[cfg(feature = "fast-paths")]
 fn prefetch(keyspace: &mut crate::keyspace::Keyspace, db: usize, input: &[u8]) -> usize {
@@ -81,7 +85,9 @@ impl Engine {
         let held = session.pending.len();
         // It doubles, but not beyond what is coming.
         let coming = if needed > 0 { needed.saturating_sub(session.unprocessed()) } else { held };
-        let more = rest.len().max(coming.min(held));
+        let more = rest.len().max(if coming / ARRIVED_SHARE <= held { coming } else { held });
+        let skips_steps = more > RESERVE.max(rest.len()) && more / 4 > held;
+        let least = if skips_steps { more } else { rest.len() };
         let may_spill = !session.overflow.is_empty() || cfg!(feature = "server") && self.pauses.is_active();
         if may_spill && self.spill_input(id, rest) {
             return false;
@@ -91,7 +97,7 @@ impl Engine {
             pending.is_some_and(|pending| {
                 pending.capacity() - held >= rest.len()
                     || leaving(held + more, || pending.try_reserve_exact(more).ok()).is_some()
-                    || leaving(held + rest.len(), || pending.try_reserve_exact(rest.len()).ok()).is_some()
+                    || leaving(held + least, || pending.try_reserve_exact(least).ok()).is_some()
             })
         };
         let size = length.max(needed);
@@ -100,7 +106,11 @@ impl Engine {
             let pending = engine.session_mut(id).map(|session| &mut session.pending);
             pending.is_some_and(|pending| held + rest.len() <= RESERVE / 2 && reserve_urgently(pending, rest.len()))
         };
-        if !(grow(self) || self.make_piece_for_input(held + more, size) && grow(self) || grow_urgently(self)) {
+        let make_room = |engine: &mut Self| {
+            skips_steps && engine.make_pieces_for_request_and_value(held + more)
+                || engine.make_piece_for_input(held + more, size)
+        };
+        if !(grow(self) || make_room(self) && grow(self) || grow_urgently(self)) {
             return self.pass_over(id, rest);
         }
         let Some(session) = self.session_mut(id) else { return false };

@@ -59,8 +59,8 @@ impl Engine {
             let is_long = short_parts == 0 && (provide(7 * UNIT, Eviction::None) || provide(4 * UNIT, Eviction::None));
             _ = is_long
                 || provide(5 * UNIT / 2, Eviction::None)
-                || provide(4 * UNIT, Eviction::Any)
-                || provide(3 * UNIT / 2, Eviction::None);
+                || provide(3 * UNIT / 2, Eviction::None)
+                || provide(4 * UNIT, Eviction::Any);
             let is_slow =
                 !is_long && (0..self.keyspace.databases()).any(|db| self.keyspace.database(db).len() > MANY_KEYS);
             self.memory.short_parts = if is_slow { short_parts.checked_sub(1).unwrap_or(u8::MAX) } else { 0 };
@@ -154,11 +154,17 @@ impl Engine {
     }
 
     /// Makes room for the host's buffer for a request of `bytes`, and returns whether there is some.
+    #[cold]
+    pub fn make_piece_for_request(&mut self, bytes: usize) -> bool {
+        self.make_pieces_for_request_and_value(bytes) || self.make_piece_for_input(bytes, bytes)
+    }
+
+    /// Returns whether there is one place for the buffer of a huge request and for its value, after making room for both.
     ///
     /// The buffer cannot move. If it takes much of the heap, it could leave no place for the value that is copied from
     /// it, so both are cleared at once. Otherwise two small windows are much cheaper to clear than one large one.
     #[cold]
-    pub fn make_piece_for_request(&mut self, bytes: usize) -> bool {
+    pub(in crate::engine) fn make_pieces_for_request_and_value(&mut self, bytes: usize) -> bool {
         let is_huge = self.memory.usage().is_some_and(|usage| bytes > usage.limit / 8);
         if is_huge && self.is_worth_evicting(bytes) {
             // Both pieces are needed. Joining them is optional, and not worth more eviction.
@@ -166,7 +172,6 @@ impl Engine {
         }
         is_huge
             && self.provide(Need::default().piece(bytes.saturating_mul(2).saturating_add(RESERVE / 2)), Eviction::None)
-            || self.make_piece_for_input(bytes, bytes)
     }
 
     /// Whether eviction would let a write of `size` bytes be stored.
