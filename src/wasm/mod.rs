@@ -360,6 +360,13 @@ unsafe fn enter<'a>(door: *mut u8, now: f64) -> &'a mut Inner {
     inner
 }
 
+/// Allocates a buffer for `count` items of the host's request, and makes room for it if necessary.
+fn allocate_for_host<T>(engine: &mut Engine, count: usize) -> Option<Vec<T>> {
+    let bytes = count.saturating_mul(size_of::<T>());
+    let allocate = || leaving(bytes, || room_for(count));
+    allocate().or_else(|| engine.make_piece_for_request(bytes).then(|| crate::memory::after_probe(allocate))?)
+}
+
 /// Makes the scratch of the request buffer hold at least `length` bytes; its address, or 0 when there is no memory for it.
 ///
 /// # Safety
@@ -391,13 +398,7 @@ pub unsafe extern "C" fn door_request(door: *mut u8, length: usize) -> *mut u8 {
     }
     let held = inner.request.len() - head;
     if held < length {
-        let allocate = || leaving(length - held, || room_for::<u8>(head.checked_add(length)?));
-        let Some(mut larger) = allocate().or_else(|| {
-            inner
-                .engine
-                .make_piece_for_request(head.saturating_add(length))
-                .then(|| crate::memory::after_probe(allocate))?
-        }) else {
+        let Some(mut larger) = allocate_for_host::<u8>(&mut inner.engine, head.saturating_add(length)) else {
             inner.lane.shared.base = inner.request.as_ptr() as u32;
             return std::ptr::null_mut();
         };
@@ -427,11 +428,7 @@ pub unsafe extern "C" fn door_spans(door: *mut u8, count: usize) -> *mut Span {
         inner.spans = std::mem::take(&mut inner.usual_spans);
     }
     if inner.spans.len() < count {
-        let bytes = count.saturating_mul(size_of::<Span>());
-        let allocate = || leaving(bytes, || room_for(count));
-        let Some(mut larger) = allocate()
-            .or_else(|| inner.engine.make_piece_for_request(bytes).then(|| crate::memory::after_probe(allocate))?)
-        else {
+        let Some(mut larger) = allocate_for_host(&mut inner.engine, count) else {
             return std::ptr::null_mut();
         };
         larger.resize(count, Span { start: 0, len: 0 });
