@@ -28,9 +28,11 @@ export class Redis {
     if (time !== this.#clock.now) this.#clock.advance(time - this.#clock.now);
   }
 
-  /** Returns the replies, or undefined if they cannot be compared. */
-  async run(request) {
+  /** Returns the replies, or undefined if they cannot be compared. `isAborted` says that the model discarded it. */
+  async run(request, isAborted = false) {
     const isComparable = request.names.every((name) => this.#server.known.has(name)) && this.has(request.keyNames);
+    // Without the command that aborted it, the rest of a transaction would run.
+    if (!isComparable && isAborted) return undefined;
     if (!isComparable && request.writes) this.diverge(request.keyNames);
     // Commands such as SWAPDB have to run in any case.
     if (!isComparable && !request.declarations.some(({ keys }) => keys.length === 0)) return undefined;

@@ -43,6 +43,9 @@ function countLines(text) {
   return count;
 }
 
+/** The values in a reply. A null or an integer has only one line. */
+const countValues = ({ items }) => (items ? sum(items.map(countValues)) : 1);
+
 export class World {
   /** The database that the client has selected. */
   selected = 0;
@@ -223,7 +226,7 @@ export class World {
       this.rules.largestElement = Math.max(this.rules.largestElement, 2 * name.length);
     if (request.names[0] === "spop" && !replies[0].isError && !isOpen) return this.#mirrorPop(request, replies[0]);
     const expected = await model.run(request);
-    const real = await redis?.run(request);
+    const real = await redis?.run(request, expected.at(-1).text.startsWith("-EXECABORT"));
     if (request.names[0] === "select" && !expected[0].isError) this.selected = Number(request.commands[0][1]);
     for (const [at, name] of request.names.entries())
       if (request.form === "plain" && !expected[at].isError) this.count(`command ${name}`);
@@ -324,7 +327,7 @@ export class World {
       elements:
         request.argumentCount +
         2 * events +
-        sum(replies.map(({ text }) => countLines(text))) / 2 +
+        sum(replies.map(({ text, frame }) => Math.max(countLines(text) / 2, countValues(frame)))) +
         Math.max(storedBytes / MIN_ELEMENT_BYTES, storedItems),
       result: Math.max(0, growth, storedBytes),
       assumed: mayStore

@@ -103,6 +103,8 @@ pub struct Memory {
     /// The most memory in use since the largest element was measured, and whether that element may be gone.
     pub(super) most_used: usize,
     pub(super) may_have_shrunk: bool,
+    /// Its size at that measurement.
+    pub(super) measured_element: usize,
     pub(super) last_missed: usize,
     /// The largest piece that compaction has provided since it last failed.
     pub(super) proven_piece: usize,
@@ -154,6 +156,7 @@ impl Default for Memory {
             in_vain: None,
             most_used: 0,
             may_have_shrunk: true,
+            measured_element: 0,
             last_missed: 0,
             proven_piece: 0,
             receiving: (0, 0),

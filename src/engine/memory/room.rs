@@ -292,6 +292,7 @@ impl Engine {
     }
 
     fn secure(&mut self, need: &Need, usage: Usage, eviction: Eviction) -> bool {
+        self.memory.watch_largest_element(usage);
         // Once the allocator has given up its reserve, nothing may grow until it is back.
         if usage.exhausted && need.stored > 0 {
             let is_back = self.provide(Need::default().piece(RESERVE + RESERVE / 4), eviction);
@@ -404,6 +405,10 @@ impl Engine {
         let mut eviction = Eviction::SparingKeys(command, args);
         if !command.spec.has(flags::WRITE) || need.stored == 0 {
             eviction = self.eviction_for_temporary(need.total().saturating_add(replies), eviction);
+        }
+        if !command.spec.is_marked(marks::BUILDS) {
+            // A handler that lacked working memory has not reached the check that adds these.
+            need = self.supply().with_margins(&need);
         }
         if self.keyspace.is_repeated() || is_margin_waived() {
             (admitted.stored, need.stored, need.spare) = (0, 0, 0);

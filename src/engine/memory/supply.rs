@@ -91,6 +91,18 @@ fn required(need: &Need, usage: Usage, largest: usize) -> usize {
 }
 
 impl Memory {
+    fn used_without_requests(&self, usage: Usage) -> usize {
+        usage.used.saturating_sub(self.pinned.len() + self.input_in_use + self.idle_request.len())
+    }
+
+    /// Notes whether the largest element may be gone. Every write calls this, before new data can take its place.
+    pub(super) fn watch_largest_element(&mut self, usage: Usage) {
+        let used = self.used_without_requests(usage);
+        self.most_used = self.most_used.max(used);
+        self.may_have_shrunk |=
+            used + largest_element() / 2 < self.most_used || largest_element() > self.measured_element;
+    }
+
     /// Whether eviction would remove every other key for the stored value, and then the value itself.
     fn exceeds_maxmemory(&self, need: &Need) -> bool {
         (1..need.stored).contains(&self.limit)
@@ -113,7 +125,7 @@ pub(in crate::engine) struct Supply<'e> {
 
 impl Supply<'_> {
     /// A handler's need, with the memory that it must leave free.
-    fn with_margins(&self, need: &Need) -> Need {
+    pub(super) fn with_margins(&self, need: &Need) -> Need {
         let mut need = need.clone();
         if self.is_repeated || is_margin_waived() {
             (need.stored, need.spare) = (0, 0);
@@ -218,6 +230,8 @@ impl Engine {
         }
         // The idle buffer divides the heap. Finding a new place for it is slow, so it stays if a small eviction will do.
         let is_large = self.memory.usage().is_some_and(|usage| all.total() > usage.limit / UNWIELDY);
+        // The largest element can also be replaced by other data of its size. A large eviction is worth a measurement.
+        self.memory.may_have_shrunk |= is_large;
         if is_large || !self.evicts() {
             self.memory.idle_request = Vec::new();
         }
@@ -443,15 +457,15 @@ impl Engine {
         let (Some(usage), memory) = (self.memory.usage(), &mut self.memory) else { return 0 };
         let lacking = |largest| required(need, usage, largest).saturating_add(extra).saturating_sub(usage.free());
         // The largest element is measured again only if it is in the way, and enough was freed for it to be gone.
-        memory.most_used = memory.most_used.max(usage.used);
-        memory.may_have_shrunk |= usage.used + largest_element() / 2 < memory.most_used;
+        memory.watch_largest_element(usage);
         if memory.may_have_shrunk && lacking(largest_element()) > lacking(0) && !self.keyspace.has_garbage() {
             let (mut element, mut name) = (0, self.keyspace.library_bytes());
             for entry in (0..self.keyspace.databases()).flat_map(|db| self.keyspace.database(db).iter()) {
                 (element, name) = (element.max(entry.largest_element()), name.max(entry.key().len()));
             }
             reset_largest_element(element, name);
-            (memory.most_used, memory.may_have_shrunk) = (usage.used, false);
+            (memory.most_used, memory.may_have_shrunk) = (memory.used_without_requests(usage), false);
+            memory.measured_element = largest_element();
         }
         lacking(largest_element())
     }
