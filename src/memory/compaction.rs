@@ -445,6 +445,8 @@ pub struct Mover<'m> {
     window: Range<usize>,
     /// Blocks that were moved.
     pub moved: u64,
+    /// Blocks in the window that their owners have offered.
+    pub seen: usize,
     /// The size of the block that found no place. Nothing is moved after it.
     pub stuck: Option<usize>,
     task: Task<'m>,
@@ -485,7 +487,7 @@ impl<'m> Mover<'m> {
     }
 
     fn with(ground: &'m dyn Ground, window: Range<usize>, task: Task<'m>) -> Self {
-        Mover { ground, window, moved: 0, stuck: None, task }
+        Mover { ground, window, moved: 0, seen: 0, stuck: None, task }
     }
 
     /// Whether a block may lie in the window, of which only the address is known yet.
@@ -512,6 +514,7 @@ impl<'m> Mover<'m> {
         let chunk = unsafe { chunk(at) };
         let fits = (bytes + WORD..=bytes + bytes / 2 + 16 * WORD).contains(&chunk.range.len());
         let size = (chunk.is_used && fits && chunk.range.end > self.window.start).then(|| chunk.range.len() - WORD)?;
+        self.seen += 1;
         match &mut self.task {
             Task::Clear => return Some(size),
             Task::Survey(survey) => survey(chunk.range),

@@ -44,6 +44,10 @@ const MERGES: usize = 4;
 /// The same for [`Effort::Exhaustive`]. Holes that are far apart take many passes to meet.
 const EXHAUSTIVE_MERGES: usize = 16;
 
+/// Each of those merges has this many more passes than the one before, until it has visited [`MAX_VISITS`] blocks.
+const MORE_PASSES: usize = 4;
+const MAX_VISITS: usize = 200_000;
+
 /// A bound on the bytes between two adjacent blocks.
 const JOINT: usize = 32;
 
@@ -203,9 +207,15 @@ impl Memory {
     }
 
     /// Makes holes larger, for when they are too small for the blocks of any window. Returns whether a block was moved.
-    fn merge_holes(&mut self, owners: &mut Owners, ground: &'static dyn Ground) -> bool {
+    fn merge_holes(&mut self, owners: &mut Owners, ground: &'static dyn Ground, passes: usize) -> bool {
         let mut mover = Mover::merging_holes(ground);
-        owners.relocate(&mut mover);
+        for _ in 0..passes {
+            let moved = mover.moved;
+            owners.relocate(&mut mover);
+            if mover.moved == moved || mover.seen > MAX_VISITS {
+                break;
+            }
+        }
         self.moves.blocks += mover.moved;
         mover.moved > 0
     }
@@ -261,8 +271,9 @@ impl Memory {
         let mut compact = |ground| {
             self.clear_for(need, owners, ground, effort)
                 || (0..merges)
-                    .map_while(|_| {
-                        self.merge_holes(owners, ground).then(|| self.clear_for(need, owners, ground, effort))
+                    .map_while(|merge| {
+                        let passes = 1 + if effort == Effort::Exhaustive { merge * MORE_PASSES } else { 0 };
+                        self.merge_holes(owners, ground, passes).then(|| self.clear_for(need, owners, ground, effort))
                     })
                     .any(|fits| fits)
         };
