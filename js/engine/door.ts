@@ -290,7 +290,7 @@ export class Door {
       const arg = args[i]!;
       most += typeof arg === "string" ? roomFor(arg) : typeof arg === "number" ? 24 : isBytes(arg) ? arg.byteLength : String(arg).length;
     }
-    if (most > LONG) most -= unusedRoom(args, first);
+    if (most > 3 * LONG) most -= unusedRoom(args, first);
     if (most > this.requestSize || count > this.spansSize || this.bytes.length === 0) {
       if (!this.tryReserve(most, count)) {
         this.guard(() => this.engine!.refuse_request(session));

@@ -9,7 +9,7 @@ const encoder = new TextEncoder();
 export const WRITTEN = 48;
 
 /** Length from which on a text's bytes are counted before it is written. */
-export const LONG = 256 << 10;
+export const LONG = 80 << 10;
 
 /** Longest text that is read in one call of fromCharCode. */
 const READ = 24;
