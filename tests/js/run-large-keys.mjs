@@ -555,3 +555,17 @@ test("RESTORE of an expired value evicts nothing", (t) => {
   assert.equal(db.call("RESTORE", "zeros", 50, payload, "REPLACE", "ABSTTL"), "OK");
   assert.equal(db.dbsize(), 12_000);
 });
+
+test("writes leave no room for a large element that was deleted", (t) => {
+  const db = open(t, "volatile-lru", { memoryLimit: 16 * MB });
+  const measureCapacity = () => {
+    for (let at = 0; at < 20_000; at++) db.call("SET", `key:${at}`, member(at, 1000), "EX", 9999);
+    return db.dbsize();
+  };
+  const before = measureCapacity();
+  db.call("HSET", "hash", "field", LONG("v", 3000));
+  assert.ok(measureCapacity() < 0.7 * before);
+  db.del("hash");
+  const after = measureCapacity();
+  assert.ok(after > 0.95 * before, `${after} keys fit, and ${before} did before`);
+});
