@@ -444,6 +444,9 @@ impl Engine {
             if let Some(spill) = self.memory.spill.filter(|_| evicts && self.effects.is_between_effects()) {
                 self.persist.spill_log(spill, MAX_SPILL.min(limit / 2));
             }
+            if evicts && self.effects.is_between_effects() {
+                self.feed_backlog(self.memory.free_bytes());
+            }
             if !goes_on {
                 return false;
             }

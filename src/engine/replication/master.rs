@@ -308,6 +308,16 @@ impl Engine {
         }
     }
 
+    /// Empties the stream if no replica is connected, unless the backlog would then be allocated from `free_bytes`.
+    pub(in crate::engine) fn feed_backlog(&mut self, free_bytes: usize) {
+        let is_connected = |&id: &SessionId| self.session(id).is_some_and(|session| !session.killed);
+        let takes_nothing =
+            self.replication.backlog.as_ref().is_some_and(|backlog| backlog.held() > 0 || backlog.size() > free_bytes);
+        if IS_HERE && takes_nothing && !self.replication.followers.iter().any(is_connected) {
+            self.feed_followers();
+        }
+    }
+
     #[inline(never)]
     fn send_written(&mut self) {
         if self.replication.writer.as_ref().is_some_and(|writer| writer.is_incomplete) {
