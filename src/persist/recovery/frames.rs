@@ -45,11 +45,12 @@ impl Source {
     }
 
     /// Allocates its buffers now, for windows of up to `window` bytes and objects in up to `parts` parts. Frames of up to
-    /// two windows are buffered.
-    pub(super) fn preallocate(&mut self, window: usize, parts: usize) {
-        self.buffered = Some(2 * window as u64);
-        let more = (3 * window + PREFIX).saturating_sub(self.buffer.len());
-        self.buffer.shrink_to(3 * window + PREFIX);
+    /// `buffered` bytes are read only once.
+    pub(super) fn preallocate(&mut self, window: usize, buffered: usize, parts: usize) {
+        self.buffered = Some(buffered as u64);
+        let capacity = buffered + window + PREFIX;
+        let more = capacity.saturating_sub(self.buffer.len());
+        self.buffer.shrink_to(capacity);
         _ = sparing(|| self.buffer.try_reserve_exact(more).and(self.ends.try_reserve_exact(parts)));
     }
 

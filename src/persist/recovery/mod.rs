@@ -38,8 +38,9 @@ pub use report::{Cause, Damaged, Mode, Report};
 /// Stored bytes are copied into the engine in pieces of this size.
 const WINDOW: usize = 64 << 10;
 
-/// With less memory, buffers of their full size would take too much of it.
-const MIN_LIMIT_FOR_WINDOW: usize = 8 << 20;
+/// Recovery's buffers come out of the memory that writes leave free, so they are smaller below these memory limits.
+const MIN_LIMIT_FOR_WINDOW: usize = 32 << 20;
+const MIN_LIMIT_FOR_BUFFERS: usize = 8 << 20;
 const SMALL_WINDOW: usize = WINDOW / 4;
 
 /// The assumed size of a log object, for prefetching.
@@ -229,9 +230,11 @@ impl Recovery {
         let window = if target.usage().limit < MIN_LIMIT_FOR_WINDOW { SMALL_WINDOW } else { WINDOW };
         self.window = Some(window);
         let parts = self.logs.iter().map(|log| log.names.len()).max().unwrap_or(0);
-        self.frames.source.preallocate(window, parts);
-        if window == WINDOW {
-            self.replayer.preallocate(frames::BUFFERED as usize);
+        if target.usage().limit < MIN_LIMIT_FOR_BUFFERS {
+            self.frames.source.preallocate(window, 2 * window, parts);
+        } else {
+            self.frames.source.preallocate(window, frames::BUFFERED as usize, parts);
+            self.replayer.preallocate();
         }
     }
 

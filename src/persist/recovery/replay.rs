@@ -15,6 +15,9 @@ const USUAL_ARGUMENTS: usize = 2048;
 /// A bound on the bytes of an effect that changes whole databases.
 const SHORT_EFFECT: usize = 256;
 
+/// A frame is copied to the input in steps of this many bytes.
+const STEP: usize = 16 << 10;
+
 #[derive(Default)]
 pub(super) struct Replayer {
     /// The number of effects read from the current frame.
@@ -48,9 +51,9 @@ enum Item {
 }
 
 impl Replayer {
-    /// Allocates its buffers now, for pieces of up to `piece` bytes.
-    pub(super) fn preallocate(&mut self, piece: usize) {
-        self.input.preallocate(piece);
+    /// Allocates its buffers now.
+    pub(super) fn preallocate(&mut self) {
+        self.input.preallocate(STEP);
         self.spans.reserve_exact(USUAL_ARGUMENTS);
     }
 
@@ -77,15 +80,32 @@ impl Replayer {
     /// Takes the next piece of the frame's units.
     pub(super) fn replay(
         &mut self,
-        mut bytes: &[u8],
+        bytes: &[u8],
         is_last: bool,
         target: &mut dyn Target,
         evictor: &mut Evictor,
     ) -> Result<(), Failure> {
+        for step in bytes.chunks(STEP) {
+            self.push(step, target, evictor)?;
+            if self.input.is_ready() {
+                self.replay_input(target, evictor)?;
+            }
+        }
+        if is_last {
+            self.replay_input(target, evictor)?;
+            if self.is_inside_unit || !self.input.bytes().is_empty() {
+                return Err(invalid());
+            }
+        }
+        Ok(())
+    }
+
+    /// Appends to the input, after making room if necessary.
+    fn push(&mut self, mut bytes: &[u8], target: &mut dyn Target, evictor: &mut Evictor) -> Result<(), Failure> {
         loop {
             let skipped = bytes.len().min(self.skipped);
             (bytes, self.skipped) = (&bytes[skipped..], self.skipped - skipped);
-            let Err(needed) = self.input.push(bytes) else { break };
+            let Err(needed) = self.input.push(bytes) else { return Ok(()) };
             if !evictor.make_room(target, needed, 0)? && self.replay_input(target, evictor)? == 0 {
                 // The input is the beginning of one effect. A short one, such as FLUSHALL, may change keys that it does
                 // not name, so it cannot be discarded.
@@ -95,13 +115,6 @@ impl Replayer {
                 }
             }
         }
-        if self.input.is_ready() || is_last {
-            self.replay_input(target, evictor)?;
-        }
-        if is_last && (self.is_inside_unit || !self.input.bytes().is_empty()) {
-            return Err(invalid());
-        }
-        Ok(())
     }
 
     /// Replays and drops the complete items of the input, and returns their length.
