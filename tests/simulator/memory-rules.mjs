@@ -43,6 +43,8 @@ export class MemoryRules {
   largestElement = 0;
   /** The size of the log and replication buffers before the request. They too are copied when they grow. */
   buffered = 0;
+  /** The size of the log that waits for the store after the request, in or outside the engine's memory. */
+  waitingLog = 0;
 
   /** `report` takes each Failure. The run goes on, because all sides still have the same data. */
   constructor({ memoryLimit, maxmemory, policy, store, replicaLimit }, report) {
@@ -91,9 +93,11 @@ export class MemoryRules {
     if (this.#overMaxmemory(0, 1.25 * cost.result) > 0 && this.policy !== "noeviction") return;
     const report = (kind) =>
       this.report(new Failure(`${kind}: ${request.label}`, `${error}: ${this.#describe(used, cost)}`));
+    // docs/memory.md: writes fail while the store is this far behind.
+    const isStoreBehind = request.writes && this.waitingLog > this.memoryLimit / 2;
+    const mustEvict = this.policy.startsWith("allkeys") && cost.request <= this.maxRequest && !isStoreBehind;
     if (fits(used)) report("OOM with enough free memory");
-    else if (this.policy.startsWith("allkeys") && cost.request <= this.maxRequest && fits(baseline + cost.named))
-      report("OOM although eviction would make room");
+    else if (mustEvict && fits(baseline + cost.named)) report("OOM although eviction would make room");
   }
 
   /** Checks that a short read, alone or in a script, has not evicted its own keys from a database that was not full. */

@@ -382,6 +382,7 @@ export class World {
     while (total !== previous) {
       const info = await infoOf(this.subject.control, "memory", "stats");
       [previous, total, this.used] = [total, Number(info("evicted_keys")), Number(info("used_memory"))];
+      this.rules.waitingLog = Number(info("mem_aof_buffer"));
       this.#buffered = Number(info("mem_not_counted_for_evict"));
       for (const victim of this.subject.takeEvicted()) victims.push(victim);
     }
