@@ -10,7 +10,7 @@ use super::{int, Context, DataHandler, Handled, Options, Outcome, Room, Size};
 use crate::bytes::number::{parse_f64, I64_TEXT};
 use crate::keyspace::{Class, Event, Keys, StrRef, Value, ValueRef};
 use crate::memory::{allocated, missed, note_shortage, sparing, Need, UNCHECKED};
-use crate::resp::{Args, Fault, Reply};
+use crate::resp::{is_lost, Args, Fault, Reply};
 use crate::structures::list::{End, Fill, List};
 use crate::structures::listpack::Item;
 use std::cmp::Ordering;
@@ -231,6 +231,11 @@ fn sort_key(ctx: &mut Context, args: Args, stores: bool) -> Handled {
             Some(_) => build_list(keys, *room, &plan.gets, &chosen).map(Some),
         }
     })?;
+    // The result may have taken the memory that was free when the keys of the patterns were read.
+    let need = keys.space().changes.need_to_pass_on();
+    if !is_lost() && !need.fits() {
+        room.reserve(&need)?;
+    }
     let Some((key, list)) = plan.store.zip(list) else { return Ok(Outcome::Done) };
     let count = list.len();
     ctx.reply.count(count);
@@ -256,17 +261,21 @@ fn elements<'e>(value: ValueRef<'e>, start: usize, reverse: bool) -> Box<dyn Ite
     }
 }
 
-/// Checks that there is memory to read another key of a pattern. It may be reported as missing, or have expired.
+/// Checks that there is memory to read the key `name` of a pattern. It may be reported as missing, or have expired.
 ///
 /// A shortage includes the events for the `unread` elements, and the `rest` that the command needs afterwards.
 fn check_records(
     keys: &mut Keys,
+    name: &[u8],
     patterns: &[Pattern],
     unread: &mut dyn Iterator<Item = Item>,
     rest: &dyn Fn() -> Need,
 ) -> Result<(), Fault> {
+    let may_expire = name.len() <= UNCHECKED / 4 || keys.held(name).is_some();
     let changes = &keys.space().changes;
-    let Some(mut need) = changes.need_for_more_records().filter(|need| !need.fits()) else { return Ok(()) };
+    let Some(mut need) = changes.need_for_more_records(name.len(), may_expire).filter(|need| !need.fits()) else {
+        return Ok(());
+    };
     // The next attempt makes these events again.
     let mut names: Size = changes.events.iter().map(|event| event.key.len()).collect();
     if changes.record_events & Class::KEY_MISS != 0 {
@@ -282,7 +291,7 @@ fn check_records(
     }
     // The list doubles.
     let list = (names.count + 1).next_power_of_two().saturating_mul(size_of::<Event>());
-    need.piece(list).piece(list / 2).add(&rest());
+    need.piece(list).piece(list / 2).piece(name.len().max(names.longest)).add(&rest());
     need.blocks(names.count.saturating_mul(allocated(1)).saturating_add(names.bytes), names.longest);
     note_shortage(need, 0);
     Err(Fault::NO_MEMORY)
@@ -318,7 +327,7 @@ fn choose<'e>(keys: &mut Keys, plan: &Plan, value: ValueRef<'e>) -> Result<Vec<I
         let mut unread = elements(value, 0, false);
         while let Some(element) = unread.next() {
             by.key(element, &mut name)?;
-            check_records(keys, std::slice::from_ref(by), &mut unread, &sorting)?;
+            check_records(keys, &name, std::slice::from_ref(by), &mut unread, &sorting)?;
             keys.read(&name);
         }
     }
@@ -428,7 +437,7 @@ fn visit_result(
             Pattern::Key { .. } => {
                 get.key(element, &mut name)?;
                 if reads {
-                    check_records(keys, gets, &mut chosen[at..].iter().copied(), &rest)?;
+                    check_records(keys, &name, gets, &mut chosen[at..].iter().copied(), &rest)?;
                 }
                 if reads { keys.read(&name) } else { keys.held(&name) }.and_then(|value| get.pick(value))
             }

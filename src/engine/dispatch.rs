@@ -9,7 +9,7 @@ use super::table::{unknown, Command, Run};
 use super::{Engine, ReplyMode, SessionId};
 use crate::commands::spec::{flags, marks};
 use crate::commands::{Context, Handled, Outcome};
-use crate::memory::{promise, waive_margin};
+use crate::memory::{promise, promised, waive_margin};
 use crate::resp::{is_lost, join, Args, Fault, Reply};
 
 impl Engine {
@@ -261,7 +261,7 @@ impl Engine {
                 };
                 let mut context = Context {
                     keys: self.keyspace.keys(db),
-                    reply: Reply::new(out, resp3).unread_if(is_repeated),
+                    reply: Reply::new(out, resp3).unread_if(is_repeated).sparing(promised()),
                     room,
                     name: command.spec.name,
                     databases,

@@ -150,7 +150,8 @@ impl Changes {
         self.eviction_bytes += (self.record_count() - before) * (2 * size_of::<Event>() + key.len());
     }
 
-    pub(super) fn record_count(&self) -> usize {
+    /// The number of removals, events and touched keys that have not been passed on.
+    pub fn record_count(&self) -> usize {
         self.removals.len() + self.events.len() + self.touched.len()
     }
 

@@ -11,7 +11,7 @@ use crate::memory::{room_for, Need};
 const SHORT_KEY: usize = 4 << 10;
 
 /// Bytes that a copy may have beyond the key, such as the prefix of a channel.
-const PREFIX: usize = 64;
+pub(super) const PREFIX: usize = 64;
 
 /// A batch of removals ends once its names have this many bytes, each counted with [`PREFIX`].
 const BATCH_BYTES: usize = 64 << 10;
@@ -79,7 +79,7 @@ impl Changes {
     }
 
     /// The count is reset when records are passed on, so it means nothing while there are none.
-    fn batch_bytes(&self) -> usize {
+    pub(super) fn batch_bytes(&self) -> usize {
         if self.record_count() > 0 {
             self.removed_bytes
         } else {

@@ -2,6 +2,7 @@
 //!
 //! Recording cannot fail, so it is checked in advance. Copies of long names are counted in `key_copies`.
 
+use super::key_copies::PREFIX;
 use super::{Changes, Class, Effect, Entry, Event};
 use crate::memory::{list_growth, Need, UNCHECKED};
 
@@ -96,10 +97,23 @@ impl Changes {
         }
     }
 
-    /// The memory that reading another key may take, and passing on the pending records. `None` while they are few.
-    pub fn need_for_more_records(&self) -> Option<Need> {
-        (self.record_count() >= UNCHECKED_RECORDS).then(|| {
+    /// The memory for logging and publishing the pending records.
+    pub fn need_to_pass_on(&self) -> Need {
+        let longest = self.events.iter().map(|event| event.key.len()).max();
+        let mut need = Need::default();
+        need.piece(longest.map_or(0, |length| length + PREFIX)).piece(self.batch_bytes()).piece(self.batch_bytes());
+        need.blocks(self.touched.len() * TOUCHED, 0).clone()
+    }
+
+    /// The memory that reading another key may take, and passing on the pending records. `None` while they are few
+    /// and the key's `length` is short.
+    pub fn need_for_more_records(&self, length: usize, may_expire: bool) -> Option<Need> {
+        let is_long = length > UNCHECKED / UNCHECKED_RECORDS;
+        (is_long || self.record_count() >= UNCHECKED_RECORDS).then(|| {
             let mut need = Need::default();
+            if is_long {
+                self.add_key_copies(&mut need, length, may_expire);
+            }
             need.piece(list_growth(&self.events, 2)).piece(list_growth(&self.touched, 2));
             need.piece(list_growth(&self.removals, 2));
             need.piece(self.removed_bytes).piece(self.removed_bytes).piece(2 * UNCHECKED);

@@ -8,7 +8,7 @@
 use super::Fault;
 use crate::bytes::number::{format_i64, integral, push_f64, push_i64, I64_TEXT};
 use crate::bytes::{append, append_array, append_at_once};
-use crate::memory::leaving;
+use crate::memory::{leaving, Probe, UNCHECKED};
 use std::cell::Cell;
 
 thread_local! {
@@ -44,9 +44,8 @@ const STEP: usize = 64 << 10;
 pub const REPLY_SLACK: usize = 4 << 10;
 
 /// Makes room for `more` bytes, of which about `exact` will be written. After a failure, it only counts them.
-#[cold]
-#[inline(never)]
-fn make_room(out: &mut Vec<u8>, more: usize, exact: usize) -> bool {
+/// A piece of `spared` bytes stays free.
+fn make_room(out: &mut Vec<u8>, more: usize, exact: usize, spared: usize) -> bool {
     let whole = out.len().saturating_add(more);
     let grow = || {
         // Without some slack, the next few bytes would make a long output move.
@@ -56,7 +55,8 @@ fn make_room(out: &mut Vec<u8>, more: usize, exact: usize) -> bool {
             || out.try_reserve_exact(more).is_ok();
         done.then_some(())
     };
-    let has_room = !is_lost() && leaving(whole, grow).is_some();
+    let mut held = Probe::default();
+    let has_room = !is_lost() && (spared <= UNCHECKED || held.take(spared)) && leaving(whole, grow).is_some();
     if !has_room {
         LOST.set(lost_bytes().saturating_add(exact.max(1)));
     }
@@ -79,6 +79,9 @@ pub struct Reply<'a> {
     resp3: bool,
     /// Nobody reads the reply, so a write goes ahead even if it is lost.
     is_unread: bool,
+    /// Bytes that must stay free if the reply is long, and the length of the output from which it is.
+    spared: usize,
+    long_from: usize,
 }
 
 /// A place where a length will be filled in: see [`Reply::defer`].
@@ -89,7 +92,13 @@ impl<'a> Reply<'a> {
     /// A writer at the end of `out`.
     #[inline]
     pub fn new(out: &'a mut Vec<u8>, resp3: bool) -> Self {
-        Reply { out, resp3, is_unread: false }
+        Reply { out, resp3, is_unread: false, spared: 0, long_from: 0 }
+    }
+
+    /// Keeps a long reply from taking the `bytes` that its command needs for allocations that cannot fail.
+    #[inline]
+    pub fn sparing(self, bytes: usize) -> Self {
+        Reply { spared: bytes, long_from: self.out.len() + REPLY_SLACK, ..self }
     }
 
     /// Marks the reply to a replayed command, which nobody reads.
@@ -156,7 +165,14 @@ impl<'a> Reply<'a> {
     /// [`Reply::has_room`] where `more` is only a bound on the size that `exact` computes.
     #[inline(always)]
     fn has_room_for(&mut self, more: usize, exact: impl FnOnce() -> usize) -> bool {
-        self.out.capacity() - self.out.len() >= more || make_room(self.out, more, exact())
+        self.out.capacity() - self.out.len() >= more || self.grow(more, exact())
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn grow(&mut self, more: usize, exact: usize) -> bool {
+        let is_long = self.out.len().saturating_add(more) > self.long_from;
+        make_room(self.out, more, exact, if is_long { self.spared } else { 0 })
     }
 
     /// Appends bytes that are already RESP.

@@ -569,3 +569,41 @@ test("writes leave no room for a large element that was deleted", (t) => {
   const after = measureCapacity();
   assert.ok(after > 0.95 * before, `${after} keys fit, and ${before} did before`);
 });
+
+for (const options of ["BY w*", "GET w* GET #", "BY w* GET # GET #", "BY w* GET w* GET # STORE sorted"]) {
+  test(`SORT ${options} checks for the events of long names`, async () => {
+    for (const [count, kilobytes, expires] of [
+      [1, 300],
+      [3, 300],
+      [30, 15],
+      [1, 300, true],
+    ]) {
+      let accepted = 0;
+      for (let free = 0; free < 40; free += 2) {
+        let now = 1e12;
+        const config = { "notify-keyspace-events": "KEAm" };
+        const db = await openStored({ memoryLimit: 10 * MB, seed: 1, now: () => now, storage: memory(), config });
+        try {
+          await db.psubscribe("nothing:*", () => {});
+          for (let at = 0; at < count; at++) db.call("RPUSH", "list", LONG("e", kilobytes) + at);
+          if (expires) db.call("SET", `w${LONG("e", kilobytes)}0`, 1, "EX", 1);
+          await db.durable();
+          let keys = 0;
+          assert.throws(() => {
+            for (;;) db.call("SETRANGE", `key:${keys++}`, 20_000, "x");
+          }, /OOM/);
+          for (let at = 0; at < (free * free) / 4; at++) db.del(`key:${at}`);
+          now += 2000;
+          db.call("SORT", "list", "ALPHA", ...options.split(" "));
+          accepted++;
+        } catch (error) {
+          if (error.code !== "OOM") throw error;
+          assert.equal(db.llen("list"), count);
+        } finally {
+          await db.close();
+        }
+      }
+      assert.ok(accepted > 0, `${count} names of ${kilobytes} KB`);
+    }
+  });
+}

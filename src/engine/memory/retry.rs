@@ -5,6 +5,7 @@ use crate::commands::spec::flags;
 use crate::commands::Handled;
 use crate::engine::table::{Command, Run};
 use crate::engine::{Engine, SessionId};
+use crate::keyspace::Class;
 use crate::memory::{missed, take_shortage, Need, RESERVE};
 use crate::resp::{is_lost, lost, lost_bytes, Args, Fault, REPLY_SLACK};
 
@@ -51,6 +52,20 @@ impl Engine {
         }
     }
 
+    /// Passes on the records of the expired keys that a failed attempt has removed. That takes memory, so the output
+    /// gives up its unused bytes first. Returns their number.
+    fn settle_attempt(&mut self, out: &mut Vec<u8>) -> usize {
+        let (changes, capacity) = (&mut self.keyspace.changes, out.capacity());
+        // The next attempt reports its misses again.
+        changes.events.retain(|event| event.class != Class::KEY_MISS);
+        changes.events.shrink_to_fit();
+        if changes.record_count() > 0 {
+            out.shrink_to(out.len() + REPLY_SLACK);
+        }
+        self.settle_changes();
+        capacity - out.capacity()
+    }
+
     /// Returns the final result of a command that has failed or lost its reply, which begins at `start` in `out`.
     /// `run` calls its handler.
     #[cold]
@@ -71,19 +86,20 @@ impl Engine {
             if !self.has_run_short(command, &handled) {
                 break;
             }
-            // The attempt may have removed expired keys, whose records take memory.
-            self.settle_changes();
-            let used = self.memory.usage().map_or(0, |usage| usage.used);
             let reply = is_lost().then(|| whole_size(out));
+            // This comes before events are published, or a subscriber's output would count as the one that is incomplete.
+            handled = if lost() { Err(Fault::REPLY_LOST) } else { handled };
+            out.truncate(start);
+            let released = self.settle_attempt(out);
+            let used = self.memory.usage().map_or(0, |usage| usage.used + released);
             // Only the total of a command's own allocations is known. If that much was provided in vain, one must be large.
             let mut need = take_shortage(used, reply, retry >= MAX_RETRIES - 3);
-            need.piece(RESERVE / 2);
+            // Recovery's buffers may have taken the memory for this, so a replay first tries without.
+            need.piece(if retry == 0 && self.loading.is_recovering() { 0 } else { RESERVE / 2 });
             if self.scripts.is_executing() {
                 // The script gets a copy.
                 need.piece(reply.unwrap_or(0));
             }
-            handled = if lost() { Err(Fault::REPLY_LOST) } else { handled };
-            out.truncate(start);
             // A stated need includes the reply, so the buffer from an earlier attempt must not count as well.
             if start == 0 && (self.keyspace.is_repeated() || reply.is_some_and(|bytes| bytes > RESERVE)) {
                 // Even a small buffer is in the way of compaction.
