@@ -202,6 +202,14 @@ pub fn note_shortage(need: Need, used: usize) {
     STATED.set(Some((need, used)));
 }
 
+/// Whether the failing command has called [`note_shortage`].
+pub fn is_shortage_stated() -> bool {
+    let stated = STATED.take();
+    let is_stated = stated.is_some();
+    STATED.set(stated);
+    is_stated
+}
+
 /// States that the failing command has done `done` of `total` units of work, and needs memory in proportion.
 /// The first statement counts, because it comes from the innermost loop.
 pub fn note_progress(done: usize, total: usize) {

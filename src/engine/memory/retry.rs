@@ -6,7 +6,7 @@ use crate::commands::Handled;
 use crate::engine::table::{Command, Run};
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::Class;
-use crate::memory::{missed, take_shortage, Need, RESERVE};
+use crate::memory::{is_shortage_stated, missed, take_shortage, Need, RESERVE};
 use crate::resp::{is_lost, lost, lost_bytes, Args, Fault, REPLY_SLACK};
 
 /// A command may learn its need in steps, such as first its working memory and then its reply.
@@ -86,14 +86,20 @@ impl Engine {
             if !self.has_run_short(command, &handled) {
                 break;
             }
-            let reply = is_lost().then(|| whole_size(out));
+            let mut reply = is_lost().then(|| whole_size(out));
             // This comes before events are published, or a subscriber's output would count as the one that is incomplete.
             handled = if lost() { Err(Fault::REPLY_LOST) } else { handled };
             out.truncate(start);
             let released = self.settle_attempt(out);
             let used = self.memory.usage().map_or(0, |usage| usage.used + released);
+            let omits_reply = reply.is_none() && reserved_reply != usize::MAX && !is_shortage_stated();
             // Only the total of a command's own allocations is known. If that much was provided in vain, one must be large.
             let mut need = take_shortage(used, reply, retry >= MAX_RETRIES - 3);
+            if omits_reply {
+                // Otherwise the reply and the working memory would take turns in the same space.
+                reply = Some(reserved_reply);
+                need.piece(reserved_reply);
+            }
             // Recovery's buffers may have taken the memory for this, so a replay first tries without.
             need.piece(if retry == 0 && self.loading.is_recovering() { 0 } else { RESERVE / 2 });
             if self.scripts.is_executing() {

@@ -28,12 +28,7 @@ const MAX_MARGIN: usize = 16 << 20;
 /// The most bytes of the log, or of paused clients' input, that wait outside the engine's memory.
 pub(super) const MAX_SPILL: usize = 8 << 20;
 
-/// The most bytes of the log that wait outside an engine with this memory limit.
-fn max_spill(limit: usize) -> usize {
-    MAX_SPILL.min(limit / 2)
-}
-
-/// Bytes of a DEL in the log or the replication stream and of an `evicted` event, beyond the key's name.
+/// Bytes of a DEL in the replication stream and of an `evicted` event, beyond the key's name.
 const DELETION: usize = 20;
 const EVENT: usize = 52;
 
@@ -269,7 +264,13 @@ impl Engine {
         let mut may_evict = None;
         loop {
             if !self.free_until(&need, extra, false) {
+                let held = self.keyspace.tracker.held();
                 let may_evict = *may_evict.get_or_insert_with(|| self.could_provide(&need, eviction));
+                // Eviction would restart a snapshot anyway, and its copies may be all that keeps the holes apart.
+                if may_evict && extra > 0 && (self.keyspace.give_up_cuts() || self.keyspace.tracker.held() < held) {
+                    extra = 0;
+                    continue;
+                }
                 let is_reached = may_evict && self.free_until(&need, extra, true);
                 if !may_evict || !is_reached && extra == 0 {
                     return false;
@@ -368,17 +369,16 @@ impl Engine {
         let slack_share = if need.pieces().next().is_some_and(|piece| piece > usage.limit / 8) { 3 } else { 6 };
         let is_replicated = self.replication.writes();
         let is_published = self.keyspace.changes.record_events & Class::EVICTED != 0;
-        // The deletions in the log stay in memory too, once the space outside is nearly used up.
-        let is_log_held = self.persist.sizes().2 as usize > max_spill(usage.limit) / 8 * 7;
-        let deletions = usize::from(is_replicated) + usize::from(is_log_held);
-        let cost = |key: &[u8]| deletions * (key.len() + DELETION) + usize::from(is_published) * (key.len() + EVENT);
+        let cost = |key: &[u8]| {
+            usize::from(is_replicated) * (key.len() + DELETION) + usize::from(is_published) * (key.len() + EVENT)
+        };
         let is_enough = |keyspace: &Keyspace, largest| {
             // The addition is for fragmentation, and for the deletions in the log and in the replication stream.
             let required = required(need, usage, largest).saturating_add(need.total() / slack_share);
             let lacking = required.saturating_sub(available);
             // Deletions and events wait in memory for their receivers. If they get in the way of a small eviction, the
             // next attempt succeeds. A large one must not empty the database in vain.
-            (deletions > 0 || is_published) && keyspace.can_reclaim(lacking.saturating_mul(3))
+            (is_replicated || is_published) && keyspace.can_reclaim(lacking.saturating_mul(3))
                 || keyspace.can_reclaim_net(lacking, &cost)
         };
         let largest_piece = need.pieces().next().unwrap_or(0);
@@ -448,7 +448,7 @@ impl Engine {
                 self.effects.cut_unit(&mut self.persist, &mut self.replication);
             }
             if let Some(spill) = self.memory.spill.filter(|_| evicts && self.effects.is_between_effects()) {
-                self.persist.spill_log(spill, max_spill(limit));
+                self.persist.spill_log(spill, MAX_SPILL.min(limit / 2));
             }
             if evicts && self.effects.is_between_effects() {
                 self.feed_backlog(self.memory.free_bytes());
