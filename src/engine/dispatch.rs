@@ -261,7 +261,9 @@ impl Engine {
                 };
                 let mut context = Context {
                     keys: self.keyspace.keys(db),
-                    reply: Reply::new(out, resp3).unread_if(is_repeated).sparing(promised()),
+                    reply: Reply::new(out, resp3)
+                        .unread_if(is_repeated)
+                        .sparing(promised(), command.spec.has(flags::WRITE)),
                     room,
                     name: command.spec.name,
                     databases,

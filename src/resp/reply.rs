@@ -37,15 +37,17 @@ pub fn bulk_size(length: usize) -> usize {
     length.saturating_add(6 + length.checked_ilog10().unwrap_or(0) as usize)
 }
 
+/// The most bytes that a one-digit status code takes in a reply.
+pub const CODE_SIZE: usize = ":-1\r\n".len();
+
 /// The least that an output grows by where memory is too short to double it.
 const STEP: usize = 64 << 10;
 
 /// The room that a long output keeps for the short replies that follow.
 pub const REPLY_SLACK: usize = 4 << 10;
 
-/// Makes room for `more` bytes, of which about `exact` will be written. After a failure, it only counts them.
-/// A piece of `spared` bytes stays free.
-fn make_room(out: &mut Vec<u8>, more: usize, exact: usize, spared: usize) -> bool {
+/// Makes room for `more` bytes, if a piece of `spared` bytes stays free.
+fn make_room(out: &mut Vec<u8>, more: usize, spared: usize) -> bool {
     let whole = out.len().saturating_add(more);
     let grow = || {
         // Without some slack, the next few bytes would make a long output move.
@@ -56,11 +58,7 @@ fn make_room(out: &mut Vec<u8>, more: usize, exact: usize, spared: usize) -> boo
         done.then_some(())
     };
     let mut held = Probe::default();
-    let has_room = !is_lost() && (spared <= UNCHECKED || held.take(spared)) && leaving(whole, grow).is_some();
-    if !has_room {
-        LOST.set(lost_bytes().saturating_add(exact.max(1)));
-    }
-    has_room
+    (spared == 0 || held.take(spared)) && leaving(whole, grow).is_some()
 }
 
 /// Moves what is in `more` behind what is in `out`; what does not fit is lost.
@@ -82,6 +80,9 @@ pub struct Reply<'a> {
     /// Bytes that must stay free if the reply is long, and the length of the output from which it is.
     spared: usize,
     long_from: usize,
+    is_for_write: bool,
+    /// The length for which the output of a write has taken those bytes, or 0.
+    excessive_length: usize,
 }
 
 /// A place where a length will be filled in: see [`Reply::defer`].
@@ -92,13 +93,14 @@ impl<'a> Reply<'a> {
     /// A writer at the end of `out`.
     #[inline]
     pub fn new(out: &'a mut Vec<u8>, resp3: bool) -> Self {
-        Reply { out, resp3, is_unread: false, spared: 0, long_from: 0 }
+        Reply { out, resp3, is_unread: false, spared: 0, long_from: 0, is_for_write: false, excessive_length: 0 }
     }
 
     /// Keeps a long reply from taking the `bytes` that its command needs for allocations that cannot fail.
+    /// A write may have changed data already, so its reply goes on, and only [`Reply::check`] fails.
     #[inline]
-    pub fn sparing(self, bytes: usize) -> Self {
-        Reply { spared: bytes, long_from: self.out.len() + REPLY_SLACK, ..self }
+    pub fn sparing(self, bytes: usize, is_for_write: bool) -> Self {
+        Reply { spared: bytes, long_from: self.out.len() + REPLY_SLACK, is_for_write, ..self }
     }
 
     /// Marks the reply to a replayed command, which nobody reads.
@@ -110,7 +112,8 @@ impl<'a> Reply<'a> {
     /// Fails if the reply so far is incomplete. A write that returns data calls this before it removes that data.
     #[inline]
     pub fn check(&self) -> Result<(), Fault> {
-        if is_lost() && !self.is_unread {
+        if (is_lost() || self.excessive_length > 0) && !self.is_unread {
+            LOST.set(lost_bytes().max(self.excessive_length.saturating_sub(self.out.len())).max(1));
             return Err(Fault::REPLY_LOST);
         }
         Ok(())
@@ -134,7 +137,14 @@ impl<'a> Reply<'a> {
     /// Lets `write` append to the output. It returns the number of bytes that it had to leave out.
     #[cfg(feature = "json")]
     pub fn write_with(&mut self, write: impl FnOnce(&mut Vec<u8>) -> usize) {
-        let missing = write(self.out);
+        let (length, capacity) = (self.out.len(), self.out.capacity());
+        let mut missing = write(self.out);
+        let spared = if self.is_for_write { 0 } else { self.spared_at(self.out.len()) };
+        if spared > 0 && self.out.capacity() > capacity && !Probe::default().take(spared) {
+            missing = missing.saturating_add(self.out.len() - length).max(1);
+            self.out.truncate(length);
+            self.out.shrink_to(capacity);
+        }
         LOST.set(lost_bytes().saturating_add(missing));
     }
 
@@ -168,11 +178,32 @@ impl<'a> Reply<'a> {
         self.out.capacity() - self.out.len() >= more || self.grow(more, exact())
     }
 
+    /// The bytes that must stay free if the output grows to this length.
+    fn spared_at(&self, length: usize) -> usize {
+        if length > self.long_from && self.spared > UNCHECKED {
+            self.spared
+        } else {
+            0
+        }
+    }
+
+    /// Makes room for `more` bytes, of which about `exact` will be written. After a failure, it only counts them.
     #[cold]
     #[inline(never)]
     fn grow(&mut self, more: usize, exact: usize) -> bool {
-        let is_long = self.out.len().saturating_add(more) > self.long_from;
-        make_room(self.out, more, exact, if is_long { self.spared } else { 0 })
+        let length = self.out.len().saturating_add(more);
+        let spared = self.spared_at(length);
+        if !is_lost() {
+            if make_room(self.out, more, spared) {
+                return true;
+            }
+            if spared > 0 && self.is_for_write && make_room(self.out, more, 0) {
+                self.excessive_length = length;
+                return true;
+            }
+        }
+        LOST.set(lost_bytes().saturating_add(exact.max(1)));
+        false
     }
 
     /// Appends bytes that are already RESP.

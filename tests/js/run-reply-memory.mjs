@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { open } from "../../dist/platform/node.js";
 import { memory } from "../../dist/storage/memory.js";
+import { EngineConnection } from "../simulator/wire.mjs";
 import { sampledTest } from "./memory-rule/selection.mjs";
 import { MB, range } from "./memory-rule/values.mjs";
 
@@ -26,6 +27,10 @@ const CASES = {
   "MGET that ends with a long expired key": [SMALL, expiring(NAME), ["MGET", ...repeat(50, "value"), NAME]],
   "MGET of many missing keys": [SMALL, ["MGET", ...repeat(50, "value"), ...NAMES]],
   "MGET of many expired keys": [SMALL, ...NAMES.map(expiring), ["MGET", ...repeat(50, "value"), ...NAMES]],
+  "JSON.MGET of a long missing key": [
+    ["JSON.SET", "json", "$", `"${VALUE}"`],
+    ["JSON.MGET", ...repeat(50, "json"), NAME, "$"],
+  ],
   "LPOP of a long key": [...list(NAME), ["LPOP", NAME, 49]],
   "LMPOP of a long key": [...list(NAME), ["LMPOP", 1, NAME, "LEFT", "COUNT", 49]],
   "GETEX of a long key": [
@@ -70,7 +75,7 @@ async function isAccepted(commands, events, fillers) {
   }
 }
 
-const replyTest = sampledTest(/ends with|many missing|LPOP|SORT BY/);
+const replyTest = sampledTest(/many missing|SORT BY a long expired/);
 
 for (const [name, commands] of Object.entries(CASES)) {
   replyTest(`${name} succeeds or is refused, however little memory its reply leaves`, async () => {
@@ -100,3 +105,37 @@ test("a read that evicts for its reply publishes each event once", async (t) => 
   await new Promise(setImmediate);
   assert.deepEqual(events, ["expired expired", "keymiss expired", "keymiss missing"]);
 });
+
+const IDS = range(3000, (at) => `${at + 1}-1`);
+const WIDE_WRITES = [
+  [(id) => ["HSET", "key", id, 1], ["HEXPIRE", "key", 99, "FIELDS"]],
+  [(id) => ["HSETEX", "key", "EX", 99, "FIELDS", 1, id, 1], ["HPERSIST", "key", "FIELDS"]],
+  [(id) => ["XADD", "key", id, "f", 1], ["XDELEX", "key", "IDS"]],
+];
+
+for (const [add, write] of WIDE_WRITES) {
+  test(`${write[0]} after a large reply changes data only if it can say so`, async () => {
+    for (let kilobytes = 2000; kilobytes < 3200; kilobytes += 100) {
+      const db = await open({ memoryLimit: 8 * MB, seed: 1, now: () => 1e12 });
+      try {
+        for (const id of IDS) db.call(...add(id));
+        db.call("SETRANGE", "large", kilobytes * KB, "x");
+        const before = db.call("DUMP", "key");
+        const connection = new EngineConnection(db);
+        // The new value keeps the output from growing in place.
+        const commands = [
+          ["MULTI"],
+          ["GET", "large"],
+          ["SETRANGE", "new", 300 * KB, "x"],
+          [...write, IDS.length, ...IDS],
+          ["EXEC"],
+        ];
+        const { frame } = (await connection.send(commands.map((command) => command.map(String)))).at(-1);
+        const isAccepted = frame.items[2].items !== undefined;
+        assert.equal(db.call("DUMP", "key") !== before, isAccepted, `after ${kilobytes} KB`);
+      } finally {
+        await db.close();
+      }
+    }
+  });
+}

@@ -7,7 +7,7 @@ use crate::commands::int_in;
 use crate::keyspace::Class;
 use crate::keyspace::ValueRef;
 use crate::memory::Need;
-use crate::resp::{Args, Fault};
+use crate::resp::{Args, Fault, CODE_SIZE};
 
 const NO_FIELDS: Fault = Fault::Text("ERR Mandatory argument FIELDS is missing or not at the right position");
 const FEW_FIELDS: Fault = Fault::Text("ERR The `numfields` parameter must match the number of arguments");
@@ -113,7 +113,7 @@ fn expire_fields(ctx: &mut Context, args: Args, base: i64, unit: i64) -> Handled
     let at = deadline(ctx, args.at(2), unit, base)?;
     let options = FieldOptions::parse(ctx, args, Syntax::Expire).map_err(|_| positional_error(args))?;
     let past = ctx.keys.is_past(at);
-    reserve_copy(ctx, key, &mut options.fields(), 0)?;
+    reserve_copy(ctx, key, &mut options.fields(), CODE_SIZE * options.count())?;
     let mut hash = ctx.keys.timed_hash(key, options.fields())?;
     let mut changed = Changed::default();
     ctx.reply.array(options.count());
@@ -210,7 +210,7 @@ pub(super) fn hpersist(ctx: &mut Context, args: Args) -> Handled {
     let key = args.at(1);
     ctx.keys.hash_mut(key)?;
     let first = fields(args, 2, ctx.keys.space().holds_expiry)?;
-    reserve_copy(ctx, key, &mut args.iter_from(first), 0)?;
+    reserve_copy(ctx, key, &mut args.iter_from(first), CODE_SIZE * (args.len() - first))?;
     let mut hash = ctx.keys.hash_fields(key, args.iter_from(first))?;
     let mut changed = Vec::new();
     ctx.reply.array(args.len() - first);

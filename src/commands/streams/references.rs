@@ -6,7 +6,7 @@ use crate::commands::gather::list_arguments;
 use crate::commands::{int_in, Context, Handled, Outcome, Size};
 use crate::keyspace::Class;
 use crate::memory::Need;
-use crate::resp::{Args, Fault};
+use crate::resp::{Args, Fault, CODE_SIZE};
 use crate::structures::stream::{Stream, StreamId};
 
 /// What becomes of the groups' pending deliveries of an entry that is to go.
@@ -74,6 +74,7 @@ fn delete(ctx: &mut Context, args: Args, group: Option<&[u8]>) -> Handled {
         return Ok(Outcome::Done);
     }
     let ids: Vec<StreamId> = list_arguments(texts.into_iter().map(|text| strict_id(text, 0)))?;
+    ctx.reply.reserve(CODE_SIZE * ids.len())?;
     let is_recording = ctx.keys.records_effects();
     if is_recording {
         reserve_effects(ctx, args, &ids, policy == Policy::Drop)?;
