@@ -9,7 +9,7 @@ use super::sort_offset::skip;
 use super::{int, Context, DataHandler, Handled, Options, Outcome, Room, Size};
 use crate::bytes::number::{parse_f64, I64_TEXT};
 use crate::keyspace::{Class, Event, Keys, StrRef, Value, ValueRef};
-use crate::memory::{allocated, missed, note_shortage, sparing, Need, UNCHECKED};
+use crate::memory::{allocated, list_growth, missed, note_shortage, sparing, Need, UNCHECKED};
 use crate::resp::{is_lost, Args, Fault, Reply};
 use crate::structures::list::{End, Fill, List};
 use crate::structures::listpack::Item;
@@ -263,12 +263,11 @@ fn elements<'e>(value: ValueRef<'e>, start: usize, reverse: bool) -> Box<dyn Ite
 
 /// Checks that there is memory to read the key `name` of a pattern. It may be reported as missing, or have expired.
 ///
-/// A shortage includes the events for the `unread` elements, and the `rest` that the command needs afterwards.
+/// A shortage includes the events for the `unread` keys, and the `rest` that the command needs afterwards.
 fn check_records(
     keys: &mut Keys,
     name: &[u8],
-    patterns: &[Pattern],
-    unread: &mut dyn Iterator<Item = Item>,
+    unread: &mut dyn Iterator<Item = (Item, &[Pattern])>,
     rest: &dyn Fn() -> Need,
 ) -> Result<(), Fault> {
     let may_expire = name.len() <= UNCHECKED / 4 || keys.held(name).is_some();
@@ -280,7 +279,7 @@ fn check_records(
     let mut names: Size = changes.events.iter().map(|event| event.key.len()).collect();
     if changes.record_events & Class::KEY_MISS != 0 {
         let mut name = Vec::new();
-        for element in unread {
+        for (element, patterns) in unread {
             for pattern in patterns.iter().filter(|pattern| matches!(pattern, Pattern::Key { .. })) {
                 pattern.key(element, &mut name)?;
                 if keys.held(&name).is_none() {
@@ -291,7 +290,10 @@ fn check_records(
     }
     // The list doubles.
     let list = (names.count + 1).next_power_of_two().saturating_mul(size_of::<Event>());
-    need.piece(list).piece(list / 2).piece(name.len().max(names.longest)).add(&rest());
+    if list > list_growth(&keys.space().changes.events, 2) {
+        need.piece(list);
+    }
+    need.piece(list / 2).piece(name.len().max(names.longest)).add(&rest());
     need.blocks(names.count.saturating_mul(allocated(1)).saturating_add(names.bytes), names.longest);
     note_shortage(need, 0);
     Err(Fault::NO_MEMORY)
@@ -324,10 +326,11 @@ fn choose<'e>(keys: &mut Keys, plan: &Plan, value: ValueRef<'e>) -> Result<Vec<I
     if let Some(by) = &plan.by {
         let sorting = || rest().piece(range.len().saturating_mul(size_of::<Weighed>())).clone();
         // First all keys are read, which counts and may remove some; then their values can be borrowed together.
-        let mut unread = elements(value, 0, false);
-        while let Some(element) = unread.next() {
+        let mut unread = elements(value, 0, false).map(|element| (element, std::slice::from_ref(by)));
+        let mut later = elements(value, 0, false).take(range.len()).map(|element| (element, &plan.gets[..]));
+        while let Some((element, _)) = unread.next() {
             by.key(element, &mut name)?;
-            check_records(keys, &name, std::slice::from_ref(by), &mut unread, &sorting)?;
+            check_records(keys, &name, &mut unread.by_ref().chain(&mut later), &sorting)?;
             keys.read(&name);
         }
     }
@@ -437,7 +440,7 @@ fn visit_result(
             Pattern::Key { .. } => {
                 get.key(element, &mut name)?;
                 if reads {
-                    check_records(keys, &name, gets, &mut chosen[at..].iter().copied(), &rest)?;
+                    check_records(keys, &name, &mut chosen[at..].iter().map(|&element| (element, gets)), &rest)?;
                 }
                 if reads { keys.read(&name) } else { keys.held(&name) }.and_then(|value| get.pick(value))
             }

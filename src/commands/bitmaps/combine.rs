@@ -90,7 +90,8 @@ pub(super) fn bitop(ctx: &mut Context, args: Args) -> Handled {
     }
 
     let mut need = Need::default();
-    need.value(longest, longest).piece(if operator == Operator::One { longest } else { 0 });
+    // The effect's copy of the result takes the place of ONE's working memory.
+    need.value(longest, longest).piece(if operator == Operator::One && !records_result { longest } else { 0 });
     if records_result {
         ctx.room.add_effects(&mut need, Size { count: 3, bytes: longest + destination.len(), longest });
     }
