@@ -102,6 +102,11 @@ export class Expiry {
     const world = this.#world;
     const { subject, redis } = world;
     if (this.#due.length === 0) return;
+    if (!world.isShared && this.#due.some(({ fields }) => fields)) {
+      // Expired fields stay in memory while an exclusive snapshot pauses writes. A write waits for the end of that.
+      await subject.control.send([["DEL", "no such key"]]);
+      await this.follow();
+    }
     const expired = await this.#stillMissing(this.#due.splice(0));
     for (const { db, key, fields } of expired) if (fields) this.#reclaimed.set(`${db} ${key}`, { db, key, fields });
     if (copy) await assertUnreadable(copy, expired, " on the replica");
