@@ -95,7 +95,10 @@ export class MemoryRules {
       this.report(new Failure(`${kind}: ${request.label}`, `${error}: ${this.#describe(used, cost)}`));
     // docs/memory.md: writes fail while the store is this far behind.
     const isStoreBehind = request.writes && this.waitingLog > this.memoryLimit / 2;
-    const mustEvict = this.policy.startsWith("allkeys") && cost.request <= this.maxRequest && !isStoreBehind;
+    // Nor is anything evicted for a script whose values take more than 40% of the limit.
+    const values = /^(?:eval|fcall)/.test(request.form) ? 2 * cost.reply + BYTES_PER_ELEMENT * cost.elements : 0;
+    const isExempt = cost.request > this.maxRequest || isStoreBehind || values > 0.4 * this.memoryLimit;
+    const mustEvict = this.policy.startsWith("allkeys") && !isExempt;
     if (fits(used)) report("OOM with enough free memory");
     else if (mustEvict && fits(baseline + cost.named)) report("OOM although eviction would make room");
   }
