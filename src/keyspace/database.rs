@@ -118,6 +118,18 @@ impl Database {
         self.volatile + self.timed
     }
 
+    /// The size of the list of segments, which the first key allocates.
+    pub const FIRST_KEY_BYTES: usize = SEGMENTS * size_of::<Segment>();
+
+    /// [`Database::FIRST_KEY_BYTES`] if that list is not allocated yet, and otherwise 0.
+    pub fn unallocated_bytes(&self) -> usize {
+        if self.segments.is_empty() {
+            Self::FIRST_KEY_BYTES
+        } else {
+            0
+        }
+    }
+
     /// Bytes of its tables, without what entries point at. O(segments).
     pub fn table_bytes(&self) -> usize {
         self.segments.iter().map(|segment| size_of::<Segment>() + segment.entries.table_bytes()).sum()

@@ -30,14 +30,18 @@ impl Name {
         Ok(())
     }
 
-    /// Holds the memory for the `copies` of the name that storing its key will make.
-    pub fn hold_place(&mut self, copies: usize, reader: &mut Reader) -> Read<()> {
+    /// Holds the memory for the `copies` of the name that storing its key will make, and for a new database's `table`.
+    pub fn hold_place(&mut self, copies: usize, table: usize, reader: &mut Reader) -> Read<()> {
         let length = self.bytes().len();
         if length <= SHORT {
-            return reader.reserve(length * (copies + 1));
+            reader.reserve(length * (copies + 1))?;
+            if table > 0 {
+                self.place = allocate(table, 0, reader)?;
+            }
+            return Ok(());
         }
         // The key's table may grow first, and take some of the place.
-        let place = allocate(length.saturating_mul(copies).saturating_add(UNIT), length, reader);
+        let place = allocate(length.saturating_mul(copies).saturating_add(UNIT + table), length, reader);
         self.place = place.inspect_err(|_| self.clear())?;
         Ok(())
     }

@@ -10,7 +10,7 @@ use crate::commands::spec::{flags, marks, Spec};
 use crate::commands::{Room, Size};
 use crate::engine::table::{Command, Run};
 use crate::engine::{Engine, SessionId};
-use crate::keyspace::{Effect, EncodingLimits, Entry, ValueRef};
+use crate::keyspace::{Database, Effect, EncodingLimits, Entry, ValueRef};
 use crate::memory::{is_margin_waived, promise, Need, Usage, NAME_COPIES, RESERVE};
 use crate::resp::{Args, Fault};
 
@@ -274,7 +274,11 @@ impl Engine {
         let mut need = Need::default();
         self.memory.add_arguments(&mut need, command.spec, args);
         self.add_growth_of_keys(&mut need, id, command, args);
-        need.piece(RESERVE / 8);
+        let table = match command.spec.is_marked(marks::OTHER_DATABASE) {
+            true => Database::FIRST_KEY_BYTES,
+            false => self.keyspace.database(self.session(id).map_or(0, |session| session.db)).unallocated_bytes(),
+        };
+        need.piece(RESERVE / 8).piece(table);
         // The buffers for reading the log may have taken the margin that writes leave free.
         need.stored = 0;
         // Like the original write, a small one can rely on the allocator's reserve.

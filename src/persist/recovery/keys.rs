@@ -144,7 +144,7 @@ impl KeyLoader {
             let (expire_at, access) = read(reader)?;
             let kind = reader.byte()?;
             self.key.set(key, reader)?;
-            self.key.hold_place(1, reader)?;
+            self.key.hold_place(1, space.database(self.db).unallocated_bytes(), reader)?;
             self.partial = Some(PartialKey { expire_at, access, decoder: Decoder::new(kind, reader), cost: 0 });
             return Ok(());
         };

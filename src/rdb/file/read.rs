@@ -272,7 +272,8 @@ impl FileReader {
                 self.key_offset = reader.offset();
                 self.word(reader)?;
                 let Changes { record_touched, record_effects, .. } = space.changes;
-                self.word.hold_place(1 + 2 * usize::from(record_touched) + 2 * usize::from(record_effects), reader)?;
+                let copies = 1 + 2 * usize::from(record_touched) + 2 * usize::from(record_effects);
+                self.word.hold_place(copies, space.database(self.db).unallocated_bytes(), reader)?;
                 (self.in_value, self.decoder) = (true, Some(Decoder::new(kind, reader)));
                 self.is_large = false;
                 self.payload.clear();
