@@ -36,6 +36,13 @@ fn key_bit(key: &[u8]) -> usize {
     hash_bytes(0, key) as usize % BITS
 }
 
+/// Whether an incomplete value of `bytes` is larger than all keys together. Its final size is unknown, so evicting for it
+/// could lose every key, including those that the rest of the log writes, and then the value too.
+fn outweighs_keys(bytes: usize, space: &Keyspace) -> bool {
+    let mut entries = (0..space.databases()).flat_map(|db| space.database(db).iter());
+    entries.try_fold(bytes, |left, entry| left.checked_sub(entry.footprint(32))).is_some()
+}
+
 impl Evictor {
     pub(super) fn new(may_evict: bool) -> Self {
         Evictor { lost: vec![0; if may_evict { (BITS + SEGMENTS) / 8 } else { 0 }], ..Evictor::default() }
@@ -98,7 +105,7 @@ impl Evictor {
         if self.lost.is_empty() {
             return Err(Failure::NoMemory(needed));
         }
-        Ok(may_fit && self.evict(target.space(), usage.used))
+        Ok(may_fit && !outweighs_keys(held, target.space()) && self.evict(target.space(), usage.used))
     }
 
     /// Compacting a full heap is slow. After the first eviction it is also useless, because [`Evictor::finish`] will free

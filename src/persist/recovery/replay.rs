@@ -106,7 +106,8 @@ impl Replayer {
             let skipped = bytes.len().min(self.skipped);
             (bytes, self.skipped) = (&bytes[skipped..], self.skipped - skipped);
             let Err(needed) = self.input.push(bytes) else { return Ok(()) };
-            if !evictor.make_room(target, needed, 0)? && self.replay_input(target, evictor)? == 0 {
+            let held = self.input.bytes().len();
+            if !evictor.make_room(target, needed, held)? && self.replay_input(target, evictor)? == 0 {
                 // The input is the beginning of one effect. A short one, such as FLUSHALL, may change keys that it does
                 // not name, so it cannot be discarded.
                 self.must_discard = self.discarded == 0 && self.input.bytes().len() > SHORT_EFFECT;
@@ -161,7 +162,7 @@ impl Replayer {
                 Ok(item) => item,
                 Err(None) => return Ok(used),
                 Err(Some(needed)) => {
-                    self.must_discard = !evictor.make_room(target, needed, 0)?;
+                    self.must_discard = !evictor.make_room(target, needed, bytes.len() - used)?;
                     continue;
                 }
             };
