@@ -3,13 +3,13 @@
 use super::admission::Admission;
 use super::call::{Call, OnWait};
 use super::may_write::RequestFlags;
-use super::memory::Supply;
+use super::memory::{spared_by_reply, Supply};
 use super::session::{ClientRef, KeptArgs};
 use super::table::{unknown, Command, Run};
 use super::{Engine, ReplyMode, SessionId};
 use crate::commands::spec::{flags, marks};
 use crate::commands::{Context, Handled, Outcome};
-use crate::memory::{promise, promised, waive_margin};
+use crate::memory::{promise, waive_margin};
 use crate::resp::{is_lost, join, Args, Fault, Reply};
 
 impl Engine {
@@ -263,7 +263,7 @@ impl Engine {
                     keys: self.keyspace.keys(db),
                     reply: Reply::new(out, resp3)
                         .unread_if(is_repeated)
-                        .sparing(promised(), command.spec.has(flags::WRITE)),
+                        .sparing(spared_by_reply(command, args), command.spec.has(flags::WRITE)),
                     room,
                     name: command.spec.name,
                     databases,

@@ -11,7 +11,7 @@ use crate::commands::{Room, Size};
 use crate::engine::table::{Command, Run};
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::{Database, Effect, EncodingLimits, Entry, ValueRef};
-use crate::memory::{is_margin_waived, promise, Need, Usage, NAME_COPIES, RESERVE};
+use crate::memory::{is_margin_waived, promise, promised, Need, Usage, NAME_COPIES, RESERVE};
 use crate::resp::{Args, Fault};
 
 /// The size from which a request is checked even if memory is plentiful, and an argument counts as its own allocation.
@@ -26,6 +26,9 @@ const ELEMENT: usize = 32;
 /// Bytes per argument of the lists that handlers make of their arguments.
 const LISTED: usize = 16;
 
+/// The number of such lists that a large command may make if it stores nothing.
+const LISTS: usize = 3;
+
 /// Keys are evicted for a queue of up to this part of the memory limit. A large value and the few commands after it,
 /// such as EXPIRE, may take more.
 const QUEUE_SHARE: usize = 8;
@@ -38,6 +41,14 @@ const SHORT: usize = 1 << 20;
 #[inline]
 pub(super) fn is_large(args: Args) -> bool {
     args.size() > LARGE || args.len() > WIDE
+}
+
+/// The part of a command's admitted memory that its reply must leave free. A read lists its arguments before it replies.
+#[inline]
+pub(in crate::engine) fn spared_by_reply(command: Command, args: Args) -> usize {
+    let admitted = promised();
+    let has_listed = admitted > 0 && !command.needs.keeps && !command.spec.has(flags::WRITE) && args.size() > LARGE;
+    admitted.saturating_sub(if has_listed { LISTS * LISTED * args.len() } else { 0 })
 }
 
 /// Whether the settings keep compact encodings short.
@@ -335,7 +346,7 @@ impl Engine {
             self.add_registrations(need, id, spec, args.len());
         }
         if !keeps && args.size() > LARGE {
-            (0..3).for_each(|_| _ = need.piece(LISTED * args.len()));
+            (0..LISTS).for_each(|_| _ = need.piece(LISTED * args.len()));
             // Its errors quote the names of keys and groups in full.
             need.piece(if spec.group == "stream" { args.size() + 2 * ELEMENT } else { 0 });
         }
