@@ -124,7 +124,7 @@ export class Expiry {
    * the key keeps its TTL. The other side then follows the database.
    */
   async reconcile(keys) {
-    const { subject, model, redis, ignoredAspects } = this.#world;
+    const { subject, model, redis } = this.#world;
     // The write may have moved expired fields to another key.
     const hashes = everywhere(keys).map((target) => ({ ...target, fields: [] }));
     await this.settle();
@@ -135,7 +135,7 @@ export class Expiry {
       if (!isDeepStrictEqual(real, ideal)) redis?.diverge(keys);
     } else if (!real || (await this.#world.absorbEvictions("comparison")) > 0) await this.#world.discard(keys);
     else {
-      assertContents("write to a hash with expired fields", actual, real, { ignored: ignoredAspects });
+      assertContents("write to a hash with expired fields", actual, real);
       await model.copyFrom(redis.control, keys);
     }
   }

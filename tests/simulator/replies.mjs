@@ -29,12 +29,12 @@ function scoresText({ items: [cursor, page] }) {
 const isShortenedError = (a, b) =>
   a.type === "-" && b.text.length > 16 << 10 && a.text.length > 128 && b.text.startsWith(a.text.slice(0, 128));
 
-function isSameFrame(a, b, name, argv, { isReloaded, hasReread }) {
+function isSameFrame(a, b, name, argv, { isReloaded }) {
   if (a.text === b.text || isShortenedError(a, b)) return true;
   if (TIMES.test(name)) return false;
   if (PER_INSTANCE.test(name)) return true;
   if (isReloaded && /^(?:xinfo\|(?:stream|consumers)|xreadgroup)$/.test(name)) {
-    const keepsIntegers = !hasReread && name !== "xreadgroup";
+    const keepsIntegers = name !== "xreadgroup";
     return streamText(a, keepsIntegers) === streamText(b, keepsIntegers);
   }
   return same(a, b, name, argv) || (name === "zscan" && !!a.items && !!b.items && scoresText(a) === scoresText(b));
@@ -58,7 +58,7 @@ function firstDifference(request, actual, expected, history) {
 
 /**
  * Returns "same", or "parted" if a known difference has left the two sides with different data, or a Failure.
- * `history` says whether `actual` comes from a database that was reloaded, and whether pending entries were reread.
+ * `history` says whether `actual` comes from a database that was reloaded.
  */
 export function compareReplies(what, request, actual, expected, history = {}) {
   try {

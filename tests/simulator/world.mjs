@@ -50,7 +50,7 @@ export class World {
   /** The database that the client has selected. */
   selected = 0;
   /** What replies may depend on: see `compareReplies`. */
-  history = { isReloaded: false, hasReread: false };
+  history = { isReloaded: false };
   /** `used_memory` after the last request. */
   used = 0;
   #buffered = 0;
@@ -117,7 +117,7 @@ export class World {
     if (named.some(({ name }) => name.length > (this.settings.memoryLimit || Infinity) / 64)) return undefined;
     const request = new Request(commands, form, [...named, ...extraKeys.map((name) => ({ name }))]);
     await this.expiry.prepare(request);
-    this.#note(request);
+    this.count("requests");
     const { used, subject, simulation } = this;
     const started = simulation.now;
     const replies = await subject.client.send(request.wire);
@@ -183,17 +183,6 @@ export class World {
       await this.absorbEvictions("replication");
     }
     return isOpen || refused.includes(true) ? undefined : replies;
-  }
-
-  #note({ commands, names }) {
-    this.count("requests");
-    for (const [at, argv] of commands.entries()) {
-      if (
-        names[at] === "xreadgroup" &&
-        argv.slice(argv.findIndex((arg) => /^streams$/i.test(arg))).some((arg) => /^\d/.test(arg))
-      )
-        this.history.hasReread = true;
-    }
   }
 
   /** Whether a transaction was discarded for lack of memory. A script can always have written before it failed. */
@@ -363,12 +352,7 @@ export class World {
     const actual = await this.subject.contents(options);
     if ((await this.absorbEvictions("comparison")) > 0) return;
     const expected = await contentsOf(this.model.control, options);
-    assertContents(`refused ${request.label} changed data`, actual, expected, { ignored: this.ignoredAspects });
-  }
-
-  /** As in Redis, the log does not record that a consumer has read its pending entries again. */
-  get ignoredAspects() {
-    return this.history.hasReread ? ["delivery counts"] : [];
+    assertContents(`refused ${request.label} changed data`, actual, expected);
   }
 
   /**
@@ -462,7 +446,7 @@ export class World {
     if (!actual) return;
     const after = await this.model.contents();
     const evicted = new Set([...before.keys()].filter((id) => !after.has(id)).map((id) => id.slice(2)));
-    assertContents(what, actual, before, { ignored: this.ignoredAspects, skips: (key) => evicted.has(key) });
+    assertContents(what, actual, before, { skips: (key) => evicted.has(key) });
     this.count("comparisons");
   }
 }
