@@ -3,7 +3,7 @@
 use super::admission::Admission;
 use super::call::{Call, OnWait};
 use super::may_write::RequestFlags;
-use super::memory::{spared_by_reply, Supply};
+use super::memory::{reply_bounds, Supply};
 use super::session::{ClientRef, KeptArgs};
 use super::table::{unknown, Command, Run};
 use super::{Engine, ReplyMode, SessionId};
@@ -261,9 +261,7 @@ impl Engine {
                 };
                 let mut context = Context {
                     keys: self.keyspace.keys(db),
-                    reply: Reply::new(out, resp3)
-                        .unread_if(is_repeated)
-                        .sparing(spared_by_reply(command, args), command.spec.has(flags::WRITE)),
+                    reply: Reply::new(out, resp3).unread_if(is_repeated).within(reply_bounds(command, args)),
                     room,
                     name: command.spec.name,
                     databases,

@@ -12,5 +12,5 @@ pub use answer::{own_piece, piece, Ending, NoReply, Piece};
 pub use fault::{quoted, Fault, QUOTED};
 #[cfg(feature = "fast-paths")]
 pub use lookahead::upcoming_keys;
-pub use reply::{bulk_size, is_lost, join, lost, lost_bytes, Mark, Reply, CODE_SIZE, REPLY_SLACK};
+pub use reply::{bulk_size, is_lost, join, lost, lost_bytes, Mark, Reply, ReplyBounds, CODE_SIZE, REPLY_SLACK};
 pub use request::{split_inline, Args, Parsed, Parser, ProtocolFault, Span};

@@ -85,6 +85,16 @@ pub struct Reply<'a> {
     excessive_length: usize,
 }
 
+/// Keeps a long reply from taking the memory that its command needs for allocations that cannot fail.
+pub struct ReplyBounds {
+    /// Bytes that must stay free.
+    pub spared: usize,
+    /// The length up to which the output may grow regardless.
+    pub admitted: usize,
+    /// A write may have changed data already, so its reply goes on, and only [`Reply::check`] fails.
+    pub is_for_write: bool,
+}
+
 /// A place where a length will be filled in: see [`Reply::defer`].
 #[must_use = "a deferred length has to be filled in"]
 pub struct Mark(usize);
@@ -96,11 +106,10 @@ impl<'a> Reply<'a> {
         Reply { out, resp3, is_unread: false, spared: 0, long_from: 0, is_for_write: false, excessive_length: 0 }
     }
 
-    /// Keeps a long reply from taking the `bytes` that its command needs for allocations that cannot fail.
-    /// A write may have changed data already, so its reply goes on, and only [`Reply::check`] fails.
+    /// Applies the bounds of a command's reply.
     #[inline]
-    pub fn sparing(self, bytes: usize, is_for_write: bool) -> Self {
-        Reply { spared: bytes, long_from: self.out.len() + REPLY_SLACK, is_for_write, ..self }
+    pub fn within(self, ReplyBounds { spared, admitted, is_for_write }: ReplyBounds) -> Self {
+        Reply { spared, long_from: self.out.len().max(admitted) + REPLY_SLACK, is_for_write, ..self }
     }
 
     /// Marks the reply to a replayed command, which nobody reads.

@@ -14,7 +14,7 @@ mod supply;
 pub(super) use buffers::has_room_for_reply;
 pub(super) use figures::info;
 pub use limit::Memory;
-pub(super) use room::spared_by_reply;
+pub(super) use room::reply_bounds;
 pub(super) use supply::Supply;
 
 use super::{Call, Engine, PowerHandler};

@@ -12,7 +12,7 @@ use crate::engine::table::{Command, Run};
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::{Database, Effect, EncodingLimits, Entry, ValueRef};
 use crate::memory::{is_margin_waived, promise, promised, Need, Usage, NAME_COPIES, RESERVE};
-use crate::resp::{Args, Fault};
+use crate::resp::{Args, Fault, ReplyBounds};
 
 /// The size from which a request is checked even if memory is plentiful, and an argument counts as its own allocation.
 pub(super) const LARGE: usize = 16 << 10;
@@ -43,12 +43,15 @@ pub(super) fn is_large(args: Args) -> bool {
     args.size() > LARGE || args.len() > WIDE
 }
 
-/// The part of a command's admitted memory that its reply must leave free. A read lists its arguments before it replies.
+/// How a command's reply shares the memory that was admitted for the command.
 #[inline]
-pub(in crate::engine) fn spared_by_reply(command: Command, args: Args) -> usize {
-    let admitted = promised();
-    let has_listed = admitted > 0 && !command.needs.keeps && !command.spec.has(flags::WRITE) && args.size() > LARGE;
-    admitted.saturating_sub(if has_listed { LISTS * LISTED * args.len() } else { 0 })
+pub(in crate::engine) fn reply_bounds(command: Command, args: Args) -> ReplyBounds {
+    let is_for_write = command.spec.has(flags::WRITE);
+    let listed = if args.size() > LARGE { LISTED * args.len() } else { 0 };
+    // A read has made its lists by the time it replies.
+    let made = if is_for_write || command.needs.keeps { 0 } else { LISTS * listed };
+    // A number for each argument fits in the estimate for the lists. Asking for it separately could fail after eviction.
+    ReplyBounds { spared: promised().saturating_sub(made), admitted: listed / 2, is_for_write }
 }
 
 /// Whether the settings keep compact encodings short.
