@@ -163,12 +163,12 @@ export class Cachelet<B = string> {
 
   /** Gathers commands, to be run by `exec` as one transaction that depends on the keys watched before. */
   multi(): Multi<B> {
-    return chain<B, { atomic: true; promised: false }>(this.isBinary, (commands) => transact((wire) => this.#reply(wire), commands));
+    return chain<B, { atomic: true; promised: false }>(this.isBinary, (commands) => transact((wire) => this.#reply(wire, true), commands));
   }
 
   /** A reply with errors as values. */
-  #reply(wire: readonly Arg[]): Reply {
-    const reply = this.instance.call(this.session, wire, this.isBinary);
+  #reply(wire: readonly Arg[], isInTransaction = false): Reply {
+    const reply = this.instance[isInTransaction ? "callInTransaction" : "call"](this.session, wire, this.isBinary);
     return reply === undefined ? this.#noReply(wire) : reply;
   }
 

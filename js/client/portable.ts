@@ -63,7 +63,7 @@ export class LocalExecutor implements Executor {
     const name = args[0];
     const key = args[1];
     const index = name === "GET" && args.length === 2 && !binary && typeof key === "string" && isShort(key) ? instance.door.find(GET_PLACE, name) : -1;
-    const reply = index < 0 ? instance.call(this.#session, args, binary) : instance.read(this.#reader, this.#session, index, key as string, instance.door.copies.map.get(key as string));
+    const reply = this.isQueueing ? instance.callInTransaction(this.#session, args, binary) : index < 0 ? instance.call(this.#session, args, binary) : instance.read(this.#reader, this.#session, index, key as string, instance.door.copies.map.get(key as string));
     if (reply === undefined) {
       this.#session = -1;
       throw new ClosedError("this client");

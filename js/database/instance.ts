@@ -83,6 +83,15 @@ export class Instance {
     return this.finish(session, this.door.call(session, args, binary, now), binary, now);
   }
 
+  /** {@link call} inside a transaction. Keys that were evicted for its queue are stored with it, not one by one. */
+  callInTransaction(session: number, args: readonly Arg[], binary: boolean): Reply | undefined {
+    const now = this.door.now();
+    const reply = this.door.call(session, args, binary, now);
+    if (reply !== "QUEUED") return this.finish(session, reply, binary, now);
+    this.after(now);
+    return reply;
+  }
+
   /** {@link call} by {@link Door.find}'s index, with the first `count` of these arguments. */
   run(session: number, index: number, binary: boolean, count: number, a: Short, b: Short, c: Short, d = 0): Reply | undefined {
     const { door } = this;

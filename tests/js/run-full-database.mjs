@@ -10,7 +10,9 @@ import { Simulation } from "./memory-rule/simulation.mjs";
 import { STORES } from "./memory-rule/stores.mjs";
 import { MB, range } from "./memory-rule/values.mjs";
 
+const { open } = await built("platform/node.js");
 const { exportRdb } = await built("redis-files/index.js");
+const { memory } = await built("storage/memory.js");
 
 const assertKept = ({ db, size }, share) =>
   assert.ok(db.dbsize() >= share * size, `${db.dbsize()} of ${size} keys are left`);
@@ -273,3 +275,23 @@ test("writes that outrun an asynchronous store are refused before their log evic
   await simulation.finish("the log", db.durable());
   assert.equal(db.set("draft", value), "OK");
 });
+
+for (const kind of ["synchronous", "async"]) {
+  test(`the ${kind} client stores a transaction's evictions with it, not one by one`, async (t) => {
+    const config = { maxmemory: 2 * MB, "maxmemory-policy": "allkeys-lru", appendfsync: "always", save: "" };
+    const storage = memory();
+    const db = await open({ storage, config });
+    const value = "v".repeat(600);
+    for (let at = 0; at < 4000; at++) db.set(`old:${at}`, value);
+    const write = t.mock.method(db.instance.persistence.store, "write");
+    const transaction = (kind === "async" ? db.portable() : db).multi();
+    for (let at = 0; at < 200; at++) transaction.set(`new:${at}`, value);
+    await transaction.exec();
+    assert.ok(range(3, (at) => at + 1).includes(write.mock.callCount()), `${write.mock.callCount()} writes`);
+    const keys = db.keys("*").sort();
+    await db.close();
+    const reopened = await open({ storage });
+    t.after(() => reopened.close());
+    assert.deepEqual(reopened.keys("*").sort(), keys);
+  });
+}
