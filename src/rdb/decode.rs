@@ -11,7 +11,7 @@ use super::write::{PACKED, PLAIN};
 use super::{lzf, old, types, UNIT};
 use crate::bytes::number::{parse_i64, I64_TEXT};
 use crate::keyspace::{EncodingLimits, Str, Value};
-use crate::memory::{room_for, UNCHECKED};
+use crate::memory::{room_for, Mover, Relocate, UNCHECKED};
 use crate::structures::hash::{Hash, LATEST};
 use crate::structures::intset::Intset;
 use crate::structures::list::{End, Fill, List};
@@ -22,6 +22,7 @@ use crate::structures::sorted_set::{Change, SortedSet};
 pub(super) const EVIDENCE: usize = 128;
 
 /// A value that is being decoded.
+#[derive(Default)]
 pub struct Decoder {
     kind: u8,
     /// The offset of the value, for errors.
@@ -31,7 +32,9 @@ pub struct Decoder {
     partial: Partial,
 }
 
+#[derive(Default)]
 enum Partial {
+    #[default]
     Nothing,
     /// A large string, which is written directly into its final buffer.
     Text {
@@ -50,6 +53,20 @@ enum Partial {
     Stream(Box<StreamDecoder>),
     #[cfg(feature = "json")]
     Json(Box<super::json::JsonDecoder>),
+}
+
+/// One collection can take nearly all memory, and then only the holes between its own blocks are free.
+impl Relocate for Decoder {
+    fn relocate(&mut self, mover: &mut Mover) {
+        match &mut self.partial {
+            Partial::List(list) => list.relocate(mover),
+            Partial::Set(set) => set.relocate(mover),
+            Partial::SortedSet(set) => set.relocate(mover),
+            Partial::Hash { hash, .. } => hash.relocate(mover),
+            Partial::Stream(decoder) if cfg!(feature = "streams") => decoder.stream.relocate(mover),
+            _ => {}
+        }
+    }
 }
 
 impl Decoder {

@@ -141,7 +141,7 @@ pub(super) struct StreamDecoder {
     /// The offsets of the stream and of the current group, for errors.
     start: u64,
     group_start: u64,
-    stream: Stream,
+    pub(super) stream: Stream,
     /// Items left in each list, or `None` before its count has been read.
     nodes: Option<u64>,
     groups: Option<u64>,

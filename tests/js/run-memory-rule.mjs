@@ -160,8 +160,12 @@ function shuffled(random, items) {
 }
 
 const cases = range(SEEDS, (offset) => ({ seed: FIRST_SEED + offset, scenario: CACHELET_SCENARIO }));
-// This migration leaves memory so fragmented that the next snapshot finds no room for a part as long as a frame.
-if (!CACHELET_SEED && !CACHELET_SCENARIO) cases.push({ seed: 8, scenario: "migrate" });
+if (!CACHELET_SEED && !CACHELET_SCENARIO) {
+  // This migration leaves memory so fragmented that the next snapshot finds no room for a part as long as a frame.
+  cases.push({ seed: 8, scenario: "migrate" });
+  // This stream reopens only if compaction can move it while it is being loaded.
+  if (SEEDS < 46) cases.push({ seed: 46 });
+}
 
 for (const { seed, scenario } of cases) {
   const plan = planOf(seed);

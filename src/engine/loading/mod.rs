@@ -10,8 +10,10 @@ mod on_demand;
 mod recovery;
 
 use super::session::SessionId;
+use crate::memory::{Mover, Relocate};
 use crate::persist::EarlyReads;
 use crate::rdb::file::FileReader;
+use crate::rdb::Decoder;
 
 /// An import in progress.
 struct Import {
@@ -42,6 +44,15 @@ pub struct Loading {
     has_sample: bool,
     /// Expiration loads no chunk before this time, because one failed to load.
     expiry_retry_at: i64,
+    /// The value that a recovery is reading, while the heap is compacted for it.
+    decoder: Decoder,
+}
+
+impl Relocate for Loading {
+    fn relocate(&mut self, mover: &mut Mover) {
+        self.decoder.relocate(mover);
+        self.import.iter_mut().for_each(|import| import.reader.relocate(mover));
+    }
 }
 
 impl Loading {

@@ -9,6 +9,7 @@ use crate::engine::{Engine, SessionId};
 use crate::keyspace::Keyspace;
 use crate::memory::Usage;
 use crate::persist::{Damaged, EarlyReads, Failure, Mode, Note, OnDemand, Recovery, Report, Store, Target};
+use crate::rdb::Decoder;
 use crate::resp::{Args, Fault};
 
 const UNREAD: Fault = Fault::Text("ERR Error trying to load the AOF files, check server logs.");
@@ -195,6 +196,10 @@ impl Target for Engine {
         // The journal can be larger now than it was when the data was written, and the data matters more.
         let is_freed = self.on_demand().is_some_and(|(state, space)| state.give_up_journal(space));
         self.make_piece_for_loading(bytes) || is_freed
+    }
+
+    fn swap_decoder(&mut self, decoder: &mut Decoder) {
+        std::mem::swap(&mut self.loading.decoder, decoder);
     }
 
     fn on_demand(&mut self) -> Option<(&mut OnDemand, &mut Keyspace)> {

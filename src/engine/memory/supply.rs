@@ -322,7 +322,7 @@ impl Engine {
 
     pub(super) fn with_owners<R>(&mut self, work: impl FnOnce(&mut Memory, &mut Owners) -> R) -> R {
         self.memory.release_aside();
-        let others: [&mut dyn Relocate; 10] = [
+        let others: [&mut dyn Relocate; 11] = [
             &mut self.persist,
             &mut self.replication,
             &mut self.sessions,
@@ -333,6 +333,7 @@ impl Engine {
             &mut self.watches,
             &mut self.waits,
             &mut self.acl,
+            &mut self.loading,
         ];
         work(&mut self.memory, &mut Owners { keyspace: &mut self.keyspace, others })
     }

@@ -48,6 +48,7 @@ impl Loading {
 impl Relocate for Loading {
     fn relocate(&mut self, mover: &mut Mover) {
         self.space.relocate(mover);
+        self.reader.relocate(mover);
     }
 }
 

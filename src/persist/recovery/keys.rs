@@ -97,7 +97,10 @@ impl KeyLoader {
     /// Frees memory, or gives up the current key if eviction is allowed and that key is the problem.
     fn make_room(&mut self, needed: usize, target: &mut dyn Target, evictor: &mut Evictor) -> Result<(), Failure> {
         let cost = self.partial.as_ref().map_or(0, |partial| partial.cost);
-        if evictor.make_room(target, needed, cost)? {
+        self.partial.iter_mut().for_each(|partial| target.swap_decoder(&mut partial.decoder));
+        let has_room = evictor.make_room(target, needed, cost);
+        self.partial.iter_mut().for_each(|partial| target.swap_decoder(&mut partial.decoder));
+        if has_room? {
             return Ok(());
         }
         // Older formats do not mark where the next key starts, so the rest of the segment is lost too.

@@ -61,6 +61,8 @@ pub trait Target {
     fn maxmemory(&self) -> Option<usize>;
     /// Tries to free a contiguous block of memory without evicting keys.
     fn compact(&mut self, bytes: usize) -> bool;
+    /// Takes an incomplete value so that [`Target::compact`] can move it. A second call gives it back.
+    fn swap_decoder(&mut self, _: &mut crate::rdb::Decoder) {}
     /// The state for loading on demand, with the keyspace, if this recovery may leave chunks in the store.
     fn on_demand(&mut self) -> Option<(&mut OnDemand, &mut Keyspace)> {
         None

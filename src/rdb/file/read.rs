@@ -92,6 +92,12 @@ pub struct FileReader {
     pub(super) parsed: usize,
 }
 
+impl crate::memory::Relocate for FileReader {
+    fn relocate(&mut self, mover: &mut crate::memory::Mover) {
+        self.decoder.iter_mut().for_each(|decoder| decoder.relocate(mover));
+    }
+}
+
 impl FileReader {
     /// A reader at the beginning of a file. Keys that are there already are replaced when `replaces`, else they are
     /// doubled ones, and the file is refused.
