@@ -62,6 +62,11 @@ impl Door {
         self.inner.engine.left_to_export(id) as f64
     }
 
+    /// How many batches of an export were sent in vain.
+    pub fn wasted_batches(&self, id: u32) -> u32 {
+        self.inner.engine.cluster.wasted_batches(id)
+    }
+
     /// Ends an export.
     pub fn end_export(&mut self, id: u32) {
         self.inner.engine.cluster.end_export(&mut self.inner.engine.keyspace, id);

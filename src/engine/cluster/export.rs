@@ -66,6 +66,9 @@ struct Export {
     batches: u32,
     /// The position in the current key, if that is large and has been started.
     cursor: Option<KeyCursor>,
+    /// The batches that hold nothing but the middle of the current key, and those of keys that had to start again.
+    inner_batches: u32,
+    wasted_batches: u32,
 }
 
 /// Appends commands to a batch, or nothing if memory is short. Returns the number of bytes needed in that case.
@@ -106,11 +109,11 @@ impl ClusterNode {
             return Err(NO_CLUSTER);
         }
         let id = keyspace.begin_export(slots);
-        self.handover.exports.push(Export { id, batches: 0, cursor: None });
+        self.handover.exports.push(Export { id, batches: 0, cursor: None, inner_batches: 0, wasted_batches: 0 });
         Ok(id)
     }
 
-    /// Appends a key's next command, and returns whether the key is complete. If memory is short, nothing changes and
+    /// Appends a key's next commands, and returns whether the key is complete. If memory is short, nothing changes and
     /// the error is the number of bytes needed.
     fn write_key(&mut self, keyspace: &Keyspace, export: usize, key: &[u8], out: &mut Vec<u8>) -> Result<bool, usize> {
         let (now, saved) = (keyspace.now(), &mut self.handover.exports[export].cursor);
@@ -125,10 +128,18 @@ impl ClusterNode {
             let words: [&[u8]; 6] = [b"RESTORE", key, ttl.as_bytes(), &payload, b"REPLACE", b"ABSTTL"];
             return append(out, &[words.map(Into::into).into()]).map(|()| true);
         };
-        let Some(command) = cursor.next(entry) else { return Ok(true) };
-        append(out, &[delete(), command][saved.is_some() as usize..])?;
+        let Some(mut commands) = cursor.next(entry) else { return Ok(true) };
+        if saved.is_none() {
+            commands.insert(0, delete());
+        }
+        append(out, &commands)?;
         *saved = Some(cursor);
         Ok(false)
+    }
+
+    /// How many batches of an export were sent in vain, because their key was written before it was complete.
+    pub fn wasted_batches(&self, id: ExportId) -> u32 {
+        self.handover.exports.iter().find(|export| export.id == id).map_or(0, |export| export.wasted_batches)
     }
 
     /// Ends an export.
@@ -236,7 +247,12 @@ impl Engine {
             return Err(GONE);
         }
         self.keyspace.end_batch(id, arrived == made);
-        self.cluster.handover.exports[index].batches = arrived;
+        let export = &mut self.cluster.handover.exports[index];
+        export.batches = arrived;
+        match self.keyspace.is_inside_exported_key(id) {
+            true => export.inner_batches += 1,
+            false => export.wasted_batches += std::mem::take(&mut export.inner_batches),
+        }
         // The target may end up as full as this node, and must then hold a batch and its copy in the log.
         let most = self.memory.usage().map_or(most, |usage| most.min(usage.free() / 16).max(1));
         let (start, mut budget, mut has_compacted) = (out.len(), LOOKS, false);
@@ -256,7 +272,10 @@ impl Engine {
                 Some(Next::NoMemory(needed)) => Err(needed),
             };
             match key.and_then(|key| self.cluster.write_key(&self.keyspace, index, &key, out)) {
-                Ok(true) => self.keyspace.exported_key(id),
+                Ok(true) => {
+                    self.keyspace.exported_key(id);
+                    self.cluster.handover.exports[index].inner_batches = 0;
+                }
                 Ok(false) => {}
                 Err(_) if out.len() > start => break,
                 Err(needed) if !std::mem::replace(&mut has_compacted, true) && self.make_piece(needed) => {}

@@ -239,6 +239,28 @@ fn large_keys_move_in_bounded_batches_despite_writes_and_lost_batches() {
 }
 
 #[test]
+fn only_the_batches_of_an_interrupted_key_are_wasted() {
+    let [mut here, mut there] = pair();
+    for key in ["a", "b", "c"] {
+        large_values::run(&mut here, &format!("SETRANGE {key} 500000 x"), &[]);
+    }
+    let (export, _) = begin(&mut here, &mut there);
+    let mut arrived = 0;
+    let mut send = |here: &mut Engine| {
+        here.export_keys(export, arrived, 30_000, &mut Vec::new()).unwrap();
+        arrived += 1;
+    };
+    (0..6).for_each(|_| send(&mut here));
+    for key in ["a", "b", "c"] {
+        large_values::run(&mut here, &format!("APPEND {key} x"), &[]);
+    }
+    while here.left_to_export(export) > 0 {
+        send(&mut here);
+    }
+    assert_eq!(here.cluster.wasted_batches(export), 5);
+}
+
+#[test]
 fn a_partly_imported_key_that_is_evicted_does_not_return_as_a_fragment() {
     let [mut here, mut there] = pair();
     (0..100).for_each(|_| drop(large_values::run(&mut here, "RPUSH list", &[&[b'x'; 1000]])));

@@ -13,7 +13,7 @@ use crate::structures::list::End;
 use crate::structures::listpack::Item;
 use crate::structures::pair::Pair;
 use crate::structures::set::Set;
-use crate::structures::stream::{Group, Stream, StreamId};
+use crate::structures::stream::{Fields, Group, Stream, StreamId};
 use std::borrow::Cow;
 
 /// Values that take more memory than this are split.
@@ -92,6 +92,16 @@ fn text(word: &str) -> Cow<'_, [u8]> {
     word.as_bytes().into()
 }
 
+/// Without `fields`, the entry is a placeholder.
+fn xadd<'e>(key: Cow<'e, [u8]>, id: StreamId, fields: Option<Fields<'e>>) -> Words<'e> {
+    let mut words = vec![text("XADD"), key, id_word(id)];
+    match fields {
+        Some(fields) => words.extend(fields.flat_map(|(name, value)| [word(name), word(value)])),
+        None => words.extend([text(""), text("")]),
+    }
+    words
+}
+
 impl KeyCursor {
     /// The remaining work, as a number of small keys.
     pub(super) fn weight(&self) -> usize {
@@ -130,8 +140,37 @@ impl KeyCursor {
         (self.stage, self.position, self.group, self.id) = (stage, 0, 0, Some(StreamId::MIN));
     }
 
-    /// The next command, or `None` when the key is complete.
-    pub(super) fn next<'e>(&mut self, entry: &'e Entry) -> Option<Words<'e>> {
+    /// The next commands, or `None` when the key is complete.
+    pub(super) fn next<'e>(&mut self, entry: &'e Entry) -> Option<Vec<Words<'e>>> {
+        let mut commands = vec![self.next_command(entry)?];
+        if let (Stage::Elements, ValueRef::Stream(stream)) = (self.stage, entry.value()) {
+            self.add_entries(entry.key(), stream, &mut commands);
+        }
+        Some(commands)
+    }
+
+    /// Adds a stream's following entries, up to the next placeholder. Searching for each one separately is slow.
+    fn add_entries<'e>(&mut self, key: &'e [u8], stream: &'e Stream, commands: &mut Vec<Words<'e>>) {
+        let mut size = 0;
+        for entry in self.id.into_iter().flat_map(|from| stream.log.range(from, StreamId::MAX)) {
+            let lengths = entry.fields.clone().map(|(name, value)| name.len() + value.len());
+            let (count, bytes) = lengths.fold((0, key.len()), |(count, bytes), length| (count + 1, bytes + length));
+            size += bytes + (2 * count + 1) * ARGUMENT;
+            if size > PIECE || self.next_pending(stream).is_some_and(|id| id < entry.id) {
+                return;
+            }
+            self.pass(entry.id);
+            self.bytes_left = self.bytes_left.saturating_sub(bytes);
+            commands.push(xadd(key.into(), entry.id, Some(entry.fields)));
+        }
+    }
+
+    /// The first ID from the cursor on that is pending in any group.
+    fn next_pending(&self, stream: &Stream) -> Option<StreamId> {
+        stream.groups.iter().filter_map(|group| Some(group.pending_from(self.id?).next()?.0)).min()
+    }
+
+    fn next_command<'e>(&mut self, entry: &'e Entry) -> Option<Words<'e>> {
         let key = Cow::from(entry.key());
         loop {
             let words = match (self.stage, entry.value()) {
@@ -273,18 +312,13 @@ impl KeyCursor {
             }
             Stage::Elements => {
                 let entry = self.id.and_then(|from| log.range(from, StreamId::MAX).next());
-                let pending = stream.groups.iter().filter_map(|group| Some(group.pending_from(self.id?).next()?.0));
+                let pending = self.next_pending(stream).into_iter();
                 let Some(id) = pending.chain(entry.as_ref().map(|entry| entry.id)).min() else {
                     self.enter(Stage::Groups);
                     return None;
                 };
                 self.pass(id);
-                let mut words = vec![text("XADD"), key, id_word(id)];
-                match entry.filter(|entry| entry.id == id) {
-                    Some(entry) => words.extend(entry.fields.flat_map(|(name, value)| [word(name), word(value)])),
-                    None => words.extend([text(""), text("")]),
-                }
-                Some(words)
+                Some(xadd(key, id, entry.filter(|entry| entry.id == id).map(|entry| entry.fields)))
             }
             Stage::Window => {
                 self.enter(Stage::Deliveries);

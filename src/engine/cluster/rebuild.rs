@@ -18,8 +18,10 @@ impl Rebuild {
             return;
         };
         let Some(mut cursor) = cursor.or_else(|| KeyCursor::begin(entry).map(Box::new)) else { return };
-        while let Some(words) = (out.len() < limit).then(|| cursor.next(entry)).flatten() {
-            write_command(out, &words.iter().map(|word| &**word).collect::<Vec<_>>());
+        while let Some(commands) = (out.len() < limit).then(|| cursor.next(entry)).flatten() {
+            for words in commands {
+                write_command(out, &words.iter().map(|word| &**word).collect::<Vec<_>>());
+            }
         }
         self.0 = (!out.is_empty()).then_some(cursor);
     }
