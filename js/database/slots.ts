@@ -32,6 +32,8 @@ export interface SlotMap {
 export interface SlotExport {
   /** An estimate of what remains to be sent. It is 0 only if the batches so far contain every key, in full. */
   readonly left: number;
+  /** @internal The batches that were sent in vain, because their key was written before it was complete. */
+  readonly wasted: number;
   /**
    * The next batch, about `bytes` long (1 MiB by default). It can end in the middle of a key, and must be applied exactly once.
    * `arrived` is the number of batches that the other side has.
@@ -98,6 +100,9 @@ export class Slots {
     return {
       get left() {
         return ask((engine) => engine.left_to_export(id));
+      },
+      get wasted() {
+        return ask((engine) => engine.wasted_batches(id));
       },
       next: (arrived, bytes = BATCH) => ask((engine, now) => engine.export_keys(id, arrived, bytes, now)),
       end: () => ask((engine) => engine.end_export(id)),

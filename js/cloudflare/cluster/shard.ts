@@ -53,8 +53,11 @@ export interface Slots {
   serve(table: SlotTable, index: number): void;
   /** Begins to export ranges: all that is in them, then what changes. */
   export(ranges: readonly Range[]): void;
-  /** The next commands of the export, and an estimate of what remains. The export is complete when `left` is 0. */
-  pull(): { bytes: Uint8Array; left: number };
+  /**
+   * The next commands of the export, an estimate of what remains, and the number of batches that were sent in vain so
+   * far. The export is complete when `left` is 0.
+   */
+  pull(): { bytes: Uint8Array; left: number; wasted: number };
   /** Serves these ranges no more: nothing changes in them. */
   hold(ranges: readonly Range[]): void;
   /** Has what is held served again; the export goes on. */
@@ -93,6 +96,10 @@ export interface ShardHost {
 /** A hold is withdrawn when the target has pulled no batch during this many consecutive checks. */
 const HOLD_IDLE_CHECKS = 5;
 const HOLD_CHECK_MS = 200;
+
+/** The same for the time that a source stays awake. It would lose its export by hibernating while the map waits for other moves. */
+const EXPORT_IDLE_CHECKS = 12;
+const EXPORT_CHECK_MS = 5_000;
 
 /** The first and the longest delay between requests to a map that does not answer. Commands wait meanwhile. */
 const MIN_FENCE_RETRY_MS = 200;
@@ -260,14 +267,17 @@ export class Shard {
   #beginExport(move: Move): Giving {
     if (this.#giving) this.#end();
     this.#host.slots.export(move.ranges);
-    return (this.#giving = { move: move.id, source: this.#host.random(), progress: new ExportProgress() });
+    const giving = (this.#giving = { move: move.id, source: this.#host.random(), progress: new ExportProgress() });
+    // An object with a pending timer does not hibernate.
+    void this.#targetIdle(() => this.#giving === giving, EXPORT_IDLE_CHECKS, EXPORT_CHECK_MS);
+    return giving;
   }
 
   #nextBatch(giving: Giving): Batch {
-    const { bytes, left } = this.#host.slots.pull();
+    const { bytes, left, wasted } = this.#host.slots.pull();
     const { held } = this.#state;
     this.#batchesGiven++;
-    giving.progress.record(left);
+    giving.progress.record(left, wasted);
     return (giving.last = {
       source: giving.source,
       number: (giving.last?.number ?? 0) + 1,
@@ -282,18 +292,18 @@ export class Shard {
     const held = { move: move.id, attempt: this.#state.attempt };
     this.#save({ held, attempt: held.attempt + 1 });
     this.#host.slots.hold(move.ranges);
-    void this.#targetIdle(held).then(() => this.#settle(held));
+    void this.#targetIdle(() => this.#isCurrent(held), HOLD_IDLE_CHECKS, HOLD_CHECK_MS).then(() => this.#settle(held));
   }
 
   #isCurrent({ attempt }: Hold): boolean {
     return this.#state.held?.attempt === attempt;
   }
 
-  /** Resolves when the target stops pulling batches or the hold ends. */
-  async #targetIdle(held: Hold): Promise<void> {
-    for (let idle = 0; idle < HOLD_IDLE_CHECKS && this.#isCurrent(held);) {
+  /** Resolves when the target has pulled no batch during so many consecutive `checks`, or `isActive` returns false. */
+  async #targetIdle(isActive: () => boolean, checks: number, intervalMs: number): Promise<void> {
+    for (let idle = 0; idle < checks && isActive();) {
       const before = this.#batchesGiven;
-      await this.#host.pause(HOLD_CHECK_MS);
+      await this.#host.pause(intervalMs);
       idle = this.#batchesGiven === before ? idle + 1 : 0;
     }
   }
@@ -375,6 +385,8 @@ export class Shard {
       }
       if (!(await this.#apply(move, batch))) return undefined;
       if (batch.attempt !== undefined) return batch.attempt;
+      // Calls between objects in one process never reach the event loop, so other requests and timers would starve.
+      await this.#host.pause(0);
       isHeld = batch.isHeld ?? false;
       isLast = batch.isNearEnd || (batch.isHeld === undefined && count >= LEGACY_HOLD_AFTER_BATCHES);
     }

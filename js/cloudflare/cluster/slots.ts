@@ -54,11 +54,11 @@ export class EngineSlots implements Slots {
     this.#export = { keys: this.#slots.export(ranges), batches: 0 };
   }
 
-  pull(): { bytes: Uint8Array; left: number } {
+  pull(): { bytes: Uint8Array; left: number; wasted: number } {
     const { keys, batches } = this.#export!;
     const bytes = keys.next(batches);
     this.#export!.batches++;
-    return { bytes, left: keys.left };
+    return { bytes, left: keys.left, wasted: keys.wasted };
   }
 
   hold(ranges: readonly Range[]): void {

@@ -18,7 +18,11 @@ export function simulatedCluster(world, born, shapes) {
       object.state = state;
       object.write((disk) => (disk.state = JSON.parse(JSON.stringify(state))));
     },
-    pause: (ms) => world.sleep(ms).then(() => (object.isAlive ? undefined : never)),
+    async pause(ms) {
+      object.busyUntil = Math.max(object.busyUntil ?? 0, world.now + ms);
+      await world.sleep(ms);
+      if (!object.isAlive) await never;
+    },
     random: () => String(world.random()),
     now: () => world.now,
   });

@@ -19,6 +19,7 @@ export class Model {
   batchSize;
   /** Called when a shard has exported a batch. */
   onBatch;
+  exports = 0;
   holds = 0;
   batchesWhileHeld = 0;
   latest = new Map();
@@ -46,6 +47,7 @@ export class Engine {
   #exported;
   /** Keys that remain to be exported, with the number of parts already sent. */
   #pending = new Map();
+  #wasted = 0;
   #held;
   /** Commands of sessions, which wait inside the engine and run as soon as the hold is released. */
   #paused = [];
@@ -67,7 +69,9 @@ export class Engine {
     const change = ({ keys }) => (parts ? keys.set(key, parts) : keys.delete(key));
     change(this.#object);
     this.#object.write(change);
-    if (this.#isIn(this.#exported, key)) this.#pending.set(key, 0);
+    if (!this.#isIn(this.#exported, key)) return;
+    this.#wasted += Math.floor((this.#pending.get(key) ?? 0) / (this.#model.batchSize ?? 4));
+    this.#pending.set(key, 0);
   }
 
   serve(table, index) {
@@ -76,6 +80,8 @@ export class Engine {
 
   export(ranges) {
     this.#exported = ranges;
+    this.#wasted = 0;
+    this.#model.exports++;
     const keys = [...this.#object.keys.keys()].filter((key) => this.#isIn(ranges, key));
     this.#pending = new Map(keys.map((key) => [key, 0]));
   }
@@ -96,7 +102,7 @@ export class Engine {
     const left = [...this.#pending].reduce((sum, [key, sent]) => sum + lengthOf(key) - sent, 0);
     if (this.#held) model.batchesWhileHeld++;
     model.onBatch?.(this);
-    return { bytes: encoder.encode(JSON.stringify(commands)), left };
+    return { bytes: encoder.encode(JSON.stringify(commands)), left, wasted: this.#wasted };
   }
 
   hold(ranges) {

@@ -60,6 +60,32 @@ export const migrationScenarios = {
     }
   },
 
+  async "a large key that is written now and then is not sent many times"() {
+    const { model, start, finish } = prepared(1, [LAST, 100]);
+    let batches = 0;
+    model.onBatch = (engine) => ++batches % 70 === 0 && engine.run("k0", 5 * batches + 1);
+    start(2);
+    assert.equal((await finish()).failure, undefined);
+    assert.ok(batches < 200, `${batches} batches`);
+  },
+
+  async "a source does not hibernate while the map waits for a slower move"() {
+    const { world, model, shard, start, finish } = prepared(2, [SLOTS / 2 - 1, 300], [LAST, 300]);
+    shard(1).latency = 300;
+    let lastBatchAt;
+    const hibernateIfIdle = () => {
+      if (world.now - Math.max(lastBatchAt, shard(0).get().busyUntil ?? 0) > 10_000) shard(0).end();
+      if (model.holds === 0) world.after(1000, hibernateIfIdle);
+    };
+    model.onBatch = (engine) => {
+      if (engine.run("k0", 0) !== "MOVED") lastBatchAt = world.now;
+    };
+    start(4);
+    hibernateIfIdle();
+    assert.equal((await finish()).failure, undefined);
+    assert.equal(model.exports, 2);
+  },
+
   async "a hold ends when the target stops pulling"() {
     const { world, model, shard, start, finish } = prepared(1, [LAST, 5]);
     start(2);
