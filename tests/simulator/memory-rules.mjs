@@ -11,6 +11,7 @@ import { Failure, kilobytes } from "./failure.mjs";
  * @property {number} elements the number of arguments, reply elements and stored elements
  * @property {number} result the growth of the data, or the size of the values that it stores
  * @property {number} assumed what it would store at most, judged by its arguments alone
+ * @property {number} deleted the length of a string that it may create and then delete
  * @property {number} copied the size of values that are documented to need a copy, such as a string that grows
  * @property {number} preliminary what it takes before its whole need can be known: its request, and JSON matches
  * @property {number} named the size of the keys that it names
@@ -23,6 +24,7 @@ export const NO_COST = {
   elements: 0,
   result: 0,
   assumed: 0,
+  deleted: 0,
   copied: 0,
   preliminary: 0,
   named: 0,
@@ -86,11 +88,11 @@ export class MemoryRules {
       this.#overLimit(bytes, cost) <= 0 &&
       (this.#overMaxmemory(
         bytes,
-        2 * cost.request + (request.wire.length > 1 || request.form !== "plain" ? cost.result : 0),
+        2 * cost.request + (request.wire.length > 1 || request.form !== "plain" ? cost.result + cost.deleted : 0),
       ) <= 0 ||
         (request.form === "plain" && !request.hasFlag("denyoom")));
     // With an eviction policy, one write may not store a value that exceeds `maxmemory`.
-    if (this.#overMaxmemory(0, 1.25 * cost.result) > 0 && this.policy !== "noeviction") return;
+    if (this.#overMaxmemory(0, 1.25 * Math.max(cost.result, cost.deleted)) > 0 && this.policy !== "noeviction") return;
     const report = (kind) =>
       this.report(new Failure(`${kind}: ${request.label}`, `${error}: ${this.#describe(used, cost)}`));
     // docs/memory.md: writes fail while the store is this far behind.

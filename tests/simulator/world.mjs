@@ -37,6 +37,15 @@ const LARGE_ARGUMENT = 64 << 10;
 const sum = (numbers) => numbers.reduce((total, number) => total + number, 0);
 const integerOf = ({ text }) => Number(/^:(\d+)/m.exec(text)?.[1] ?? 0);
 
+/** The greatest byte offset that a command writes to in a string, or 0. */
+function stringOffset([name, , ...args]) {
+  if (/^set(?:range|bit)$/i.test(name)) return Number(args[0]) / (/bit/i.test(name) ? 8 : 1) || 0;
+  if (!/^bitfield$/i.test(name)) return 0;
+  const bitsAt = (at) =>
+    Number(args[at + 2]?.replace("#", "")) * (args[at + 2]?.[0] === "#" ? args[at + 1].slice(1) : 1);
+  return args.reduce((most, arg, at) => Math.max(most, (/^(?:set|incrby)$/i.test(arg) && bitsAt(at) / 8) || 0), 0);
+}
+
 function countLines(text) {
   let count = 0;
   for (let at = text.indexOf("\n"); at >= 0; at = text.indexOf("\n", at + 1)) count++;
@@ -306,7 +315,7 @@ export class World {
     // The elements of a list can be much smaller than that estimate.
     const storedItems = request.names.includes("sort") && stored.length > 0 ? sum(replies.map(integerOf)) : 0;
     // A later command of the same request can delete the string that an offset has made long.
-    const offsets = request.commands.map(([name, , offset]) => (/^setrange$/i.test(name) && Number(offset)) || 0);
+    const deleted = request.commands.slice(0, -1).reduce((most, argv) => Math.max(most, stringOffset(argv)), 0);
     return {
       request: request.bytes,
       // Scripts and JSON documents have limits of their own.
@@ -319,9 +328,8 @@ export class World {
         sum(replies.map(({ text, frame }) => Math.max(countLines(text) / 2, countValues(frame)))) +
         Math.max(storedBytes / MIN_ELEMENT_BYTES, storedItems),
       result: Math.max(0, growth, storedBytes),
-      assumed: mayStore
-        ? expansion * request.bytes + (offsets.length > 1 ? offsets.reduce((a, b) => Math.max(a, b), 0) : 0)
-        : 0,
+      assumed: mayStore ? expansion * request.bytes + deleted : 0,
+      deleted,
       // A script holds its arguments as Lua strings, and joins them again for each command.
       copied:
         eventNames + (request.writes ? sum(copied) : 0) + (/^(?:eval|fcall)/.test(request.form) ? request.bytes : 0),
