@@ -52,6 +52,11 @@ pub trait Room {
         0
     }
 
+    /// The most bytes that the engine may use.
+    fn limit(&self) -> usize {
+        usize::MAX
+    }
+
     /// Adds the memory for effects with this many words and bytes, which the command makes with [`Keys::effect`].
     fn add_effects(&self, _need: &mut Need, _size: Size) {}
 }

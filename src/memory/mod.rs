@@ -7,12 +7,14 @@
 
 mod compaction;
 mod forwarding;
+mod large_blocks;
 mod largest;
 mod need;
 mod probe;
 
 pub use compaction::{Block, Ground, Map, Mover, Relocate, Stretch};
 pub use forwarding::Forwarding;
+pub use large_blocks::bytes_in_blocks_from;
 pub use largest::{largest_element, longest_name, note_element, note_name, reset_largest_element, NAME_COPIES};
 pub use need::{
     held_list, is_margin_waived, is_shortage_stated, missed, note_later_need, note_list, note_progress, note_shortage,
@@ -486,6 +488,9 @@ impl<H: Heap> Counted<H> {
         self.used.store(used, Relaxed);
         if used > self.peak.load(Relaxed) {
             self.peak.store(used, Relaxed);
+        }
+        if more | less >= large_blocks::MIN_LARGE_BLOCK {
+            large_blocks::count(more, less);
         }
     }
 

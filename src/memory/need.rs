@@ -45,6 +45,8 @@ pub struct Need {
     /// It may use half of the memory that writes leave free. A full database must still take a client's own state, and
     /// a replica the writes that its equally full master has accepted.
     pub halves_margin: bool,
+    /// Its largest piece is the new place of a value that moves, and `spare` covers what a replay needs for that.
+    pub is_move: bool,
     /// Bytes that the operation adds to the log and to the replication stream.
     pub effect_bytes: usize,
 }

@@ -4,7 +4,7 @@ use super::{Context, Handled, Outcome};
 use crate::bytes::number::I64_TEXT;
 use crate::commands::{int, Room};
 use crate::keyspace::{Class, Expiry, Str, StrRef, Value};
-use crate::memory::{missed, note_shortage, sparing, Need, RESERVE};
+use crate::memory::{bytes_in_blocks_from, missed, note_shortage, sparing, Need, RESERVE};
 use crate::resp::{Args, Fault};
 
 /// Room that a growing string gets beyond its need: as much again, up to this many bytes.
@@ -13,10 +13,24 @@ const SPARE: usize = 1 << 20;
 /// Strings up to this size can always be copied within the memory that writes leave free.
 const ALWAYS_GROWS: usize = RESERVE / 2;
 
-/// Makes room for `length` bytes in all. `is_logged` says that a log or a replica will repeat the write.
+/// Memory that a replay cannot use for a string: the engine's own, and the buffers for reading the log.
+const REPLAY_OVERHEAD: usize = 8 * RESERVE;
+
+/// The free memory that a log or a replica needs to repeat the growth of a string with this `capacity` to `length`.
 ///
-/// They have a different memory layout, where the string may be unable to grow in place. Wherever it lies there, one
-/// side has room for a copy if twice its size is free.
+/// It has a different memory layout, where the string may be unable to grow in place. Wherever it lies there, one side has
+/// room for a copy if twice its size is free. Little more than the copy is enough if the string takes less than a third
+/// of the heap, and compaction can move all other blocks.
+fn room_for_replay(length: usize, capacity: usize, limit: usize) -> usize {
+    let twice = length.saturating_mul(2);
+    if length > (limit - limit / 32).saturating_sub(REPLAY_OVERHEAD) / 3 {
+        return twice;
+    }
+    let unwieldy = bytes_in_blocks_from(limit / 32).saturating_sub(capacity);
+    twice.min((length + length / 8 + RESERVE).saturating_add(unwieldy.saturating_mul(2)))
+}
+
+/// Makes room for `length` bytes in all. `is_logged` says that a log or a replica will repeat the write.
 pub(in crate::commands) fn grow(
     bytes: &mut Vec<u8>,
     length: usize,
@@ -30,8 +44,9 @@ pub(in crate::commands) fn grow(
     let mut need = Need::default();
     if length > ALWAYS_GROWS {
         need.stored = length;
-        need.spare = match is_logged && !bytes.is_empty() {
-            true => length.saturating_mul(2),
+        need.is_move = !bytes.is_empty();
+        need.spare = match is_logged && need.is_move {
+            true => room_for_replay(length, capacity, room.limit()),
             false => length.saturating_sub(bytes.capacity()),
         };
     }

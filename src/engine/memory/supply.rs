@@ -130,7 +130,8 @@ impl Supply<'_> {
         if self.is_repeated || is_margin_waived() {
             (need.stored, need.spare) = (0, 0);
         }
-        if need.stored > 0 && (self.persist.log.is_some() || self.replication.writes() || self.effects.has_host()) {
+        let is_logged = self.persist.log.is_some() || self.replication.writes() || self.effects.has_host();
+        if need.stored > 0 && is_logged && !need.is_move {
             // A replay has another layout, in which a large block needs more free memory to find a place.
             let largest = need.pieces().next().unwrap_or(0).max(held_list());
             need.spare = need.spare.max(if largest > RESERVE { largest } else { 0 });
@@ -190,6 +191,10 @@ impl Room for Supply<'_> {
 
     fn used(&self) -> usize {
         self.memory.usage().map_or(0, |usage| usage.used)
+    }
+
+    fn limit(&self) -> usize {
+        self.memory.usage().map_or(usize::MAX, |usage| usage.limit)
     }
 
     fn add_effects(&self, need: &mut Need, size: Size) {
@@ -364,6 +369,11 @@ impl Engine {
         }
         let available = usage.free() + self.keyspace.tracker.held();
         if self.is_overwhelming(need, usage) && need.total() > available + usage.limit / 16 {
+            return false;
+        }
+        // A string that needs over half of the heap free in order to grow would displace nearly all other keys.
+        let with_spare = need.total().saturating_add(need.spare);
+        if need.is_move && with_spare > (usage.limit / 2).max(available + usage.limit / 16) {
             return false;
         }
         // A piece that takes much of the heap often finds no place, even if enough is free.
