@@ -49,9 +49,10 @@ fn dump(ctx: &mut Context, args: Args) -> Handled {
             rdb::dump_in_pieces(value, &mut |piece| ctx.reply.raw(piece)).ok_or(Fault::NO_MEMORY)?;
             ctx.reply.fill_bulk(mark);
             if is_lost() && lacks_table {
-                // Memory for the compressor may be all that it takes for the reply to fit.
+                // Memory for the compressor may be all that it takes for the reply to fit. It becomes two blocks, so
+                // a hole of exactly their size would lack the room for a header.
                 lost();
-                note_shortage(Need::default().piece(3 * RESERVE).clone(), 0);
+                note_shortage(Need::default().piece(3 * RESERVE + UNCHECKED / 16).clone(), 0);
                 return Err(Fault::NO_MEMORY);
             }
             if is_lost() {

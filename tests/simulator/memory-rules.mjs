@@ -34,6 +34,9 @@ export const NO_COST = {
 const COPIES = 4;
 const BYTES_PER_ELEMENT = 64;
 
+/** docs/memory.md counts about 90 bytes for each value of a script. Nested arrays are values too, but not elements. */
+const SCRIPT_BYTES_PER_ELEMENT = 112;
+
 /** Buffers and the simulator's own commands, which count toward `maxmemory`. */
 const MAXMEMORY_SLACK = 192 << 10;
 
@@ -98,7 +101,7 @@ export class MemoryRules {
     // docs/memory.md: writes fail while the store is this far behind.
     const isStoreBehind = request.writes && this.waitingLog > this.memoryLimit / 2;
     // Nor is anything evicted for a script whose values take more than 40% of the limit.
-    const values = /^(?:eval|fcall)/.test(request.form) ? 2 * cost.reply + BYTES_PER_ELEMENT * cost.elements : 0;
+    const values = /^(?:eval|fcall)/.test(request.form) ? 2 * cost.reply + SCRIPT_BYTES_PER_ELEMENT * cost.elements : 0;
     const isExempt = cost.request > this.maxRequest || isStoreBehind || values > 0.4 * this.memoryLimit;
     const mustEvict = this.policy.startsWith("allkeys") && !isExempt;
     if (fits(used)) report("OOM with enough free memory");

@@ -194,20 +194,14 @@ impl Engine {
         self.provide(Need::default().piece(bytes.saturating_add(RESERVE / 2)), eviction)
     }
 
-    /// Makes room for a script's copies of `bytes` in `count` values. `is_contiguous` says that they are one buffer.
+    /// Makes room for a script's copies of `bytes` in `count` values. The largest allocation has `longest` bytes.
     /// `reply` is the memory of the reply that they are copied from, or 0.
     #[cold]
-    pub(in crate::engine) fn make_room_for_script(
-        &mut self,
-        bytes: usize,
-        count: usize,
-        is_contiguous: bool,
-        reply: usize,
-    ) {
+    pub(in crate::engine) fn make_room_for_script(&mut self, bytes: usize, count: usize, longest: usize, reply: usize) {
         let mut need = Need::default();
         // The interpreter stops short of the last free memory.
         need.spare = RESERVE;
-        need.blocks(bytes, if is_contiguous { bytes } else { bytes / count.max(1) });
+        need.blocks(bytes, longest);
         // Its arrays of values and of strings double.
         need.piece(count.saturating_mul(16)).piece(count.saturating_mul(40)).blocks(count.saturating_mul(32), 0);
         if !self.supply().has(&need) {

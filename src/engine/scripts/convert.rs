@@ -331,3 +331,12 @@ fn write_table(machine: &Machine, table: Value, reply: &mut Reply, size: &mut us
     }
     None
 }
+
+/// The number of values in a reply, and the length of the longest one.
+pub(super) fn measure_reply(mut reply: &[u8]) -> (usize, usize) {
+    let (mut count, mut longest) = (0, 0);
+    while let Ok(Some((_, length))) = own_piece(reply) {
+        (reply, count, longest) = (&reply[length..], count + 1, length.max(longest));
+    }
+    (count, longest)
+}

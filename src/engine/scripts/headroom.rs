@@ -84,7 +84,7 @@ impl Engine {
         let is_ample = usage.is_some_and(|usage| usage.free() > usage.limit / SHARE + bytes + RESERVE);
         self.lending(machine, cache, |engine| match is_ample {
             true => engine.compact_for(Need::default().piece(bytes)),
-            false => engine.make_room_for_script(bytes, 1, true, 0),
+            false => engine.make_room_for_script(bytes, 1, bytes, 0),
         });
     }
 
@@ -110,7 +110,7 @@ impl Engine {
         let wanted = bytes.saturating_mul(FACTOR).saturating_add(machine.used() + RESERVE);
         let is_moderate = wanted < 2 * (usage.limit / SHARE);
         if is_moderate {
-            self.lending(machine, cache, |engine| engine.make_room_for_script(wanted, 1, true, 0));
+            self.lending(machine, cache, |engine| engine.make_room_for_script(wanted, 1, wanted, 0));
         }
         is_moderate
     }

@@ -1,6 +1,6 @@
 //! What scripts find under `redis`. Each call leaves the machine, which goes on with an answer or an error.
 
-use super::convert::{error, value_of};
+use super::convert::{error, measure_reply, value_of};
 use super::{Interpreter, Run, Script};
 use crate::bytes::number::{push_f64, push_i64};
 use crate::bytes::{append, sha1_hex};
@@ -151,7 +151,7 @@ impl Engine {
         let Interpreter { machine, cache, words, .. } = scripts;
         let (size, count) = (argument_size(machine), machine.arguments().len());
         if size > RETAINED {
-            self.lending(machine, cache, |engine| engine.make_room_for_script(size, count, true, 0));
+            self.lending(machine, cache, |engine| engine.make_room_for_script(size, count, size, 0));
         }
         let answer = match gather(machine, words) {
             Ok(()) => self
@@ -160,15 +160,13 @@ impl Engine {
             Err(text) => Err((Fault::Text(text), false)),
         };
         if answer.is_ok() && words.reply.len() > RETAINED {
-            let lines = words.reply.iter().filter(|&&byte| byte == b'\n').count();
-            let is_aggregate = !matches!(words.reply[0], b'$' | b'=');
-            let (size, count) = (words.reply.len(), if is_aggregate { lines / 2 } else { 1 });
+            let (size, (count, longest)) = (words.reply.len(), measure_reply(&words.reply));
             // The buffer may have doubled for its last bytes.
             words.reply.shrink_to_fit();
             if let Ok(command) = find_command(&self.table, words.args()) {
                 self.spare_for_script(command.spec, words.args());
             }
-            self.lending(machine, cache, |engine| engine.make_room_for_script(size, count, !is_aggregate, size));
+            self.lending(machine, cache, |engine| engine.make_room_for_script(size, count, longest, size));
         }
         let (value, failed) = match answer {
             Ok(()) => (
