@@ -87,23 +87,26 @@ function* openSteps(instance: Kept, storage: Storage, options: RecoverOptions, r
         },
         options.onProgress,
       );
-    try {
-      yield* read();
-    } catch (error) {
-      // The engine sets `unreadable`. An error of the store itself, or too few databases, is no reason to discard data.
-      const why = error instanceof EngineLostError ? error.message : (error as { unreadable?: string })?.unreadable;
-      if (!(discard || (recover === "evict" && options.loadOnDemand)) || !restart || !why) throw error;
-      ({ door } = instance = restart());
-      if (discard) {
+    for (let isOnDemand = options.loadOnDemand; ; isOnDemand = false) {
+      try {
+        yield* read();
+        break;
+      } catch (error) {
+        // The engine sets `unreadable`. An error of the store itself, or too few databases, is no reason to discard data.
+        const why = error instanceof EngineLostError ? error.message : (error as { unreadable?: string })?.unreadable;
+        if (!(discard || isOnDemand) || !restart || !why) throw error;
+        ({ door } = instance = restart());
+        if (isOnDemand) {
+          // Data that only just fits may lack the memory to load a chunk in the middle of the log. Eviction needs all keys too.
+          begin(false);
+          continue;
+        }
         discarded = why;
         yield* erase(store);
         listed = [];
         begin();
         door.recover(undefined);
-      } else {
-        // The snapshot may fit although the log does not, and eviction needs all keys in memory.
-        begin(false);
-        yield* read();
+        break;
       }
     }
     const recovered = door.endRecovery();
