@@ -12,6 +12,9 @@ use crate::resp::{is_lost, lost, lost_bytes, Args, Fault, REPLY_SLACK};
 /// A command may learn its need in steps, such as first its working memory and then its reply.
 const MAX_RETRIES: usize = 8;
 
+/// How often a need is raised by an eighth after it was provided in vain.
+const MAX_PADDINGS: usize = 2;
+
 /// Flags of the engine's own commands that may have an effect beyond their reply.
 const LASTING: u32 = flags::WRITE | flags::ADMIN | flags::PUBSUB | flags::NOSCRIPT | flags::BLOCKING;
 
@@ -77,7 +80,7 @@ impl Engine {
         mut handled: Handled,
         run: &mut dyn FnMut(&mut Engine, &mut Vec<u8>) -> Handled,
     ) -> Handled {
-        let mut reserved_reply = usize::MAX;
+        let (mut reserved_reply, mut provided, mut futile_retries) = (usize::MAX, 0, 0);
         for retry in 0..MAX_RETRIES {
             if self.keyspace.is_repeated() && lost() {
                 // Nobody reads the reply to a replayed command.
@@ -114,7 +117,16 @@ impl Engine {
                 out.shrink_to(start + start.clamp(256, REPLY_SLACK));
             }
             reserved_reply = reply.unwrap_or(usize::MAX);
-            if !self.provide_for_retry(id, command, args, need, start) {
+            // If as much was provided in vain, the estimate is a little short, or a block went to the wrong hole.
+            let total = need.total();
+            futile_retries += usize::from(total - total / 32 <= provided);
+            provided = provided.max(total);
+            let mut padded = need.clone();
+            padded.piece(futile_retries.min(MAX_PADDINGS) * (total / 8).max(RESERVE));
+            let is_padded = futile_retries > 0 && self.evicts();
+            if !(is_padded && self.provide_for_retry(id, command, args, padded, start)
+                || self.provide_for_retry(id, command, args, need, start))
+            {
                 break;
             }
             _ = crate::memory::sparing(|| out.try_reserve_exact(reply.unwrap_or(start) - start));
