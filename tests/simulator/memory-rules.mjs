@@ -11,7 +11,7 @@ import { Failure, kilobytes } from "./failure.mjs";
  * @property {number} elements the number of arguments, reply elements and stored elements
  * @property {number} result the growth of the data, or the size of the values that it stores
  * @property {number} assumed what it would store at most, judged by its arguments alone
- * @property {number} deleted the length of a string that it may create and then delete
+ * @property {number} deleted the size of a result that it may store and then delete
  * @property {number} copied the size of values that are documented to need a copy, such as a string that grows
  * @property {number} preliminary what it takes before its whole need can be known: its request, and JSON matches
  * @property {number} named the size of the keys that it names

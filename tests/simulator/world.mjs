@@ -37,14 +37,8 @@ const LARGE_ARGUMENT = 64 << 10;
 const sum = (numbers) => numbers.reduce((total, number) => total + number, 0);
 const integerOf = ({ text }) => Number(/^:(\d+)/m.exec(text)?.[1] ?? 0);
 
-/** The greatest byte offset that a command writes to in a string, or 0. */
-function stringOffset([name, , ...args]) {
-  if (/^set(?:range|bit)$/i.test(name)) return Number(args[0]) / (/bit/i.test(name) ? 8 : 1) || 0;
-  if (!/^bitfield$/i.test(name)) return 0;
-  const bitsAt = (at) =>
-    Number(args[at + 2]?.replace("#", "")) * (args[at + 2]?.[0] === "#" ? args[at + 1].slice(1) : 1);
-  return args.reduce((most, arg, at) => Math.max(most, (/^(?:set|incrby)$/i.test(arg) && bitsAt(at) / 8) || 0), 0);
-}
+const overwrittenBy = ({ keys }) =>
+  everywhere(keys.filter(({ isOverwritten }) => isOverwritten).map(({ name }) => name));
 
 function countLines(text) {
   let count = 0;
@@ -268,24 +262,42 @@ export class World {
     );
   }
 
+  /** A database without limits that has a copy of the keys that a request uses. */
+  async #copyFor(request) {
+    const { model } = this;
+    const side = (this.#scratch ??= new Model(this.#t, model.now));
+    side.now = model.now;
+    await askAll(side.client, [
+      ["HELLO", this.settings.resp],
+      ["SELECT", this.selected],
+      ["FLUSHALL", "SYNC"],
+      ["FUNCTION", "LOAD", "REPLACE", LIBRARY],
+    ]);
+    const patternKeys = request.usesOtherKeys ? ["s1", "s2", "s3", "h1", "h2"] : [];
+    await side.copyFrom(model.control, [...new Set([...request.keyNames, ...patternKeys])]);
+    return side;
+  }
+
+  /** The most that a transaction or a script stores before its last command, which may delete it again. */
+  async #intermediateResult(request) {
+    if (request.commands.length === 1) return 0;
+    const side = await this.#copyFor(request);
+    const before = await side.usedMemory();
+    let most = 0;
+    for (const argv of request.commands.slice(0, -1)) {
+      await side.run(new Request([argv], "multi", request.keys));
+      most = Math.max(most, (await side.usedMemory()) - before, sum(await side.sizes(overwrittenBy(request))));
+    }
+    return most;
+  }
+
   /** Runs a request on a copy of its keys, to measure what it takes without a limit. */
   async #costOf(request) {
     const { model } = this;
     const targets = everywhere(request.keyNames);
     const sizes = await model.sizes(targets);
-    let side = model;
-    if (request.writes) {
-      side = this.#scratch ??= new Model(this.#t, model.now);
-      side.now = model.now;
-      await askAll(side.client, [
-        ["HELLO", this.settings.resp],
-        ["SELECT", this.selected],
-        ["FLUSHALL", "SYNC"],
-        ["FUNCTION", "LOAD", "REPLACE", LIBRARY],
-      ]);
-      const patternKeys = request.usesOtherKeys ? ["s1", "s2", "s3", "h1", "h2"] : [];
-      await side.copyFrom(model.control, [...new Set([...request.keyNames, ...patternKeys])]);
-    }
+    const deleted = request.writes && request.form !== "plain" ? await this.#intermediateResult(request) : 0;
+    const side = request.writes ? await this.#copyFor(request) : model;
     const before = await side.usedMemory();
     const countMisses = async () => Number((await infoOf(side.control, "stats"))("keyspace_misses"));
     const hasMissEvents = this.subject.hasAllEvents && request.usesOtherKeys;
@@ -296,7 +308,7 @@ export class World {
     // Its name contains the element.
     const eventNames = events > 0 ? sum(sizes) * request.commands.flat().filter((arg) => arg.includes("*")).length : 0;
     const growth = (await side.usedMemory()) - before;
-    const stored = everywhere(request.keys.filter(({ isOverwritten }) => isOverwritten).map(({ name }) => name));
+    const stored = overwrittenBy(request);
     // Before a write runs, the engine has to assume that it stores its arguments. Parsed JSON is larger than its text.
     const mayStore = request.hasFlag("denyoom") || request.names.includes("smove") || request.form !== "plain";
     const expansion = request.declarations.some(({ group }) => group === "json") ? 4 : 1;
@@ -314,8 +326,6 @@ export class World {
     const storedBytes = sum(await side.sizes(stored));
     // The elements of a list can be much smaller than that estimate.
     const storedItems = request.names.includes("sort") && stored.length > 0 ? sum(replies.map(integerOf)) : 0;
-    // A later command of the same request can delete the string that an offset has made long.
-    const deleted = request.commands.slice(0, -1).reduce((most, argv) => Math.max(most, stringOffset(argv)), 0);
     return {
       request: request.bytes,
       // Scripts and JSON documents have limits of their own.
