@@ -131,7 +131,11 @@ fn rebuild<T: Keyed>(table: &mut HashTable<T>, seed: u64, capacity: usize) {
 fn relocate<T: Keyed>(table: &mut HashTable<T>, seed: u64, mover: &mut Mover) {
     let buckets = table.num_buckets();
     let first = table.iter_buckets().next().and_then(|index| Some((index, table.get_bucket(index)?)));
-    let Some((index, item)) = first else { return };
+    let Some((index, item)) = first else {
+        // Without an item its address is unknown, so it could not move.
+        *table = HashTable::new();
+        return;
+    };
     // Buckets stand one behind another, the last first.
     let start = (&raw const *item).wrapping_sub(buckets - 1 - index);
     if mover.wants(start, table.allocation_size()) {

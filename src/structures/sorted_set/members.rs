@@ -96,8 +96,11 @@ impl Relocate for Members {
         for Segment { table, .. } in &mut self.segments {
             let first = table.iter_buckets().next().and_then(|index| Some((index, table.get_bucket(index)?)));
             let start = first.map(|(index, id)| (&raw const *id).wrapping_sub(table.num_buckets() - 1 - index));
-            if start.is_some_and(|start| mover.wants(start, table.allocation_size())) {
-                *table = table.clone();
+            match start {
+                Some(start) if mover.wants(start, table.allocation_size()) => *table = table.clone(),
+                Some(_) => {}
+                // Without a member its address is unknown. After a large removal, such tables would lie all over the heap.
+                None => self.bytes -= std::mem::take(table).allocation_size(),
             }
         }
         mover.vector(&mut self.chunks);
