@@ -280,14 +280,16 @@ for (const kind of ["synchronous", "async"]) {
   test(`the ${kind} client stores a transaction's evictions with it, not one by one`, async (t) => {
     const config = { maxmemory: 2 * MB, "maxmemory-policy": "allkeys-lru", appendfsync: "always", save: "" };
     const storage = memory();
-    const db = await open({ storage, config });
+    // On a running clock, periodic housekeeping would add writes of its own.
+    const db = await open({ storage, config, seed: 1, now: () => 1e12 });
     const value = "v".repeat(600);
     for (let at = 0; at < 4000; at++) db.set(`old:${at}`, value);
     const write = t.mock.method(db.instance.persistence.store, "write");
     const transaction = (kind === "async" ? db.portable() : db).multi();
     for (let at = 0; at < 200; at++) transaction.set(`new:${at}`, value);
     await transaction.exec();
-    assert.ok(range(3, (at) => at + 1).includes(write.mock.callCount()), `${write.mock.callCount()} writes`);
+    const writes = write.mock.callCount();
+    assert.ok(writes >= 1 && writes <= 3, `${writes} writes`);
     const keys = db.keys("*").sort();
     await db.close();
     const reopened = await open({ storage });
