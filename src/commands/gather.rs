@@ -73,6 +73,28 @@ pub(super) fn gather<T>(visit: &mut dyn FnMut(Push<T>), destination: Destination
     Ok((items, size))
 }
 
+/// Collects the items that `visit` adds, of which at least `min` and at most `max` differ. They can then be sorted.
+///
+/// As in [`gather`], `visit` is called again with memory of the exact size if there is not enough for doubling.
+pub(super) fn gather_distinct<T>(
+    (min, max): (usize, usize),
+    visit: &mut dyn FnMut(&mut Distinct<T>),
+    destination: Destination,
+) -> Result<(Vec<T>, Size), Fault> {
+    let mut collect = |mut distinct: Distinct<T>| {
+        visit(&mut distinct);
+        distinct.finish()
+    };
+    let again = |size: Size| Some(Distinct::new(size.count, size.count)).filter(|exact| !exact.is_counting).ok_or(size);
+    collect(Distinct::new(min, max)).or_else(|size| again(size).and_then(collect)).map_err(|size| {
+        // A table has a power of two of buckets, and fills seven in eight. Each has a control byte.
+        let buckets = size.count.saturating_add(size.count / 7 + 1).checked_next_power_of_two().unwrap_or(usize::MAX);
+        let mut rest = destination(size);
+        rest.piece(buckets.saturating_mul(size_of::<u32>() + 1).saturating_add(64));
+        lacks::<T>(size.count, rest)
+    })
+}
+
 /// Items without duplicates, in the order in which they were first added.
 pub(super) struct Distinct<T> {
     items: Vec<T>,
@@ -86,7 +108,7 @@ pub(super) struct Distinct<T> {
 
 impl<T> Distinct<T> {
     /// For at least `min` and at most `max` items.
-    pub(super) fn new(min: usize, max: usize) -> Self {
+    fn new(min: usize, max: usize) -> Self {
         let (items, places) = (Vec::new(), HashTable::new());
         let mut distinct = Distinct { items, places, size: Size::default(), is_counting: false, max };
         distinct.is_counting = !distinct.grow(min, &|_| 0);
@@ -133,18 +155,15 @@ impl<T> Distinct<T> {
         None
     }
 
-    /// The items, which can then be sorted.
-    pub(super) fn finish(self, destination: Destination) -> Result<(Vec<T>, Size), Fault> {
-        let Distinct { mut items, places, size, is_counting, max } = self;
+    /// The items, or only their size if they do not fit together with the indexes that sort them.
+    fn finish(self) -> Result<(Vec<T>, Size), Size> {
+        let Distinct { mut items, places, size, is_counting, .. } = self;
+        if is_counting {
+            return Err(size);
+        }
         drop(places);
         items.shrink_to_fit();
-        if let Some(items) = (!is_counting).then(|| checked(items, size.count)).flatten() {
-            return Ok((items, size));
-        }
-        // The vector and the table are each copied when they double.
-        let (mut rest, capacity) = (destination(size), size.count.saturating_mul(2).min(max));
-        rest.piece(size.count.saturating_mul(size_of::<T>())).piece(capacity.saturating_mul(12));
-        Err(lacks::<T>(capacity, rest))
+        checked(items, size.count).map(|items| (items, size)).ok_or(size)
     }
 }
 

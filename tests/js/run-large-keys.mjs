@@ -89,6 +89,20 @@ test("small results from a large set", (t) => {
   );
 });
 
+test("a union in a full cache needs memory only for the members that differ", (t) => {
+  for (const [last, count] of [
+    ["board", 37_000],
+    ["others", 37_300],
+  ]) {
+    const db = open(t, "volatile-lru", { memoryLimit: 8 * MB });
+    fill(db, ["ZADD", "board"], 37_000, (at) => [at, at]);
+    fill(db, ["SADD", "others"], 500, (at) => [36_800 + at]);
+    for (let at = 0; at < 2000; at++) db.set(`key:${at}`, member(at, 5000), "EX", 1000);
+    assert.equal(db.call("ZUNION", 3, "board", "board", last).length, count);
+    assert.ok(db.dbsize() > 300, `${db.dbsize()} keys are left`);
+  }
+});
+
 test("without eviction, a 32 MB key can be searched and read again", (t) => {
   const places = open(t, "noeviction", WORKER);
   fill(places, ["GEOADD", "places"], 240_000, (at) => [10 + (at % 500) / 997, 50 + at / 499_000, member(at)]);

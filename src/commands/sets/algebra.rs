@@ -3,7 +3,7 @@
 use super::{bulk, limits};
 use crate::bytes::hash_bytes;
 use crate::bytes::number::I64_TEXT;
-use crate::commands::gather::{gather, reply_need, Destination, Distinct};
+use crate::commands::gather::{gather, gather_distinct, reply_need, Destination, Distinct};
 use crate::commands::{int_in, Context, Handled, Options, Outcome, Size};
 use crate::keyspace::{Class, Keys, Value, ValueRef};
 use crate::resp::{Args, Fault};
@@ -80,12 +80,16 @@ impl<'k> Union<'k> {
         let largest = sets.clone().rev().max_by_key(|set| set.len());
         let size: Size = largest.into_iter().flat_map(Set::iter).map(|member| member.len()).collect();
         let sets = sets.filter(|set| !largest.is_some_and(|largest| std::ptr::eq(*set, largest)));
-        let mut others = Distinct::new(0, sets.clone().map(Set::len).fold(0, usize::saturating_add));
+        let max = sets.clone().map(Set::len).fold(0, usize::saturating_add);
         let hash = |member: &Item| hash_bytes(seed, member.bytes(&mut [0; I64_TEXT]));
-        for member in sets.flat_map(Set::iter).filter(|member| !largest.is_some_and(|set| set.contains_item(*member))) {
-            others.add(member, member.len(), &hash, &|a, b| a == b);
-        }
-        let (others, more) = others.finish(&|more| destination(size.plus(more)))?;
+        let visit = &mut |others: &mut Distinct<Item<'k>>| {
+            for member in
+                sets.clone().flat_map(Set::iter).filter(|member| !largest.is_some_and(|set| set.contains_item(*member)))
+            {
+                others.add(member, member.len(), &hash, &|a, b| a == b);
+            }
+        };
+        let (others, more) = gather_distinct((0, max), visit, &|more| destination(size.plus(more)))?;
         Ok(Union { largest, others, size: size.plus(more) })
     }
 

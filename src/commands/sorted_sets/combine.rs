@@ -6,7 +6,9 @@
 use super::{open_entries, store, write_entry};
 use crate::bytes::hash_bytes;
 use crate::bytes::number::push_f64;
-use crate::commands::gather::{argument_list, gather, list_arguments, reply_need, Destination, Distinct};
+use crate::commands::gather::{
+    argument_list, gather, gather_distinct, list_arguments, reply_need, Destination, Distinct,
+};
 use crate::commands::{double, int, int_in, Context, Handled, Options, Outcome, Room, Size};
 use crate::keyspace::{Keys, ValueRef};
 use crate::memory::Need;
@@ -239,20 +241,22 @@ impl Combination<'_> {
     fn union<'k>(&self, sources: &[(Source<'k>, f64)], destination: Destination) -> Result<(Entries<'k>, Size), Fault> {
         let hash = |(member, _): &(Item, f64)| hash_bytes(self.seed, member.bytes(&mut [0; 20]));
         let lengths = sources.iter().map(|(source, _)| source.len());
-        let mut entries = Distinct::new(lengths.clone().max().unwrap_or(0), lengths.fold(0, usize::saturating_add));
-        for (index, (source, weight)) in sources.iter().enumerate() {
-            source.visit(&mut |member, score| {
-                if entries.has_counted(&sources[..index], |(earlier, _)| earlier.score(member).is_some()) {
-                    return true;
-                }
-                let score = or_zero(self.aggregate.weigh(score, *weight));
-                if let Some((_, earlier)) = entries.add((member, score), member.len(), &hash, &|a, b| a.0 == b.0) {
-                    self.aggregate.apply(earlier, score);
-                }
-                true
-            });
-        }
-        entries.finish(destination)
+        let bounds = (lengths.clone().max().unwrap_or(0), lengths.fold(0, usize::saturating_add));
+        let visit = &mut |entries: &mut Distinct<(Item<'k>, f64)>| {
+            for (index, (source, weight)) in sources.iter().enumerate() {
+                source.visit(&mut |member, score| {
+                    if entries.has_counted(&sources[..index], |(earlier, _)| earlier.score(member).is_some()) {
+                        return true;
+                    }
+                    let score = or_zero(self.aggregate.weigh(score, *weight));
+                    if let Some((_, earlier)) = entries.add((member, score), member.len(), &hash, &|a, b| a.0 == b.0) {
+                        self.aggregate.apply(earlier, score);
+                    }
+                    true
+                });
+            }
+        };
+        gather_distinct(bounds, visit, destination)
     }
 
     /// Visits the common members with their scores, until `visit` returns false.
