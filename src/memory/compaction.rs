@@ -6,6 +6,7 @@
 //! both.
 
 use super::{has_piece, hide_provenance, push_sparing, room_for, sparing};
+use hashbrown::HashTable;
 use std::alloc::{alloc, dealloc, handle_alloc_error, Layout};
 use std::collections::VecDeque;
 use std::mem::MaybeUninit;
@@ -577,6 +578,19 @@ impl<'m> Mover<'m> {
             }
         }
         self.moved += 1;
+    }
+
+    /// Whether the caller should copy a table to a new allocation. An empty table is freed instead: without an item its
+    /// address is unknown, and after a large removal such tables would lie all over the heap.
+    pub fn wants_table<T>(&mut self, table: &mut HashTable<T>) -> bool {
+        let first = table.iter_buckets().next().and_then(|index| Some((index, table.get_bucket(index)?)));
+        let Some((index, item)) = first else {
+            *table = HashTable::new();
+            return false;
+        };
+        // The buckets are stored in reverse order.
+        let start = (&raw const *item).wrapping_sub(table.num_buckets() - 1 - index);
+        self.wants(start, table.allocation_size())
     }
 
     /// Moves what a vector has on the heap.

@@ -129,17 +129,8 @@ fn rebuild<T: Keyed>(table: &mut HashTable<T>, seed: u64, capacity: usize) {
 
 /// Moves a table, if that is wanted: what it holds goes into a new one of the same size.
 fn relocate<T: Keyed>(table: &mut HashTable<T>, seed: u64, mover: &mut Mover) {
-    let buckets = table.num_buckets();
-    let first = table.iter_buckets().next().and_then(|index| Some((index, table.get_bucket(index)?)));
-    let Some((index, item)) = first else {
-        // Without an item its address is unknown, so it could not move.
-        *table = HashTable::new();
-        return;
-    };
-    // Buckets stand one behind another, the last first.
-    let start = (&raw const *item).wrapping_sub(buckets - 1 - index);
-    if mover.wants(start, table.allocation_size()) {
-        rebuild(table, seed, full_capacity(buckets));
+    if mover.wants_table(table) {
+        rebuild(table, seed, full_capacity(table.num_buckets()));
     }
 }
 

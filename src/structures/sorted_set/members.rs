@@ -94,14 +94,11 @@ impl Relocate for Members {
             mover.vector(&mut chunk.slots);
         }
         for Segment { table, .. } in &mut self.segments {
-            let first = table.iter_buckets().next().and_then(|index| Some((index, table.get_bucket(index)?)));
-            let start = first.map(|(index, id)| (&raw const *id).wrapping_sub(table.num_buckets() - 1 - index));
-            match start {
-                Some(start) if mover.wants(start, table.allocation_size()) => *table = table.clone(),
-                Some(_) => {}
-                // Without a member its address is unknown. After a large removal, such tables would lie all over the heap.
-                None => self.bytes -= std::mem::take(table).allocation_size(),
+            self.bytes -= table.allocation_size();
+            if mover.wants_table(table) {
+                *table = table.clone();
             }
+            self.bytes += table.allocation_size();
         }
         mover.vector(&mut self.chunks);
         mover.vector(&mut self.open);
