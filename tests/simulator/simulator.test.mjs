@@ -46,6 +46,13 @@ for (const seed of SEEDS) {
   });
 }
 
+test("a seed repeats exactly, although close() waits for an asynchronous store", async () => {
+  const plan = await supervisor.plan(1040027);
+  const first = await supervisor.run(plan);
+  assert.deepEqual(first.failures, []);
+  assert.deepEqual(await supervisor.run(plan), first);
+});
+
 const plans = new URL("plans/", import.meta.url);
 for (const name of readdirSync(plans)) {
   test(name.replace(".json", "").replaceAll("-", " "), async () => {

@@ -5,7 +5,14 @@ import { setImmediate } from "node:timers/promises";
 import { sleep } from "../../support/wait.mjs";
 import { built } from "./build.mjs";
 
+/** The callbacks of the host's own timers, while a database closes. Otherwise undefined, and they use real time. */
+let heldTimers;
+
+// The host keeps the setTimeout that it finds when it is loaded.
+const realTimeout = globalThis.setTimeout;
+globalThis.setTimeout = (work, ...rest) => (heldTimers ? heldTimers.push(work) : realTimeout(work, ...rest));
 const { open } = await built("platform/node.js");
+globalThis.setTimeout = realTimeout;
 
 const STEP_MS = 10;
 
@@ -58,6 +65,7 @@ export class Simulation {
   async step() {
     this.now += STEP_MS;
     this.#instances = this.#instances.filter((instance) => !instance.closed);
+    for (const work of heldTimers?.splice(0) ?? []) work();
     for (const instance of this.#instances) instance.tick();
     await this.turn();
     // The speed of the disk must not affect the number of steps.
@@ -83,7 +91,14 @@ export class Simulation {
     return promise;
   }
 
-  close(db) {
-    return this.finish("close()", db.close());
+  /** While close() waits for the store, a timer advances the snapshot. That must happen in steps too. */
+  async close(db) {
+    const held = (heldTimers ??= []);
+    try {
+      await this.finish("close()", db.close());
+    } finally {
+      heldTimers = undefined;
+      for (const work of held.splice(0)) work();
+    }
   }
 }
