@@ -607,11 +607,16 @@ impl Persistence {
 
     /// The memory of the log and of the snapshot that the store has not confirmed yet.
     pub(crate) fn buffer_bytes(&self) -> usize {
-        let sent = if let Some(Step::Log { frame, .. }) = &self.step { Some(frame) } else { None };
-        let frames: usize = self.frames.iter().chain(sent).map(|frame| frame.bytes.capacity()).sum();
         let chunks: usize = self.chunks.iter().map(|(_, bytes)| bytes.capacity()).sum();
         let encoding = self.plan.as_ref().map_or(0, |(plan, ..)| plan.buffer_bytes());
-        frames + chunks + encoding + self.log.as_ref().map_or(0, LogBuffer::capacity)
+        chunks + encoding + self.log_buffer_bytes()
+    }
+
+    /// The engine's memory that the log takes until the store has confirmed it.
+    pub(crate) fn log_buffer_bytes(&self) -> usize {
+        let sent = if let Some(Step::Log { frame, .. }) = &self.step { Some(frame) } else { None };
+        let frames: usize = self.frames.iter().chain(sent).map(|frame| frame.bytes.capacity()).sum();
+        frames + self.log.as_ref().map_or(0, LogBuffer::capacity)
     }
 
     /// Size of snapshot and log, of the snapshot alone, and bytes that wait, for INFO.

@@ -48,7 +48,7 @@ export class MemoryRules {
   largestElement = 0;
   /** The size of the log and replication buffers before the request. They too are copied when they grow. */
   buffered = 0;
-  /** The size of the log that waits for the store after the request, in or outside the engine's memory. */
+  /** The memory of the log that waits for the store after the request. */
   waitingLog = 0;
 
   /** `report` takes each Failure. The run goes on, because all sides still have the same data. */

@@ -101,7 +101,7 @@ fn rows(engine: &Engine, figures: &Figures) -> Vec<Row> {
         ("mem_clients_slaves", "clients.slaves", Plain, number(followers)),
         ("mem_clients_normal", "clients.normal", Plain, number(figures.clients)),
         ("mem_cluster_links", "cluster.links", Plain, number(links)),
-        ("mem_aof_buffer", "aof.buffer", Plain, number(engine.persist.sizes().2 as usize)),
+        ("mem_aof_buffer", "aof.buffer", Plain, number(engine.persist.log_buffer_bytes())),
         ("mem_overhead_db_hashtable_rehashing", "overhead.db.hashtable.rehashing", Plain, 0.0),
         ("", "overhead.db.hashtable.lut", Plain, figures.tables.iter().map(|(_, bytes)| number(*bytes)).sum()),
         ("", "db.dict.rehashing.count", Plain, 0.0),

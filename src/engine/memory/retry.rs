@@ -121,12 +121,12 @@ impl Engine {
             let total = need.total();
             futile_retries += usize::from(total - total / 32 <= provided);
             provided = provided.max(total);
-            let mut padded = need.clone();
-            padded.piece(futile_retries.min(MAX_PADDINGS) * (total / 8).max(RESERVE));
-            let is_padded = futile_retries > 0 && self.evicts();
-            if !(is_padded && self.provide_for_retry(id, command, args, padded, start)
-                || self.provide_for_retry(id, command, args, need, start))
-            {
+            let has_padded_room = futile_retries > 0 && self.evicts() && {
+                let mut padded = need.clone();
+                padded.piece(futile_retries.min(MAX_PADDINGS) * (total / 8).max(RESERVE));
+                self.provide_for_retry(id, command, args, padded, start)
+            };
+            if !has_padded_room && !self.provide_for_retry(id, command, args, need, start) {
                 break;
             }
             _ = crate::memory::sparing(|| out.try_reserve_exact(reply.unwrap_or(start) - start));

@@ -124,14 +124,18 @@ pub(in crate::engine) struct Supply<'e> {
 }
 
 impl Supply<'_> {
+    /// Whether a log, a replica or the host receives the effects of writes.
+    fn is_logged(&self) -> bool {
+        self.persist.log.is_some() || self.replication.writes() || self.effects.has_host()
+    }
+
     /// A handler's need, with the memory that it must leave free.
     pub(super) fn with_margins(&self, need: &Need) -> Need {
         let mut need = need.clone();
         if self.is_repeated || is_margin_waived() {
             (need.stored, need.spare) = (0, 0);
         }
-        let is_logged = self.persist.log.is_some() || self.replication.writes() || self.effects.has_host();
-        if need.stored > 0 && is_logged && !need.is_move {
+        if need.stored > 0 && self.is_logged() && !need.is_move {
             // A replay has another layout, in which a large block needs more free memory to find a place.
             let largest = need.pieces().next().unwrap_or(0).max(held_list());
             need.spare = need.spare.max(if largest > RESERVE { largest } else { 0 });
@@ -198,7 +202,7 @@ impl Room for Supply<'_> {
     }
 
     fn add_effects(&self, need: &mut Need, size: Size) {
-        if self.persist.log.is_some() || self.replication.writes() || self.effects.has_host() {
+        if self.is_logged() {
             // The command may copy the words. The log and the replication stream have buffers of their own.
             need.piece(WORD_SLOT * size.count).blocks(size.bytes + WORD_BLOCK * size.count, size.longest);
             need.effect_bytes += size.as_effects();
@@ -364,7 +368,7 @@ impl Engine {
             return false;
         }
         // Writes that outrun an asynchronous store would replace every key with their log, and then fail anyway.
-        if need.stored > 0 && self.persist.buffer_bytes() > usage.limit / 2 {
+        if need.stored > 0 && self.persist.log_buffer_bytes() > usage.limit / 2 {
             return false;
         }
         let available = usage.free() + self.keyspace.tracker.held();
@@ -378,6 +382,9 @@ impl Engine {
         }
         // A piece that takes much of the heap often finds no place, even if enough is free.
         let slack_share = if need.pieces().next().is_some_and(|piece| piece > usage.limit / 8) { 3 } else { 6 };
+        // A long eviction passes the log's buffer to the store. Room that it has now must then be allocated again.
+        let has_log_room = self.persist.log.as_ref().is_some_and(|log| log.growth(need.effect_bytes) == 0);
+        let new_log = if has_log_room && need.effect_bytes > UNCHECKED { need.effect_bytes + RESERVE / 2 } else { 0 };
         let is_replicated = self.replication.writes();
         let is_published = self.keyspace.changes.record_events & Class::EVICTED != 0;
         let cost = |key: &[u8]| {
@@ -385,7 +392,7 @@ impl Engine {
         };
         let is_enough = |keyspace: &Keyspace, largest| {
             // The addition is for fragmentation, and for the deletions in the log and in the replication stream.
-            let required = required(need, usage, largest).saturating_add(need.total() / slack_share);
+            let required = required(need, usage, largest).saturating_add(need.total() / slack_share + new_log);
             let lacking = required.saturating_sub(available);
             // Deletions and events wait in memory for their receivers. If they get in the way of a small eviction, the
             // next attempt succeeds. A large one must not empty the database in vain.
