@@ -16,10 +16,10 @@ pub struct Input {
 }
 
 impl Input {
-    /// Allocates a buffer for pieces of up to `piece` bytes now, if there is memory. It stays in its place from then on.
-    pub fn preallocate(&mut self, piece: usize) {
-        let more = (piece + UNIT).saturating_sub(self.bytes.len());
-        if self.bytes.capacity() <= piece + UNIT && sparing(|| self.bytes.try_reserve_exact(more)).is_ok() {
+    /// Allocates a buffer of `capacity` bytes now, if there is memory. It stays in its place from then on.
+    pub fn preallocate(&mut self, capacity: usize) {
+        let more = capacity.saturating_sub(self.bytes.len());
+        if self.bytes.capacity() <= capacity && sparing(|| self.bytes.try_reserve_exact(more)).is_ok() {
             self.is_preallocated = true;
         }
     }

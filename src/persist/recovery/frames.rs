@@ -50,6 +50,8 @@ impl Source {
         self.buffered = Some(buffered as u64);
         let capacity = buffered + window + PREFIX;
         let more = capacity.saturating_sub(self.buffer.len());
+        // The current object counts too.
+        let parts = parts.max(self.names.len());
         self.buffer.shrink_to(capacity);
         _ = sparing(|| self.buffer.try_reserve_exact(more).and(self.ends.try_reserve_exact(parts)));
     }

@@ -232,12 +232,10 @@ impl Recovery {
         let window = if target.usage().limit < MIN_LIMIT_FOR_WINDOW { SMALL_WINDOW } else { WINDOW };
         self.window = Some(window);
         let parts = self.logs.iter().map(|log| log.names.len()).max().unwrap_or(0);
-        if target.usage().limit < MIN_LIMIT_FOR_BUFFERS {
-            self.frames.source.preallocate(window, 2 * window, parts);
-        } else {
-            self.frames.source.preallocate(window, frames::BUFFERED as usize, parts);
-            self.replayer.preallocate();
-        }
+        let is_heap_small = target.usage().limit < MIN_LIMIT_FOR_BUFFERS;
+        let buffered = if is_heap_small { 2 * window } else { frames::BUFFERED as usize };
+        self.frames.source.preallocate(window, buffered, parts);
+        self.replayer.preallocate(is_heap_small);
     }
 
     /// Reads what it needs from a range of the wanted object, which is `None` if the object does not exist. `is_end`

@@ -6,11 +6,13 @@ use super::{Failure, Target};
 use crate::memory::push_sparing;
 use crate::persist::frame::{self, Kind};
 use crate::persist::Note;
-use crate::rdb::Input;
+use crate::rdb::{Input, UNIT};
 use crate::resp::{Args, Span};
 
-/// The list of arguments has room for this many. A longer one is freed after its effect.
+/// The list of arguments has room for this many, or for the second number in a small heap. A longer one is freed after
+/// its effect.
 const USUAL_ARGUMENTS: usize = 2048;
+const FEW_ARGUMENTS: usize = 64;
 
 /// A bound on the bytes of an effect that changes whole databases.
 const SHORT_EFFECT: usize = 256;
@@ -51,10 +53,11 @@ enum Item {
 }
 
 impl Replayer {
-    /// Allocates its buffers now.
-    pub(super) fn preallocate(&mut self) {
-        self.input.preallocate(STEP);
-        self.spans.reserve_exact(USUAL_ARGUMENTS);
+    /// Allocates its buffers now. They cannot move, so later they could divide the heap.
+    pub(super) fn preallocate(&mut self, is_heap_small: bool) {
+        self.input.preallocate(STEP + if is_heap_small { STEP / 4 } else { UNIT });
+        self.spans.clear();
+        self.spans.reserve_exact(if is_heap_small { FEW_ARGUMENTS } else { USUAL_ARGUMENTS });
     }
 
     pub(super) fn begin_frame(&mut self, kind: Kind) {
@@ -201,7 +204,8 @@ impl Replayer {
             return Ok(Item::Discarded);
         }
         self.long_spans.clear();
-        let spans = if count as usize > USUAL_ARGUMENTS { &mut self.long_spans } else { &mut self.spans };
+        let is_long = count as usize > self.spans.capacity().max(FEW_ARGUMENTS);
+        let spans = if is_long { &mut self.long_spans } else { &mut self.spans };
         spans.clear();
         for _ in 0..count {
             let len: u32 = frame::take(rest).ok_or(None)?;
