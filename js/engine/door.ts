@@ -293,8 +293,8 @@ export class Door {
     if (most > 3 * LONG) most -= unusedRoom(args, first);
     if (most > this.requestSize || count > this.spansSize || this.bytes.length === 0) {
       if (!this.tryReserve(most, count)) {
-        this.guard(() => this.engine!.refuse_request(session));
-        return oversizedReply(tooLarge(most));
+        const isPaused = this.guard(() => this.engine!.refuse_request(session));
+        return oversizedReply(tooLarge(most), isPaused);
       }
     }
     let at = this.request;

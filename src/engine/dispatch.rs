@@ -12,6 +12,9 @@ use crate::commands::{Context, Handled, Outcome};
 use crate::memory::{promise, waive_margin};
 use crate::resp::{is_lost, join, Args, Fault, Reply};
 
+/// Replaces OOM while the request may only have to wait for eviction to resume.
+const EVICTION_PAUSED: Fault = Fault::Text("TRYAGAIN Memory is full, and eviction waits for a write pause to end");
+
 impl Engine {
     /// Runs a client's command and appends its reply. Returns false if the command was postponed and must be run again.
     #[inline]
@@ -154,6 +157,8 @@ impl Engine {
     }
 
     pub(super) fn refuse(&mut self, id: SessionId, fault: &Fault, out: &mut Vec<u8>) {
+        let paused = EVICTION_PAUSED;
+        let fault = if self.is_eviction_paused() && fault.is_for_memory() { &paused } else { fault };
         self.metrics.count_error(fault.code());
         let resp3 = self.session(id).is_some_and(|session| session.resp3);
         Reply::new(out, resp3).error(fault);

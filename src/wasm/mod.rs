@@ -243,8 +243,10 @@ impl Door {
     }
 
     /// Records that a session's request did not fit in the buffers, which aborts its open transaction.
-    pub fn refuse_request(&mut self, session: SessionId) {
+    /// Returns whether it may fit after a write pause.
+    pub fn refuse_request(&mut self, session: SessionId) -> bool {
         self.inner.engine.refuse_unread(session, &mut Vec::new());
+        self.inner.engine.is_eviction_paused()
     }
 
     /// Lets a session do everything: the host knows who it is.

@@ -536,6 +536,28 @@ test("large requests and replies of many clients do not empty the cache", (t) =>
   }
 });
 
+test("a large request to a full cache gets TRYAGAIN during a pause, and succeeds afterwards", (t) => {
+  const db = open(t, "allkeys-lru", { memoryLimit: 8 * MB });
+  // A shutdown pauses writes if there is a replica.
+  const [replica, admin] = [db.instance.door.open(true), db.instance.door.open(true)];
+  const send = (session, line) => db.instance.work(() => db.instance.door.receive(session, Buffer.from(`${line}\r\n`)));
+  fillStrings(db, 9000);
+  send(replica, "PSYNC ? -1");
+  send(admin, "SHUTDOWN NOSAVE");
+  db.instance.door.rarely((engine) => engine.may_end());
+  const [value, keys] = [member(0, MB), db.keys("*").slice(0, 1500)];
+  assert.throws(() => db.set("large", value), { code: "TRYAGAIN" });
+  assert.throws(
+    () => db.multi().set("large", member(0, 200_000)).exec(),
+    (error) => [error.code, error.cause?.code].includes("TRYAGAIN"),
+  );
+  assert.throws(() => db.mget(keys), { code: "TRYAGAIN" });
+  db.call("SHUTDOWN", "ABORT");
+  db.instance.door.rarely((engine) => engine.may_end());
+  assert.equal(db.mget(keys).length, keys.length);
+  assert.equal(db.set("large", value), "OK");
+});
+
 test("writes that pile up in a paused, full cache run in order afterwards", async (t) => {
   const db = open(t, "allkeys-lru", { memoryLimit: 8 * MB });
   const resume = async (isAnswered) => {

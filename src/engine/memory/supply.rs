@@ -433,6 +433,11 @@ impl Engine {
         self.may_evict() && !self.pauses.is_active() && !self.loading.is_recovering()
     }
 
+    /// Whether only a pause that also applies to in-process clients keeps keys from being evicted.
+    pub fn is_eviction_paused(&self) -> bool {
+        self.may_evict() && (self.pauses.is_for_snapshot() || self.pauses.is_stepping_down())
+    }
+
     /// Frees garbage, and evicts if `evicts`, until the free memory exceeds a need by `extra`. Returns whether it does.
     fn free_until(&mut self, need: &Need, extra: usize, evicts: bool) -> bool {
         let limit = self.memory.usage().map_or(0, |usage| usage.limit);
