@@ -363,10 +363,14 @@ unsafe fn enter<'a>(door: *mut u8, now: f64) -> &'a mut Inner {
 }
 
 /// Allocates a buffer for `count` items of the host's request, and makes room for it if necessary.
-fn allocate_for_host<T>(engine: &mut Engine, count: usize) -> Option<Vec<T>> {
+fn allocate_for_host<T>(inner: &mut Inner, count: usize) -> Option<Vec<T>> {
     let bytes = count.saturating_mul(size_of::<T>());
     let allocate = || leaving(bytes, || room_for(count));
-    allocate().or_else(|| engine.make_piece_for_request(bytes).then(|| crate::memory::after_probe(allocate))?)
+    // The host asks for a larger buffer only after it has read the previous reply, which cannot move.
+    if inner.reply.capacity() > REQUEST {
+        inner.reply = Vec::with_capacity(4096);
+    }
+    allocate().or_else(|| inner.engine.make_piece_for_request(bytes).then(|| crate::memory::after_probe(allocate))?)
 }
 
 /// Makes the scratch of the request buffer hold at least `length` bytes; its address, or 0 when there is no memory for it.
@@ -400,7 +404,7 @@ pub unsafe extern "C" fn door_request(door: *mut u8, length: usize) -> *mut u8 {
     }
     let held = inner.request.len() - head;
     if held < length {
-        let Some(mut larger) = allocate_for_host::<u8>(&mut inner.engine, head.saturating_add(length)) else {
+        let Some(mut larger) = allocate_for_host::<u8>(inner, head.saturating_add(length)) else {
             inner.lane.shared.base = inner.request.as_ptr() as u32;
             return std::ptr::null_mut();
         };
@@ -430,7 +434,7 @@ pub unsafe extern "C" fn door_spans(door: *mut u8, count: usize) -> *mut Span {
         inner.spans = std::mem::take(&mut inner.usual_spans);
     }
     if inner.spans.len() < count {
-        let Some(mut larger) = allocate_for_host(&mut inner.engine, count) else {
+        let Some(mut larger) = allocate_for_host(inner, count) else {
             return std::ptr::null_mut();
         };
         larger.resize(count, Span { start: 0, len: 0 });

@@ -299,6 +299,14 @@ test("a full cache accepts large writes and serves large reads", (t) => {
   }
 });
 
+test("the reply to a large read takes no memory from the next request", (t) => {
+  const db = open(t, "noeviction", { memoryLimit: 8 * MB });
+  fillStrings(db, 4000);
+  const keys = db.keys("*").slice(0, 2200);
+  assert.equal(db.mget(keys).length, keys.length);
+  assert.equal(db.set("large", member(0, 1.2 * MB)), "OK");
+});
+
 test("the buffers of a large request are freed, whatever the size of the next one", (t) => {
   const requests = {
     bytes: (size) => ["EXISTS", "x".repeat(size)],
@@ -553,6 +561,7 @@ test("a large request to a full cache gets TRYAGAIN during a pause, and succeeds
   );
   assert.throws(() => db.mget(keys), { code: "TRYAGAIN" });
   db.call("SHUTDOWN", "ABORT");
+  db.instance.door.end(replica);
   db.instance.door.rarely((engine) => engine.may_end());
   assert.equal(db.mget(keys).length, keys.length);
   assert.equal(db.set("large", value), "OK");
