@@ -16,10 +16,13 @@ impl Engine {
         let is_first = session.overflow.is_empty();
         // A long request is probably a write, but that is known only once it is complete.
         let is_long = self.pauses.is_for_snapshot() && session.unprocessed() + input.len() > UNCHECKED;
+        // One that is announced as too long to wait here is skipped like any oversized request.
+        let capacity = MAX_SPILL.max(usage.limit / 8);
+        let is_long = is_long && session.parser.as_ref().is_none_or(|parser| parser.progress().1 <= capacity);
         if is_first && !(usage.is_close() && (session.paused || is_long)) {
             return false;
         }
-        if session.overflow.push(spill, input, MAX_SPILL.max(usage.limit / 8)) {
+        if session.overflow.push(spill, input, capacity) {
             session.paused |= is_first;
             return true;
         }
