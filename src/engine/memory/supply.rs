@@ -306,8 +306,14 @@ impl Engine {
                 _ if self.surplus(&need) >= ample / 2 => Effort::MergeHoles,
                 _ => Effort::ClearWindows,
             };
+            let is_compact = self.with_owners(|memory, owners| {
+                let is_exhausted = |memory: &Memory| memory.usage().is_some_and(|usage| usage.exhausted);
+                let was_exhausted = is_exhausted(memory);
+                // Reading the usage refills the allocator's reserve, which can take the place that was just cleared.
+                memory.compact_for(&need, owners, effort)
+                    && (!was_exhausted || is_exhausted(memory) || memory.compact_for(&need, owners, effort))
+            });
             // The effects of eviction may have taken some of the margin.
-            let is_compact = self.with_owners(|memory, owners| memory.compact_for(&need, owners, effort));
             if is_compact && (need.stored == 0 || self.lacking(&need, 0) == 0) {
                 self.memory.unplaced = if has_failed { usize::MAX } else { self.memory.unplaced };
                 return true;
@@ -382,17 +388,20 @@ impl Engine {
         }
         // A piece that takes much of the heap often finds no place, even if enough is free.
         let slack_share = if need.pieces().next().is_some_and(|piece| piece > usage.limit / 8) { 3 } else { 6 };
-        // A long eviction passes the log's buffer to the store. Room that it has now must then be allocated again.
-        let has_log_room = self.persist.log.as_ref().is_some_and(|log| log.growth(need.effect_bytes) == 0);
-        let new_log = if has_log_room && need.effect_bytes > UNCHECKED { need.effect_bytes + RESERVE / 2 } else { 0 };
         let is_replicated = self.replication.writes();
+        // The deletions use the log and the replication stream too. Room that these have now must be allocated again.
+        let bytes = need.effect_bytes;
+        let with_room = usize::from(self.persist.log.as_ref().is_some_and(|log| log.growth(bytes) == 0))
+            + usize::from(is_replicated && self.replication.stream_growth(bytes) == 0);
+        let regrown = if bytes > UNCHECKED { bytes.saturating_add(RESERVE / 2).saturating_mul(with_room) } else { 0 };
         let is_published = self.keyspace.changes.record_events & Class::EVICTED != 0;
         let cost = |key: &[u8]| {
             usize::from(is_replicated) * (key.len() + DELETION) + usize::from(is_published) * (key.len() + EVENT)
         };
         let is_enough = |keyspace: &Keyspace, largest| {
             // The addition is for fragmentation, and for the deletions in the log and in the replication stream.
-            let required = required(need, usage, largest).saturating_add(need.total() / slack_share + new_log);
+            let required =
+                required(need, usage, largest).saturating_add(need.total() / slack_share).saturating_add(regrown);
             let lacking = required.saturating_sub(available);
             // Deletions and events wait in memory for their receivers. If they get in the way of a small eviction, the
             // next attempt succeeds. A large one must not empty the database in vain.

@@ -28,7 +28,7 @@ pub(super) struct Evictor {
     /// The number of keys evicted, and of log records skipped.
     pub keys: u64,
     pub records: u64,
-    /// The size of the last request that compaction satisfied, and the memory in use at that time.
+    /// The size of the last request that compaction satisfied since the previous effect, and the memory in use then.
     compacted: Option<(usize, usize)>,
 }
 
@@ -167,6 +167,8 @@ impl Evictor {
             if must_skip || involves_lost {
                 self.drop_written(target, args, must_skip);
             }
+            // In a full cache of equal values, a later effect can need as much with exactly the same memory in use.
+            self.compacted = None;
             return Ok(());
         }
     }

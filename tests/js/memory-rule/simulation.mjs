@@ -1,6 +1,7 @@
 // Databases on a manual clock. Background work advances only in `step`, so a test controls how it interleaves with
 // writes, and a failure repeats exactly.
 import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
 import { setImmediate } from "node:timers/promises";
 import { sleep } from "../../support/wait.mjs";
 import { built } from "./build.mjs";
@@ -15,6 +16,9 @@ const { open } = await built("platform/node.js");
 globalThis.setTimeout = realTimeout;
 
 const STEP_MS = 10;
+
+/** In a worker thread, console.log would lose the last lines when the thread is stopped. */
+const print = (text) => writeFileSync(1, `${text}\n`);
 
 /** Turns an operation that never finishes into a failure. */
 const MAX_STEPS = 20_000;
@@ -42,7 +46,7 @@ export class Simulation {
       prepared: (instance) => {
         instance.onSchedule = () => {};
         this.#instances.push(instance);
-        if (process.env.CACHELET_LOG) instance.door.rarely((engine) => engine.set_log((_, text) => console.log(text)));
+        if (process.env.CACHELET_LOG) instance.door.rarely((engine) => engine.set_log((_, text) => print(text)));
       },
     });
   }
