@@ -24,38 +24,40 @@ pub(super) fn member(group: &mut Group, name: &[u8], now: i64) -> (ConsumerId, b
 #[derive(Default)]
 pub(super) struct GroupEffects {
     recording: bool,
-    steps: Vec<Step>,
+    claimed: Vec<Claimed>,
+    /// IDs that are no longer pending, because their entries were deleted.
+    dropped: Vec<StreamId>,
 }
 
-enum Step {
-    /// Ids that were given to the consumer, with one time and one count for all.
-    Claimed { time: i64, count: i64, ids: Vec<StreamId> },
-    /// An id that is not pending any more.
-    Dropped(StreamId),
+/// IDs that were given to the consumer, with one time and one count for all.
+struct Claimed {
+    time: i64,
+    count: i64,
+    ids: Vec<StreamId>,
 }
 
 impl GroupEffects {
     pub(super) fn new(recording: bool) -> Self {
-        GroupEffects { recording, steps: Vec::new() }
+        GroupEffects { recording, claimed: Vec::new(), dropped: Vec::new() }
     }
 
     pub(super) fn claimed(&mut self, id: StreamId, now: i64, times: i64) {
         if !self.recording {
             return;
         }
-        match self.steps.last_mut() {
-            Some(Step::Claimed { time, count, ids })
+        match self.claimed.last_mut() {
+            Some(Claimed { time, count, ids })
                 if (*time, *count) == (now, times) && ids.len() < super::plan::EFFECT_IDS =>
             {
                 ids.push(id)
             }
-            _ => self.steps.push(Step::Claimed { time: now, count: times, ids: vec![id] }),
+            _ => self.claimed.push(Claimed { time: now, count: times, ids: vec![id] }),
         }
     }
 
     pub(super) fn dropped(&mut self, id: StreamId) {
         if self.recording {
-            self.steps.push(Step::Dropped(id));
+            self.dropped.push(id);
         }
     }
 }
@@ -66,18 +68,20 @@ pub(super) fn note(ctx: &mut Context, key: &[u8], group: &[u8], consumer: &[u8],
         ctx.keys.modified_unseen(key, Class::STREAM, "xgroup-createconsumer");
         ctx.keys.effect(&[b"XGROUP", b"CREATECONSUMER", key, group, consumer]);
     }
-    for step in effects.steps {
-        match step {
-            Step::Dropped(id) => ctx.keys.effect(&[b"XACK", key, group, &id.text()]),
-            Step::Claimed { time, count, ids } => {
-                let (time, count) = (time.to_string(), count.max(0).to_string());
-                let ids: Vec<_> = ids.into_iter().map(StreamId::text).collect();
-                let mut effect = vec![&b"XCLAIM"[..], key, group, consumer, b"0"];
-                effect.extend(ids.iter().map(|id| &id[..]));
-                effect.extend([b"TIME", time.as_bytes(), b"RETRYCOUNT", count.as_bytes(), b"FORCE", b"JUSTID"]);
-                ctx.keys.effect(&effect);
-            }
-        }
+    let mut record = |before: &[&[u8]], ids: &[StreamId], after: &[&[u8]]| {
+        let ids: Vec<_> = ids.iter().map(|id| id.text()).collect();
+        let mut effect = before.to_vec();
+        effect.extend(ids.iter().map(|id| &id[..]));
+        effect.extend(after);
+        ctx.keys.effect(&effect);
+    };
+    for ids in effects.dropped.chunks(super::plan::EFFECT_IDS) {
+        record(&[b"XACK", key, group], ids, &[]);
+    }
+    for Claimed { time, count, ids } in effects.claimed {
+        let (time, count) = (time.to_string(), count.max(0).to_string());
+        let options = [&b"TIME"[..], time.as_bytes(), b"RETRYCOUNT", count.as_bytes(), b"FORCE", b"JUSTID"];
+        record(&[b"XCLAIM", key, group, consumer, b"0"], &ids, &options);
     }
 }
 

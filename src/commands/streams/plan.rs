@@ -43,6 +43,8 @@ pub(super) struct Plan {
     count: usize,
     /// The delivery count of the open effect, and its number of IDs.
     run: Option<(i64, usize)>,
+    /// The pending entries that are acknowledged because they were deleted.
+    removals: usize,
 }
 
 impl Plan {
@@ -98,9 +100,11 @@ impl Plan {
 
     /// Adds the acknowledgement of an entry that was deleted.
     pub(super) fn add_removal(&mut self, id: StreamId) {
-        self.run = None;
+        if self.removals % EFFECT_IDS == 0 {
+            self.add_effect();
+        }
+        self.removals += 1;
         self.effects.add(id.text().len());
-        self.add_effect();
     }
 
     /// Adds the growth of a group's indexes by the deliveries since the last call.
@@ -124,7 +128,7 @@ impl Plan {
             self.need.value(kept, CHUNK * PENDING).piece((group.pending() + count) / 2);
         }
         // The command lists the IDs, and its effects list them again. Each list doubles as it grows.
-        self.need.piece(2 * count * size_of::<StreamId>());
+        self.need.piece(2 * count * size_of::<StreamId>()).piece(2 * self.removals * size_of::<StreamId>());
         self.need.piece(2 * size_of::<crate::structures::stream::Consumer>() * group.consumers().len());
     }
 
