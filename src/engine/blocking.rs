@@ -223,6 +223,7 @@ impl crate::memory::Relocate for Waits {
         });
         self.deadlines.relocate_entries(mover);
         mover.deque(&mut self.ready);
+        mover.vector(&mut self.store);
     }
 }
 

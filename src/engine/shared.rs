@@ -20,7 +20,7 @@ use crate::bytes::Rng;
 use crate::commands::spec::{flags, marks};
 use crate::commands::Size;
 use crate::keyspace::{Cut, Keyspace};
-use crate::memory::Need;
+use crate::memory::{Mover, Need, Relocate};
 use crate::rdb::file::FileWriter;
 use crate::resp::{Args, Fault, Parsed, Parser};
 
@@ -38,6 +38,13 @@ pub struct Shared {
     /// Sessions as they were before the latest draft changed them, oldest first.
     sessions: Vec<SavedSession>,
     snapshot: Option<(Instant, Box<FileWriter>)>,
+}
+
+impl Relocate for Shared {
+    fn relocate(&mut self, mover: &mut Mover) {
+        mover.vector(&mut self.sessions);
+        self.snapshot.iter_mut().for_each(|(_, writer)| mover.boxed(writer));
+    }
 }
 
 /// The keyspace as it was at one time.

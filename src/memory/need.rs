@@ -199,6 +199,12 @@ pub(super) fn note_miss(bytes: usize, used: usize) {
     MISS.set((bytes, used));
 }
 
+/// States that `bytes` of the memory in use at the last failed allocation were only a trial allocation.
+pub fn exclude_from_miss(bytes: usize) {
+    let (missed, used) = MISS.get();
+    MISS.set((missed, used.saturating_sub(bytes)));
+}
+
 /// States all that the failing command needs. If `used`, the memory in use now, is not 0, it also needs what it holds.
 pub fn note_shortage(need: Need, used: usize) {
     STATED.set(Some((need, used)));

@@ -621,9 +621,13 @@ impl Persistence {
 
     /// Size of snapshot and log, of the snapshot alone, and bytes that wait, for INFO.
     pub(crate) fn sizes(&self) -> (u64, u64, u64) {
-        let waits = self.pending_log() + self.frames.iter().map(|frame| frame.bytes.len()).sum::<usize>();
         let patches = super::on_demand::Patches::of(&self.manifest).len();
-        (self.base_bytes + patches + self.log_bytes, self.base_bytes, waits as u64)
+        (self.base_bytes + patches + self.log_bytes, self.base_bytes, self.waiting_log() as u64)
+    }
+
+    /// The length of the log that was not sent to the store yet, in or outside the engine's memory.
+    pub(crate) fn waiting_log(&self) -> usize {
+        self.pending_log() + self.frames.iter().map(|frame| frame.bytes.len()).sum::<usize>()
     }
 
     /// Whether a snapshot waits for its turn.

@@ -58,7 +58,12 @@ fn make_room(out: &mut Vec<u8>, more: usize, spared: usize) -> bool {
         done.then_some(())
     };
     let mut held = Probe::default();
-    (spared == 0 || held.take(spared)) && leaving(whole, grow).is_some()
+    (spared == 0 || held.take(spared))
+        && (leaving(whole, grow).is_some() || {
+            // The command did not hold the trial allocation, so its next attempt does not need it twice.
+            crate::memory::exclude_from_miss(spared);
+            false
+        })
 }
 
 /// Moves what is in `more` behind what is in `out`; what does not fit is lost.

@@ -38,6 +38,9 @@ impl EffectSink for Units {
 impl Door {
     /// Makes the engine's effects go to [`Door::take_effects`].
     pub(super) fn receive_effects(&mut self) {
+        // serde-wasm-bindgen caches field names in a table that cannot move. Allocated during an eviction, it would
+        // divide the space that is being cleared.
+        shown(&Effect { db: 0.0, words: () });
         let units = self.inner.units.get_or_insert_with(Rc::default);
         self.inner.engine.effects.set_sink(units.clone());
     }

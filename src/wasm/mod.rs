@@ -367,7 +367,7 @@ fn allocate_for_host<T>(inner: &mut Inner, count: usize) -> Option<Vec<T>> {
     let bytes = count.saturating_mul(size_of::<T>());
     let allocate = || leaving(bytes, || room_for(count));
     // The host asks for a larger buffer only after it has read the previous reply, which cannot move.
-    if inner.reply.capacity() > REQUEST {
+    if inner.reply.capacity() > SMALL_REQUEST {
         inner.reply = Vec::with_capacity(4096);
     }
     allocate().or_else(|| inner.engine.make_piece_for_request(bytes).then(|| crate::memory::after_probe(allocate))?)

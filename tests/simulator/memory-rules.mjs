@@ -48,14 +48,15 @@ export class MemoryRules {
   largestElement = 0;
   /** The size of the log and replication buffers before the request. They too are copied when they grow. */
   buffered = 0;
-  /** The memory of the log that waits for the store after the request. */
+  /** The size of the log that waits for the store after the request, in or outside the engine's memory. */
   waitingLog = 0;
 
   /** `report` takes each Failure. The run goes on, because all sides still have the same data. */
   constructor({ memoryLimit, maxmemory, policy, store, replicaLimit }, report) {
     // docs/memory.md states this limit. It applies before the command is known, so also to one that stores nothing.
     const readers = Number(store !== "none") + Number(replicaLimit !== null);
-    this.maxRequest = readers > 0 && memoryLimit > 0 ? memoryLimit / (readers === 1 ? 6 : 8) : Infinity;
+    this.maxRequest = (baseline) =>
+      readers > 0 && memoryLimit > 0 ? (memoryLimit - MB - baseline) / (readers === 1 ? 6 : 8) : Infinity;
     // The log's record of an eviction takes back some of its memory, until the command ends.
     this.deletionBytes = store === "none" ? 0 : 24;
     Object.assign(this, { memoryLimit, maxmemory, policy, report });
@@ -102,7 +103,7 @@ export class MemoryRules {
     const isStoreBehind = request.writes && this.waitingLog > this.memoryLimit / 2;
     // Nor is anything evicted for a script whose values take more than 40% of the limit.
     const values = /^(?:eval|fcall)/.test(request.form) ? 2 * cost.reply + SCRIPT_BYTES_PER_ELEMENT * cost.elements : 0;
-    const isExempt = cost.request > this.maxRequest || isStoreBehind || values > 0.4 * this.memoryLimit;
+    const isExempt = cost.request > this.maxRequest(baseline) || isStoreBehind || values > 0.4 * this.memoryLimit;
     const mustEvict = this.policy.startsWith("allkeys") && !isExempt;
     if (fits(used)) report("OOM with enough free memory");
     else if (mustEvict && fits(baseline + cost.named)) report("OOM although eviction would make room");

@@ -360,7 +360,9 @@ export class World {
   /** The part of `used` that eviction cannot free. */
   async #baseline(used) {
     const info = await infoOf(this.model.control, "memory");
-    return Math.max(0, used - Number(info("used_memory_dataset"))) + Number(info("used_memory_startup"));
+    // The model's own request and reply buffers are no data either.
+    const data = Math.max(0, Number(info("used_memory_dataset")) - Number(info("mem_not_counted_for_evict")));
+    return Math.max(0, used - data) + Number(info("used_memory_startup"));
   }
 
   async #checkUnchanged(request) {
@@ -382,9 +384,9 @@ export class World {
     this.rules.buffered = this.#buffered;
     let [total, previous] = [this.#evictions, NaN];
     while (total !== previous) {
-      const info = await infoOf(this.subject.control, "memory", "stats");
+      const info = await infoOf(this.subject.control, "memory", "stats", "persistence");
       [previous, total, this.used] = [total, Number(info("evicted_keys")), Number(info("used_memory"))];
-      this.rules.waitingLog = Number(info("mem_aof_buffer"));
+      this.rules.waitingLog = Math.max(Number(info("mem_aof_buffer")), Number(info("aof_buffer_length") ?? 0));
       this.#buffered = Number(info("mem_not_counted_for_evict"));
       for (const victim of this.subject.takeEvicted()) victims.push(victim);
     }

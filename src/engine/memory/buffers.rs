@@ -25,14 +25,19 @@ impl Engine {
     /// Makes `bytes` available in one piece, if that is possible, and returns whether they are.
     #[cold]
     pub fn make_piece(&mut self, bytes: usize) -> bool {
-        self.provide(Need::default().piece(bytes.saturating_add(RESERVE / 2)), Eviction::Any)
+        self.provide_piece(bytes, Eviction::Any)
     }
 
-    /// Like [`Engine::make_piece`], without eviction. Data that only just fits leaves less spare memory than usual.
+    /// Like [`Engine::make_piece`], without eviction.
     #[cold]
     pub(in crate::engine) fn make_piece_for_loading(&mut self, bytes: usize) -> bool {
-        let sizes = [bytes.saturating_add(RESERVE / 2), bytes.max(UNCHECKED + 1)];
-        sizes.into_iter().any(|bytes| self.provide(Need::default().piece(bytes), Eviction::None))
+        self.provide_piece(bytes, Eviction::None)
+    }
+
+    /// Data that only just fits leaves less spare memory than usual, so the second attempt asks for none.
+    fn provide_piece(&mut self, bytes: usize, eviction: Eviction) -> bool {
+        self.provide(Need::default().piece(bytes.saturating_add(RESERVE / 2)), eviction)
+            || self.provide(Need::default().piece(bytes.max(UNCHECKED + 1)), Eviction::None)
     }
 
     /// Evicts `1 / share` of the heap, for a need whose size is unknown. Returns false if the policy does not allow that much.
@@ -128,6 +133,11 @@ impl Engine {
     /// The memory of effects that the store or a replica has not taken yet.
     pub(super) fn pending_effect_bytes(&self) -> usize {
         self.persist.buffer_bytes() + self.replication.follower_bytes(&self.sessions)
+    }
+
+    /// The length of the log that waits for the store, and of the stream that was not passed on.
+    pub(super) fn effect_length(&self) -> usize {
+        self.persist.waiting_log() + self.replication.stream_length()
     }
 
     /// Compacts the heap for a need that does not fit. It changes no data, so it can run while effects are passed on.

@@ -44,7 +44,8 @@ fn figures(engine: &Engine) -> Figures {
     let keys = held.clone().map(|(_, database)| database.len()).sum();
     let tables: Vec<_> = held.map(|(db, database)| (db, database.table_bytes())).collect();
     let clients: usize = engine.sessions.iter().map(|(_, session)| session.bytes()).sum();
-    let overhead = engine.memory.startup + clients + tables.iter().map(|(_, bytes)| bytes).sum::<usize>();
+    let buffers = engine.replication.backlog_len() + engine.persist.log_buffer_bytes();
+    let overhead = engine.memory.startup + clients + buffers + tables.iter().map(|(_, bytes)| bytes).sum::<usize>();
     // Unloaded keys are reported as if they were in memory.
     let add = |bytes: usize| bytes.saturating_add(engine.memory.unloaded);
     let usage = engine.memory.usage().map(|Usage { used, peak, heap, total, limit, exhausted }| {

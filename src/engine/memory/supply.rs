@@ -231,9 +231,14 @@ impl Engine {
             self.persist.push_frame();
             self.persist.forget_early_log();
         }
+        let eviction = if self.evicts() { eviction } else { Eviction::None };
+        if need.effect_bytes > UNCHECKED && !matches!(eviction, Eviction::None) && !self.effects.is_in_unit() {
+            // The deletions would take some of the room that these buffers have, which would then have to grow after all.
+            self.persist.log.iter_mut().for_each(|log| log.release_room());
+            self.replication.release_room_in_stream();
+        }
         let all = self.supply().with_buffers(need);
         self.memory.last_missed = all.total();
-        let eviction = if self.evicts() { eviction } else { Eviction::None };
         if self.may_evict() && self.memory.exceeds_maxmemory(need) {
             return false;
         }
@@ -337,7 +342,7 @@ impl Engine {
 
     pub(super) fn with_owners<R>(&mut self, work: impl FnOnce(&mut Memory, &mut Owners) -> R) -> R {
         self.memory.release_aside();
-        let others: [&mut dyn Relocate; 11] = [
+        let others: [&mut dyn Relocate; 12] = [
             &mut self.persist,
             &mut self.replication,
             &mut self.sessions,
@@ -349,6 +354,7 @@ impl Engine {
             &mut self.waits,
             &mut self.acl,
             &mut self.loading,
+            &mut self.shared,
         ];
         work(&mut self.memory, &mut Owners { keyspace: &mut self.keyspace, others })
     }
@@ -389,19 +395,13 @@ impl Engine {
         // A piece that takes much of the heap often finds no place, even if enough is free.
         let slack_share = if need.pieces().next().is_some_and(|piece| piece > usage.limit / 8) { 3 } else { 6 };
         let is_replicated = self.replication.writes();
-        // The deletions use the log and the replication stream too. Room that these have now must be allocated again.
-        let bytes = need.effect_bytes;
-        let with_room = usize::from(self.persist.log.as_ref().is_some_and(|log| log.growth(bytes) == 0))
-            + usize::from(is_replicated && self.replication.stream_growth(bytes) == 0);
-        let regrown = if bytes > UNCHECKED { bytes.saturating_add(RESERVE / 2).saturating_mul(with_room) } else { 0 };
         let is_published = self.keyspace.changes.record_events & Class::EVICTED != 0;
         let cost = |key: &[u8]| {
             usize::from(is_replicated) * (key.len() + DELETION) + usize::from(is_published) * (key.len() + EVENT)
         };
         let is_enough = |keyspace: &Keyspace, largest| {
             // The addition is for fragmentation, and for the deletions in the log and in the replication stream.
-            let required =
-                required(need, usage, largest).saturating_add(need.total() / slack_share).saturating_add(regrown);
+            let required = required(need, usage, largest).saturating_add(need.total() / slack_share);
             let lacking = required.saturating_sub(available);
             // Deletions and events wait in memory for their receivers. If they get in the way of a small eviction, the
             // next attempt succeeds. A large one must not empty the database in vain.
@@ -453,12 +453,16 @@ impl Engine {
         let (was_pending, was_lacking) = (self.pending_effect_bytes(), self.lacking(need, extra));
         // Evictions before the first write of a script or a transaction need not be part of it.
         let precedes_unit = self.effects.is_between_effects() && !self.shared.is_enabled();
+        let was_written = self.effect_length();
         let (mut lacking, was_evicted) = (was_lacking, self.keyspace.stats.evicted);
         while lacking > 0 {
             let pending = self.pending_effect_bytes();
             let recorded = pending.saturating_sub(was_pending);
             // If the log takes back most of what eviction frees, it stops once writing the log would free enough.
-            let is_futile = recorded > was_lacking.saturating_sub(lacking).saturating_mul(2).max(UNCHECKED)
+            // Buffers grow in steps, so only the bytes that were written to them count.
+            let written = recorded.min(self.effect_length().saturating_sub(was_written));
+            let freed = was_lacking.saturating_add(recorded - written).saturating_sub(lacking);
+            let is_futile = written > freed.saturating_mul(2).max(UNCHECKED)
                 && pending > lacking.max(limit / 32).max(2 * RESERVE)
                 && (self.keyspace.stats.evicted - was_evicted >= FEW_EVICTIONS || longest_name() > 0);
             let goes_on = match self.keyspace.has_garbage() {

@@ -234,6 +234,16 @@ impl Replication {
         self.writer().is_none_or(|writer| writer.reserve(bytes))
     }
 
+    /// The bytes of the stream that were not passed on yet.
+    pub(super) fn stream_length(&self) -> usize {
+        self.writer.as_ref().filter(|_| IS_HERE).map_or(0, |writer| writer.len())
+    }
+
+    /// Frees the room that [`Replication::is_room_in_stream`] has made.
+    pub(super) fn release_room_in_stream(&mut self) {
+        self.writer().into_iter().for_each(|writer| writer.release_room());
+    }
+
     /// The allocation that [`Replication::is_room_in_stream`] would make, or 0.
     pub(super) fn stream_growth(&self, bytes: usize) -> usize {
         self.writer.as_ref().filter(|_| IS_HERE).map_or(0, |writer| writer.growth(bytes))
