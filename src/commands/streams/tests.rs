@@ -55,6 +55,15 @@ fn what_groups_did_is_written_out() {
     assert_eq!(effects("XACK s g 2-1"), "");
     effects("XADD s 4-1 a 1");
     assert_eq!(effects("XREADGROUP GROUP g c NOACK STREAMS s >"), "XGROUP SETID s g 4-1 ENTRIESREAD 3");
+    for line in
+        ["XADD s 5-1 a 1", "XADD s 6-1 a 1", "XADD s 7-1 a 1", "XREADGROUP GROUP g c STREAMS s >", "XDEL s 5-1 7-1"]
+    {
+        effects(line);
+    }
+    assert_eq!(
+        effects("XAUTOCLAIM s g e 0 0 JUSTID"),
+        "XACK s g 5-1 7-1; XCLAIM s g e 0 6-1 TIME 1000 RETRYCOUNT 1 FORCE JUSTID"
+    );
 }
 
 #[test]

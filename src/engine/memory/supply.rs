@@ -232,7 +232,8 @@ impl Engine {
             self.persist.forget_early_log();
         }
         let eviction = if self.evicts() { eviction } else { Eviction::None };
-        if need.effect_bytes > UNCHECKED && !matches!(eviction, Eviction::None) && !self.effects.is_in_unit() {
+        let may_evict = !matches!(eviction, Eviction::None);
+        if need.effect_bytes > UNCHECKED && may_evict && !self.effects.is_in_unit() && self.surplus(need) == 0 {
             // The deletions would take some of the room that these buffers have, which would then have to grow after all.
             self.persist.log.iter_mut().for_each(|log| log.release_room());
             self.replication.release_room_in_stream();
@@ -257,7 +258,7 @@ impl Engine {
             let has_freed = self.keyspace.trim_strings()
                 || self.loading.is_recovering() && self.keyspace.pack_sorted_sets()
                 || is_in_the_way && self.keyspace.give_up_cuts();
-            (has_freed || !matches!(eviction, Eviction::None)) && self.make_fit(need, Eviction::None)
+            (has_freed || may_evict) && self.make_fit(need, Eviction::None)
         };
         self.keyspace.spare(Vec::new());
         fits
