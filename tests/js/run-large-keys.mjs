@@ -299,6 +299,23 @@ test("a full cache accepts large writes and serves large reads", (t) => {
   }
 });
 
+test("GETSET evicts only for its request if the old value then has no room in the reply", async (t) => {
+  const db = await openStored({
+    memoryLimit: 16 * MB,
+    seed: 1,
+    now: () => 1e12,
+    storage: memory(),
+    config: { "maxmemory-policy": "volatile-lru" },
+  });
+  t.after(() => db.close());
+  db.set("large", member(0, 2.1 * MB));
+  for (let at = 0; at < 14_000; at++) db.set(`key:${at}`, member(at, 1000), "EX", 1000);
+  const keys = db.dbsize();
+  assertOom(db, "GETSET", "large", member(1, 2.1 * MB));
+  assert.ok(db.dbsize() > 0.6 * keys, `${db.dbsize()} of ${keys} keys are left`);
+  assert.equal(db.get("large"), member(0, 2.1 * MB));
+});
+
 test("the reply to a large read takes no memory from the next request", (t) => {
   const db = open(t, "noeviction", { memoryLimit: 8 * MB });
   fillStrings(db, 4000);

@@ -288,3 +288,25 @@ test("FAILOVER reaches a replica that was started with serve()", async (t) => {
   await until("the roles are exchanged", () => field(master, "master_link_status") === "up");
   assert.equal(field(replica, "role"), "master");
 });
+
+test("a burst of writes to a full master does not disconnect its replica", async (t) => {
+  const simulation = new Simulation(t);
+  const master = await simulation.open({ memoryLimit: 16 * MB, config: { "maxmemory-policy": "allkeys-lru" } });
+  const replica = await simulation.open({});
+  const deliver = connectReplica(replica, master);
+  let written = 0;
+  const burst = async (/** @type {number} */ count) => {
+    for (const end = written + count; written < end;) master.set(`page:${++written}`, "p".repeat(2000));
+    master.set("last", written);
+    const isOnline = () => replica.call("INFO", "replication").includes("master_link_status:up");
+    await simulation.until(
+      "the replica has caught up",
+      () => isOnline() && replica.get("last") === `${written}`,
+      deliver,
+    );
+  };
+  while (written < 9000) await burst(30);
+  for (const count of [200, 300, 500]) await burst(count);
+  assert.match(master.call("INFO", "stats"), /sync_full:1\r\nsync_partial_ok:0\r/);
+  assert.equal(replica.dbsize(), master.dbsize());
+});

@@ -5,7 +5,7 @@ use super::piece::Effort;
 use super::supply::{Eviction, MANY_KEYS};
 use crate::commands::Size;
 use crate::engine::Engine;
-use crate::memory::{grow_buffer, has_piece, longest_name, reserve_urgently, Need, RESERVE, UNCHECKED};
+use crate::memory::{buffer_growth, grow_buffer, has_piece, longest_name, reserve_urgently, Need, RESERVE, UNCHECKED};
 use crate::rdb::UNIT;
 use crate::resp::{Args, Fault};
 
@@ -127,6 +127,25 @@ impl Engine {
             let all = self.supply().with_buffers(&need);
             self.compact_for(&all);
             self.supply().grow_buffers(UNCHECKED)
+        }
+    }
+
+    /// Keeps room for the next writes in the output of each replica, which would otherwise be disconnected by a burst in a
+    /// full cache. A replica that does not read at all causes only a bounded eviction.
+    pub(super) fn make_room_for_replica_output(&mut self, eviction: Eviction) {
+        let Some(usage) = self.memory.usage().filter(|usage| usage.is_tight() && !self.effects.is_in_unit()) else {
+            return;
+        };
+        let mut index = 0;
+        while let Some(id) = self.replication.follower_at(index) {
+            index += 1;
+            let out = self.session(id).filter(|session| !session.killed).map(|session| &session.out);
+            let growth = out.filter(|out| out.len() > UNCHECKED).map_or(0, |out| buffer_growth(out, UNCHECKED));
+            if (1..usage.limit / 8).contains(&growth)
+                && self.provide(Need::default().piece(growth + RESERVE / 2), eviction)
+            {
+                self.session_mut(id).into_iter().for_each(|session| _ = grow_buffer(&mut session.out, UNCHECKED));
+            }
         }
     }
 

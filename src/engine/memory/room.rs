@@ -11,7 +11,7 @@ use crate::commands::{Room, Size};
 use crate::engine::table::{Command, Run};
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::{Database, Effect, EncodingLimits, Entry, ValueRef};
-use crate::memory::{is_margin_waived, promise, promised, Need, Usage, NAME_COPIES, RESERVE};
+use crate::memory::{after_probe, is_margin_waived, promise, promised, Need, Usage, NAME_COPIES, RESERVE, UNCHECKED};
 use crate::resp::{Args, Fault, ReplyBounds};
 
 /// The size from which a request is checked even if memory is plentiful, and an argument counts as its own allocation.
@@ -203,6 +203,9 @@ impl Engine {
 
     /// Whether there is memory for a command. Evicts and compacts for it if that helps.
     pub(super) fn is_room_for(&mut self, id: SessionId, command: Command, args: Args) -> bool {
+        if self.replication.writes() && command.spec.has(flags::WRITE) {
+            self.make_room_for_replica_output(Eviction::for_write(command, args));
+        }
         let Some(usage) = self.memory.usage() else { return true };
         // A connection's own settings replace earlier ones, and clients send them as they connect.
         if registers(command) && command.spec.group != "connection" && self.is_client_share_used(usage) {
@@ -219,7 +222,32 @@ impl Engine {
             self.memory.is_measuring = !self.secure(&need, usage, Eviction::None);
             return true;
         }
-        self.secure(&need, usage, Eviction::for_write(command, args))
+        let mut eviction = Eviction::for_write(command, args);
+        if args.size() > LARGE && usage.is_tight() && !self.could_return_old_string(id, command, args, &need) {
+            eviction = Eviction::None;
+        }
+        self.secure(&need, usage, eviction)
+    }
+
+    /// Whether eviction could provide for a write's `need` together with its reply, if that is a string that it replaces.
+    fn could_return_old_string(&mut self, id: SessionId, command: Command, args: Args, need: &Need) -> bool {
+        let (db, mut reply) = (self.session(id).map_or(0, |session| session.db), 0);
+        command.spec.visit_keys(args, &mut |index, usage| {
+            // Variable flags say that only the GET option makes the command read the key.
+            let reads = !usage.contains("variable_flags") || (index + 2..args.len()).any(|at| args.is(at, "GET"));
+            if command.spec.group == "string" && usage.starts_with("RW.access") && reads {
+                reply += args.get(index).and_then(|key| self.keyspace.find(db, key)).map_or(0, |old| old.footprint(1));
+            }
+        });
+        reply <= LARGE || {
+            let mut whole = self.supply().with_buffers(need);
+            // A retry asks for a little more than the reply.
+            whole.piece(reply + reply / 32).piece(RESERVE);
+            Eviction::SparingKeys(command, args).apply(&mut self.keyspace, &[]);
+            let could = self.evicts() && self.could_provide(&whole, Eviction::Any);
+            self.keyspace.spare(Vec::new());
+            could
+        }
     }
 
     /// Whether there is memory to add a command to a transaction that has `queued` bytes.
@@ -433,7 +461,14 @@ impl Engine {
         }
         // The handler's need includes the stored value, and may include the effects.
         need.add_step(&admitted);
-        self.provide(&need, eviction) && self.secure(&admitted, usage, eviction)
+        if !self.provide(&need, eviction) {
+            return false;
+        }
+        // The log may grow into the place of a larger piece, which then needs another one.
+        if need.effect_bytes > UNCHECKED && after_probe(|| self.supply().grow_buffers(need.effect_bytes)) {
+            self.compact_for(&need);
+        }
+        self.secure(&admitted, usage, eviction)
     }
 
     fn add_growth_of_keys(&mut self, need: &mut Need, id: SessionId, command: Command, args: Args) {

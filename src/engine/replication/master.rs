@@ -235,6 +235,11 @@ impl Replication {
         sessions.filter(|session| !session.killed).filter_map(|session| session.follower.as_deref())
     }
 
+    /// The session of the follower with this index, if there are that many.
+    pub(in crate::engine) fn follower_at(&self, index: usize) -> Option<SessionId> {
+        self.followers.get(index).copied().filter(|_| IS_HERE)
+    }
+
     /// Memory for what followers have not taken, and for what is not sent to them yet.
     pub(in crate::engine) fn follower_bytes(&self, sessions: &Sessions) -> usize {
         let sessions = self.followers.iter().filter_map(|&id| sessions.get(id));
