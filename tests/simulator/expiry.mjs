@@ -3,7 +3,7 @@
 // The model loses keys and fields as soon as they are due. The database and Redis keep them until a command or the
 // background cycle reclaims them, so commands also run while expired data is still in memory.
 import { isDeepStrictEqual } from "node:util";
-import { assertContents, contentsOf } from "./contents.mjs";
+import { assertContents, contentsOf, targetOf } from "./contents.mjs";
 import { batches } from "./data.mjs";
 import { excerpt, Failure } from "./failure.mjs";
 import { everywhere } from "./model.mjs";
@@ -123,7 +123,7 @@ export class Expiry {
    * A write to a hash with expired fields may act as if they were gone, like the model, or like Redis, where for example
    * the key keeps its TTL. The other side then follows the database.
    */
-  async reconcile(keys) {
+  async reconcile({ keyNames: keys, names, commands }) {
     const { subject, model, redis } = this.#world;
     // The write may have moved expired fields to another key.
     const hashes = everywhere(keys).map((target) => ({ ...target, fields: [] }));
@@ -134,7 +134,20 @@ export class Expiry {
     if (isDeepStrictEqual(actual, ideal)) {
       if (!isDeepStrictEqual(real, ideal)) redis?.diverge(keys);
     } else if (!real || (await this.#world.absorbEvictions("comparison")) > 0) await this.#world.discard(keys);
-    else {
+    else if (names[0] === "hsetex" && commands[0].some((arg) => /^keepttl$/i.test(arg))) {
+      // Redis keeps an expired field's deadline, and so loses the new value. Only the key's TTL may follow Redis.
+      for (const [id, { TTL }] of actual) {
+        const { db, key } = targetOf(id);
+        if (TTL === "-1" || TTL !== (real.get(id)?.TTL ?? TTL)) continue;
+        await askAll(model.control, [
+          ["SELECT", db],
+          ["PEXPIREAT", key, TTL],
+        ]);
+      }
+      const expected = isDeepStrictEqual(actual, real) ? real : await contentsOf(model.control, { keys });
+      assertContents("KEEPTTL on a hash with expired fields", actual, expected);
+      await this.#world.discard(keys);
+    } else {
       assertContents("write to a hash with expired fields", actual, real);
       await model.copyFrom(redis.control, keys);
     }

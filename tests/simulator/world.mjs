@@ -173,7 +173,7 @@ export class World {
     if (victims.length > 0 && request.names.includes("swapdb")) await this.discard(victims.map(({ key }) => key));
     if (isOpen && request.writes) await this.discard(request.keyNames, request.usesOtherKeys && failedInside);
     else if (refused.includes(true) && request.writes) await this.#checkUnchanged(request);
-    else if (request.writes && this.expiry.affects(request)) await this.expiry.reconcile(request.keyNames);
+    else if (request.writes && this.expiry.affects(request)) await this.expiry.reconcile(request);
     if (simulation.now !== started) await this.expiry.settle();
     await this.redis?.converge(this.model, request.keyNames);
     for (let turns = STORE_TURNS[this.settings.seed % STORE_TURNS.length]; turns > 0 && simulation.isAwaited; turns--) {
