@@ -47,6 +47,8 @@ pub struct Need {
     pub halves_margin: bool,
     /// Its largest piece is the new place of a value that moves, and `spare` covers what a replay needs for that.
     pub is_move: bool,
+    /// Most of it was provided when the command was admitted, so a refusal would make that eviction vain.
+    pub is_mostly_provided: bool,
     /// Bytes that the operation adds to the log and to the replication stream.
     pub effect_bytes: usize,
 }

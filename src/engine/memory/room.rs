@@ -239,7 +239,8 @@ impl Engine {
                 reply += args.get(index).and_then(|key| self.keyspace.find(db, key)).map_or(0, |old| old.footprint(1));
             }
         });
-        reply <= LARGE || {
+        // A reply that is small beside the value fits in the allowance for fragmentation, of which its retry asks less.
+        reply <= need.total() / 4 || {
             let mut whole = self.supply().with_buffers(need);
             // A retry asks for a little more than the reply.
             whole.piece(reply + reply / 32).piece(RESERVE);
@@ -460,6 +461,7 @@ impl Engine {
             (admitted.stored, need.stored, need.spare) = (0, 0, 0);
         }
         // The handler's need includes the stored value, and may include the effects.
+        need.is_mostly_provided = !command.spec.is_marked(marks::BUILDS) && need.total() < admitted.total() / 2;
         need.add_step(&admitted);
         if !self.provide(&need, eviction) {
             return false;

@@ -394,7 +394,8 @@ impl Engine {
             return false;
         }
         // A piece that takes much of the heap often finds no place, even if enough is free.
-        let slack_share = if need.pieces().next().is_some_and(|piece| piece > usage.limit / 8) { 3 } else { 6 };
+        let is_unwieldy = need.pieces().next().is_some_and(|piece| piece > usage.limit / 8);
+        let slack_share = if is_unwieldy && !need.is_mostly_provided { 3 } else { 6 };
         let is_replicated = self.replication.writes();
         let is_published = self.keyspace.changes.record_events & Class::EVICTED != 0;
         let cost = |key: &[u8]| {
