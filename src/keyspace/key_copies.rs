@@ -107,7 +107,7 @@ impl Changes {
         let copies = if may_change {
             self.copies_of_key(MAX_EVENTS)
         } else {
-            usize::from(self.record_touched) + 2 * usize::from(self.record_events != 0)
+            usize::from(self.record_touched) + 2 * usize::from(self.record_events & super::Class::KEY_MISS != 0)
         };
         (0..copies).for_each(|_| _ = need.piece(length + PREFIX));
     }
