@@ -130,7 +130,7 @@ impl Door {
             usual_request: Vec::new(),
             spans: vec![Span { start: 0, len: 0 }; SPANS],
             usual_spans: Vec::new(),
-            reply: Vec::with_capacity(4096),
+            reply: new_reply_buffer(),
             recovery: None,
             wants: 0,
             export: None,
@@ -355,11 +355,16 @@ unsafe fn enter<'a>(door: *mut u8, now: f64) -> &'a mut Inner {
     inner.take_counts();
     inner.engine.set_clock(micros(now));
     if inner.reply.capacity() > REPLY {
-        inner.reply = Vec::with_capacity(4096);
+        inner.reply = new_reply_buffer();
     }
     inner.reply.clear();
     inner.engine.memory.set_host_buffers(inner.reply.capacity() + inner.spans.capacity() * size_of::<Span>());
     inner
+}
+
+/// An empty buffer that holds most replies without growing.
+fn new_reply_buffer() -> Vec<u8> {
+    Vec::with_capacity(4096)
 }
 
 /// Allocates a buffer for `count` items of the host's request, and makes room for it if necessary.
@@ -368,7 +373,7 @@ fn allocate_for_host<T>(inner: &mut Inner, count: usize) -> Option<Vec<T>> {
     let allocate = || leaving(bytes, || room_for(count));
     // The host asks for a larger buffer only after it has read the previous reply, which cannot move.
     if inner.reply.capacity() > SMALL_REQUEST {
-        inner.reply = Vec::with_capacity(4096);
+        inner.reply = new_reply_buffer();
     }
     allocate().or_else(|| inner.engine.make_piece_for_request(bytes).then(|| crate::memory::after_probe(allocate))?)
 }

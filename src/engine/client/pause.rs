@@ -55,6 +55,11 @@ impl Pauses {
         self.has(PauseReason::Snapshot)
     }
 
+    /// Whether writes also wait for in-process clients.
+    pub(crate) fn applies_to_all(&self) -> bool {
+        self.is_stepping_down() || self.is_for_snapshot()
+    }
+
     fn has(&self, reason: PauseReason) -> bool {
         self.deadlines[reason as usize].is_some()
     }
@@ -133,8 +138,7 @@ impl Engine {
         }
         // These callers may be refused rather than delayed, and a transaction must be refused as a whole.
         let only_queues = session.transaction.is_some() && command.spec.name != "exec";
-        let applies_to_all = self.pauses.is_stepping_down() || self.pauses.has(PauseReason::Snapshot);
-        may_write && !only_queues && (session.is_request || applies_to_all)
+        may_write && !only_queues && (session.is_request || self.pauses.applies_to_all())
     }
 
     /// Fails a postponed request whose caller needs an immediate reply. Returns false if a pause was not the cause.

@@ -446,7 +446,7 @@ impl Engine {
 
     /// Whether only a pause that also applies to in-process clients keeps keys from being evicted.
     pub fn is_eviction_paused(&self) -> bool {
-        self.may_evict() && (self.pauses.is_for_snapshot() || self.pauses.is_stepping_down())
+        self.may_evict() && self.pauses.applies_to_all()
     }
 
     /// Frees garbage, and evicts if `evicts`, until the free memory exceeds a need by `extra`. Returns whether it does.

@@ -281,7 +281,7 @@ impl Replication {
 
     /// The stream's offset behind all that was written so far.
     pub(super) fn written(&self) -> u64 {
-        self.offset + self.writer.as_ref().map_or(0, |writer| writer.len() as u64)
+        self.offset + self.stream_length() as u64
     }
 
     /// Takes in bytes of the stream that are sent now.
