@@ -16,6 +16,7 @@ use increx::increx;
 use lcs::lcs;
 pub(super) use ranges::grow;
 use ranges::{append, getrange, setrange, strlen};
+pub use values::returns_old_string;
 use values::{get, getdel, getex, getset, mget, mset, msetex, msetnx, psetex, set, setex, setnx};
 
 crate::commands! {
@@ -99,6 +100,7 @@ crate::commands! {
         since "1.0.0", cost "O(1)", flags [WRITE DENYOOM FAST],
         args "key@RW.access.update value",
         reply "bytes?",
+        marks [SWAPS_STRING],
         run getset,
     }
     /// Increments a counter by one and returns the new value. A missing key counts as 0.
@@ -179,6 +181,7 @@ crate::commands! {
         since "1.0.0", cost "O(1)", flags [WRITE DENYOOM],
         args "key@RW.access.update.variable_flags value [condition=(NX | XX | IFEQ ifeq-value | IFNE ifne-value | IFDEQ ifdeq-digest | IFDNE ifdne-digest)] [GET] [expiration=(EX seconds:int | PX milliseconds:int | EXAT unix-time-seconds:time | PXAT unix-time-milliseconds:time | KEEPTTL)]",
         reply "ok? | get: bytes?",
+        marks [SWAPS_STRING],
         run set,
     }
     /// Sets a key to a string with a TTL in seconds.

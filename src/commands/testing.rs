@@ -67,6 +67,10 @@ impl Bench {
                 Reply::new(&mut out, self.resp3).error(&fault);
             }
         }
+        if let Some(set) = self.space.changes.set_effect.take() {
+            let argv = set.with_words(Args::new(&bytes, &spans), |words| words.iter().map(Box::from).collect());
+            self.space.changes.effects.push(crate::keyspace::Effect { db: self.db, argv });
+        }
         self.changes = std::mem::take(&mut self.space.changes);
         self.record();
         out

@@ -9,6 +9,7 @@ use super::table::{unknown, Command, Run};
 use super::{Engine, ReplyMode, SessionId};
 use crate::commands::spec::{flags, marks};
 use crate::commands::{Context, Handled, Outcome};
+use crate::keyspace::Words;
 use crate::memory::{promise, waive_margin};
 use crate::resp::{is_lost, join, Args, Fault, Reply};
 
@@ -226,12 +227,14 @@ impl Engine {
         crate::memory::note_list(0, 0);
         // A command that waits is counted when it has been served.
         self.metrics.count_calls(command, (outcome == Outcome::Done) as u64);
-        if self.wants_effects() {
+        if let Some(set) = self.keyspace.changes.set_effect.take() {
+            set.with_words(args, |words| self.record(db, Some(words)));
+        } else if self.wants_effects() {
             // Flushing an empty database changes nothing here, but a writable replica may have keys of its own.
             let changes = &self.keyspace.changes;
             let verbatim =
                 (changes.dirty > 0 || changes.whole && self.replication.writes()) && command.spec.has(flags::WRITE);
-            self.record(db, verbatim.then_some(args));
+            self.record(db, verbatim.then_some(Words::Given(args)));
         }
         outcome
     }

@@ -5,7 +5,6 @@ use super::replication::Replication;
 use super::Engine;
 use crate::keyspace::{Effect, EffectReader, Words};
 use crate::persist::{LogBuffer, Persistence};
-use crate::resp::Args;
 use std::rc::Rc;
 
 /// Effects that belong together: of one command, of one transaction.
@@ -77,7 +76,7 @@ impl EffectStream {
         if is_own_unit {
             kept.begin(self.last + 1, 0);
         }
-        kept.effect(0, Words::Made(&words.map(Box::from)));
+        kept.effect(0, Words::Borrowed(&words));
         if is_own_unit {
             kept.end();
         }
@@ -150,7 +149,7 @@ impl EffectReader for Kept {
         let size = |arg: &[u8]| {
             (size_of::<Box<[u8]>>() + arg.len() + 2 * size_of::<usize>()).next_multiple_of(2 * size_of::<usize>())
         };
-        let argv: Vec<Box<[u8]>> = (0..words.len()).map(|at| words.at(at).into()).collect();
+        let argv: Vec<Box<[u8]>> = words.iter().map(Box::from).collect();
         self.bytes += argv.iter().map(|arg| size(arg)).sum::<usize>() + 2 * size_of::<Effect>();
         unit.effects.push(Effect { db, argv });
     }
@@ -202,7 +201,7 @@ impl Engine {
 
     /// Tells those who read what a command changed; `args` stand for it when it named no effects of its own.
     #[inline(never)]
-    pub(crate) fn record(&mut self, db: usize, args: Option<Args>) {
+    pub(crate) fn record(&mut self, db: usize, args: Option<Words>) {
         // Engines that share a log would diverge if a script could hide its writes.
         let deaf = if self.shared.is_enabled() { 0 } else { self.effects.deaf };
         let changes = &mut self.keyspace.changes;
@@ -237,7 +236,7 @@ impl Engine {
             }
             // From where it is: for the log a plain SET is copied once.
             if let Some(args) = args.filter(|_| hears) {
-                reader.effect(db, Words::Given(args));
+                reader.effect(db, args);
             }
             if stream.depth == 0 {
                 reader.end();

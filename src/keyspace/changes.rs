@@ -2,6 +2,8 @@
 //! keys for those who watch or wait. Each list is kept only while somebody reads it, so that a plain SET in a
 //! cache without listeners pays for one counter.
 
+use super::Expiry;
+use crate::bytes::number::{format_i64, I64_TEXT};
 use crate::resp::Args;
 
 /// The class of a keyspace event, as the letters of `notify-keyspace-events` name them.
@@ -61,6 +63,29 @@ pub struct Effect {
     pub argv: Vec<Box<[u8]>>,
 }
 
+/// A SET of the running command's first argument, which stands for that command. It refers to the arguments, so that the
+/// value is not copied on its way to the log.
+#[derive(Clone, Copy, Debug)]
+pub struct SetEffect {
+    /// The index of the argument that is the value.
+    pub value_index: usize,
+    /// The key's expiry afterwards.
+    pub expiry: Expiry,
+}
+
+impl SetEffect {
+    /// Calls `visit` with the words of the SET, given the command's arguments.
+    pub fn with_words<R>(self, args: Args, visit: impl FnOnce(Words) -> R) -> R {
+        let mut time = [0; I64_TEXT];
+        let (option, operand, count): (&[u8], &[u8], _) = match self.expiry {
+            Expiry::Never => (b"", b"", 3),
+            Expiry::Keep => (b"KEEPTTL", b"", 4),
+            Expiry::At(at) => (b"PXAT", format_i64(at, &mut time), 5),
+        };
+        visit(Words::Borrowed(&[b"SET", args.at(1), args.at(self.value_index), option, operand][..count]))
+    }
+}
+
 /// The words of an effect, from where they are.
 #[derive(Clone, Copy)]
 pub enum Words<'a> {
@@ -68,6 +93,8 @@ pub enum Words<'a> {
     Given(Args<'a>),
     /// Of an [`Effect`].
     Made(&'a [Box<[u8]>]),
+    /// Of a [`SetEffect`] or a published message.
+    Borrowed(&'a [&'a [u8]]),
 }
 
 impl<'a> Words<'a> {
@@ -77,6 +104,7 @@ impl<'a> Words<'a> {
         match self {
             Words::Given(args) => args.len(),
             Words::Made(argv) => argv.len(),
+            Words::Borrowed(words) => words.len(),
         }
     }
 
@@ -85,7 +113,13 @@ impl<'a> Words<'a> {
         match self {
             Words::Given(args) => args.at(index),
             Words::Made(argv) => &argv[index],
+            Words::Borrowed(words) => words[index],
         }
+    }
+
+    /// All words in order.
+    pub fn iter(self) -> impl Iterator<Item = &'a [u8]> {
+        (0..self.len()).map(move |index| self.at(index))
     }
 }
 
@@ -107,6 +141,8 @@ pub struct Changes {
     pub dirty: u64,
     /// Effects that stand for the command; none means that the command itself is its effect.
     pub effects: Vec<Effect>,
+    /// The only effect of a command that sets one string, instead of `effects`.
+    pub set_effect: Option<SetEffect>,
     /// Deletions of expired or evicted keys, which come before the command's own effects.
     pub removals: Vec<Effect>,
     /// Keyspace events in order.

@@ -460,6 +460,14 @@ impl Keys<'_> {
         }
     }
 
+    /// Replaces the running command by a SET of its first argument to the argument at `value_index`.
+    #[inline]
+    pub fn set_effect(&mut self, value_index: usize, expiry: Expiry) {
+        if self.records_effects() {
+            self.space.changes.set_effect = Some(super::SetEffect { value_index, expiry });
+        }
+    }
+
     /// Whether [`Keys::effect`] records anything.
     #[inline(always)]
     pub fn records_effects(&self) -> bool {

@@ -299,7 +299,7 @@ test("a full cache accepts large writes and serves large reads", (t) => {
   }
 });
 
-test("GETSET evicts only for its request if the old value then has no room in the reply", async (t) => {
+async function fullCacheWith(t, value) {
   const db = await openStored({
     memoryLimit: 16 * MB,
     seed: 1,
@@ -308,12 +308,25 @@ test("GETSET evicts only for its request if the old value then has no room in th
     config: { "maxmemory-policy": "volatile-lru" },
   });
   t.after(() => db.close());
-  db.set("large", member(0, 2.1 * MB));
+  db.set("large", value);
   for (let at = 0; at < 14_000; at++) db.set(`key:${at}`, member(at, 1000), "EX", 1000);
+  return db;
+}
+
+test("GETSET and SET GET replace a value of an eighth of the limit in a full cache", async (t) => {
+  for (const [name, ...options] of [["GETSET"], ["SET", "GET"], ["SET", "EX", 100, "GET"]]) {
+    const db = await fullCacheWith(t, member(0, 2.1 * MB));
+    assert.ok(db.call(name, "large", member(1, 2.1 * MB), ...options) === member(0, 2.1 * MB), name);
+    assert.ok(db.get("large") === member(1, 2.1 * MB), name);
+  }
+});
+
+test("GETSET evicts only for its request if the old value has no room in the reply", async (t) => {
+  const db = await fullCacheWith(t, member(0, 3.5 * MB));
   const keys = db.dbsize();
   assertOom(db, "GETSET", "large", member(1, 2.1 * MB));
   assert.ok(db.dbsize() > 0.6 * keys, `${db.dbsize()} of ${keys} keys are left`);
-  assert.equal(db.get("large"), member(0, 2.1 * MB));
+  assert.ok(db.get("large") === member(0, 3.5 * MB));
 });
 
 test("the reply to a large read takes no memory from the next request", (t) => {

@@ -3,7 +3,8 @@
 use super::conditions::Test;
 use super::{Context, Handled, Outcome};
 use crate::bytes::number::{format_i64, I64_TEXT};
-use crate::commands::{int, int_in, Options};
+use crate::commands::spec::{marks, Spec};
+use crate::commands::{int, int_in, Options, Size};
 use crate::keyspace::{Class, Expiry, ValueRef};
 use crate::memory::{note_shortage, Need, UNCHECKED};
 use crate::resp::{Args, Fault};
@@ -151,6 +152,12 @@ fn answer(ctx: &mut Context, key: &[u8]) -> Result<bool, Fault> {
     }
 }
 
+/// Whether a command replies with the string that it replaces, which its first argument names.
+pub fn returns_old_string(spec: &Spec, args: Args) -> bool {
+    let has_options = spec.takes(4);
+    spec.is_marked(marks::SWAPS_STRING) && (!has_options || wishes(args, 3, Of::Set).is_ok_and(|wishes| wishes.get))
+}
+
 /// Replies with the old value, and checks that the reply has left the memory that admission secured for the new one.
 fn answer_before_storing(ctx: &mut Context, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     answer(ctx, key)?;
@@ -160,7 +167,9 @@ fn answer_before_storing(ctx: &mut Context, key: &[u8], value: &[u8]) -> Result<
     }
     let mut need = Need::default();
     need.piece(value.len()).piece(key.len() + UNCHECKED / 8);
-    ctx.room.add_effects(&mut need, [key.len(), value.len()].into_iter().collect());
+    if ctx.keys.records_effects() {
+        need.effect_bytes = [key.len(), value.len()].into_iter().collect::<Size>().as_effects();
+    }
     // The output keeps its size, so a second admission is all that the next attempt needs.
     ctx.room.reserve(&need).inspect_err(|_| note_shortage(Need::default(), 0))
 }
@@ -173,13 +182,12 @@ fn put(ctx: &mut Context, key: &[u8], value: &[u8]) {
 }
 
 /// Puts a string that expires at `at`; the effect says when, not in how long.
-fn put_until(ctx: &mut Context, key: &[u8], value: &[u8], at: i64) {
-    ctx.keys.put_string(key, value, Expiry::At(at));
+fn put_until(ctx: &mut Context, args: Args, value_index: usize, at: i64) {
+    let key = args.at_once(1);
+    ctx.keys.put_string(key, args.at_once(value_index), Expiry::At(at));
     ctx.keys.modified(key, Class::STRING, "set");
     ctx.keys.notify(key, Class::GENERIC, "expire");
-    if ctx.keys.records_effects() {
-        ctx.keys.effect(&[b"SET", key, value, b"PXAT", format_i64(at, &mut [0; I64_TEXT])]);
-    }
+    ctx.keys.set_effect(value_index, Expiry::At(at));
 }
 
 pub(super) fn get(ctx: &mut Context, args: Args) -> Handled {
@@ -201,7 +209,7 @@ pub(super) fn set(ctx: &mut Context, args: Args) -> Handled {
             [b'P' | b'p', b'X' | b'x'] => Lifetime::Millis(args.at_once(4)),
             _ => return set_with_options(ctx, args),
         };
-        return set_for(ctx, args.at_once(1), args.at_once(2), lifetime);
+        return set_for(ctx, args, 2, lifetime);
     }
     set_with_options(ctx, args)
 }
@@ -219,14 +227,13 @@ fn set_with_options(ctx: &mut Context, args: Args) -> Handled {
         }
         return Ok(Outcome::Done);
     }
-    let keep = matches!(wishes.lifetime, Some(Lifetime::Keep));
     match deadline {
-        Some(at) => put_until(ctx, key, value, at),
+        Some(at) => put_until(ctx, args, 2, at),
         None => {
-            ctx.keys.put_string(key, value, if keep { Expiry::Keep } else { Expiry::Never });
+            let expiry = if matches!(wishes.lifetime, Some(Lifetime::Keep)) { Expiry::Keep } else { Expiry::Never };
+            ctx.keys.put_string(key, value, expiry);
             ctx.keys.modified(key, Class::STRING, "set");
-            let effect: [&[u8]; 4] = [b"SET", key, value, b"KEEPTTL"];
-            ctx.keys.effect(if keep { &effect } else { &effect[..3] });
+            ctx.keys.set_effect(2, expiry);
         }
     }
     if !wishes.get {
@@ -244,26 +251,26 @@ pub(super) fn setnx(ctx: &mut Context, args: Args) -> Handled {
     Ok(Outcome::Done)
 }
 
-fn set_for(ctx: &mut Context, key: &[u8], value: &[u8], lifetime: Lifetime) -> Handled {
+fn set_for(ctx: &mut Context, args: Args, value_index: usize, lifetime: Lifetime) -> Handled {
     let deadline = lifetime.deadline(ctx)?.ok_or(Fault::Syntax)?;
-    put_until(ctx, key, value, deadline);
+    put_until(ctx, args, value_index, deadline);
     ctx.reply.ok();
     Ok(Outcome::Done)
 }
 
 pub(super) fn setex(ctx: &mut Context, args: Args) -> Handled {
-    set_for(ctx, args.at(1), args.at(3), Lifetime::Seconds(args.at(2)))
+    set_for(ctx, args, 3, Lifetime::Seconds(args.at(2)))
 }
 
 pub(super) fn psetex(ctx: &mut Context, args: Args) -> Handled {
-    set_for(ctx, args.at(1), args.at(3), Lifetime::Millis(args.at(2)))
+    set_for(ctx, args, 3, Lifetime::Millis(args.at(2)))
 }
 
 pub(super) fn getset(ctx: &mut Context, args: Args) -> Handled {
     let (key, value) = (args.at(1), args.at(2));
     answer_before_storing(ctx, key, value)?;
     put(ctx, key, value);
-    ctx.keys.effect(&[b"SET", key, value]);
+    ctx.keys.set_effect(2, Expiry::Never);
     Ok(Outcome::Done)
 }
 

@@ -3,7 +3,7 @@
 use crate::commands::spec::marks;
 use crate::engine::table::Run;
 use crate::engine::Engine;
-use crate::keyspace::{position_of, Effect};
+use crate::keyspace::{position_of, Effect, Words};
 use crate::memory::room_for;
 use crate::persist::{Failure, Note};
 use crate::resp::{Args, Span};
@@ -90,21 +90,15 @@ impl Engine {
     /// Files the changes that are about to be logged, and adds their notes to the log. `own` is the running command, if
     /// it is its own effect. With `is_muted`, only the removal of expired and evicted keys is logged.
     #[inline(never)]
-    pub(in crate::engine) fn file_changes(&mut self, db: usize, own: Option<Args>, is_muted: bool) {
+    pub(in crate::engine) fn file_changes(&mut self, db: usize, own: Option<Words>, is_muted: bool) {
         let (now, changes) = (self.keyspace.now(), &mut self.keyspace.changes);
         let (removals, effects) = (std::mem::take(&mut changes.removals), std::mem::take(&mut changes.effects));
         let mut is_complete = !is_muted;
         for Effect { db, argv } in removals.iter().chain(effects.iter().filter(|_| !is_muted)) {
-            let size = argv.iter().map(|word| word.len()).sum();
-            self.count_effect(size, now);
-            is_complete &= size + 16 * argv.len() <= MAX_COPY && {
-                let words: Vec<&[u8]> = argv.iter().map(|word| &**word).collect();
-                with_args(&words, |args| self.file_effect(now, *db, args).is_some()) == Ok(true)
-            };
+            is_complete &= self.file_words(now, *db, Words::Made(argv));
         }
-        if let Some(args) = own.filter(|_| !is_muted) {
-            self.count_effect(args.size(), now);
-            is_complete &= self.file_effect(now, db, args).is_some();
+        if let Some(words) = own.filter(|_| !is_muted) {
+            is_complete &= self.file_words(now, db, words);
         }
         (self.keyspace.changes.removals, self.keyspace.changes.effects) = (removals, effects);
         for change in self.keyspace.take_measured() {
@@ -115,6 +109,19 @@ impl Engine {
                 self.persist.add_note(&Note::Changed(change), 0, &mut self.keyspace);
             }
         }
+    }
+
+    /// Counts and files an effect. Returns false if it could not be filed.
+    fn file_words(&mut self, now: i64, db: usize, words: Words) -> bool {
+        if let Words::Given(args) = words {
+            self.count_effect(args.size(), now);
+            return self.file_effect(now, db, args).is_some();
+        }
+        let size = words.iter().map(<[u8]>::len).sum();
+        self.count_effect(size, now);
+        size + 16 * words.len() <= MAX_COPY
+            && with_args(&words.iter().collect::<Vec<_>>(), |args| self.file_effect(now, db, args).is_some())
+                == Ok(true)
     }
 
     fn count_effect(&mut self, bytes: usize, time: i64) {

@@ -5,9 +5,10 @@ use super::piece::Effort;
 use super::supply::{Eviction, MANY_KEYS};
 use crate::commands::Size;
 use crate::engine::Engine;
+use crate::keyspace::Words;
 use crate::memory::{buffer_growth, grow_buffer, has_piece, longest_name, reserve_urgently, Need, RESERVE, UNCHECKED};
 use crate::rdb::UNIT;
-use crate::resp::{Args, Fault};
+use crate::resp::Fault;
 
 /// A bound on the size of a number or an error in a reply.
 pub(super) const SHORT_REPLY: usize = 256;
@@ -89,10 +90,11 @@ impl Engine {
 
     /// Makes room in the log and in the replication stream for the deletions of evicted and expired keys, and for the
     /// effects that follow them. No admission has checked for these, and they cannot be refused.
-    pub(in crate::engine) fn make_room_for_removals(&mut self, args: Option<Args>) {
+    pub(in crate::engine) fn make_room_for_removals(&mut self, own: Option<Words>) {
         let changes = &self.keyspace.changes;
         let words = changes.removals.iter().chain(&changes.effects).flat_map(|effect| &effect.argv);
-        let size = words.map(|word| word.len()).collect::<Size>().plus(args.map_or(Size::default(), Size::of_args));
+        let size: Size =
+            words.map(|word| &**word).chain(own.into_iter().flat_map(Words::iter)).map(<[u8]>::len).collect();
         let mut need = Need::default();
         need.effect_bytes = size.as_effects();
         if self.supply().grow_buffers(need.effect_bytes) {

@@ -7,10 +7,11 @@
 use super::supply::Eviction;
 use crate::bytes::number::I64_TEXT;
 use crate::commands::spec::{flags, marks, Spec};
+use crate::commands::strings::returns_old_string;
 use crate::commands::{Room, Size};
 use crate::engine::table::{Command, Run};
 use crate::engine::{Engine, SessionId};
-use crate::keyspace::{Database, Effect, EncodingLimits, Entry, ValueRef};
+use crate::keyspace::{Database, Effect, EncodingLimits, Entry, StrRef, ValueRef};
 use crate::memory::{after_probe, is_margin_waived, promise, promised, Need, Usage, NAME_COPIES, RESERVE, UNCHECKED};
 use crate::resp::{Args, Fault, ReplyBounds};
 
@@ -99,6 +100,14 @@ fn stored_lengths<'a>(spec: &Spec, args: Args<'a>) -> impl Iterator<Item = usize
     let width = if spec.group == "hash" { 2 } else { 1 };
     let joined = move |last: usize| (last + 1 - width..=last).map(|at| args.at(at).len()).sum();
     (1..args.len()).rev().step_by(width).map(joined)
+}
+
+/// The length of a key's string, or 0 for a number or another type.
+fn string_length(entry: &Entry) -> usize {
+    match entry.value() {
+        ValueRef::Str(StrRef::Bytes(bytes)) => bytes.len(),
+        _ => 0,
+    }
 }
 
 /// The size of an allocation that holds a large argument and something short: a key's value, or a computed number.
@@ -222,33 +231,18 @@ impl Engine {
             self.memory.is_measuring = !self.secure(&need, usage, Eviction::None);
             return true;
         }
-        let mut eviction = Eviction::for_write(command, args);
-        if args.size() > LARGE && usage.is_tight() && !self.could_return_old_string(id, command, args, &need) {
-            eviction = Eviction::None;
-        }
-        self.secure(&need, usage, eviction)
-    }
-
-    /// Whether eviction could provide for a write's `need` together with its reply, if that is a string that it replaces.
-    fn could_return_old_string(&mut self, id: SessionId, command: Command, args: Args, need: &Need) -> bool {
-        let (db, mut reply) = (self.session(id).map_or(0, |session| session.db), 0);
-        command.spec.visit_keys(args, &mut |index, usage| {
-            // Variable flags say that only the GET option makes the command read the key.
-            let reads = !usage.contains("variable_flags") || (index + 2..args.len()).any(|at| args.is(at, "GET"));
-            if command.spec.group == "string" && usage.starts_with("RW.access") && reads {
-                reply += args.get(index).and_then(|key| self.keyspace.find(db, key)).map_or(0, |old| old.footprint(1));
-            }
-        });
-        // A reply that is small beside the value fits in the allowance for fragmentation, of which its retry asks less.
-        reply <= need.total() / 4 || {
-            let mut whole = self.supply().with_buffers(need);
+        if args.size() > LARGE && returns_old_string(command.spec, args) {
+            // Keys must not be evicted for the new value if the old one then has no room in the reply.
+            let db = self.session(id).map_or(0, |session| session.db);
+            let reply = self.keyspace.find(db, args.at(1)).map_or(0, string_length);
             // A retry asks for a little more than the reply.
-            whole.piece(reply + reply / 32).piece(RESERVE);
-            Eviction::SparingKeys(command, args).apply(&mut self.keyspace, &[]);
-            let could = self.evicts() && self.could_provide(&whole, Eviction::Any);
-            self.keyspace.spare(Vec::new());
-            could
+            need.piece(reply + reply / 32).piece(RESERVE / 2);
+            let fits = self.secure(&need, usage, Eviction::SparingKeys(command, args));
+            // The handler checks for the new value again after its reply.
+            promise(0);
+            return fits;
         }
+        self.secure(&need, usage, Eviction::for_write(command, args))
     }
 
     /// Whether there is memory to add a command to a transaction that has `queued` bytes.
@@ -400,8 +394,8 @@ impl Engine {
         }
         if spec.has(flags::WRITE) && (is_tight || args.size() > LARGE) {
             let size = Size::of_args(args);
-            if spec.is_marked(marks::BUILDS) {
-                // Its handler checks for an effect that differs from the command.
+            if spec.is_marked(marks::BUILDS) || returns_old_string(spec, args) {
+                // The arguments are not copied, or the handler checks for an effect that differs from the command.
                 need.effect_bytes += if self.wants_effects() { size.as_effects() } else { 0 };
             } else if spec.is_marked(marks::TIMED_PAIRS) && self.wants_effects() {
                 let words = size.plus(add_deadline_effects(need, spec, args));
