@@ -4,7 +4,7 @@ use super::update::{at_match, check_growth, edit, supply};
 use super::{parse_value, seed, write_document, PathArg, NO_FORMAT};
 use crate::commands::{Context, Handled, Options, Outcome, Room, Size};
 use crate::keyspace::{Class, Effect};
-use crate::memory::{has_piece, note_shortage, Need, UNCHECKED};
+use crate::memory::{has_piece, missed, note_shortage, Need, UNCHECKED};
 use crate::resp::{Args, Fault};
 use crate::structures::json::path::Targets;
 use crate::structures::json::{grow, push, Document, Editor, Journal, Node, Printer, Style};
@@ -146,12 +146,18 @@ enum Pending {
     Unchanged,
 }
 
-fn prepare(ctx: &mut Context, args: Args, at: usize, grown: &mut usize) -> Result<Pending, Fault> {
-    let (path, seed) = (PathArg(args.at(at + 1)), seed(ctx));
+/// The document of the key at `at`, or `None` if the path after it creates one.
+fn target<'c>(ctx: &'c mut Context, args: Args, at: usize) -> Result<Option<&'c mut Document>, Fault> {
     let document = write_document(&mut ctx.keys, args.at(at))?;
-    if document.is_none() && !is_root(path) {
+    if document.is_none() && !is_root(PathArg(args.at(at + 1))) {
         return Err(NOT_AT_ROOT);
     }
+    Ok(document)
+}
+
+fn prepare(ctx: &mut Context, args: Args, at: usize, grown: &mut usize) -> Result<Pending, Fault> {
+    let (path, seed) = (PathArg(args.at(at + 1)), seed(ctx));
+    let document = target(ctx, args, at)?;
     let mut value = parse_value(args.at(at + 2), seed, "")?;
     let Some(document) = document else {
         let document = Document::new(value)?;
@@ -215,6 +221,11 @@ pub(super) fn mset(ctx: &mut Context, args: Args) -> Handled {
             {
                 Editor::new(document, journal, 0).roll_back();
             }
+        }
+        if fault.is_for_memory() {
+            // No key must be evicted for a command that a later key makes fail.
+            let targets = (1..args.len()).step_by(3).try_for_each(|at| target(ctx, args, at).map(drop));
+            targets.inspect_err(|_| _ = missed())?;
         }
         return Err(fault);
     }
