@@ -203,7 +203,7 @@ impl Keyspace {
         let (meter, changes) = (self.tracker.meter.take(), std::mem::take(&mut self.changes));
         let (now_us, stats, touches) = (self.now_us, self.stats, self.touches);
         let modes = [self.replays, self.holds_expiry, self.hides_expired, self.defers_expiry];
-        [self.replays, self.holds_expiry, self.hides_expired, self.defers_expiry] = [true, false, false, false];
+        [self.replays, self.holds_expiry, self.hides_expired, self.defers_expiry] = [true, true, false, false];
         self.touches = true;
         let bulk = self.limits.lift_bulk();
         let result = load(self);

@@ -160,10 +160,9 @@ impl Target for Engine {
             }
             return Ok(());
         }
-        // The effect runs at its original time, so nothing expires that had not expired then.
         self.set_clock(time.saturating_mul(1000));
-        // On a replica, keys expire only when the master says so.
-        (self.keyspace.replays, self.keyspace.holds_expiry) = (true, self.replication.is_replica());
+        // Keys expire only through the logged deletions. A replica may have logged a renewal after the old deadline.
+        (self.keyspace.replays, self.keyspace.holds_expiry) = (true, true);
         let bulk = self.keyspace.limits.lift_bulk();
         let repeated = match indexing {
             Some(has_notes) => self.index_effect(time, db, args, has_notes),
