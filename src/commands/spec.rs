@@ -94,8 +94,8 @@ pub mod marks {
     pub const OTHER_DATABASE: u32 = 1 << 15;
     /// It gives a TTL to each pair of name and value, so its effects have more words than its arguments.
     pub const TIMED_PAIRS: u32 = 1 << 16;
-    /// It can reply with the string that it replaces. Its admission then includes that reply.
-    pub const SWAPS_STRING: u32 = 1 << 17;
+    /// It sets its key to one of its arguments, and is logged without a copy of that value.
+    pub const SETS_STRING: u32 = 1 << 17;
 
     /// The names of the marks that code generation reads.
     pub const NAMES: &[(u32, &str)] = &[

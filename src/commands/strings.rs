@@ -16,8 +16,8 @@ use increx::increx;
 use lcs::lcs;
 pub(super) use ranges::grow;
 use ranges::{append, getrange, setrange, strlen};
-pub use values::returns_old_string;
 use values::{get, getdel, getex, getset, mget, mset, msetex, msetnx, psetex, set, setex, setnx};
+pub use values::{use_of_old_value, OldValue};
 
 crate::commands! {
     /// The string commands.
@@ -100,7 +100,7 @@ crate::commands! {
         since "1.0.0", cost "O(1)", flags [WRITE DENYOOM FAST],
         args "key@RW.access.update value",
         reply "bytes?",
-        marks [SWAPS_STRING],
+        marks [SETS_STRING],
         run getset,
     }
     /// Increments a counter by one and returns the new value. A missing key counts as 0.
@@ -174,6 +174,7 @@ crate::commands! {
         since "2.6.0", cost "O(1)", flags [WRITE DENYOOM],
         args "key@OW.update milliseconds:int value",
         reply "ok",
+        marks [SETS_STRING],
         run psetex,
     }
     /// Sets a key to a string, replacing any value. Options add a TTL or make the write conditional.
@@ -181,7 +182,7 @@ crate::commands! {
         since "1.0.0", cost "O(1)", flags [WRITE DENYOOM],
         args "key@RW.access.update.variable_flags value [condition=(NX | XX | IFEQ ifeq-value | IFNE ifne-value | IFDEQ ifdeq-digest | IFDNE ifdne-digest)] [GET] [expiration=(EX seconds:int | PX milliseconds:int | EXAT unix-time-seconds:time | PXAT unix-time-milliseconds:time | KEEPTTL)]",
         reply "ok? | get: bytes?",
-        marks [SWAPS_STRING],
+        marks [SETS_STRING],
         run set,
     }
     /// Sets a key to a string with a TTL in seconds.
@@ -189,6 +190,7 @@ crate::commands! {
         since "2.0.0", cost "O(1)", flags [WRITE DENYOOM],
         args "key@OW.update seconds:int value",
         reply "ok",
+        marks [SETS_STRING],
         run setex,
     }
     /// Sets a key to a string unless it exists.
@@ -196,6 +198,7 @@ crate::commands! {
         since "1.0.0", cost "O(1)", flags [WRITE DENYOOM FAST],
         args "key@OW.insert value",
         reply "int",
+        marks [SETS_STRING],
         run setnx,
     }
     /// Overwrites a string from an offset, padding with zero bytes if needed, and returns the new length.

@@ -165,6 +165,23 @@ impl Keyspace {
         looked
     }
 
+    /// Evicts the key that the policy ranks first among those with an allocation of more than `bytes`. Returns whether
+    /// there is one. O(keys).
+    pub fn evict_large(&mut self, bytes: usize) -> bool {
+        let Some(order) = self.eviction.policy.order else { return false };
+        let mut copier = self.changes.key_copier();
+        let candidates = self.evictable().filter(|(_, entry)| {
+            let mut is_large = false;
+            entry.visit_large_blocks(&mut |block| is_large |= block.len() > bytes);
+            is_large && copier.admits(entry.key())
+        });
+        let victim = candidates.max_by_key(|(_, entry)| score(&self.access, entry, order, self.now, 0));
+        let Some((db, entry)) = victim else { return false };
+        let (key, is_due) = (Box::<[u8]>::from(entry.key()), entry.deadline() <= self.now);
+        self.evict(db, &key, is_due);
+        true
+    }
+
     /// Removes a key for good, and says so to everybody.
     fn evict(&mut self, db: usize, key: &[u8], is_due: bool) {
         if self.eviction.log.is_on() {

@@ -152,10 +152,33 @@ fn answer(ctx: &mut Context, key: &[u8]) -> Result<bool, Fault> {
     }
 }
 
-/// Whether a command replies with the string that it replaces, which its first argument names.
-pub fn returns_old_string(spec: &Spec, args: Args) -> bool {
-    let has_options = spec.takes(4);
-    spec.is_marked(marks::SWAPS_STRING) && (!has_options || wishes(args, 3, Of::Set).is_ok_and(|wishes| wishes.get))
+/// What a command that sets a string does with the key's old value.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum OldValue {
+    /// It only overwrites it.
+    Ignored,
+    /// Its result depends on the value, on its existence or on its TTL.
+    Examined,
+    /// It replies with it.
+    Returned,
+}
+
+/// What a command with [`marks::SETS_STRING`] does with the old value. `None` for any other command.
+pub fn use_of_old_value(spec: &Spec, args: Args) -> Option<OldValue> {
+    spec.is_marked(marks::SETS_STRING).then(|| match spec.name {
+        "getset" => OldValue::Returned,
+        "setnx" => OldValue::Examined,
+        "set" => match wishes(args, 3, Of::Set) {
+            Ok(Wishes { get: true, .. }) => OldValue::Returned,
+            Ok(Wishes { condition: Condition { exists: None, test: None }, lifetime, .. })
+                if !matches!(lifetime, Some(Lifetime::Keep)) =>
+            {
+                OldValue::Ignored
+            }
+            _ => OldValue::Examined,
+        },
+        _ => OldValue::Ignored,
+    })
 }
 
 /// Replies with the old value, and checks that the reply has left the memory that admission secured for the new one.

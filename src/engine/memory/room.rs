@@ -7,7 +7,7 @@
 use super::supply::Eviction;
 use crate::bytes::number::I64_TEXT;
 use crate::commands::spec::{flags, marks, Spec};
-use crate::commands::strings::returns_old_string;
+use crate::commands::strings::{use_of_old_value, OldValue};
 use crate::commands::{Room, Size};
 use crate::engine::table::{Command, Run};
 use crate::engine::{Engine, SessionId};
@@ -231,18 +231,21 @@ impl Engine {
             self.memory.is_measuring = !self.secure(&need, usage, Eviction::None);
             return true;
         }
-        if args.size() > LARGE && returns_old_string(command.spec, args) {
-            // Keys must not be evicted for the new value if the old one then has no room in the reply.
-            let db = self.session(id).map_or(0, |session| session.db);
-            let reply = self.keyspace.find(db, args.at(1)).map_or(0, string_length);
-            // A retry asks for a little more than the reply.
-            need.piece(reply + reply / 32).piece(RESERVE / 2);
-            let fits = self.secure(&need, usage, Eviction::SparingKeys(command, args));
-            // The handler checks for the new value again after its reply.
-            promise(0);
-            return fits;
+        match (args.size() > LARGE).then(|| use_of_old_value(command.spec, args)).flatten() {
+            None | Some(OldValue::Ignored) => self.secure(&need, usage, Eviction::for_write(command, args)),
+            Some(OldValue::Examined) => self.secure(&need, usage, Eviction::SparingKeys(command, args)),
+            Some(OldValue::Returned) => {
+                // Keys must not be evicted for the new value if the old one then has no room in the reply.
+                let db = self.session(id).map_or(0, |session| session.db);
+                let reply = self.keyspace.find(db, args.at(1)).map_or(0, string_length);
+                // A retry asks for a little more than the reply.
+                need.piece(reply + reply / 32).piece(RESERVE / 2);
+                let fits = self.secure(&need, usage, Eviction::SparingKeys(command, args));
+                // The handler checks for the new value again after its reply.
+                promise(0);
+                fits
+            }
         }
-        self.secure(&need, usage, Eviction::for_write(command, args))
     }
 
     /// Whether there is memory to add a command to a transaction that has `queued` bytes.
@@ -394,7 +397,7 @@ impl Engine {
         }
         if spec.has(flags::WRITE) && (is_tight || args.size() > LARGE) {
             let size = Size::of_args(args);
-            if spec.is_marked(marks::BUILDS) || returns_old_string(spec, args) {
+            if spec.is_marked(marks::BUILDS | marks::SETS_STRING) {
                 // The arguments are not copied, or the handler checks for an effect that differs from the command.
                 need.effect_bytes += if self.wants_effects() { size.as_effects() } else { 0 };
             } else if spec.is_marked(marks::TIMED_PAIRS) && self.wants_effects() {

@@ -327,12 +327,43 @@ impl Engine {
             // Another attempt can only succeed with more free memory than this one had.
             let surplus = self.surplus(&need);
             if extra.max(surplus) >= max_extra {
+                if may_evict == Some(true) && !has_failed && self.evict_obstacle(&need) {
+                    need = self.supply().with_buffers(without_buffers);
+                    continue;
+                }
                 if may_evict == Some(true) {
                     self.memory.unplaced = self.memory.unplaced.min(total);
                 }
                 return false;
             }
             extra = (surplus + (surplus / 2).max(total / 8).max(RESERVE / 2)).min(max_extra);
+        }
+    }
+
+    /// Evicts a key that is too large to move out of the way of a large need. [`Engine::could_provide`] has counted on
+    /// that, but the policy may rank the key last. Returns whether there was one.
+    fn evict_obstacle(&mut self, need: &Need) -> bool {
+        let unwieldy = self.memory.usage().map_or(usize::MAX, |usage| usage.limit / UNWIELDY);
+        if need.pieces().next().is_none_or(|piece| piece <= unwieldy) || !self.can_record_evictions(false) {
+            return false;
+        }
+        let precedes_unit = self.precedes_unit();
+        // A snapshot would copy the key.
+        self.keyspace.give_up_cuts();
+        let has_evicted = self.keyspace.evict_large(unwieldy);
+        self.pass_on_evictions(precedes_unit);
+        has_evicted
+    }
+
+    /// Whether a script or a transaction has not written yet. Evictions until then need not be part of it.
+    fn precedes_unit(&self) -> bool {
+        self.effects.is_between_effects() && !self.shared.is_enabled()
+    }
+
+    fn pass_on_evictions(&mut self, precedes_unit: bool) {
+        self.settle_changes();
+        if precedes_unit {
+            self.effects.cut_unit(&mut self.persist, &mut self.replication);
         }
     }
 
@@ -453,8 +484,7 @@ impl Engine {
     fn free_until(&mut self, need: &Need, extra: usize, evicts: bool) -> bool {
         let limit = self.memory.usage().map_or(0, |usage| usage.limit);
         let (was_pending, was_lacking) = (self.pending_effect_bytes(), self.lacking(need, extra));
-        // Evictions before the first write of a script or a transaction need not be part of it.
-        let precedes_unit = self.effects.is_between_effects() && !self.shared.is_enabled();
+        let precedes_unit = self.precedes_unit();
         let was_written = self.effect_length();
         let (mut lacking, was_evicted) = (was_lacking, self.keyspace.stats.evicted);
         while lacking > 0 {
@@ -481,10 +511,7 @@ impl Engine {
                 }
                 false => self.keyspace.evict_one() > 0,
             };
-            self.settle_changes();
-            if precedes_unit {
-                self.effects.cut_unit(&mut self.persist, &mut self.replication);
-            }
+            self.pass_on_evictions(precedes_unit);
             if let Some(spill) = self.memory.spill.filter(|_| evicts && self.effects.is_between_effects()) {
                 self.persist.spill_log(spill, MAX_SPILL.min(limit / 2));
             }
