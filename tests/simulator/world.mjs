@@ -29,6 +29,9 @@ const isRefusal = (reply) => isOutOfMemory(reply) || reply.text.startsWith("-TRY
 /** About the least memory of a stored member, from which their number is estimated. */
 const MIN_ELEMENT_BYTES = 40;
 
+/** DUMP learns the size of its reply only with its compressor, for which it frees about three times this much. */
+const COMPRESSOR_BYTES = 256 << 10;
+
 /** How many operations an asynchronous store completes after each request, depending on the seed. */
 const STORE_TURNS = [0, 1, 2, 1, 4, 1, 8];
 
@@ -326,6 +329,10 @@ export class World {
     const storedBytes = sum(await side.sizes(stored));
     // The elements of a list can be much smaller than that estimate.
     const storedItems = request.names.includes("sort") && stored.length > 0 ? sum(replies.map(integerOf)) : 0;
+    const isMeasuredLate = request.declarations.some(
+      ({ group, name }) => /^(?:json|stream)$/.test(group) || name === "restore",
+    );
+    const firstStep = isMeasuredLate ? request.bytes + sum(copied) / 2 : this.#receivedBeforeLastPart(request);
     return {
       request: request.bytes,
       // Scripts and JSON documents have limits of their own.
@@ -343,9 +350,7 @@ export class World {
       // A script holds its arguments as Lua strings, and joins them again for each command.
       copied:
         eventNames + (request.writes ? sum(copied) : 0) + (/^(?:eval|fcall)/.test(request.form) ? request.bytes : 0),
-      preliminary: request.declarations.some(({ group, name }) => /^(?:json|stream)$/.test(group) || name === "restore")
-        ? request.bytes + sum(copied) / 2
-        : this.#receivedBeforeLastPart(request),
+      preliminary: firstStep + (request.names.includes("dump") ? COMPRESSOR_BYTES : 0),
       named: sum(sizes),
     };
   }
