@@ -88,6 +88,8 @@ export class MemoryRules {
 
   /** Checks an OOM reply for which {@link isFull} is false. `baseline` is the memory in use that is not data. */
   checkRefusal(request, used, baseline, cost, error) {
+    // The model has no memory limit, so its own refusal comes from a fixed limit of scripts or JSON documents.
+    if (cost.reply === Infinity) return;
     const fits = (bytes) =>
       this.#overLimit(bytes, cost) <= 0 &&
       (this.#overMaxmemory(
