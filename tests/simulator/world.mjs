@@ -329,6 +329,11 @@ export class World {
     const storedBytes = sum(await side.sizes(stored));
     // The elements of a list can be much smaller than that estimate.
     const storedItems = request.names.includes("sort") && stored.length > 0 ? sum(replies.map(integerOf)) : 0;
+    const resultItems =
+      sum(replies.map(({ text, frame }) => Math.max(countLines(text) / 2, countValues(frame)))) +
+      Math.max(storedBytes / MIN_ELEMENT_BYTES, storedItems);
+    // docs/memory.md counts 60 to 100 bytes to sort an element, and a list that large needs slack to find a place.
+    const itemWeight = request.names.some((name) => name.startsWith("sort")) ? 2 : 1;
     const isMeasuredLate = request.declarations.some(
       ({ group, name }) => /^(?:json|stream)$/.test(group) || name === "restore",
     );
@@ -339,11 +344,7 @@ export class World {
       reply: replies.some((reply) => isOutOfMemory(reply) || /exceeds the maximum size/.test(reply.text.slice(0, 300)))
         ? Infinity
         : sum(replies.map(({ text }) => text.length)),
-      elements:
-        request.argumentCount +
-        2 * events +
-        sum(replies.map(({ text, frame }) => Math.max(countLines(text) / 2, countValues(frame)))) +
-        Math.max(storedBytes / MIN_ELEMENT_BYTES, storedItems),
+      elements: request.argumentCount + 2 * events + itemWeight * resultItems,
       result: Math.max(0, growth, storedBytes),
       assumed: mayStore ? expansion * request.bytes + deleted : 0,
       deleted,
