@@ -14,7 +14,7 @@ use crate::keyspace::{Class, Value};
 use crate::resp::{Args, Fault, Reply};
 use crate::structures::listpack::Item;
 use crate::structures::sorted_set::{Change, Range, SortedSet};
-pub(super) use combine::{need_to_store, record_stored};
+pub(super) use combine::{need_to_store, record_stored, SCORE_TEXT};
 use combine::{zdiff, zdiffstore, zinter, zintercard, zinterstore, zunion, zunionstore};
 use pops::{bzmpop, bzpopmax, bzpopmin, zmpop, zpopmax, zpopmin, zrandmember, zscan};
 use ranges::{

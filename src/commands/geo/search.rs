@@ -4,7 +4,7 @@
 use super::{position, unit, write_distance, write_point};
 use crate::bytes::number::parse_f64;
 use crate::commands::gather::{gather, reply_need, Destination, Top};
-use crate::commands::sorted_sets::{need_to_store, record_stored};
+use crate::commands::sorted_sets::{need_to_store, record_stored, SCORE_TEXT};
 use crate::commands::{int, int_in, Context, Handled, Outcome, Size};
 use crate::keyspace::{Class, Value};
 use crate::memory::{missed, room_for};
@@ -345,7 +345,7 @@ fn run(ctx: &mut Context, args: Args, form: Form) -> Handled {
         + 20 * usize::from(wanted.with_hash)
         + 60 * usize::from(wanted.with_point);
     let need = |size| match wanted.store {
-        Some(key) => need_to_store(&*ctx.room, key, size, true),
+        Some(key) => need_to_store(&*ctx.room, key, size, Some(SCORE_TEXT)),
         None => reply_need(size, extra),
     };
     let (found, unit) = match (set, &wanted.polygon, wanted.center.zip(wanted.shape)) {

@@ -23,7 +23,7 @@ use std::cmp::Ordering;
 const EFFECT_MEMBERS: usize = 512;
 
 /// The longest text of a score.
-const SCORE_TEXT: usize = 24;
+pub(in crate::commands) const SCORE_TEXT: usize = 24;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Operation {
@@ -32,7 +32,7 @@ enum Operation {
     Diff,
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 enum Aggregate {
     Sum,
     Min,
@@ -210,6 +210,18 @@ impl Combination<'_> {
         list_arguments(self.inputs.iter().map(|input| Ok((Source::of(keys.held(input.key))?, input.weight))))
     }
 
+    /// A bound on the length of a score as text. AGGREGATE COUNT adds the weights, which are usually small integers.
+    fn score_length(&self) -> usize {
+        let is_whole =
+            self.aggregate == Aggregate::Count && self.inputs.iter().all(|input| input.weight.fract() == 0.0);
+        let most: f64 = self.inputs.iter().map(|input| input.weight.abs()).sum();
+        match is_whole && most < 1e9 {
+            // One more for the sign.
+            true => (most as u32).max(1).ilog10() as usize + 2,
+            false => SCORE_TEXT,
+        }
+    }
+
     /// The entries of the result in the order of a sorted set, and the size of their members.
     fn perform<'k>(
         &self,
@@ -306,7 +318,8 @@ fn answer(ctx: &mut Context, args: Args, operation: Operation) -> Handled {
 fn store_result(ctx: &mut Context, args: Args, operation: Operation, event: &'static str) -> Handled {
     let parsed = read(ctx, args, 2, operation, Purpose::Store)?;
     let limits = ctx.keys.space().limits.sorted_set;
-    let destination = |size| need_to_store(&*ctx.room, args.at(1), size, parsed.has_count);
+    let recorded_score = parsed.has_count.then(|| parsed.score_length());
+    let destination = |size| need_to_store(&*ctx.room, args.at(1), size, recorded_score);
     let (entries, size) = parsed.perform(&ctx.keys, operation, &destination)?;
     let need = destination(size);
     ctx.room.reserve(&need)?;
@@ -322,11 +335,17 @@ fn store_result(ctx: &mut Context, args: Args, operation: Operation, event: &'st
     store(ctx, args.at(1), set, event)
 }
 
-/// The memory for storing a sorted set with members of `size` at `key`, and for [`record_stored`] if `is_recorded`.
-pub(in crate::commands) fn need_to_store(room: &dyn Room, key: &[u8], size: Size, is_recorded: bool) -> Need {
+/// The memory for storing a sorted set with members of `size` at `key`. With `recorded_score`, which bounds the length
+/// of a score as text, it includes the memory for [`record_stored`].
+pub(in crate::commands) fn need_to_store(
+    room: &dyn Room,
+    key: &[u8],
+    size: Size,
+    recorded_score: Option<usize>,
+) -> Need {
     let (mut need, mut effects) = (size.as_sorted_set(), size);
-    if is_recorded {
-        effects.add_many(size.count, SCORE_TEXT);
+    if let Some(length) = recorded_score {
+        effects.add_many(size.count, length);
         effects.add_many(2 * (size.count / EFFECT_MEMBERS + 2), key.len().max(4));
         room.add_effects(&mut need, effects);
     }
