@@ -417,8 +417,9 @@ impl Engine {
             // A command that stores values ends with pairs, whose values are not listed.
             let width = if spec.has(flags::DENYOOM) && !spec.is_marked(marks::KEEPS) { 2 } else { 1 };
             let fields = (1..=args.len() - width).rev().step_by(width).map(|at| args.at(at).len());
-            let listed = fields.sum::<usize>() + args.at(1).len() + ELEMENT * args.len();
-            need.blocks(2 * listed, 0).piece(LISTED * args.len()).piece(LISTED * args.len()).piece(2 * listed);
+            let count = args.len().div_ceil(width);
+            let listed = fields.sum::<usize>() + args.at(1).len() + ELEMENT * count;
+            need.blocks(2 * listed, 0).piece(LISTED * count).piece(LISTED * count).piece(2 * listed);
         }
         let may_be_due = space.database(db).expiring() > 0;
         let mut records = space.changes.records_for(spec.has(flags::WRITE), spec.has(flags::DENYOOM));
