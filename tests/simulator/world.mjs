@@ -32,6 +32,9 @@ const MIN_ELEMENT_BYTES = 40;
 /** DUMP learns the size of its reply only with its compressor, for which it frees about three times this much. */
 const COMPRESSOR_BYTES = 256 << 10;
 
+/** The buffers of a snapshot that begins and ends within close(), so that no INFO can report them. */
+const FINAL_SNAPSHOT_BYTES = 2 << 20;
+
 /** How many operations an asynchronous store completes after each request, depending on the seed. */
 const STORE_TURNS = [0, 1, 2, 1, 4, 1, 8];
 
@@ -113,7 +116,7 @@ export class World {
     await this.absorbEvictions("background work");
     await this.subject.close();
     this.#evictedInClose = this.subject.takeEvicted();
-    await this.#absorb("close()", this.used, this.#evictedInClose);
+    await this.#absorb("close()", this.used + FINAL_SNAPSHOT_BYTES, this.#evictedInClose);
   }
 
   /** Runs commands on all sides. Returns the database's replies, or undefined if a limit interfered. */

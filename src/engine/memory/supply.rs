@@ -1,7 +1,7 @@
 //! Provides memory near `memoryLimit`, by freeing garbage, compacting the heap and evicting keys.
 //!
 //! Eviction cannot be undone, so it starts only after a check that the whole [`Need`] will fit once the evictable keys are
-//! gone. It stops as soon as the need fits. For compaction, it frees at most a fifth of the memory limit beyond that.
+//! gone. It stops as soon as the need fits. For compaction, it frees up to a fifth of the limit more, and then large keys.
 
 use super::limit::{Memory, MANY, MAX_BULK};
 use super::piece::{Effort, Owners, UNWIELDY};
