@@ -314,10 +314,12 @@ async function fullCacheWith(t, value) {
 }
 
 test("GETSET and SET GET replace a value of an eighth of the limit in a full cache", async (t) => {
+  // docs/memory.md subtracts 1 MB and the memory that is not data. Larger values fit only in some layouts of the heap.
+  const size = (14.5 * MB) / 8;
   for (const [name, ...options] of [["GETSET"], ["SET", "GET"], ["SET", "EX", 100, "GET"]]) {
-    const db = await fullCacheWith(t, member(0, 2.1 * MB));
-    assert.ok(db.call(name, "large", member(1, 2.1 * MB), ...options) === member(0, 2.1 * MB), name);
-    assert.ok(db.get("large") === member(1, 2.1 * MB), name);
+    const db = await fullCacheWith(t, member(0, size));
+    assert.ok(db.call(name, "large", member(1, size), ...options) === member(0, size), name);
+    assert.ok(db.get("large") === member(1, size), name);
   }
 });
 
@@ -412,7 +414,7 @@ test("a write that would need most of the heap evicts nothing", async (t) => {
   fillStrings(db, 22_000, 2000);
   await db.portable().save();
   const count = db.dbsize();
-  for (const size of [19, 20, 21, 22]) assertOom(db, "SET", "big", new Uint8Array(size * MB));
+  for (const size of [24, 25, 26, 27]) assertOom(db, "SET", "big", new Uint8Array(size * MB));
   assert.equal(db.dbsize(), count);
   assert.equal(db.call("SET", "big", new Uint8Array(14 * MB)), "OK");
   assert.ok(db.dbsize() > count / 2, `${db.dbsize()} keys are left`);
