@@ -420,6 +420,28 @@ test("a write that would need most of the heap evicts nothing", async (t) => {
   assert.ok(db.dbsize() > count / 2, `${db.dbsize()} keys are left`);
 });
 
+test("a SET of about a fifth of the heap either evicts nothing, or succeeds and keeps a third of the keys", async () => {
+  for (const size of [19, 20, 21, 22]) {
+    const config = { maxmemory: WORKER.maxmemory, "maxmemory-policy": "allkeys-lru" };
+    const options = { memoryLimit: WORKER.memoryLimit, storage: memory(), config, seed: 1, now: () => 1e12 };
+    const db = await openStored(options);
+    try {
+      fillStrings(db, 22_000, 2000);
+      await db.portable().save();
+      const count = db.dbsize();
+      const reply = await db
+        .portable()
+        .call("SET", "big", new Uint8Array(size * MB))
+        .catch(String);
+      assert.match(reply, /^OK$|OOM|out of memory/);
+      const left = db.dbsize();
+      assert.ok(reply === "OK" ? left > count / 3 : left === count, `${size} MB: ${reply}, ${left} keys are left`);
+    } finally {
+      await db.close();
+    }
+  }
+});
+
 test("a full cache with a log accepts values of up to a sixth of its memory, and keeps most keys", async (t) => {
   for (const size of [12, 14, 15]) {
     const config = { maxmemory: WORKER.maxmemory, "maxmemory-policy": "allkeys-lru" };
