@@ -11,7 +11,7 @@ use crate::commands::strings::{use_of_old_value, OldValue};
 use crate::commands::{Room, Size};
 use crate::engine::table::{Command, Run};
 use crate::engine::{Engine, SessionId};
-use crate::keyspace::{Database, Effect, EncodingLimits, Entry, StrRef, ValueRef};
+use crate::keyspace::{Database, Effect, EncodingLimits, Entry, ValueRef};
 use crate::memory::{after_probe, is_margin_waived, promise, promised, Need, Usage, NAME_COPIES, RESERVE, UNCHECKED};
 use crate::resp::{Args, Fault, ReplyBounds};
 
@@ -102,10 +102,10 @@ fn stored_lengths<'a>(spec: &Spec, args: Args<'a>) -> impl Iterator<Item = usize
     (1..args.len()).rev().step_by(width).map(joined)
 }
 
-/// The length of a key's string, or 0 for a number or another type.
+/// The length of a key's string, or 0 for another type.
 fn string_length(entry: &Entry) -> usize {
     match entry.value() {
-        ValueRef::Str(StrRef::Bytes(bytes)) => bytes.len(),
+        ValueRef::Str(string) => string.len(),
         _ => 0,
     }
 }
