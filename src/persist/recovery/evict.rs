@@ -15,6 +15,9 @@ const BITS: usize = 1 << 20;
 /// Each round of eviction loses this many bits, and so a random share of the keys.
 const ROUND: usize = BITS / 32;
 
+/// How often the heap is compacted for one effect.
+const MAX_COMPACTIONS: usize = 8;
+
 /// Longer arguments of a discarded effect are not read, so all keys with such names are lost with it.
 pub(super) const LONG_NAME: usize = 16 << 10;
 
@@ -146,7 +149,7 @@ impl Evictor {
 
     /// Replays an effect at its time and in its database, unless it involves a lost key.
     pub(super) fn replay(&mut self, target: &mut dyn Target, time: i64, db: usize, args: Args) -> Result<(), Failure> {
-        let mut must_skip = false;
+        let (mut must_skip, mut failures) = (false, 0);
         self.evict_if_full(target);
         loop {
             let mut involves_lost = false;
@@ -158,6 +161,11 @@ impl Evictor {
             } else {
                 match target.replay(time, db, args) {
                     Err(Failure::NoMemory(needed)) => {
+                        // Each attempt can move blocks and so change the memory in use, which looks like progress.
+                        failures += 1;
+                        if failures > MAX_COMPACTIONS {
+                            self.compacted = Some((needed, target.usage().used));
+                        }
                         must_skip = !self.make_room(target, needed, 0)?;
                         continue;
                     }
