@@ -155,3 +155,28 @@ for (const [name, { setUp, command }] of Object.entries(WIDE_COMMANDS)) {
     }
   });
 }
+
+for (const removal of [
+  ["UNLINK", "board"],
+  ["ZREMRANGEBYRANK", "board", 0, -1000],
+  ["FLUSHALL", "ASYNC"],
+]) {
+  test(`a replay frees the members that ${removal[0]} has removed before it stores other data`, async (t) => {
+    const state = await stored(t, { memoryLimit: 64 * MB, config: { save: "", "auto-aof-rewrite-percentage": 0 } });
+    const memoryOf = (db, field) => Number(new RegExp(`^${field}:(\\d+)`, "m").exec(db.call("INFO", "memory"))[1]);
+    const { db } = state;
+    for (let first = 0; first < 100_000; first += 1000) {
+      db.call("ZADD", "board", ...range(1000, (at) => [first + at, nameOf(first + at, 30)]).flat());
+    }
+    db.call(...removal);
+    db.call("MEMORY", "PURGE");
+    for (let index = 0; index < 2000; index++) db.call("SET", `key:${index}`, nameOf(index, 3000));
+    await db.durable();
+    const [keys, used] = [db.dbsize(), memoryOf(db, "used_memory")];
+
+    const reopened = await state.reopen();
+    assert.ok(reopened.recovered.effects > 2000);
+    assert.equal(reopened.dbsize(), keys);
+    assert.ok(memoryOf(reopened, "used_memory") < used + MB);
+  });
+}

@@ -14,6 +14,9 @@ use crate::resp::{Args, Fault};
 
 const UNREAD: Fault = Fault::Text("ERR Error trying to load the AOF files, check server logs.");
 
+/// Items of deleted values that are freed in one step.
+const GARBAGE: usize = 100_000;
+
 impl Engine {
     /// Begins to read a keyspace back. The host fetches what the recovery wants and hands it to [`Recovery::feed`].
     pub fn begin_recovery(&mut self, store: Store, listed: Vec<String>, mode: Mode) -> Recovery {
@@ -169,6 +172,8 @@ impl Target for Engine {
             None => self.repeat(db, args),
         };
         (self.keyspace.replays, self.keyspace.holds_expiry, self.keyspace.limits.bulk) = (false, false, bulk);
+        // No tick frees deleted values during recovery, and later data would be placed around them.
+        while self.loading.is_recovering() && self.keyspace.free_some(GARBAGE) {}
         repeated
     }
 

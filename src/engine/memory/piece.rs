@@ -96,6 +96,16 @@ fn addresses(buffer: &[u8]) -> Range<usize> {
     buffer.as_ptr() as usize..buffer.as_ptr() as usize + buffer.len()
 }
 
+/// Whether a need is that of a small write, for which the allocator's reserve is enough.
+fn relies_on_reserve(need: &Need) -> bool {
+    need.total() <= UNCHECKED && need.stored > 0
+}
+
+/// Whether [`Memory::compact_for`] would move blocks for a need.
+pub(super) fn needs_compaction(need: &Need) -> bool {
+    !relies_on_reserve(need) && !need.probe(0, &mut |_| false)
+}
+
 impl Memory {
     /// Lends the engine the heap that its data is in, so that it can move what lies in the way of a large value.
     pub fn set_ground(&mut self, ground: &'static dyn Ground) {
@@ -258,7 +268,7 @@ impl Memory {
     /// Compacts until all pieces of a need fit at once, and returns whether they do. It evicts nothing.
     pub(super) fn compact_for(&mut self, need: &Need, owners: &mut Owners, effort: Effort) -> bool {
         let (total, free) = (need.total(), self.free_bytes());
-        if total <= UNCHECKED && need.stored > 0 {
+        if relies_on_reserve(need) {
             return true;
         }
         let has_failed = |(then, least): (usize, usize)| total >= least && free < then + then / 16 + RESERVE / 4;

@@ -4,7 +4,7 @@
 //! gone. It stops as soon as the need fits. For compaction, it frees up to a fifth of the limit more, and then large keys.
 
 use super::limit::{Memory, MANY, MAX_BULK};
-use super::piece::{Effort, Owners, UNWIELDY};
+use super::piece::{needs_compaction, Effort, Owners, UNWIELDY};
 use crate::commands::{Room, Size};
 use crate::engine::effects::EffectStream;
 use crate::engine::replication::Replication;
@@ -296,8 +296,10 @@ impl Engine {
                 // Eviction has added to the buffers.
                 need = self.supply().with_buffers(without_buffers);
             }
-            // Garbage cannot move.
-            while !need.fits() && self.keyspace.free_some(64 * GARBAGE) {}
+            // Garbage cannot move, and freeing it is much faster than compaction.
+            while self.keyspace.has_garbage() && needs_compaction(&need) {
+                self.keyspace.free_some(64 * GARBAGE);
+            }
             let effort = match eviction {
                 Eviction::None
                     if self.loading.is_recovering()
