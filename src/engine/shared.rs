@@ -183,7 +183,8 @@ impl Engine {
     pub fn save_session(&mut self, id: SessionId) {
         let Some(session) = self.sessions.get(id).filter(|_| self.shared.is_enabled()) else { return };
         let mut saved = SavedSession { id, db: session.db, watch_broken: session.watch_broken, ..Default::default() };
-        if SavedSession::need_for(session).fits() {
+        let need = SavedSession::need_for(session);
+        if need.fits() && self.memory.set_aside(&need) {
             (saved.transaction, saved.blocked) = (session.transaction.clone(), session.blocked.clone());
             saved.watched.clone_from(&session.watched);
         } else {

@@ -151,7 +151,7 @@ impl Memory {
     }
 
     /// Keeps a place for each large piece of a need, whatever is allocated before it. Returns whether all have one.
-    pub(super) fn set_aside(&self, need: &Need) -> bool {
+    pub(in crate::engine) fn set_aside(&self, need: &Need) -> bool {
         // While the heap can grow by all of them, they need no holes.
         let is_needed = need.large_pieces().next().is_some() && self.ungrown() / 2 < need.total();
         let Some(ground) = self.ground.filter(|_| is_needed) else { return true };

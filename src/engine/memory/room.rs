@@ -322,10 +322,12 @@ impl Engine {
         // The buffers for reading the log may have taken the margin that writes leave free.
         need.stored = 0;
         // Like the original write, a small one can rely on the allocator's reserve.
-        let fits = |engine: &Engine| {
-            need.probe(0, &mut |_| false) || engine.memory.usage().is_some_and(|usage| !usage.exhausted) && need.fits()
+        let fits = |Engine { memory, .. }: &Engine| {
+            (need.probe(0, &mut |_| false) || memory.usage().is_some_and(|usage| !usage.exhausted) && need.fits())
+                && memory.set_aside(&need)
         };
         let fits = fits(self) || self.provide(&need, Eviction::for_write(command, args)) && fits(self);
+        promise(if fits { need.total() } else { 0 });
         fits.then_some(()).ok_or(need.total())
     }
 
