@@ -3,7 +3,7 @@
 
 use super::{int, Context, DataHandler, Handled, Options, Outcome, Room, Size};
 use crate::keyspace::{Class, ValueRef};
-use crate::memory::{grow_buffer, note_progress, note_shortage, Need, RESERVE, UNCHECKED};
+use crate::memory::{grow_buffer, note_progress, note_shortage, room_for, Need, RESERVE, UNCHECKED};
 use crate::rdb;
 use crate::resp::{is_lost, lost, Args, Fault};
 
@@ -124,6 +124,14 @@ fn restore(ctx: &mut Context, args: Args) -> Handled {
         }
         need
     };
+    // A rewritten payload is usually as long as the original.
+    let need_with_rewrite = |room: &dyn Room, cost: usize| {
+        let mut need = need_after(room, cost, payload.len());
+        if is_rewritten {
+            need.piece(payload.len()).add(&rdb::need_for_pieces());
+        }
+        need
+    };
     // As in Redis a sum past 64 bits comes round to the distant past.
     let expire_at = (ttl > 0).then(|| if options.absolute { ttl } else { ttl.wrapping_add(ctx.keys.now()) });
     let value = rdb::restore_version(body, version, &ctx.keys.space().limits);
@@ -141,7 +149,7 @@ fn restore(ctx: &mut Context, args: Args) -> Handled {
         kind if kind.is_unsupported() => Fault::made(format!("ERR Bad data format: {kind}")),
         rdb::Kind::NoMemory => {
             note_progress(damage.offset as usize, body.len());
-            ctx.room.expect(&need_after(ctx.room, 1, payload.len()));
+            ctx.room.expect(&need_with_rewrite(ctx.room, 1));
             Fault::NO_MEMORY
         }
         _ => Fault::Text("ERR Bad data format"),
@@ -149,7 +157,8 @@ fn restore(ctx: &mut Context, args: Args) -> Handled {
     let cost = ctx.room.used().saturating_sub(before).max(1);
     let mut rewritten = None;
     if is_rewritten {
-        let (mut payload, mut is_complete) = (Vec::new(), true);
+        ctx.room.reserve(&need_with_rewrite(ctx.room, cost))?;
+        let (mut payload, mut is_complete) = (room_for(payload.len()).ok_or(Fault::NO_MEMORY)?, true);
         let append = &mut |piece: &[u8]| {
             is_complete = is_complete && grow_buffer(&mut payload, piece.len());
             payload.extend_from_slice(if is_complete { piece } else { &[] });
