@@ -21,6 +21,7 @@ import { Random } from "./random.mjs";
  * @property {string} policy
  * @property {string} store "none", "on demand", "shared log" or a key of STORES
  * @property {number | null} replicaLimit the replica's `memoryLimit`, or null for no replica
+ * @property {boolean} [replicaHasStore]
  * @property {"redis" | "redis8" | null} reference
  * @property {"socket" | "in-process"} transport
  * @property {2 | 3} resp
@@ -63,7 +64,7 @@ function settingsOf(seed, random, featured) {
   const isShared = store === "shared log";
   const replicaShare = random.pick([1, 1, 0.5]);
   const needsRedis8 = featured.some(({ since, group }) => parseInt(since) >= 8 && group !== "json");
-  return {
+  const settings = {
     seed,
     memoryLimit,
     maxmemory: share * (memoryLimit || UNLIMITED_CAPACITY),
@@ -79,6 +80,7 @@ function settingsOf(seed, random, featured) {
       policy: random.pick(POLICIES.filter((name) => name.startsWith("allkeys"))),
     }),
   };
+  return settings.replicaLimit === null || isShared ? settings : { ...settings, replicaHasStore: seed % 4 < 2 };
 }
 
 /** Generates the steps of one seed. Each method named like a kind of step returns one. */

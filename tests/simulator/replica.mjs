@@ -1,9 +1,12 @@
 // A replica of the database under test, which may have less memory than its master.
+import { built } from "../js/memory-rule/build.mjs";
 import { connectReplica } from "../js/memory-rule/link.mjs";
 import { contentsOf } from "./contents.mjs";
 import { Failure } from "./failure.mjs";
 import { limitsOf } from "./subject.mjs";
 import { ask, EngineConnection, infoOf } from "./wire.mjs";
+
+const { memory } = await built("storage/memory.js");
 
 /** How long a replica has to catch up, in simulated time. */
 const CATCH_UP_MS = 120_000;
@@ -16,6 +19,7 @@ export class Replica {
   #subject;
   #settings;
   #db;
+  #objects;
   #connections = 0;
 
   constructor(simulation, subject, settings) {
@@ -27,7 +31,9 @@ export class Replica {
     this.#db?.instance.close();
     this.deliver?.();
     const limits = limitsOf({ ...this.#settings, memoryLimit: this.#settings.replicaLimit });
-    const { instance } = (this.#db = await this.#simulation.open(limits));
+    this.#objects = this.#settings.replicaHasStore ? new Map() : undefined;
+    const storage = this.#objects && memory(this.#objects);
+    const { instance } = (this.#db = await this.#simulation.open({ ...limits, ...(storage && { storage }) }));
     this.control = new EngineConnection(this.#db);
     // The master is a new instance after each restart.
     const master = { connect: (...args) => (this.#connections++, this.#subject.db.instance.connect(...args)) };
@@ -48,7 +54,8 @@ export class Replica {
       replica = await infoOf(this.control, "replication");
       const master = await infoOf(this.#subject.control, "replication");
       const isUp = replica("master_link_status") === "up";
-      if (isUp && ["master_replid", "master_repl_offset"].every((name) => replica(name) === master(name))) return true;
+      const isLevel = isUp && ["master_replid", "master_repl_offset"].every((name) => replica(name) === master(name));
+      if (isLevel && (await this.#isDurable())) return true;
       if (this.#connections - connections > MAX_CONNECTIONS)
         throw new Failure(
           "reconnection storm",
@@ -62,10 +69,24 @@ export class Replica {
     throw new Failure("replica does not catch up", `The link is ${status}, and the last error is: ${error}`);
   }
 
+  /** Whether its store, if it has one, has all its data. This takes no simulated time. */
+  async #isDurable() {
+    return !this.#objects || Promise.race([this.#db.durable().then(() => true), this.#simulation.turn()]);
+  }
+
+  /** The contents of a master that opens the replica's store after a crash, with the same memory limit. */
+  async storedContents(options) {
+    const limits = limitsOf({ ...this.#settings, memoryLimit: this.#settings.replicaLimit, maxmemory: 0 });
+    const objects = new Map([...this.#objects].map(([name, bytes]) => [name, bytes.slice()]));
+    const config = { ...limits.config, "maxmemory-policy": "noeviction" };
+    const db = await this.#simulation.open({ ...limits, config, storage: memory(objects) });
+    return this.contents(options, new EngineConnection(db)).finally(() => db.instance.close());
+  }
+
   /** Returns undefined if it has less memory than the master, and too little for the replies. */
-  contents(options) {
+  contents(options, connection = this.control) {
     const isSmaller = this.#settings.replicaLimit < this.#settings.memoryLimit;
-    return contentsOf(this.control, options).catch((error) => {
+    return contentsOf(connection, options).catch((error) => {
       if (!(isSmaller && error.message.startsWith("OOM"))) throw error;
     });
   }

@@ -175,6 +175,8 @@ export const STEPS = {
       return world.absorbEvictions("replication");
     }
     await world.compare("replica", replica);
+    if (world.settings.replicaHasStore)
+      await world.compare("replica's store", { contents: (options) => replica.storedContents(options) });
     simulation.now += delay;
     await world.expiry.settle(replica.control);
   },
