@@ -1,4 +1,4 @@
-// SET of a very large value beside another one, at a quarter of a Worker's limits.
+// Commands on a very large string beside other keys, most of them at a quarter of a Worker's limits.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { open } from "../../dist/platform/node.js";
@@ -67,4 +67,20 @@ test("SET succeeds if it evicts, also when a recently used value is in its way",
     }
   }
   assert.deepEqual([...replies].sort(), ["OK", "OOM"]);
+});
+
+test("GETEX with an invalid time evicts nothing for its reply", async (t) => {
+  const config = { "maxmemory-policy": "allkeys-lru" };
+  const db = await open({ memoryLimit: "16mb", seed: 1, now: () => 1e12, config });
+  t.after(() => db.close());
+  db.setrange("page", 2 << 20, "x");
+  for (let at = 0; at < 20_000; at++) {
+    db.set(`session:${at}`, "x".repeat(1000));
+    db.strlen("page");
+  }
+  const keys = db.dbsize();
+  assert.throws(() => db.call("GETEX", "page", "PX", "abc"), /not an integer/);
+  assert.equal(db.dbsize(), keys);
+  assert.equal(db.call("GETEX", "page", "PX", 100).length, (2 << 20) + 1);
+  assert.ok(db.dbsize() < keys);
 });

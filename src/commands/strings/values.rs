@@ -310,13 +310,17 @@ pub(super) fn getdel(ctx: &mut Context, args: Args) -> Handled {
 pub(super) fn getex(ctx: &mut Context, args: Args) -> Handled {
     let key = args.at(1);
     let lifetime = wishes(args, 2, Of::GetEx)?.lifetime;
-    // What the key holds comes before what the number is worth.
-    if !answer(ctx, key)? {
+    let deadline = lifetime.map_or(Ok(None), |lifetime| lifetime.deadline(ctx));
+    let Some(value) = ctx.keys.read_string(key)? else {
+        ctx.reply.null();
         return Ok(Outcome::Done);
-    }
+    };
+    // An invalid time is reported only for an existing string, but before its reply can cause eviction.
+    let deadline = deadline?;
+    ctx.reply.bulk(value.bytes(&mut [0; I64_TEXT]));
     let Some(lifetime) = lifetime else { return Ok(Outcome::Done) };
     ctx.reply.check()?;
-    match lifetime.deadline(ctx)? {
+    match deadline {
         Some(at) if lifetime.is_absolute() && ctx.keys.is_past(at) => {
             ctx.keys.delete(key);
             ctx.keys.effect(&[b"DEL", key]);
