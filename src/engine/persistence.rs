@@ -225,6 +225,7 @@ impl Engine {
             self.run_here(&[b"FUNCTION", b"FLUSH"]);
         }
         self.run_here(&[b"SLOWLOG", b"RESET"]);
+        self.resynchronize();
         self.rest_store();
         self.serve_store_waits(None);
         self.finish();

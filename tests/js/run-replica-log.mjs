@@ -1,9 +1,11 @@
-// A replica applies a renewal after the old deadline. Its store must keep the key when it is opened as a master.
+// The store of a replica must hold its master's data, also after late renewals of TTLs and after wipe().
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { memory } from "../../dist/storage/memory.js";
 import { connectReplica } from "./memory-rule/link.mjs";
 import { Simulation } from "./memory-rule/simulation.mjs";
+import { minimalStorage } from "./memory-rule/stores.mjs";
+import { noise } from "./memory-rule/values.mjs";
 
 const RENEWALS = [
   [
@@ -76,4 +78,31 @@ for (const loadOnDemand of [false, true]) {
       await simulation.close(reopened);
     }
   });
+}
+
+for (const synchronous of [true, false]) {
+  for (const situation of ["connected", "disconnected", "synchronizing", "the master"]) {
+    test(`wipe() leaves no different data: ${situation}, synchronous store ${synchronous}`, async (t) => {
+      const [simulation, storage] = [new Simulation(t), minimalStorage({ synchronous })];
+      const master = await simulation.open({ storage: memory() });
+      for (let index = 0; index < 200; index++) master.set(`key:${index}`, noise(index, 5000));
+      master.set("score", 100);
+      const replica = await simulation.open({ storage });
+      const deliver = connectReplica(replica, master);
+      const has = (field) => replica.call("INFO", "replication").includes(field);
+      const ready = situation === "synchronizing" ? "master_sync_in_progress:1" : "master_link_status:up";
+      await simulation.until(ready, () => has(ready), deliver);
+      if (situation === "disconnected") replica.call("CLIENT", "KILL", "TYPE", "master");
+
+      const wiped = (situation === "the master" ? master : replica).wipe();
+      if (situation !== "the master") assert.throws(() => replica.get("score"), { code: "LOADING" });
+      const score = String(master.incr("score"));
+      const isLevel = () => has("master_link_status:up") && replica.get("score") === score;
+      await simulation.until("the replica catches up", isLevel, deliver);
+      await simulation.finish("wipe()", wiped);
+      assert.deepEqual(contents(replica), contents(master));
+      await simulation.close(replica);
+      assert.deepEqual(contents(await simulation.open({ storage })), contents(master));
+    });
+  }
 }

@@ -367,6 +367,18 @@ impl Engine {
         }
     }
 
+    /// Makes a replica whose data was erased start again with a full synchronization.
+    pub(in crate::engine) fn resynchronize(&mut self) {
+        if !self.replication.is_replica() {
+            return;
+        }
+        if let Some(id) = self.replication.master.as_ref().and_then(|master| master.link) {
+            self.kill(id);
+            self.replication.lose_master(&self.config, id, self.keyspace.now());
+        }
+        self.forget_history();
+    }
+
     /// Disconnects from the master until [`Replication::retry_now`], so that the offset stands still.
     pub(in crate::engine) fn suspend_replication(&mut self) {
         self.hang_up();
