@@ -37,8 +37,12 @@ export function* readStore(
       const length = (yield store.read!(name, (start = door.wantedOffset()), buffer)) as number | undefined;
       bytes = length === undefined ? length : buffer.subarray(0, length);
     } else {
+      // A long frame is read twice, so recovery can return to an earlier object.
+      if (prefetches && names.length === 1 && !pending.has(name)) names = door.wanted(true);
       if (names.length > 1 || !pending.has(name)) {
-        pending = new Map(names.map((each) => [each, pending.get(each) ?? store.get(each)]));
+        const next = new Map(names.map((each) => [each, pending.get(each) ?? store.get(each)]));
+        const later = [...pending].filter(([each]) => !next.has(each)).slice(0, names.length);
+        pending = new Map([...next, ...later]);
         // A failure is reported when its object's turn comes.
         if (prefetches) for (const each of pending.values()) Promise.resolve(each).catch(() => {});
       }

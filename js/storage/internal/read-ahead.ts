@@ -23,6 +23,8 @@ export class ReadAhead {
   readonly names: readonly string[];
   readonly #readFrom: ReadFrom;
   readonly #objects = new Map<string, Promise<Bytes>>();
+  /** The last name that was read ahead. A piece up to here that is wanted again is read on its own. */
+  #last = "";
 
   /** @param log the result of `readFrom(LOG)` */
   constructor(names: readonly string[], log: Promise<Uint8Array[]>, readFrom: ReadFrom) {
@@ -33,6 +35,7 @@ export class ReadAhead {
 
   #expect(first: string, reading: Promise<Uint8Array[]>): void {
     const names = this.names.filter((name) => name >= first).slice(0, READ_AHEAD);
+    this.#last = names.at(-1) ?? this.#last;
     for (const [index, name] of names.entries())
       this.#objects.set(name, handled(reading.then((values) => values[index])));
   }
@@ -41,7 +44,7 @@ export class ReadAhead {
   take(name: string): Promise<Bytes> | undefined {
     if (!this.#objects.has(name)) {
       if (!this.names.includes(name)) return Promise.resolve(undefined);
-      if (name.startsWith(LOG)) this.#expect(name, this.#readFrom(name));
+      if (name.startsWith(LOG) && name > this.#last) this.#expect(name, this.#readFrom(name));
     }
     const bytes = this.#objects.get(name);
     this.#objects.delete(name);
