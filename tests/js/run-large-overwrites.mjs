@@ -70,14 +70,11 @@ test("SET succeeds if it evicts, also when a recently used value is in its way",
 });
 
 test("GETEX with an invalid time evicts nothing for its reply", async (t) => {
-  const config = { "maxmemory-policy": "allkeys-lru" };
+  const config = { "maxmemory-policy": "volatile-lru" };
   const db = await open({ memoryLimit: "16mb", seed: 1, now: () => 1e12, config });
   t.after(() => db.close());
   db.setrange("page", 2 << 20, "x");
-  for (let at = 0; at < 20_000; at++) {
-    db.set(`session:${at}`, "x".repeat(1000));
-    db.strlen("page");
-  }
+  for (let at = 0; at < 20_000; at++) db.set(`session:${at}`, "x".repeat(1000), "EX", 3600);
   const keys = db.dbsize();
   assert.throws(() => db.call("GETEX", "page", "PX", "abc"), /not an integer/);
   assert.equal(db.dbsize(), keys);
