@@ -359,11 +359,11 @@ export class World {
     };
   }
 
-  /** A socket's request looks complete until its last large argument is announced. Returns the large ones before that. */
+  /** A socket's request looks complete until its last large argument is announced. Returns the bytes of the others. */
   #receivedBeforeLastPart({ commands }) {
     if (this.settings.transport !== "socket") return 0;
     const lengths = commands.flat().map(({ length }) => length);
-    return sum(lengths.filter((length) => length > LARGE_ARGUMENT).slice(0, -1));
+    return sum(lengths) - (lengths.findLast((length) => length > LARGE_ARGUMENT) ?? 0);
   }
 
   /** The part of `used` that eviction cannot free. */
