@@ -337,8 +337,9 @@ export class World {
       Math.max(storedBytes / MIN_ELEMENT_BYTES, storedItems);
     // docs/memory.md counts 60 to 100 bytes to sort an element, and a list that large needs slack to find a place.
     const itemWeight = request.names.some((name) => name.startsWith("sort")) ? 2 : 1;
+    const repeatsFields = ({ group, name }) => name === "hsetex" || (group === "hash" && this.subject.hasAllEvents);
     const isMeasuredLate = request.declarations.some(
-      ({ group, name }) => /^(?:json|stream)$/.test(group) || name === "restore",
+      (command) => /^(?:json|stream)$/.test(command.group) || command.name === "restore" || repeatsFields(command),
     );
     const firstStep = isMeasuredLate ? request.bytes + sum(copied) / 2 : this.#receivedBeforeLastPart(request);
     return {
