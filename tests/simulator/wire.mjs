@@ -71,7 +71,7 @@ class ReplyReader {
       const [type, count] = [text[at], Number(text.slice(at + 1, end))];
       this.#missingFrames--;
       if (count >= 0 && (type === "$" || type === "=")) this.#missingBytes = count + 2;
-      else if (count > 0) this.#missingFrames += count * (CHILDREN_PER_ITEM[type] ?? 0);
+      else if (count > 0 && type in CHILDREN_PER_ITEM) this.#missingFrames += count * CHILDREN_PER_ITEM[type];
       at = end + 2;
     }
     this.#parts.push(text.slice(start, at));
