@@ -43,6 +43,9 @@ pub unsafe trait Ground {
     /// Visits the address and the size of each block of that reserve.
     fn visit_reserve(&self, visit: &mut dyn FnMut(usize, usize));
 
+    /// Runs `work` while that reserve is free, so that blocks can move to its places.
+    fn lend_reserve(&self, work: &mut dyn FnMut());
+
     /// Keeps a block of `bytes` free until an allocation finds no other place. Returns false if there is no such block.
     ///
     /// Allocations that fit together in one order may not fit in another, because a small one can take the only hole

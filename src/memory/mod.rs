@@ -95,6 +95,8 @@ const CERTAIN_ROOM: usize = MIN_LIMIT_TO_DEFER / 4;
 
 thread_local! {
     static IS_RESERVE_DEFERRED: Cell<bool> = const { Cell::new(false) };
+    /// See [`Ground::lend_reserve`].
+    static IS_RESERVE_LENT: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Whether memory must stay within [`SMALL_INSTANCE`], because the reserve has not been allocated yet.
@@ -423,6 +425,9 @@ impl<H: Heap> Counted<H> {
 
     /// Fills the reserve if it can be had, in which case the heap is exhausted no more; else gives back what there is of it.
     pub fn refill(&self) {
+        if IS_RESERVE_LENT.get() {
+            return;
+        }
         IS_RESERVE_DEFERRED.set(false);
         // The reserve matters more than the places that an earlier command has left set aside.
         while self.free_first(&self.aside, 0) {}
@@ -631,6 +636,13 @@ unsafe impl<H: Chunked> Ground for Counted<H> {
                 }
             }
         }
+    }
+
+    fn lend_reserve(&self, work: &mut dyn FnMut()) {
+        self.exhausted.fetch_or(self.release(), Relaxed);
+        IS_RESERVE_LENT.set(true);
+        work();
+        IS_RESERVE_LENT.set(false);
     }
 
     fn unfence(&self) {

@@ -142,6 +142,10 @@ struct Words(Vec<usize>);
 unsafe impl Ground for Words {
     fn move_reserve(&self) {}
 
+    fn lend_reserve(&self, work: &mut dyn FnMut()) {
+        work();
+    }
+
     fn set_aside(&self, _: usize) -> bool {
         false
     }

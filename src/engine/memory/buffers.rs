@@ -22,6 +22,9 @@ pub(in crate::engine) fn has_room_for_reply(out: &mut Vec<u8>) -> bool {
     out.capacity() - out.len() >= SHORT_REPLY || out.len() <= OUTPUT_STEP || grow_buffer(out, OUTPUT_STEP)
 }
 
+/// The buffer for the shortest part of a snapshot.
+const SHORTEST_PART: usize = 3 * UNIT / 2;
+
 impl Engine {
     /// Makes `bytes` available in one piece, if that is possible, and returns whether they are.
     #[cold]
@@ -63,10 +66,14 @@ impl Engine {
             let mut provide =
                 |bytes, eviction| has_piece(bytes) || self.provide(Need::default().piece(bytes), eviction);
             let is_long = short_parts == 0 && (provide(7 * UNIT, Eviction::None) || provide(4 * UNIT, Eviction::None));
-            _ = is_long
+            let fits = is_long
                 || provide(5 * UNIT / 2, Eviction::None)
-                || provide(3 * UNIT / 2, Eviction::None)
+                || provide(SHORTEST_PART, Eviction::None)
                 || provide(4 * UNIT, Eviction::Any);
+            if !fits {
+                // Without room for any part, the database could be neither saved nor replicated.
+                self.with_owners(|memory, owners| memory.compact_with_reserve(SHORTEST_PART, owners));
+            }
             let is_slow =
                 !is_long && (0..self.keyspace.databases()).any(|db| self.keyspace.database(db).len() > MANY_KEYS);
             self.memory.short_parts = if is_slow { short_parts.checked_sub(1).unwrap_or(u8::MAX) } else { 0 };

@@ -114,6 +114,8 @@ pub struct Memory {
     pub(super) unplaced: usize,
     /// A failed compaction of many keys is slow, so this many snapshot parts follow before the next one for a long part.
     pub(super) short_parts: u8,
+    /// The free memory when [`Memory::compact_with_reserve`] last failed.
+    pub(super) free_at_last_failure: Option<usize>,
     /// The next command lacks memory, and only runs to find out how much.
     pub(in crate::engine) is_measuring: bool,
 }
@@ -162,6 +164,7 @@ impl Default for Memory {
             receiving: (0, 0),
             unplaced: usize::MAX,
             short_parts: 0,
+            free_at_last_failure: None,
             is_measuring: false,
         }
     }

@@ -265,6 +265,20 @@ impl Memory {
         map.has_gaps_for(&mut need.pieces())
     }
 
+    /// Makes a place for an urgent allocation of `bytes` with every effort, including the space of the allocator's
+    /// reserve. After a failure, it does nothing until the free memory has changed.
+    pub(super) fn compact_with_reserve(&mut self, bytes: usize, owners: &mut Owners) {
+        let (free, in_vain) = (self.free_bytes(), self.in_vain);
+        let has_changed = self.free_at_last_failure.is_none_or(|then| free.abs_diff(then) > RESERVE);
+        let Some(ground) = self.ground.filter(|_| has_changed) else { return };
+        ground.lend_reserve(&mut || {
+            let fits = self.compact_for(Need::default().piece(bytes), owners, Effort::Exhaustive);
+            self.free_at_last_failure = (!fits).then_some(free);
+        });
+        // Without the reserve, the earlier attempt would still fail.
+        self.in_vain = in_vain;
+    }
+
     /// Compacts until all pieces of a need fit at once, and returns whether they do. It evicts nothing.
     pub(super) fn compact_for(&mut self, need: &Need, owners: &mut Owners, effort: Effort) -> bool {
         let (total, free) = (need.total(), self.free_bytes());

@@ -17,6 +17,9 @@ use crate::rdb::file::FileWriter;
 /// Bytes of a snapshot that are read at once, and that a session is given at once.
 const PIECE: usize = 32 << 10;
 
+/// The same if memory is too fragmented for the buffer of such a piece.
+const SHORT_PIECE: usize = PIECE / 4;
+
 /// After this many snapshots in a row were lost for lack of memory, the next one pauses writes.
 const SHARED_ATTEMPTS: u8 = 2;
 
@@ -127,10 +130,10 @@ impl Engine {
             }
             return self.kill(id);
         }
-        let piece = match end {
-            End::Unmeasured => writer.next(&self.keyspace, PIECE),
-            _ => writer.next_of_cut(&mut self.keyspace, PIECE),
-        };
+        let piece = [PIECE, SHORT_PIECE].into_iter().find_map(|least| match end {
+            End::Unmeasured => writer.next(&self.keyspace, least),
+            _ => writer.next_of_cut(&mut self.keyspace, least),
+        });
         let Some(piece) = piece else {
             self.config.notice("Disconnecting a replica: out of memory for its snapshot, or the data was flushed");
             return self.kill(id);
