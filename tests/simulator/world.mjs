@@ -40,6 +40,9 @@ const STORE_TURNS = [0, 1, 2, 1, 4, 1, 8];
 
 const LARGE_ARGUMENT = 64 << 10;
 
+/** The size of a DEL of a short key in the replication stream. */
+const DELETION_BYTES = 32;
+
 const sum = (numbers) => numbers.reduce((total, number) => total + number, 0);
 const integerOf = ({ text }) => Number(/^:(\d+)/m.exec(text)?.[1] ?? 0);
 
@@ -372,7 +375,10 @@ export class World {
     const info = await infoOf(this.model.control, "memory");
     // The model's own request and reply buffers are no data either.
     const data = Math.max(0, Number(info("used_memory_dataset")) - Number(info("mem_not_counted_for_evict")));
-    return Math.max(0, used - data) + Number(info("used_memory_startup"));
+    // Each evicted key leaves a DEL in the output for a replica, which cannot read it before the command ends.
+    const keyspace = this.replica instanceof Replica ? await ask(this.model.control, "INFO", "keyspace") : "";
+    const deletions = DELETION_BYTES * sum([...keyspace.matchAll(/keys=(\d+)/g)].map(([, keys]) => Number(keys)));
+    return Math.max(0, used - data) + Number(info("used_memory_startup")) + deletions;
   }
 
   async #checkUnchanged(request) {
