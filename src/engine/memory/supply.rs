@@ -5,6 +5,7 @@
 
 use super::limit::{Memory, MANY, MAX_BULK};
 use super::piece::{needs_compaction, Effort, Owners, UNWIELDY};
+use super::room::LARGE;
 use crate::commands::{Room, Size};
 use crate::engine::effects::EffectStream;
 use crate::engine::replication::Replication;
@@ -233,7 +234,7 @@ impl Engine {
         }
         let eviction = if self.evicts() { eviction } else { Eviction::None };
         let may_evict = !matches!(eviction, Eviction::None);
-        if need.effect_bytes > UNCHECKED && may_evict && !self.effects.is_in_unit() && self.surplus(need) == 0 {
+        if need.effect_bytes > LARGE && may_evict && !self.effects.is_in_unit() && self.surplus(need) == 0 {
             // The deletions would take some of the room that these buffers have, which would then have to grow after all.
             self.persist.log.iter_mut().for_each(|log| log.release_room());
             self.replication.release_room_in_stream();
