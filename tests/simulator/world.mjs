@@ -40,8 +40,12 @@ const STORE_TURNS = [0, 1, 2, 1, 4, 1, 8];
 
 const LARGE_ARGUMENT = 64 << 10;
 
-/** The size of a DEL of a short key in the replication stream. */
-const DELETION_BYTES = 32;
+/** The memory of a key that is about as large as its DEL and its event, and how many of those fill a large buffer. */
+const TINY_KEY = 80;
+const MANY_TINY_KEYS = 2000;
+
+/** The default of `zset-max-listpack-entries`. */
+const MAX_LISTPACK_MEMBERS = 128;
 
 const sum = (numbers) => numbers.reduce((total, number) => total + number, 0);
 const integerOf = ({ text }) => Number(/^:(\d+)/m.exec(text)?.[1] ?? 0);
@@ -168,7 +172,9 @@ export class World {
         sizes,
         !refused.includes(false) && form === "plain",
       );
-    if (checksRefusal)
+    // docs/memory.md: evicting tiny keys frees nothing until the replica has read their deletions.
+    const tiny = this.replica instanceof Replica ? sizes.filter((size) => size <= TINY_KEY) : [];
+    if (checksRefusal && tiny.length < MANY_TINY_KEYS)
       this.rules.checkRefusal(request, fullest, await this.#baseline(used), cost, excerpt(shortage.text));
     this.count("refusals", Number(lacksMemory));
 
@@ -375,10 +381,7 @@ export class World {
     const info = await infoOf(this.model.control, "memory");
     // The model's own request and reply buffers are no data either.
     const data = Math.max(0, Number(info("used_memory_dataset")) - Number(info("mem_not_counted_for_evict")));
-    // Each evicted key leaves a DEL in the output for a replica, which cannot read it before the command ends.
-    const keyspace = this.replica instanceof Replica ? await ask(this.model.control, "INFO", "keyspace") : "";
-    const deletions = DELETION_BYTES * sum([...keyspace.matchAll(/keys=(\d+)/g)].map(([, keys]) => Number(keys)));
-    return Math.max(0, used - data) + Number(info("used_memory_startup")) + deletions;
+    return Math.max(0, used - data) + Number(info("used_memory_startup"));
   }
 
   async #checkUnchanged(request) {
@@ -482,7 +485,18 @@ export class World {
     if (!actual) return;
     const after = await this.model.contents();
     const evicted = new Set([...before.keys()].filter((id) => !after.has(id)).map((id) => id.slice(2)));
-    assertContents(what, actual, before, { skips: (key) => evicted.has(key) });
+    const ambiguous = await this.#withNegativeZero(actual, after);
+    assertContents(what, actual, before, { skips: (key) => evicted.has(key) || ambiguous.includes(key) });
     this.count("comparisons");
+  }
+
+  /** The sorted sets that differ and may have been loaded as a listpack. As in Redis, that turns a score of -0 into 0. */
+  async #withNegativeZero(actual, expected) {
+    const differs = ([id, { type, value }]) => type === "zset" && actual.has(id) && actual.get(id).value !== value;
+    const targets = [...expected].filter(differs).map(([id]) => targetOf(id));
+    if (targets.length === 0) return [];
+    const sets = await this.model.askEach(targets, (key) => ["ZRANGE", key, 0, MAX_LISTPACK_MEMBERS, "WITHSCORES"]);
+    const isAmbiguous = (words) => words.length <= 2 * MAX_LISTPACK_MEMBERS && words.includes("-0");
+    return targets.filter((_, at) => isAmbiguous(sets[at].flat())).map(({ key }) => key);
   }
 }
