@@ -5,7 +5,7 @@ use super::{int, Context, DataHandler, Handled, Options, Outcome, Room, Size};
 use crate::keyspace::{Class, ValueRef};
 use crate::memory::{grow_buffer, note_progress, note_shortage, room_for, Need, RESERVE, UNCHECKED};
 use crate::rdb;
-use crate::resp::{is_lost, lost, Args, Fault};
+use crate::resp::{is_lost, lost, lost_bytes, Args, Fault};
 
 crate::commands! {
     /// The commands that turn values into bytes and back.
@@ -41,6 +41,10 @@ crate::commands! {
     }
 }
 
+/// The free memory with which the compressor can be allocated. It becomes two blocks, so a hole of exactly their size
+/// would lack the room for a header.
+const COMPRESSOR: usize = 3 * RESERVE + UNCHECKED / 16;
+
 fn dump(ctx: &mut Context, args: Args) -> Handled {
     match ctx.keys.read(args.at(1)) {
         Some(value) => {
@@ -48,11 +52,10 @@ fn dump(ctx: &mut Context, args: Args) -> Handled {
             let (mark, lacks_table) = (ctx.reply.defer(), is_long && !rdb::can_compress());
             rdb::dump_in_pieces(value, &mut |piece| ctx.reply.raw(piece)).ok_or(Fault::NO_MEMORY)?;
             ctx.reply.fill_bulk(mark);
-            if is_lost() && lacks_table {
-                // Memory for the compressor may be all that it takes for the reply to fit. It becomes two blocks, so
-                // a hole of exactly their size would lack the room for a header.
+            if is_lost() && lacks_table && ctx.reply.written().saturating_add(lost_bytes()) > COMPRESSOR {
+                // Memory for the compressor may be all that it takes for a longer reply to fit.
                 lost();
-                note_shortage(Need::default().piece(3 * RESERVE + UNCHECKED / 16).clone(), 0);
+                note_shortage(Need::default().piece(COMPRESSOR).clone(), 0);
                 return Err(Fault::NO_MEMORY);
             }
             if is_lost() {
