@@ -76,10 +76,10 @@ export class Replica {
 
   /** The contents of a master that opens the replica's store after a crash, with the same memory limit. */
   async storedContents(options) {
-    const limits = limitsOf({ ...this.#settings, memoryLimit: this.#settings.replicaLimit, maxmemory: 0 });
+    const memoryLimit = this.#settings.replicaLimit;
+    const limits = limitsOf({ ...this.#settings, memoryLimit, maxmemory: 0, policy: "noeviction" });
     const objects = new Map([...this.#objects].map(([name, bytes]) => [name, bytes.slice()]));
-    const config = { ...limits.config, "maxmemory-policy": "noeviction" };
-    const db = await this.#simulation.open({ ...limits, config, storage: memory(objects) });
+    const db = await this.#simulation.open({ ...limits, storage: memory(objects) });
     return this.contents(options, new EngineConnection(db)).finally(() => db.instance.close());
   }
 
