@@ -258,7 +258,7 @@ impl Engine {
         *db = self.session(id).map_or(0, |session| session.db);
         self.close(id);
         // An engine that only reads never ticks.
-        while self.keyspace.free_some(2000) {}
+        self.keyspace.free_garbage();
         result.map(|()| bytes.len())
     }
 

@@ -408,6 +408,11 @@ impl Keyspace {
         self.garbage.len() + self.flushed.iter().map(Dict::len).sum::<usize>()
     }
 
+    /// Frees all values that were unlinked.
+    pub fn free_garbage(&mut self) {
+        while self.free_some(100_000) {}
+    }
+
     /// Frees about `budget` items of values that were unlinked; true while some are left.
     pub fn free_some(&mut self, budget: usize) -> bool {
         let mut left = budget as isize;

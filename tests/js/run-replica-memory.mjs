@@ -1,6 +1,7 @@
 // @ts-check
 // A replica that runs out of memory, on a simulated network and clock: it stops visibly, backs off and recovers.
 import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
 import { test } from "node:test";
 import { Network } from "../../dist/database/network.js";
 import { openSync } from "../../dist/platform/node.js";
@@ -310,3 +311,38 @@ test("a burst of writes to a full master does not disconnect its replica", async
   assert.match(master.call("INFO", "stats"), /sync_full:1\r\nsync_partial_ok:0\r/);
   assert.equal(replica.dbsize(), master.dbsize());
 });
+
+/** Opens a copy of a store as a master, and returns its digest. */
+function digestOfStore(objects, memoryLimit) {
+  const storage = memory(new Map([...objects].map(([name, bytes]) => [name, bytes.slice()])));
+  const db = openSync({ memoryLimit, storage, config: CONFIG, now: () => 1e12, seed: 1 });
+  try {
+    return db.call("DEBUG", "DIGEST");
+  } finally {
+    db.instance.close();
+  }
+}
+
+for (const size of [7_500, 60_000]) {
+  test(`a small replica can reopen each snapshot that it accepts, with elements of ${size} bytes`, async (t) => {
+    const [memoryLimit, objects] = [8 * MB, new Map()];
+    const { master, replica, pass } = start(t, { memoryLimit, storage: memory(objects) });
+    const grow = (bytes) =>
+      times(Math.ceil(bytes / size), () =>
+        master.hset(`hash:${master.dbsize()}`, { a: randomBytes(size / 2).toString("hex") }),
+      );
+    grow(6.2 * MB);
+    let accepted = 0;
+    for (; ; accepted++) {
+      replica.call("REPLICAOF", "NO", "ONE");
+      grow(40_000);
+      replica.call("REPLICAOF", "10.0.0.1", 6379);
+      pass(1500);
+      if (field(replica, "master_link_status") !== "up") break;
+      await replica.durable();
+      assert.equal(digestOfStore(objects, memoryLimit), master.call("DEBUG", "DIGEST"));
+    }
+    assert.ok(accepted > 0);
+    assert.match(field(replica, "master_sync_last_error"), /memory/);
+  });
+}

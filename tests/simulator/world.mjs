@@ -485,18 +485,19 @@ export class World {
     if (!actual) return;
     const after = await this.model.contents();
     const evicted = new Set([...before.keys()].filter((id) => !after.has(id)).map((id) => id.slice(2)));
-    const ambiguous = await this.#withNegativeZero(actual, after);
-    assertContents(what, actual, before, { skips: (key) => evicted.has(key) || ambiguous.includes(key) });
+    for (const id of await this.#withNegativeZero(actual, after)) delete actual.get(id).value;
+    assertContents(what, actual, before, { skips: (key) => evicted.has(key) });
     this.count("comparisons");
   }
 
   /** The sorted sets that differ and may have been loaded as a listpack. As in Redis, that turns a score of -0 into 0. */
   async #withNegativeZero(actual, expected) {
     const differs = ([id, { type, value }]) => type === "zset" && actual.has(id) && actual.get(id).value !== value;
-    const targets = [...expected].filter(differs).map(([id]) => targetOf(id));
-    if (targets.length === 0) return [];
+    const ids = [...expected].filter(differs).map(([id]) => id);
+    if (ids.length === 0) return [];
+    const targets = ids.map(targetOf);
     const sets = await this.model.askEach(targets, (key) => ["ZRANGE", key, 0, MAX_LISTPACK_MEMBERS, "WITHSCORES"]);
     const isAmbiguous = (words) => words.length <= 2 * MAX_LISTPACK_MEMBERS && words.includes("-0");
-    return targets.filter((_, at) => isAmbiguous(sets[at].flat())).map(({ key }) => key);
+    return ids.filter((_, at) => isAmbiguous(sets[at].flat()));
   }
 }

@@ -7,15 +7,12 @@ use crate::engine::replay::Replayed;
 use crate::engine::replication::ErrorBehavior;
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::Keyspace;
-use crate::memory::Usage;
+use crate::memory::{Ground, Usage};
 use crate::persist::{Damaged, EarlyReads, Failure, Mode, Note, OnDemand, Recovery, Report, Store, Target};
 use crate::rdb::Decoder;
 use crate::resp::{Args, Fault};
 
 const UNREAD: Fault = Fault::Text("ERR Error trying to load the AOF files, check server logs.");
-
-/// Items of deleted values that are freed in one step.
-const GARBAGE: usize = 100_000;
 
 impl Engine {
     /// Begins to read a keyspace back. The host fetches what the recovery wants and hands it to [`Recovery::feed`].
@@ -173,7 +170,9 @@ impl Target for Engine {
         };
         (self.keyspace.replays, self.keyspace.holds_expiry, self.keyspace.limits.bulk) = (false, false, bulk);
         // No tick frees deleted values during recovery, and later data would be placed around them.
-        while self.loading.is_recovering() && self.keyspace.free_some(GARBAGE) {}
+        if self.loading.is_recovering() {
+            self.keyspace.free_garbage();
+        }
         repeated
     }
 
@@ -190,6 +189,10 @@ impl Target for Engine {
 
     fn usage(&self) -> Usage {
         self.memory.usage().unwrap_or_default()
+    }
+
+    fn ground(&self) -> Option<&'static dyn Ground> {
+        self.memory.ground
     }
 
     fn maxmemory(&self) -> Option<usize> {

@@ -90,7 +90,7 @@ pub struct Memory {
     /// Compact forms may be long: some setting allowed it once.
     pub(super) has_long_forms: bool,
     /// The heap that the data is in, and what was moved in it.
-    pub(super) ground: Option<&'static dyn Ground>,
+    pub(in crate::engine) ground: Option<&'static dyn Ground>,
     pub(super) moves: Moves,
     /// Takes the log of a long eviction.
     pub(super) spill: Option<&'static dyn Spill>,

@@ -115,11 +115,8 @@ fn malloc_stats(_: &mut Engine, mut call: Call) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// Items freed between two looks at whether any are left.
-const SLICE: usize = 100_000;
-
 fn purge(engine: &mut Engine, mut call: Call) -> Handled {
-    while engine.keyspace.free_some(SLICE) {}
+    engine.keyspace.free_garbage();
     call.reply().ok();
     Ok(Outcome::Done)
 }

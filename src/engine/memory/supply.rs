@@ -91,7 +91,28 @@ fn required(need: &Need, usage: Usage, largest: usize) -> usize {
     need.total().saturating_add(need.spare).saturating_add(margin)
 }
 
+/// The sizes of the largest element and of the longest name. O(all elements).
+fn measure_largest(space: &Keyspace) -> (usize, usize) {
+    let entries = (0..space.databases()).flat_map(|db| space.database(db).iter());
+    entries.fold((0, space.library_bytes()), |(element, name), entry| {
+        (element.max(entry.largest_element()), name.max(entry.key().len()))
+    })
+}
+
 impl Memory {
+    /// Whether the data that was loaded into `space` leaves as much memory free as a replicated write must.
+    pub(in crate::engine) fn leaves_margin(&self, space: &Keyspace) -> bool {
+        let Some(usage) = self.usage() else { return true };
+        let free = usage.free() + (usage.used - self.used_without_requests(usage));
+        let mut need = Need::default();
+        need.halves_margin = true;
+        // The recorded element may belong to the data that this replaces.
+        free >= margin(&need, usage, largest_element()) || {
+            let (element, name) = measure_largest(space);
+            free >= margin(&need, usage, element.max(name.saturating_mul(NAME_COPIES)))
+        }
+    }
+
     fn used_without_requests(&self, usage: Usage) -> usize {
         usage.used.saturating_sub(self.pinned.len() + self.input_in_use + self.idle_request.len())
     }
@@ -466,7 +487,7 @@ impl Engine {
             return false;
         }
         let fits = |engine: &mut Engine| {
-            while engine.keyspace.free_some(64 * GARBAGE) {}
+            engine.keyspace.free_garbage();
             engine.with_owners(|memory, owners| memory.fits_between_fixed(need, owners, &fixed))
         };
         // The copies that a snapshot holds cannot move.
@@ -536,10 +557,7 @@ impl Engine {
         // The largest element is measured again only if it is in the way, and enough was freed for it to be gone.
         memory.watch_largest_element(usage);
         if memory.may_have_shrunk && lacking(largest_element()) > lacking(0) && !self.keyspace.has_garbage() {
-            let (mut element, mut name) = (0, self.keyspace.library_bytes());
-            for entry in (0..self.keyspace.databases()).flat_map(|db| self.keyspace.database(db).iter()) {
-                (element, name) = (element.max(entry.largest_element()), name.max(entry.key().len()));
-            }
+            let (element, name) = measure_largest(&self.keyspace);
             reset_largest_element(element, name);
             (memory.most_used, memory.may_have_shrunk) = (memory.used_without_requests(usage), false);
             memory.measured_element = largest_element();

@@ -69,8 +69,7 @@ impl Engine {
     /// Applies what is whole of the stream.
     pub(super) fn apply_stream(&mut self, id: SessionId, input: &[u8]) {
         if self.replication.waits_for_store(&self.config, &self.persist, self.keyspace.now()) {
-            self.kill(id);
-            return self.replication.lose_master(&self.config, id, self.keyspace.now());
+            return self.drop_link(id);
         }
         let Some(session) = self.session(id).filter(|session| !session.killed) else { return };
         let length = session.pending.len() + input.len();

@@ -373,8 +373,7 @@ impl Engine {
             return;
         }
         if let Some(id) = self.replication.master.as_ref().and_then(|master| master.link) {
-            self.kill(id);
-            self.replication.lose_master(&self.config, id, self.keyspace.now());
+            self.drop_link(id);
         }
         self.forget_history();
     }
@@ -417,8 +416,7 @@ impl Engine {
             (Some(_), Stage::Stream) if master.is_fed => {}
             (Some(id), _) if now - master.heard > timeout => {
                 self.config.notice("Timeout connecting to the MASTER, or no data nor PING received");
-                self.kill(id);
-                self.replication.lose_master(&self.config, id, self.keyspace.now());
+                self.drop_link(id);
             }
             (Some(_), Stage::Stream) if now >= master.next_report => {
                 self.replication.report(&mut self.sessions, &self.persist, self.keyspace.now())
@@ -511,9 +509,14 @@ impl Engine {
         self.begin_snapshots();
     }
 
+    /// Closes the connection to the master, and schedules the next one.
+    pub(super) fn drop_link(&mut self, id: SessionId) {
+        self.kill(id);
+        self.replication.lose_master(&self.config, id, self.keyspace.now());
+    }
+
     /// Disconnects from the master because of a failure.
     pub(super) fn give_up_link(&mut self, id: SessionId, reason: &str) {
-        self.kill(id);
         if let Some(master) = self.replication.master.as_mut().filter(|master| master.link == Some(id)) {
             let failure = match master.stage {
                 Stage::Stream => Failure::Stream,
@@ -522,6 +525,6 @@ impl Engine {
             };
             master.fail(&self.config, failure, reason, self.keyspace.now());
         }
-        self.replication.lose_master(&self.config, id, self.keyspace.now());
+        self.drop_link(id);
     }
 }

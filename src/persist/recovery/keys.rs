@@ -4,6 +4,7 @@ use super::evict::Evictor;
 use super::frames::Body;
 use super::{Failure, Target};
 use crate::keyspace::{Keyspace, SEGMENTS};
+use crate::memory::Ground;
 use crate::persist::{frame, VERSION};
 use crate::rdb::{Damage, Decoder, Input, Kind, Name, Reader};
 
@@ -21,6 +22,8 @@ pub(super) struct KeyLoader {
     /// The number of keys loaded, and of bytes read.
     pub count: u64,
     pub bytes: u64,
+    /// The heap whose reserve it may use as a last resort.
+    pub reserve: Option<&'static dyn Ground>,
     input: Input,
     db: usize,
     segment: usize,
@@ -61,21 +64,38 @@ impl KeyLoader {
         if body.is_first {
             self.begin_frame(&mut bytes, body.frame.version, target.space())?;
         }
-        while !self.skips {
-            let Err(needed) = self.input.push(bytes) else { break };
-            self.make_room(needed, target, evictor)?;
+        let mut result = self.consume(&mut bytes, body.is_last, target, evictor);
+        if let Some(ground) = self.reserve.filter(|_| matches!(result, Err(Failure::NoMemory(_)))) {
+            ground.lend_reserve(&mut || result = self.consume(&mut bytes, body.is_last, target, evictor));
         }
-        while !self.skips && (self.input.is_ready() || body.is_last) {
-            match self.parse(target.space(), evictor) {
-                Err(Failure::NoMemory(needed)) => self.make_room(needed, target, evictor)?,
-                Err(failure) => return Err(failure),
-                Ok(()) => break,
-            }
-        }
+        result?;
         let may_continue = self.left.is_none() && self.partial.is_some();
         let is_complete = self.input.bytes().is_empty() && self.partial.is_none() && self.left.unwrap_or(0) == 0;
         if body.is_last && !(self.skips || may_continue || is_complete) {
             return Err(invalid());
+        }
+        Ok(())
+    }
+
+    /// Moves `bytes` to the input and loads what is complete. After a lack of memory, it can be called again.
+    fn consume(
+        &mut self,
+        bytes: &mut &[u8],
+        is_last: bool,
+        target: &mut dyn Target,
+        evictor: &mut Evictor,
+    ) -> Result<(), Failure> {
+        while !self.skips && !bytes.is_empty() {
+            match self.input.push(bytes) {
+                Ok(()) => *bytes = &[],
+                Err(needed) => self.make_room(needed, target, evictor)?,
+            }
+        }
+        while !self.skips && (self.input.is_ready() || is_last) {
+            match self.parse(target.space(), evictor) {
+                Err(Failure::NoMemory(needed)) => self.make_room(needed, target, evictor)?,
+                result => return result,
+            }
         }
         Ok(())
     }

@@ -20,7 +20,7 @@ use super::manifest::{part_names, Chunk, Found, Manifest};
 use super::on_demand::{Patches, IS_BUILT};
 use super::{OnDemand, Store, CHUNKS, LOGS, MANIFEST};
 use crate::keyspace::{Keyspace, SEGMENTS};
-use crate::memory::{Usage, SMALL_INSTANCE};
+use crate::memory::{Ground, Usage, SMALL_INSTANCE};
 use crate::resp::Args;
 use crate::structures::order::sort_by;
 use evict::Evictor;
@@ -57,6 +57,10 @@ pub trait Target {
     fn visit_keys(&mut self, args: Args, visit: &mut dyn FnMut(&[u8], bool, &mut Keyspace)) -> bool;
     /// The allocator's statistics.
     fn usage(&self) -> Usage;
+    /// The heap, if it has a reserve to lend.
+    fn ground(&self) -> Option<&'static dyn Ground> {
+        None
+    }
     /// The `maxmemory` setting.
     fn maxmemory(&self) -> Option<usize>;
     /// Tries to free a contiguous block of memory without evicting keys.
@@ -236,6 +240,10 @@ impl Recovery {
         let buffered = if is_heap_small { 2 * window } else { frames::BUFFERED as usize };
         self.frames.source.preallocate(window, buffered, parts);
         self.replayer.preallocate(is_heap_small);
+        // In a small heap, these buffers and the copy of an element can take more than writes have left free.
+        let usage = target.usage();
+        let has_fitted = self.manifest.memory.is_some_and(|memory| memory <= (usage.heap + usage.ungrown()) as u64);
+        self.keys.reserve = target.ground().filter(|_| has_fitted && usage.limit < MIN_LIMIT_FOR_WINDOW);
     }
 
     /// Reads what it needs from a range of the wanted object, which is `None` if the object does not exist. `is_end`
