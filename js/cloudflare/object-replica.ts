@@ -101,6 +101,11 @@ export class Following {
     if (!db.recovered?.found && !hasFailed) await this.#arrivals.first(master, db);
   }
 
+  /** Whether it polls its master at an interval of less than `ms`. */
+  pollsWithin(ms: number): boolean {
+    return this.#master !== undefined && this.#pause < ms;
+  }
+
   /** Resolves when the turn that has begun is over. */
   async turn(): Promise<void> {
     if (this.#master) await this.#arrivals.rested(TURN).catch(() => {});

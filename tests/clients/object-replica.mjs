@@ -50,6 +50,10 @@ export class Calls extends Replica {
   cacheletReplicaOf = this.env.MASTER;
   cacheletCatchUp = 2;
 }
+export class Frequent extends Replica {
+  cacheletReplicaOf = this.env.FREQUENT_MASTER;
+  cacheletCatchUp = 0.5;
+}
 export class Small extends Replica {
   cacheletReplicaOf = this.env.LARGE;
   cacheletCatchUp = 0.05;
@@ -150,10 +154,11 @@ class Gate {
 }
 
 const port = await freePort();
-let master, large, gate, miniflare;
+let master, large, frequent, gate, miniflare;
 
 before(async () => {
-  [master, large] = await Promise.all([redis(), redis("--repl-diskless-sync-delay", 0)]);
+  const prompt = () => redis("--repl-diskless-sync-delay", 0);
+  [master, large, frequent] = await Promise.all([redis(), prompt(), prompt()]);
   await master.call("CONFIG", "SET", "requirepass", "se:cret");
   await master.call("MSET", "a", "1", "n", "0");
   gate = await Gate.open(master.port);
@@ -162,9 +167,10 @@ before(async () => {
     bindings: {
       TOKEN,
       MASTER: `redis://:${encodeURIComponent("se:cret")}@127.0.0.1:${gate.port}`,
+      FREQUENT_MASTER: `redis://127.0.0.1:${frequent.port}`,
       LARGE: `redis://127.0.0.1:${large.port}`,
     },
-    durableObjects: { CALLS: "Calls", FED: "Fed", SMALL: "Small" },
+    durableObjects: { CALLS: "Calls", FREQUENT: "Frequent", FED: "Fed", SMALL: "Small" },
   });
   await miniflare.ready;
 });
@@ -224,6 +230,15 @@ test("an object that fell goes on from its storage, without a snapshot", async (
   assert.notEqual(life.born, born);
   assert.equal(life.found, true);
   assert.equal((await syncs(master))[0], full);
+});
+
+test("an object that polls more than once a second resumes after a restart, without a request", async () => {
+  await frequent.call("SET", "a", "1");
+  await has("FREQUENT", "a", "1");
+  await ask("FREQUENT/fall").catch(() => {});
+  const polls = async () => (await syncs(frequent))[1];
+  const before = await polls();
+  await until("it has polled three times", async () => (await polls()) >= before + 3);
 });
 
 test("while the master is gone the object answers; it follows whoever comes back", async () => {

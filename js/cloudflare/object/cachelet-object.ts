@@ -203,6 +203,8 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
       this.#alarms.requestBy(at);
       return;
     }
+    // A timer does not survive a restart, and frequent polls would never reach the alarm above.
+    if (this.#following?.pollsWithin(2 * MAX_TIMER_MS)) this.#alarms.requestBy(at + MAX_TIMER_MS);
     if (at >= this.#timerAt) return;
     clearTimeout(this.#timer);
     this.#timerAt = at;
