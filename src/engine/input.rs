@@ -247,6 +247,10 @@ impl Engine {
                 }
                 Ok(Parsed::Request(taken)) => {
                     let args = parser.args(&bytes[at..]);
+                    if taken > RESERVE && out.is_empty() {
+                        // The output cannot move while the command runs, and could divide the place for its value.
+                        out = Vec::new();
+                    }
                     self.make_room_for_reply(&mut out);
                     self.memory.output_in_use = out.capacity();
                     if !self.run(id, args, &mut out) {

@@ -126,6 +126,42 @@ test("a message whose copies cannot fit is refused, and its subscribers stay con
   assertKept(full, 0.9);
 });
 
+test("a large message needs no memory for copies that nobody gets", async (t) => {
+  const { db } = await openFull(t);
+  assert.equal(db.publish("news", "x".repeat(2.4 * MB)), 0);
+});
+
+test("the events of tiny keys do not multiply the eviction for a write", async (t) => {
+  const config = { "maxmemory-policy": "allkeys-lru", "notify-keyspace-events": "Ee" };
+  const [db, size] = [await new Simulation(t).open({ memoryLimit: 8 * MB, config }), 180_000];
+  range(size, (index) => db.set(`${index}`, "v"));
+  sendRaw(db, "PSUBSCRIBE __keyevent@*:evicted\r\n");
+  const members = range(30_000, (index) => `member:${index}`);
+  assert.equal(db.sadd("set", members), members.length);
+  assert.ok(db.dbsize() < size);
+  assertKept({ db, size }, 0.8);
+});
+
+for (const loadOnDemand of [false, true]) {
+  test(`a full 2 MB database reopens${loadOnDemand ? " on demand" : ""} within its limit`, async (t) => {
+    const simulation = new Simulation(t);
+    for (const size of [8000, 16_000, 24_000, 30_000, 60_000]) {
+      const options = { memoryLimit: 2 * MB, storage: memory(new Map()), loadOnDemand };
+      const db = await simulation.open(options);
+      const value = (index) =>
+        createHash("shake128", { outputLength: size / 2 })
+          .update(`${index}`)
+          .digest("hex");
+      for (let index = 0; attempt(db, "HSET", `hash:${index}`, "a", value(index)); index++) await simulation.step();
+      for (let index = 0; attempt(db, "SET", `{a}${index}`, "v".repeat(200)); index++) await simulation.step();
+      const keys = db.dbsize();
+      await simulation.close(db);
+      const reopened = await simulation.open(options);
+      assert.deepEqual([reopened.keys("none"), reopened.dbsize()], [[], keys]);
+    }
+  });
+}
+
 test("blocked readers of one large entry are served in turns", async (t) => {
   const full = await openFull(t);
   const readers = range(60, () => sendRaw(full.db, "XREAD BLOCK 20 STREAMS jobs $\r\n"));

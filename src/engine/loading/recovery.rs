@@ -18,6 +18,7 @@ impl Engine {
     /// Begins to read a keyspace back. The host fetches what the recovery wants and hands it to [`Recovery::feed`].
     pub fn begin_recovery(&mut self, store: Store, listed: Vec<String>, mode: Mode) -> Recovery {
         crate::persist::track(&mut self.keyspace);
+        self.memory.has_store = true;
         self.loading.loader = Some(self.replayer());
         self.begin_on_demand(store, mode);
         self.begin_early_reads(mode);

@@ -110,6 +110,17 @@ impl Engine {
         goes_ahead.then_some(()).ok_or(Fault::Text("OOM no memory to copy the message for all subscribers"))
     }
 
+    /// Closes the subscriber or tracking client with the largest output, and frees that at once.
+    #[cold]
+    pub(super) fn close_largest_receiver(&mut self) {
+        let receivers = self.sessions.iter().filter(|(_, one)| one.subscribed_bytes > 0 || one.tracks.is_some());
+        let Some((id, _)) = receivers.max_by_key(|(_, session)| session.out.capacity()) else { return };
+        self.metrics.stats.output_limit_closed += 1;
+        self.kill(id);
+        self.session_mut(id).into_iter().for_each(|session| drop(session.take_output()));
+        self.sessions.note_buffers(id);
+    }
+
     /// Makes room in a session's output for a push with `bytes` of content. It only compacts, because events are
     /// published while changes are passed on.
     pub(in crate::engine) fn make_room_for_push(&mut self, id: SessionId, bytes: usize) {

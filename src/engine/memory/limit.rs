@@ -87,6 +87,8 @@ pub struct Memory {
     /// Since when memory is over the limit (microseconds since 1970), and for how long it was before.
     over_since: Option<i64>,
     over_before: i64,
+    /// The data will have to be loaded from a store again.
+    pub(in crate::engine) has_store: bool,
     /// Compact forms may be long: some setting allowed it once.
     pub(super) has_long_forms: bool,
     /// The heap that the data is in, and what was moved in it.
@@ -149,6 +151,7 @@ impl Default for Memory {
             last_large: 0,
             over_since: None,
             over_before: 0,
+            has_store: false,
             has_long_forms: false,
             ground: None,
             spill: None,

@@ -364,7 +364,7 @@ impl Engine {
             if is_tight {
                 self.add_growth_of_keys(need, id, command, args);
             }
-        } else if spec.flags & (flags::BLOCKING | flags::PUBSUB) != 0 {
+        } else if spec.flags & (flags::BLOCKING | flags::PUBSUB) != 0 && !self.publishes_only_here(spec) {
             need.piece(args.size()).piece(args.size()).blocks(2 * ELEMENT * args.len(), 0);
         }
         if args.size() > LARGE && takes_text(command) {
@@ -409,6 +409,12 @@ impl Engine {
                 self.supply().add_effects(need, size);
             }
         }
+    }
+
+    /// Whether a command publishes a message that only subscribers get. Its handler checks for their copies.
+    fn publishes_only_here(&self, spec: &Spec) -> bool {
+        let is_passed_on = self.cluster.is_enabled() || self.shared.is_enabled() || self.replication.writes();
+        spec.has(flags::PUBSUB) && spec.has(flags::MAY_REPLICATE) && !is_passed_on
     }
 
     /// Adds the events and other records for the keys of a command, and the removal of those that have expired.

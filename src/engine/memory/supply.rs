@@ -26,6 +26,9 @@ const GARBAGE: usize = 1000;
 const MIN_MARGIN: usize = 2 * RESERVE;
 const MAX_MARGIN: usize = 16 << 20;
 
+/// The smallest memory limit, most of which the engine itself takes.
+const MIN_LIMIT: usize = 1 << 20;
+
 /// The most bytes of the log, or of paused clients' input, that wait outside the engine's memory.
 pub(super) const MAX_SPILL: usize = 8 << 20;
 
@@ -78,19 +81,6 @@ impl<'a> Eviction<'a> {
     }
 }
 
-/// The memory that a write must leave free. It includes room for a copy of the largest element.
-fn margin(need: &Need, usage: Usage, largest: usize) -> usize {
-    let base = (usage.limit / 32).clamp(MIN_MARGIN, MAX_MARGIN).min(usage.limit / 16);
-    let share = if need.halves_margin { base / 2 } else { base };
-    share + if largest > base / 4 { largest + largest / 8 } else { 0 }
-}
-
-/// The free memory that a need requires, if the largest element of any collection has `largest` bytes.
-fn required(need: &Need, usage: Usage, largest: usize) -> usize {
-    let margin = if need.stored > 0 { margin(need, usage, largest.max(need.largest_element)) } else { 0 };
-    need.total().saturating_add(need.spare).saturating_add(margin)
-}
-
 /// The sizes of the largest element and of the longest name. O(all elements).
 fn measure_largest(space: &Keyspace) -> (usize, usize) {
     let entries = (0..space.databases()).flat_map(|db| space.database(db).iter());
@@ -100,6 +90,22 @@ fn measure_largest(space: &Keyspace) -> (usize, usize) {
 }
 
 impl Memory {
+    /// The memory that a write must leave free. It includes room for a copy of the largest element.
+    fn margin(&self, need: &Need, usage: Usage, largest: usize) -> usize {
+        let base = (usage.limit / 32).clamp(MIN_MARGIN, MAX_MARGIN).min(usage.limit / 16);
+        // Loading a store takes buffers of the same size at any limit.
+        let for_loading = if self.has_store { RESERVE.min(usage.limit.saturating_sub(MIN_LIMIT) / 4) } else { 0 };
+        let base = base.max(for_loading);
+        let share = if need.halves_margin { base / 2 } else { base };
+        share + if largest > base / 4 { largest + largest / 8 } else { 0 }
+    }
+
+    /// The free memory that a need requires, if the largest element of any collection has `largest` bytes.
+    fn required(&self, need: &Need, usage: Usage, largest: usize) -> usize {
+        let margin = if need.stored > 0 { self.margin(need, usage, largest.max(need.largest_element)) } else { 0 };
+        need.total().saturating_add(need.spare).saturating_add(margin)
+    }
+
     /// Whether the data that was loaded into `space` leaves as much memory free as a replicated write must.
     pub(in crate::engine) fn leaves_margin(&self, space: &Keyspace) -> bool {
         let Some(usage) = self.usage() else { return true };
@@ -107,9 +113,9 @@ impl Memory {
         let mut need = Need::default();
         need.halves_margin = true;
         // The recorded element may belong to the data that this replaces.
-        free >= margin(&need, usage, largest_element()) || {
+        free >= self.margin(&need, usage, largest_element()) || {
             let (element, name) = measure_largest(space);
-            free >= margin(&need, usage, element.max(name.saturating_mul(NAME_COPIES)))
+            free >= self.margin(&need, usage, element.max(name.saturating_mul(NAME_COPIES)))
         }
     }
 
@@ -185,7 +191,7 @@ impl Supply<'_> {
     pub(super) fn has(&mut self, need: &Need) -> bool {
         let Some(usage) = self.memory.usage() else { return need.fits() };
         let fits = |need: &Need| {
-            let required = required(need, usage, largest_element());
+            let required = self.memory.required(need, usage, largest_element());
             (required <= UNCHECKED || required <= usage.free()) && need.fits()
         };
         let is_available = match need.effect_bytes <= UNCHECKED {
@@ -393,7 +399,9 @@ impl Engine {
 
     /// The free memory beyond what a need requires.
     fn surplus(&self, need: &Need) -> usize {
-        self.memory.usage().map_or(0, |usage| usage.free().saturating_sub(required(need, usage, largest_element())))
+        self.memory
+            .usage()
+            .map_or(0, |usage| usage.free().saturating_sub(self.memory.required(need, usage, largest_element())))
     }
 
     pub(super) fn with_owners<R>(&mut self, work: impl FnOnce(&mut Memory, &mut Owners) -> R) -> R {
@@ -456,9 +464,9 @@ impl Engine {
         let cost = |key: &[u8]| {
             usize::from(is_replicated) * (key.len() + DELETION) + usize::from(is_published) * (key.len() + EVENT)
         };
-        let is_enough = |keyspace: &Keyspace, largest| {
+        let is_enough = |Engine { keyspace, memory, .. }: &Engine, largest| {
             // The addition is for fragmentation, and for the deletions in the log and in the replication stream.
-            let required = required(need, usage, largest).saturating_add(need.total() / slack_share);
+            let required = memory.required(need, usage, largest).saturating_add(need.total() / slack_share);
             let lacking = required.saturating_sub(available);
             // Deletions and events wait in memory for their receivers. If they get in the way of a small eviction, the
             // next attempt succeeds. A large one must not empty the database in vain.
@@ -469,7 +477,7 @@ impl Engine {
         // Checking the layout takes a walk over all blocks. In a large heap, an earlier success will do instead.
         let is_proven = largest_piece <= self.memory.proven_piece && self.keyspace.eviction_candidates() > MANY_KEYS;
         let checks_layout = largest_piece > (usage.limit / 32).max(RESERVE) && !is_proven;
-        if !checks_layout && is_enough(&self.keyspace, largest_element()) {
+        if !checks_layout && is_enough(self, largest_element()) {
             return true;
         }
         let (mut fixed, mut largest) = (Vec::new(), self.keyspace.library_bytes().saturating_mul(NAME_COPIES));
@@ -483,7 +491,7 @@ impl Engine {
                 }
             });
         }
-        if !is_enough(&self.keyspace, largest) {
+        if !is_enough(self, largest) {
             return false;
         }
         let fits = |engine: &mut Engine| {
@@ -509,7 +517,7 @@ impl Engine {
         let limit = self.memory.usage().map_or(0, |usage| usage.limit);
         let (was_pending, was_lacking) = (self.pending_effect_bytes(), self.lacking(need, extra));
         let precedes_unit = self.precedes_unit();
-        let was_written = self.effect_length();
+        let (was_written, mut was_output) = (self.effect_length(), self.sessions.buffer_bytes());
         let (mut lacking, was_evicted) = (was_lacking, self.keyspace.stats.evicted);
         while lacking > 0 {
             let pending = self.pending_effect_bytes();
@@ -546,6 +554,12 @@ impl Engine {
                 return false;
             }
             lacking = self.lacking(need, extra);
+            // The events of tiny keys can take back all that their eviction frees, which would empty the database.
+            let output = self.sessions.buffer_bytes().saturating_sub(was_output);
+            if lacking > 0 && output > RESERVE.max(was_lacking.saturating_sub(lacking).saturating_mul(8)) {
+                self.close_largest_receiver();
+                (was_output, lacking) = (self.sessions.buffer_bytes(), self.lacking(need, extra));
+            }
         }
         true
     }
@@ -553,15 +567,20 @@ impl Engine {
     /// How many more bytes must be free for a need and `extra`.
     fn lacking(&mut self, need: &Need, extra: usize) -> usize {
         let (Some(usage), memory) = (self.memory.usage(), &mut self.memory) else { return 0 };
-        let lacking = |largest| required(need, usage, largest).saturating_add(extra).saturating_sub(usage.free());
+        let lacking = |memory: &Memory, largest| {
+            memory.required(need, usage, largest).saturating_add(extra).saturating_sub(usage.free())
+        };
         // The largest element is measured again only if it is in the way, and enough was freed for it to be gone.
         memory.watch_largest_element(usage);
-        if memory.may_have_shrunk && lacking(largest_element()) > lacking(0) && !self.keyspace.has_garbage() {
+        if memory.may_have_shrunk
+            && lacking(memory, largest_element()) > lacking(memory, 0)
+            && !self.keyspace.has_garbage()
+        {
             let (element, name) = measure_largest(&self.keyspace);
             reset_largest_element(element, name);
             (memory.most_used, memory.may_have_shrunk) = (memory.used_without_requests(usage), false);
             memory.measured_element = largest_element();
         }
-        lacking(largest_element())
+        lacking(memory, largest_element())
     }
 }

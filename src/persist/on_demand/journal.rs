@@ -30,7 +30,8 @@ impl Journal {
         Journal {
             bytes: Vec::new(),
             records: Vec::new(),
-            max_bytes: MAX_BYTES.min(memory_limit / 16),
+            // With its header, it stays below the size from which compaction treats a block as immovable.
+            max_bytes: MAX_BYTES.min((memory_limit / 16).saturating_sub(64)),
             is_extended: false,
         }
     }

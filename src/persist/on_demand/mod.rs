@@ -140,7 +140,8 @@ impl OnDemand {
 
     /// A database above this size is loaded completely, because estimates are not good enough near the memory limit.
     pub fn max_partial_size(memory_limit: usize) -> usize {
-        memory_limit / 8 * 5
+        // The engine, its reserve and the buffers for a chunk take the same memory at any limit.
+        (memory_limit / 8 * 5).min(memory_limit.saturating_sub(3 << 19))
     }
 
     /// Takes the manifest during recovery. Returns true if its chunks stay unloaded, and false if all must be read.
