@@ -18,6 +18,9 @@ export class Cache extends CacheletObject {
   alarmTime() {
     return this.ctx.storage.getAlarm();
   }
+  erase() {
+    return this.ctx.storage.deleteAll();
+  }
   restart() {
     this.ctx.abort("on purpose");
   }
@@ -84,6 +87,21 @@ const scenarios = {
     same([(await idle(cache)).shards.length, await cache.mget("a", "b")], [2, ["1", "2"]]);
   },
 
+  async deletedMap(env) {
+    const connect = () => cluster(env.CACHE, { name: "erased", shards: 2 });
+    const [keys, map] = [names(100), () => env.CACHE.getByName("erased:map")];
+    await connect().mset(Object.fromEntries(keys.map((key) => [key, "v"])));
+    await connect().reshard(4);
+    await idle(connect());
+    await map().erase();
+    await map().restart().catch(() => {});
+    for (const shards of [3, 1]) {
+      const result = await connect().reshard(shards).catch((error) => error.message);
+      same(result.replace(/^ReplyError: /, ""), "ERR cannot reshard: the storage of this cluster's map object was deleted");
+    }
+    same([(await connect().status()).isBusy, await connect().exists(keys)], [false, keys.length]);
+  },
+
   async largeList(env) {
     const cache = cluster(env.CACHE, { name: "large", shards: 1 });
     for (let batch = 0; batch < 28; batch++) await cache.rpush("a", Array.from({ length: 1_000 }, () => noise(1_000)));
@@ -99,4 +117,5 @@ const run = scenarioRunner("object-resharding", source, { CACHE: "Cache", EVICTI
 test("a shrink that does not fit is rolled back, reports why and can be repeated", () => run("tooSmall"));
 test("a shard with an eviction policy evicts instead of refusing a move", () => run("evicts"));
 test("a move to an unreachable shard is retried until the shard is back", () => run("unreachable"));
+test("a map whose storage was deleted refuses to reshard, and the keys stay", () => run("deletedMap"));
 test("a 28 MB list moves to its new shard", () => run("largeList"));

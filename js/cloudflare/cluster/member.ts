@@ -141,6 +141,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   #feeds: Feeds | undefined;
   #replica: ReadReplica | undefined;
   #first: Promise<Shard> | undefined;
+  #shardEpoch: Promise<number> | undefined;
   readonly #listening = new Set<Listening>();
 
   constructor(host: MemberHost, kept: Membership) {
@@ -422,8 +423,27 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
 
   async reshard(shards: number): Promise<SlotTable> {
     const map = this.#asMap();
-    map.table(this.#cluster.shards, this.#cluster.ratelimitPrefix);
+    const epoch = () => map.table(this.#cluster.shards, this.#cluster.ratelimitPrefix).epoch;
+    // A map whose storage was deleted starts again at epoch 0. Its moves would never end, or would discard keys.
+    if (epoch() === 0) {
+      // Concurrent calls share the request, so that they stay in order.
+      const known = await (this.#shardEpoch ??= this.#askEpoch().finally(() => (this.#shardEpoch = undefined)));
+      if (known > epoch())
+        throw new ReplyError("ERR cannot reshard: the storage of this cluster's map object was deleted");
+    }
     return map.reshard(shards);
+  }
+
+  /** The epoch of shard 0, which takes part in every first resharding, or 0 if it is unreachable. */
+  async #askEpoch(): Promise<number> {
+    try {
+      const run = { commands: [], epoch: 0, resp2: false };
+      const { table } = (await this.#other(0).cacheletCluster(this.#cluster, "run", 0, run)) as Ran;
+      return table?.epoch ?? 0;
+    } catch {
+      // The moves report that problem, and are retried.
+      return 0;
+    }
   }
 
   async progress(): Promise<Progress> {
