@@ -1,7 +1,7 @@
 // @ts-check
 // A replica that runs out of memory, on a simulated network and clock: it stops visibly, backs off and recovers.
 import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
+import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { Network } from "../../dist/database/network.js";
 import { openSync } from "../../dist/platform/node.js";
@@ -327,10 +327,13 @@ for (const size of [7_500, 60_000]) {
   test(`a small replica can reopen each snapshot that it accepts, with elements of ${size} bytes`, async (t) => {
     const [memoryLimit, objects] = [8 * MB, new Map()];
     const { master, replica, pass } = start(t, { memoryLimit, storage: memory(objects) });
-    const grow = (bytes) =>
-      times(Math.ceil(bytes / size), () =>
-        master.hset(`hash:${master.dbsize()}`, { a: randomBytes(size / 2).toString("hex") }),
-      );
+    const add = (key) =>
+      master.hset(key, {
+        a: createHash("shake128", { outputLength: size / 2 })
+          .update(key)
+          .digest("hex"),
+      });
+    const grow = (bytes) => times(Math.ceil(bytes / size), () => add(`hash:${master.dbsize()}`));
     grow(6.2 * MB);
     let accepted = 0;
     for (; ; accepted++) {
