@@ -257,6 +257,11 @@ impl Engine {
         command == session.commands && last > self.persist.durable()
     }
 
+    /// The number of the last logged effect of a session's commands, or 0.
+    pub fn last_effect_of(&self, id: SessionId) -> u64 {
+        self.session(id).map_or(0, |session| session.logged.0)
+    }
+
     /// Says how the last write went. Under `appendfsync always` a failure closes the connections that were to be told of what
     /// it held: nobody may take for done what is not. Who only read is answered.
     pub fn wrote(&mut self, result: Result<(), String>) {

@@ -220,6 +220,8 @@ pub struct Persistence {
     pub(crate) rewrite_percentage: u64,
     pub(crate) rewrite_min_size: u64,
     log_wanted: bool,
+    /// The host may end at any moment, so the log gathers no writes.
+    pub(crate) is_eager: bool,
     // The log.
     pub(crate) log: Option<LogBuffer>,
     epoch: u64,
@@ -236,6 +238,8 @@ pub struct Persistence {
     /// The memory that the keys of the last snapshot take.
     base_memory: u64,
     sequence: u64,
+    /// The number of the last effect that the store contained when it was opened.
+    pub(crate) recovered_sequence: u64,
     written: u64,
     durable: u64,
     asked: u64,
@@ -304,6 +308,7 @@ impl Default for Persistence {
             rewrite_percentage: 100,
             rewrite_min_size: 64 << 20,
             log_wanted: false,
+            is_eager: false,
             log: None,
             epoch: 0,
             established: false,
@@ -315,6 +320,7 @@ impl Default for Persistence {
             base_bytes: 0,
             base_memory: 0,
             sequence: 0,
+            recovered_sequence: 0,
             written: 0,
             durable: 0,
             asked: 0,
@@ -384,7 +390,7 @@ impl Persistence {
         self.segment = recovered.segment;
         self.segments = recovered.segments;
         self.log_bytes = recovered.log_bytes;
-        self.sequence = recovered.sequence;
+        (self.sequence, self.recovered_sequence) = (recovered.sequence, recovered.sequence);
         (self.written, self.durable, self.asked) = (self.sequence, self.sequence, 0);
         self.epoch = recovered.manifest.epoch;
         (self.base_bytes, self.base_memory) = (recovered.manifest.bytes(), recovered.manifest.data_memory());
@@ -539,6 +545,11 @@ impl Persistence {
         self.is_waited_for || self.asked > self.durable || self.is_driven()
     }
 
+    /// Whether the configuration makes the reply to every write wait for the log.
+    pub fn logs_before_replying(&self) -> bool {
+        self.fsync == Fsync::Always && self.log_wanted
+    }
+
     /// Whether there is what must be durable before it is acknowledged.
     pub(crate) fn holds(&self) -> bool {
         self.fsync == Fsync::Always && self.log.as_ref().is_some_and(|log| self.durable < log.last())
@@ -555,7 +566,7 @@ impl Persistence {
         }
         let Some(store) = self.store else { return false };
         let waits = self.pending_log() > 0;
-        let at_once = self.asked > self.durable || self.fsync == Fsync::Always || store.appends;
+        let at_once = self.asked > self.durable || self.fsync == Fsync::Always || store.appends || self.is_eager;
         !self.frames.is_empty()
             || (waits && (at_once || now >= self.sync_at || self.pending_log() >= GATHERED))
             || self.sync_is_due(now)

@@ -262,6 +262,31 @@ impl Door {
         self.inner.engine.owes(session)
     }
 
+    /// Whether the reply to every write waits for the log.
+    pub fn logs_before_replying(&self) -> bool {
+        self.inner.engine.persist.logs_before_replying()
+    }
+
+    /// The number of the last logged effect. The numbering continues when the store is reopened.
+    pub fn last_effect(&self) -> f64 {
+        self.inner.engine.persist.sequence() as f64
+    }
+
+    /// The number of the last logged effect of a session's commands, or 0.
+    pub fn last_effect_of(&self, session: SessionId) -> f64 {
+        self.inner.engine.last_effect_of(session) as f64
+    }
+
+    /// The number of the last effect that the store contained when it was opened.
+    pub fn recovered_effect(&self) -> f64 {
+        self.inner.engine.persist.recovered_sequence as f64
+    }
+
+    /// Makes each write due for the log at once, as in the last moments of a page.
+    pub fn set_eager(&mut self, is_eager: bool) {
+        self.inner.engine.persist.is_eager = is_eager;
+    }
+
     /// Whether there is an append log.
     pub fn logs(&self) -> bool {
         self.inner.engine.persist.has_log()
