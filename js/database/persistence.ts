@@ -33,7 +33,7 @@ const ignore = () => {};
 /** Somebody who waits until all up to a goal is durable. */
 interface Waiter {
   goal: number;
-  resolve(): void;
+  resolve(after: void | Promise<void>): void;
   reject(error: unknown): void;
 }
 
@@ -68,8 +68,9 @@ export class Persistence {
   #pending: Promise<unknown> | undefined;
   #begunAt = 0;
   #fail: (error: unknown) => void = ignore;
-  /** The last deletion or wipe, and how many of them wait for a script. Nothing is written meanwhile. */
+  /** The last deletion or wipe. */
   #emptying: Promise<void> | undefined;
+  /** Nothing is written while a deletion or wipe waits for a script, or during {@link together}. */
   #postponed = 0;
   #isClosed = false;
   #closing: Promise<void> | undefined;
@@ -241,6 +242,17 @@ export class Persistence {
     this.#attend();
   }
 
+  /** Runs work, and starts no write before it has finished, so that its changes are stored together. */
+  together<T>(work: () => T): T {
+    this.#postponed++;
+    try {
+      return work();
+    } finally {
+      this.#postponed--;
+      if (!this.#isOver) this.after();
+    }
+  }
+
   /** Whether the store still has what was written. Where the platform has emptied it, all is written again. */
   #isPresent(): Promise<boolean> {
     if (!this.store.present) return Promise.resolve(true);
@@ -324,7 +336,7 @@ export class Persistence {
     this.#waiters = this.#waiters.filter((waiter) => {
       try {
         if (!this.#door.isDurable(waiter.goal)) return true;
-        waiter.resolve();
+        waiter.resolve(this.store.confirm?.());
       } catch (error) {
         waiter.reject(this.#failure(error));
       }
@@ -386,6 +398,14 @@ export class Persistence {
       this.#instance.tick();
       this.#instance.work(() => this.pump(true));
     }
+  }
+
+  /** {@link flush}, and also for each write until the end of this task, such as those of later event listeners. */
+  flushEagerly(): void {
+    const setEager = (isEager: boolean) => this.#isOver || this.#door.rarely((engine) => engine.set_eager(isEager));
+    setEager(true);
+    later(() => setEager(false), 0);
+    this.flush();
   }
 
   /** Makes durable what is to outlive the program: where there is a log, or a snapshot is to be written at its end. */

@@ -12,6 +12,6 @@ export function whenLeft(flush: () => void, signal: AbortSignal): void {
 /** Has a database flushed whenever its page is hidden or left. */
 export function flushedWhenHidden(db: Cachelet): Cachelet {
   const over = new AbortController();
-  whenLeft(() => (db.closed ? over.abort() : db.flush()), over.signal);
+  whenLeft(() => (db.closed ? over.abort() : db.instance.persistence?.flushEagerly()), over.signal);
   return db;
 }

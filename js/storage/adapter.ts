@@ -126,6 +126,12 @@ export interface Store {
    */
   present?(): Promise<boolean>;
 
+  /**
+   * @internal Resolves when the writes that have ended are stored, or returns undefined if they already are. Only a store
+   * in a page that is being left ends writes before that.
+   */
+  confirm?(): Promise<void> | undefined;
+
   /** Gives the store back: once that is done another program can open it. */
   close(): Awaitable<void>;
 }

@@ -21,6 +21,7 @@ import { checkIfDeleted, type DeletionOptions, enqueue, heldHere, SAVE_POINTS } 
 import { after, check, closed } from "./internal/contract.js";
 import { connect, type Connection, type EndCause, failure, nameOf, refused, retrying } from "./internal/indexeddb-connection.js";
 import { block, Fence, locksOutOldReleases, type Predecessor, type Query, readPredecessor } from "./internal/indexeddb-fence.js";
+import { LastWrites, type Transaction } from "./internal/last-writes.js";
 import { handled, LOG, READ_AHEAD, ReadAhead } from "./internal/read-ahead.js";
 import { withTimeout } from "./internal/stalls.js";
 import { claim, type Held } from "./internal/web-lock.js";
@@ -103,8 +104,9 @@ class IndexedStore implements Store {
   #checking: Promise<void> | undefined;
   #creating: Promise<void> | undefined;
   readonly #listening = new AbortController();
+  readonly #lastWrites = new LastWrites((transaction) => this.#write(transaction), limits, this.#listening.signal);
   /** The last of the writes in progress, and their number. */
-  #writing: Promise<void> | undefined;
+  #writing: Promise<unknown> | undefined;
   #writes = 0;
   readonly #pending = new Set<Promise<unknown>>();
   #asked: Asked[] | undefined;
@@ -202,6 +204,7 @@ class IndexedStore implements Store {
   #deleted(isDamage: boolean): void {
     this.#connection = this.#opening = undefined;
     this.#deletions++;
+    this.#lastWrites.forget();
     this.#needsRestore = isDamage || !this.#onEmptied;
     if (!this.#onEmptied) return;
     this.#gone = undefined;
@@ -347,13 +350,22 @@ class IndexedStore implements Store {
   async write(operations: readonly Operation[], durable: boolean): Promise<void> {
     if (!this.#why && !this.#gone) check(this, operations);
     if (this.#needsRestore) throw this.#why ?? this.#gone ?? closed(this.description);
+    await this.#lastWrites.write(operations, durable);
+  }
+
+  confirm(): Promise<void> | undefined {
+    return this.#lastWrites.confirm();
+  }
+
+  #write({ operations, durable, overtakes, begun }: Transaction): Promise<void> {
     const work = (objects: IDBObjectStore) => {
       for (const operation of operations) {
         if (operation.kind === "delete") objects.delete(operation.name);
         else objects.put(whole(operation.bytes), operation.name);
       }
+      begun();
     };
-    await this.#change(durable ? this.#settings.durability : "relaxed", work, locksOutOldReleases(operations));
+    return this.#change(durable ? this.#settings.durability : "relaxed", work, locksOutOldReleases(operations), overtakes);
   }
 
   async sync(): Promise<void> {
@@ -361,6 +373,7 @@ class IndexedStore implements Store {
   }
 
   async clear(): Promise<void> {
+    this.#lastWrites.forget();
     if (this.#isAbsent && !this.#writing) return;
     const { durability } = this.#settings;
     const work = (objects: IDBObjectStore) => objects.delete(IDBKeyRange.lowerBound("a"));
@@ -376,8 +389,8 @@ class IndexedStore implements Store {
     }
   }
 
-  /** A write. It begins before this returns, unless another is under way. See {@link Fence.protect} for `locksOut`. */
-  #change(durability: IDBTransactionDurability, work: (objects: IDBObjectStore) => void, locksOut?: boolean): Promise<void> {
+  /** A write. It begins before this returns, unless another is under way. See {@link Fence.protect} for `locksOut` and `overtakes`. */
+  #change(durability: IDBTransactionDurability, work: (objects: IDBObjectStore) => void, locksOut?: boolean, overtakes = false): Promise<void> {
     const deletions = this.#deletions;
     const begin = async () => {
       try {
@@ -385,9 +398,10 @@ class IndexedStore implements Store {
         if (deletions !== this.#deletions) throw this.#why ?? this.#gone ?? new StorageError(`${this.description} was deleted`);
         this.#opening = undefined;
         // The fence is also something to be flushed, with which what came before is.
-        await this.#transact((objects) => this.#fence.protect(objects, () => work(objects), locksOut), durability);
+        await this.#transact((objects) => this.#fence.protect(objects, () => work(objects), locksOut, overtakes), durability);
       } catch (error) {
-        if (nameOf(error) !== "ConstraintError") {
+        // A write that overtook a failed one has used the wrong guard.
+        if (nameOf(error) !== "ConstraintError" || overtakes) {
           // Firefox may have stored the guard of the failed write, which the next one would mistake for a takeover.
           if (this.#connection) await this.#transact((objects) => this.#fence.check(objects, true)).catch(() => {});
           throw failure(this.description, error);
@@ -399,8 +413,9 @@ class IndexedStore implements Store {
       }
     };
     this.#writes++;
-    const writing = this.#writing ? this.#writing.then(begin, begin) : begin();
-    if (this.#writes > 0) this.#writing = writing;
+    const earlier = this.#writing;
+    const writing = earlier && !overtakes ? earlier.then(begin, begin) : begin();
+    if (this.#writes > 0) this.#writing = overtakes ? Promise.allSettled([earlier, writing]) : writing;
     return writing;
   }
 

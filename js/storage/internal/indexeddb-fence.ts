@@ -101,6 +101,8 @@ export class Fence {
   readonly #turn: number;
   readonly #mark = Math.random().toString(36);
   #guard = 0;
+  /** The guard once the latest write has committed. */
+  #expectedGuard = 0;
   /** The last fence number that is known to be stored. */
   #number = 0;
   #isFast = false;
@@ -124,11 +126,13 @@ export class Fence {
    * Fences the requests that `work` makes, so that a takeover fails the transaction with a `ConstraintError`. The
    * returned function must be called if it commits.
    * @param locksOut whether earlier releases refuse the store after this write, or undefined if that does not change
+   * @param overtakes whether an earlier write is still in progress. This one is then guarded, because a successor blocks
+   *   only the next fence number, and it may also fail with a `ConstraintError` if the earlier one fails
    */
-  protect(objects: IDBObjectStore, work: () => void, locksOut: boolean | undefined): () => void {
+  protect(objects: IDBObjectStore, work: () => void, locksOut: boolean | undefined, overtakes = false): () => void {
     const [turn, number, wasFast] = [this.#turn, this.#number + 1, this.#isFast];
-    const isFast = locksOut ?? wasFast;
-    let guard = this.#guard;
+    const isFast = !overtakes && (locksOut ?? wasFast);
+    let guard = overtakes ? this.#expectedGuard : this.#guard;
     // A write that fails may have stored its number, so the next one is guarded.
     this.#isFast = false;
     if (wasFast && isFast) {
@@ -144,6 +148,7 @@ export class Fence {
       if (isFast) objects.put(0, fenceKey(turn, number));
       objects.add(0, guardKey(turn, (guard = 1 - guard)));
     }
+    this.#expectedGuard = guard;
     return () => {
       this.#guard = guard;
       this.#isFast = isFast;

@@ -1,0 +1,92 @@
+// Stores the writes that a page makes from its `pagehide` event on. The browser still commits a transaction that begins
+// then, but may never report its outcome, and the database starts a write only when the previous one has ended.
+//
+// So such a write is reported as ended once its transaction has begun. It may still fail, so the next transaction repeats
+// its operations, and nothing counts as durable before `confirm()` has resolved.
+import type { Limits, Operation } from "../adapter.js";
+
+/** Bounds the repetitions, which grow with the square of the number of writes. */
+const MAX_UNCONFIRMED_WRITES = 32;
+
+export interface Transaction {
+  readonly operations: readonly Operation[];
+  readonly durable: boolean;
+  /** Whether it must begin without waiting for the transactions in progress. */
+  readonly overtakes: boolean;
+  begun(): void;
+}
+
+const sizeOf = (operations: readonly Operation[]): number =>
+  operations.reduce((sum, operation) => sum + (operation.kind === "delete" ? 0 : operation.bytes.length), 0);
+
+export class LastWrites {
+  readonly #transact: (transaction: Transaction) => Promise<void>;
+  readonly #limits: Limits;
+  #isLeaving = false;
+  /** The writes that were reported as ended, but are not known to be stored. */
+  #unconfirmed: { operations: readonly Operation[]; writes: number } | undefined;
+  /** The latest transaction, while it runs. Never rejects. */
+  #running: Promise<void> | undefined;
+  /** Reports the end of that write. Set once its transaction has begun. */
+  #release: (() => void) | undefined;
+
+  constructor(transact: (transaction: Transaction) => Promise<void>, limits: Limits, signal: AbortSignal) {
+    this.#transact = transact;
+    this.#limits = limits;
+    if (!globalThis.document) return;
+    const leave = (): void => {
+      this.#isLeaving = true;
+      this.#release?.();
+    };
+    addEventListener("pagehide", leave, { signal });
+    addEventListener("pageshow", () => (this.#isLeaving = false), { signal });
+  }
+
+  write(added: readonly Operation[], durable: boolean, mayEndEarly = true): Promise<void> {
+    const earlier = this.#unconfirmed;
+    const operations = earlier ? [...earlier.operations, ...added] : added;
+    const own = { operations, writes: (earlier?.writes ?? 0) + 1 };
+    // A transaction that has not begun would otherwise run after this one, and undo it.
+    const overtakes = this.#isLeaving && this.#release !== undefined;
+    this.#release = undefined;
+    return new Promise((resolve, reject) => {
+      const release = (): void => {
+        if (!mayEndEarly || !this.#mayRepeat(operations, own.writes)) return;
+        this.#unconfirmed = own;
+        resolve();
+      };
+      const begun = (): void => {
+        this.#release = release;
+        if (this.#isLeaving) release();
+      };
+      const end = (): void => {
+        if (this.#running === running) this.#running = this.#release = undefined;
+      };
+      const stored = (): void => {
+        end();
+        if (this.#unconfirmed === own || this.#unconfirmed === earlier) this.#unconfirmed = undefined;
+        resolve();
+      };
+      const transaction = this.#transact({ operations, durable: durable || earlier !== undefined, overtakes, begun });
+      const running = (this.#running = transaction.then(stored, (error: unknown) => (end(), reject(error))));
+    });
+  }
+
+  #mayRepeat(operations: readonly Operation[], writes: number): boolean {
+    const limits = this.#limits;
+    return (
+      writes <= MAX_UNCONFIRMED_WRITES && operations.length < limits.operations && sizeOf(operations) < limits.bytes / 4
+    );
+  }
+
+  /** Resolves when the writes that have ended are stored. Returns undefined if they already are. */
+  confirm(): Promise<void> | undefined {
+    if (!this.#unconfirmed) return undefined;
+    return this.#running?.then(() => this.confirm()) ?? this.write([], true, false);
+  }
+
+  /** The store is being emptied, so nothing may be repeated. */
+  forget(): void {
+    this.#unconfirmed = this.#release = undefined;
+  }
+}
