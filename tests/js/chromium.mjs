@@ -63,7 +63,7 @@ async function spawnIn(profile) {
 
 /**
  * The same, over a pipe and without Playwright, which has every page believe that it is seen: only one that is hidden can be frozen.
- * A page here has `evaluate` and `close` as there, `show`, and `freeze(is)`.
+ * A page here has `evaluate` and `close` as there, `show`, `crash`, and `freeze(is)`.
  * @returns {Promise<{ page: (url: string) => Promise<object>, kill: () => Promise<void> }>}
  */
 export const pipedIn = (profile) => started(() => pipeIn(profile));
@@ -77,9 +77,11 @@ async function pipeIn(profile) {
   for (const pipe of child.stdio.slice(3)) pipe.on("error", () => {});
   let [last, held] = [0, ""];
   child.stdio[4].setEncoding("utf8").on("data", (text) => {
+    // Splitting a long message again for each of its chunks would take quadratic time.
+    if (!text.includes("\0")) return void (held += text);
     const messages = (held + text).split("\0");
     held = messages.pop();
-    for (const message of messages.map((each) => JSON.parse(each))) waiting.get(message.id)?.(message);
+    for (const message of messages.map((each) => JSON.parse(each))) waiting.get(message.id ?? `${message.method} ${message.sessionId}`)?.(message);
   });
   const send = (method, params, sessionId) =>
     new Promise((done, fail) => {
@@ -104,6 +106,12 @@ async function pipeIn(profile) {
     return {
       evaluate,
       close: () => send("Target.closeTarget", { targetId }),
+      // The command gets no reply, but the target reports its crash.
+      crash: () =>
+        new Promise((done) => {
+          waiting.set(`Inspector.targetCrashed ${sessionId}`, () => done());
+          send("Page.crash", {}, sessionId).catch(() => {});
+        }),
       show: () => send("Target.activateTarget", { targetId }),
       freeze: (is) => send("Page.setWebLifecycleState", { state: is ? "frozen" : "active" }, sessionId),
     };

@@ -141,18 +141,19 @@ export const clear = (page) =>
     ).then(() => {}),
   );
 
+/** Returns the ID of a page's process. */
+export const processOf = (page) =>
+  within(
+    page,
+    (id) =>
+      ChromeUtils.importESModule(
+        "chrome://remote/content/shared/NavigableManager.sys.mjs",
+      ).NavigableManager.getBrowsingContextById(id).currentWindowGlobal.osPid,
+  );
+
 /** Ends a page's process. */
 export async function crash(page) {
-  process.kill(
-    await within(
-      page,
-      (id) =>
-        ChromeUtils.importESModule(
-          "chrome://remote/content/shared/NavigableManager.sys.mjs",
-        ).NavigableManager.getBrowsingContextById(id).currentWindowGlobal.osPid,
-    ),
-    "SIGKILL",
-  );
+  process.kill(await processOf(page), "SIGKILL");
 }
 
 /** Starts it with a profile in a folder. */
@@ -176,8 +177,8 @@ export async function launchIn(profile) {
   const env = { ...process.env, MOZ_CRASHREPORTER_DISABLE: "1", MOZ_REMOTE_SETTINGS_DEVTOOLS: "1" };
   const child = spawn(executablePath, args, { stdio: ["ignore", "ignore", "pipe"], detached: true, env });
   const { gone, kill } = ending(child);
+  let told = "";
   const address = await new Promise((found, fail) => {
-    let told = "";
     child.stderr.setEncoding("utf8").on("data", (text) => {
       told = (told + text).slice(-20_000);
       const listening = /WebDriver BiDi listening on (ws:\/\/\S+)/.exec(told);
@@ -191,12 +192,15 @@ export async function launchIn(profile) {
   const waiting = new Map();
   const pages = new Map();
   let last = 0;
+  const goneError = (method) =>
+    new Error(`${method}: the browser is gone (${child.signalCode ?? child.exitCode}): ${told.slice(-1000)}`);
   const send = (method, params) =>
     new Promise((resolve, reject) => {
+      if (socket.readyState === WebSocket.CLOSED) return reject(goneError(method));
       waiting.set(++last, { method, resolve, reject });
       socket.send(JSON.stringify({ id: last, method, params }));
     });
-  socket.onclose = () => waiting.forEach(({ method, reject }) => reject(new Error(`${method}: the browser is gone`)));
+  socket.onclose = () => waiting.forEach(({ method, reject }) => reject(goneError(method)));
   socket.onmessage = ({ data }) => {
     const { id, type, method, params, result, error, message } = JSON.parse(data);
     if (id) {
