@@ -1,154 +1,96 @@
-// A million commands from four Chromium tabs that share a database, while tabs are closed, opened and frozen at random.
-// No acknowledged write may be lost or run twice, and no read may be stale. Each round ends with a wipe or a deletion
-// under load, which no data may survive.
+// A million commands from four tabs that share a database, while tabs close, crash, navigate, freeze and stay busy at
+// random. Each round ends with a wipe or a deletion under load, which no data may survive. The history of all tabs must
+// be linearizable, and a command may reject only if its page was left or the database was cleared.
+//
+// CACHELET_BROWSER     chromium or firefox, which cannot freeze tabs
+// CACHELET_OPERATIONS  the minimum number of commands
+// CACHELET_ROUNDS      the minimum number of rounds
+// CACHELET_SEED        selects the faults, though timing also affects them
+// CACHELET_PLANT       doubled-incr or stale-read: plants a fault in the pages, so the test must fail
 // needs: chromium
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { createServer } from "node:http";
+import { spawnSync } from "node:child_process";
+import { mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, test } from "node:test";
-import { setTimeout as delay } from "node:timers/promises";
-import { build } from "esbuild";
-import { pipedIn } from "../js/chromium.mjs";
-import { installed } from "../js/package.mjs";
+import { test } from "node:test";
 import { randomOf } from "../js/shards/world.mjs";
-import { sleep, until } from "../support/wait.mjs";
+import { CLEARINGS, Round } from "./tabs-round.mjs";
 
 const COMMANDS = Number(process.env.CACHELET_OPERATIONS ?? 1_000_000);
 const MIN_ROUNDS = Number(process.env.CACHELET_ROUNDS ?? 6);
-const FAULTS_PER_ROUND = 8;
-const STEP_TIMEOUT_MS = 120_000;
 
-const random = randomOf(Number(process.env.CACHELET_SEED ?? 1));
-const pick = (list) => list[Math.floor(random() * list.length)];
-
-const folder = installed();
-const { outputFiles } = await build({
-  stdin: { contents: readFileSync(new URL("tabs-page.mjs", import.meta.url), "utf8"), resolveDir: folder },
-  bundle: true,
-  write: false,
-  format: "esm",
-  define: { "globalThis.CACHELET_INLINE": "false" },
-});
-const files = {
-  "/": ["text/html", '<!doctype html><script type="module" src="/app/page.js"></script>'],
-  "/app/page.js": ["text/javascript", outputFiles[0].contents],
-  "/wasm/slim.wasm": ["application/wasm", readFileSync(join(folder, "node_modules/cachelet/dist/wasm/slim.wasm"))],
-};
-const server = createServer(({ url }, response) => {
-  const [type, body] = files[url] ?? ["text/plain", ""];
-  if (url === "/sign-out") response.setHeader("clear-site-data", '"storage"');
-  response.setHeader("content-type", type).end(body);
-});
-await new Promise((listening) => server.listen(0, "127.0.0.1", listening));
-const origin = `http://127.0.0.1:${server.address().port}`;
-const profile = mkdtempSync(join(tmpdir(), "cachelet-tabs-"));
-const browser = await pipedIn(profile);
-after(async () => {
-  await browser.kill();
-  server.close();
-  rmSync(profile, { recursive: true, force: true, maxRetries: 5 });
-});
-
-const total = { commands: 0, interrupted: 0, closed: 0, frozen: 0, rounds: 0 };
-
-/** Turns a step that hangs into an error that names the step and lists the Web Locks. */
-async function watched(what, step) {
-  const expired = Symbol();
-  const timeout = new AbortController();
-  const timer = delay(STEP_TIMEOUT_MS, expired, { signal: timeout.signal }).catch(() => {});
-  const result = await Promise.race([step, timer]).finally(() => timeout.abort());
-  if (result !== expired) return result;
-  const locks = browser.page(`${origin}/locks`).then((page) => page.evaluate(() => navigator.locks.query()));
-  const state = JSON.stringify({ ...total, locks: await Promise.race([locks, sleep(5_000, "no answer")]) });
-  throw new Error(`${what} did not finish: ${state}`);
+// The Firefox driver needs WebSocket, which Node 20 has only behind a flag.
+if (process.env.CACHELET_BROWSER === "firefox" && !globalThis.WebSocket) {
+  const args = ["--experimental-websocket", import.meta.filename];
+  process.exit(spawnSync(process.execPath, args, { stdio: "inherit" }).status ?? 1);
 }
+const { startBrowser } = await import("./tabs-browser.mjs");
 
-async function openTab(name) {
-  const page = await watched("Opening a tab", browser.page(`${origin}/`));
-  const tab = {};
-  for (const [method, call] of Object.entries(page))
-    tab[method] = (...args) => watched(`${method}(${args[0] ?? ""})`, call(...args));
-  await tab.evaluate((options) => window.join(options), { name, isDeaf: random() < 0.5 });
-  return tab;
-}
+const total = { rounds: 0, commands: 0, writes: 0, unanswered: 0, rejected: {}, faults: {} };
+/** Each is reported at the end, so that one run shows all of them. */
+const failures = [];
 
-const start = (tab) => tab.evaluate((isWriter) => window.start(isWriter), random() < 0.5);
+const increment = (counts, name) => void (counts[name] = (counts[name] ?? 0) + 1);
 
-async function collect(tab) {
-  const { commands, interrupted, failures } = await tab.evaluate(() => window.takeTally());
-  assert.deepEqual(failures.slice(0, 5), []);
-  total.commands += commands;
-  total.interrupted += interrupted;
-}
-
-/** Picks the leader more often than the others. */
-async function victim(tabs) {
-  const leads = await Promise.all(tabs.map((tab) => tab.evaluate(() => window.isLeader())));
-  return (random() < 0.6 && tabs[leads.indexOf(true)]) || pick(tabs);
-}
-
-/** Chromium freezes only hidden tabs. */
-async function whileFrozen(tabs, work) {
-  const tab = await victim(tabs);
-  const other = pick(tabs.filter((each) => each !== tab));
-  await other.show();
-  await until(() => tab.evaluate(() => document.hidden));
-  await tab.freeze(true);
-  await work(other);
-  await tab.freeze(false);
-  total.frozen++;
-}
-
-async function replace(tabs, name) {
-  const tab = await victim(tabs);
-  await collect(tab);
-  await tab.close();
-  await start((tabs[tabs.indexOf(tab)] = await openTab(name)));
-  total.closed++;
-}
-
-const CLEARINGS = [
-  (tab) => tab.evaluate(() => window.wipe()),
-  (tab) => tab.evaluate(() => fetch("/sign-out").then(() => {})),
-  (tab, name) => tab.evaluate((id) => void window.indexedDB.deleteDatabase(`cachelet:${id}`), name),
-];
-
-/** After Clear-Site-Data, a new tab has other Web Locks than the old ones. */
-async function checkNewTab(tabs, name) {
-  const at = tabs.indexOf(await victim(tabs));
-  await tabs[at].close();
-  tabs[at] = await openTab(name);
-  let count = 0;
-  for (const tab of [...tabs, ...tabs]) assert.equal(await tab.evaluate(() => window.increment()), ++count);
-  await pick(tabs).evaluate(() => window.wipe());
-  for (const tab of tabs) assert.deepEqual(await tab.evaluate(() => window.remainingKeys()), []);
-}
-
-async function round(name, clear) {
-  const tabs = [await openTab(name)];
-  await tabs[0].evaluate(() => window.fill());
-  while (tabs.length < 4) tabs.push(await openTab(name));
-  for (const tab of tabs) await start(tab);
-  for (let fault = 0; fault < FAULTS_PER_ROUND; fault++) {
-    await sleep(random() * 1500);
-    await (random() < 0.5 ? replace(tabs, name) : whileFrozen(tabs, () => sleep(random() * 1500)));
+/** Adds a round to the totals, and returns its problems. */
+function evaluate(history) {
+  const unexpected = [];
+  for (const record of history.records) {
+    if (record.end === undefined) total.unanswered++;
+    else if (record.error === undefined) {
+      total.commands++;
+      if (record.name !== "get") total.writes++;
+    } else {
+      const cause = history.causeOf(record);
+      increment(total.rejected, cause);
+      if (cause.startsWith("unexpected")) unexpected.push(record);
+    }
   }
-  await (random() < 0.5 ? clear(pick(tabs), name) : whileFrozen(tabs, (other) => clear(other, name)));
-  for (const tab of tabs) assert.deepEqual(await tab.evaluate(() => window.remainingKeys()), []);
-  assert.equal(
-    await tabs[0].evaluate((id) => window.storedText(id).then((text) => text.includes("secret")), name),
-    false,
-  );
-  for (const tab of tabs) await collect(tab);
-  await checkNewTab(tabs, name);
-  for (const tab of tabs) await tab.close();
+  const problems = history.violations();
+  const [first] = unexpected.sort((a, b) => a.end - b.end);
+  if (first)
+    problems.push(`${unexpected.length} commands rejected unexpectedly. The first:\n  ${JSON.stringify(first)}`);
+  const uncaught = history.events.find(({ what }) => what.startsWith("uncaught"));
+  if (uncaught) problems.push(`Page ${uncaught.page} had an ${uncaught.what}`);
+  return problems;
 }
 
-test("shared tabs stay consistent under faults, and a clearing leaves nothing", { timeout: 1_200_000 }, async (t) => {
-  for (; total.commands < COMMANDS || total.rounds < MIN_ROUNDS; total.rounds++) {
-    await round(`soak ${total.rounds}`, CLEARINGS[total.rounds % CLEARINGS.length]);
+/** Prints the first problems and the round's events, and saves the whole history. */
+function reportFailure(name, history, problems) {
+  const file = join(mkdtempSync(join(tmpdir(), "cachelet-tabs-history-")), "history.jsonl");
+  const lines = [...problems, ...history.events, ...history.records].map((entry) => JSON.stringify(entry));
+  writeFileSync(file, lines.join("\n"));
+  console.log(`${name} failed:\n${problems.slice(0, 3).join("\n")}\nEvents:\n${history.describeEvents()}`);
+  console.log(`The history is in ${file}`);
+  failures.push(...problems.map((problem) => `${name}: ${problem.split("\n")[0]}`));
+}
+
+test("shared tabs are linearizable under faults, and a clearing leaves nothing", { timeout: 1_800_000 }, async (t) => {
+  const browser = await startBrowser();
+  t.after(() => browser.close());
+  const random = randomOf(Number(process.env.CACHELET_SEED ?? 1));
+  const count = (fault) => increment(total.faults, fault);
+  const clearings = Object.keys(CLEARINGS);
+  const startedAt = performance.now();
+  const seconds = () => Math.round((performance.now() - startedAt) / 1000);
+  try {
+    while (total.commands < COMMANDS || total.rounds < MIN_ROUNDS) {
+      const name = `round ${total.rounds}`;
+      const round = new Round({ browser, random, count, name, planted: process.env.CACHELET_PLANT });
+      try {
+        await round.run(clearings[total.rounds % clearings.length]);
+      } catch (error) {
+        reportFailure(name, round.history, [`${error.message}\nTabs at ${Date.now()}:\n${await round.diagnose()}`]);
+        throw error;
+      }
+      const problems = evaluate(round.history);
+      if (problems.length > 0) reportFailure(name, round.history, problems);
+      total.rounds++;
+      console.log(`After ${name}: ${total.commands} commands in ${seconds()} s`);
+    }
+  } finally {
+    console.log(`Totals: ${JSON.stringify({ browser: browser.name, seconds: seconds(), ...total })}`);
   }
-  t.diagnostic(JSON.stringify(total));
+  assert.deepEqual(failures, []);
 });
