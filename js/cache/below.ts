@@ -1,4 +1,5 @@
 // Finds and deletes the keys with a given prefix, for layers that share a database with other data.
+import { type ClientTraits, traitsOf } from "../client/backend.js";
 import type { Cachelet, AsyncClient } from "../index.js";
 
 /** Keys per round trip. */
@@ -6,6 +7,14 @@ const BATCH = 1000;
 
 /** Returns the async client of a database, or the given async client. */
 export const portableOf = (db: Cachelet | AsyncClient): AsyncClient => ("portable" in db ? db.portable() : db);
+
+/** The traits of a client that belongs to one user's session. */
+export interface ScopeTraits extends ClientTraits {
+  /** Aborts when the session ends. Nothing may be loaded or shown for the client after that. */
+  readonly scope?: AbortSignal;
+}
+
+export const scopeOf = (client: AsyncClient): AbortSignal | undefined => (traitsOf(client) as ScopeTraits).scope;
 
 /** Escapes a string for use in a glob pattern. */
 export const literally = (text: string): string => text.replace(/[\\*?[\]]/g, "\\$&");

@@ -6,7 +6,7 @@ import { checkOptions } from "../errors/options.js";
 import type { AsyncClient, Cachelet } from "../index.js";
 import { deserialize, serialize } from "../serializer/index.js";
 import { acquire, type Acquired, type Hit } from "./acquire.js";
-import { portableOf } from "./below.js";
+import { portableOf, scopeOf } from "./below.js";
 import { MAX_DELAY_MS, timeoutError, timeoutOf, wasSkipped, withTimeout } from "./breaker.js";
 import { type Duration, milliseconds } from "./duration.js";
 import { type EntryHandle, OPEN_ENTRY } from "./handle.js";
@@ -58,6 +58,7 @@ export class Cache {
   readonly #lockTtl: number;
   readonly #loadTimeout: number;
   readonly #clears: EndpointTraits["clears"];
+  readonly #scope: AbortSignal | undefined;
   readonly #calls = new Map<string, Call>();
   readonly #stats: CacheStats = { hits: 0, stale: 0, misses: 0, loads: 0, errors: 0 };
 
@@ -65,6 +66,7 @@ export class Cache {
   constructor(db: Cachelet | AsyncClient, options: CacheOptions) {
     this.#client = portableOf(db);
     this.#clears = (traitsOf(this.#client) as EndpointTraits).clears;
+    this.#scope = scopeOf(this.#client);
     this.#options = options;
     this.#prefix = options.prefix ?? "cache:";
     this.#lockTtl = Math.min(milliseconds(options.lockTtl ?? "10s", "lockTtl"), MAX_DELAY_MS);
@@ -95,6 +97,7 @@ export class Cache {
     }
     try {
       const [value, kind] = await call.result;
+      this.#scope?.throwIfAborted();
       this.#stats[kind]++;
       return value as T;
     } catch (error) {
@@ -265,6 +268,7 @@ export class Cache {
   }
 
   async #load(key: string, load: () => unknown): Promise<unknown> {
+    this.#scope?.throwIfAborted();
     this.#stats.loads++;
     return withTimeout(Promise.resolve(load()), this.#loadTimeout, () =>
       timeoutError(`loading ${JSON.stringify(key)} exceeded loadTimeout (${this.#loadTimeout} ms)`),
@@ -329,6 +333,7 @@ export class Cache {
   #report(error: unknown, key: string): void {
     // A sign-out is meant to discard the writes that it interrupts.
     if (((error as Error | undefined)?.cause as Error | undefined)?.name === "ClearedError") return;
+    if (this.#scope?.aborted) return;
     this.#stats.errors++;
     if (this.#options.onError) return void this.#options.onError(error, key);
     const { identity = this.#client } = traitsOf(this.#client);

@@ -6,8 +6,9 @@ import { checkOptions } from "../errors/options.js";
 import type { AsyncClient, Cachelet } from "../index.js";
 import { isTransient } from "./live/feed.js";
 import { type KeyOptions, KeyStore } from "./live/key.js";
-import type { LiveState, LiveStore } from "./live/store.js";
+import type { LiveState } from "./live/store.js";
 import { type WrapOptions, wrapOptionsOf, WrapStore } from "./live/wrap.js";
+import type { Sessions, SessionState } from "./session/types.js";
 
 export type { KeyOptions, WrapOptions };
 
@@ -19,9 +20,16 @@ export interface WrapResult<T> extends LiveState<T> {
 
 const subscribeToNothing = () => () => {};
 const refreshNothing = async () => {};
+const UNKNOWN_SESSION: SessionState<never> = {
+  session: null,
+  expiresAt: undefined,
+  warning: undefined,
+  checking: true,
+  endReason: undefined,
+};
 
 /** Returns undefined without a store, on the server, and during hydration. */
-function useStore<T>(store: LiveStore<T> | undefined): LiveState<T> | undefined {
+function useStore<S>(store: { subscribe(listener: () => void): () => void; get(): S } | undefined): S | undefined {
   return useSyncExternalStore(store?.subscribe ?? subscribeToNothing, store?.get ?? (() => undefined), () => undefined);
 }
 
@@ -70,4 +78,16 @@ export function useWrap<T>(
     () => ({ data, error, loading, refresh: store?.refresh ?? refreshNothing }),
     [data, error, loading, store],
   );
+}
+
+/**
+ * Returns the state of `cachelet/session`, and re-renders the component when any tab changes it. During server
+ * rendering and while `sessions` is undefined, `session` is null and `checking` is true.
+ *
+ * @example
+ * const { session, checking } = useSession(sessions);
+ * return <main hidden={checking}>{session ? <Shop key={session.id} session={session} /> : <SignIn />}</main>;
+ */
+export function useSession<Data>(sessions: Sessions<Data> | null | undefined): SessionState<Data> {
+  return useStore(sessions ?? undefined) ?? UNKNOWN_SESSION;
 }

@@ -1,6 +1,7 @@
 // What the types of cachelet/slim say. Compiled, not run, against the installed package: see tests/packaging/types.mjs. A line
 // below @ts-expect-error that compiles is a failure.
 import { restHandler } from "cachelet/http";
+import { openSessions } from "cachelet/session";
 import { loadEngine, open, openSync, type Cachelet, type Portable } from "cachelet/slim";
 import { openShared as openSharedSlim } from "cachelet/slim/tabs";
 import { openShared } from "cachelet/tabs";
@@ -29,4 +30,10 @@ export async function slim(): Promise<void> {
   if (slimShared.isLeader) await slimShared.set("a", 1);
   // @ts-expect-error tabs that share the slim engine lack the same commands
   await slimShared.xadd("s", "*", { a: 1 });
+  const sessions = await openSessions<{ token: string }>(slimShared);
+  await sessions.signIn("ada", { data: { token: sessions.get().session?.data.token ?? "" } });
+  // @ts-expect-error the data has the declared type
+  await sessions.signIn("ada", { data: { token: 1 } });
+  // @ts-expect-error sessions need a shared database
+  await openSessions(own);
 }

@@ -1,7 +1,7 @@
 // Tells the live stores of one client when to read their keys again. They share one connection, which is open while
 // any of them has a subscriber. All work is deferred to a microtask, so that the changes of one tick cause one round of
 // reads, and a component that unsubscribes and subscribes again keeps the connection.
-import { portableOf } from "../../cache/below.js";
+import { portableOf, scopeOf } from "../../cache/below.js";
 import { traitsOf } from "../../client/backend.js";
 import type { EndpointTraits } from "../../client/core/endpoint.js";
 import { isClosed, track } from "../../client/tracking.js";
@@ -47,6 +47,11 @@ export class Feed {
     this.#client = client;
   }
 
+  /** Whether the client belongs to a user's session that has ended. */
+  get hasEnded(): boolean {
+    return scopeOf(this.#client)?.aborted === true;
+  }
+
   /** Calls `follower` as soon as changes are tracked, and after each change of the key. Returns a function that stops it. */
   follow(key: string, follower: Follower): () => void {
     const followers = this.#followers.get(key) ?? new Set();
@@ -70,7 +75,7 @@ export class Feed {
 
   /** Calls `work` after a pause, unless the client is closed. Returns a function that cancels it. */
   retry(work: () => void): () => void {
-    return isClosed(this.#client) ? () => {} : timer(work, RETRY_MS, true);
+    return isClosed(this.#client) || this.hasEnded ? () => {} : timer(work, RETRY_MS, true);
   }
 
   #isTracked(key: string): boolean {

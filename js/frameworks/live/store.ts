@@ -149,6 +149,8 @@ export abstract class BaseStore<T> implements LiveStore<T> {
   }
 
   protected fail(error: unknown): void {
+    // A sign-out is not an error, and must not reach the error boundary of a component that is still mounted.
+    if (this.#feed?.hasEnded) return;
     this.update({ error: error ?? new Error("failed without an error"), loading: false });
   }
 

@@ -1,0 +1,354 @@
+// Follows the session in one tab, and starts and ends it for all of them.
+//
+// Every session begins and ends with wipe(), so one generation of the database holds at most one session. A tab ends
+// its Scope as soon as it learns of a new generation. Timers only make a tab look at the clock: whether a session has
+// expired is always decided by a read from the leader.
+import { createCache } from "../../cache/index.js";
+import { SESSIONS } from "../../client/tracking-access.js";
+import { timer } from "../../engine/timers.js";
+import { ClosedError } from "../../errors/index.js";
+import type { AsyncClient } from "../../index.js";
+import { encodeValue } from "../../serializer/readable.js";
+import { isEqual } from "../live/equal.js";
+import { feedOf } from "../live/feed.js";
+import { checkSignIn, lifetimeOf, warningMs } from "./options.js";
+import { ACTIVITY_KEY, expiryOf, readContents, REASON_KEY, RECORD_KEY, type Stored, TAB_PREFIX } from "./record.js";
+import { clearsOf, Scope } from "./scope.js";
+import type { Session, Sessions, SessionsOptions, SessionState, SignInOptions } from "./types.js";
+
+const ACTIVITY_EVENTS = ["pointerdown", "keydown", "wheel"];
+
+/** Activity is stored at least this often while it continues. */
+const MAX_ACTIVITY_INTERVAL_MS = 5_000;
+
+/** Timers stop while a device sleeps, so one long timer would miss the deadline. */
+const CLOCK_INTERVAL_MS = 1_000;
+
+const RETRY_MS = 1_000;
+
+/** A reply that took longer may have waited in a frozen tab, while another user signed in. */
+const MAX_REPLY_AGE_MS = 1_000;
+
+const MAX_SIGN_IN_ATTEMPTS = 8;
+
+interface Current<Data> {
+  readonly session: Session<Data>;
+  readonly scope: Scope;
+  stored: Stored;
+  /** The expiry time for which `onWarning` was last called. */
+  warnedOf?: number;
+  isExtending?: boolean;
+}
+
+function ignoreInterruption(error: unknown): undefined {
+  if ((error as Error | undefined)?.name !== "InterruptedError") throw error;
+}
+
+/** An application's callback must not disturb the other callbacks, or the erasure that follows. */
+function callSafely(callback: () => void): void {
+  try {
+    callback();
+  } catch (error) {
+    queueMicrotask(() => {
+      throw error;
+    });
+  }
+}
+
+export class SessionManager<Data> implements Sessions<Data> {
+  readonly #db: AsyncClient & { wipe(): Promise<void> };
+  /** A connection of its own has no read cache, and is not affected by the application's SELECT or MULTI. */
+  readonly #client: AsyncClient;
+  readonly #options: SessionsOptions;
+  readonly #tabId: string;
+  readonly #subscribers = new Set<{ listener: (state: SessionState<Data>) => void }>();
+  readonly #open = new AbortController();
+  #current: Current<Data> | undefined;
+  /** The session that ended last. If it is read again, its wipe has not finished or has failed. */
+  #ended: { id: string | undefined; reason: string | undefined } | undefined;
+  /** Whether the store may still hold a session that has ended. */
+  #hasFailedWipe = false;
+  #endReason: string | undefined;
+  /** Set from the moment the page is frozen or cached, until it has returned and read the session again. */
+  #absence: { isOver: boolean } | undefined;
+  #confirming: Promise<void> | undefined;
+  #state!: SessionState<Data>;
+  #publishedText: string | undefined;
+  #cancelClock = () => {};
+  #cancelRetry = () => {};
+
+  constructor(db: AsyncClient & { wipe(): Promise<void> }, options: SessionsOptions, tabId: string) {
+    this.#db = db;
+    this.#client = db.client();
+    this.#options = options;
+    this.#tabId = tabId;
+    this.#publish();
+  }
+
+  async start(): Promise<void> {
+    const subscriptions = this.#db[SESSIONS]()?.subscriptions;
+    if (!subscriptions) throw new ClosedError();
+    // Closing the database ends its subscriptions, and so this manager.
+    const registration = { unsubscribe: this.close };
+    subscriptions.add(registration);
+    const feed = feedOf(this.#db);
+    const stops = [RECORD_KEY, ACTIVITY_KEY, REASON_KEY].map((key) => feed.follow(key, () => this.#readSoon()));
+    stops.push(feed.whenCleared(() => this.#end(undefined)));
+    this.#open.signal.addEventListener("abort", () => {
+      subscriptions.delete(registration);
+      for (const stop of stops) stop();
+    });
+    if (typeof document !== "undefined") this.#followPage();
+    await this.#read();
+  }
+
+  readonly get = (): SessionState<Data> => this.#state;
+
+  readonly subscribe = (listener: (state: SessionState<Data>) => void): (() => void) => {
+    const subscriber = { listener };
+    this.#subscribers.add(subscriber);
+    callSafely(() => listener(this.#state));
+    return () => void this.#subscribers.delete(subscriber);
+  };
+
+  readonly signIn = async (user: string, options: SignInOptions<Data> = {}): Promise<Session<Data>> => {
+    checkSignIn(user, options);
+    const fields = { user, ...lifetimeOf(this.#options, options), data: options.data };
+    // Data that cannot be serialized must fail before anything is erased.
+    if (options.data !== undefined) encodeValue(options.data);
+    await this.#read();
+    for (let attempt = 0; attempt < MAX_SIGN_IN_ATTEMPTS; attempt++) {
+      const previous = this.#current;
+      if (previous?.session.user === user) {
+        if (await this.#continue(previous, options.data)) return previous.session;
+        continue;
+      }
+      await this.#erase(undefined);
+      const [id, startedAt] = [crypto.randomUUID(), Date.now()];
+      // If two tabs sign in after the same wipe, only one creates the record. The other starts over.
+      const keys = { [RECORD_KEY]: encodeValue({ ...fields, id, startedAt }), [ACTIVITY_KEY]: startedAt };
+      const wasCreated = await this.#client.msetnx(keys).catch(ignoreInterruption);
+      await this.#read();
+      const session = this.#current?.session;
+      if (session?.id === id) return session;
+      if (wasCreated && session && session.user !== user) break;
+    }
+    throw new ClosedError("the user's session", new Error("it expired or was replaced while signing in"));
+  };
+
+  readonly close = (): void => {
+    if (this.#open.signal.aborted) return;
+    this.#open.abort(new ClosedError("this session manager"));
+    this.#cancelRetry();
+    this.#end(undefined);
+    void this.#client.close();
+  };
+
+  /** Signs the current user in again. Returns false if the session changed or ended meanwhile. */
+  async #continue(current: Current<Data>, data: Data | undefined): Promise<boolean> {
+    const { record, text } = current.stored;
+    const replacement = data === undefined ? text : encodeValue({ ...record, data });
+    const isStored =
+      replacement === text ||
+      (await this.#client.set(RECORD_KEY, replacement, { ifeq: text }).catch(ignoreInterruption));
+    await this.#extend(current);
+    return Boolean(isStored) && current === this.#current;
+  }
+
+  #followPage(): void {
+    const options = { signal: this.#open.signal, capture: true, passive: true };
+    const leave = () => {
+      this.#absence = { isOver: false };
+      this.#publish();
+    };
+    const comeBack = () => {
+      if (this.#absence) this.#absence.isOver = true;
+      this.#readSoon();
+    };
+    for (const type of this.#options.activityEvents ?? ACTIVITY_EVENTS)
+      addEventListener(type, () => this.#noteActivity(), options);
+    addEventListener("pagehide", (event) => event.persisted && leave(), options);
+    addEventListener("pageshow", (event) => event.persisted && comeBack(), options);
+    document.addEventListener("freeze", leave, options);
+    document.addEventListener("resume", comeBack, options);
+    document.addEventListener("visibilitychange", () => this.#checkClock(), options);
+  }
+
+  /** Reads the session from the leader, and erases it if it has expired. */
+  async #read(mayBeOld = true): Promise<void> {
+    this.#open.signal.throwIfAborted();
+    const clears = clearsOf(this.#db)!;
+    const [generation, askedAt] = [clears.count, Date.now()];
+    const absence = this.#absence?.isOver ? this.#absence : undefined;
+    const { stored, isCorrupt, endReason } = await readContents(this.#client);
+    this.#open.signal.throwIfAborted();
+    if (generation !== clears.count) return this.#read();
+
+    const expiry = stored && expiryOf(stored);
+    const hasEnded = stored && stored.record.id === this.#ended?.id;
+    const isExpired = expiry && expiry.expiresAt <= Date.now();
+    // The record was deleted or evicted, and the user's other keys may remain.
+    const isLost = isCorrupt || (this.#current && this.#current.session.id !== stored?.record.id);
+    if (hasEnded || isExpired || isLost) {
+      if (mayBeOld && Date.now() - askedAt > MAX_REPLY_AGE_MS) return this.#read(false);
+      // Another tab may have extended the session while the reply was on its way.
+      if (!hasEnded && isExpired && askedAt < expiry.expiresAt) return this.#read();
+      const reason = isExpired && !hasEnded ? expiry.reason : hasEnded ? this.#ended?.reason : undefined;
+      return this.#erase(reason, stored?.record.id);
+    }
+
+    if (absence === this.#absence) this.#absence = undefined;
+    if (stored) (this.#current ??= this.#begin(stored)).stored = stored;
+    this.#endReason = stored ? undefined : (endReason ?? this.#endReason);
+    this.#publish();
+  }
+
+  /** Reads in the background, until that succeeds. */
+  #readSoon(): void {
+    this.#read().catch(() => this.#retryLater());
+  }
+
+  /** Reads the session, and repeats a wipe that has failed. */
+  async #recover(): Promise<void> {
+    await this.#read();
+    if (this.#hasFailedWipe && !this.#current) await this.#erase(this.#ended?.reason, this.#ended?.id);
+  }
+
+  #retryLater(): void {
+    this.#cancelRetry();
+    const retry = () => void this.#recover().catch(() => this.#retryLater());
+    if (!this.#open.signal.aborted) this.#cancelRetry = timer(retry, RETRY_MS, true);
+  }
+
+  /** Returns undefined before the deadline. After it, only the leader knows whether another tab has moved it. */
+  #confirm(): Promise<void> | undefined {
+    if (!this.#current || Date.now() < expiryOf(this.#current.stored).expiresAt) return undefined;
+    this.#confirming ??= this.#read().finally(() => (this.#confirming = undefined));
+    this.#publish();
+    return this.#confirming;
+  }
+
+  #checkClock(): void {
+    const confirming = this.#confirm();
+    // The clock is checked again as long as the session lasts.
+    if (confirming) confirming.catch(() => {});
+    else this.#publish();
+  }
+
+  #begin(stored: Stored): Current<Data> {
+    const scope = new Scope(this.#db, () => this.#confirm());
+    const session: Session<Data> = {
+      id: stored.record.id,
+      user: stored.record.user,
+      get data() {
+        return current.stored.record.data as Data;
+      },
+      db: scope.client,
+      cache: createCache(scope.client, this.#options.cache),
+      signal: scope.signal,
+      tabKey: (name) => {
+        if (typeof name !== "string") throw new TypeError(`the key must be a string, got ${typeof name}`);
+        return `${TAB_PREFIX}${this.#tabId}:${name}`;
+      },
+      extend: () => this.#extend(current),
+      signOut: (reason) => this.#signOut(current, reason),
+    };
+    const current: Current<Data> = { session, scope, stored };
+    // Signing in has wiped the store.
+    this.#hasFailedWipe = false;
+    return current;
+  }
+
+  #noteActivity(): void {
+    const current = this.#current;
+    if (!current || current.isExtending) return;
+    const { record, activeAt } = current.stored;
+    if (record.idleMs === Infinity) return;
+    const interval = Math.min((record.idleMs - warningMs(this.#options, record)) / 10, MAX_ACTIVITY_INTERVAL_MS);
+    if (Math.abs(Date.now() - activeAt) < interval) return;
+    current.isExtending = true;
+    // After a failure, the next event tries again.
+    this.#extend(current)
+      .catch(() => {})
+      .finally(() => (current.isExtending = false));
+  }
+
+  async #extend(current: Current<Data>): Promise<void> {
+    const confirming = this.#confirm();
+    if (confirming) await confirming;
+    if (current !== this.#current) return;
+    const { activeAt } = current.stored;
+    const wasSet = await this.#client.set(ACTIVITY_KEY, Date.now(), { ifeq: activeAt }).catch(ignoreInterruption);
+    await this.#read();
+    // This tab's view was out of date, as after a freeze.
+    if (!wasSet && current.stored.activeAt !== activeAt) this.#noteActivity();
+  }
+
+  async #signOut(current: Current<Data>, reason = "signed-out"): Promise<void> {
+    if (typeof reason !== "string") throw new TypeError(`the reason must be a string, got ${typeof reason}`);
+    // Another user may have signed in meanwhile. This also waits for a wipe that is running.
+    if (current !== this.#current || this.#absence) await this.#recover();
+    if (current === this.#current) await this.#erase(reason);
+  }
+
+  /** Ends the session in this tab at once, and then in the store and all other tabs. */
+  async #erase(reason: string | undefined, id = this.#current?.session.id): Promise<void> {
+    this.#ended = { id, reason };
+    // The wipe is requested first, because a subscriber may leave the page.
+    const wiping = this.#db.wipe();
+    this.#end(reason);
+    try {
+      await wiping;
+      this.#hasFailedWipe = false;
+    } catch (error) {
+      this.#hasFailedWipe = true;
+      this.#retryLater();
+      throw error;
+    }
+    if (reason === undefined || this.#current) return;
+    // The reason appears only now, so that an application can take it as proof that the data is gone.
+    this.#endReason = reason;
+    this.#publish();
+    await this.#client.set(REASON_KEY, reason).catch(() => {});
+  }
+
+  #end(reason: string | undefined): void {
+    const current = this.#current;
+    if (current) this.#ended = { id: current.session.id, reason };
+    this.#current = undefined;
+    current?.scope.end();
+    this.#publish();
+  }
+
+  /** Derives the state from the last read and the clock, reports any change, and sets the timer for the next one. */
+  #publish(): void {
+    const current = this.#current;
+    const expiry = current && expiryOf(current.stored);
+    const remaining = expiry ? expiry.expiresAt - Date.now() : Infinity;
+    const untilWarning = current ? remaining - warningMs(this.#options, current.stored.record) : Infinity;
+    const checking = current !== undefined && (remaining <= 0 || this.#absence !== undefined);
+    const state: SessionState<Data> = {
+      session: current?.session ?? null,
+      expiresAt: expiry?.expiresAt,
+      warning: untilWarning <= 0 && !checking ? expiry!.reason : undefined,
+      checking,
+      endReason: this.#endReason,
+    };
+
+    this.#cancelClock();
+    const delay = Math.min(...[untilWarning, remaining, CLOCK_INTERVAL_MS].filter((ms) => ms > 0));
+    if (remaining < Infinity) this.#cancelClock = timer(() => this.#checkClock(), delay, true);
+
+    // The text also tells sessions apart, and changes with their data.
+    const text = current?.stored.text;
+    if (text === this.#publishedText && isEqual(state, this.#state)) return;
+    [this.#state, this.#publishedText] = [state, text];
+    for (const subscriber of Array.from(this.#subscribers)) {
+      // A listener may have unsubscribed another, or caused a newer state that all have received.
+      if (this.#state === state && this.#subscribers.has(subscriber)) callSafely(() => subscriber.listener(state));
+    }
+    if (this.#state !== state || !state.warning || current!.warnedOf === state.expiresAt) return;
+    current!.warnedOf = expiry!.expiresAt;
+    callSafely(() => this.#options.onWarning?.(expiry!));
+  }
+}
