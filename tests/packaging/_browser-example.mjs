@@ -180,6 +180,7 @@ const scenarios = {
     await shows(tabs, "1 × Assam");
     isActive = false;
     await typing;
+    await shows(tabs, "about to expire");
     await shows(tabs, "signed out for inactivity");
     assert.deepEqual(await stored(tabs[0], [token, "Assam"]), []);
   },

@@ -1,37 +1,28 @@
-import { useKey } from "cachelet/react";
+import { useSession } from "cachelet/react";
 import { useTransition } from "react";
 import { Cart } from "./Cart.tsx";
-import { db } from "./db.ts";
 import { Products } from "./Products.tsx";
-import { type Session, signOut, useSession } from "./session.ts";
+import { sessions, signOut } from "./session.ts";
 import { SignIn } from "./SignIn.tsx";
 
 export default function App() {
-  const session = useSession();
-  if (session === undefined) return <p>Loading…</p>;
-  if (session === null) return <SignIn />;
-  return (
-    <div key={session.token} className="shop">
-      <Account session={session} />
-      <Products />
-      <Cart />
-    </div>
-  );
-}
-
-function Account({ session }: { session: Session }) {
-  const expiresAt = useKey(db, "session", { read: (db, key) => db.pexpiretime(key) }) ?? 0;
+  const { session, expiresAt, warning, checking, endReason } = useSession(sessions);
   // A transition passes a failure to the error boundary.
-  const [isPending, startTransition] = useTransition();
+  const [, startTransition] = useTransition();
+  if (!session) return <SignIn endReason={endReason} />;
+  // A tab that returns from a freeze or the back/forward cache shows nothing until it has checked the session.
   return (
-    <section aria-label="Account" className="account row">
-      <p>
-        Signed in as <strong>{session.name}</strong>
-        <small>{expiresAt > 0 && `Until ${new Date(expiresAt).toLocaleTimeString()}, unless you use any tab`}</small>
-      </p>
-      <button disabled={isPending} onClick={() => startTransition(() => signOut(session))}>
-        Sign out
-      </button>
-    </section>
+    <div key={session.id} className="shop" hidden={checking}>
+      <section aria-label="Account" className="account row">
+        <p>
+          Signed in as <strong>{session.user}</strong>
+          <small>Until {new Date(expiresAt!).toLocaleTimeString()}, unless you use any tab</small>
+          {warning && <small role="alert">Your session is about to expire.</small>}
+        </p>
+        <button onClick={() => startTransition(() => signOut(session))}>Sign out</button>
+      </section>
+      <Products session={session} />
+      <Cart session={session} />
+    </div>
   );
 }

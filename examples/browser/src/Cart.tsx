@@ -1,18 +1,18 @@
 // The cart is a hash of quantities. HINCRBY is atomic, so tabs never overwrite each other's changes.
 import { useKey } from "cachelet/react";
 import { useTransition } from "react";
-import { db, values } from "./db.ts";
+import type { ShopSession } from "./session.ts";
 
-export async function addToCart(name: string) {
+export async function addToCart({ db }: ShopSession, name: string) {
   await db.hincrby("cart", name, 1);
 }
 
-async function removeFromCart(name: string) {
+async function removeFromCart({ db }: ShopSession, name: string) {
   await db.hdel("cart", name);
 }
 
-export function Cart() {
-  const cart = useKey(db, "cart", { read: (_, key) => values.hgetall<Record<string, number>>(key) });
+export function Cart({ session }: { session: ShopSession }) {
+  const cart = useKey(session.db, "cart", { read: (db, key) => db.hgetall(key) });
   const [, startTransition] = useTransition();
   const items = Object.entries(cart ?? {});
   return (
@@ -25,7 +25,7 @@ export function Cart() {
             <span>
               {quantity} × {name}
             </span>
-            <button aria-label={`Remove ${name}`} onClick={() => startTransition(() => removeFromCart(name))}>
+            <button aria-label={`Remove ${name}`} onClick={() => startTransition(() => removeFromCart(session, name))}>
               Remove
             </button>
           </li>

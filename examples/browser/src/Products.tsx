@@ -1,8 +1,7 @@
 import { useWrap } from "cachelet/react";
 import { useState, useTransition } from "react";
 import { addToCart } from "./Cart.tsx";
-import { cache } from "./db.ts";
-import { fetchAsUser } from "./session.ts";
+import { fetchAsUser, type ShopSession } from "./session.ts";
 
 interface Product {
   name: string;
@@ -12,7 +11,7 @@ interface Product {
 const CATEGORIES = ["Tea", "Coffee", "Offers"];
 const euros = new Intl.NumberFormat("en", { style: "currency", currency: "EUR" });
 
-export function Products() {
+export function Products({ session }: { session: ShopSession }) {
   const [category, setCategory] = useState("Tea");
   return (
     <section aria-labelledby="products">
@@ -24,17 +23,17 @@ export function Products() {
           ))}
         </select>
       </div>
-      <ProductList key={category} category={category} />
+      <ProductList key={category} session={session} category={category} />
     </section>
   );
 }
 
-function ProductList({ category }: { category: string }) {
+function ProductList({ session, category }: { session: ShopSession; category: string }) {
   const [, startTransition] = useTransition();
   // The loader runs only on a miss, and in only one tab. Its timestamp tells a miss from a hit.
   const [ownFetch, setOwnFetch] = useState<Date>();
-  const { data, error, loading, refresh } = useWrap(cache, `products:${category}`, async () => {
-    const products = await fetchAsUser<Product[]>(`/products?${new URLSearchParams({ category })}`);
+  const { data, error, loading, refresh } = useWrap(session.cache, `products:${category}`, async () => {
+    const products = await fetchAsUser<Product[]>(session, `/products?${new URLSearchParams({ category })}`);
     const fetchedAt = new Date();
     setOwnFetch(fetchedAt);
     return { products, fetchedAt };
@@ -55,7 +54,7 @@ function ProductList({ category }: { category: string }) {
           <li key={name} className="row">
             <span>{name}</span>
             {euros.format(price)}
-            <button aria-label={`Add ${name}`} onClick={() => startTransition(() => addToCart(name))}>
+            <button aria-label={`Add ${name}`} onClick={() => startTransition(() => addToCart(session, name))}>
               Add
             </button>
           </li>

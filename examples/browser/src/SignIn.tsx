@@ -1,13 +1,13 @@
 import { useKey } from "cachelet/react";
 import { useActionState } from "react";
-import { db } from "./db.ts";
-import { signIn, type Status } from "./session.ts";
+import { db, signIn } from "./session.ts";
 
-const NOTICES: Partial<Record<Status, string>> = {
+const NOTICES: Record<string, string> = {
   "signed-out": "You are signed out. Your data was erased from this browser.",
-  unconfirmed: "Your data was erased from this browser, but the server did not confirm the sign-out.",
   idle: "You were signed out for inactivity. Your data was erased from this browser.",
+  absolute: "Your session has expired. Please sign in again.",
   rejected: "The server ended your session. Please sign in again.",
+  unconfirmed: "Your data was erased from this browser, but the server did not confirm the sign-out.",
   deleted: "This site's data was cleared. Please sign in again.",
   unreadable: "Your saved data could not be read. Please sign in again.",
 };
@@ -28,13 +28,13 @@ async function submit(_: Form, data: FormData): Promise<Form> {
   }
 }
 
-export function SignIn() {
-  const status = useKey(db, "status") as Status | null | undefined;
+export function SignIn({ endReason }: { endReason: string | undefined }) {
+  const notice = useKey(db, "notice") ?? endReason;
   const [form, action, isPending] = useActionState(submit, { name: "", idleSeconds: 900 });
   return (
     <form action={action}>
       <h2>Sign in</h2>
-      <p role="status">{(status && NOTICES[status]) ?? "Use any name, then open this page in a second tab."}</p>
+      <p role="status">{(notice && NOTICES[notice]) ?? "Use any name, then open this page in a second tab."}</p>
       <label>
         Name
         <input name="name" defaultValue={form.name} autoComplete="username" required />
