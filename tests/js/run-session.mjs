@@ -423,9 +423,10 @@ test("frozen and cached tabs catch up with an extension and with a switch", asyn
           window.results = undefined;
           const onResume = async () => {
             window.clockOffset = offset;
-            const { checking } = sessions.get();
+            // A tab may learn of the switch before this event.
+            const isHidden = sessions.get().checking || session !== ada;
             const [read] = await Promise.all([outcome(ada.db.get("cart")), outcome(ada.db.set("late", 1))]);
-            window.results = [checking, read];
+            window.results = [isHidden, read];
           };
           document.addEventListener("resume", onResume, { once: true });
         },
