@@ -411,7 +411,9 @@ test("frozen and cached tabs catch up with an extension and with a switch", asyn
     return tab;
   };
   try {
-    const [frozen, cached, active] = [await open(), await open(), await open()];
+    // The active tab leads, because Chromium often does not cache a page that is left during a failover.
+    const [active, frozen, cached] = [await open(), await open(), await open()];
+    await active.show();
     await active.evaluate(async () => (await sessions.signIn("ada")).db.set("cart", "ada-cart"));
     await haveUser([frozen, cached], "ada");
     const whileAway = async (clock, work) => {

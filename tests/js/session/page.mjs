@@ -14,7 +14,11 @@ Date.now = () => realNow() + window.clockOffset;
 
 Object.assign(window, { liveKey, liveWrap, openSessions, queryClientOf, warnings: [], states: [] });
 
-window.openDatabase = (name) => openShared(name, { storage: indexedDB(name, { durability: "relaxed" }) });
+// A follower would download the engine in the background, and a running download prevents back/forward caching.
+window.openDatabase = async (name) => {
+  const module = await WebAssembly.compileStreaming(fetch("/slim.wasm"));
+  return openShared(name, { module, storage: indexedDB(name, { durability: "relaxed" }) });
+};
 
 window.start = async ({ name, options }) => {
   const opening = window.openDatabase(name);
