@@ -195,6 +195,7 @@ export const SCRIPTS = ${JSON.stringify(names(({ group, keys }) => group === "sc
 /** The text of traits.ts: what the client core needs in order to time out and resend commands. */
 export function traits(commands) {
   const names = (flag, mark) => commands.filter(({ flags, marks }) => flags.includes(flag) || marks.includes(mark)).map(({ name }) => name).join(" ");
+  const publishing = commands.filter(({ flags, marks }) => flags.includes("pubsub") && flags.includes("fast") && !marks.includes("session"));
   const timeoutOf = ({ name, arguments: args }) => {
     const at = args.findIndex((arg) => arg.name === "timeout" || arg.token === "BLOCK");
     if (at < 0 || (!args[at].token && at !== 0 && at !== args.length - 1)) throw new Advice(`cannot locate the timeout of the blocking command ${name}.`);
@@ -208,6 +209,9 @@ export const REPEATABLE = ${JSON.stringify(names("readonly", "repeats"))};
 
 /** Commands with the \`write\` flag. */
 export const WRITES = ${JSON.stringify(names("write"))};
+
+/** Commands that deliver a message to subscribers. */
+export const PUBLISHING = ${JSON.stringify(publishing.map(({ name }) => name).join(" "))};
 
 /** For each blocking command: the index of its timeout or the keyword before it, and the timeout's unit in milliseconds. */
 export const BLOCKING: Readonly<Record<string, readonly [place: number | string, unit: number]>> = {

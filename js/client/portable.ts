@@ -104,14 +104,24 @@ export class LocalExecutor implements Executor {
     return replies;
   }
 
-  /** @internal Runs commands in order. If the MULTI at position `multiAt` is refused, the rest are skipped. */
-  async exchange(commands: readonly (readonly Arg[])[], binary: boolean, multiAt?: number): Promise<Reply[]> {
+  /**
+   * @internal Runs commands in order, and stores their changes together. If the MULTI at position `multiAt` is refused,
+   * the rest are skipped. `onRun` gets the replies at once, and whether they have to wait for the store.
+   */
+  async exchange(commands: readonly (readonly Arg[])[], binary: boolean, multiAt?: number, onRun?: (replies: Reply[], isHeld: boolean) => void): Promise<Reply[]> {
     const replies: Reply[] = [];
-    for (let at = 0; at < commands.length; at = replies.length) {
-      replies.push(this.#call(commands[at]!, binary));
-      if (at === multiAt && replies[at] instanceof ReplyError) skipTransaction(replies, commands.length);
-    }
-    await this.#acknowledged();
+    const run = (): void => {
+      for (let at = 0; at < commands.length; at = replies.length) {
+        replies.push(this.#call(commands[at]!, binary));
+        if (at === multiAt && replies[at] instanceof ReplyError) skipTransaction(replies, commands.length);
+      }
+    };
+    const { persistence } = this.#instance;
+    if (commands.length > 1 && persistence && !persistence.store.synchronous) persistence.together(run);
+    else run();
+    const stored = this.#acknowledged();
+    onRun?.(replies, stored !== undefined);
+    await stored;
     return replies;
   }
 

@@ -6,6 +6,9 @@ export const REPEATABLE = "acl|cat acl|dryrun acl|genpass acl|getuser acl|help a
 /** Commands with the `write` flag. */
 export const WRITES = "append bitfield bitop blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin copy decr decrby del delex delifeq expire expireat flushall flushdb function|delete function|flush function|load function|restore geoadd georadius georadiusbymember geosearchstore getdel getex getset hdel hexpire hexpireat hgetdel hgetex hincrby hincrbyfloat hmset hpersist hpexpire hpexpireat hset hsetex hsetnx incr incrby incrbyfloat increx json.arrappend json.arrinsert json.arrpop json.arrtrim json.clear json.del json.forget json.merge json.mset json.numincrby json.nummultby json.numpowby json.set json.strappend json.toggle linsert lmove lmpop lpop lpush lpushx lrem lset ltrim migrate move mset msetex msetnx persist pexpire pexpireat pfadd pfdebug pfmerge psetex rename renamenx restore restore-asking rpop rpoplpush rpush rpushx sadd sdiffstore set setbit setex setnx setrange sinterstore smove sort spop srem sunionstore swapdb unlink xack xackdel xadd xautoclaim xcfgset xclaim xdel xdelex xgroup|create xgroup|createconsumer xgroup|delconsumer xgroup|destroy xgroup|setid xidmprecord xnack xreadgroup xsetid xtrim zadd zdiffstore zincrby zinterstore zmpop zpopmax zpopmin zrangestore zrem zremrangebylex zremrangebyrank zremrangebyscore zunionstore";
 
+/** Commands that deliver a message to subscribers. */
+export const PUBLISHING = "publish spublish";
+
 /** For each blocking command: the index of its timeout or the keyword before it, and the timeout's unit in milliseconds. */
 export const BLOCKING: Readonly<Record<string, readonly [place: number | string, unit: number]>> = {
   blmove: [-1, 1000],

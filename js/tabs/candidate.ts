@@ -29,6 +29,11 @@ export class Candidate {
     if (isKnownSlim) this.#outranksSlim = false;
   }
 
+  /** The description of this tab's store. */
+  get store(): string {
+    return this.#options.storage.description;
+  }
+
   get mayOutrankSlim(): boolean {
     return this.#outranksSlim !== false;
   }
@@ -55,6 +60,12 @@ export class Candidate {
       takeOver,
       taken: reign.taken,
       mayPass: () => (passes ??= this.#hasPassed ? Promise.resolve(false) : locks.hasRivals()),
+      givesUp: async () => {
+        if (!reign.isOver && (this.#hasPassed || !(await locks.hasRivals()))) return false;
+        passes = Promise.resolve(true);
+        return true;
+      },
+      prepared: (instance) => reign.prepare(instance),
       readable: this.#hasFailed ? undefined : (instance, early) => reign.beginEarly(instance, early, takeOver),
       lost: () => reign.lost(),
     };

@@ -13,12 +13,13 @@ import { delay, ifAwake } from "./timers.js";
 const FIRST_COMMAND_MS = 10;
 
 /** Runs commands on one in-process session. */
-export type RunBatch = (commands: readonly Args[], binary: boolean, multiAt?: number) => Promise<Reply[]>;
+export type RunBatch = LocalExecutor["exchange"];
 
 interface Request {
   readonly commands: readonly Args[];
   readonly binary: boolean;
   readonly multiAt: number | undefined;
+  readonly onRun: Parameters<RunBatch>[3];
   readonly replies: Reply[];
   resolve(replies: Reply[]): void;
   reject(error: unknown): void;
@@ -85,13 +86,13 @@ export class EarlyReads {
   }
 
   /** The engine cannot postpone an in-process command and replies LOADING instead, so this repeats it, in order. */
-  ordered(executor: LocalExecutor): RunBatch {
-    const run: RunBatch = executor.exchange.bind(executor);
+  ordered(run: RunBatch): RunBatch {
     const queue: Request[] = [];
-    return (commands, binary, multiAt) => {
-      if (!this.#isLoading && queue.length === 0) return run(commands, binary, multiAt);
+    return (commands, binary, multiAt, onRun) => {
+      if (!this.#isLoading && queue.length === 0) return run(commands, binary, multiAt, onRun);
       return new Promise((resolve, reject) => {
-        if (queue.push({ commands, binary, multiAt, replies: [], resolve, reject }) === 1) void this.#drain(queue, run);
+        const request = { commands, binary, multiAt, onRun, replies: [], resolve, reject };
+        if (queue.push(request) === 1) void this.#drain(queue, run);
         this.#onCommand?.();
       });
     };
@@ -115,9 +116,10 @@ export class EarlyReads {
       }
       queue.shift();
     }
-    for (const { commands, binary, multiAt, replies, resolve, reject } of queue.splice(0)) {
+    for (const { commands, binary, multiAt, onRun, replies, resolve, reject } of queue.splice(0)) {
       const done = replies.length;
-      const sent = run(commands.slice(done), binary, multiAt === undefined ? undefined : multiAt - done);
+      const ran = (rest: Reply[], isHeld: boolean) => onRun?.([...replies, ...rest], isHeld);
+      const sent = run(commands.slice(done), binary, multiAt === undefined ? undefined : multiAt - done, ran);
       sent.then((rest) => resolve([...replies, ...rest]), reject);
     }
   }

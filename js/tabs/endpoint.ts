@@ -7,25 +7,32 @@ import type {
   EndpointTraits,
   Exchange,
   Role,
+  Visits,
 } from "../client/core/endpoint.js";
-import { isRepeatable, isWrite } from "../client/core/traits.js";
+import { isWrite, mayWrite, publishes } from "../client/core/traits.js";
 import { InterruptedError } from "../errors/index.js";
 import type { Member, User } from "./member.js";
-import type { Place } from "./place.js";
+import type { Place, PlaceConnection } from "./place.js";
 import type { Loss } from "./protocol.js";
 
-const leaderLost = () => new Error("the leader tab became unavailable");
+const causeOf = (loss: Loss | undefined): Error =>
+  new Error(loss?.away ? "the page was left" : "the leader tab became unavailable");
 
 export class TabEndpoint implements Endpoint, User {
   readonly name = "the leader tab";
+  /** Only leaders that are lost without a goodbye count, because the request may be what brings them down. */
+  readonly maxRetries = 8;
   readonly member: Member;
-  readonly traits: EndpointTraits;
+  readonly traits: EndpointTraits & { readonly clears: Clears };
+  readonly visits: Visits;
   readonly connections = new Set<TabConnection>();
-  /** How often this tab has left. While it is away, other tabs forget which of its commands they have run. */
-  departures = 0;
+  #place: Place | undefined;
+  /** How many leaders may have taken acknowledged writes with them. */
+  #lossyLeaders = 0;
 
-  constructor(member: Member, clears: Clears) {
+  constructor(member: Member, clears: Clears, visits: Visits) {
     this.traits = { clears };
+    this.visits = visits;
     this.member = member;
     member.users.add(this);
   }
@@ -34,22 +41,33 @@ export class TabEndpoint implements Endpoint, User {
     return new TabConnection(this, events, role);
   }
 
-  async durable(): Promise<void> {
-    const { place } = this.member;
-    try {
-      if (place) return await place.durable();
-    } catch (error) {
-      if (this.member.place === place) throw error;
+  async durable(answered?: () => Promise<void>): Promise<void> {
+    const [lossyLeaders, visit] = [this.#lossyLeaders, this.visits.count];
+    await answered?.();
+    for (;;) {
+      const place = await this.member.reached();
+      if (this.#lossyLeaders !== lossyLeaders || this.visits.count !== visit)
+        throw new InterruptedError("durable", causeOf(undefined));
+      try {
+        return await place.durable();
+      } catch (error) {
+        if (this.member.place === place) throw error;
+      }
     }
-    throw new InterruptedError("durable", leaderLost());
+  }
+
+  undecided(): string[] {
+    return Array.from(this.connections).flatMap((connection) => connection.undecidedPlace ?? []);
   }
 
   moved(place: Place): void {
-    for (const connection of this.connections) connection.attach(place);
+    this.#place = place;
+    for (const connection of Array.from(this.connections)) connection.attach(place);
   }
 
   lost(loss: Loss | undefined): void {
-    if (loss?.away) this.departures++;
+    if (this.#place?.isLossy) this.#lossyLeaders++;
+    this.#place = undefined;
     for (const connection of Array.from(this.connections)) connection.lose(loss);
   }
 
@@ -58,6 +76,10 @@ export class TabEndpoint implements Endpoint, User {
   }
 }
 
+/**
+ * If its leader is lost while writes are unanswered, a connection stays open until the next leader says which of them
+ * are stored. It answers those, and only then reports the loss.
+ */
 class TabConnection implements Connection {
   readonly ready: Promise<void> | undefined;
   readonly #endpoint: TabEndpoint;
@@ -65,22 +87,34 @@ class TabConnection implements Connection {
   readonly #role: Role;
   /** The member numbers everything that it sends, and leaders record how far they got. */
   readonly #numbers = new WeakMap<Exchange, number>();
-  #inner: Connection | undefined;
+  #place: Place | undefined;
+  #inner: PlaceConnection | undefined;
   #onReady: (() => void) | undefined;
+  #undecided: { loss: Loss | undefined; isDeciding?: boolean } | undefined;
 
   constructor(endpoint: TabEndpoint, events: ConnectionEvents, role: Role) {
     this.#endpoint = endpoint;
     this.#events = events;
     this.#role = role;
     const { place } = endpoint.member;
-    if (place) this.#inner = place.connect(events, role);
+    if (place) this.#connect(place);
     else this.ready = new Promise((resolve) => (this.#onReady = resolve));
     endpoint.connections.add(this);
   }
 
+  get undecidedPlace(): string | undefined {
+    return this.#undecided && this.#place!.id;
+  }
+
+  #connect(place: Place): void {
+    this.#inner = place.connect(this.#events, this.#role);
+    this.#place = place;
+  }
+
   attach(place: Place): void {
+    if (this.#undecided) return this.#decide(place);
     try {
-      this.#inner ??= place.connect(this.#events, this.#role);
+      if (!this.#inner) this.#connect(place);
       this.#onReady?.();
     } catch (error) {
       this.fail(error);
@@ -88,28 +122,50 @@ class TabConnection implements Connection {
   }
 
   fail(error: unknown): void {
-    if (!this.#inner) this.#events.lost({ error });
+    if (!this.#inner || this.#undecided) this.#events.lost({ error, cause: error });
   }
 
   lose(loss: Loss | undefined): void {
-    if (!this.#inner) return;
-    const { departures } = this.#endpoint;
-    this.#events.lost({
-      cause: leaderLost(),
-      changedNothing: loss?.taken === 0,
-      hadNoEffect: (exchange) => this.#hadNoEffect(exchange, loss, this.#endpoint.departures !== departures),
-    });
+    if (!this.#inner || (this.#undecided && !loss?.away)) return;
+    if (loss?.away || loss?.taken === 0 || !mayWrite(this.#events.unanswered())) this.#report(loss, () => false);
+    else this.#undecided = { loss };
   }
 
-  #hadNoEffect(exchange: Exchange, loss: Loss | undefined, hasLeftSince: boolean): boolean {
-    if (hasLeftSince && !loss?.away) return false;
-    const number = this.#numbers.get(exchange)!;
-    // The leader said that it never received the command, or that the command was still blocked.
-    if (loss && (number > loss.taken || (loss.clean && this.#role === "blocking"))) return true;
-    // The new leader loaded data without these writes. Scripts and PUBLISH may have had other effects.
-    const { place } = this.#endpoint.member;
-    const commands = exchange.atomic ? exchange.commands.slice(1, -1) : exchange.commands;
-    return !loss?.away && number > place!.most && commands.every((args) => isWrite(args) || isRepeatable(args));
+  #decide(next: Place): void {
+    const undecided = this.#undecided!;
+    if (undecided.isDeciding) return;
+    undecided.isDeciding = true;
+    const { clears } = this.#endpoint.traits;
+    const { count } = clears;
+    const outcome = next.outcome(this.#place!.id);
+    const finish = (hasAllMessages: boolean): void => {
+      if (this.#undecided !== undecided) return;
+      const isExact = hasAllMessages && clears.count === count && this.#inner!.recover(outcome!.effect);
+      this.#report(undecided.loss, (number) => isExact || number > next.most);
+    };
+    if (outcome) this.#place!.whenHeard(outcome.messages, finish);
+    else finish(false);
+  }
+
+  /** `isNotStored` says whether the next leader is known to have loaded data without the effects of a request. */
+  #report(loss: Loss | undefined, isNotStored: (number: number) => boolean): void {
+    // What an earlier leader said of its requests still holds when this tab leaves.
+    const goodbye = this.#undecided ? this.#undecided.loss : loss;
+    const hadNoEffect = (exchange: Exchange): boolean => {
+      const number = this.#numbers.get(exchange);
+      // The request was never sent or never received, or was still blocked.
+      if (number === undefined || (goodbye && (number > goodbye.taken || (goodbye.clean && this.#role === "blocking"))))
+        return true;
+      // A message is delivered without any trace in the store, unless it waits for a write.
+      const { commands } = exchange;
+      return isNotStored(number) && (!commands.some(publishes) || commands.some(isWrite));
+    };
+    this.#events.lost({
+      cause: causeOf(loss),
+      failover: loss ? "orderly" : "abrupt",
+      changedNothing: loss?.taken === 0,
+      hadNoEffect,
+    });
   }
 
   get isLocal(): boolean | undefined {
@@ -117,11 +173,13 @@ class TabConnection implements Connection {
   }
 
   send(batch: readonly Exchange[]): void {
+    if (this.#undecided) return;
     for (const exchange of batch) this.#numbers.set(exchange, this.#endpoint.member.nextNumber);
     this.#inner!.send(batch);
   }
 
   close(abort: boolean): void {
+    this.#undecided = undefined;
     this.#endpoint.connections.delete(this);
     this.#inner?.close(abort);
   }

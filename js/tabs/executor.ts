@@ -28,6 +28,8 @@ export class TabExecutor extends SessionExecutor {
   constructor(pool: Pool, member: Member, cache: ReplyCache, onClose: () => Promise<void>) {
     const tracking: Tracking = { isWanted: cache.limits.maxEntries > 0 };
     const session = new Session(pool.endpoint, "shared", undefined, {
+      // A write in `pagehide` cannot wait for a handshake.
+      staysConnected: true,
       get setup() {
         return tracking.isWanted && member.place?.lease ? ["CLIENT", "TRACKING", "ON"] : undefined;
       },

@@ -20,6 +20,7 @@ export class Gate {
   readonly #leases = new Map<LeaseHolder, { expiresAt: number; isRevoked: boolean }>();
   readonly #queue: { work: () => void; mayWrite: boolean }[] = [];
   #isPaused = false;
+  #isBypassed = false;
   #hasTimer = false;
 
   /** `enter` runs work once it is certain that this tab is still the leader. */
@@ -53,6 +54,12 @@ export class Gate {
     });
   }
 
+  /** Runs all work from now on at once, including the work that is waiting. For a leader that serves no other tab any more. */
+  bypass(): void {
+    this.#isBypassed = true;
+    this.#advance();
+  }
+
   #advance(): void {
     try {
       while (this.#queue[0] && this.#isOpen(this.#queue[0].mayWrite)) this.#queue.shift()!.work();
@@ -64,6 +71,7 @@ export class Gate {
 
   /** Also revokes the leases that are in the way. */
   #isOpen(mayWrite: boolean): boolean {
+    if (this.#isBypassed) return true;
     if (this.#isPaused) return false;
     if (!mayWrite || this.#leases.size === 0) return true;
     const now = performance.now();

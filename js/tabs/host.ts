@@ -3,15 +3,20 @@ import type { Connection, Instance } from "../database/instance.js";
 import { encodeCommand } from "../resp/codec.js";
 import { openChannel } from "./channel.js";
 import type { Gate } from "./gate.js";
-import { type Answer, type Ask, type Names, UNANSWERED, WINDOW } from "./protocol.js";
+import type { HeldOutputs } from "./held-replies.js";
+import { type Answer, type Ask, type Names, type Outcome, UNANSWERED, WINDOW } from "./protocol.js";
 import type { Taken } from "./taken.js";
-import { ifAwake } from "./timers.js";
+import { after, ifAwake } from "./timers.js";
 
 const HELLO = encodeCommand(["HELLO", 3]);
+
+/** How long the last writes of a page that was left may still be on their way. */
+const LAST_WRITES_MS = 1_000;
 
 /** The parts of leading that depend on the store. */
 export interface StoreAccess {
   readonly isLoading: boolean;
+  readonly outputs: HeldOutputs;
   durable(): Promise<void>;
   wipe(generation: string): void;
 }
@@ -23,35 +28,76 @@ export class Host {
   readonly #watched = new Set<string>();
   readonly #over = new AbortController();
 
-  constructor(readonly instance: Instance, readonly term: string, readonly names: Names, readonly taken: Taken, readonly enter: (work: () => void) => void, readonly gate: Gate, readonly store: StoreAccess) {}
+  constructor(
+    readonly instance: Instance,
+    readonly term: string,
+    readonly names: Names,
+    readonly taken: Taken,
+    readonly enter: (work: () => void) => void,
+    readonly gate: Gate,
+    readonly store: StoreAccess,
+  ) {}
 
   get hasFollowers(): boolean {
-    return this.#guests.size > 0;
+    return [...this.#guests.values()].some((guest) => !guest.isLeaving && !guest.isOver);
   }
 
   /** Links a member, in place of any earlier link. */
-  join(member: string, link = member): void {
+  join(member: string, link = member, undecided: readonly string[] = []): void {
     const previous = this.#guests.get(member);
     if (previous?.link === link && !previous.isOver) return;
     previous?.end();
-    this.#guests.set(member, new Guest(this, member, link));
+    const guest = new Guest(this, member, link);
+    this.#guests.set(member, guest);
+    if (this.taken.retain(member, undecided)) void this.#welcomeWithOutcomes(guest, undecided);
+    else guest.welcome();
     if (this.#watched.has(member)) return;
     this.#watched.add(member);
     this.#watch(member).catch(() => {});
   }
 
+  /** Which writes are stored is known only once the store is loaded, and has all writes so far. */
+  async #welcomeWithOutcomes(guest: Guest, undecided: readonly string[]): Promise<void> {
+    const outcomes: Record<string, Outcome> = {};
+    try {
+      await this.store.durable();
+      for (const link of undecided) {
+        const outcome = guest.isOver ? undefined : this.taken.outcome(link);
+        if (outcome) outcomes[link] = outcome;
+      }
+    } catch {
+      // The member reports its writes as interrupted.
+    }
+    guest.welcome(outcomes);
+  }
+
   /** Once a member's lock can be had, it is gone, however it went. One with another set of locks can only say that it leaves. */
   async #watch(member: string): Promise<void> {
     const name = this.names.member(member);
-    if (await navigator.locks.request(name, { ifAvailable: true }, (lock) => lock !== null)) this.#watched.delete(member);
+    if (await navigator.locks.request(name, { ifAvailable: true }, (lock) => lock !== null))
+      this.#watched.delete(member);
     else await navigator.locks.request(name, { signal: this.#over.signal }, () => this.#forget(member));
   }
 
   #forget(member: string): void {
-    this.#guests.get(member)?.end();
-    this.#guests.delete(member);
     this.#watched.delete(member);
-    this.taken.forget(member);
+    this.#guests.get(member)?.beginLeaving();
+  }
+
+  /** Ends a link whose page is gone, after the requests that are waiting. */
+  dismiss(member: string, guest: Guest): void {
+    const end = (): void => {
+      guest.end();
+      if (this.#guests.get(member) !== guest || this.#over.signal.aborted) return;
+      this.#guests.delete(member);
+      this.taken.forget(member);
+    };
+    this.enter(() => this.gate.admit(false, end));
+  }
+
+  /** Tells all members that writes may be acknowledged before they are stored. */
+  announceLossy(): void {
+    for (const guest of this.#guests.values()) guest.say(["lossy"]);
   }
 
   /** Says that the leader goes. */
@@ -70,9 +116,11 @@ class Guest {
   readonly #host: Host;
   readonly #member: string;
   readonly #channel: BroadcastChannel;
-  readonly #sessions = new Map<number, { connection: Connection; untaken: number }>();
+  readonly #sessions = new Map<number, { connection: Connection; untaken: number; waits: boolean }>();
   readonly link: string;
   isOver = false;
+  isLeaving = false;
+  #messages = 0;
   /** The last command that came. */
   taken = 0;
   #isSilent = true;
@@ -82,12 +130,27 @@ class Guest {
     this.#host = host;
     this.#member = member;
     this.#channel = openChannel(host.names.link(host.term, link));
-    this.#channel.onmessage = ({ data }: MessageEvent<Ask>) => host.enter(() => !host.instance.closed && this.#hear(data));
-    this.say(["welcome", host.taken.most(member), host.taken.generation]);
+    this.#channel.onmessage = ({ data }: MessageEvent<Ask>) =>
+      host.enter(() => !host.instance.closed && this.#hear(data));
+  }
+
+  welcome(outcomes: Record<string, Outcome> = {}): void {
+    const { taken, store } = this.#host;
+    if (store.outputs.isLossy) this.say(["lossy"]);
+    this.say(["welcome", taken.most(this.#member), taken.generation, outcomes]);
+  }
+
+  /** A page that is gone must take no more from queues. Its lock may be released before its last writes arrive. */
+  beginLeaving(): void {
+    if (this.isLeaving) return;
+    this.isLeaving = true;
+    for (const [id, { waits }] of this.#sessions) if (waits) this.#close(id);
+    after(LAST_WRITES_MS, () => this.#host.dismiss(this.#member, this));
   }
 
   say(answer: Answer): void {
     this.#isSilent = false;
+    this.#messages++;
     this.#channel.postMessage(answer);
   }
 
@@ -101,7 +164,7 @@ class Guest {
     const kind = ask?.[0];
     if (kind === "ping") return ifAwake(() => this.say(["pong", ask[1]]));
     const mayWrite = kind === "wipe" || (kind === "send" && !ask[4]);
-    if (mayWrite || kind === "release" || kind === "leave") gate.release(this);
+    if (mayWrite || kind === "release" || kind === "leaving" || kind === "leave") gate.release(this);
     this.#isSilent = true;
     gate.admit(mayWrite, () => !this.isOver && !this.#host.instance.closed && this.#run(ask));
     // Silence would make the leader a suspect.
@@ -111,20 +174,16 @@ class Guest {
   #run(ask: Ask): void {
     switch (ask?.[0]) {
       case "open":
-        return this.#open(ask[1]);
+        return this.#open(ask[1], ask[2] ?? false);
       case "lease":
         // The engine postpones writes while it loads, and would run them behind the gate.
         return this.#host.store.isLoading ? this.revoke() : this.#host.gate.grant(this);
       case "wipe":
         return this.#host.store.wipe(ask[1]);
       case "send":
-        this.taken = ask[2];
-        this.#host.taken.note(this.#member, ask[2]);
-        return this.#sessions.get(ask[1])?.connection.receive(ask[3]);
+        return this.#send(ask[1], ask[2], ask[3], !ask[4]);
       case "close":
-        this.#sessions.get(ask[1])?.connection.close();
-        this.#sessions.delete(ask[1]);
-        return;
+        return this.#close(ask[1]);
       case "took": {
         const session = this.#sessions.get(ask[1]);
         if (!session) return;
@@ -139,12 +198,30 @@ class Guest {
           (error: unknown) => this.say(["durable", ask[1], error instanceof Error ? error.message : String(error)]),
         );
         return;
+      case "leaving":
+        return this.beginLeaving();
       case "leave":
         return this.end();
     }
   }
 
-  #open(id: number): void {
+  #send(id: number, number: number, bytes: Uint8Array, mayWrite: boolean): void {
+    const { taken, store } = this.#host;
+    this.taken = number;
+    taken.note(this.#member, number);
+    const run = () => this.#sessions.get(id)?.connection.receive(bytes);
+    if (!mayWrite) return run();
+    taken.track(this.link, this.#member, () => this.#messages);
+    store.outputs.write(run);
+  }
+
+  #close(id: number): void {
+    this.#sessions.get(id)?.connection.close();
+    this.#sessions.delete(id);
+  }
+
+  #open(id: number, waits: boolean): void {
+    if (waits && this.isLeaving) return;
     const transport = {
       write: (bytes: Uint8Array) => {
         // A clone of a part takes the whole along.
@@ -157,14 +234,16 @@ class Guest {
     };
     // Within the limits of a connection: what a tab that is frozen does not take must not fill this one's memory, and where the
     // store fails under `appendfsync always` its replies are not given.
-    const session = { connection: undefined as unknown as Connection, untaken: 0 };
-    session.connection = this.#host.instance.connect(transport, { trusted: true });
+    const session = { connection: undefined as unknown as Connection, untaken: 0, waits };
+    session.connection = this.#host.store.outputs.connect(transport, false, (output) => this.say(["held", id, output]));
     this.#sessions.set(id, session);
     session.connection.receive(HELLO);
   }
 
   end(): void {
     if (this.isOver) return;
+    // Closing the sessions would drop the replies that are not reported yet.
+    this.#host.store.outputs.report();
     this.isOver = true;
     this.#channel.onmessage = null;
     this.#channel.close();

@@ -5,12 +5,12 @@ import { checkOptions } from "../errors/options.js";
 import { OPEN_OPTIONS } from "../client/open.js";
 import { type OpenOptions, AsyncClient, type Storage, StorageError } from "../index.js";
 import { loadEngineToOpen } from "../platform/browser-engine.js";
-import { whenLeft } from "../platform/hidden.js";
 import { Candidate } from "./candidate.js";
 import { Clearing } from "./clearing.js";
 import { TabEndpoint } from "./endpoint.js";
 import { TabExecutor } from "./executor.js";
-import { Member, requireTabs, type User } from "./member.js";
+import { Lifecycle } from "./lifecycle.js";
+import { Member, requireTabs } from "./member.js";
 import { preload } from "./preload.js";
 
 export { InterruptedError } from "../errors/index.js";
@@ -20,7 +20,7 @@ const IS_SLIM_ENTRY = false;
 
 /** What a shared keyspace is opened with. */
 export interface SharedOptions extends Omit<OpenOptions, "takeOver">, CacheLimitOptions {
-  /** Where it is kept: `indexedDB("app")`. All tabs name the same. */
+  /** Where it is kept: `indexedDB("app")`. A tab is refused if the others that share this name have another store. */
   storage: Storage;
   /**
    * Whether the leader answers reads while it is still loading a large store. Default: true. With false, `openShared()` resolves after
@@ -49,18 +49,17 @@ export type Shared = AsyncClient & {
 /**
  * Opens the keyspace that all tabs and workers of this origin share that open the same `name`. One of them leads: it has the
  * engine and the store. The others reach it without noticing; when it is closed, crashes or freezes, another takes over. One that
- * only stops answering is replaced by whoever has a command for it, after about half a second; by a hidden tab, whose timers browsers
- * slow down, within two seconds, or later where the page's policy refuses workers made of a `blob:`.
+ * only stops answering is replaced by whoever has a command for it, after about two seconds.
  *
  * ```js
  * const db = await openShared("app", { storage: indexedDB("app") });
  * await db.incr("visits");
  * ```
  *
- * What was on its way then is sent again where that is safe: what only reads, and what certainly has not happened. The rest is
- * rejected with an {@link InterruptedError}. Subscriptions are made again (what is published meanwhile is missed, as between
- * any client and a server); a command that waits goes on waiting, or is rejected likewise; a transaction whose keys were watched
- * answers null. The selected database, the client name and an open transaction are restored.
+ * With `appendfsync always`, a write that is in flight then runs exactly once and gets its reply. docs/browsers.md lists the few
+ * cases that reject with an {@link InterruptedError}. Subscriptions are renewed, and miss the messages published in between. Blocking
+ * commands keep waiting. A transaction with watched keys that had not run returns null. The selected database, the client name and an
+ * open transaction are restored.
  *
  * A follower caches the replies to repeated reads, and still sees every write that any tab has completed. It loads the engine in the
  * background, after it has opened.
@@ -85,53 +84,35 @@ export async function openShared(name: string, options: SharedOptions): Promise<
   const cache = new ReplyCache(cacheLimits(cacheSize, cacheBytes));
   const loadEngine = async () => module ?? loadEngineToOpen();
   const member = new Member(name, new Candidate(loadEngine, rest, IS_SLIM_ENTRY && !module));
-  const page = lifecycle(member);
+  const page = new Lifecycle(member);
   const clearing = new Clearing(member, onCleared);
-  const pool = new Pool(new TabEndpoint(member, clearing));
+  const pool = new Pool(new TabEndpoint(member, clearing, page));
   const executor = new TabExecutor(pool, member, cache, async () => {
     await clearing.close();
-    page.abort();
+    page.close();
     await member.close();
   });
-  const ready = new Promise<void>((moved, failed) => {
-    const user: User = { lost() {}, moved: () => end(moved), failed: (error) => end(() => failed(error)) };
-    const end = (then: () => void) => {
-      member.users.delete(user);
-      then();
-    };
-    member.users.add(user);
-  });
-  await member.join();
   try {
-    await ready;
+    await Promise.all([member.reached(), member.join()]);
   } catch (error) {
     await executor.close();
     throw error;
   }
+  executor.session.connect();
   if (!module && !member.isLeader) preload(loadEngine, page.signal);
   const isLeader = { get: () => member.isLeader };
-  return Object.defineProperties(new AsyncClient(executor), { isLeader, isLeading: isLeader, wipe: { value: () => clearing.wipe() } }) as Shared;
+  return Object.defineProperties(new AsyncClient(executor), {
+    isLeader,
+    isLeading: isLeader,
+    wipe: { value: () => clearing.wipe() },
+  }) as Shared;
 }
 
 /** Deno and recent versions of Node have Web Locks, so a server can share a store that does not need a browser. */
 function refuseServerRendering(storage: Storage | undefined): void {
   if ("document" in globalThis || "indexedDB" in globalThis) return;
   if (globalThis.navigator?.locks && !storage?.description?.startsWith("IndexedDB")) return;
-  throw new StorageError("openShared() needs a browser and cannot run during server rendering. Call it in client code, such as useEffect() or onMount()");
-}
-
-/**
- * Gives leadership away when the page is frozen, closed or kept for a return, so that another takes over at once. One that is closed
- * or kept leaves altogether: a page that holds no lock may be kept. Joins again when it is back.
- */
-function lifecycle(member: Member): AbortController {
-  const over = new AbortController();
-  const { signal } = over;
-  if (typeof document === "undefined") return over;
-  whenLeft(() => member.flush(), signal);
-  addEventListener("pagehide", () => member.leave(), { signal });
-  addEventListener("pageshow", (event) => event.persisted && member.wake(), { signal });
-  document.addEventListener("freeze", () => member.rest(), { signal });
-  document.addEventListener("resume", () => member.wake(), { signal });
-  return over;
+  throw new StorageError(
+    "openShared() needs a browser and cannot run during server rendering. Call it in client code, such as useEffect() or onMount()",
+  );
 }

@@ -1,15 +1,19 @@
 // Opens the database in the tab that has become the leader.
 import { type OpenOptions, openUnchecked } from "../client/open.js";
 import type { Instance } from "../database/instance.js";
-import { StorageTakenError } from "../errors/index.js";
+import { StorageError, StorageTakenError } from "../errors/index.js";
 import type { Storage, Store } from "../storage/adapter.js";
 import { EarlyReads } from "./early-reads.js";
 import { newId } from "./protocol.js";
 import { recorded, type Taken } from "./taken.js";
+import { after } from "./timers.js";
 
 /** A tab that was closed a moment ago may still hold the store. */
 const STORE_RETRIES = 5;
 const STORE_RETRY_MS = 50;
+
+/** How long a store may take to open before another tab gets to try. */
+const OPEN_TIMEOUT_MS = 2_000;
 
 /** What a leader's term adds to the options of `openShared()`. */
 export interface Term {
@@ -18,6 +22,10 @@ export interface Term {
   readonly taken: Taken;
   /** Whether a failure would leave the store to other tabs, one of which may be able to read it. */
   mayPass(): Promise<boolean>;
+  /** Called while the store does not open. Returns true to leave it to other tabs. */
+  givesUp(): Promise<boolean>;
+  /** Called with each engine before it loads the store. */
+  prepared(instance: Instance): void;
   /** Called if the instance can serve reads before it has loaded the whole store. Without it, none does. */
   readonly readable: ((instance: Instance, early: EarlyReads) => void) | undefined;
   /** Called when the store is lost to another tab, or cannot be reopened. */
@@ -33,7 +41,7 @@ export async function openAsLeader(
   term: Term,
 ): Promise<Instance> {
   const recover = options.recover === "empty" && (await term.mayPass()) ? "refuse" : (options.recover ?? "refuse");
-  const opening = openStore(storage, term.takeOver, recover === "empty");
+  const opening = unlessStalled(openStore(storage, term.takeOver, recover === "empty"), storage, term);
   let wasDeleted = false;
   let isHandedOver = false;
   // Until the database listens for itself, which replaces this listener.
@@ -60,14 +68,17 @@ export async function openAsLeader(
       ...early?.options,
       prepared(instance) {
         options.prepared?.(instance);
+        term.prepared(instance);
         early?.options.prepared!(instance);
       },
       recover,
       config: { appendfsync: "always", "notify-keyspace-events": "KA", ...config },
       storage: { description: storage.description, open },
     });
-    if (recover === "empty" && instance.persistence!.recovered.lost.length > 0)
-      term.taken.renew({ id: newId(), reason: "unreadable" });
+    if (instance.persistence!.recovered.lost.length > 0) {
+      if (recover === "empty") term.taken.renew({ id: newId(), reason: "unreadable" });
+      else term.taken.forgetLinks();
+    }
     return instance;
   } catch (error) {
     if (!isHandedOver) await opening.then((store) => store.close()).catch(() => {});
@@ -75,6 +86,26 @@ export async function openAsLeader(
   } finally {
     early?.finish();
   }
+}
+
+/** A browser may never answer one tab's request, while it answers those of the others. */
+function unlessStalled(opening: Promise<Store>, storage: Storage, term: Term): Promise<Store> {
+  return new Promise((resolve, reject) => {
+    let isOver = false;
+    const opened = (store: Store) => (isOver ? store.close() : resolve(store));
+    void opening
+      .then(opened)
+      .catch(reject)
+      .finally(() => (isOver = true));
+    const check = async (): Promise<void> => {
+      if (isOver) return;
+      if (!(await term.givesUp())) return wait();
+      isOver = true;
+      reject(new StorageError(`${storage.description} did not open in time`));
+    };
+    const wait = (): void => after(OPEN_TIMEOUT_MS, () => void check());
+    wait();
+  });
 }
 
 async function openStore(storage: Storage, takeOver: boolean, discard: boolean): Promise<Store> {

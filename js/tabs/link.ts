@@ -1,14 +1,28 @@
 // A member's side of its link to the leader: sessions over one channel, and the watch over whether the leader answers.
 import { StorageError } from "../errors/index.js";
-import type { Connection, ConnectionEvents, Role } from "../client/core/endpoint.js";
+import type { ConnectionEvents, Role } from "../client/core/endpoint.js";
 import { RespConnection } from "../client/core/resp-connection.js";
 import { mayWrite } from "../client/core/traits.js";
 import { afterFirstFrame } from "../resp/frames.js";
 import { openChannel } from "./channel.js";
+import { SessionOutput } from "./held-replies.js";
 import { Lease } from "./lease.js";
-import { type Place, sessionEnded } from "./place.js";
+import { type Place, type PlaceConnection, recoverable, sessionEnded, waits } from "./place.js";
 import { after, areSlow } from "./timers.js";
-import { type Answer, type Ask, CALM, type Generation, type Loss, type Names, newId, QUIET, SILENCE, UNANSWERED, WINDOW } from "./protocol.js";
+import {
+  type Answer,
+  type Ask,
+  CALM,
+  type Generation,
+  type Loss,
+  type Names,
+  newId,
+  type Outcome,
+  QUIET,
+  UNANSWERED,
+  UNRESPONSIVE_MS,
+  WINDOW,
+} from "./protocol.js";
 
 /** What a link tells its member. */
 export interface LinkOwner {
@@ -29,9 +43,12 @@ export interface LinkOwner {
 interface Ends {
   /** Bytes that were taken and not yet said to be. */
   took: number;
-  take(bytes: Uint8Array): void;
+  readonly output: SessionOutput;
   ended(): void;
 }
+
+/** How long the messages of a lost leader may still be on their way. */
+const LAST_MESSAGES_MS = 1_000;
 
 /** The way to the leader of one term. */
 export class Link implements Place {
@@ -56,6 +73,10 @@ export class Link implements Place {
   #isWatching = false;
   #watched = 0;
   #isOver = false;
+  isLossy: boolean;
+  #outcomes: Record<string, Outcome> = {};
+  #messages = 0;
+  readonly #onMessage = new Set<() => void>();
 
   constructor(owner: LinkOwner, term: string, version: number) {
     if (version >= 1) {
@@ -66,27 +87,39 @@ export class Link implements Place {
         this.#say(["wipe", generation]);
       };
     }
+    this.isLossy = version < 2;
     this.#owner = owner;
     this.term = term;
     this.id = version >= 1 ? newId() : owner.id;
     this.#asked = this.#heard = performance.now();
     this.#channel = openChannel(owner.names.link(term, this.id));
-    this.#channel.onmessage = ({ data }: MessageEvent<Answer>) => this.#hear(data);
+    this.#channel.onmessage = ({ data }: MessageEvent<Answer>) => {
+      this.#messages++;
+      // Replies of a lost leader still count if they waited for the store.
+      if (!this.#isOver || (!this.isLossy && ["bytes", "held", "ended", "lossy"].includes(data?.[0]))) this.#hear(data);
+      for (const listener of this.#onMessage) listener();
+    };
     this.#attend();
   }
 
   #hear(answer: Answer): void {
     this.#heard = performance.now();
     this.#asked = 0;
-    this.#owner.heard();
+    if (!this.#isOver) this.#owner.heard();
     switch (answer?.[0]) {
       case "welcome":
         this.isReady = true;
         this.most = answer[1];
         this.generation = answer[2];
+        this.#outcomes = answer[3] ?? {};
         return this.#owner.linked(this);
       case "bytes":
         return this.#take(answer[1], answer[2]);
+      case "held":
+        return this.#lines.get(answer[1])?.output.hold(answer[2]);
+      case "lossy":
+        this.isLossy = true;
+        return;
       case "ended": {
         const ends = this.#lines.get(answer[1]);
         this.#lines.delete(answer[1]);
@@ -115,7 +148,7 @@ export class Link implements Place {
       this.#say(["took", session, ends.took]);
       ends.took = 0;
     }
-    ends.take(bytes);
+    ends.output.receive(bytes);
   }
 
   #say(ask: Ask): void {
@@ -145,6 +178,7 @@ export class Link implements Place {
   #look(): void {
     const now = performance.now();
     const late = now - this.#watched > (areSlow() ? 1150 : 150);
+    const gap = now - this.#watched;
     this.#watched = now;
     let isUrgent = this.#questions.size > 0 || !this.isReady || this.#isWiping;
     let isWaiting = false;
@@ -153,20 +187,22 @@ export class Link implements Place {
       isWaiting ||= isBusy || role === "subscription";
     }
     // This tab was held up itself: what was said meanwhile still has to be heard.
-    if (late && this.#asked > 0) this.#asked = now;
-    else if (this.#asked > 0 && now - this.#asked > SILENCE) this.#owner.silent(this);
+    if (late && this.#asked > 0) this.#asked = Math.min(this.#asked + gap, now);
+    else if (this.#asked > 0 && now - this.#asked > UNRESPONSIVE_MS) this.#owner.silent(this);
     else if (this.#asked === 0 && now - this.#heard > (isUrgent ? QUIET : CALM)) {
       if (!isUrgent && !isWaiting) this.#isWatching = false;
       else this.#say(["ping", ++this.#last]);
     }
   }
 
-  connect(events: ConnectionEvents, role: Role): Connection {
+  connect(events: ConnectionEvents, role: Role): PlaceConnection {
     const id = ++this.#last;
+    let output!: SessionOutput;
     const connection: RespConnection = new RespConnection(events, (onData) => {
       // The leader begins each session with HELLO.
-      this.#lines.set(id, { took: 0, take: afterFirstFrame(onData), ended: () => sessionEnded(events) });
-      this.#say(["open", id]);
+      output = new SessionOutput(afterFirstFrame(onData));
+      this.#lines.set(id, { took: 0, output, ended: () => sessionEnded(events) });
+      this.#say(["open", id, waits(role)]);
       return {
         send: (bytes, batch) => {
           const writes = mayWrite(batch!);
@@ -176,11 +212,30 @@ export class Link implements Place {
         close: () => {
           this.#connections.delete(connection);
           if (this.#lines.delete(id)) this.#say(["close", id]);
+          this.#closeIfUnused();
         },
       };
     });
     this.#connections.set(connection, role);
-    return connection;
+    return recoverable(connection, output);
+  }
+
+  outcome(place: string): Outcome | undefined {
+    return this.#outcomes[place];
+  }
+
+  whenHeard(messages: number, callback: (hasAll: boolean) => void): void {
+    if (this.#messages >= messages) return callback(true);
+    const finish = (hasAll: boolean): void => void (this.#onMessage.delete(check) && callback(hasAll));
+    const check = (): void => void (this.#messages >= messages && finish(true));
+    this.#onMessage.add(check);
+    after(LAST_MESSAGES_MS, () => finish(false));
+  }
+
+  /** Tells the leader that this page is being left. */
+  beginLeaving(): void {
+    this.lease?.end();
+    this.#say(["leaving"]);
   }
 
   durable(): Promise<void> {
@@ -190,16 +245,20 @@ export class Link implements Place {
     return done;
   }
 
-  /** Ends it: nothing that the leader says counts from here on. */
+  /** Ends it. Replies still arrive for the connections that stay open. */
   drop(leave: boolean): void {
     this.lease?.end();
     if (leave) this.#say(["leave"]);
     this.#isOver = true;
-    this.#channel.onmessage = null;
-    this.#channel.close();
-    this.#lines.clear();
+    this.#closeIfUnused();
     for (const { reject } of this.#questions.values()) reject(new EndedError());
     this.#questions.clear();
+  }
+
+  #closeIfUnused(): void {
+    if (!this.#isOver || this.#connections.size > 0) return;
+    this.#channel.onmessage = null;
+    this.#channel.close();
   }
 }
 

@@ -5,13 +5,25 @@
 //
 // Two tabs may believe for a moment that they lead: one that was frozen does not know better when it thaws. It makes sure before
 // it answers anything (see `tenure.ts`), and what it might still write its store refuses.
-import { StorageError } from "../errors/index.js";
+import { ClosedError, StorageError } from "../errors/index.js";
 import type { Candidate } from "./candidate.js";
 import { openChannel } from "./channel.js";
 import { Link, type LinkOwner } from "./link.js";
 import { Locks } from "./locks.js";
 import type { Place } from "./place.js";
-import { type Claim, type Loss, type Names, names, newId, type Notice, OLDEST_FOLLOWER, PROBE, SILENCE, VERSION } from "./protocol.js";
+import {
+  type Claim,
+  type Loss,
+  type Names,
+  names,
+  newId,
+  type Notice,
+  OLDEST_FOLLOWER,
+  PROBE,
+  SILENCE,
+  UNRESPONSIVE_MS,
+  VERSION,
+} from "./protocol.js";
 import { Reign, type ReignOwner, shut } from "./reign.js";
 import { after, delay, ifAwake } from "./timers.js";
 
@@ -23,6 +35,8 @@ export interface User {
   moved(place: Place): void;
   /** There can be none for now. */
   failed(error: unknown): void;
+  /** The lost places with writes whose outcome the next leader has to tell. */
+  undecided?(): string[];
 }
 
 type Lead = Extract<Notice, { say: "lead" }>;
@@ -43,6 +57,7 @@ export class Member implements LinkOwner, ReignOwner {
   readonly locks: Locks;
   readonly users = new Set<User>();
   place: Place | undefined;
+  readonly #name: string;
   readonly #candidate: Candidate;
   #channel: BroadcastChannel | undefined;
   #queue: AbortController | undefined;
@@ -53,6 +68,8 @@ export class Member implements LinkOwner, ReignOwner {
   /** When a leader was last heard of, and whether one ever was. */
   #heardAt = -Infinity;
   #knewOne = false;
+  /** Whether the last leader said goodbye, and no other has been heard since. */
+  #isVacant = false;
   #isSuspecting = false;
   #count = 0;
   /** Stores that are being opened or given back. */
@@ -61,6 +78,7 @@ export class Member implements LinkOwner, ReignOwner {
   #early: Lead | undefined;
 
   constructor(name: string, candidate: Candidate) {
+    this.#name = name;
     this.names = names(name);
     this.#candidate = candidate;
     this.locks = new Locks(this.names, this.id);
@@ -85,6 +103,19 @@ export class Member implements LinkOwner, ReignOwner {
     return ++this.#count;
   }
 
+  /** Resolves with the place as soon as there is one. */
+  reached(): Promise<Place> {
+    if (this.place) return Promise.resolve(this.place);
+    return new Promise((resolve, reject) => {
+      const user: User = {
+        lost() {},
+        moved: (place) => (this.users.delete(user), resolve(place)),
+        failed: (error) => (this.users.delete(user), reject(error)),
+      };
+      this.users.add(user);
+    });
+  }
+
   /** Takes part. */
   async join(): Promise<void> {
     if (this.#channel) return;
@@ -105,6 +136,13 @@ export class Member implements LinkOwner, ReignOwner {
   /** Its own lock is held: a leader that is asked for a link before would take it for one that is gone. */
   #isHome = false;
 
+  /** Stops serving other tabs and waiting to lead. This tab's writes are still sent or stored, until {@link leave}. */
+  beginLeaving(): void {
+    this.#withdraw();
+    this.#reign?.beginLeaving();
+    this.#link?.beginLeaving();
+  }
+
   /** Takes part no more: the leader gives leadership away, at once. */
   leave(): void {
     const channel = this.#channel;
@@ -124,9 +162,11 @@ export class Member implements LinkOwner, ReignOwner {
 
   /** The page is about to be frozen: leadership is given away, and not taken. A link stays: what comes is heard at the thaw. */
   rest(): void {
-    if (this.#reign) return this.leave();
+    const reign = this.#reign;
     this.#link?.lease?.end();
     this.#withdraw();
+    // This tab keeps its own lock, so the next leaders remember which of its writes are stored.
+    if (reign) this.#end(reign, { taken: Infinity, clean: reign.leave() });
   }
 
   /** Stops waiting for leadership. */
@@ -141,13 +181,14 @@ export class Member implements LinkOwner, ReignOwner {
     if (!this.#channel) void this.join();
     else if (!this.#reign && !this.#queue) {
       this.#stand();
-      this.#say({ say: "who" });
+      this.heard();
+      this.#seek();
     }
   }
 
   /** Makes durable what can be without waiting. */
   flush(): void {
-    this.#reign?.instance?.persistence?.flush();
+    this.#reign?.instance?.persistence?.flushEagerly();
   }
 
   #settling(work: Promise<void>): void {
@@ -162,6 +203,7 @@ export class Member implements LinkOwner, ReignOwner {
       await reign?.close(() => this.leave());
     } finally {
       this.leave();
+      this.#fail(new ClosedError("this client"));
       while (this.#unsettled.size > 0) await Promise.all(this.#unsettled);
     }
   }
@@ -174,10 +216,14 @@ export class Member implements LinkOwner, ReignOwner {
     const reign = this.#reign;
     switch (notice?.say) {
       case "who":
-        if (reign) ifAwake(() => reign.tenure.enter(() => reign === this.#reign && this.#announce(reign)));
+        if (reign)
+          ifAwake(() => reign.tenure.enter(() => reign === this.#reign && !reign.isLeaving && this.#announce(reign)));
         return;
       case "join":
-        if (reign && notice.term === reign.term) reign.tenure.enter(() => reign === this.#reign && reign.host?.join(notice.member, notice.link));
+        if (reign && notice.term === reign.term)
+          reign.tenure.enter(
+            () => reign === this.#reign && reign.host?.join(notice.member, notice.link, notice.undecided),
+          );
         return;
       case "yield":
         if (reign && notice.term === reign.term) reign.stepDown();
@@ -202,13 +248,27 @@ export class Member implements LinkOwner, ReignOwner {
   }
 
   #follow(notice: Lead): void {
-    const { term, ready, version = 0, oldestFollower = 0 } = notice;
+    const own = this.#candidate.store;
+    const { term, ready, version = 0, oldestFollower = 0, store = own } = notice;
     if (!ready) return;
-    if (oldestFollower > VERSION) return this.#fail(new StorageError("another tab runs a newer, incompatible version of Cachelet. Reload this page"));
+    if (store !== own)
+      return this.#fail(
+        new StorageError(
+          `openShared("${this.#name}") cannot use ${own}, because another tab shares that name with ${store}. Give each store its own name`,
+        ),
+      );
+    if (oldestFollower > VERSION)
+      return this.#fail(
+        new StorageError("another tab runs a newer, incompatible version of Cachelet. Reload this page"),
+      );
     if (notice.isSlim && this.#queue && this.#candidate.mayOutrankSlim) return void this.#challenge(notice);
     if (this.#link) return;
     this.#link = new Link(this, term, version);
-    this.#say({ say: "join", term, member: this.id, link: this.#link.id });
+    this.#say({ say: "join", term, member: this.id, link: this.#link.id, undecided: this.#undecided() });
+  }
+
+  #undecided(): string[] {
+    return [...this.users].flatMap((user) => user.undecided?.() ?? []);
   }
 
   /** Asks a slim leader to step down. This tab's commands wait meanwhile, because that leader may not know them. */
@@ -224,11 +284,21 @@ export class Member implements LinkOwner, ReignOwner {
   }
 
   #announce({ term, host, isSlim, claim }: Reign): void {
-    this.#say({ say: "lead", term, ready: host !== undefined, version: VERSION, oldestFollower: OLDEST_FOLLOWER, isSlim, claim });
+    this.#say({
+      say: "lead",
+      term,
+      ready: host !== undefined,
+      version: VERSION,
+      oldestFollower: OLDEST_FOLLOWER,
+      isSlim,
+      claim,
+      store: this.#candidate.store,
+    });
   }
 
   heard(): void {
     this.#heardAt = performance.now();
+    this.#isVacant = false;
   }
 
   linked(link: Link): void {
@@ -238,7 +308,9 @@ export class Member implements LinkOwner, ReignOwner {
   }
 
   left(link: Link, loss: Loss): void {
-    if (link === this.#link) this.#unlink(loss, false);
+    if (link !== this.#link) return;
+    this.#isVacant = true;
+    this.#unlink(loss, false);
   }
 
   silent(link: Link): void {
@@ -270,7 +342,7 @@ export class Member implements LinkOwner, ReignOwner {
     this.#say({ say: "who" });
     after(SILENCE, () => {
       if (!this.#channel || this.#link || this.#reign) return;
-      if (performance.now() - this.#heardAt > SILENCE) void this.#suspect();
+      if (performance.now() - this.#heardAt > (this.#isVacant ? SILENCE : UNRESPONSIVE_MS)) void this.#suspect();
       this.#seek();
     });
   }
@@ -355,6 +427,8 @@ export class Member implements LinkOwner, ReignOwner {
     if (this.#reign !== reign) return shut(instance);
     const { onLost } = instance.door;
     instance.door.onLost = () => {
+      // The engine can no longer be asked for its held replies.
+      reign.outputs.isLossy = true;
       this.depose(reign);
       onLost?.();
     };
@@ -375,7 +449,9 @@ export class Member implements LinkOwner, ReignOwner {
     if (this.#reign !== reign) return;
     const place = reign.serve();
     this.#announce(reign);
-    if (place !== this.place) this.#move(place);
+    // Which of this tab's earlier writes are stored is known only after loading.
+    const needsOutcomes = place !== this.place && reign.taken.retain(this.id, this.#undecided());
+    if (place !== this.place && !(needsOutcomes && reign.isLoading)) this.#move(place);
   }
 
   /** This tab leads no more, and stands in the queue again. */
@@ -400,5 +476,8 @@ export class Member implements LinkOwner, ReignOwner {
 /** The error of those who need what this platform lacks. */
 export function requireTabs(): void {
   const { navigator, BroadcastChannel } = globalThis as Partial<typeof globalThis>;
-  if (!navigator?.locks || !BroadcastChannel) throw new StorageError("openShared() requires Web Locks and BroadcastChannel. Serve the page over HTTPS or from localhost");
+  if (!navigator?.locks || !BroadcastChannel)
+    throw new StorageError(
+      "openShared() requires Web Locks and BroadcastChannel. Serve the page over HTTPS or from localhost",
+    );
 }

@@ -5,12 +5,36 @@ import { mayWrite } from "../client/core/traits.js";
 import { LocalExecutor } from "../client/portable.js";
 import type { Instance } from "../database/instance.js";
 import { ClosedError } from "../errors/index.js";
-import type { EarlyReads } from "./early-reads.js";
+import type { Reply } from "../resp/codec.js";
+import type { EarlyReads, RunBatch } from "./early-reads.js";
+import { type Effects, type HeldOutputs, lastEffect, SessionOutput, useStored } from "./held-replies.js";
 import type { Lease } from "./lease.js";
-import type { Generation } from "./protocol.js";
+import { type Generation, newId, type Outcome } from "./protocol.js";
+
+export interface PlaceConnection extends Connection {
+  /**
+   * After the place is lost, answers the exchanges whose effects, up to the one numbered `stored`, are in the store.
+   * Returns whether the others certainly left no effect.
+   */
+  recover(stored: number): boolean;
+}
+
+/** {@link PlaceConnection.recover} for a connection that carries bytes. */
+export function recoverable(connection: RespConnection, output: SessionOutput): RespConnection & PlaceConnection {
+  const recover = (stored: number): boolean => {
+    if (!output.recover(stored)) return false;
+    const { partlyAnswered } = connection;
+    return !partlyAnswered || !mayWrite([partlyAnswered]);
+  };
+  return Object.assign(connection, { recover });
+}
 
 /** The engine that currently runs commands. */
 export interface Place {
+  /** Names it in the record of the store. */
+  readonly id: string;
+  /** Whether its leader may acknowledge writes before they are stored. */
+  readonly isLossy: boolean;
   /** No request of this tab with a higher number had an effect on the data that this engine loaded. */
   readonly most: number;
   /** Missing if replies must not be cached: in the leader itself, and under a leader of version 0. */
@@ -19,9 +43,16 @@ export interface Place {
   /** Starts a generation with this ID, after which the member has a new place. A leader of version 0 cannot. */
   readonly wipe?: ((generation: string) => void) | undefined;
   /** Opens a session. It reports a loss only if the engine ends it. The member reports the loss of the whole place. */
-  connect(events: ConnectionEvents, role: Role): Connection;
+  connect(events: ConnectionEvents, role: Role): PlaceConnection;
   durable(): Promise<void>;
+  /** What became of this tab's unanswered writes to an earlier place, if that is known. */
+  outcome(place: string): Outcome | undefined;
+  /** After it is lost: calls back with true once so many messages of its leader have arrived, or with false if they do not. */
+  whenHeard(messages: number, callback: (hasAll: boolean) => void): void;
 }
+
+/** Whether the engine may reply to such a connection at any time. */
+export const waits = (role: Role): boolean => role === "blocking" || role === "subscription";
 
 /** The loss of a session that the engine ended, because of CLIENT KILL or a failing store. */
 export const sessionEnded = (events: ConnectionEvents): void => events.lost({ cause: new ClosedError("this session") });
@@ -33,7 +64,9 @@ export interface Admission {
   /** Numbers a request. */
   count(): number;
   /** Records that the engine has received a request. */
-  take(number: number): void;
+  take(number: number, mayWrite: boolean): void;
+  outcome(place: string): Outcome | undefined;
+  readonly outputs: HeldOutputs;
   wipe(generation: string): void;
   durable(): Promise<void>;
   /** Set if the engine began to serve before it had loaded the store. */
@@ -42,8 +75,10 @@ export interface Admission {
 
 /** The engine of this tab. */
 export class LocalPlace implements Place {
+  readonly id = newId();
   readonly #admission: Admission;
   #isOver = false;
+  #isSilent = false;
 
   constructor(
     readonly instance: Instance,
@@ -54,55 +89,93 @@ export class LocalPlace implements Place {
     this.#admission = admission;
   }
 
+  get isLossy(): boolean {
+    return this.#admission.outputs.isLossy;
+  }
+
+  outcome(place: string): Outcome | undefined {
+    return this.#admission.outcome(place);
+  }
+
+  whenHeard(_: number, callback: (hasAll: boolean) => void): void {
+    callback(true);
+  }
+
   wipe(generation: string): void {
     this.#admission.admit(true, () => this.#isOver || this.#admission.wipe(generation));
   }
 
-  /** Drops the requests that have not been admitted yet. */
-  end(): void {
-    this.#isOver = true;
+  /** Gives no more replies, because this tab can no longer check that it is the leader. */
+  silence(): void {
+    this.#isSilent = true;
   }
 
-  connect(events: ConnectionEvents, role: Role): Connection {
-    return role === "blocking" || role === "subscription" ? this.#stream(events) : this.#direct(events);
+  /** Also drops the requests that have not been admitted yet. */
+  end(): void {
+    this.#isOver = this.#isSilent = true;
+  }
+
+  connect(events: ConnectionEvents, role: Role): PlaceConnection {
+    return waits(role) ? this.#stream(events) : this.#direct(events);
   }
 
   #admit(batch: readonly Exchange[], work: () => void): void {
-    const { admit, count, take } = this.#admission;
+    const { admit, count, take, outputs } = this.#admission;
     const number = count();
-    admit(mayWrite(batch), () => {
+    const writes = mayWrite(batch);
+    admit(writes, () => {
       if (this.#isOver) return;
-      take(number);
-      work();
+      take(number, writes);
+      if (writes) outputs.write(work);
+      else work();
     });
   }
 
-  #stream(events: ConnectionEvents): Connection {
-    return new RespConnection(events, (onData) => {
-      const transport = { write: (bytes: Uint8Array) => (onData(bytes), true), close: () => sessionEnded(events) };
-      const session = this.instance.connect(transport, { internal: true });
+  #stream(events: ConnectionEvents): PlaceConnection {
+    let output!: SessionOutput;
+    const connection = new RespConnection(events, (onData) => {
+      output = new SessionOutput(onData);
+      const transport = {
+        write: (bytes: Uint8Array) => (this.#isSilent || output.receive(bytes), true),
+        close: () => this.#isSilent || sessionEnded(events),
+      };
+      const session = this.#admission.outputs.connect(transport, true, (held) => output.hold(held));
       return {
         send: (bytes, batch) => this.#admit(batch!, () => session.receive(bytes)),
         close: () => session.close(),
       };
     });
+    return recoverable(connection, output);
   }
 
   /** Ordinary commands skip the RESP encoding. */
-  #direct(events: ConnectionEvents): Connection {
-    const executor = new LocalExecutor(this.instance);
-    const run = this.#admission.early?.ordered(executor) ?? executor.exchange.bind(executor);
+  #direct(events: ConnectionEvents): PlaceConnection {
+    const { instance } = this;
+    const executor = new LocalExecutor(instance);
+    const held = new Map<Exchange, Effects & { answer(): void }>();
+    let from = 0;
+    const runNow: RunBatch = (...request) => {
+      from = lastEffect(instance);
+      return executor.exchange(...request);
+    };
+    const run = this.#admission.early?.ordered(runNow) ?? runNow;
+    const start = (exchange: Exchange): void => {
+      const hold = (replies: Reply[], isHeld: boolean): void => {
+        const to = lastEffect(instance);
+        if (isHeld || to > from) held.set(exchange, { from, to, answer: () => exchange.resolve(replies) });
+      };
+      const mayReply = (): boolean => !this.#isSilent && (held.delete(exchange), true);
+      run(exchange.commands, exchange.binary, exchange.multiAt, hold).then(
+        (replies) => mayReply() && exchange.resolve(replies),
+        (error: unknown) =>
+          mayReply() && (error instanceof ClosedError ? events.lost({ cause: error }) : exchange.reject(error)),
+      );
+    };
     return {
       isLocal: true,
-      send: (batch) =>
-        this.#admit(batch, () => {
-          for (const { commands, binary, multiAt, resolve, reject } of batch)
-            run(commands, binary, multiAt).then(
-              (replies) => resolve(replies),
-              (error: unknown) => (error instanceof ClosedError ? events.lost({ cause: error }) : reject(error)),
-            );
-        }),
+      send: (batch) => this.#admit(batch, () => batch.forEach(start)),
       close: () => void executor.close(),
+      recover: (stored) => useStored(held.values(), stored, ({ answer }) => answer()),
     };
   }
 

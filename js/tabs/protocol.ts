@@ -14,9 +14,10 @@
 // Tabs of different releases meet after every deploy. A tab ignores messages and fields that it does not know, and sends a new
 // kind of request only to a leader whose version has it.
 import type { Cleared } from "../database/persistence.js";
+import type { HeldOutput } from "./held-replies.js";
 
 /** Raise this when a message is added. Releases up to 05911d7 send no version, which counts as 0. */
-export const VERSION = 1;
+export const VERSION = 2;
 
 /** The oldest version that can follow a leader of this one. Raise it when a message changes its meaning. */
 export const OLDEST_FOLLOWER = 0;
@@ -36,20 +37,40 @@ export interface Claim {
   at: number;
 }
 
+/** What became of the requests on a link to an earlier leader. */
+export interface Outcome {
+  /** The last of that leader's effects that is stored. */
+  effect: number;
+  /** How many messages it had sent on the link by its last write. They include the replies for all stored effects. */
+  messages: number;
+}
+
 /** Said to all. */
 export type Notice =
   /** Who leads? */
   | { say: "who" }
-  /** I do; `ready` once the keyspace is read back. */
-  | { say: "lead"; term: string; ready: boolean; version?: number; oldestFollower?: number; isSlim?: boolean; claim?: Claim }
+  /** I do; `ready` once the keyspace is read back. Since version 2, `store` is the description of the leader's store. */
+  | {
+      say: "lead";
+      term: string;
+      ready: boolean;
+      version?: number;
+      oldestFollower?: number;
+      isSlim?: boolean;
+      claim?: Claim;
+      store?: string;
+    }
   /** Since version 1: a tab with the full engine asks a slim leader to step down. */
   | { say: "yield"; term: string }
-  /** A member asks the leader of a term for a link. Since version 1, each link has an ID, so a member can replace its link. */
-  | { say: "join"; term: string; member: string; link?: string };
+  /**
+   * A member asks the leader of a term for a link. Since version 1, each link has an ID, so a member can replace its link.
+   * Since version 2, `undecided` lists its earlier links that have unanswered writes.
+   */
+  | { say: "join"; term: string; member: string; link?: string; undecided?: string[] };
 
 /** From a member to the leader. Sessions are numbered by the member, commands too, over all its sessions. */
 export type Ask =
-  | ["open", session: number]
+  | ["open", session: number, waits?: boolean]
   | ["send", session: number, command: number, bytes: Uint8Array, onlyReads?: boolean]
   | ["close", session: number]
   /** A session's bytes were taken by whom they are for. */
@@ -61,16 +82,22 @@ export type Ask =
   | ["release"]
   /** Since version 1: start a generation with this ID. The leader answers by beginning a new term. */
   | ["wipe", generation: string]
+  /** Since version 2: the page is being left, and may still send its last writes. */
+  | ["leaving"]
   | ["leave"];
 
 /** The requests that need no sign of life in return. */
-export const UNANSWERED: readonly Ask[0][] = ["close", "took", "lease", "release"];
+export const UNANSWERED: readonly Ask[0][] = ["close", "took", "lease", "release", "leaving"];
 
 /** From the leader to a member. */
 export type Answer =
   /** The link stands. No command of the member above that number has had an effect on what the leader read back. */
-  | ["welcome", most: number, generation?: Generation | undefined]
+  | ["welcome", most: number, generation?: Generation | undefined, outcomes?: Record<string, Outcome>]
   | ["bytes", session: number, bytes: Uint8Array]
+  /** Since version 2: see `held-replies.ts`. */
+  | ["held", session: number, output: HeldOutput]
+  /** Since version 2: this leader may acknowledge writes before they are stored. */
+  | ["lossy"]
   /** The engine has ended a session. */
   | ["ended", session: number]
   | ["durable", id: number, error?: string]
@@ -96,8 +123,11 @@ export interface Loss {
 /** Most bytes of a session that its member has not taken. More wait in the engine, within its limits for connections. */
 export const WINDOW = 1 << 20;
 
-/** After this long without an answer a leader is suspected, in milliseconds. */
+/** How long a tab waits for a successor after a leader's goodbye, and between its questions of who leads, in milliseconds. */
 export const SILENCE = 300;
+
+/** After this long without an answer a leader is suspected. A page that is merely busy usually responds sooner. */
+export const UNRESPONSIVE_MS = 1850;
 
 /** The suspected has this long to answer those who ask who leads. */
 export const PROBE = 150;

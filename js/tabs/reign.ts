@@ -4,6 +4,7 @@ import { messageOf } from "../database/persistence.js";
 import { ClosedError } from "../errors/index.js";
 import type { EarlyReads } from "./early-reads.js";
 import { Gate } from "./gate.js";
+import { HeldOutputs, lastEffect } from "./held-replies.js";
 import { Host, type StoreAccess } from "./host.js";
 import type { Locks } from "./locks.js";
 import { LocalPlace } from "./place.js";
@@ -35,7 +36,10 @@ export class Reign implements StoreAccess {
   readonly tenure: Tenure;
   readonly gate: Gate;
   isOver = false;
+  isLeaving = false;
   instance: Instance | undefined;
+  /** Set before the store is loaded. */
+  outputs!: HeldOutputs;
   isSlim = false;
   host: Host | undefined;
   place: LocalPlace | undefined;
@@ -57,6 +61,18 @@ export class Reign implements StoreAccess {
 
   get isLoading(): boolean {
     return this.#loading !== undefined;
+  }
+
+  /** Takes note of the engine that is about to load the store. */
+  prepare(instance: Instance): void {
+    const outputs = (this.outputs = new HeldOutputs(instance, () => this.host?.announceLossy()));
+    this.taken.progress = {
+      recovered: () => (instance.closed ? undefined : instance.door.rarely((engine) => engine.recovered_effect())),
+      report() {
+        outputs.report();
+        return outputs.isLossy || instance.closed ? undefined : lastEffect(instance);
+      },
+    };
   }
 
   /** Finds out which tabs are left of those that the previous leader served. Call it once the store is open. */
@@ -160,14 +176,20 @@ export class Reign implements StoreAccess {
     const owner = this.#owner;
     const enter = (work: () => void) => this.tenure.enter(work);
     this.host = new Host(instance!, this.term, owner.names, taken, enter, gate, this);
-    return (this.place = new LocalPlace(instance!, taken.most(owner.id), taken.generation, {
+    const place: LocalPlace = new LocalPlace(instance!, taken.most(owner.id), taken.generation, {
       admit: (mayWrite, work) => enter(() => gate.admit(mayWrite, work)),
       count: () => owner.count(),
-      take: (number) => taken.note(owner.id, number),
+      take(number, mayWrite) {
+        taken.note(owner.id, number);
+        if (mayWrite) taken.track(place.id, owner.id, () => 0);
+      },
+      outcome: (id) => taken.outcome(id),
+      outputs: this.outputs,
       wipe: (id) => this.wipe(id),
       durable: () => this.durable(),
       early: this.#loading?.early,
-    }));
+    });
+    return (this.place = place);
   }
 
   /** Hands over to the next tab in the queue, without interrupting any command. */
@@ -211,7 +233,23 @@ export class Reign implements StoreAccess {
       clean &&= !instance.persistence?.holds;
     }
     this.host?.bye(clean);
-    return clean;
+    // A blocking command may have been served without its reply.
+    return clean && !this.isLeaving;
+  }
+
+  /**
+   * Stops serving the other tabs, and from now on runs this tab's commands without waiting for anything. They get no
+   * replies. If another tab has taken over, the store refuses their writes.
+   */
+  beginLeaving(): void {
+    if (!this.host) return;
+    this.leave();
+    this.host.end();
+    this.host = undefined;
+    this.place?.silence();
+    this.isLeaving = true;
+    this.gate.bypass();
+    this.tenure.end();
   }
 
   /** The lock, the store or the engine is gone. */

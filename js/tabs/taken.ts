@@ -6,26 +6,53 @@
 // not atomic it comes first.
 //
 // The record also names the generation of the data. Earlier releases take that entry for a member that is gone.
+// They do the same with `links`, which tells exactly which writes are stored: see `held-replies.ts`.
 import { StorageError, StorageTakenError } from "../errors/index.js";
 import type { Operation, Store } from "../storage/adapter.js";
-import { type Generation, newId } from "./protocol.js";
+import { type Generation, newId, type Outcome } from "./protocol.js";
 
 const NAME = "tabs";
 
 /** Room for it in a write. */
 const ROOM = 64 << 10;
 
+/** A tab without a lock may still be there, with another set of locks. So this many of them are remembered. */
+const MAX_ABSENT = 4;
+
+type StoredLink = [member: string, messages: number, effect: number];
+
+/** What the record needs from the leader's engine. */
+export interface Progress {
+  /** The number of the last effect that the engine has loaded. Undefined if it is gone. */
+  recovered(): number | undefined;
+  /** Sends out the held replies, and returns the number of the last effect. Undefined if replies do not wait for the store. */
+  report(): number | undefined;
+}
+
 /** The record: for each member the number of its last command that a leader has run. */
 export class Taken {
   readonly #before = new Map<string, number>();
   readonly #now = new Map<string, number>();
+  /** Links to earlier leaders. Their last write may have left out effects, which only loading the store shows. */
+  readonly #earlierLinks = new Map<string, StoredLink>();
+  /** This leader's links that have sent writes. */
+  readonly #links = new Map<string, { member: string; messages(): number }>();
+  progress: Progress | undefined;
   generation: Generation | undefined;
   /** Whether the generation began under this leader. */
   isNew = false;
 
   /** @param bytes the record that was found */
   load(bytes: Uint8Array | undefined, isStoreEmpty: boolean): void {
-    const { generation, ...found } = bytes ? (JSON.parse(new TextDecoder().decode(bytes)) as { generation?: Generation }) : {};
+    const {
+      generation,
+      links = {},
+      ...found
+    } = bytes
+      ? (JSON.parse(new TextDecoder().decode(bytes)) as { generation?: Generation; links?: Record<string, StoredLink> })
+      : {};
+    this.#earlierLinks.clear();
+    for (const [id, link] of Object.entries(links)) this.#earlierLinks.set(id, link);
     this.generation = generation;
     this.isNew = false;
     // Only tabs that knew an earlier generation take this for a deletion.
@@ -39,6 +66,44 @@ export class Taken {
   renew(generation: Generation): void {
     this.generation = generation;
     this.isNew = true;
+    this.forgetLinks();
+  }
+
+  /** Call this if effects were lost in another way than with a leader. */
+  forgetLinks(): void {
+    this.#earlierLinks.clear();
+    this.#links.clear();
+  }
+
+  /** Includes a link in the record from now on. */
+  track(link: string, member: string, messages: () => number): void {
+    if (!this.#links.has(link)) this.#links.set(link, { member, messages });
+  }
+
+  /** Forgets a member's other links. Returns whether any of these is known. */
+  retain(member: string, undecided: readonly string[]): boolean {
+    for (const [id, [owner]] of this.#earlierLinks)
+      if (owner === member && !undecided.includes(id)) this.#earlierLinks.delete(id);
+    for (const [id, link] of this.#links) if (link.member === member && !undecided.includes(id)) this.#links.delete(id);
+    return undecided.some((id) => this.#earlierLinks.has(id) || this.#links.has(id));
+  }
+
+  /** The store must be loaded. For one of this leader's own links, all its writes must be stored too. */
+  outcome(link: string): Outcome | undefined {
+    const stored = this.#storedLinks()[link];
+    return stored && { messages: stored[1], effect: stored[2] };
+  }
+
+  #storedLinks(): Record<string, StoredLink> {
+    const links: Record<string, StoredLink> = {};
+    const recovered = this.progress?.recovered();
+    if (recovered === undefined) return links;
+    for (const [id, [member, messages, effect]] of this.#earlierLinks)
+      links[id] = [member, messages, Math.min(effect, recovered)];
+    const effect = this.progress!.report();
+    if (effect !== undefined)
+      for (const [id, { member, messages }] of this.#links) links[id] = [member, messages(), effect];
+    return links;
   }
 
   /** How far a member's commands had come, under this leader or an earlier one. None may be sent again into a new generation. */
@@ -58,15 +123,19 @@ export class Taken {
   /** It is gone, and will not ask. */
   forget(member: string): void {
     this.#now.delete(member);
+    this.retain(member, []);
   }
 
   /** Forgets those who are gone. */
   keep(members: ReadonlySet<string>): void {
-    for (const member of this.#now.keys()) if (!members.has(member) && this.latest(member) === this.#before.get(member)) this.#now.delete(member);
+    const absent = [...this.#now.keys()].filter(
+      (member) => !members.has(member) && this.latest(member) === this.#before.get(member),
+    );
+    for (const member of absent.slice(0, -MAX_ABSENT)) this.forget(member);
   }
 
   operation(): Operation {
-    const record = { ...Object.fromEntries(this.#now), generation: this.generation };
+    const record = { ...Object.fromEntries(this.#now), generation: this.generation, links: this.#storedLinks() };
     return { kind: "put", name: NAME, bytes: new TextEncoder().encode(JSON.stringify(record)) };
   }
 }
@@ -82,7 +151,11 @@ export async function recorded(store: Store, taken: Taken, lost: () => void, isL
   try {
     taken.load(record, names.length === 0);
   } catch (error) {
-    if (!isLenient) throw new StorageError(`${store.description}: the object "${NAME}" is corrupt. Open it with recover: "salvage"`, error);
+    if (!isLenient)
+      throw new StorageError(
+        `${store.description}: the object "${NAME}" is corrupt. Open it with recover: "salvage"`,
+        error,
+      );
     taken.load(undefined, false);
   }
   const tell = (error: unknown): never => {
@@ -98,12 +171,18 @@ export async function recorded(store: Store, taken: Taken, lost: () => void, isL
     }
   };
   const { description, limits, synchronous, atomic, appends, logs, eventual, savePoints, discarded } = store;
-  const write = (operations: readonly Operation[], durable: boolean) => attempt(() => store.write([taken.operation(), ...operations], durable));
+  const writeRecorded = (operations: readonly Operation[], durable: boolean) =>
+    attempt(() => store.write([taken.operation(), ...operations], durable));
+  // Deleting objects stores no effect, and must work while the store is full.
+  const write = (operations: readonly Operation[], durable: boolean) =>
+    operations.length > 0 && operations.every(({ kind }) => kind === "delete")
+      ? attempt(() => store.write(operations, durable))
+      : writeRecorded(operations, durable);
   // One write replaces the data with the record where possible, so that no leader finds one changed without the other.
   const clear = async () => {
     const deletions = withoutRecord(await store.list("")).map((name): Operation => ({ kind: "delete", name }));
     try {
-      if (atomic && deletions.length < limits.operations) return await write(deletions, true);
+      if (atomic && deletions.length < limits.operations) return await writeRecorded(deletions, true);
     } catch (error) {
       // A full store can still be cleared.
       if (error instanceof StorageTakenError) throw error;
@@ -123,6 +202,7 @@ export async function recorded(store: Store, taken: Taken, lost: () => void, isL
     ...(savePoints !== undefined && { savePoints }),
     ...(store.clear && { clear }),
     ...(store.onEmptied && { onEmptied: (listener) => store.onEmptied!(listener) }),
+    ...(store.confirm && { confirm: () => store.confirm!()?.catch(tell) }),
     get: (name) => store.get(name),
     list(prefix) {
       const found = listed?.filter((name) => name.startsWith(prefix)) ?? store.list(prefix);

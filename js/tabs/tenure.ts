@@ -41,7 +41,7 @@ export class Tenure {
     this.enter(() => {});
   }
 
-  /** Runs the waiting work, which must find out for itself that the term is over. */
+  /** Stops checking, and runs the waiting work. That must find out for itself whether it may still reply. */
   end(): void {
     this.#isOver = true;
     this.#runWaiting();

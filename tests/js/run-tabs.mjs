@@ -10,6 +10,7 @@ import { clear, crash, launchIn, name, pipedIn } from "./browser.mjs";
 import { run, summary } from "./harness.mjs";
 import { prepared } from "./package.mjs";
 import { frozen } from "./tabs/frozen.mjs";
+import { leaving } from "./tabs/leaving.mjs";
 import { tabs } from "./tabs/suite.mjs";
 import { holdSource, serveHold } from "./hold.mjs";
 
@@ -21,14 +22,16 @@ const bundle = async (entry) => (await build({ entryPoints: [join(folder, entry)
 const wasm = readFileSync(join(folder, "../node_modules/cachelet/dist/wasm/cachelet.wasm"));
 writeFileSync(join(folder, "app.mjs"), readFileSync(new URL("tabs/app.mjs", import.meta.url)));
 const app = await build({ entryPoints: [join(folder, "app.mjs")], bundle: true, write: false, format: "esm", banner: { js: `globalThis.hold = ${holdSource};` }, define: { "globalThis.CACHELET_INLINE": "false" }, conditions: ["browser"], logLevel: "error" });
-const released = (file) => brotliDecompressSync(readFileSync(new URL(`../released/builds/05911d7.${file}.br`, import.meta.url)));
+const released = (file) => brotliDecompressSync(readFileSync(new URL(`../released/builds/${file}.br`, import.meta.url)));
 const files = {
   "/app/": ["text/html", '<!doctype html><meta charset="utf-8"><link rel="icon" href="data:,"><title>app</title><script type="module" src="app.js"></script>'],
   "/app/app.js": ["text/javascript", app.outputFiles[0].contents],
-  "/app/released.js": ["text/javascript", released("tabs.js")],
+  "/app/05911d7.js": ["text/javascript", released("05911d7.tabs.js")],
+  "/app/371eb1d.js": ["text/javascript", released("371eb1d.tabs.js")],
   "/wasm/cachelet.wasm": ["application/wasm", wasm],
   "/wasm/slim.wasm": ["application/wasm", readFileSync(join(folder, "../node_modules/cachelet/dist/wasm/slim.wasm"))],
-  "/wasm/05911d7.wasm": ["application/wasm", released("wasm")],
+  "/wasm/05911d7.wasm": ["application/wasm", released("05911d7.wasm")],
+  "/wasm/371eb1d.wasm": ["application/wasm", released("371eb1d.wasm")],
   "/page.js": ["text/javascript", await bundle("page.mjs")],
   "/worker.js": ["text/javascript", await bundle("worker.mjs")],
   "/cachelet.wasm": ["application/wasm", wasm],
@@ -48,7 +51,7 @@ const browser = await pipedIn?.(join(root, "another profile"));
 try {
   const only = process.argv.slice(2);
   const url = `http://127.0.0.1:${server.address().port}/`;
-  const counts = await run({ tabs: tabs({ context, url, clear, crash, only }), ...(browser && { "frozen tabs": frozen({ browser, url, only }) }) }, {}, name);
+  const counts = await run({ tabs: tabs({ context, url, clear, crash, only }), ...(browser && { "frozen tabs": frozen({ browser, url, only }) }), leaving: leaving({ browser, context, url, only }) }, {}, name);
   console.log(summary(counts));
   process.exitCode = counts.failed > 0 ? 1 : 0;
 } finally {

@@ -61,6 +61,7 @@ export class Connector {
         {
           active: () => void (isCurrent() && owner.active()),
           push: (items, size) => void (isCurrent() && owner.push(items, size)),
+          unanswered: () => (isCurrent() ? owner.unanswered() : []),
           lost: (loss) => void (isCurrent() && (this.connection ? this.drop(loss) : this.#failed(loss))),
         },
         this.#role,
@@ -83,6 +84,7 @@ export class Connector {
   drop(loss: Loss): void {
     this.close(true);
     this.#lastCause = loss.cause;
+    if (loss.failover) this.#failures = 0;
     this.#owner.lost(loss);
     this.#retry();
   }
@@ -120,7 +122,8 @@ export class Connector {
     else connection.send([{ commands, atomic: false, multiAt, binary, resolve, reject }]);
   }
 
-  #failed({ cause, error, isPermanent }: Loss): void {
+  #failed({ cause, error, isPermanent, failover }: Loss): void {
+    if (failover) this.#failures = 0;
     this.#endAttempt(true);
     this.#lastCause = cause;
     if (error !== undefined || this.#endpoint.isDown) this.#giveUp(error ?? this.#closedError(cause), isPermanent);

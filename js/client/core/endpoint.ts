@@ -34,6 +34,8 @@ export interface Loss {
   readonly error?: unknown;
   /** Whether reconnecting is pointless, so that subscriptions end with `error` too. */
   readonly isPermanent?: boolean;
+  /** Set if another engine takes over, so that reconnecting needs no delay. An orderly one cannot be a request's fault. */
+  readonly failover?: "orderly" | "abrupt";
   /** Whether it is already certain that no unanswered exchange had an effect. */
   readonly changedNothing?: boolean;
   /** Whether an unanswered exchange certainly left no effect. Asked once the next connection is ready. */
@@ -47,6 +49,8 @@ export interface ConnectionEvents {
   push(items: Reply[], size: number): void;
   /** The connection is gone. Its unanswered exchanges are neither resolved nor rejected. */
   lost(loss: Loss): void;
+  /** The exchanges of requests that are waiting for replies. */
+  unanswered(): Exchange[];
 }
 
 export interface Connection {
@@ -72,6 +76,13 @@ export interface Clears {
 /** The cause of the `InterruptedError` of a write that a clearing has made obsolete. */
 export const clearedCause = (): Error => Object.assign(new Error("the database was cleared"), { name: "ClearedError" });
 
+/** The visits to a page. A write must not be sent during a later visit, when the user may have changed the data elsewhere. */
+export interface Visits {
+  /** How often the page was left. */
+  readonly count: number;
+  readonly isAway: boolean;
+}
+
 export interface EndpointTraits extends ClientTraits {
   readonly clears?: Clears;
 }
@@ -90,6 +101,9 @@ export interface Endpoint {
   readonly connectTimeout?: number;
   /** How long a connection may be silent while a reply is due, in milliseconds. Default: no limit. */
   readonly commandTimeout?: number;
+  /** How often a request is resent, if not the default. */
+  readonly maxRetries?: number;
+  readonly visits?: Visits;
   /** Limit on the connections that blocking commands and transactions use at once. Default: no limit. */
   readonly maxConnections?: number;
   /** How long an unused pooled connection with this role stays open for reuse, in milliseconds. Default: no limit. */
@@ -100,8 +114,8 @@ export interface Endpoint {
   isDown?: boolean;
   /** Maintained by the core: the requests of the current tick. */
   collector?: { schedule(send: () => void): void; flush(): void };
-  /** Resolves when all writes so far are durable. Default: WAITAOF. */
-  durable?(): Promise<void>;
+  /** Resolves when all writes so far are durable. `answered` waits for the caller's requests so far. Default: WAITAOF. */
+  durable?(answered?: () => Promise<void>): Promise<void>;
 }
 
 /** Checks a timeout option. Returns Infinity for 0, which disables the timeout. */

@@ -133,7 +133,7 @@ export class SessionExecutor implements SessionBackend {
 
   async durable(): Promise<void> {
     this.pool.flush();
-    await (this.pool.endpoint.durable?.() ?? this.run(["WAITAOF", 1, 0, 0], false));
+    await (this.pool.endpoint.durable?.(() => this.session.answered()) ?? this.run(["WAITAOF", 1, 0, 0], false));
   }
 
   client(): SessionExecutor {

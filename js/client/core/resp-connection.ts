@@ -47,6 +47,11 @@ export class RespConnection implements Connection {
     return this.#queue.first !== undefined;
   }
 
+  /** The exchange that has some of its replies, if there is one. */
+  get partlyAnswered(): Exchange | undefined {
+    return this.#queue.received > 0 ? this.#queue.first : undefined;
+  }
+
   send(batch: readonly Exchange[]): void {
     if (this.#held) return void this.#held.push(batch);
     const { commands, multiAt, isStateful } = batch[0]!;

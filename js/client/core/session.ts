@@ -36,10 +36,11 @@ interface Request {
   readonly atomic: boolean;
   readonly binary: boolean;
   readonly isStateful: boolean;
-  readonly resolve: (replies: Reply[]) => void;
-  readonly reject: (error: unknown) => void;
+  resolve: (replies: Reply[]) => void;
+  reject: (error: unknown) => void;
   /** How often the database had been cleared when the request was made. */
   readonly clears: number;
+  readonly visit: number | undefined;
   retries: number;
   /** The position of an EXEC that was replaced by DISCARD, because its watch was lost. */
   discardedAt: number;
@@ -55,6 +56,9 @@ const hasBytes = (args: Args): boolean => args.some((arg) => typeof arg === "obj
 
 const queuesAfter = (isQueueing: boolean, args: Args): boolean =>
   isQueueing ? !/^(?:exec|discard|reset)$/.test(word(args[0])) : isMulti(args);
+
+const pageLeft = (): Error =>
+  new ClosedError("the database", new Error("the page was left before the command was sent"));
 
 const nameOf = ({ atomic, commands }: Request): string => (atomic ? "EXEC" : word(commands[0]![0]).toUpperCase());
 
@@ -102,6 +106,7 @@ export class Session {
       active: () => this.#watchdog.reset(),
       push: (items, size) => hooks.push?.(items, size),
       lost: (loss) => this.#lost(loss),
+      unanswered: () => [...this.#inFlight.keys()],
     });
   }
 
@@ -132,6 +137,8 @@ export class Session {
     return new Promise((resolve, reject) => {
       if (this.#isClosed) throw new ClosedError("this client");
       if (commands.length === 0 && !atomic) return resolve([]);
+      const { visits, maxRetries = MAX_RETRIES } = this.#endpoint;
+      if (visits?.isAway && mayWrite([{ commands }])) throw pageLeft();
       const copies = commands.some(hasBytes) ? commands.map(snapshot) : commands;
       const request: Request = {
         commands: atomic ? [["MULTI"], ...copies, ["EXEC"]] : copies,
@@ -141,7 +148,8 @@ export class Session {
         resolve,
         reject,
         clears: this.#clears,
-        retries: MAX_RETRIES,
+        visit: visits?.count,
+        retries: maxRetries,
         discardedAt: -1,
         wasRedirected: false,
       };
@@ -152,6 +160,17 @@ export class Session {
       this.#unsent.push(request);
       if (this.#connector.connection?.isLocal) this.#sendUnsent();
       else (this.#endpoint.collector ??= new Collector()).schedule(this.#sendUnsent);
+    });
+  }
+
+  /** Resolves when the requests made so far have their replies or have failed. */
+  async answered(): Promise<void> {
+    const last = this.#unsent.at(-1) ?? this.#undecided?.requests.at(-1)?.[1] ?? [...this.#inFlight.values()].at(-1);
+    if (!last) return;
+    await new Promise<void>((done) => {
+      const { resolve, reject } = last;
+      last.resolve = (replies) => (resolve(replies), done());
+      last.reject = (error) => (reject(error), done());
     });
   }
 
@@ -236,7 +255,8 @@ export class Session {
   readonly #sendUnsent = (): void => {
     if (this.#unsent.length === 0) return;
     if (!this.#connector.connection) return this.#connector.connect();
-    if (this.#unsent[0]!.clears !== this.#clears) this.#rejectObsolete();
+    const { clears, visit } = this.#unsent[0]!;
+    if (clears !== this.#clears || visit !== this.#endpoint.visits?.count) this.#rejectObsolete();
     for (const batch of batchesOf(this.#unsent.splice(0))) {
       // A transport may report a loss while it is sending.
       if (this.#connector.connection && !this.#redirected) this.#send(batch);
@@ -247,12 +267,15 @@ export class Session {
     }
   };
 
-  /** Writes that were requested before the database was cleared must not bring its data back. */
+  /** Writes that were requested before the database was cleared, or the page was left, must not bring old data back. */
   #rejectObsolete(): void {
-    const unsent = this.#unsent.splice(0);
-    for (const request of unsent) {
-      if (request.clears === this.#clears || !mayWrite([request])) this.#unsent.push(request);
-      else this.#fail(request, new InterruptedError(nameOf(request), clearedCause()));
+    for (const request of this.#unsent.splice(0)) {
+      const isOfEarlierVisit = request.visit !== this.#endpoint.visits?.count && this.role !== "blocking";
+      if (!mayWrite([request])) this.#unsent.push(request);
+      else if (request.clears !== this.#clears)
+        this.#fail(request, new InterruptedError(nameOf(request), clearedCause()));
+      else if (isOfEarlierVisit) this.#fail(request, pageLeft());
+      else this.#unsent.push(request);
     }
   }
 
@@ -364,8 +387,8 @@ export class Session {
       const cause = request.clears === this.#clears ? loss.cause : clearedCause();
       // A command that times out is probably slow, and would only add load.
       if ((cause as Error | undefined)?.name === "TimeoutError") request.retries = Math.min(request.retries, 1);
-      // A blocking command may outlast any number of orderly handovers.
-      if (this.role === "blocking" && loss.hadNoEffect) request.retries++;
+      // A blocking command may outlast any number of handovers, and others any number of orderly ones.
+      if (this.role === "blocking" ? loss.hadNoEffect : loss.failover === "orderly") request.retries++;
       if (verdicts[at] && request.retries-- > 0) {
         resent.push(request);
         continue;

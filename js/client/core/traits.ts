@@ -1,5 +1,5 @@
 // What the core must know about a command in order to time it out or resend it.
-import { BLOCKING, REPEATABLE, WRITES } from "../../generated/traits.js";
+import { BLOCKING, PUBLISHING, REPEATABLE, WRITES } from "../../generated/traits.js";
 import { MARKS } from "../../generated/marks.js";
 import { membersOf, word } from "../names.js";
 import type { Args, Exchange } from "./endpoint.js";
@@ -9,6 +9,9 @@ export const isWrite = membersOf(WRITES);
 
 /** Whether running a command twice is harmless. Unknown commands are assumed to write. */
 export const isRepeatable = membersOf(REPEATABLE);
+
+/** Whether a command delivers a message to subscribers. */
+export const publishes = membersOf(PUBLISHING);
 
 const isTracking = membersOf("client|tracking");
 

@@ -1,4 +1,5 @@
 // A page that loads its engine as an application does, and can open any build: current, slim or released.
+import { open } from "cachelet";
 import { createCache } from "cachelet/cache";
 import { liveKey, liveWrap } from "cachelet/live";
 import * as slim from "cachelet/slim/tabs";
@@ -8,7 +9,8 @@ import * as full from "cachelet/tabs";
 const builds = {
   full: () => ({ ...full, indexedDB }),
   slim: () => ({ ...slim, indexedDB }),
-  released: () => import(new URL("/app/released.js", location.href).href),
+  "05911d7": () => import(new URL("/app/05911d7.js", location.href).href),
+  "371eb1d": () => import(new URL("/app/371eb1d.js", location.href).href),
 };
 
 /** The reasons that `onCleared` has received. */
@@ -21,13 +23,15 @@ function onCleared({ reason }) {
   window.shownWhenCleared.push(...(window.shown?.().filter(Boolean) ?? []));
 }
 
-window.openBuild = async (name, { build = "full", ...options } = {}) => {
+window.openBuild = async (name, { build = "full", store = name, ...options } = {}) => {
   const { openShared, indexedDB } = await builds[build]();
-  if (build !== "released") options.onCleared = onCleared;
-  return openShared(name, { storage: indexedDB(name, { durability: "relaxed" }), ...options });
+  if (build !== "05911d7") options.onCleared = onCleared;
+  return openShared(name, { storage: indexedDB(store, { durability: "relaxed" }), ...options });
 };
 
 window.join = async (name, options) => void (window.db = await window.openBuild(name, options));
+
+window.openPlain = async (name, options) => void (window.db = await open({ storage: indexedDB(name), ...options }));
 
 window.outcome = (promise) =>
   promise.then(
@@ -71,6 +75,28 @@ window.storedText = async (name) => {
   const objects = await result(db.transaction("objects").objectStore("objects").getAll());
   db.close();
   return objects.map((object) => (object instanceof Uint8Array ? new TextDecoder().decode(object) : "")).join("");
+};
+
+/**
+ * Hides the outcome of the next write of a log piece, so that this page stores nothing more. That write is committed or
+ * aborted. `window.isStalled` is set once it has ended.
+ */
+window.stallNextWrite = (commits) => {
+  const { put } = IDBObjectStore.prototype;
+  const { commit, addEventListener } = IDBTransaction.prototype;
+  let stalled;
+  IDBObjectStore.prototype.put = function (value, key) {
+    if (!stalled && key.startsWith("log/")) {
+      stalled = this.transaction;
+      const hide = (event) => (event.stopImmediatePropagation(), (window.isStalled = true));
+      for (const type of ["complete", "abort", "error"]) addEventListener.call(stalled, type, hide, true);
+    }
+    return put.call(this, value, key);
+  };
+  IDBTransaction.prototype.commit = function () {
+    if (this === stalled && !commits) this.abort();
+    else commit.call(this);
+  };
 };
 
 Object.assign(window, { createCache, liveKey, liveWrap, indexedDBStorage: indexedDB });

@@ -90,7 +90,7 @@ export function engines({ test, app, call, leads }) {
   });
 
   test("tabs of 05911d7 and current ones follow each other across failovers", async (t, name) => {
-    const [old, current] = [await app(name, { build: "released" }), await app(name, { config: { save: "" } })];
+    const [old, current] = [await app(name, { build: "05911d7" }), await app(name, { config: { save: "" } })];
     t.equal(await old.evaluate(() => window.db.isLeading), true);
     await call(old, "SET", "k", "1");
     for (let read = 0; read < 3; read++) t.equal(await call(current, "GET", "k"), { value: "1" });
@@ -100,7 +100,7 @@ export function engines({ test, app, call, leads }) {
     await close(old);
     t.equal(await call(current, "INCR", "k"), { value: 3 });
     t.equal(await call(current, "SAVE"), { value: "OK" });
-    await join(old, name, { build: "released" });
+    await join(old, name, { build: "05911d7" });
     const another = await app(name);
     t.equal(await another.evaluate(() => window.readCached("k")), "3");
     t.equal(await call(old, "INCR", "k"), { value: 4 });

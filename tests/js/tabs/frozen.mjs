@@ -41,9 +41,7 @@ export function frozen({ browser, url, only = [] }) {
       test(`takeover from ${name}; it sees the new state when it thaws`, async (t, tab) => {
         let [leader, other] = [await tab(deaf), await tab(deaf)];
         const times = [];
-        let unknown = 0;
-        let last = { value: 0 };
-        for (let round = 0; round < (deaf ? 7 : 5); round++) {
+        for (let round = 0; round < (deaf ? 4 : 5); round++) {
           t.equal(await Promise.all([leads(leader), leads(other)]), [true, false]);
           await other.show();
           await t.until(() => leader.evaluate(() => document.visibilityState === "hidden"), "it is not hidden");
@@ -51,24 +49,21 @@ export function frozen({ browser, url, only = [] }) {
           await ticks();
           await leader.freeze(true);
           // Chromium freezes what a page hears half a second later than its timers: until then it takes a command, and cannot finish it.
-          const isSettled = round < 5;
+          const isSettled = !deaf || round < 2;
           if (deaf && isSettled) await t.pause(600);
           const before = await ticks();
           const first = await timed(other, "INCR", "n");
-          if (first.error === "InterruptedError" && !isSettled) unknown++;
-          else t.ok(first.value > last.value, JSON.stringify(first));
+          t.equal(first.value, 2 * round + 1, JSON.stringify(first));
           if (isSettled) times.push(first.ms);
           t.equal(await ticks(), before, "it was not frozen");
           await leader.freeze(false);
           // The first thing that it does.
           const next = await call(leader, "INCR", "n");
-          const least = 2 * (round + 1) - unknown;
-          t.ok(next.value >= least && next.value <= least + unknown, `${JSON.stringify(next)}, with ${unknown} unknown`);
-          last = next;
+          t.equal(next, { value: 2 * round + 2 });
           t.equal(await Promise.all([leads(leader), leads(other)]), [false, true]);
           [leader, other] = [other, leader];
         }
-        console.log(`  takeover from ${name}: ${shown(times)} ms to the outcome of the first command, ${unknown} unknown`);
+        console.log(`  takeover from ${name}: ${shown(times)} ms to the outcome of the first command`);
       });
     }
 

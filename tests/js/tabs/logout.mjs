@@ -288,7 +288,7 @@ export function logout({ test, app, call, leads, clear }) {
   });
 
   test("wipe() replaces a leader of 05911d7, which cannot wipe", async (t, name) => {
-    const [old, ...pages] = [await app(name, { build: "released" }), await app(name), await app(name)];
+    const [old, ...pages] = [await app(name, { build: "05911d7" }), await app(name), await app(name)];
     await signIn(t, pages);
     t.equal(await wipe(pages[1]), { value: ["wiped"] });
     t.equal(await leads(pages[1]), true);

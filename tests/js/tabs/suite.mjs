@@ -6,6 +6,7 @@ import { whileHeld } from "../hold.mjs";
 import { sleep } from "../../support/wait.mjs";
 import { caching } from "./caching.mjs";
 import { engines } from "./engines.mjs";
+import { failover } from "./failover.mjs";
 import { largeStores } from "./large-stores.mjs";
 import { logout } from "./logout.mjs";
 
@@ -38,7 +39,7 @@ export async function replacedByHidden(t, { leader, other, hide }) {
   await t.until(() => other.evaluate(() => document.hidden), "it is not hidden");
   t.equal(await other.evaluate(() => window.call("INCR", "n")), { value: 1 });
   let isHeld = true;
-  const held = leader.evaluate(() => window.hold(4000)).then(() => (isHeld = false));
+  const held = leader.evaluate(() => window.hold(6000)).then(() => (isHeld = false));
   const { ms, value } = await whileHeld(() => other.evaluate(async () => {
     const begun = performance.now();
     const { value } = await window.call("INCR", "n");
@@ -116,7 +117,7 @@ export function tabs({ context, url, clear, crash, only = [] }) {
     };
 
     const app = (name, options) => tab(name, options, "app/");
-    for (const group of [engines, caching, logout, largeStores]) group({ test, app, call, leads, clear, crash });
+    for (const group of [engines, caching, logout, largeStores, failover]) group({ test, app, call, leads, clear, crash });
 
     test("all see each other's writes, whoever leads", async (t, name) => {
       const pages = await several(3, name);
@@ -237,7 +238,7 @@ export function tabs({ context, url, clear, crash, only = [] }) {
         IDBFactory.prototype.open = function (...args) {
           IDBFactory.prototype.open = open;
           const request = open.apply(this, args);
-          request.addEventListener("success", () => window.hold(1500));
+          request.addEventListener("success", () => window.hold(3500));
           return request;
         };
         return window.outcome(window.join(name));
@@ -289,6 +290,7 @@ export function tabs({ context, url, clear, crash, only = [] }) {
       }
       await progress(t, pages);
       const rest = await stopped(pages);
+      t.equal(rest[0].unknown, 0);
       const { value, acknowledged, unknown } = await exact(t, pages[0], key, [...told, ...rest]);
       console.log(`  leaders closed: ${value} increments, ${acknowledged} acknowledged, at most ${unknown} unknown; first reply after ${shown(times)} ms`);
     });
@@ -332,7 +334,7 @@ export function tabs({ context, url, clear, crash, only = [] }) {
         const held = leader
           .evaluate(() => {
             const { db } = window;
-            window.hold(2500);
+            window.hold(4000);
             // Before anything else can tell it.
             return window.outcome(db.incr("n"));
           })
@@ -358,7 +360,7 @@ export function tabs({ context, url, clear, crash, only = [] }) {
         await window.db.ping();
         // In its engine at once, in its store not before it goes on.
         const lost = window.outcome(window.db.set("k", "lost").then(() => window.db.durable()));
-        window.hold(1300);
+        window.hold(3500);
         return lost;
       }).finally(() => (isHeld = false));
       t.equal(await whileHeld(() => call(other, "SET", "k", "after")), { value: "OK" });
@@ -409,7 +411,7 @@ export function tabs({ context, url, clear, crash, only = [] }) {
     test("what a leader published and did not answer is not published twice: it is reported", async (t, name) => {
       const [leader, other] = await several(2, name);
       t.equal(await call(other, "PING"), { value: "PONG" });
-      const held = leader.evaluate(() => window.hold(1300));
+      const held = leader.evaluate(() => window.hold(3500));
       const outcomes = await whileHeld(() => other.evaluate(() => Promise.all([window.call("PUBLISH", "c", "m"), window.call("SET", "k", "v"), window.call("GET", "k"), window.call("BLPOP", "none", "0.01")])));
       t.equal(outcomes.map(({ error, command, value }) => [error, command, value]), [["InterruptedError", "PUBLISH", undefined], [undefined, undefined, "OK"], [undefined, undefined, "v"], [undefined, undefined, null]]);
       await held;

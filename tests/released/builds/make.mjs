@@ -26,7 +26,7 @@ function bundle(contents, condition) {
     format: "esm",
     target: "es2022",
     conditions: [condition],
-    external: ["*.wasm", "cloudflare:*", "node:*"],
+    external: ["*.wasm", "*/packed.js", "cloudflare:*", "node:*"],
   });
   return outputFiles[0].text.replaceAll("../wasm/cachelet.wasm", `../wasm/${commit}.wasm`);
 }
