@@ -2,12 +2,12 @@
 import { openShared } from "cachelet/slim/tabs";
 import { indexedDB } from "cachelet/storage/indexeddb";
 
-const WRITERS = 50;
-const READERS = 4;
+const WRITERS = 100;
+const READERS = 8;
 const READS_PER_BURST = 20;
-const COUNTERS = 8;
-const REGISTERS = 8;
-const LISTS = 32;
+const COUNTERS = 16;
+const REGISTERS = 16;
+const LISTS = 64;
 const FILLER_KEYS = 20_000;
 
 const filler = (index) => `secret ${index} `.padEnd(100, "x");
@@ -20,7 +20,7 @@ let db;
 let options;
 let working = [];
 let isStopped = false;
-/** Set while the page is in the back/forward cache. */
+/** Set after the page's last report, until the back/forward cache restores it. */
 let away;
 let departures = 0;
 /** How often `onCleared` has run. */
@@ -165,7 +165,7 @@ openChannel();
 
 // These listeners run before Cachelet's.
 addEventListener("pagehide", ({ persisted }) => {
-  if (working.length === 0 || isStopped) return;
+  if (working.length === 0 || isStopped || away) return;
   if (options.isWriter) void incr(counter());
   note(`pagehide, persisted: ${persisted}, leader: ${db.isLeader}`);
   departures++;
@@ -215,13 +215,17 @@ window.soak = {
   block(ms) {
     for (const end = performance.now() + ms; performance.now() < end;);
   },
+  /** Starts no more commands, and returns the last report. */
+  finalReport() {
+    note(`last report, leader: ${db.isLeader}`);
+    away = Promise.withResolvers();
+    return report();
+  },
   /** Sends the last report, and blocks with its commands in flight. The server kills the process instead of replying. */
   awaitCrash() {
-    note(`crashing, leader: ${db.isLeader}`);
-    away = Promise.withResolvers();
     const request = new XMLHttpRequest();
     request.open("POST", "/crash", false);
-    request.send(report());
+    request.send(window.soak.finalReport());
   },
   state: () => ({ id, isLeader: db?.isLeader, generation, hidden: document.hidden, inFlight: [...inFlight] }),
   isLeader: () => db.isLeader,

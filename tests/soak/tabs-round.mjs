@@ -195,7 +195,15 @@ export class Round {
   }
 
   async #close(tab) {
-    await this.#leave(tab, "close", () => tab.close());
+    if (this.#browser.name === "firefox") {
+      // The report from `pagehide` does not always arrive when Firefox closes a tab. A short last report keeps the
+      // time until the close short, so that commands are still in flight.
+      await this.#collect(tab);
+      this.#note("close", tab);
+      const report = await tab.call("finalReport");
+      await tab.close();
+      this.history.add(report);
+    } else await this.#leave(tab, "close", () => tab.close());
     await this.#replace(tab);
   }
 
