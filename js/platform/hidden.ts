@@ -5,7 +5,7 @@ import type { Cachelet } from "../client/client.js";
 export function whenLeft(flush: () => void, signal: AbortSignal): void {
   addEventListener("pagehide", flush, { signal });
   document.addEventListener("visibilitychange", flush, { signal });
-  // WebKit drops what a page begins to write from `pagehide` on. Others do not, and Firefox keeps no page that listens for a return.
+  // WebKit drops what a page begins to write from `pagehide` on. Others do not.
   if (navigator.vendor.startsWith("Apple")) addEventListener("beforeunload", flush, { signal });
 }
 

@@ -121,6 +121,8 @@ class Guest {
   isOver = false;
   isLeaving = false;
   #messages = 0;
+  /** How many of those the member needs in order to know the outcome of its writes. */
+  #neededMessages = 0;
   /** The last command that came. */
   taken = 0;
   #isSilent = true;
@@ -151,6 +153,7 @@ class Guest {
   say(answer: Answer): void {
     this.#isSilent = false;
     this.#messages++;
+    if (answer[0] === "held" || answer[0] === "ended") this.#neededMessages = this.#messages;
     this.#channel.postMessage(answer);
   }
 
@@ -211,7 +214,7 @@ class Guest {
     taken.note(this.#member, number);
     const run = () => this.#sessions.get(id)?.connection.receive(bytes);
     if (!mayWrite) return run();
-    taken.track(this.link, this.#member, () => this.#messages);
+    taken.track(this.link, this.#member, () => this.#neededMessages);
     store.outputs.write(run);
   }
 

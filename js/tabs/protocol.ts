@@ -41,7 +41,7 @@ export interface Claim {
 export interface Outcome {
   /** The last of that leader's effects that is stored. */
   effect: number;
-  /** How many messages it had sent on the link by its last write. They include the replies for all stored effects. */
+  /** How many of its messages on the link it takes to have the replies for all stored effects. */
   messages: number;
 }
 

@@ -83,9 +83,9 @@ export const CLIENTS = {
     lacks: {},
     none: WORKS,
     disconnect: { blocking: [INTERRUPTED] },
-    silence: LOST_REPLY,
+    silence: { pubsub: [INTERRUPTED] },
     restart: "reloading the leader tab is a failover",
-    failover: LOST_REPLY,
+    failover: { pubsub: [INTERRUPTED] },
     reshard: NO_SHARDS,
   },
   remote: {

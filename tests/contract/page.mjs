@@ -11,8 +11,19 @@ globalThis.follower = { uncaught, plan: () => plan(tabs), runBatch: (batch) => r
 
 globalThis.leader = {
   join: async (names) => void databases.push(...(await Promise.all(names.map(join)))),
-  /** Keeps running commands, but loses every message to the other tab. */
-  mute: () => void (BroadcastChannel.prototype.postMessage = () => {}),
+  /** Runs and stores commands, but falls silent on each link just before it would send a reply. */
+  mute() {
+    const { postMessage } = BroadcastChannel.prototype;
+    const silent = new WeakSet();
+    BroadcastChannel.prototype.postMessage = function (message) {
+      if (message[0] === "bytes") {
+        silent.add(this);
+        // oxlint-disable-next-line unicorn/prefer-add-event-listener
+        this.onmessage = null;
+      }
+      if (!silent.has(this) && message[0] !== "bye") postMessage.call(this, message);
+    };
+  },
   /** Resolves when the commands that have arrived are stored. */
   flush: async () => void (await Promise.allSettled(databases.map((db) => db.durable()))),
   /** Blocks this thread until the test responds. */

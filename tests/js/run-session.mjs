@@ -254,6 +254,34 @@ scenario("a write is sent without waiting for a reply, even after the deadline",
   assert.deepEqual(wasSent, [true, true]);
 });
 
+scenario("writes and throttled queries are saved when the page is left", {}, async ({ open, reload }) => {
+  const tabs = [await open(), await open()];
+  await signIn(tabs[0], "ada");
+  await haveUser(tabs, "ada");
+  const queryKey = ["note"];
+  // The follower goes first, and then the leader.
+  for (const tab of tabs.toReversed()) {
+    await tab.evaluate(async (key) => {
+      const client = await window.queryClientOf(session, { key: session.tabKey("queries"), throttle: 3_600_000 });
+      client.setQueryData(key, "query");
+      addEventListener("pagehide", () => {
+        void outcome(session.db.set(session.tabKey("draft"), "command"));
+        void outcome(session.cache.set(session.tabKey("draft"), "entry"));
+      });
+    }, queryKey);
+    await reload(tab);
+    const saved = await tab.evaluate(
+      async (key) => [
+        await session.db.get(session.tabKey("draft")),
+        await session.cache.get(session.tabKey("draft")),
+        (await window.queryClientOf(session, { key: session.tabKey("queries") })).getQueryData(key),
+      ],
+      queryKey,
+    );
+    assert.deepEqual(saved, ["command", "entry", "query"]);
+  }
+});
+
 scenario("concurrent sign-ins leave one user, and the same user keeps the session", {}, async ({ open }) => {
   const tabs = [await open(), await open(), await open()];
   for (let round = 0; round < 5; round++) {

@@ -26,7 +26,7 @@ async function leader(action, argument = null) {
 const atOnce = ({ together }, action) => together(action, () => leader(action));
 
 /**
- * A follower replaces a leader that is silent for half a second, and a busy machine can pause any tab for that long.
+ * A follower replaces a leader that is silent for two seconds, and a busy machine can pause any tab for that long.
  * So this tab's clock runs slowly, except while the leader is meant to be silent.
  */
 const SLOW = 1 / 50;
