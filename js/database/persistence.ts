@@ -30,6 +30,8 @@ export const messageOf = (error: unknown): string => (error instanceof Error ? e
 
 const ignore = () => {};
 
+const isOverQuota = (error: unknown): boolean => ((error as Error | undefined)?.cause as Error | undefined)?.name === "QuotaExceededError";
+
 /** Somebody who waits until all up to a goal is durable. */
 interface Waiter {
   goal: number;
@@ -76,6 +78,8 @@ export class Persistence {
   #closing: Promise<void> | undefined;
   /** What the store said last, while it fails. */
   #error: unknown;
+  /** The last error for a write that exceeded the quota. */
+  #quotaError: unknown;
 
   constructor(instance: Kept, store: Store, recovered: Recovered, onCleared?: (event: Cleared) => void) {
     this.#onCleared = onCleared;
@@ -84,7 +88,7 @@ export class Persistence {
     this.store = store;
     this.recovered = recovered;
     store.onEmptied?.((done) => this.#isOver || this.#empty("deleted", done).catch(ignore));
-    if (store.savePoints) this.#door.rarely((engine) => engine.count_removals());
+    if (store.savePoints) this.#door.rarely((engine) => engine.expect_browser_store());
   }
 
   get #isOver(): boolean {
@@ -123,6 +127,11 @@ export class Persistence {
     return erased;
   }
 
+  /** Empties the store, but not memory. */
+  #clear(): Awaitable<void> {
+    return this.store.clear ? this.store.clear() : inTime(erase(this.store));
+  }
+
   #renew(): void {
     this.#door.rarely((engine) => engine.renew_store(this.#door.now()));
   }
@@ -154,14 +163,21 @@ export class Persistence {
 
   /** Throws where the last command of a session changed what the store, which answers at once, could not take. */
   checkAcknowledged(session: number): void {
-    if (this.#error !== undefined && this.store.synchronous && this.#door.owes(session)) throw this.#failure(this.#error);
+    const error = this.#error ?? this.#whyIncomplete();
+    if (error !== undefined && this.store.synchronous && this.#door.owes(session)) throw this.#failure(error);
+  }
+
+  /** The store's error while memory has writes that exceeded the quota. Later deletions may be stored all the same. */
+  #whyIncomplete(): unknown {
+    if (this.#quotaError === undefined || this.#isOver) return undefined;
+    return this.#door.rarely((engine) => engine.lacks_writes()) ? this.#quotaError : undefined;
   }
 
   /** The error for those who wait, with what the store said last as its cause. */
   #failure(error: unknown): StorageError {
     const [text, { description }] = [messageOf(error), this.store];
     const message = text.startsWith(description) ? text : `${description}: ${text}`;
-    return this.#error instanceof StorageTakenError ? new StorageTakenError(message, this.#error) : new StorageError(message, this.#error);
+    return this.#error instanceof StorageTakenError ? new StorageTakenError(message, this.#error) : new StorageError(message, this.#error ?? this.#quotaError);
   }
 
   /**
@@ -220,7 +236,7 @@ export class Persistence {
     const next = () => this.#door.nextWrite(hurry ? 0 : (this.store.flushing ?? 0));
     for (let write = next(); write; write = next()) {
       const [operations, durable] = write;
-      const attempt = () => (operations.length > 0 ? this.store.write(operations, durable) : this.store.sync());
+      const attempt = () => (operations === "clear" ? this.#clear() : operations.length > 0 ? this.store.write(operations, durable) : this.store.sync());
       let written: Awaitable<void>;
       try {
         written = attempt();
@@ -237,6 +253,7 @@ export class Persistence {
       }
       this.#wrote(undefined);
     }
+    if (this.#whyIncomplete() !== undefined) this.#instance.reap();
     this.#instance.arrange();
     this.#settle();
     this.#attend();
@@ -281,7 +298,10 @@ export class Persistence {
 
   #wrote(error: unknown): void {
     this.#error = error;
-    this.#door.wrote(error === undefined ? undefined : messageOf(error));
+    if (isOverQuota(error)) {
+      this.#quotaError = error;
+      this.#door.rarely((engine) => engine.exceeded_quota(messageOf(error), this.#door.now()));
+    } else this.#door.wrote(error === undefined ? undefined : messageOf(error));
     if (error !== undefined) this.#instance.reap();
   }
 

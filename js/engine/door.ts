@@ -8,7 +8,7 @@ import { Copies, type Reader } from "./copies.js";
 import { ClosedError, EngineLostError, type ReplyError } from "../errors/index.js";
 import { oversizedReply } from "../errors/oversized.js";
 import {
-  CODE_ASCII, CODE_INTEGER, CODE_NULL, CODE_OK, CODE_WAITS, OPERATION_APPEND, OPERATION_DELETE, OPERATION_PUT, STORE_APPENDS,
+  CODE_ASCII, CODE_INTEGER, CODE_NULL, CODE_OK, CODE_WAITS, OPERATION_APPEND, OPERATION_CLEAR, OPERATION_DELETE, OPERATION_PUT, STORE_APPENDS,
   STORE_EVENTUAL, STORE_LOGS, STORE_SYNCHRONOUS, TICK_END, TICK_NEVER, WANT_HOLD, WANT_WRITE, WORD_BASE, WORD_COPIED, WORD_DATABASE, WORD_EPOCH,
   WORD_INTEGER, WORD_LENGTH, WORD_TEXT, WORD_VERSION,
 } from "../generated/numbers.js";
@@ -634,9 +634,10 @@ export class Door {
   }
 
   /** The next write that need not wait for the objects that the store still flushes, with whether it is to be durable. No operation asks for a sync. */
-  nextWrite(flushing: number): [operations: Operation[], durable: boolean] | undefined {
+  nextWrite(flushing: number): [operations: Operation[] | "clear", durable: boolean] | undefined {
     const list = this.guard(() => this.engine!.next_write(this.now(), flushing)) as unknown[] | undefined;
     if (!list) return undefined;
+    if (list[1] === OPERATION_CLEAR) return ["clear", true];
     const operations: Operation[] = [];
     for (let i = 1; i < list.length; i += 3) {
       operations.push({ kind: KINDS[list[i] as keyof typeof KINDS], name: list[i + 1] as string, bytes: list[i + 2] as Uint8Array });

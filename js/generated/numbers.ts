@@ -91,6 +91,9 @@ export const OPERATION_APPEND = 1;
 /** Deletes an object. */
 export const OPERATION_DELETE = 2;
 
+/** All objects are deleted. */
+export const OPERATION_CLEAR = 3;
+
 // Steps of `door_file`.
 
 /** Begins an import, or its next file, in the session that `count` tells. */

@@ -59,7 +59,8 @@ export interface Store {
 
   /**
    * The default of the `save` parameter, for a store that deleted values must leave promptly. Expiration and eviction then count as
-   * changes, `durable()` after a flush waits for a snapshot, and `close()` compacts the log.
+   * changes, `durable()` after a flush waits for a snapshot, and `close()` compacts the log. Such a store is also taken to have a
+   * quota: the database reserves space in it, and makes room after an error whose `cause` is a `QuotaExceededError`.
    */
   readonly savePoints?: string;
   /** Why {@link Storage.open} discarded the store's contents, if it did. */

@@ -12,6 +12,9 @@
 // all databases of an origin whose files it finds damaged, which can happen when it is killed, durable or not. That is not passed over:
 // an open store is restored from memory; otherwise opening fails once, and says so. (Other browsers do not tell.)
 //
+// Over quota, browsers refuse every transaction that adds a key, including the fence. Deletions then check the owner by reading,
+// and a store without room for its turn opens without one. It takes the turn before its first put.
+//
 // Where there are no Web Locks (pages that did not come over HTTPS), nobody can tell whether the last owner is there still:
 // opening always takes over, and the former owner's next write fails.
 import { checkOptions } from "../errors/options.js";
@@ -19,7 +22,7 @@ import { StorageError, StorageTakenError } from "../errors/index.js";
 import type { Limits, Operation, Storage, Store } from "./adapter.js";
 import { checkIfDeleted, type DeletionOptions, enqueue, heldHere, SAVE_POINTS } from "./internal/browser.js";
 import { after, check, closed } from "./internal/contract.js";
-import { connect, type Connection, type EndCause, failure, nameOf, refused, retrying } from "./internal/indexeddb-connection.js";
+import { connect, type Connection, type EndCause, failure, isOverQuota, nameOf, refused, retrying } from "./internal/indexeddb-connection.js";
 import { block, Fence, locksOutOldReleases, type Predecessor, type Query, readPredecessor } from "./internal/indexeddb-fence.js";
 import { LastWrites, type Transaction } from "./internal/last-writes.js";
 import { handled, LOG, READ_AHEAD, ReadAhead } from "./internal/read-ahead.js";
@@ -92,6 +95,8 @@ class IndexedStore implements Store {
   #connection: Connection | undefined;
   readonly #lock: Held | undefined;
   #fence!: Fence;
+  /** Set until a postponed turn is taken: the previous owner's last write, as JSON. */
+  #unclaimed: string | undefined;
   #opening: ReadAhead | undefined;
   #onEmptied: ((done: Promise<void>) => void) | undefined;
   /** Counts deletions, so that a write from before one is not carried out after it. */
@@ -133,13 +138,36 @@ class IndexedStore implements Store {
         store.discarded = `the browser deleted the database because it was corrupt: ${damage}`;
         if (!discard) throw failure(description, new DOMException(`${store.discarded}. Open it again to start with an empty database`, "DataError"));
       }
-      let isOwner = isNew && (await store.#begin({ turn: 0 }));
-      while (!isOwner) isOwner = await store.#begin(await store.#transact(readPredecessor));
+      await store.#claim(isNew).catch((error: unknown) => store.#postponeClaim(error));
       return store;
     } catch (error) {
       await store.close();
       throw failure(description, error);
     }
+  }
+
+  async #claim(isNew: boolean): Promise<void> {
+    let isOwner = isNew && (await this.#begin({ turn: 0 }));
+    while (!isOwner) isOwner = await this.#begin(await this.#transact(readPredecessor));
+  }
+
+  /** Continues without a turn if a claim has failed because of the quota. */
+  async #postponeClaim(error: unknown): Promise<void> {
+    if (!isOverQuota(error)) throw error;
+    [this.#fence, this.#unclaimed] = await this.#transact((objects) => {
+      const [fence, predecessor] = [Fence.borrow(objects), readPredecessor(objects)];
+      return () => [fence(), JSON.stringify(predecessor())] as const;
+    });
+  }
+
+  /** Takes the postponed turn, unless another owner has written since the data was loaded. */
+  async #claimLate(): Promise<void> {
+    const predecessor = await this.#transact(readPredecessor);
+    const isUnchanged = JSON.stringify(predecessor) === this.#unclaimed;
+    const fail = (error: unknown) => this.#postponeClaim(error).then(() => Promise.reject(error));
+    // Only a claim that the former owner has not raced with reads ahead.
+    if (!isUnchanged || !(await this.#begin(predecessor).catch(fail)) || !this.#opening) throw (this.#end(taken(this.description)), this.#why);
+    this.#unclaimed = undefined;
   }
 
   /** Goes on with this connection, and watches for its end. */
@@ -202,7 +230,7 @@ class IndexedStore implements Store {
 
   /** The database no longer exists, or is another one of the same name. */
   #deleted(isDamage: boolean): void {
-    this.#connection = this.#opening = undefined;
+    this.#connection = this.#opening = this.#unclaimed = undefined;
     this.#deletions++;
     this.#lastWrites.forget();
     this.#needsRestore = isDamage || !this.#onEmptied;
@@ -357,7 +385,7 @@ class IndexedStore implements Store {
     return this.#lastWrites.confirm();
   }
 
-  #write({ operations, durable, overtakes, begun }: Transaction): Promise<void> {
+  async #write({ operations, durable, overtakes, begun }: Transaction): Promise<void> {
     const work = (objects: IDBObjectStore) => {
       for (const operation of operations) {
         if (operation.kind === "delete") objects.delete(operation.name);
@@ -365,7 +393,24 @@ class IndexedStore implements Store {
       }
       begun();
     };
-    return this.#change(durable ? this.#settings.durability : "relaxed", work, locksOutOldReleases(operations), overtakes);
+    const durability = durable ? this.#settings.durability : "relaxed";
+    const deletions = this.#deletions;
+    try {
+      await this.#change(durability, work, locksOutOldReleases(operations), overtakes);
+    } catch (error) {
+      if (!isOverQuota(error) || !this.#connection || deletions !== this.#deletions) throw error;
+      const onlyDeletes = operations.length > 0 && operations.every(({ kind }) => kind === "delete");
+      // In Firefox, the transaction after this error can only delete, so the next write must not be that one.
+      await this.#deleteUnguarded(onlyDeletes ? work : () => {}, durability);
+      if (!onlyDeletes) throw error;
+    }
+  }
+
+  /** Over quota, the browser refuses even the guards, but not a transaction that only deletes. */
+  async #deleteUnguarded(work: (objects: IDBObjectStore) => void, durability: IDBTransactionDurability): Promise<void> {
+    if (await this.#transact((objects) => this.#fence.ifOwner(objects, () => work(objects)), durability, true)) return;
+    this.#end(taken(this.description));
+    throw this.#why!;
   }
 
   async sync(): Promise<void> {
@@ -381,11 +426,7 @@ class IndexedStore implements Store {
       await this.#change(durability, work, false);
     } catch (error) {
       if (this.#why ?? this.#gone) throw error;
-      if (!this.#connection) return;
-      // Over quota, the browser refuses even the guards, but not a transaction that only deletes.
-      if (await this.#transact((objects) => this.#fence.ifOwner(objects, () => work(objects)), durability, true)) return;
-      this.#end(taken(this.description));
-      throw this.#why!;
+      if (this.#connection) await this.#deleteUnguarded(work, durability);
     }
   }
 
@@ -396,6 +437,7 @@ class IndexedStore implements Store {
       try {
         if (this.#isAbsent && deletions === this.#deletions) await (this.#creating = retrying(() => this.#create()).finally(() => (this.#creating = undefined)));
         if (deletions !== this.#deletions) throw this.#why ?? this.#gone ?? new StorageError(`${this.description} was deleted`);
+        if (this.#unclaimed) await this.#claimLate();
         this.#opening = undefined;
         // The fence is also something to be flushed, with which what came before is.
         await this.#transact((objects) => this.#fence.protect(objects, () => work(objects), locksOut, overtakes), durability);
@@ -420,6 +462,7 @@ class IndexedStore implements Store {
   }
 
   async close(): Promise<void> {
+    this.#lastWrites.flush();
     this.#end(closed(this.description));
     this.#listening.abort();
     clearTimeout(this.#retry);

@@ -635,8 +635,7 @@ class OpfsStore implements Store {
       for (let done = 0; done < length; done += COPY_BYTES) writeAll(file, read(this.#objects, offset + done, Math.min(COPY_BYTES, length - done)), at + done);
       writeAll(file, bytes, at + length);
     };
-    const log = this.#freeLogs.at(-1);
-    if (log === undefined) {
+    const writeAnew = () => {
       const extent = this.#space.take(length + bytes.length);
       try {
         copyTo(this.#objects, extent.offset);
@@ -645,8 +644,10 @@ class OpfsStore implements Store {
         throw error;
       }
       this.#flushing(() => this.#objects.flush());
-      return this.#change([name, extent.offset, length + bytes.length]);
-    }
+      this.#change([name, extent.offset, length + bytes.length]);
+    };
+    const log = this.#freeLogs.at(-1);
+    if (log === undefined) return writeAnew();
     const file = this.#logs[log]!;
     try {
       copyTo(file, 0);
@@ -654,6 +655,8 @@ class OpfsStore implements Store {
       this.#change([name, log]);
     } catch (error) {
       file.truncate(0);
+      // Over quota, no file can grow, but `objects` may have a free extent.
+      if ((error as Error).name === "QuotaExceededError" && length + bytes.length <= COPY_BYTES) return writeAnew();
       throw error;
     }
     this.#freeLogs.pop();

@@ -91,6 +91,8 @@ numbers! {
         APPEND = 1,
         /// Deletes an object.
         DELETE = 2,
+        /// All objects are deleted.
+        CLEAR = 3,
     }
     /// Steps of `door_file`.
     file: u32 {

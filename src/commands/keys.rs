@@ -24,6 +24,7 @@ crate::commands! {
         args "key@RM.delete...",
         reply "int",
         tips "request_policy:multi_shard response_policy:agg_sum",
+        marks [DELETES_KEYS],
         run del,
     }
     /// Deletes keys and frees their memory in the background.
@@ -32,6 +33,7 @@ crate::commands! {
         args "key@RM.delete...",
         reply "int",
         tips "request_policy:multi_shard response_policy:agg_sum",
+        marks [DELETES_KEYS],
         run del,
     }
     /// Counts how many of the named keys exist; a key named twice counts twice.
@@ -117,6 +119,7 @@ crate::commands! {
         tips "request_policy:all_shards response_policy:all_succeeded",
         also "keyspace dangerous",
         group "server",
+        marks [DELETES_KEYS],
         run flushdb,
     }
     /// Deletes all keys of all databases.
@@ -127,6 +130,7 @@ crate::commands! {
         tips "request_policy:all_shards response_policy:all_succeeded",
         also "keyspace dangerous",
         group "server",
+        marks [DELETES_KEYS],
         run flushall,
     }
     /// Returns the names of all keys that match a pattern.

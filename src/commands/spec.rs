@@ -96,6 +96,8 @@ pub mod marks {
     pub const TIMED_PAIRS: u32 = 1 << 16;
     /// It sets its key to one of its arguments, and is logged without a copy of that value.
     pub const SETS_STRING: u32 = 1 << 17;
+    /// It only deletes whole keys, whatever their values, so a full browser store accepts it.
+    pub const DELETES_KEYS: u32 = 1 << 18;
 
     /// The names of the marks that code generation reads.
     pub const NAMES: &[(u32, &str)] = &[

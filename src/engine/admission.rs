@@ -126,6 +126,7 @@ impl Rule {
             // A pause prevents eviction, so memory is checked when the command resumes.
             Rule::Memory if engine.pauses.is_active() && engine.is_paused_for(id, command, args) => Ok(()),
             Rule::Memory => engine.check_memory(id, command, args),
+            Rule::Store if engine.persist.takes_deletions() && engine.only_deletes(id, command, args) => Ok(()),
             Rule::Store if request().writes() || spec.name == "ping" => engine.persist.refusal().map_or(Ok(()), Err),
             Rule::Role => engine.replication.check_role(&engine.sessions, request(), engine.keyspace.now()),
             Rule::Shared => engine.shared.check(command),

@@ -211,6 +211,7 @@ impl Engine {
                 &mut |engine: &mut Engine, out: &mut Vec<u8>| engine.handle(id, command, args, out, (db, resp3));
             handled = self.recover_from_shortage((id, command, args), (out, start), handled, again);
         }
+        let has_succeeded = handled.is_ok();
         let outcome = match handled {
             Ok(outcome) => outcome,
             Err(fault) => {
@@ -229,6 +230,10 @@ impl Engine {
         self.metrics.count_calls(command, (outcome == Outcome::Done) as u64);
         if let Some(set) = self.keyspace.changes.set_effect.take() {
             set.with_words(args, |words| self.record(db, Some(words)));
+        } else if command.spec.is_marked(marks::DELETES_KEYS) && has_succeeded && self.persist.may_drop_deletions() {
+            // The store may still have a key that memory does not, so the deletion is logged in any case.
+            self.record_effects_of(db, Some(Words::Given(args)), true);
+            self.persist.review_deletion(&self.keyspace);
         } else if self.wants_effects() {
             // Flushing an empty database changes nothing here, but a writable replica may have keys of its own.
             let changes = &self.keyspace.changes;

@@ -200,8 +200,14 @@ impl Engine {
     }
 
     /// Tells those who read what a command changed; `args` stand for it when it named no effects of its own.
-    #[inline(never)]
+    #[inline]
     pub(crate) fn record(&mut self, db: usize, args: Option<Words>) {
+        self.record_effects_of(db, args, false);
+    }
+
+    /// Like [`Engine::record`]. `deletes_keys` says that the command does nothing but delete whole keys.
+    #[inline(never)]
+    pub(super) fn record_effects_of(&mut self, db: usize, args: Option<Words>, deletes_keys: bool) {
         // Engines that share a log would diverge if a script could hide its writes.
         let deaf = if self.shared.is_enabled() { 0 } else { self.effects.deaf };
         let changes = &mut self.keyspace.changes;
@@ -212,6 +218,11 @@ impl Engine {
         let (removals, own) = (changes.removals.len(), changes.effects.len() + args.is_some() as usize);
         if removals + own == 0 {
             return;
+        }
+        // The removal of a hash field has more than two words.
+        let removes_field = || changes.removals.iter().any(|effect| Words::Made(&effect.argv).len() > 2);
+        if self.persist.lacks_writes() && (own > 0 && !deletes_keys || removes_field()) {
+            self.persist.break_log();
         }
         if self.persist.on_demand.is_some() && self.persist.log.is_some() {
             self.file_changes(db, args, deaf & LOG != 0);

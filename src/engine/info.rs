@@ -192,7 +192,7 @@ fn persistence(engine: &Engine, text: &mut Section) {
     text.line("aof_last_bgrewrite_status", status(rewrites.failed));
     text.line("aof_rewrites", rewrites.count);
     text.line("aof_rewrites_consecutive_failures", rewrites.failures);
-    text.line("aof_last_write_status", status(persist.log_failure.is_some()));
+    text.line("aof_last_write_status", status(persist.log_fails_now()));
     text.line("aof_last_cow_size", rewrites.copied);
     if logs {
         let (size, base, waits) = persist.sizes();

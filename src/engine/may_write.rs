@@ -10,7 +10,7 @@
 //!   write command is checked instead.
 
 use super::{Command, Engine, Session, SessionId};
-use crate::commands::spec::{flags, Spec};
+use crate::commands::spec::{flags, marks, Spec};
 use crate::resp::Args;
 
 /// The command flags that apply to one request.
@@ -58,6 +58,16 @@ impl Engine {
             all &= flags;
         });
         RequestFlags(any & !flags::STALE | all & flags::STALE)
+    }
+
+    /// Whether all writes of a request only delete whole keys.
+    pub(super) fn only_deletes(&self, id: SessionId, command: Command, args: Args) -> bool {
+        let mut all = true;
+        visit_request(self.session(id), command, args, &mut |spec, args| {
+            all &=
+                spec.is_marked(marks::DELETES_KEYS) || !RequestFlags(self.scripts.command_flags(spec, args)).writes();
+        });
+        all
     }
 
     /// Whether a request may write a key that `matches`, or, with `or_reads`, names such a key at all.

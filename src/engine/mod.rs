@@ -37,6 +37,7 @@ mod monitor;
 mod output;
 mod persistence;
 mod pubsub;
+mod quota;
 mod replay;
 mod replication;
 mod scripts;

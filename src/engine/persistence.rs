@@ -178,7 +178,7 @@ impl Engine {
             }
             let ended = match wait.snapshot {
                 Some(number) => !self.persist.is_writing(number),
-                None => self.persist.is_durable() || self.persist.log.is_none() || self.persist.log_failure.is_some(),
+                None => self.persist.is_durable() || self.persist.log.is_none() || self.persist.log_fails_now(),
             };
             let asks = self.session(wait.session).is_some_and(|session| session.asks);
             if !ended || (asks && asking != Some(wait.session)) {
@@ -236,6 +236,9 @@ impl Engine {
     /// before another is handed out.
     pub fn next_write(&mut self, flushing: u32) -> Option<Write> {
         // A script that runs in slices has made only some of its writes.
+        if self.persist.is_full() && !self.scripts.is_running() {
+            self.make_room_in_store();
+        }
         if self.persist.needs_driving() && !self.scripts.is_running() {
             self.prepare_checkpoint();
             self.advance_snapshot(|persist, space| persist.drive(space));
@@ -252,9 +255,9 @@ impl Engine {
 
     /// Whether the last command of a session changed what is not durable yet, though `appendfsync always` promises it.
     pub fn owes(&self, id: SessionId) -> bool {
-        let Some(session) = self.session(id).filter(|_| self.persist.holds()) else { return false };
+        let Some(session) = self.session(id) else { return false };
         let (last, command) = session.logged;
-        command == session.commands && last > self.persist.durable()
+        command == session.commands && self.persist.is_owed(last)
     }
 
     /// The number of the last logged effect of a session's commands, or 0.
@@ -270,13 +273,17 @@ impl Engine {
         if self.persist.wrote(&mut self.keyspace, result) {
             self.serve_store_waits(None);
             if failed && held && self.persist.log_failure.is_some() {
-                let durable = self.persist.durable();
-                let owed = |session: &Session| session.unsent() > 0 && session.logged.0 > durable;
-                let waiting = self.sessions.select(&|session| !session.internal && owed(session));
-                waiting.into_iter().for_each(|id| self.kill(id));
+                self.disconnect_unstored();
             }
             self.finish();
         }
+    }
+
+    /// Closes the connections whose waiting replies would acknowledge effects that the store has not taken.
+    pub(super) fn disconnect_unstored(&mut self) {
+        let owed = |session: &Session| session.unsent() > 0 && self.persist.is_owed(session.logged.0);
+        let waiting = self.sessions.select(&|session| !session.internal && owed(session));
+        waiting.into_iter().for_each(|id| self.kill(id));
     }
 
     /// Takes the first of them, and whether the second is there; an error is the store's.

@@ -322,6 +322,7 @@ fn what_is_in_memory_is_written_again_when_the_store_was_emptied() {
                     Operation::Put => drop(objects.insert(name, bytes)),
                     Operation::Append => objects.entry(name).or_default().extend(bytes),
                     Operation::Delete => drop(objects.remove(&name)),
+                    Operation::Clear => objects.clear(),
                 }
             }
             engine.wrote(Ok(()));
@@ -348,6 +349,7 @@ fn keep(engine: &mut Engine, store: &mut BTreeMap<String, Vec<u8>>) {
                     Operation::Put => drop(store.insert(name, bytes)),
                     Operation::Append => store.entry(name).or_default().extend(bytes),
                     Operation::Delete => drop(store.remove(&name)),
+                    Operation::Clear => store.clear(),
                 }
             }
             engine.wrote(Ok(()));

@@ -51,6 +51,7 @@ impl Disk {
                 Operation::Put => drop(self.objects.insert(name, bytes)),
                 Operation::Append => self.objects.entry(name).or_default().extend(bytes),
                 Operation::Delete => drop(self.objects.remove(&name)),
+                Operation::Clear => self.objects.clear(),
             }
         }
         engine.wrote(Ok(()));

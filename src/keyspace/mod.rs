@@ -291,6 +291,11 @@ impl Keyspace {
         self.databases.len()
     }
 
+    /// The number of keys in all databases.
+    pub fn key_count(&self) -> usize {
+        (0..self.databases()).map(|db| self.database(db).len()).sum()
+    }
+
     /// The keys of database `index`. Panics when there is no such database.
     #[inline]
     pub fn keys(&mut self, index: usize) -> Keys<'_> {

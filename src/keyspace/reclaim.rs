@@ -35,7 +35,7 @@ impl Keyspace {
     }
 
     /// The loaded keys that the policy may evict, with their databases.
-    pub(super) fn evictable(&self) -> impl Iterator<Item = (usize, &Entry)> {
+    pub(crate) fn evictable(&self) -> impl Iterator<Item = (usize, &Entry)> {
         let volatile_only = self.eviction.policy.volatile_only;
         let databases = self.databases.iter().enumerate().filter(move |(_, one)| one.weight(volatile_only) > 0);
         databases.flat_map(move |(db, database)| {

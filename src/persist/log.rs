@@ -128,8 +128,8 @@ impl LogBuffer {
     }
 
     /// Takes all whole units out as one frame of the log `epoch`. One that is open stays: half of it must never be repeated.
-    /// `memory` is the number of bytes that the engine uses.
-    pub(super) fn frame(&mut self, epoch: u64, memory: usize) -> Vec<u8> {
+    /// `memory` is the number of bytes that the engine uses. Stored effect numbers are lower by `dropped`.
+    pub(super) fn frame(&mut self, epoch: u64, memory: usize, dropped: u64) -> Vec<u8> {
         let open = self.open.take().map(|open| {
             // Only the shorter side is copied. The open unit of a script can take most of the memory.
             let effects = if self.units.len() - open.effects > open.start.max(MODEST) {
@@ -148,7 +148,7 @@ impl LogBuffer {
         let is_copied = copy.is_some();
         let mut out = copy.unwrap_or_else(|| Vec::with_capacity(HEAD));
         let start = frame::begin_versioned(&mut out, Kind::Log, self.notes.is_some(), self.is_extended);
-        frame::put(&mut out, &(epoch, self.last + 1 - self.count, (memory >> 10) as u32));
+        frame::put(&mut out, &(epoch, self.last + 1 - self.count - dropped, (memory >> 10) as u32));
         if self.is_extended {
             out.push(self.notes.is_some().into());
         }

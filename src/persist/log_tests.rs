@@ -32,7 +32,7 @@ fn a_unit_that_is_open_is_handed_over_when_it_is_whole() {
     set(&mut log, "b");
     set(&mut log, "c");
     assert_eq!(log.last(), 7);
-    assert_eq!(read(&log.frame(1, 0)), (7, vec![(1000, "a".into())]));
+    assert_eq!(read(&log.frame(1, 0, 0)), (7, vec![(1000, "a".into())]));
     assert!(log.is_empty());
     set(&mut log, "d");
     log.end();
@@ -40,7 +40,7 @@ fn a_unit_that_is_open_is_handed_over_when_it_is_whole() {
     set(&mut log, "e");
     log.end();
     assert_eq!(log.last(), 11);
-    assert_eq!(read(&log.frame(1, 0)), (8, vec![(1500, "bcd".into()), (1400, "e".into())]));
+    assert_eq!(read(&log.frame(1, 0, 0)), (8, vec![(1500, "bcd".into()), (1400, "e".into())]));
 }
 
 #[test]
@@ -52,9 +52,9 @@ fn a_long_open_unit_stays_in_its_buffer() {
     log.begin(2, 1500);
     set(&mut log, &long);
     let buffer = log.units.as_ptr();
-    assert_eq!(read(&log.frame(1, 0)), (1, vec![(1000, "a".into())]));
+    assert_eq!(read(&log.frame(1, 0, 0)), (1, vec![(1000, "a".into())]));
     assert_eq!(log.units.as_ptr(), buffer);
     set(&mut log, "b");
     log.end();
-    assert_eq!(read(&log.frame(1, 0)), (2, vec![(1500, long + "b")]));
+    assert_eq!(read(&log.frame(1, 0, 0)), (2, vec![(1500, long + "b")]));
 }

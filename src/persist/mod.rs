@@ -7,10 +7,11 @@
 //!                                to a store, the numbers begin where chance says, so that no two make the same name
 //! chunk/<snapshot>.patch         for each chunk, the effects between its own snapshot and this one. Always in parts
 //! log/<number>                   what was changed since, in order; where a store cannot append, an object for each piece
+//! reserve                        only in browsers: bytes without meaning or frames, deleted when the quota is reached
 //! <name>.<part>                  an object that is longer than the store allows, in parts
 //! ```
 //!
-//! All of them are made of frames:
+//! All others are made of frames:
 //!
 //! ```text
 //! frame:    length u32 LE | CRC64 of the payload, u64 LE | payload
@@ -50,7 +51,7 @@ mod state;
 pub use log::LogBuffer;
 pub use on_demand::{Journal, Note, OnDemand, Reader};
 pub use recovery::{Cause, Damaged, EarlyReads, Failure, LoadError, Mode, Recovery, Report, Target};
-pub(crate) use state::Reason;
+pub(crate) use state::{FailedAttempt, Reason, Remedy};
 pub use state::{Fsync, Goal, Operation, Persistence, Spill, Store, Want, Write};
 
 /// Begins to keep track of which segments of a keyspace are written.
@@ -71,6 +72,9 @@ pub const CHUNKS: &str = "chunk/";
 
 /// What the names of the log's segments begin with.
 pub const LOGS: &str = "log/";
+
+/// The name of the object that reserves space in a store with a quota.
+const RESERVE: &str = "reserve";
 
 /// The format that is written. Version 255 is reserved: `js/deno/layout.ts` uses it to lock out single owners.
 const VERSION: u8 = 4;

@@ -4,10 +4,12 @@ mod erasure;
 mod on_demand;
 mod pace;
 mod places;
+mod quota;
 mod snapshots;
 mod spill;
 mod writes;
 
+pub(crate) use quota::{FailedAttempt, Remedy};
 pub use spill::Spill;
 
 use super::log::LogBuffer;
@@ -58,6 +60,8 @@ pub enum Operation {
     Append,
     /// It goes.
     Delete,
+    /// All objects are deleted at once. It is the only operation of its write, and only a store with a quota gets it.
+    Clear,
 }
 
 /// Operations to be done in order. None with `durable` asks for a sync.
@@ -128,6 +132,8 @@ enum Step {
     Settle,
     Manifest,
     Deletes,
+    /// The reserve of a store with a quota.
+    Reserve,
 }
 
 /// A frame of the log on its way.
@@ -276,6 +282,7 @@ pub struct Persistence {
     /// How many of them may go before the next tick.
     deletions: usize,
     erasure: erasure::Erasure,
+    pub(super) quota: quota::Quota,
     /// Changes since the last snapshot.
     pub(crate) changes: u64,
     pub(crate) last_save: i64,
@@ -346,6 +353,7 @@ impl Default for Persistence {
             defers_deletes: false,
             deletions: 0,
             erasure: erasure::Erasure::default(),
+            quota: quota::Quota::default(),
             changes: 0,
             last_save: 0,
             last_try: 0,
@@ -462,13 +470,13 @@ impl Persistence {
 
     /// Number of the last effect that is durable in the log.
     pub fn durable(&self) -> u64 {
-        self.durable
+        self.unstored().map_or(self.durable, |(after, _)| self.durable.min(after))
     }
 
     /// Whether all that was done is durable, in the log or in a snapshot.
     pub fn is_durable(&self) -> bool {
         match &self.log {
-            Some(_) => self.is_resting() || (self.established && self.durable >= self.sequence()),
+            Some(_) => self.is_resting() || (self.established && self.durable() >= self.sequence()),
             None => self.changes == 0 && self.plan.is_none(),
         }
     }
@@ -504,6 +512,9 @@ impl Persistence {
         let text = |text: &Option<String>| Err(text.clone().unwrap_or_default());
         let reached = match goal {
             Goal::Effect(number) => {
+                if let Some(error) = self.why_dropped(number) {
+                    return Err(error.clone());
+                }
                 self.log.is_none() || self.is_resting() || (self.established && self.durable >= number)
             }
             Goal::Snapshot(number) => self.has_written(number),
@@ -511,8 +522,9 @@ impl Persistence {
         };
         match goal {
             _ if reached => Ok(true),
+            _ if self.is_making_room() => Ok(false),
             Goal::Effect(_) if self.log_failure.is_some() => text(&self.log_failure),
-            Goal::Effect(_) if self.established => Ok(false),
+            Goal::Effect(_) if self.established || self.awaits_attempt() => Ok(false),
             _ if self.plan.is_none() && self.again.is_none() && self.snapshot_failure.is_some() => {
                 text(&self.snapshot_failure)
             }
@@ -529,14 +541,19 @@ impl Persistence {
         let write = self.has_rest()
             || self.needs_driving()
             || self.step.is_none()
-                && (self.log_is_due(now) || self.snapshot_is_due(now) || self.deletions > 0 || self.looks().is_some());
+                && (self.log_is_due(now)
+                    || self.snapshot_is_due(now)
+                    || self.deletions > 0
+                    || self.looks().is_some()
+                    || self.is_quota_due(now));
+        let (holds, has_dropped) = (self.holds(), self.lacks_writes() && self.fsync == Fsync::Always);
         Want {
             write,
-            hold: self.holds(),
+            hold: holds || has_dropped,
             tick: self.plan.is_some() || self.again.is_some() || self.deletes_alone(),
             asked: self.is_hurried() || self.pending_log() >= LONG || !self.frames.is_empty(),
             begin: self.begins(),
-            fails: self.log_failure.is_some(),
+            fails: self.log_failure.is_some() || has_dropped && !holds,
         }
     }
 
@@ -545,9 +562,9 @@ impl Persistence {
         self.is_waited_for || self.asked > self.durable || self.is_driven()
     }
 
-    /// Whether the configuration makes the reply to every write wait for the log.
+    /// Whether the reply to every write waits for the log, in which effects have the same numbers as in memory.
     pub fn logs_before_replying(&self) -> bool {
-        self.fsync == Fsync::Always && self.log_wanted
+        self.fsync == Fsync::Always && self.log_wanted && self.quota.dropped == 0
     }
 
     /// Whether there is what must be durable before it is acknowledged.
@@ -561,7 +578,7 @@ impl Persistence {
 
     /// Whether the log has something for the store now.
     fn log_is_due(&self, now: i64) -> bool {
-        if !self.established && self.log.is_some() || now < self.retry_at {
+        if !self.established && self.log.is_some() || now < self.retry_at || self.is_log_paused() {
             return false;
         }
         let Some(store) = self.store else { return false };
@@ -598,7 +615,7 @@ impl Persistence {
         if let Some(log) = self.log.as_mut() {
             self.sequence = log.last();
             if !log.is_empty() {
-                let bytes = spill::FrameBytes::Held(log.frame(epoch, memory));
+                let bytes = spill::FrameBytes::Held(log.frame(epoch, memory, self.quota.dropped));
                 self.frames.push(Frame { bytes, last: log.last(), epoch });
             }
         }
@@ -651,9 +668,17 @@ impl Persistence {
         self.log.is_some()
     }
 
+    /// Whether the log cannot store all effects for now.
+    pub(crate) fn log_fails_now(&self) -> bool {
+        self.log_failure.is_some() || self.lacks_writes()
+    }
+
     /// Whether writes are refused.
     #[inline]
     pub(crate) fn refuses(&self) -> bool {
+        if self.is_full() {
+            return self.log_failure.is_some() || self.refuses_for_quota();
+        }
         let stops = self.saves.failed && self.stop_writes && !self.save_points.is_empty();
         // Deleting keys is the remedy for a lack of memory, so that failure must not block writes.
         self.log_failure.is_some() || stops && !self.saves.lacked_memory
@@ -669,6 +694,9 @@ impl Persistence {
         use crate::resp::Fault;
         if let Some(text) = &self.log_failure {
             return Some(Fault::made(format!("MISCONF Errors writing to the AOF file: {text}")));
+        }
+        if self.is_full() {
+            return self.quota_refusal();
         }
         self.refuses().then_some(Fault::Text(
             "MISCONF Redis is configured to save RDB snapshots, but it's currently unable to persist to disk. Commands \

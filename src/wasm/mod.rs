@@ -298,7 +298,7 @@ impl Door {
         self.inner.take_counts();
         let engine = &self.inner.engine;
         let space = &engine.keyspace;
-        let keys: usize = (0..space.databases()).map(|db| space.database(db).len()).sum();
+        let keys = space.key_count();
         shown(&Figures {
             keys: keys as f64,
             commands: engine.metrics.stats.commands as f64,

@@ -181,6 +181,7 @@ impl Door {
                 Operation::Put => operation::PUT,
                 Operation::Append => operation::APPEND,
                 Operation::Delete => operation::DELETE,
+                Operation::Clear => operation::CLEAR,
             };
             list.push(&kind.into());
             list.push(&name.into());
@@ -201,6 +202,18 @@ impl Door {
         let engine = &mut self.inner.engine;
         engine.set_clock(micros(now));
         engine.wrote(error.map_or(Ok(()), Err));
+    }
+
+    /// Like `wrote`, for a write that has exceeded the store's quota.
+    pub fn exceeded_quota(&mut self, error: String, now: f64) {
+        let engine = &mut self.inner.engine;
+        engine.set_clock(micros(now));
+        engine.exceeded_quota(error);
+    }
+
+    /// Whether memory has writes that did not fit in the store's quota.
+    pub fn lacks_writes(&self) -> bool {
+        self.inner.engine.persist.lacks_writes()
     }
 
     /// Says that nothing is in the store any more, or is to be there yet: it begins anew with the next change.
@@ -242,9 +255,11 @@ impl Door {
         encode_goal(engine.request_compacted(always))
     }
 
-    /// Makes expiration and eviction count as changes, so that a save point removes their values from the store.
-    pub fn count_removals(&mut self) {
+    /// Says that the store is a browser's, and has a quota. Expiration and eviction then count as changes, so that a
+    /// save point removes their values from the store.
+    pub fn expect_browser_store(&mut self) {
         self.inner.engine.persist.count_removals();
+        self.inner.engine.persist.expect_quota();
     }
 
     /// Like `rest_store`, and empties memory too. Returns false and does nothing while a script is running.

@@ -27,6 +27,7 @@ fn apply(objects: &mut BTreeMap<String, Vec<u8>>, (operation, name, bytes): &(Op
         Operation::Put => drop(objects.insert(name.clone(), bytes.clone())),
         Operation::Append => objects.entry(name.clone()).or_default().extend_from_slice(bytes),
         Operation::Delete => drop(objects.remove(name)),
+        Operation::Clear => objects.clear(),
     }
 }
 

@@ -157,11 +157,11 @@ export async function crash(page) {
 }
 
 /** Starts it with a profile in a folder. */
-export async function launchIn(profile) {
+export async function launchIn(profile, extraPreferences = {}) {
   mkdirSync(profile, { recursive: true });
   writeFileSync(
     join(profile, "user.js"),
-    Object.entries(preferences)
+    Object.entries({ ...preferences, ...extraPreferences })
       .map(([name, value]) => `user_pref(${JSON.stringify(name)}, ${JSON.stringify(value)});\n`)
       .join(""),
   );

@@ -125,7 +125,8 @@ test("deno: a transaction whose effects do not fit in memory is discarded as a w
 });
 
 test("the leader tab's own connection handles oversized commands and a refused MULTI", async (t) => {
-  const admission = { admit: (_, work) => work(), count: () => 0, take() {} };
+  const outputs = { write: (work) => work() };
+  const admission = { admit: (_, work) => work(), count: () => 0, take() {}, outputs };
   const connection = new LocalPlace(openSmall(t).instance, 0, undefined, admission).connect({}, "shared");
   const send = async (commands, multiAt) => {
     const replies = await new Promise((resolve, reject) => connection.send([{ commands, multiAt, resolve, reject }]));

@@ -30,6 +30,8 @@ export function refused(description: string, error: unknown): StorageError {
 export const nameOf = (error: unknown): string | undefined =>
   ((error instanceof StorageError ? error.cause : error) as Error | undefined)?.name;
 
+export const isOverQuota = (error: unknown): boolean => nameOf(error) === "QuotaExceededError";
+
 /** Tries again for about a second, because Chromium aborts attempts to connect while it clears a site's data. */
 export async function retrying<T>(attempt: () => Promise<T>): Promise<T> {
   for (let delay = 5; ; delay *= 2) {

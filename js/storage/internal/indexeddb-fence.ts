@@ -99,7 +99,7 @@ export type Ownership = "owned" | "taken" | "replaced";
 /** One owner's turn. */
 export class Fence {
   readonly #turn: number;
-  readonly #mark = Math.random().toString(36);
+  readonly #mark: unknown;
   #guard = 0;
   /** The guard once the latest write has committed. */
   #expectedGuard = 0;
@@ -107,8 +107,15 @@ export class Fence {
   #number = 0;
   #isFast = false;
 
-  constructor(turn: number) {
+  constructor(turn: number, mark: unknown = Math.random().toString(36)) {
     this.#turn = turn;
+    this.#mark = mark;
+  }
+
+  /** The fence of the last owner, for a store that is too full to take a turn. It must not be used to {@link protect} a write. */
+  static borrow(objects: IDBObjectStore): () => Fence {
+    const last = readLast(objects, "turn");
+    return () => new Fence(last().numbers[0] ?? 0, last().value ?? null);
   }
 
   /** Takes the turn. The transaction fails with a `ConstraintError` if another owner has it. */
@@ -164,7 +171,7 @@ export class Fence {
     const guard = resync ? objects.count(guardKey(turn, 1)) : undefined;
     return () => {
       const [lastTurn = 0] = last().numbers;
-      if (mark.result !== this.#mark) return lastTurn < turn + TURNS ? "replaced" : "taken";
+      if ((mark.result ?? null) !== this.#mark) return lastTurn < turn + TURNS ? "replaced" : "taken";
       if (guard) this.#guard = guard.result;
       return lastTurn === turn ? "owned" : "taken";
     };

@@ -3,10 +3,22 @@
 //
 // So such a write is reported as ended once its transaction has begun. It may still fail, so the next transaction repeats
 // its operations, and nothing counts as durable before `confirm()` has resolved.
+//
+// On a reload, Chromium may drop a transaction that is queued behind another. So the writes of a visible page's `pagehide`
+// and `visibilitychange` listeners are gathered, and stored in one transaction after the last listener.
 import type { Limits, Operation } from "../adapter.js";
 
 /** Bounds the repetitions, which grow with the square of the number of writes. */
 const MAX_UNCONFIRMED_WRITES = 32;
+
+/** How long a page that is about to be destroyed gives the browser to start its last transaction. */
+const LINGER_MS = 5;
+
+/** Blocks, because no timer would run. The count ends the loop if a test has stopped the clock. */
+function linger(): void {
+  const end = performance.now() + LINGER_MS;
+  for (let count = 0; count < 1e6 && performance.now() < end; count++);
+}
 
 export interface Transaction {
   readonly operations: readonly Operation[];
@@ -23,12 +35,17 @@ export class LastWrites {
   readonly #transact: (transaction: Transaction) => Promise<void>;
   readonly #limits: Limits;
   #isLeaving = false;
-  /** The writes that were reported as ended, but are not known to be stored. */
-  #unconfirmed: { operations: readonly Operation[]; writes: number } | undefined;
+  /** The writes that were reported as ended, but are not known to be stored. Gathered ones have no transaction yet. */
+  #unconfirmed: { operations: readonly Operation[]; writes: number; isGathered?: boolean } | undefined;
   /** The latest transaction, while it runs. Never rejects. */
   #running: Promise<void> | undefined;
   /** Reports the end of that write. Set once its transaction has begun. */
   #release: (() => void) | undefined;
+  /** Set while writes are gathered. Resolves when their transaction has begun. */
+  #gathering: Promise<void> | undefined;
+
+  /** Begins the transaction for the gathered writes now. */
+  flush = (): void => {};
 
   constructor(transact: (transaction: Transaction) => Promise<void>, limits: Limits, signal: AbortSignal) {
     this.#transact = transact;
@@ -36,15 +53,43 @@ export class LastWrites {
     if (!globalThis.document) return;
     const leave = (): void => {
       this.#isLeaving = true;
+      if (!document.hidden) this.#gather();
       this.#release?.();
     };
-    addEventListener("pagehide", leave, { signal });
+    // Capturing comes before the application's listeners.
+    addEventListener("pagehide", leave, { signal, capture: true });
     addEventListener("pageshow", () => (this.#isLeaving = false), { signal });
+  }
+
+  #gather(): void {
+    this.#gathering ??= new Promise((resolve) => {
+      const listening = new AbortController();
+      const end = (): void => {
+        if (listening.signal.aborted) return;
+        listening.abort();
+        this.#gathering = undefined;
+        resolve();
+        if (!this.#unconfirmed?.isGathered) return;
+        // The next write, or confirm(), repeats the operations and reports a failure.
+        this.write([], true).catch(() => {});
+        linger();
+      };
+      // Listeners that are added now run last. The event reaches the window unless a listener stops it.
+      const options = { signal: listening.signal };
+      document.addEventListener("visibilitychange", (event) => event.cancelBubble && end(), options);
+      addEventListener("visibilitychange", end, options);
+      this.flush = end;
+      setTimeout(end);
+    });
   }
 
   write(added: readonly Operation[], durable: boolean, mayEndEarly = true): Promise<void> {
     const earlier = this.#unconfirmed;
     const operations = earlier ? [...earlier.operations, ...added] : added;
+    if (this.#gathering && this.#mayRepeat(operations, 0)) {
+      this.#unconfirmed = { operations, writes: earlier?.writes ?? 0, isGathered: true };
+      return Promise.resolve();
+    }
     const own = { operations, writes: (earlier?.writes ?? 0) + 1 };
     // A transaction that has not begun would otherwise run after this one, and undo it.
     const overtakes = this.#isLeaving && this.#release !== undefined;
@@ -82,7 +127,7 @@ export class LastWrites {
   /** Resolves when the writes that have ended are stored. Returns undefined if they already are. */
   confirm(): Promise<void> | undefined {
     if (!this.#unconfirmed) return undefined;
-    return this.#running?.then(() => this.confirm()) ?? this.write([], true, false);
+    return (this.#gathering ?? this.#running)?.then(() => this.confirm()) ?? this.write([], true, false);
   }
 
   /** The store is being emptied, so nothing may be repeated. */

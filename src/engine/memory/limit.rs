@@ -351,7 +351,7 @@ impl Engine {
     }
 
     /// Whether the policy has keys that may go, and it is not the master who chooses them.
-    pub(super) fn may_evict(&self) -> bool {
+    pub(in crate::engine) fn may_evict(&self) -> bool {
         self.keyspace.policy().order.is_some() && !self.leaves_eviction()
     }
 

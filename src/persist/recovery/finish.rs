@@ -3,7 +3,7 @@
 use super::{log_number, Recovery, Report};
 use crate::keyspace::Keyspace;
 use crate::persist::manifest::{Chunk, Manifest};
-use crate::persist::{Persistence, CHUNKS};
+use crate::persist::{Persistence, CHUNKS, RESERVE};
 
 /// What [`Persistence`] goes on from.
 pub(in crate::persist) struct Recovered {
@@ -53,6 +53,8 @@ impl Recovery {
                     _ if manifest.log && log >= manifest.log_from && !anew => segments.push((log, 1)),
                     _ => leftover.push(name),
                 }
+            } else if name == RESERVE {
+                persistence.quota.has_reserve = true;
             } else if let Some(rest) = name.strip_prefix(CHUNKS) {
                 let mut words = rest.split('.');
                 let of = words.next().and_then(|text| text.parse().ok()).unwrap_or(0);

@@ -298,7 +298,12 @@ impl Recovery {
                 length.map_or(Ok(false), |length| self.check_patches(length))? || self.read_frames(target)?
             }
             Stage::Log(number) if length == Some(0) && self.frames.source.is_missing => {
-                self.end_log(log_name(number), 0, "it is missing or lacks its first part")?;
+                // Over quota, Firefox may keep only the later parts of a failed write. A gap in the log is still noticed.
+                if self.may_tear && !self.store.appends {
+                    self.torn = Some((log_name(number), 0, 0));
+                } else {
+                    self.end_log(log_name(number), 0, "it is missing or lacks its first part")?;
+                }
                 true
             }
             _ => self.read_frames(target)?,

@@ -66,7 +66,8 @@ impl Persistence {
     /// same applies to everything else that was deleted or overwritten.
     pub(crate) fn ask_erased(&mut self, space: &mut Keyspace, always: bool) -> Goal {
         self.update_erasure(space);
-        if !always && self.erasure.erased == space.flushes {
+        // Only a snapshot can store the writes that were dropped from the log.
+        if !always && self.erasure.erased == space.flushes && !self.lacks_writes() {
             return self.ask(space, false);
         }
         self.erasure.failure = None;

@@ -91,7 +91,9 @@ impl Persistence {
     #[inline]
     pub(super) fn is_driven(&self) -> bool {
         let Some((plan, _, _)) = &self.plan else { return false };
-        self.pace.at_once || self.pace.debt > 0 || self.pace.attempts >= SHARED_ATTEMPTS || plan.is_urgent()
+        // The log of a full store waits for the snapshot.
+        let is_awaited = self.pace.at_once || self.is_full();
+        is_awaited || self.pace.debt > 0 || self.pace.attempts >= SHARED_ATTEMPTS || plan.is_urgent()
     }
 
     /// Whether [`Persistence::drive`] has anything to do.

@@ -49,6 +49,7 @@ impl Persistence {
         self.deletes.clear();
         self.deletions = 0;
         self.erasure.reset(space);
+        self.reset_quota();
         (self.written, self.durable, self.asked) = (self.sequence, self.sequence, 0);
         (self.established, self.bare, self.rests) = (false, true, true);
         (self.log_failure, self.snapshot_failure, self.saves.failed) = (None, None, false);

@@ -25,7 +25,7 @@ impl Persistence {
     /// How many keys the running snapshot has finished with, and how many there are.
     pub(crate) fn snapshot_progress(&self, space: &Keyspace) -> Option<(usize, usize)> {
         let (plan, _, _) = self.plan.as_ref()?;
-        let total: usize = (0..space.databases()).map(|db| space.database(db).len()).sum();
+        let total = space.key_count();
         Some((total.saturating_sub(plan.keys_left(space)), total))
     }
 
@@ -50,7 +50,7 @@ impl Persistence {
         let next = Manifest {
             snapshot: self.number,
             at: space.now(),
-            sequence: self.sequence(),
+            sequence: self.sequence() - self.quota.dropped,
             log,
             epoch: self.epoch,
             log_from: self.segment,
@@ -111,7 +111,7 @@ impl Persistence {
     /// Whether the snapshot of that number is being written, or waits for its turn.
     pub(crate) fn is_writing(&self, number: u64) -> bool {
         let is_running = self.plan.as_ref().is_some_and(|(plan, _, _)| plan.origin <= number);
-        is_running || (self.again.is_some() && self.number < number)
+        is_running || (self.again.is_some() && self.number < number) || self.is_making_room()
     }
 
     /// Whether the snapshot of that number, or a later one, is in the store.
@@ -195,6 +195,9 @@ impl Persistence {
 
     /// What kind of snapshot is due by itself.
     pub(super) fn due(&self, now: i64) -> Option<Reason> {
+        if self.is_full() {
+            return None;
+        }
         let unsaved = self.anew() && !self.rests && now >= self.last_try + RETRY;
         let is_idle = self.idle_checkpoint().is_some_and(|at| now >= at);
         if unsaved || is_idle || (now >= self.last_try + RETRY && self.is_rewrite_due()) {
@@ -237,7 +240,7 @@ impl Persistence {
         let slice = slices.then_some(now + 1);
         let due = self.plan.is_none().then(|| {
             let rewrite = (self.anew() && !self.rests || self.is_rewrite_due()).then_some(self.last_try + RETRY);
-            [rewrite, self.next_save(), self.idle_checkpoint()].into_iter().flatten().min()
+            self.next_attempt().or([rewrite, self.next_save(), self.idle_checkpoint()].into_iter().flatten().min())
         });
         [sync, gathered, retry, slice, due.flatten()].into_iter().flatten().min().map(|at| at.max(now + 1))
     }
@@ -261,12 +264,14 @@ impl Persistence {
         self.log_bytes = self.log_bytes.saturating_sub(plan.log_bytes);
         (self.base_bytes, self.base_memory) = (self.manifest.bytes(), self.manifest.data_memory());
         (self.snapshot_failure, self.defers_deletes) = (None, false);
+        let covered = self.manifest.sequence + self.quota.dropped;
+        self.snapshot_fits(covered);
         if self.manifest.log && self.log.is_some() && self.manifest.epoch == self.epoch {
             self.established = true;
             self.log_failure = None;
             // What the snapshot holds needs no log.
-            self.written = self.written.max(self.manifest.sequence);
-            self.durable = self.durable.max(self.manifest.sequence);
+            self.written = self.written.max(covered);
+            self.durable = self.durable.max(covered);
             if self.durable >= self.sequence() && self.frames.is_empty() {
                 self.sync_at = i64::MAX;
             }

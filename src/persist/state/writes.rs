@@ -50,6 +50,9 @@ impl Persistence {
 
     fn next_whole(&mut self, store: Store, now: i64, flushing: u32) -> Option<Write> {
         let flushing = if self.is_hurried() { 0 } else { flushing };
+        if let Some(write) = self.next_for_quota(store, now) {
+            return Some(write);
+        }
         if self.bare && !store.eventual && self.snapshot_is_due(now) {
             let (name, bytes) = self.manifest.write(usize::MAX)?.remove(0);
             self.step = Some(Step::First);
@@ -57,7 +60,7 @@ impl Persistence {
         }
         // On an asynchronous store, constant writes would always have log data waiting, so the log takes turns.
         // Frames from before the snapshot must not be written after its manifest.
-        let covered = self.plan.as_ref().map_or(0, |(plan, _, _)| plan.manifest.sequence);
+        let covered = self.plan.as_ref().map_or(0, |(plan, _, _)| plan.manifest.sequence + self.quota.dropped);
         let others_wait = || {
             self.frames.first().is_none_or(|frame| frame.last > covered)
                 && flushing == 0
@@ -215,6 +218,10 @@ impl Persistence {
                 self.finish(space);
                 true
             }
+            Step::Reserve => {
+                self.end_reserve(true);
+                true
+            }
             Step::Chunks(_) | Step::Deletes => false,
         }
     }
@@ -258,13 +265,21 @@ impl Persistence {
             Step::Chunks(number) if self.running_number() != Some(number) => false,
             Step::First | Step::Settle | Step::Chunks(_) | Step::Manifest => {
                 let manifest_may_stand = matches!(step, Step::Manifest);
+                if manifest_may_stand {
+                    self.doubt_log();
+                }
                 self.snapshot_failure = Some(text);
                 self.abandon(space, manifest_may_stand);
                 true
             }
             Step::Deletes => {
+                self.doubt_log();
                 self.erasure.fail(text);
                 false
+            }
+            Step::Reserve => {
+                self.end_reserve(false);
+                true
             }
         }
     }

@@ -82,6 +82,27 @@ export function leaving({ browser, context, url, only = [] }) {
       await shows(t, page, true);
     };
 
+    for (const open of [openPlain, join]) {
+      test(`the listeners of a reload share one transaction (${open.name})`, async (t, tab, name) => {
+        const page = await tab();
+        await open(page, name);
+        await page.evaluate(async () => (await window.db.set("first", "1"), window.db.durable()));
+        await page.evaluate(listen, "reload");
+        await t.pause(300);
+        await page.evaluate(() => {
+          window.mark = true;
+          const { transaction } = IDBDatabase.prototype;
+          IDBDatabase.prototype.transaction = function (names, mode, options) {
+            if (mode === "readwrite") sessionStorage.transactions = Number(sessionStorage.transactions ?? 0) + 1;
+            return transaction.call(this, names, mode, options);
+          };
+        });
+        await EXITS.reload(page);
+        await shows(t, page, false);
+        t.equal(await page.evaluate(() => sessionStorage.transactions), "1");
+      });
+    }
+
     test("a page that wrote while it was left returns from the back/forward cache and writes on", async (t, tab, name) => {
       const page = await tab();
       await join(page, name);

@@ -1,0 +1,72 @@
+//! The engine's part in recovering from a full browser store: eviction, and the replies to dropped writes.
+//! `persist/state/quota.rs` has the design.
+
+use super::Engine;
+use crate::persist::{FailedAttempt, Remedy};
+
+/// One key in so many is evicted for each attempt.
+const EVICTED_SHARE: usize = 4;
+
+/// A value below this size is never singled out as too large for the store.
+const MIN_OVERSIZED: u64 = 1 << 20;
+
+impl Engine {
+    /// Like [`Engine::wrote`], for a write that has exceeded the store's quota.
+    pub fn exceeded_quota(&mut self, error: String) {
+        if !self.persist.exceeded_quota(&mut self.keyspace, &error) {
+            self.wrote(Err(error));
+        }
+    }
+
+    /// Ends a failed attempt to make room in the store, and begins the next one if it is due.
+    #[cold]
+    pub(super) fn make_room_in_store(&mut self) {
+        if let Some(attempt) = self.persist.failed_attempt() {
+            let remedy = self.find_remedy(&attempt);
+            self.persist.end_attempt(remedy, &self.keyspace);
+            if remedy == Remedy::None {
+                self.serve_store_waits(None);
+                if !self.persist.holds() {
+                    self.disconnect_unstored();
+                }
+            }
+            self.finish();
+        }
+        self.with_position(|persist, space| persist.begin_attempt(space));
+    }
+
+    /// Evicts before it clears the store, because a crash after that loses the remaining keys too.
+    fn find_remedy(&mut self, attempt: &FailedAttempt) -> Remedy {
+        if !attempt.is_exceeded {
+            return Remedy::None;
+        }
+        let may_evict = self.may_evict() && !self.pauses.is_active();
+        let evictable = if may_evict { self.keyspace.evictable().count() } else { 0 };
+        let may_clear =
+            attempt.has_data && evictable == self.keyspace.key_count() && self.keyspace.libraries.is_empty();
+        if may_clear && (attempt.has_evicted || evictable == 0) {
+            Remedy::Clear
+        } else if evictable > 0 && self.evict_for_store(evictable.div_ceil(EVICTED_SHARE)) {
+            Remedy::Evicted
+        } else {
+            Remedy::None
+        }
+    }
+
+    /// Returns whether any key was evicted.
+    fn evict_for_store(&mut self, count: usize) -> bool {
+        let before = self.keyspace.key_count();
+        // A value that is larger than the whole store would displace every other key, and then itself.
+        let stored = self.persist.sizes().0.max(MIN_OVERSIZED);
+        if !self.keyspace.evict_large(usize::try_from(stored).unwrap_or(usize::MAX)) {
+            for _ in 0..count {
+                if self.keyspace.evict_one() == 0 {
+                    break;
+                }
+                self.settle_changes();
+            }
+        }
+        self.settle_changes();
+        self.keyspace.key_count() < before
+    }
+}
