@@ -246,9 +246,16 @@ export class Cache {
         .release(lease, encodeOutcome(outcome, lease.id, stamps))
         .catch((error: unknown) => this.#report(error, lease.key));
     const renewal = setInterval(() => this.#store.renew(lease), this.#lockTtl / 3);
+    // The page's next visit, or another tab, would otherwise wait for the lock to expire.
+    const page = globalThis.document?.defaultView;
+    const abandon = () => void this.#store.abandon(lease);
+    page?.addEventListener("pagehide", abandon);
     let value: unknown;
     try {
-      value = await this.#load(lease.key, load).finally(() => clearInterval(renewal));
+      value = await this.#load(lease.key, load).finally(() => {
+        clearInterval(renewal);
+        page?.removeEventListener("pagehide", abandon);
+      });
     } catch (error) {
       await release({ kind: "failed", error });
       throw error;

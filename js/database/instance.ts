@@ -7,7 +7,7 @@ import type { Connection, Peer, Transport } from "./connection.js";
 import { type Dial, type Join, link } from "./links.js";
 import type { Persistence } from "./persistence.js";
 import type { Arg, Reply } from "../resp/codec.js";
-import { later, soon, timer } from "../engine/timers.js";
+import { later, nextTask, soon, timer } from "../engine/timers.js";
 import { TICK_END } from "../generated/numbers.js";
 
 export type { Connection, Peer, Transport } from "./connection.js";
@@ -328,7 +328,9 @@ export class Instance {
       if (!this.#closed) this.tick();
     };
     try {
-      this.#callOff = timer(wake, Math.min(Math.max(at - this.door.now(), 1), 0x7fffffff), true);
+      const delay = at - this.door.now();
+      // The slices of a script are due at once, and a hidden page's timers fire once a second at best.
+      this.#callOff = delay <= 0 && globalThis.document?.hidden ? nextTask(wake) : timer(wake, Math.min(Math.max(delay, 1), 0x7fffffff), true);
     } catch {
       // Workers have no timers outside a request: commands bring the time along.
       this.#timerAt = Infinity;

@@ -24,3 +24,12 @@ export function timer(work: () => void, ms: number, idle = false): () => void {
   if (idle) (started as { unref?: () => void }).unref?.();
   return () => clearTimeout(started);
 }
+
+/** Calls `work` in a later task, without the delay of a hidden page's timers. Returns a function that cancels this. */
+export function nextTask(work: () => void): () => void {
+  const { port1, port2 } = new MessageChannel();
+  port1.addEventListener("message", () => (port1.close(), work()));
+  port1.start();
+  port2.postMessage(0);
+  return () => port1.close();
+}

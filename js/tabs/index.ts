@@ -77,7 +77,9 @@ export type Shared = AsyncClient & {
 export async function openShared(name: string, options: SharedOptions): Promise<Shared> {
   const { takeOver: _, ...known } = OPEN_OPTIONS;
   checkOptions("openShared", options, { ...known, cacheSize: 1, cacheBytes: 1, earlyReads: 1 });
-  refuseServerRendering(options.storage);
+  refuseServerRendering(options?.storage);
+  if (typeof options?.storage?.open !== "function")
+    throw new TypeError('openShared() needs the storage option, such as { storage: indexedDB("app") }');
   requireTabs();
   // A follower measures TTLs by the real clock, which `now` replaces in the engine.
   const { module, cacheSize = options.now ? 0 : undefined, cacheBytes, onCleared, ...rest } = options;

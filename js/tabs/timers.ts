@@ -1,5 +1,6 @@
 // Timers that keep time in hidden tabs, too: browsers run those of hidden pages once a second, which is too late to tell a leader that is
 // silent from this tab being slow. Those of workers run on time, so a hidden page has a small worker wake it.
+import { nextTask } from "../engine/timers.js";
 
 const SOURCE = "onmessage = ({ data: [id, ms] }) => setTimeout(() => postMessage(id), ms);";
 
@@ -32,12 +33,7 @@ export const delay = (ms: number) => new Promise<void>((done) => after(ms, done)
  * delivering what comes on a BroadcastChannel. A message to itself is held back then.
  */
 export function ifAwake(work: () => void): void {
-  const { port1, port2 } = new MessageChannel();
-  port1.onmessage = () => {
-    port1.close();
-    work();
-  };
-  port2.postMessage(0);
+  nextTask(work);
 }
 
 function run(id: number): void {

@@ -231,6 +231,39 @@ scenario("tab keys survive a reload, and differ in other and duplicated tabs", {
   assert.deepEqual(drafts, ["Dear Bob", null, null]);
 });
 
+scenario("openShared() rejects without a store", {}, async ({ open }) => {
+  const tab = await open();
+  for (const options of [undefined, {}, { storage: "app" }]) {
+    const opening = tab.evaluate((given) => window.openShared("other", given), options);
+    await assert.rejects(opening, /TypeError: openShared\(\) needs the storage option/);
+  }
+});
+
+scenario("a frame does not take the tab keys of its page", {}, async ({ open, reload, start }) => {
+  const tab = await open();
+  await tab.evaluate(async () => (await sessions.signIn("ada")).db.set(session.tabKey("draft"), "Dear Bob"));
+  const [frame] = await Promise.all([
+    tab.waitForEvent("framenavigated"),
+    tab.evaluate(() => void (document.body.innerHTML = '<iframe src="/"></iframe>')),
+  ]);
+  await start(frame);
+  assert.equal(await frame.evaluate(() => session.db.get(session.tabKey("draft"))), null);
+  await reload(tab);
+  assert.equal(await tab.evaluate(() => session.db.get(session.tabKey("draft"))), "Dear Bob");
+});
+
+scenario("a page that is reloaded during a load releases its lock", {}, async ({ open, reload }) => {
+  const [leader, tab] = [await open(), await open()];
+  await signIn(tab, "ada");
+  const load = () => new Promise((started) => session.cache.wrap("slow", () => (started(), new Promise(() => {}))));
+  await tab.evaluate(load);
+  const locks = () => leader.evaluate(() => session.db.exists("cache:k:slow"));
+  assert.equal(await locks(), 1);
+  await leader.evaluate(() => session.db.persist("cache:k:slow"));
+  await reload(tab);
+  await until(async () => (await locks()) === 0, { timeoutMs: 20_000 });
+});
+
 scenario("a write is sent without waiting for a reply, even after the deadline", {}, async ({ open }) => {
   const [, follower] = [await open(), await open()];
   await signIn(follower, "ada");

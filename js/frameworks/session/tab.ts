@@ -7,11 +7,18 @@ let identifying: Promise<string> | undefined;
 
 export const tabId = (): Promise<string> => (identifying ??= identify());
 
+/** Frames share their tab's sessionStorage, so each has a key with its position. */
+function storageKey(frame: Window): string {
+  if (frame.parent === frame) return STORAGE_KEY;
+  return `${storageKey(frame.parent)}:${Array.prototype.indexOf.call(frame.parent, frame)}`;
+}
+
 async function identify(): Promise<string> {
   try {
-    let id = sessionStorage.getItem(STORAGE_KEY);
+    const key = storageKey(window);
+    let id = sessionStorage.getItem(key);
     if (id === null || !(await lock(id))) await lock((id = crypto.randomUUID()));
-    sessionStorage.setItem(STORAGE_KEY, id);
+    sessionStorage.setItem(key, id);
     addEventListener("pageshow", (event) => void (event.persisted && lock(id)));
     return id;
   } catch {

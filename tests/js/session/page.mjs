@@ -12,7 +12,7 @@ const realNow = Date.now;
 window.clockOffset = Number(new URLSearchParams(location.search).get("clock"));
 Date.now = () => realNow() + window.clockOffset;
 
-Object.assign(window, { liveKey, liveWrap, openSessions, queryClientOf, warnings: [], states: [] });
+Object.assign(window, { liveKey, liveWrap, openSessions, openShared, queryClientOf, warnings: [], states: [] });
 
 // A follower would download the engine in the background, and a running download prevents back/forward caching.
 window.openDatabase = async (name) => {
