@@ -22,7 +22,7 @@ import { StorageError, StorageTakenError } from "../errors/index.js";
 import type { Limits, Operation, Storage, Store } from "./adapter.js";
 import { checkIfDeleted, type DeletionOptions, enqueue, heldHere, SAVE_POINTS } from "./internal/browser.js";
 import { after, check, closed } from "./internal/contract.js";
-import { connect, type Connection, type EndCause, failure, isOverQuota, nameOf, refused, retrying } from "./internal/indexeddb-connection.js";
+import { connect, type Connection, type EndCause, failure, isOverQuota, nameOf, refused, remove, retrying } from "./internal/indexeddb-connection.js";
 import { block, Fence, locksOutOldReleases, type Predecessor, type Query, readPredecessor } from "./internal/indexeddb-fence.js";
 import { LastWrites, type Transaction } from "./internal/last-writes.js";
 import { handled, LOG, READ_AHEAD, ReadAhead } from "./internal/read-ahead.js";
@@ -103,6 +103,8 @@ class IndexedStore implements Store {
   #deletions = 0;
   /** The data is lost and has to be written again, which `present()` has not reported yet. */
   #needsRestore = false;
+  /** Whether a write has exceeded the quota since the database was created or opened. */
+  #hasExceeded = false;
   /** Whether a value that the browser has lost counts as missing. */
   #discards = false;
   #retry: ReturnType<typeof setTimeout> | undefined;
@@ -154,6 +156,7 @@ class IndexedStore implements Store {
   /** Continues without a turn if a claim has failed because of the quota. */
   async #postponeClaim(error: unknown): Promise<void> {
     if (!isOverQuota(error)) throw error;
+    this.#hasExceeded = true;
     [this.#fence, this.#unclaimed] = await this.#transact((objects) => {
       const [fence, predecessor] = [Fence.borrow(objects), readPredecessor(objects)];
       return () => [fence(), JSON.stringify(predecessor())] as const;
@@ -162,12 +165,27 @@ class IndexedStore implements Store {
 
   /** Takes the postponed turn, unless another owner has written since the data was loaded. */
   async #claimLate(): Promise<void> {
-    const predecessor = await this.#transact(readPredecessor);
-    const isUnchanged = JSON.stringify(predecessor) === this.#unclaimed;
-    const fail = (error: unknown) => this.#postponeClaim(error).then(() => Promise.reject(error));
-    // Only a claim that the former owner has not raced with reads ahead.
-    if (!isUnchanged || !(await this.#begin(predecessor).catch(fail)) || !this.#opening) throw (this.#end(taken(this.description)), this.#why);
-    this.#unclaimed = undefined;
+    const takeTurn = async () => {
+      if (!this.#unclaimed) throw new StorageError(`${this.description} was deleted`);
+      const [borrowed, predecessor] = [this.#fence, await this.#transact(readPredecessor)];
+      try {
+        // Only a claim that the former owner has not raced with reads ahead.
+        const isOwner = JSON.stringify(predecessor) === this.#unclaimed && (await this.#begin(predecessor)) && this.#opening;
+        if (!isOwner) throw (this.#end(taken(this.description)), this.#why);
+        this.#unclaimed = undefined;
+      } catch (error) {
+        this.#fence = borrowed;
+        await this.#postponeClaim(error);
+        throw error;
+      }
+    };
+    await this.#exclusively(takeTurn);
+  }
+
+  /** Runs work that replaces the fence or the database. A check during it would conclude that the store was deleted. */
+  async #exclusively(work: () => Promise<void>): Promise<void> {
+    while (this.#checking) await this.#checking.catch(() => {});
+    await (this.#creating = work().finally(() => (this.#creating = undefined)));
   }
 
   /** Goes on with this connection, and watches for its end. */
@@ -399,6 +417,7 @@ class IndexedStore implements Store {
       await this.#change(durability, work, locksOutOldReleases(operations), overtakes);
     } catch (error) {
       if (!isOverQuota(error) || !this.#connection || deletions !== this.#deletions) throw error;
+      this.#hasExceeded = true;
       const onlyDeletes = operations.length > 0 && operations.every(({ kind }) => kind === "delete");
       // In Firefox, the transaction after this error can only delete, so the next write must not be that one.
       await this.#deleteUnguarded(onlyDeletes ? work : () => {}, durability);
@@ -420,6 +439,7 @@ class IndexedStore implements Store {
   async clear(): Promise<void> {
     this.#lastWrites.forget();
     if (this.#isAbsent && !this.#writing) return;
+    if (this.#hasExceeded && this.#connection && !this.#writing) return this.#exclusively(() => this.#deleteDatabase());
     const { durability } = this.#settings;
     const work = (objects: IDBObjectStore) => objects.delete(IDBKeyRange.lowerBound("a"));
     try {
@@ -428,6 +448,16 @@ class IndexedStore implements Store {
       if (this.#why ?? this.#gone) throw error;
       if (this.#connection) await this.#deleteUnguarded(work, durability);
     }
+  }
+
+  /** Chromium counts small deleted values against the quota until their database is deleted. The next write creates it again. */
+  async #deleteDatabase(): Promise<void> {
+    if (this.#isAbsent) return;
+    if ((await this.#transact((objects) => this.#fence.check(objects, false))) !== "owned") throw (this.#end(taken(this.description)), this.#why);
+    this.#connection?.close();
+    this.#connection = this.#opening = this.#unclaimed = this.#gone = undefined;
+    this.#hasExceeded = false;
+    await remove(this.#settings.name).catch((error: unknown) => Promise.reject(failure(this.description, error)));
   }
 
   /** A write. It begins before this returns, unless another is under way. See {@link Fence.protect} for `locksOut` and `overtakes`. */

@@ -67,7 +67,7 @@ interface File {
 interface Files {
   readonly objects: File;
   readonly indexes: readonly [File, File];
-  readonly logs: readonly File[];
+  readonly logs: File[];
 }
 
 const all = ({ objects, indexes, logs }: Files) => [objects, ...indexes, ...logs];
@@ -141,14 +141,15 @@ async function folderOf(directory: string, create: boolean): Promise<FileSystemD
   return folder;
 }
 
+const accessHandle = (handle: FileSystemFileHandle) => (handle as unknown as { createSyncAccessHandle(): Promise<File> }).createSyncAccessHandle();
+
 /** Opens the files; `patience` is how long whoever has them may take to let go, unless it is an `owner` that is to keep them. */
 async function openAll(directory: string, description: string, patience: number, owner?: Owner): Promise<Files> {
   const opened: File[] = [];
   try {
     const folder = await folderOf(directory, true);
     const open = async (name: string) => {
-      const handle = (await folder.getFileHandle(name, { create: true })) as unknown as { createSyncAccessHandle(): Promise<File> };
-      const file = await handle.createSyncAccessHandle();
+      const file = await accessHandle(await folder.getFileHandle(name, { create: true }));
       opened.push(file);
       return file;
     };
@@ -226,6 +227,10 @@ class OpfsStore implements Store {
   readonly #places = new Map<string, Place>();
   readonly #space = new Space();
   #freeLogs: number[] = [];
+  /** Logs that were emptied since their files were opened. */
+  readonly #emptiedLogs = new Set<number>();
+  /** The files of empty logs that were closed in order to be opened again. */
+  readonly #closedLogs = new WeakSet<File>();
   /** Logs that have to be flushed. */
   readonly #dirty = new Set<LogPlace>();
   /** What the index does not name any more, once it is flushed. */
@@ -511,7 +516,27 @@ class OpfsStore implements Store {
   /** Empties a log. That is flushed with what the next object begins with there. */
   #clearLog(log: number): void {
     const file = this.#logs[log]!;
-    if (file.getSize() > 0) file.truncate(0);
+    if (this.#closedLogs.has(file)) return;
+    if (file.getSize() > 0) {
+      file.truncate(0);
+      this.#emptiedLogs.add(log);
+    }
+    this.#freeLogs.push(log);
+  }
+
+  /** Chromium counts the largest size of a file against the quota until the file is closed. After a failure, the log stays unused. */
+  async #reopenLog(log: number): Promise<void> {
+    const files = this.#files;
+    const isCurrent = () => files === this.#files && !this.#why && !this.#gone;
+    // This fails if the file was deleted, in which case it must not be closed.
+    const handle = await (await folderOf(this.#directory, false)).getFileHandle(`log-${log}`);
+    if (!isCurrent() || !this.#freeLogs.includes(log)) return;
+    this.#freeLogs = this.#freeLogs.filter((other) => other !== log);
+    this.#closedLogs.add(files.logs[log]!);
+    files.logs[log]!.close();
+    const file = await accessHandle(handle);
+    if (!isCurrent()) return file.close();
+    files.logs[log] = file;
     this.#freeLogs.push(log);
   }
 
@@ -523,6 +548,9 @@ class OpfsStore implements Store {
     } catch (error) {
       // A failed write may have left bytes behind.
       this.#needsScrub = true;
+      if ((error as Error).name === "QuotaExceededError") {
+        for (const log of this.#freeLogs) if (this.#emptiedLogs.delete(log)) this.#reopenLog(log).catch(() => {});
+      }
       throw failure(this.description, error);
     }
   }

@@ -158,7 +158,9 @@ export async function recorded(store: Store, taken: Taken, lost: () => void, isL
       );
     taken.load(undefined, false);
   }
+  let hasFailed = false;
   const tell = (error: unknown): never => {
+    hasFailed = true;
     if (error instanceof StorageTakenError) lost();
     throw error;
   };
@@ -181,14 +183,22 @@ export async function recorded(store: Store, taken: Taken, lost: () => void, isL
   // One write replaces the data with the record where possible, so that no leader finds one changed without the other.
   const clear = async () => {
     const deletions = withoutRecord(await store.list("")).map((name): Operation => ({ kind: "delete", name }));
+    // After a failure, the store may be full, and its own clear() frees more space.
+    const mayReplace = atomic && !hasFailed;
+    hasFailed = false;
     try {
-      if (atomic && deletions.length < limits.operations) return await writeRecorded(deletions, true);
+      if (mayReplace && deletions.length < limits.operations) return await writeRecorded(deletions, true);
     } catch (error) {
       // A full store can still be cleared.
       if (error instanceof StorageTakenError) throw error;
     }
     await attempt(() => store.clear!());
-    await write([], true);
+    try {
+      await write([], true);
+    } catch (error) {
+      // The data is erased. If not even the record fits, the next leader finds the store empty and starts a generation.
+      if (error instanceof StorageTakenError) throw error;
+    }
   };
   return {
     description,

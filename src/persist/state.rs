@@ -173,7 +173,8 @@ const LARGE_CHUNK: usize = 2 << 20;
 const PART: usize = 1 << 20;
 const LARGE_PART: usize = LARGE_CHUNK + LARGE_CHUNK / 4;
 
-/// The most bytes of a log object in a store that cannot append. Recovery prefetches several of them.
+/// The bytes of a log object in a store that cannot append. The last one of a frame has less than twice as many.
+/// Recovery prefetches several of them.
 pub(super) const LOG_PART: usize = 64 << 10;
 
 /// Most objects of a snapshot that the store may flush beside the thread while another is written.
@@ -282,7 +283,7 @@ pub struct Persistence {
     /// How many of them may go before the next tick.
     deletions: usize,
     erasure: erasure::Erasure,
-    pub(super) quota: quota::Quota,
+    quota: quota::Quota,
     /// Changes since the last snapshot.
     pub(crate) changes: u64,
     pub(crate) last_save: i64,

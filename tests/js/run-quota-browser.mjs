@@ -57,7 +57,9 @@ function scenario(name, body) {
     const tab = async (settings) => {
       const page = await newPage();
       const ask = (...args) => page.evaluate((list) => globalThis.ask(...list), args);
-      assert.equal(await ask("open", settings), "OK");
+      // A page that has just been closed may still hold its lock.
+      const opened = await until(async () => (await ask("open", settings)).replace(/^StorageTakenError.*/s, ""));
+      assert.equal(opened, "OK");
       return { page, ask, call: (...args) => ask("call", ...args) };
     };
     try {
@@ -67,7 +69,7 @@ function scenario(name, body) {
         shared
           ? setQuota(control, isFull ? 1 : quota)
           : control.evaluate((method) => globalThis.ask(method), isFull ? "occupy" : "vacate");
-      await body(tab, { setFull, skipTime });
+      await body(tab, { control, setFull, skipTime });
     } finally {
       for (const page of pages) await page.close();
     }
@@ -220,3 +222,19 @@ for (const kind of ["open", "shared"]) {
     assert.deepEqual(await (await tab({ kind })).call("KEYS", "*"), ["new"]);
   });
 }
+
+scenario("a store without room for its turn is not taken for a deleted one", async (tab, { control }) => {
+  const first = await tab({ kind: "open" });
+  assert.equal(await first.call("SET", "kept", "1"), "OK");
+  await first.page.close();
+  assert.equal(await control.evaluate(() => globalThis.ask("falseDeletions")), 0);
+});
+
+scenario("wipe() frees a store that small values have filled", async (tab) => {
+  const db = await tab({ kind: "shared" });
+  await db.call("SET", "token", "secret");
+  await db.call("CONFIG", "SET", "maxmemory-policy", "volatile-lru");
+  await db.ask("fill", 20_000, 400, "EX", 600);
+  assert.equal(await db.ask("wipe"), "OK");
+  await resumes(db, 100);
+});

@@ -222,6 +222,17 @@ each("an expired field is not logged on top of a dropped write", {}, async ({ db
   assert.deepEqual(await stored(), ["key"]);
 });
 
+each("writes resume when a fifth of the quota is still in use", {}, async ({ client, disk }) => {
+  disk.quota = 20 << 20;
+  for (let index = 0; index < 7; index++) await client.set(`kept:${index}`, large(index));
+  const write = async () => {
+    for (let index = 0; index < 100; index++) await client.call("SET", `key:${index}`, large(index), "EX", 60);
+  };
+  await assert.rejects(write(), /quota exceeded/);
+  await resumes(client);
+  assert.equal(await client.dbsize(), 8);
+});
+
 each("overwriting a key never fills the store", {}, async ({ client }) => {
   for (let round = 0; round < 30; round++) assert.equal(await client.set("key", large(round)), "OK");
 });

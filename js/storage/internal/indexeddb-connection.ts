@@ -45,6 +45,18 @@ export async function retrying<T>(attempt: () => Promise<T>): Promise<T> {
   }
 }
 
+/** Deletes a database. If that has to wait for another connection, this rejects, and the deletion stays queued. */
+export function remove(name: string): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    const request = indexedDB.deleteDatabase(name);
+    request.addEventListener("success", resolve);
+    request.addEventListener("error", () => reject(request.error));
+    request.addEventListener("blocked", () =>
+      reject(new DOMException("another tab still has it open", "BlockedError")),
+    );
+  });
+}
+
 export type EndCause = "deleted" | "upgraded" | "closed" | "stalled";
 
 export class Connection {
@@ -115,7 +127,12 @@ export class Connection {
         reject(cause ?? failed ?? new DOMException("the browser closed the connection", "AbortError"));
       };
       this.#running.add(fail);
-      transaction.addEventListener("error", ({ target }) => (failed ??= (target as IDBRequest).error));
+      transaction.addEventListener("error", (event) => {
+        const { error } = event.target as IDBRequest;
+        failed ??= error;
+        // Chromium fails the requests of a transaction that it is aborting in this way, which would replace the actual reason.
+        if (error?.name === "InvalidStateError") event.preventDefault();
+      });
       transaction.addEventListener("abort", fail);
       try {
         const result = query(transaction.objectStore(OBJECTS));

@@ -53,8 +53,8 @@ impl Recovery {
                     _ if manifest.log && log >= manifest.log_from && !anew => segments.push((log, 1)),
                     _ => leftover.push(name),
                 }
-            } else if name == RESERVE {
-                persistence.quota.has_reserve = true;
+            } else if let Some(number) = name.strip_prefix(RESERVE) {
+                persistence.found_reserve(number);
             } else if let Some(rest) = name.strip_prefix(CHUNKS) {
                 let mut words = rest.split('.');
                 let of = words.next().and_then(|text| text.parse().ok()).unwrap_or(0);

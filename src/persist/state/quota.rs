@@ -1,7 +1,7 @@
 //! Recovers from a browser store that has reached its quota. No operator will free space there.
 //!
-//! A store shrinks only after a snapshot has been written beside the old objects, so it holds a *reserve*: an object
-//! without meaning, which is deleted when a write exceeds the quota. The log is then paused while snapshots are
+//! A store shrinks only after a snapshot has been written beside the old objects, so it holds a *reserve*: objects
+//! without meaning, which are deleted when a write exceeds the quota. The log is then paused while snapshots are
 //! attempted. Between attempts the engine evicts keys if its policy allows that. The store is *full* until a snapshot
 //! and then the reserve have been stored.
 //!
@@ -9,15 +9,18 @@
 //! from the log. The deletions continue the stored log, which is sound because they do not depend on any value.
 //! The stored numbers of later effects are lower by the number of dropped ones, so any release can read the log.
 
-use super::{Fsync, Operation, Persistence, Reason, Step, Store, Write, RETRY};
+use super::{Fsync, Operation, Persistence, Reason, Step, Store, Write, LOG_PART, RETRY};
 use crate::keyspace::Keyspace;
 use crate::memory::room_for;
 use crate::persist::manifest::names;
 use crate::persist::{LOGS, RESERVE};
 use crate::resp::Fault;
 
-/// The size of the reserve. A store that is smaller than this gets none.
+/// The size of an object of the reserve. A store that is smaller than this gets none.
 const RESERVE_BYTES: usize = 1 << 20;
+
+/// The reserve has an object for every so many bytes of the store.
+const BYTES_PER_OBJECT: u64 = 4 * RESERVE_BYTES as u64;
 
 /// The most milliseconds between attempts while the data does not change. Other data of the origin may be deleted.
 const MAX_RETRY: i64 = 16 * RETRY;
@@ -27,10 +30,10 @@ const PAUSE_FACTOR: i64 = 4;
 
 #[derive(Default)]
 pub(crate) struct Quota {
-    is_enabled: bool,
-    /// Whether the store may contain the reserve.
-    pub(in crate::persist) has_reserve: bool,
-    /// Writing the reserve has not been tried since the last snapshot.
+    pub(super) is_enabled: bool,
+    /// The number of objects of the reserve.
+    reserve: u64,
+    /// False from a failure to write the reserve until the next snapshot.
     wants_reserve: bool,
     /// The number of effects that were dropped since the store was opened.
     pub(super) dropped: u64,
@@ -208,7 +211,8 @@ impl Persistence {
 
     #[inline]
     fn needs_reserve(&self) -> bool {
-        self.quota.wants_reserve && self.base_bytes + self.log_bytes >= RESERVE_BYTES as u64
+        let size = self.base_bytes + self.log_bytes;
+        self.quota.wants_reserve && size >= RESERVE_BYTES as u64 && size > self.quota.reserve * BYTES_PER_OBJECT
     }
 
     fn is_between_attempts(&self) -> bool {
@@ -285,7 +289,6 @@ impl Persistence {
         } else if !self.is_quota_due(now) {
             return None;
         }
-        self.quota.wants_reserve = false;
         let size = RESERVE_BYTES.min(store.object);
         let Some(mut bytes) = room_for(size) else {
             self.end_reserve(false);
@@ -300,27 +303,54 @@ impl Persistence {
             bytes.extend_from_slice(&state.to_le_bytes());
         }
         self.step = Some(Step::Reserve);
-        Some(Write { operations: vec![(Operation::Put, RESERVE.into(), bytes)], durable: false })
+        let name = format!("{RESERVE}{}", self.quota.reserve);
+        Some(Write { operations: vec![(Operation::Put, name, bytes)], durable: false })
     }
 
     fn want_reserve(&mut self) {
-        self.quota.wants_reserve = self.quota.is_enabled && !self.quota.has_reserve;
+        self.quota.wants_reserve = self.quota.is_enabled;
     }
 
-    /// The reserve is stored, or has failed for another reason than the quota.
+    /// Deletes all but so many objects of the reserve.
+    fn release_reserve(&mut self, kept: u64) {
+        while self.quota.reserve > kept {
+            self.quota.reserve -= 1;
+            self.deletes.push(format!("{RESERVE}{}", self.quota.reserve));
+        }
+    }
+
+    /// Takes the name of a stored object of the reserve, without its prefix.
+    pub(in crate::persist) fn found_reserve(&mut self, number: &str) {
+        self.quota.reserve = self.quota.reserve.max(number.parse::<u16>().map_or(0, |number| u64::from(number) + 1));
+    }
+
+    /// An object of the reserve is stored, or has failed for another reason than the quota.
     pub(super) fn end_reserve(&mut self, is_stored: bool) {
-        (self.quota.has_reserve, self.quota.full) = (is_stored, None);
+        self.quota.reserve += u64::from(is_stored);
+        self.quota.wants_reserve = is_stored;
+        if !self.needs_reserve() {
+            self.quota.full = None;
+        }
+    }
+
+    /// The number of objects for a log frame of this size, in a store that cannot append.
+    pub(super) fn log_parts(&self, bytes: usize, store: Store) -> u32 {
+        // Chromium frees the space of a value below LOG_PART only much later, so a short last part joins the one before.
+        let joins = self.quota.is_enabled && store.object >= 2 * LOG_PART;
+        (if joins { (bytes / LOG_PART).max(1) } else { bytes.div_ceil(store.object.min(LOG_PART)) }) as u32
     }
 
     /// The store is empty.
     pub(super) fn reset_quota(&mut self) {
-        (self.quota.full, self.quota.has_reserve) = (None, false);
+        (self.quota.full, self.quota.reserve) = (None, 0);
         self.want_reserve();
     }
 
     /// A snapshot is stored, which contains the effects up to `covered`.
     pub(super) fn snapshot_fits(&mut self, covered: u64) {
         self.want_reserve();
+        // The log will grow again, so only a reserve that is larger than the data is reduced.
+        self.release_reserve(self.base_bytes.max(BYTES_PER_OBJECT) / RESERVE_BYTES as u64);
         let Some(full) = self.quota.full.take() else { return };
         self.frames.retain(|frame| frame.last > covered);
         self.saves.failed = false;
@@ -362,16 +392,14 @@ impl Persistence {
             (full.has_gap, full.stage) = (true, Stage::Due);
         } else {
             if matches!(step, Some(Step::Reserve)) {
-                self.quota.has_reserve = true;
+                self.quota.reserve += 1;
             } else {
                 self.snapshot_failure = Some(error.into());
                 self.abandon(space, may_stand);
             }
             full.stage = if was_full { Stage::Exceeded } else { Stage::Due };
         }
-        if std::mem::take(&mut self.quota.has_reserve) {
-            self.deletes.push(RESERVE.into());
-        }
+        self.release_reserve(0);
         full.error = error.into();
         self.quota.full = Some(full);
         true

@@ -45,7 +45,7 @@ impl Persistence {
             Some(Step::Log { frame, sent, .. }) => frame.bytes.len() - sent,
             _ => self.frames.first().map_or(self.pending_log(), |frame| frame.bytes.len()),
         };
-        bytes.min(LOG_PART)
+        bytes.min(if self.quota.is_enabled { 2 * LOG_PART } else { LOG_PART })
     }
 
     fn next_whole(&mut self, store: Store, now: i64, flushing: u32) -> Option<Write> {
@@ -111,7 +111,7 @@ impl Persistence {
         let frame = self.frames.remove(0);
         let gathers = !store.appends && self.fsync == Fsync::Everysec;
         let durable = self.fsync == Fsync::Always || self.asked > self.durable || gathers;
-        let parts = if store.appends { 1 } else { frame.bytes.len().div_ceil(store.object.min(LOG_PART)) as u32 };
+        let parts = if store.appends { 1 } else { self.log_parts(frame.bytes.len(), store) };
         let segment = self.segment;
         if !store.appends {
             self.segment += 1;
@@ -133,8 +133,12 @@ impl Persistence {
         for start in rest.step_by(size).take(most / size) {
             let operation = if store.appends { Operation::Append } else { Operation::Put };
             let name = if *parts == 1 { name.clone() } else { part_name(&name, (*sent / size) as u32) };
-            *sent = frame.bytes.len().min(start + size);
+            let is_last = !store.appends && start / size + 1 == *parts as usize;
+            *sent = if is_last { frame.bytes.len() } else { frame.bytes.len().min(start + size) };
             operations.push((operation, name, frame.bytes.copy(start..*sent)));
+            if is_last {
+                break;
+            }
         }
         Write { operations, durable: *durable && *sent == frame.bytes.len() }
     }

@@ -8,6 +8,7 @@ import { openShared } from "cachelet/tabs";
 
 let db;
 let worker;
+let errorName = "QuotaExceededError";
 
 /** Random bytes, because both the engine and browsers compress values. */
 function bytesOf(length) {
@@ -24,14 +25,34 @@ const request = (pending) =>
 
 const { add: addKey } = IDBObjectStore.prototype;
 
+/** Makes the transaction fail a moment later, as a browser does. */
 function overQuota() {
-  throw new DOMException("full", "QuotaExceededError");
+  const { transaction } = this;
+  if (Object.hasOwn(transaction, "error")) return;
+  Object.defineProperties(transaction, {
+    error: { value: new DOMException("full", errorName) },
+    commit: { value() {} },
+  });
+  this.count().addEventListener("success", () => transaction.abort());
 }
 
 const methods = {
   /** Every write of the adapter adds a key, unless it only deletes. */
   refuseKeys(refuses) {
     IDBObjectStore.prototype.add = refuses ? overQuota : addKey;
+  },
+  /** Counts the deletions that a store reports after it has failed to take its turn. */
+  async falseDeletions() {
+    methods.refuseKeys(true);
+    const store = await indexedDB("quota").open({ takeOver: true });
+    let count = 0;
+    store.onEmptied(() => count++);
+    // Chromium can report a full store in this way too, which also means that the connection may be closed.
+    errorName = "InvalidStateError";
+    await store.write([{ kind: "put", name: "object", bytes: bytesOf(1) }], true).catch(() => {});
+    await store.present();
+    await store.close();
+    return count;
   },
   async objects() {
     const store = await request(globalThis.indexedDB.open("cachelet:quota"));
@@ -50,6 +71,7 @@ const methods = {
         : (await (slim ? openSlim : open)(options)).portable();
     return "OK";
   },
+  wipe: () => db.wipe().then(() => "OK"),
   call: (...args) => db.call(...args),
   set: (key, size, ...rest) => db.call("SET", key, bytesOf(size), ...rest),
   /** Returns the number of keys that were stored, and the error of the next one. */
