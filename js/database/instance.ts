@@ -24,11 +24,16 @@ const ROUND = 100;
 /** After so long a timer that has not come is set again, in milliseconds. */
 const LATE = 1_000;
 
+/** The longest timer that an idle Durable Object may hold. Any pending timer prevents hibernation, and is billed. */
+export const MAX_OBJECT_TIMER_MS = 1_000;
+
 /** One engine with its sessions. */
 export class Instance {
   readonly door: Door;
   /** Its clients are requests of a Worker, which can end without a word: see `requests.ts`. */
   isForRequests = false;
+  /** Whether it is stored in a Durable Object, which should hibernate while idle. */
+  hibernates = false;
   /** Gives those who wait in the running request what has come; there while somebody waits in one. */
   serveRequest: (() => void) | undefined;
   /** Keeps it somewhere, where it was opened with storage. */
@@ -315,12 +320,21 @@ export class Instance {
   /** Arranges for a tick at `at` (ms since 1970), or does what stands in its place. */
   #schedule(at: number): void {
     if (at === TICK_END) this.#shutDown();
-    if (at < 0 || this.#closed) return;
+    if (this.#closed) return;
     if (this.onSchedule) {
-      this.onSchedule(at);
+      if (at >= 0) this.onSchedule(at);
       return;
     }
-    if (at >= this.#timerAt) return;
+    // If nobody is connected and no data depends on a snapshot, distant work can wait for the next command.
+    if (this.hibernates && this.connections.size === 0 && this.door.logs()) {
+      const latest = this.door.now() + MAX_OBJECT_TIMER_MS;
+      if (this.#timerAt > latest && this.#timerAt < Infinity) {
+        this.#callOff?.();
+        this.#timerAt = Infinity;
+      }
+      if (at > latest) return;
+    }
+    if (at < 0 || at >= this.#timerAt) return;
     this.#callOff?.();
     this.#timerAt = at;
     const wake = () => {

@@ -38,7 +38,11 @@ function bounded(caller: string, options: OpenOptions): OpenOptions {
 
 /** In a Durable Object's storage only that object's requests have it, which share what they open. */
 function forRequests(db: Cachelet): Cachelet {
-  db.instance.isForRequests = !db.instance.persistence?.store.hold;
+  const { instance } = db;
+  instance.hibernates = instance.persistence?.store.hold !== undefined;
+  instance.isForRequests = !instance.hibernates;
+  // Opening the store may have set a timer.
+  if (instance.hibernates) instance.arrange();
   return db;
 }
 

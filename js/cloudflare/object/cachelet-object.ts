@@ -5,7 +5,7 @@
 // `appendfsync always` adds no wait. Each object has its own engine, even if several share an isolate.
 import { DurableObject } from "cloudflare:workers";
 import type { Cachelet } from "../../client/client.js";
-import type { Connection, Transport } from "../../database/instance.js";
+import { type Connection, MAX_OBJECT_TIMER_MS, type Transport } from "../../database/instance.js";
 import type { Arg } from "../../engine/types.js";
 import { EngineLostError, ReplyError } from "../../errors/index.js";
 import { type Size, warnOnce } from "../../errors/options.js";
@@ -29,9 +29,6 @@ import { asBytes, asBytesOrStream, asRpcReplies, asValue, type RpcReply } from "
 import { Settings } from "./settings.js";
 import { SettingsTable } from "./settings-table.js";
 import { Sockets } from "./sockets.js";
-
-/** Work that is due within this time uses a timer. Later work uses the alarm, so that the object can hibernate. */
-const MAX_TIMER_MS = 1_000;
 
 /**
  * Fields that accept more types than they are read as. TypeScript infers `string` for `recover = "salvage"` in a subclass, whatever the
@@ -157,6 +154,8 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
       storage: durableObject(ctx.storage, { onRollback: (why) => ctx.abort(why) }),
       config,
       prepared: (instance) => {
+        // The instance must never set a timer of its own. Scheduling starts below, once the store has been accepted.
+        instance.onSchedule = () => {};
         following?.prepared(instance);
         instance.door.beforeRecovery = () => settings.restore(instance.door);
       },
@@ -192,9 +191,10 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
     };
   }
 
+  /** Work that is due soon uses a timer. Later work uses the alarm, so that the object can hibernate. */
   #scheduleTick(at: number): void {
     const wait = at - Date.now();
-    if (wait > MAX_TIMER_MS) {
+    if (wait > MAX_OBJECT_TIMER_MS) {
       if (this.#following) {
         // The timer of a finished poll would keep the object awake.
         clearTimeout(this.#timer);
@@ -204,7 +204,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
       return;
     }
     // A timer does not survive a restart, and frequent polls would never reach the alarm above.
-    if (this.#following?.pollsWithin(2 * MAX_TIMER_MS)) this.#alarms.requestBy(at + MAX_TIMER_MS);
+    if (this.#following?.pollsWithin(2 * MAX_OBJECT_TIMER_MS)) this.#alarms.requestBy(at + MAX_OBJECT_TIMER_MS);
     if (at >= this.#timerAt) return;
     clearTimeout(this.#timer);
     this.#timerAt = at;
