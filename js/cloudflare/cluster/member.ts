@@ -23,6 +23,7 @@ import {
   type ClusterName,
   type MemberCalls,
   type MemberStub,
+  type ObjectId,
   type ObjectNamespace,
   type Progress,
   type Ran,
@@ -149,7 +150,9 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     if (!kept.shard && !kept.map) checkVersion("the caller", kept.cluster.version);
     this.#host = host;
     this.#kept = kept;
-    this.#cluster = { ...kept.cluster, version: CLUSTER_VERSION };
+    // A caller that uses `namespace.jurisdiction()` names none, but this object's bindings are unrestricted.
+    const jurisdiction = (host.id as ObjectId).jurisdiction ?? kept.cluster.jurisdiction;
+    this.#cluster = { ...kept.cluster, jurisdiction, version: CLUSTER_VERSION };
     if (kept.shard) this.#shard = this.#makeShard();
     else if (kept.map) {
       this.#map = this.#makeMap();
@@ -423,6 +426,11 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
 
   async reshard(shards: number): Promise<SlotTable> {
     const map = this.#asMap();
+    // If the map cannot derive its own ID, the keys would move to objects that no client reads.
+    if (String(this.#other("map").id) !== String(this.#host.id))
+      throw new ReplyError(
+        "ERR cannot reshard: the namespace given to cluster() derives other IDs than the objects' own binding. Pass the binding itself, with the name and jurisdiction options. No data was moved",
+      );
     const epoch = () => map.table(this.#cluster.shards, this.#cluster.ratelimitPrefix).epoch;
     // A map whose storage was deleted starts again at epoch 0. Its moves would never end, or would discard keys.
     if (epoch() === 0) {

@@ -27,9 +27,15 @@ export interface ClusterName {
   readonly version?: number | undefined;
 }
 
+/** The members of a Durable Object ID that Cachelet uses. */
+export interface ObjectId {
+  readonly jurisdiction?: string | undefined;
+  equals(other: unknown): boolean;
+}
+
 /** The methods of a Durable Object namespace that Cachelet uses. */
 export interface ObjectNamespace {
-  idFromName(name: string): { equals(other: unknown): boolean };
+  idFromName(name: string): ObjectId;
   idFromString(id: string): unknown;
   get(id: unknown, options?: { locationHint?: string }): unknown;
   jurisdiction(name: string): ObjectNamespace;
@@ -84,6 +90,7 @@ export interface MemberCalls {
 
 /** A stub of an object of a cluster. */
 export interface MemberStub {
+  readonly id: unknown;
   cacheletCluster<M extends keyof MemberCalls>(
     cluster: ClusterName,
     call: M,

@@ -72,9 +72,21 @@ class Known {
 /** Plain data, so requests may share it. */
 const knownClusters = new WeakMap<ObjectNamespace, Map<string, Known>>();
 
-function knownOf(namespace: ObjectNamespace, { name, jurisdiction, shards }: ClusterName): Known {
-  const clusters = knownClusters.get(namespace) ?? new Map<string, Known>();
+/** Each call of `namespace.jurisdiction()` returns a new object, so those namespaces are identified by one of their IDs. */
+const restrictedClusters = new Map<string, Map<string, Known>>();
+
+function clustersOf(namespace: ObjectNamespace): Map<string, Known> {
+  let clusters = knownClusters.get(namespace);
+  if (clusters) return clusters;
+  const id = namespace.idFromName("cachelet");
+  clusters = restrictedClusters.get(String(id)) ?? new Map<string, Known>();
+  if (id.jurisdiction) restrictedClusters.set(String(id), clusters);
   knownClusters.set(namespace, clusters);
+  return clusters;
+}
+
+function knownOf(namespace: ObjectNamespace, { name, jurisdiction, shards }: ClusterName): Known {
+  const clusters = clustersOf(namespace);
   const key = `${jurisdiction ?? ""} ${name}`;
   const there = clusters.get(key) ?? new Known(shards);
   clusters.set(key, there);

@@ -1,0 +1,69 @@
+// Cachelet on Cloudflare's platform features: jurisdictions, background work, RPC stubs, retries and failed starts.
+import { test } from "node:test";
+import { scenarioRunner } from "./_object-cluster.mjs";
+
+const source = `
+/** The names of the objects that have started. */
+const started = new Set();
+
+/** workerd does not implement jurisdictions. As on Cloudflare, this one has its own IDs, which report it. */
+function restricted(namespace, jurisdiction) {
+  return {
+    idFromName: (name) => withJurisdiction(namespace.idFromName(jurisdiction + "/" + name), jurisdiction),
+    get: (id, options) => namespace.get(id, options),
+  };
+}
+
+const withJurisdiction = (id, value) => Object.defineProperty(id, "jurisdiction", { value });
+
+export class Cache extends CacheletObject {
+  constructor(ctx, env) {
+    started.add(ctx.id.name);
+    if (ctx.id.name.startsWith("eu/")) withJurisdiction(ctx.id, "eu");
+    super(ctx, env);
+  }
+}
+
+function supportJurisdictions(namespace) {
+  Object.getPrototypeOf(namespace).jurisdiction = function (name) {
+    return restricted(this, name);
+  };
+}
+
+const objectsOf = (name) => [...started].filter((object) => object.includes(name + ":")).sort();
+const entries = Object.fromEntries(Array.from({ length: 40 }, (_, at) => ["key" + at, String(at)]));
+
+const scenarios = {
+  async jurisdiction(env, name) {
+    supportJurisdictions(env.CACHE);
+    const open = (options) =>
+      name === "option"
+        ? cluster(env.CACHE, { name, shards: 2, jurisdiction: "eu", ...options })
+        : cluster(env.CACHE.jurisdiction("eu"), { name, shards: 2, ...options });
+    await open().mset(entries);
+    await open().reshard(4);
+    await idle(open());
+    const cache = open();
+    same(await cache.mget(...Object.keys(entries)), Object.values(entries));
+    // A new client knows the slot map of the earlier ones, and so is not redirected.
+    same(cache.cost().requests, 4);
+    same(await open({ readFrom: "eeur" }).get("b"), null);
+    same(objectsOf(name), ["0", "0@eeur", "1", "2", "3", "map"].map((object) => "eu/" + name + ":" + object));
+  },
+
+  async foreignIds(env) {
+    const namespace = { idFromName: (name) => env.CACHE.idFromName("tenant/" + name), get: (id) => env.CACHE.get(id) };
+    const cache = cluster(namespace, { name: "foreign", shards: 2 });
+    await cache.mset(entries);
+    await rejects(cache.reshard(4), /cannot reshard.*No data was moved/);
+    same((await cache.status()).epoch, 0);
+    same(await cache.mget(...Object.keys(entries)), Object.values(entries));
+  },
+};
+`;
+
+const run = scenarioRunner("object-platform", source, { CACHE: "Cache" });
+
+test("a cluster on a jurisdiction's namespace stays in it when it is resized", () => run("jurisdiction", "namespace"));
+test("a cluster with the jurisdiction option stays in it when it is resized", () => run("jurisdiction", "option"));
+test("a cluster whose objects cannot derive each other's IDs refuses to reshard", () => run("foreignIds"));
