@@ -6,6 +6,7 @@ declare module "cloudflare:workers" {
     constructor(ctx: import("./cloudflare/object/context.js").ObjectContext, env: Env);
   }
   export class RpcTarget {}
+  export function waitUntil(work: Promise<unknown>): void;
 }
 declare module "cloudflare:sockets" {
   export function connect(address: { hostname: string; port: number }, options: { secureTransport: "on" | "off" }): import("./database/links.js").ByteStream;

@@ -6,7 +6,7 @@ import { transform } from "esbuild";
 import { filesBelow } from "./shell.mjs";
 
 const elsewhere =
-  /^(?:cjs|cli|deno|site|tabs|reference|\.stamps)[\\/]|^cli\.|^(?:platform|slim)[\\/](?:browser|browser-engine|deno|tabs|workerd)\.|^wasm[\\/]slim|^threads[\\/](?:browser|node-worker)|^cloudflare[\\/]/;
+  /^(?:cjs|cli|deno|site|tabs|reference|\.stamps)[\\/]|^cli\.|^(?:platform|slim)[\\/](?:browser|browser-engine|deno|tabs|workerd)\.|^cache[\\/]workerd\.|^wasm[\\/]slim|^threads[\\/](?:browser|node-worker)|^cloudflare[\\/]/;
 
 /** Whoever requires has files, and bundlers take the modules: the engine need not be packed a second time. */
 const beside = `exports.engineBytes = () => require("node:fs").readFileSync(require("node:path").join(__dirname, "../../wasm/cachelet.wasm"));\n`;

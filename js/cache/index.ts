@@ -55,6 +55,7 @@ export class Cache {
   readonly #store: Store;
   readonly #options: CacheOptions;
   readonly #prefix: string;
+  readonly #defaultWaitUntil: CacheOptions["waitUntil"];
   readonly #lockTtl: number;
   readonly #loadTimeout: number;
   readonly #clears: EndpointTraits["clears"];
@@ -63,11 +64,12 @@ export class Cache {
   readonly #stats: CacheStats = { hits: 0, stale: 0, misses: 0, loads: 0, errors: 0 };
 
   /** Use {@link createCache}. */
-  constructor(db: Cachelet | AsyncClient, options: CacheOptions) {
+  constructor(db: Cachelet | AsyncClient, options: CacheOptions, defaultWaitUntil?: CacheOptions["waitUntil"]) {
     this.#client = portableOf(db);
     this.#clears = (traitsOf(this.#client) as EndpointTraits).clears;
     this.#scope = scopeOf(this.#client);
     this.#options = options;
+    this.#defaultWaitUntil = defaultWaitUntil;
     this.#prefix = options.prefix ?? "cache:";
     this.#lockTtl = Math.min(milliseconds(options.lockTtl ?? "10s", "lockTtl"), MAX_DELAY_MS);
     this.#loadTimeout = Math.min(milliseconds(options.loadTimeout ?? "30s", "loadTimeout"), MAX_DELAY_MS);
@@ -295,7 +297,8 @@ export class Cache {
   }
 
   #inBackground(work: Promise<void>): void {
-    this.#options.waitUntil?.(work);
+    if (this.#options.waitUntil) this.#options.waitUntil(work);
+    else this.#defaultWaitUntil?.(work);
   }
 
   /** An entry that cannot be read counts as a miss. */

@@ -30,7 +30,7 @@ export interface CacheOptions extends EntryOptions {
   timeout?: Duration;
   /** Receives the errors that `wrap()` does not throw: those of the database, the serializer and background refreshes. */
   onError?: (error: unknown, key: string) => void;
-  /** Receives background work that must outlive the request. In a Worker, pass it on to `ctx.waitUntil()`. */
+  /** Receives background work that must outlive the request. In a Worker, the default is the runtime's `waitUntil()`. */
   waitUntil?: (load: Promise<unknown>) => void;
 }
 

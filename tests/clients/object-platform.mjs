@@ -3,6 +3,9 @@ import { test } from "node:test";
 import { scenarioRunner } from "./_object-cluster.mjs";
 
 const source = `
+import { createCache } from "cachelet/cache";
+import { cacheletClient } from "cachelet/durable-object";
+
 /** The names of the objects that have started. */
 const started = new Set();
 
@@ -59,6 +62,27 @@ const scenarios = {
     same((await cache.status()).epoch, 0);
     same(await cache.mget(...Object.keys(entries)), Object.values(entries));
   },
+
+  async staleRequest(env, value) {
+    const cache = createCache(cacheletClient(env.CACHE, "stale"), { ttl: 1, stale: "1h" });
+    await scheduler.wait(5);
+    same(await cache.wrap("key", () => scheduler.wait(50).then(() => value)), "old");
+  },
+
+  async refreshed(env) {
+    const cache = createCache(cacheletClient(env.CACHE, "stale"));
+    await poll(async () => (await cache.get("key")) === "new", { timeoutMs: 20_000 });
+  },
+
+  async ownWaitUntil(env) {
+    const refreshes = [];
+    const waitUntil = (refresh) => refreshes.push(refresh);
+    const cache = createCache(cacheletClient(env.CACHE, "own"), { ttl: 1, stale: "1h", waitUntil });
+    await cache.set("key", "old");
+    await scheduler.wait(5);
+    await cache.wrap("key", () => "new");
+    same((await Promise.all(refreshes)).length, 1);
+  },
 };
 `;
 
@@ -67,3 +91,10 @@ const run = scenarioRunner("object-platform", source, { CACHE: "Cache" });
 test("a cluster on a jurisdiction's namespace stays in it when it is resized", () => run("jurisdiction", "namespace"));
 test("a cluster with the jurisdiction option stays in it when it is resized", () => run("jurisdiction", "option"));
 test("a cluster whose objects cannot derive each other's IDs refuses to reshard", () => run("foreignIds"));
+
+test("a stale value is refreshed after the response, without a waitUntil option", async () => {
+  await run("staleRequest", "old");
+  await run("staleRequest", "new");
+  await run("refreshed");
+});
+test("a waitUntil option replaces the default", () => run("ownWaitUntil"));
