@@ -46,7 +46,7 @@ export function cacheletClient(target: unknown, name?: unknown, options?: Object
   const traits = { get identity() { return id ? identify() : undefined; } };
   return new AsyncClient(
     new PerRequestExecutor((role, like) => {
-      const pool = new Pool({ ...objectEndpoint({ stub, renews, commandTimeout, reusesSessions: true }), traits });
+      const pool = new Pool({ ...objectEndpoint({ stub, renews, commandTimeout }), traits });
       return new CachingExecutor(new SessionExecutor(pool, newSession(pool, role, like?.database, like?.auth)), identify, limits);
     }),
   );

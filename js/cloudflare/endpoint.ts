@@ -33,16 +33,12 @@ export interface ObjectAccess<S extends CacheletStub = CacheletStub> {
   readonly renews: boolean;
   readonly commandTimeout?: number | undefined;
   readonly resp2?: boolean;
-  /** Whether consecutive blocking commands share a session. */
-  readonly reusesSessions?: boolean;
   /** Called for each error reply. `commands` is the array that was passed to `execute`, if it was used. */
   onError?(error: ReplyError, stub: S, commands?: readonly Args[]): void;
 }
 
 /** Cloudflare itself resets an object that blocks for 30 seconds. */
 const COMMAND_TIMEOUT_MS = 30_000;
-
-const IDLE_TIMEOUT_MS = 1_000;
 
 export const commandTimeoutOf = (given = COMMAND_TIMEOUT_MS): number => timeoutOption("commandTimeout", given);
 
@@ -52,8 +48,8 @@ export function objectEndpoint<S extends CacheletStub>(access: ObjectAccess<S>):
     name: "the Durable Object",
     commandTimeout,
     connectTimeout: commandTimeout,
-    // An open session keeps the object awake, and belongs to the request that opened it.
-    idleTimeout: (role) => (role === "blocking" && access.reusesSessions ? IDLE_TIMEOUT_MS : 0),
+    // An idle session would keep the object awake, and its request may end before a timer could dispose of its stub.
+    closesIdle: true,
     open: (events, role) => new ObjectConnection(access, events, role),
     durable: () => access.stub().durable(),
   };
@@ -203,9 +199,9 @@ class ObjectConnection<S extends CacheletStub> implements Connection {
           });
         },
         close() {
-          // A stub that is not disposed retains the session on both sides until the request ends.
-          const dispose = () => session[Symbol.dispose]?.();
-          session.close().then(dispose, dispose);
+          session.close().catch(() => {});
+          // The request may end before the reply arrives. Calls that were already made are still delivered.
+          session[Symbol.dispose]?.();
         },
       };
     });

@@ -93,7 +93,7 @@ export class Following {
     const hasFailed = persistBackoff(instance, this.#arrivals, table);
     if (!master) return;
     // Idle connections would keep the object awake.
-    const pool = new Pool({ ...serverEndpoint(instance.dial!, master, {}), idleTimeout: () => 0 });
+    const pool = new Pool({ ...serverEndpoint(instance.dial!, master, {}), closesIdle: true });
     this.#another = () => new ReplicaExecutor(instance, new SessionExecutor(pool), this.#arrivals);
     executors.set(instance, this.#another);
     this.#executor = this.#another();

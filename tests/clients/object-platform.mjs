@@ -36,6 +36,12 @@ function supportJurisdictions(namespace) {
 const objectsOf = (name) => [...started].filter((object) => object.includes(name + ":")).sort();
 const entries = Object.fromEntries(Array.from({ length: 40 }, (_, at) => ["key" + at, String(at)]));
 
+/** A namespace whose stubs are replaced by the result of \`wrap(stub, options)\`. */
+const intercepted = (namespace, wrap) => ({
+  idFromName: (name) => namespace.idFromName(name),
+  get: (id, options) => wrap(namespace.get(id, options), options),
+});
+
 const scenarios = {
   async jurisdiction(env, name) {
     supportJurisdictions(env.CACHE);
@@ -83,6 +89,34 @@ const scenarios = {
     await cache.wrap("key", () => "new");
     same((await Promise.all(refreshes)).length, 1);
   },
+
+  async disposal(env) {
+    let open = 0;
+    const counted = (session) => {
+      open++;
+      return {
+        receive: (bytes) => session.receive(bytes),
+        close: () => session.close(),
+        [Symbol.dispose]: () => (open--, session[Symbol.dispose]()),
+      };
+    };
+    const namespace = intercepted(env.CACHE, (stub) => ({
+      execute: (...args) => stub.execute(...args),
+      cacheletCluster: (...args) => stub.cacheletCluster(...args),
+      attach: (...args) => counted(stub.attach(...args)),
+      cacheletAttach: (...args) => counted(stub.cacheletAttach(...args)),
+    }));
+    for (const db of [cacheletClient(namespace, "disposal"), cluster(namespace, { name: "disposal", shards: 2 })]) {
+      await db.rpush("queue", "job");
+      same([await db.blpop("queue", 1), open], [["queue", "job"], 0]);
+      same([await db.transaction("a", (_, multi) => multi.incr("a")), open], [[1], 0]);
+      const subscription = await db.subscribe("news");
+      same(open, 1);
+      subscription.unsubscribe();
+      same(open, 0);
+      await until(async () => (await db.publish("news", "anybody?")) === 0);
+    }
+  },
 };
 `;
 
@@ -98,3 +132,5 @@ test("a stale value is refreshed after the response, without a waitUntil option"
   await run("refreshed");
 });
 test("a waitUntil option replaces the default", () => run("ownWaitUntil"));
+
+test("a session's stub is disposed by the time that its operation ends", () => run("disposal"));

@@ -106,8 +106,8 @@ export interface Endpoint {
   readonly visits?: Visits;
   /** Limit on the connections that blocking commands and transactions use at once. Default: no limit. */
   readonly maxConnections?: number;
-  /** How long an unused pooled connection with this role stays open for reuse, in milliseconds. Default: no limit. */
-  idleTimeout?(role: Role): number;
+  /** Whether pooled connections are closed after each use, instead of staying open for the next. */
+  readonly closesIdle?: boolean;
   /** Whether this is a server at a network address, which may lead to another server after a failover. */
   readonly isServer?: boolean;
   /** Maintained by the core: the last attempts to connect failed. Commands then fail with their first attempt. */

@@ -14,7 +14,6 @@ export class Pool {
   #lent = 0;
   readonly #waiters = new Set<() => void>();
   #clients = 0;
-  #cancelSweep: (() => void) | undefined;
   #prober: Session | undefined;
 
   constructor(endpoint: Endpoint) {
@@ -26,7 +25,7 @@ export class Pool {
     this.#clients++;
     return () => {
       if (--this.#clients > 0) return;
-      this.#closeIdle();
+      for (const session of this.#idle.splice(0)) session.close();
       this.#prober?.close();
       this.#prober = undefined;
     };
@@ -60,21 +59,19 @@ export class Pool {
 
   /** Takes a session back. One with outstanding requests is closed. */
   release(session: Session): void {
-    const idleTimeout = this.endpoint.idleTimeout?.(session.role) ?? Infinity;
-    if (idleTimeout > 0 && this.#clients > 0 && session.isIdle && !session.isClosed && !session.state.queued) {
+    if (
+      !this.endpoint.closesIdle &&
+      this.#clients > 0 &&
+      session.isIdle &&
+      !session.isClosed &&
+      !session.state.queued
+    ) {
       session.unwatch();
       if (this.#idle.push(session) > MAX_IDLE) this.#idle.shift()!.close();
-      if (idleTimeout !== Infinity) this.#cancelSweep ??= after(idleTimeout, () => this.#closeIdle());
     } else session.close();
     const [next] = this.#waiters;
     if (next) next();
     else this.#lent--;
-  }
-
-  #closeIdle(): void {
-    this.#cancelSweep?.();
-    this.#cancelSweep = undefined;
-    for (const session of this.#idle.splice(0)) session.close();
   }
 
   #take(role: Role, state: SessionState): Session {
