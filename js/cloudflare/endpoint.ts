@@ -7,7 +7,7 @@ import { isRepeatable, isWrite } from "../client/core/traits.js";
 import { isMarked, word } from "../client/marks.js";
 import { ClosedError, ReplyError } from "../errors/index.js";
 import type { Arg, Reply } from "../resp/codec.js";
-import { decodeReplies, RPC_VERSION, type VersionedStub } from "./rpc.js";
+import { decodeReplies, isStartFailure, RPC_VERSION, type VersionedStub } from "./rpc.js";
 
 /** The methods of a CacheletObject's stub, `env.CACHE.getByName("x")`, that a client uses. */
 export interface CacheletStub {
@@ -63,13 +63,15 @@ interface StubError extends Error {
   durableObjectReset?: boolean;
 }
 
-const isTransient = (error: StubError) => !error.overloaded && (error.retryable || error.durableObjectReset);
+const isTransient = (error: StubError) =>
+  !error.overloaded && !isStartFailure(error) && (error.retryable || error.durableObjectReset);
 
 /** Whether a call is known to have failed by itself: it was refused, could not be serialized, or threw in the object. */
 const isRefusal = (error: StubError) =>
   !isTransient(error) &&
   (error.overloaded ||
     error.remote ||
+    isStartFailure(error) ||
     error.name === "DataCloneError" ||
     /^(?:Serialized RPC|Too many subrequests|Too many API requests)/.test(String(error.message)));
 
@@ -140,7 +142,7 @@ class ObjectConnection<S extends CacheletStub> implements Connection {
       const whole = isWhole ? body : new Uint8Array(await new Response(body).arrayBuffer());
       results = decodeReplies(whole, batch).map((replies) => this.#observed(replies, stub, commands));
     } catch (error) {
-      if (!(error as StubError).remote) this.#stub = undefined;
+      if (!(error as StubError).remote || isStartFailure(error as StubError)) this.#stub = undefined;
       if (isRefusal(error as StubError)) this.#refused(batch, database, error as StubError);
       else this.#events.lost(this.#lossOf(error as StubError));
     }
@@ -159,7 +161,7 @@ class ObjectConnection<S extends CacheletStub> implements Connection {
 
   /** One exchange may have caused the failure of the whole call, so each that can safely be repeated is tried alone. */
   #refused(batch: readonly Exchange[], database: number, error: StubError): void {
-    const mayRepeat = batch.length > 1 && !error.overloaded && !this.#isClosed;
+    const mayRepeat = batch.length > 1 && !error.overloaded && !isStartFailure(error) && !this.#isClosed;
     for (const exchange of batch) {
       const isSafe = error.remote ? exchange.commands.every(isRepeatable) : error.name === "DataCloneError";
       if (mayRepeat && isSafe) void this.#execute([exchange], database);
@@ -174,6 +176,8 @@ class ObjectConnection<S extends CacheletStub> implements Connection {
 
   /** Follows Cloudflare's rules: retry only what it calls retryable, never when overloaded, and always on a new stub. */
   #lossOf(cause: StubError): Loss {
+    // The next deploy may repair the object, so established subscriptions keep trying.
+    if (isStartFailure(cause)) return { cause, error: cause, changedNothing: true, isPermanent: !this.#access.renews };
     if (!isTransient(cause)) return { cause, error: cause, isPermanent: true };
     if (this.#access.renews) return { cause };
     const what = "the stub (use cacheletClient(namespace, name) to reconnect automatically)";

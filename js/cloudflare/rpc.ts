@@ -32,6 +32,18 @@ export function checkRpcVersion(version: number): void {
   );
 }
 
+/** Of an error that breaks an object, only the message reliably reaches the callers. */
+const START_FAILURE = "The Durable Object failed to start and ran no command";
+
+/** Marks an error that keeps an object from starting. Cloudflare reports it as a reset, which could also follow a write. */
+export function asStartFailure(cause: unknown): unknown {
+  // Cloudflare's own transient errors keep their properties, so that callers retry.
+  if (!(cause instanceof Error) || "retryable" in cause || "overloaded" in cause) return cause;
+  return new Error(`${cause.message}. ${START_FAILURE}`, { cause });
+}
+
+export const isStartFailure = (error: Error): boolean => String(error.message).endsWith(START_FAILURE);
+
 /** Decodes the result of `execute`, once a stream has been read. Each exchange gets text or bytes by its own mode. */
 export function decodeReplies(body: string | Uint8Array, batch: readonly Exchange[]): Reply[][] {
   if (typeof body === "string") {

@@ -27,6 +27,14 @@ export class Cache extends CacheletObject {
   }
 }
 
+export class Misspelt extends CacheletObject {
+  config = { "maxmemory-polcy": "allkeys-lru" };
+}
+
+export class Small extends CacheletObject {
+  memoryLimit = 96;
+}
+
 function supportJurisdictions(namespace) {
   Object.getPrototypeOf(namespace).jurisdiction = function (name) {
     return restricted(this, name);
@@ -117,10 +125,26 @@ const scenarios = {
       await until(async () => (await db.publish("news", "anybody?")) === 0);
     }
   },
+
+  async failedStart(env, binding, reason) {
+    for (const db of [cacheletClient(env[binding], "a"), cluster(env[binding], { shards: 2 })]) {
+      const calls = [
+        () => db.set("a", 1),
+        () => db.get("a"),
+        () => db.multi().incr("a").exec(),
+        () => db.blpop("a", 1),
+        () => db.transaction("a", (_, multi) => multi.incr("a")),
+        () => db.subscribe("a"),
+      ];
+      for (const call of calls) {
+        await rejects(call(), new RegExp("^(?!.*(?:interrupted|closed)).*" + reason + ".*failed to start and ran no command$"));
+      }
+    }
+  },
 };
 `;
 
-const run = scenarioRunner("object-platform", source, { CACHE: "Cache" });
+const run = scenarioRunner("object-platform", source, { CACHE: "Cache", MISSPELT: "Misspelt", SMALL: "Small" });
 
 test("a cluster on a jurisdiction's namespace stays in it when it is resized", () => run("jurisdiction", "namespace"));
 test("a cluster with the jurisdiction option stays in it when it is resized", () => run("jurisdiction", "option"));
@@ -134,3 +158,7 @@ test("a stale value is refreshed after the response, without a waitUntil option"
 test("a waitUntil option replaces the default", () => run("ownWaitUntil"));
 
 test("a session's stub is disposed by the time that its operation ends", () => run("disposal"));
+
+test("a misspelt config name is reported, and no command runs", () =>
+  run("failedStart", "MISSPELT", "maxmemory-polcy"));
+test("an invalid memoryLimit is reported, and no command runs", () => run("failedStart", "SMALL", "memoryLimit"));

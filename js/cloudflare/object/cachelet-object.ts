@@ -21,7 +21,7 @@ import { attach, type Attached, type Remote } from "../attached-session.js";
 import { Member, type MemberCalls, type Membership, membershipOf } from "../cluster/member.js";
 import type { ClusterName } from "../cluster/peers.js";
 import { Following } from "../object-replica.js";
-import { checkRpcVersion, type RpcReplies } from "../rpc.js";
+import { asStartFailure, checkRpcVersion, type RpcReplies } from "../rpc.js";
 import { Alarms } from "./alarms.js";
 import { type BatchOptions, BatchRunner, type Commands } from "./batch.js";
 import type { ObjectContext } from "./context.js";
@@ -114,8 +114,12 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
       await undefined;
       ctx.blockConcurrencyWhile = blockConcurrencyWhile;
       await this.#alarms.load();
-      this.#open();
-      await this.#following?.begin(this.db, this.#table);
+      try {
+        this.#open();
+        await this.#following?.begin(this.db, this.#table);
+      } catch (error) {
+        throw asStartFailure(error);
+      }
     });
     ctx.blockConcurrencyWhile = <T>(work: () => Promise<T>) =>
       blockConcurrencyWhile.call(ctx, async () => {
