@@ -5,7 +5,7 @@ import type { Connection, Transport } from "../database/instance.js";
 import { APART, border, watchFor } from "../database/requests.js";
 import { type Arg, Decoder, encodeCommand, type Reply } from "../resp/codec.js";
 import { FrameReader } from "../resp/frames.js";
-import { soon } from "../engine/timers.js";
+import { soon, timer } from "../engine/timers.js";
 import type { Access } from "./backend.js";
 import { makeReadOnly, reportBuffered } from "./session-control.js";
 
@@ -13,6 +13,12 @@ const encoder = new TextEncoder();
 
 /** Bytes that a stream queues before further output stays in the engine. */
 const HIGH_WATER_BYTES = 256 << 10;
+
+/** Clients and proxies drop a silent response: Node's fetch after 300 seconds, and many load balancers after 60. */
+const HEARTBEAT_MS = 15_000;
+
+/** A comment, which receivers of server-sent events ignore. */
+const HEARTBEAT = ": heartbeat\n\n";
 
 /** The writing end of an event stream. It ignores calls after the stream has ended. */
 export interface EventSink {
@@ -34,16 +40,18 @@ export interface EventFeed {
   close(): void;
 }
 
-/** Creates a response body from the events that `subscribe` sends. */
+/** Creates a response body from the events that `subscribe` sends, and adds heartbeats. */
 export function eventStream(
   subscribe: (sink: EventSink) => EventFeed,
   strategy: QueuingStrategy<Uint8Array>,
 ): ReadableStream<Uint8Array> {
   let feed: EventFeed | undefined;
   let isOver = false;
+  let cancelHeartbeat: (() => void) | undefined;
   const stop = () => {
     if (isOver) return;
     isOver = true;
+    cancelHeartbeat?.();
     feed?.close();
   };
   return new ReadableStream<Uint8Array>(
@@ -64,7 +72,19 @@ export function eventStream(
         });
         if (isOver) feed.close();
       },
-      pull: () => feed?.resume?.(),
+      pull(controller) {
+        feed?.resume?.();
+        if (isOver) return;
+        // Only a pull starts the timer, so a stream that nobody reads any more is left without one.
+        cancelHeartbeat ??= timer(
+          () => {
+            cancelHeartbeat = undefined;
+            if (controller.desiredSize === strategy.highWaterMark) controller.enqueue(encoder.encode(HEARTBEAT));
+          },
+          HEARTBEAT_MS,
+          true,
+        );
+      },
       cancel: stop,
     },
     strategy,
