@@ -8,6 +8,7 @@ import { type CacheletStub, objectEndpoint } from "./endpoint.js";
 import { PerRequestExecutor } from "./per-request.js";
 import { CachingExecutor } from "./read-cache/executor.js";
 import { readCacheLimits, type ReadCacheOptions } from "./read-cache/options.js";
+import { stubOptions } from "./rpc.js";
 
 export type { CacheletStub } from "./endpoint.js";
 
@@ -38,8 +39,7 @@ export function cacheletClient(target: unknown, name?: unknown, options?: Object
   if (renews) checkOptions<ObjectClientOptions>("cacheletClient", options, { commandTimeout: 1, locationHint: 1, readCache: 1 });
   const { commandTimeout, locationHint, readCache } = (renews && options) || {};
   const id = renews ? idOf(target as ObjectNamespace, name) : (target as { id?: unknown } | undefined)?.id;
-  const stubOptions = locationHint === undefined ? {} : { locationHint };
-  const stub = () => (renews ? (target as ObjectNamespace).get(id, stubOptions) : target) as CacheletStub;
+  const stub = () => (renews ? (target as ObjectNamespace).get(id, stubOptions(locationHint)) : target) as CacheletStub;
   const limits = readCacheLimits(readCache);
   let identity: string | undefined;
   const identify = () => (identity ??= `object ${id}`);

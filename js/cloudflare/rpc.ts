@@ -24,6 +24,18 @@ export interface VersionedStub {
   attach(write: (bytes: Uint8Array) => void, ended: () => void, version: number): unknown;
 }
 
+/** The options of `namespace.get()`. */
+export interface StubOptions {
+  readonly locationHint?: string;
+  readonly retry?: { readonly maxRetries: number };
+}
+
+/** Cachelet retries calls itself, and the runtime's retries would multiply those. Older runtimes ignore `retry`. */
+export const stubOptions = (locationHint: string | undefined): StubOptions => ({
+  retry: { maxRetries: 0 },
+  ...(locationHint === undefined ? {} : { locationHint }),
+});
+
 /** Refuses a caller from a release that this one cannot understand. */
 export function checkRpcVersion(version: number): void {
   if (version <= RPC_VERSION) return;

@@ -141,6 +141,17 @@ const scenarios = {
       }
     }
   },
+
+  async retries(env) {
+    const seen = [];
+    const namespace = intercepted(env.CACHE, (stub, options) => (seen.push(options), stub));
+    await cacheletClient(namespace, "retries").get("a");
+    await cacheletClient(namespace, "retries", { locationHint: "apac-ne" }).get("a");
+    await cluster(namespace, { name: "retries", shards: 1 }).get("a");
+    for (const readFrom of ["apac-ne", "apac-se"]) await cluster(namespace, { name: "retries", shards: 1, readFrom }).get("a");
+    same(seen.map(({ retry }) => retry?.maxRetries), [0, 0, 0, 0, 0]);
+    same(seen.map(({ locationHint }) => locationHint), [undefined, "apac-ne", undefined, "apac-ne", "apac-se"]);
+  },
 };
 `;
 
@@ -162,3 +173,5 @@ test("a session's stub is disposed by the time that its operation ends", () => r
 test("a misspelt config name is reported, and no command runs", () =>
   run("failedStart", "MISSPELT", "maxmemory-polcy"));
 test("an invalid memoryLimit is reported, and no command runs", () => run("failedStart", "SMALL", "memoryLimit"));
+
+test("stubs disable the runtime's retries, and accept every location hint", () => run("retries"));

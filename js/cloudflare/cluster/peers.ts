@@ -1,7 +1,7 @@
 // The RPC between the clients and objects of a cluster: its calls, its addressing and its compatibility checks.
 import { ReplyError } from "../../errors/index.js";
 import type { Arg } from "../../resp/codec.js";
-import type { RpcReplies } from "../rpc.js";
+import { type RpcReplies, type StubOptions, stubOptions } from "../rpc.js";
 import type { ReshardFailure } from "./map.js";
 import type { Region } from "./regions.js";
 import type { Position, Update } from "./replica.js";
@@ -37,7 +37,7 @@ export interface ObjectId {
 export interface ObjectNamespace {
   idFromName(name: string): ObjectId;
   idFromString(id: string): unknown;
-  get(id: unknown, options?: { locationHint?: string }): unknown;
+  get(id: unknown, options?: StubOptions): unknown;
   jurisdiction(name: string): ObjectNamespace;
 }
 
@@ -131,7 +131,7 @@ export function stubOf(
   const place = jurisdiction === undefined ? namespace : namespace.jurisdiction(jurisdiction);
   const objectName = `${name}:${which}${region ? `@${region}` : ""}`;
   const id = place === namespace ? idOf(namespace, objectName) : place.idFromName(objectName);
-  return (locationHint === undefined ? place.get(id) : place.get(id, { locationHint })) as MemberStub;
+  return place.get(id, stubOptions(locationHint)) as MemberStub;
 }
 
 /** Refuses a call, or stored state, from a release that this one cannot understand. */

@@ -1,6 +1,6 @@
 // Cloudflare's regions, and which of them a visitor is in.
 
-const REGIONS = ["wnam", "enam", "sam", "weur", "eeur", "apac", "oc", "afr", "me"] as const;
+const REGIONS = ["wnam", "enam", "sam", "weur", "eeur", "apac", "apac-ne", "apac-se", "oc", "afr", "me"] as const;
 
 /** Where a Durable Object can be asked to live. */
 export type Region = (typeof REGIONS)[number];
