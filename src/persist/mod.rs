@@ -7,7 +7,7 @@
 //!                                to a store, the numbers begin where chance says, so that no two make the same name
 //! chunk/<snapshot>.patch         for each chunk, the effects between its own snapshot and this one. Always in parts
 //! log/<number>                   what was changed since, in order; where a store cannot append, an object for each piece
-//! reserve/<number>               only in browsers: bytes without meaning or frames, deleted when the quota is reached
+//! ballast/<number>               only in browsers: bytes without meaning or frames, deleted when the quota is reached
 //! <name>.<part>                  an object that is longer than the store allows, in parts
 //! ```
 //!
@@ -73,8 +73,9 @@ pub const CHUNKS: &str = "chunk/";
 /// What the names of the log's segments begin with.
 pub const LOGS: &str = "log/";
 
-/// The prefix of the objects that reserve space in a store with a quota.
-const RESERVE: &str = "reserve/";
+/// The prefix of the objects that reserve space in a store with a quota. It sorts before all other names, because
+/// the IndexedDB adapter reads ahead in the order of names.
+const RESERVE: &str = "ballast/";
 
 /// The format that is written. Version 255 is reserved: `js/deno/layout.ts` uses it to lock out single owners.
 const VERSION: u8 = 4;
