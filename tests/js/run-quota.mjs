@@ -1,5 +1,6 @@
 // Seeded simulations of a database in a store with a quota. After any write to the store, a crash must leave each key in
-// a state that it has had since its last acknowledged change. QUOTA_SEEDS=first,count runs other seeds.
+// a state that it has had since its last acknowledged change. CACHELET_SEED is the first seed, and
+// CACHELET_SEEDS their number.
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
@@ -150,7 +151,7 @@ async function simulate(seed, counts) {
 }
 
 test("no crash loses an acknowledged write or deletion", async () => {
-  const [first, count] = (process.env.QUOTA_SEEDS ?? "1,6").split(",").map(Number);
+  const [first, count] = [Number(process.env.CACHELET_SEED ?? 1), Number(process.env.CACHELET_SEEDS ?? 6)];
   const counts = { rejected: 0, deleted: 0 };
   for (let seed = first; seed < first + count; seed++)
     await simulate(seed, counts).catch((cause) => Promise.reject(new Error(`seed ${seed}`, { cause })));
