@@ -370,12 +370,13 @@ scenario("a sign-out that cannot erase the store rejects, and is repeated", {}, 
   const result = await tab.evaluate(async () => {
     const ada = await sessions.signIn("ada");
     await ada.db.set("cart", "ada-cart");
-    const { put } = IDBObjectStore.prototype;
-    IDBObjectStore.prototype.put = () => {
+    const { transaction } = IDBDatabase.prototype;
+    IDBDatabase.prototype.transaction = function (names, mode, settings) {
+      if (mode !== "readwrite") return transaction.call(this, names, mode, settings);
       throw new DOMException("the disk has failed", "UnknownError");
     };
     const failure = await outcome(ada.signOut());
-    IDBObjectStore.prototype.put = put;
+    IDBDatabase.prototype.transaction = transaction;
     return [failure, session, sessions.get().endReason, await outcome(ada.db.get("cart"))];
   });
   assert.deepEqual(result, ["StorageError", null, undefined, "ClosedError"]);
