@@ -175,9 +175,8 @@ impl Engine {
         if paused.is_alone {
             self.close(id);
         } else if let Some(session) = self.session_mut(id) {
-            // What others had for it meanwhile follows.
-            join(&mut out, &mut session.out);
-            session.out = out;
+            // Earlier replies may still be waiting, for the store or for a slow client.
+            join(&mut session.out, &mut out);
             self.sessions.list(id);
             self.sessions.resume(id);
         }
