@@ -176,7 +176,13 @@ impl Engine {
             self.close(id);
         } else if let Some(session) = self.session_mut(id) {
             // Earlier replies may still be waiting, for the store or for a slow client.
+            let start = session.out.len();
             join(&mut session.out, &mut out);
+            if lost() {
+                drop(out);
+                session.out.truncate(start);
+                crate::resp::Reply::new(&mut session.out, resp3).error(&Fault::REPLY_LOST);
+            }
             self.sessions.list(id);
             self.sessions.resume(id);
         }
