@@ -26,7 +26,7 @@ export {
 } from "./database/instance.js";
 export type * from "./generated/commands.js";
 export { type ByteStream, type Dial, type DialOptions, streamTo } from "./database/links.js";
-export type { Cleared } from "./database/persistence.js";
+export type { Cleared } from "./database/store/attached.js";
 export type { RecoverOptions } from "./database/recovery.js";
 export type { Recovered } from "./engine/recovered.js";
 export {

@@ -10,7 +10,7 @@ import { ClosedError, ReplyError } from "../errors/index.js";
 import { thrownFor } from "../errors/oversized.js";
 import type { Commands, HscanOptions, ScanOptions, SscanOptions, ZscanOptions } from "../generated/commands.js";
 import type { Instance } from "../database/instance.js";
-import type { Persistence } from "../database/persistence.js";
+import type { AttachedStore } from "../database/store/attached.js";
 import type { Recovered } from "../engine/recovered.js";
 import { executors, LocalExecutor, AsyncClient } from "./portable.js";
 import type { Reply } from "../resp/codec.js";
@@ -253,7 +253,7 @@ export class Cachelet<B = string> {
     return this.#persistence().wipe();
   }
 
-  #persistence(): Persistence {
+  #persistence(): AttachedStore {
     const { persistence } = this.instance;
     if (!persistence) throw new TypeError("persistence is disabled. Open the database with the storage option");
     return persistence;

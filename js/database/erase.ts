@@ -1,21 +1,17 @@
 // Removes all data from a store, without the engine.
+import { MANIFEST_BLANK, MANIFEST_NAME } from "../generated/numbers.js";
 import type { Store } from "../storage/adapter.js";
 import type { Steps } from "./steps.js";
-
-const MANIFEST = "manifest";
-
-/** The manifest that the engine first writes to a new store, in format 4. It names no chunks and no log. */
-const EMPTY = [12, 0, 0, 0, 85, 39, 153, 42, 163, 174, 136, 205, 77, 4, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
 
 /** The manifest is replaced first, so a crash leaves all data or none. The next open removes the remaining objects. */
 export function* erase(store: Store): Steps<void> {
   if (store.clear) return void (yield store.clear());
-  const names = ((yield store.list("")) as string[]).filter((name) => name !== MANIFEST);
+  const names = ((yield store.list("")) as string[]).filter((name) => name !== MANIFEST_NAME);
   try {
-    yield store.write([{ kind: "put", name: MANIFEST, bytes: new Uint8Array(EMPTY) }], true);
+    yield store.write([{ kind: "put", name: MANIFEST_NAME, bytes: new Uint8Array(MANIFEST_BLANK) }], true);
   } catch {
     // A full store still accepts deletions. Any other failure happens again.
-    names.unshift(MANIFEST);
+    names.unshift(MANIFEST_NAME);
   }
   while (names.length > 0) {
     const batch = names.splice(0, store.limits.operations);

@@ -5,7 +5,7 @@ import type { Copy, Reader } from "../engine/copies.js";
 import { ClosedError, EngineLostError } from "../errors/index.js";
 import type { Connection, Peer, Transport } from "./connection.js";
 import { type Dial, type Join, link } from "./links.js";
-import type { Persistence } from "./persistence.js";
+import type { AttachedStore } from "./store/attached.js";
 import type { Arg, Reply } from "../resp/codec.js";
 import { later, nextTask, soon, timer } from "../engine/timers.js";
 import { TICK_END } from "../generated/numbers.js";
@@ -37,7 +37,7 @@ export class Instance {
   /** Gives those who wait in the running request what has come; there while somebody waits in one. */
   serveRequest: (() => void) | undefined;
   /** Keeps it somewhere, where it was opened with storage. */
-  persistence: Persistence | undefined;
+  persistence: AttachedStore | undefined;
   private connections = new Map<number, Session>();
   #callOff: (() => void) | undefined;
   #timerAt = Infinity;
@@ -128,7 +128,7 @@ export class Instance {
 
   /** What follows a command of an internal session that answered `reply`: the reply as it is in the end. */
   private finish(session: number, reply: Reply | undefined, binary: boolean, now: number): Reply | undefined {
-    if (this.persistence !== undefined && this.door.wants !== 0) {
+    if (this.persistence !== undefined && this.door.needsStore) {
       this.persistence.after();
       // A store that answers at once ends waits for it at once.
       if (reply === undefined && this.persistence.store.synchronous) reply = this.door.late(session, binary);

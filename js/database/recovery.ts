@@ -3,8 +3,10 @@ import { later } from "../engine/timers.js";
 import { ClosedError, EngineLostError, StorageError } from "../errors/index.js";
 import type { Storage, Store } from "../storage/adapter.js";
 import { erase } from "./erase.js";
-import { type Cleared, type Kept, messageOf, Persistence } from "./persistence.js";
 import { inTime, isPromise, now, type Steps } from "./steps.js";
+import { AttachedStore, type Cleared, isInBrowser } from "./store/attached.js";
+import type { StoreOwner } from "./store/driver.js";
+import { messageOf } from "./store/errors.js";
 import { readOnDemand, readStore } from "./store-reader.js";
 
 /** How a database is read back. */
@@ -45,10 +47,12 @@ const defaults = ({ logs, eventual, savePoints }: Store) => ({
   ...(eventual ? { "stop-writes-on-bgsave-error": "no" } : {}),
 });
 
-/** Replaces a partly loaded instance with a new one. */
-type Restart = () => Kept;
+type Target = StoreOwner & { persistence: AttachedStore | undefined };
 
-function* openSteps(instance: Kept, storage: Storage, options: RecoverOptions, restart?: Restart): Steps<void> {
+/** Replaces a partly loaded instance with a new one. */
+type Restart = () => Target;
+
+function* openSteps(instance: Target, storage: Storage, options: RecoverOptions, restart?: Restart): Steps<void> {
   const { recover, config = {}, onLoading, onCleared } = options;
   const begun = Date.now();
   const discard = recover === "empty";
@@ -63,7 +67,7 @@ function* openSteps(instance: Kept, storage: Storage, options: RecoverOptions, r
     // Before that nobody knows whether the store is fit for a log; after it, the log that is there could not go on.
     for (const [name, value] of Object.entries(defaults(store))) if (!(name in config)) door.configure(name, [value]);
     if (loadOnDemand) readOnDemand(door, store);
-    door.beginRecovery(store, listed, recover === "salvage", recover === "evict");
+    door.beginRecovery(store, listed, recover === "salvage", recover === "evict", isInBrowser(store));
   };
   try {
     if (!store.logs && String(config["appendonly"]).toLowerCase() === "yes") {
@@ -111,14 +115,14 @@ function* openSteps(instance: Kept, storage: Storage, options: RecoverOptions, r
     }
     const recovered = door.endRecovery();
     // A store that its platform can delete exists once it is open, so its log may as well start now.
-    if (store.onEmptied && !store.present && listed.length === 0) door.rarely((engine) => engine.rest_store());
+    if (store.onEmptied && !store.present && listed.length === 0) door.rarely((engine) => engine.make_store_dormant());
     recovered.ms = Date.now() - begun;
     if (discarded) {
       recovered.lost.push(discarded);
       // After open() has returned, so that the callback can use the database.
       later(() => instance.closed || onCleared?.({ reason: "unreadable" }), 0);
     }
-    instance.persistence = new Persistence(instance, store, recovered, onCleared);
+    instance.persistence = new AttachedStore(instance, store, recovered, onCleared);
     // A log counts once the manifest names it: where that can be at once, nobody has to wait for it later.
     if (store.synchronous && door.logs()) instance.persistence.flush();
     else instance.work(() => {});
@@ -135,12 +139,12 @@ function* openSteps(instance: Kept, storage: Storage, options: RecoverOptions, r
 
 /** Reads a database back; it is kept from then on. */
 export const openStore = (
-  instance: Kept,
+  instance: Target,
   storage: Storage,
   options: RecoverOptions,
   restart?: Restart,
 ): Promise<void> => inTime(openSteps(instance, storage, options, restart));
 
 /** {@link openStore} for a synchronous store. */
-export const openStoreSync = (instance: Kept, storage: Storage, options: RecoverOptions, restart: Restart): void =>
+export const openStoreSync = (instance: Target, storage: Storage, options: RecoverOptions, restart: Restart): void =>
   now(openSteps(instance, storage, options, restart));

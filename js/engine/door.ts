@@ -8,8 +8,8 @@ import { Copies, type Reader } from "./copies.js";
 import { ClosedError, EngineLostError, type ReplyError } from "../errors/index.js";
 import { oversizedReply } from "../errors/oversized.js";
 import {
-  CODE_ASCII, CODE_INTEGER, CODE_NULL, CODE_OK, CODE_WAITS, OPERATION_APPEND, OPERATION_CLEAR, OPERATION_DELETE, OPERATION_PUT, STORE_APPENDS,
-  STORE_EVENTUAL, STORE_LOGS, STORE_SYNCHRONOUS, TICK_END, TICK_NEVER, WANT_HOLD, WANT_WRITE, WORD_BASE, WORD_COPIED, WORD_DATABASE, WORD_EPOCH,
+  CODE_ASCII, CODE_INTEGER, CODE_NULL, CODE_OK, CODE_WAITS, OPERATION_APPEND, OPERATION_CLEAR, OPERATION_DELETE, OPERATION_GET, OPERATION_PUT, REPLIES_FREE,
+  STORE_APPENDS, STORE_EVENTUAL, STORE_HOLDS_OUTPUT, STORE_IN_BROWSER, STORE_LOGS, STORE_SYNCHRONOUS, TICK_END, TICK_NEVER, WORD_BASE, WORD_COPIED, WORD_DATABASE, WORD_EPOCH,
   WORD_INTEGER, WORD_LENGTH, WORD_TEXT, WORD_VERSION,
 } from "../generated/numbers.js";
 import type { Recovered } from "./recovered.js";
@@ -50,6 +50,9 @@ const NO_ROOM = -1;
 
 /** Kinds of operations on a store, by the engine's numbers. */
 const KINDS = { [OPERATION_PUT]: "put", [OPERATION_APPEND]: "append", [OPERATION_DELETE]: "delete" } as const;
+
+/** A request of the engine to its store. */
+export type StoreRequest = { kind: "write"; operations: Operation[]; durable: boolean } | { kind: "read"; names: string[] } | { kind: "clear" };
 
 /** Longest output that shares a buffer with others, and that buffer's size, in bytes. */
 const SMALL = 1024;
@@ -108,7 +111,7 @@ export class Door {
   private words = new Uint32Array();
   private request = 0;
   private requestSize = 0;
-  private wantsAt = 0;
+  private storeStatusAt = 0;
   private base = 0;
   private shared = 0;
   /** By a command's place in the generated table: its index in the engine's, or {@link UNKNOWN} or {@link NOT_SHORT}. */
@@ -244,7 +247,7 @@ export class Door {
     this.request = request;
     this.requestSize = Math.max(bytes, SMALL_REQUEST);
     this.spans = spans >>> 2;
-    this.wantsAt = (exports.door_wants_at(this.address) >>> 0) >>> 2;
+    this.storeStatusAt = (exports.door_store_status(this.address) >>> 0) >>> 2;
     this.spansSize = Math.max(count, 1024);
     const buffer = exports.memory.buffer;
     this.bytes = new Uint8Array(buffer);
@@ -589,14 +592,19 @@ export class Door {
     return this.guard((exports) => exports.door_next_tick(this.address));
   }
 
-  /** {@link storage} as the last call left it, without asking. */
-  get wants(): number {
-    return this.words[this.wantsAt] ?? this.storage();
+  /** Whether the last command has left anything to do or to check for the store. It makes no call. */
+  get needsStore(): boolean {
+    return this.words[this.storeStatusAt] !== 0;
   }
 
-  /** What is to be done for the store, in bits: {@link WANT_WRITE} and its like. */
-  storage(): number {
-    return this.guard((exports) => exports.door_storage(this.address));
+  /** The next action for the store, as one of the `ACTION_` constants. */
+  storeAction(isReplying: boolean): number {
+    return this.guard((exports) => exports.door_store_action(this.address, isReplying ? 1 : 0));
+  }
+
+  /** Whether replies may be sent, as one of the `REPLIES_` constants. */
+  replies(): number {
+    return this.guard((exports) => exports.door_replies(this.address));
   }
 
   /** Says that there will be a store, so that what CONFIG says of persistence is taken. */
@@ -605,10 +613,11 @@ export class Door {
   }
 
   /** Begins to read a keyspace back from a store in which these objects are. */
-  beginRecovery(store: Pick<Store, "limits" | "appends" | "logs" | "eventual"> & { synchronous?: boolean }, listed: readonly string[], salvage: boolean, evict = false): void {
+  beginRecovery(store: Pick<Store, "limits" | "appends" | "logs" | "eventual" | "hold"> & { synchronous?: boolean }, listed: readonly string[], salvage: boolean, evict = false, inBrowser = false): void {
     this.beforeRecovery?.();
     const { object, operations, bytes } = store.limits;
-    const flags = (store.appends ? STORE_APPENDS : 0) | (store.logs ? STORE_LOGS : 0) | (store.eventual ? STORE_EVENTUAL : 0) | (store.synchronous ? STORE_SYNCHRONOUS : 0);
+    const flags = (store.appends ? STORE_APPENDS : 0) | (store.logs ? STORE_LOGS : 0) | (store.eventual ? STORE_EVENTUAL : 0) | (store.synchronous ? STORE_SYNCHRONOUS : 0)
+      | (store.hold ? STORE_HOLDS_OUTPUT : 0) | (inBrowser ? STORE_IN_BROWSER : 0);
     this.guard(() => this.engine?.begin_recovery(object, operations, bytes, flags, listed.join("\n"), salvage, evict));
   }
 
@@ -635,26 +644,27 @@ export class Door {
     return { ...this.guard(() => this.engine!.end_recovery(this.now())), ms: 0 };
   }
 
-  /** The next write that need not wait for the objects that the store still flushes, with whether it is to be durable. No operation asks for a sync. */
-  nextWrite(flushing: number): [operations: Operation[] | "clear", durable: boolean] | undefined {
-    const list = this.guard(() => this.engine!.next_write(this.now(), flushing)) as unknown[] | undefined;
+  /** The next request that need not wait for the `flushing` objects. A write without operations is a sync. */
+  nextRequest(flushing: number): StoreRequest | undefined {
+    const list = this.guard(() => this.engine!.next_request(this.now(), flushing)) as unknown[] | undefined;
     if (!list) return undefined;
-    if (list[1] === OPERATION_CLEAR) return ["clear", true];
+    if (list[1] === OPERATION_CLEAR) return { kind: "clear" };
+    if (list[1] === OPERATION_GET) return { kind: "read", names: list.filter((_, i) => i % 3 === 2) as string[] };
     const operations: Operation[] = [];
     for (let i = 1; i < list.length; i += 3) {
       operations.push({ kind: KINDS[list[i] as keyof typeof KINDS], name: list[i + 1] as string, bytes: list[i + 2] as Uint8Array });
     }
-    return [operations, list[0] as boolean];
+    return { kind: "write", operations, durable: list[0] as boolean };
   }
 
-  /** Says how that write went: what the store said where it failed. */
-  wrote(error: string | undefined): void {
-    this.guard(() => this.engine?.wrote(error, this.now()));
+  /** Reports the result of a write, with the store's message if it failed. */
+  wrote(error: string | undefined, isOverQuota: boolean): void {
+    this.guard(() => this.engine?.wrote(error, isOverQuota, this.now()));
   }
 
-  /** Asks that all that was done so far becomes durable; what to give to {@link isDurable}. */
-  requestDurable(): number {
-    return this.guard(() => this.engine!.request_durable(this.now()));
+  /** Requests that every change so far becomes durable, and returns the argument for {@link isDurable}. */
+  requestDurable(erasing: number): number {
+    return this.guard(() => this.engine!.request_durable(this.now(), erasing));
   }
 
   /** Whether what was asked for is durable. Throws what the store said when it fails for now. */
@@ -664,7 +674,7 @@ export class Door {
 
   /** Whether the last command of a session changed what is not durable yet, though that is promised. */
   owes(session: number): boolean {
-    return (this.wants & WANT_HOLD) !== 0 && this.guard(() => this.engine!.owes(session));
+    return this.words[this.storeStatusAt + 1] !== REPLIES_FREE && this.guard(() => this.engine!.owes(session));
   }
 
   /** Whether there is an append log. */

@@ -46,25 +46,47 @@ export const WORD_VERSION = 6;
 /** The database it was read from. */
 export const WORD_DATABASE = 7;
 
-// What is to be done for the store, in bits.
+// The host's next action for the store. See `persist::Action`.
 
-/** Something is to be written. */
-export const WANT_WRITE = 1;
+/** Nothing. */
+export const ACTION_NONE = 0;
 
-/** Replies must wait for it. */
-export const WANT_HOLD = 2;
+/** Schedule a tick. */
+export const ACTION_TICK = 1;
 
-/** Ticks are wanted soon. */
-export const WANT_TICK = 4;
+/** Perform the due requests now. */
+export const ACTION_WRITE_NOW = 2;
 
-/** The write is not to be put off. */
-export const WANT_ASKED = 8;
+/** Perform them at the end of the current task. */
+export const ACTION_WRITE_SOON = 3;
 
-/** The next tick begins to fill an empty store. */
-export const WANT_BEGIN = 16;
+/** The same, with the host's output held back until then. */
+export const ACTION_HOLD_AND_WRITE_SOON = 4;
 
-/** The log cannot be written for now. */
-export const WANT_FAILS = 32;
+/** Tick and write until everything is stored. */
+export const ACTION_FLUSH = 5;
+
+// Whether replies may be sent. See `persist::Replies`.
+
+/** They may. */
+export const REPLIES_FREE = 0;
+
+/** They must wait for the log. */
+export const REPLIES_HELD = 1;
+
+/** Some writes cannot be made durable for now. */
+export const REPLIES_FAILING = 2;
+
+// The deleted values that must leave a browser's store. See `persist::Erase`.
+
+/** None. */
+export const ERASE_NOTHING = 0;
+
+/** Those that were flushed. */
+export const ERASE_FLUSHED = 1;
+
+/** All. */
+export const ERASE_ALL = 2;
 
 // What a store can do, in bits.
 
@@ -80,6 +102,12 @@ export const STORE_EVENTUAL = 4;
 /** Every operation completes at once. */
 export const STORE_SYNCHRONOUS = 8;
 
+/** It can hold back the host's output. */
+export const STORE_HOLDS_OUTPUT = 16;
+
+/** It is a browser's. */
+export const STORE_IN_BROWSER = 32;
+
 // Operations on a store.
 
 /** Writes an object whole. */
@@ -93,6 +121,9 @@ export const OPERATION_DELETE = 2;
 
 /** All objects are deleted. */
 export const OPERATION_CLEAR = 3;
+
+/** Reads an object. */
+export const OPERATION_GET = 4;
 
 // Steps of `door_file`.
 
@@ -139,3 +170,11 @@ export const TICK_NEVER = -1;
 
 /** SHUTDOWN asks for the end. */
 export const TICK_END = -2;
+
+// The manifest.
+
+/** The name of its object. */
+export const MANIFEST_NAME = "manifest";
+
+/** Its bytes in a store without data. */
+export const MANIFEST_BLANK = [12, 0, 0, 0, 85, 39, 153, 42, 163, 174, 136, 205, 77, 4, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];

@@ -57,12 +57,14 @@ export interface Store {
   /** @deprecated Use {@link writeTimeout}. */
   readonly patience?: number;
 
-  /**
-   * The default of the `save` parameter, for a store that deleted values must leave promptly. Expiration and eviction then count as
-   * changes, `durable()` after a flush waits for a snapshot, and `close()` compacts the log. Such a store is also taken to have a
-   * quota: the database reserves space in it, and makes room after an error whose `cause` is a `QuotaExceededError`.
-   */
+  /** The default of the `save` parameter. */
   readonly savePoints?: string;
+  /**
+   * It is a browser's store, which deleted values must leave promptly: expiration and eviction count as changes, `durable()`
+   * after a flush waits for a snapshot, and `close()` compacts the log. It also has a quota: the database reserves space in it,
+   * and makes room after an error whose `cause` is a `QuotaExceededError`. Default: true if {@link savePoints} is set.
+   */
+  readonly inBrowser?: boolean;
   /** Why {@link Storage.open} discarded the store's contents, if it did. */
   readonly discarded?: string | undefined;
 

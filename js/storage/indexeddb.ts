@@ -89,6 +89,7 @@ class IndexedStore implements Store {
   readonly logs = true;
   readonly eventual = false;
   readonly savePoints = SAVE_POINTS;
+  readonly inBrowser = true;
   discarded: string | undefined;
   readonly #settings: Settings;
   /** Undefined from a deletion until the next write. */

@@ -211,6 +211,7 @@ class OpfsStore implements Store {
   readonly logs = true;
   readonly eventual = false;
   readonly savePoints = SAVE_POINTS;
+  readonly inBrowser = true;
   discarded: string | undefined;
   readonly #directory: string;
   readonly #restores: boolean;

@@ -3,7 +3,7 @@
 // Each clearing starts a new generation, which is stored with the data, and a new term, which ends all links. A tab
 // compares generations whenever it reaches a leader, so it also learns of what happened while it was frozen or away.
 import type { Clears } from "../client/core/endpoint.js";
-import type { Cleared } from "../database/persistence.js";
+import type { Cleared } from "../database/store/attached.js";
 import { later, soon } from "../engine/timers.js";
 import { ClosedError, InterruptedError, StorageError } from "../errors/index.js";
 import type { Member, User } from "./member.js";

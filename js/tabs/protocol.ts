@@ -13,7 +13,7 @@
 //
 // Tabs of different releases meet after every deploy. A tab ignores messages and fields that it does not know, and sends a new
 // kind of request only to a leader whose version has it.
-import type { Cleared } from "../database/persistence.js";
+import type { Cleared } from "../database/store/attached.js";
 import type { HeldOutput } from "./held-replies.js";
 
 /** Raise this when a message is added. Releases up to 05911d7 send no version, which counts as 0. */

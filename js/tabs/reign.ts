@@ -1,6 +1,6 @@
 // One tab's time as the leader, from taking the lock to releasing it.
 import type { Instance } from "../database/instance.js";
-import { messageOf } from "../database/persistence.js";
+import { messageOf } from "../database/store/errors.js";
 import { ClosedError } from "../errors/index.js";
 import type { EarlyReads } from "./early-reads.js";
 import { Gate } from "./gate.js";

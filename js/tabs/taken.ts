@@ -172,7 +172,7 @@ export async function recorded(store: Store, taken: Taken, lost: () => void, isL
       return tell(error);
     }
   };
-  const { description, limits, synchronous, atomic, appends, logs, eventual, savePoints, discarded } = store;
+  const { description, limits, synchronous, atomic, appends, logs, eventual, savePoints, inBrowser, discarded } = store;
   const writeRecorded = (operations: readonly Operation[], durable: boolean) =>
     attempt(() => store.write([taken.operation(), ...operations], durable));
   // Deleting objects stores no effect, and must work while the store is full.
@@ -210,6 +210,7 @@ export async function recorded(store: Store, taken: Taken, lost: () => void, isL
     eventual,
     discarded,
     ...(savePoints !== undefined && { savePoints }),
+    ...(inBrowser !== undefined && { inBrowser }),
     ...(store.clear && { clear }),
     ...(store.onEmptied && { onEmptied: (listener) => store.onEmptied!(listener) }),
     ...(store.confirm && { confirm: () => store.confirm!()?.catch(tell) }),

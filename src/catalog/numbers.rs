@@ -57,20 +57,38 @@ numbers! {
         /// The database it was read from.
         DATABASE = 7,
     }
-    /// What is to be done for the store, in bits.
-    want: u32 {
-        /// Something is to be written.
-        WRITE = 1,
-        /// Replies must wait for it.
-        HOLD = 2,
-        /// Ticks are wanted soon.
-        TICK = 4,
-        /// The write is not to be put off.
-        ASKED = 8,
-        /// The next tick begins to fill an empty store.
-        BEGIN = 16,
-        /// The log cannot be written for now.
-        FAILS = 32,
+    /// The host's next action for the store. See `persist::Action`.
+    action: u32 {
+        /// Nothing.
+        NONE = 0,
+        /// Schedule a tick.
+        TICK = 1,
+        /// Perform the due requests now.
+        WRITE_NOW = 2,
+        /// Perform them at the end of the current task.
+        WRITE_SOON = 3,
+        /// The same, with the host's output held back until then.
+        HOLD_AND_WRITE_SOON = 4,
+        /// Tick and write until everything is stored.
+        FLUSH = 5,
+    }
+    /// Whether replies may be sent. See `persist::Replies`.
+    replies: u32 {
+        /// They may.
+        FREE = 0,
+        /// They must wait for the log.
+        HELD = 1,
+        /// Some writes cannot be made durable for now.
+        FAILING = 2,
+    }
+    /// The deleted values that must leave a browser's store. See `persist::Erase`.
+    erase: u32 {
+        /// None.
+        NOTHING = 0,
+        /// Those that were flushed.
+        FLUSHED = 1,
+        /// All.
+        ALL = 2,
     }
     /// What a store can do, in bits.
     store: u32 {
@@ -82,6 +100,10 @@ numbers! {
         EVENTUAL = 4,
         /// Every operation completes at once.
         SYNCHRONOUS = 8,
+        /// It can hold back the host's output.
+        HOLDS_OUTPUT = 16,
+        /// It is a browser's.
+        IN_BROWSER = 32,
     }
     /// Operations on a store.
     operation: u32 {
@@ -93,6 +115,8 @@ numbers! {
         DELETE = 2,
         /// All objects are deleted.
         CLEAR = 3,
+        /// Reads an object.
+        GET = 4,
     }
     /// Steps of `door_file`.
     file: u32 {
@@ -139,5 +163,9 @@ pub fn typescript() -> String {
             let _ = write!(text, "\n/**{what} */\nexport const {}_{name} = {value};\n", group.to_uppercase());
         }
     }
+    let (name, bytes) = (crate::persist::MANIFEST, crate::persist::blank_manifest());
+    let _ =
+        write!(text, "\n// The manifest.\n\n/** The name of its object. */\nexport const MANIFEST_NAME = {name:?};\n");
+    let _ = write!(text, "\n/** Its bytes in a store without data. */\nexport const MANIFEST_BLANK = {bytes:?};\n");
     text
 }

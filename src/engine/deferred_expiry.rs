@@ -110,12 +110,12 @@ impl Engine {
 
     /// Returns whether more keys may be due.
     fn expire_for_one_write(&mut self) -> bool {
-        let logged = self.persist.waiting_log();
+        let logged = self.persist.log.waiting_bytes();
         for _ in 0..SLICES_PER_TICK {
             if !self.expire_slice() {
                 return false;
             }
-            if self.persist.waiting_log() > logged + LOG_BYTES_PER_TICK {
+            if self.persist.log.waiting_bytes() > logged + LOG_BYTES_PER_TICK {
                 break;
             }
         }

@@ -109,7 +109,7 @@ impl EffectStream {
     pub(super) fn cut_unit(&mut self, persist: &mut Persistence, replication: &mut Replication) {
         let told = std::mem::take(&mut self.told);
         if told != 0 {
-            readers(&mut persist.log, &mut self.host, replication)
+            readers(&mut persist.log.buffer, &mut self.host, replication)
                 .filter(|(who, _)| told & who != 0)
                 .for_each(|(_, reader)| reader.end());
         }
@@ -189,7 +189,7 @@ impl Engine {
     /// Whether somebody reads the effects.
     #[inline]
     pub(super) fn wants_effects(&self) -> bool {
-        self.persist.log.is_some() || self.effects.host.is_some() || self.replication.writes()
+        self.persist.log.is_on() || self.effects.host.is_some() || self.replication.writes()
     }
 
     /// `appendonly`. A transaction that switches the log is cut in two.
@@ -221,10 +221,10 @@ impl Engine {
         }
         // The removal of a hash field has more than two words.
         let removes_field = || changes.removals.iter().any(|effect| Words::Made(&effect.argv).len() > 2);
-        if self.persist.lacks_writes() && (own > 0 && !deletes_keys || removes_field()) {
-            self.persist.break_log();
+        if self.persist.quota.lacks_writes() && (own > 0 && !deletes_keys || removes_field()) {
+            self.persist.quota.break_log();
         }
-        if self.persist.on_demand.is_some() && self.persist.log.is_some() {
+        if self.persist.on_demand.is_some() && self.persist.log.is_on() {
             self.file_changes(db, args, deaf & LOG != 0);
         }
         if removals > 0 {
@@ -233,7 +233,7 @@ impl Engine {
         let now = self.keyspace.now();
         let (changes, stream) = (&mut self.keyspace.changes, &mut self.effects);
         let mut told = stream.told;
-        for (who, reader) in readers(&mut self.persist.log, &mut stream.host, &mut self.replication) {
+        for (who, reader) in readers(&mut self.persist.log.buffer, &mut stream.host, &mut self.replication) {
             let hears = deaf & who == 0;
             if !hears && removals == 0 {
                 continue;
@@ -260,9 +260,9 @@ impl Engine {
         changes.removals.clear();
         changes.removed_bytes = 0;
         changes.effects.clear();
-        let logs = self.persist.log.is_some() && (removals > 0 || deaf & LOG == 0);
+        let logs = self.persist.log.is_on() && (removals > 0 || deaf & LOG == 0);
         if logs {
-            self.persist.noted(now);
+            self.persist.effects_added(now);
         }
         if logs || self.replication.writes() {
             let (last, sent) = (self.effects.last, self.replication.written());

@@ -153,21 +153,22 @@ fn clients(engine: &Engine, text: &mut Section) {
 
 fn persistence(engine: &Engine, text: &mut Section) {
     let persist = &engine.persist;
-    let (saves, rewrites) = (&persist.saves, &persist.rewrites);
-    let (begun, copied) = persist.running_since(&engine.keyspace).unwrap_or_default();
-    let runs = |reason| persist.running() == Some(reason);
+    let (saves, rewrites) = (&persist.history.saves, &persist.history.rewrites);
+    let (begun, copied) = persist.snapshots.running_since(&engine.keyspace).unwrap_or_default();
+    let runs = |reason| persist.snapshots.running() == Some(reason);
     let since = |runs: bool| if runs { (engine.keyspace.now_us() - begun).div_euclid(1_000_000) } else { -1 };
     let status = |failed: bool| if failed { "err" } else { "ok" };
     let seconds = |millis: i64| if millis < 0 { -1 } else { millis / 1000 };
     let (saving, rewriting) = (runs(Reason::Save), runs(Reason::Rewrite));
-    let last = if persist.is_attached() { persist.last_save } else { engine.metrics.started_us().div_euclid(1000) };
-    let logs = persist.log.is_some();
+    let last =
+        if persist.is_attached() { persist.history.last_save } else { engine.metrics.started_us().div_euclid(1000) };
+    let logs = persist.log.is_on();
     text.line("loading", engine.loading.is_active() as u8);
     text.line("async_loading", engine.replication.is_loading_snapshot() as u8);
     // The copies of a snapshot are counted as they are made, so their size only grows.
     text.line("current_cow_peak", copied);
     text.line("current_cow_size", copied);
-    let (saved, total) = persist.snapshot_progress(&engine.keyspace).unwrap_or_default();
+    let (saved, total) = persist.snapshots.progress(&engine.keyspace).unwrap_or_default();
     text.line("current_fork_perc", percent(saved, total));
     text.line("current_save_keys_processed", saved);
     text.line("current_save_keys_total", total);
@@ -180,12 +181,12 @@ fn persistence(engine: &Engine, text: &mut Section) {
     text.line("rdb_saves", saves.count);
     text.line("rdb_last_cow_size", saves.copied);
     // A recovery loads expired keys too, because the log may refer to them.
-    let (loaded, expired) = engine.metrics.last_rdb_load.unwrap_or((persist.loaded, 0));
+    let (loaded, expired) = engine.metrics.last_rdb_load.unwrap_or((persist.history.loaded_keys, 0));
     text.line("rdb_last_load_keys_expired", expired);
     text.line("rdb_last_load_keys_loaded", loaded);
     text.line("aof_enabled", logs as u8);
     text.line("aof_rewrite_in_progress", rewriting as u8);
-    let is_scheduled = persist.queued() == Some(Reason::Rewrite);
+    let is_scheduled = persist.snapshots.queued == Some(Reason::Rewrite);
     text.line("aof_rewrite_scheduled", is_scheduled as u8);
     text.line("aof_last_rewrite_time_sec", seconds(rewrites.took));
     text.line("aof_current_rewrite_time_sec", since(rewriting));
@@ -200,8 +201,8 @@ fn persistence(engine: &Engine, text: &mut Section) {
         text.line("aof_base_size", base);
         text.line("aof_pending_rewrite", is_scheduled as u8);
         text.line("aof_buffer_length", waits);
-        text.line("aof_pending_bio_fsync", (persist.durable() < persist.sequence()) as u8);
-        text.line("aof_delayed_fsync", persist.delayed_syncs);
+        text.line("aof_pending_bio_fsync", (persist.durable() < persist.log.last()) as u8);
+        text.line("aof_delayed_fsync", persist.log.failures);
     }
 }
 

@@ -4,7 +4,7 @@ use super::blocking::StoreWait;
 use super::host::HostError;
 use super::{Call, Engine, PowerHandler, Session, SessionId};
 use crate::commands::{Handled, Outcome, TimeoutReply, Wait};
-use crate::persist::{Goal, Reason, Write};
+use crate::persist::{Erase, Goal, ReadResult, Reason, Replies, Write, WriteError};
 use crate::resp::Fault;
 
 crate::commands! {
@@ -75,31 +75,31 @@ fn in_transaction(engine: &mut Engine, call: &Call) -> bool {
 
 fn save(engine: &mut Engine, call: Call) -> Handled {
     check_store(engine)?;
-    if engine.persist.running() == Some(Reason::Save) {
+    if engine.persist.snapshots.running() == Some(Reason::Save) {
         return Err(Fault::Text("ERR Background save already in progress"));
     }
     // A rewrite that runs is no obstacle: it makes way, and what it was for is done by this snapshot; or it is all but
     // written, and this snapshot follows it.
-    let number = if engine.persist.make_way(&mut engine.keyspace) {
-        engine.with_position(|persist, space| persist.begin(space, Reason::Save));
+    let number = if engine.persist.try_cancel_snapshot(&mut engine.keyspace) {
+        engine.with_position(|persist, space| persist.begin_snapshot(space, Reason::Save));
         // A client in this program may have its answer from this very call; others are served meanwhile.
         let at_once = engine.caller(&call).internal;
-        engine.advance_snapshot(|persist, space| persist.hurry(space, at_once));
-        if let Some(why) = engine.persist.why_unsaved().filter(|_| engine.persist.running().is_none()) {
+        engine.advance_snapshot(|persist, space| persist.expedite_snapshot(space, at_once));
+        if let Some(why) = engine.persist.why_unsaved().filter(|_| engine.persist.snapshots.running().is_none()) {
             return Err(Fault::Text(why));
         }
-        engine.persist.snapshot_number()
+        engine.persist.snapshots.number
     } else {
-        engine.persist.queue(Reason::Save);
-        engine.persist.snapshot_number() + 1
+        engine.persist.snapshots.queued = Some(Reason::Save);
+        engine.persist.snapshots.number + 1
     };
     Ok(wait_for_store(engine, &call, Some(number)))
 }
 
 /// DEBUG LOADAOF: what the store has takes the place of what is in memory.
 pub(super) fn load_log(engine: &mut Engine, mut call: Call) -> Handled {
-    if engine.persist.log.is_some() && !engine.persist.is_durable() {
-        engine.persist.ask(&mut engine.keyspace, false);
+    if engine.persist.log.is_on() && !engine.persist.is_durable() {
+        engine.persist.request_durable(&mut engine.keyspace, false);
         return Ok(wait_for_store(engine, &call, None));
     }
     engine.read_back()?;
@@ -115,7 +115,7 @@ fn bgsave(engine: &mut Engine, mut call: Call) -> Handled {
     };
     check_store(engine)?;
     let queued = in_transaction(engine, &call);
-    match engine.persist.running() {
+    match engine.persist.snapshots.running() {
         Some(Reason::Save) => return Err(Fault::Text("ERR Background save already in progress")),
         Some(Reason::Rewrite) if !schedule && !queued => {
             return Err(Fault::Text(
@@ -124,35 +124,35 @@ fn bgsave(engine: &mut Engine, mut call: Call) -> Handled {
             ))
         }
         None if !queued => {
-            engine.with_position(|persist, space| persist.begin(space, Reason::Save));
+            engine.with_position(|persist, space| persist.begin_snapshot(space, Reason::Save));
             return simple(&mut call, "Background saving started");
         }
         _ => {}
     }
-    engine.persist.queue(Reason::Save);
+    engine.persist.snapshots.queued = Some(Reason::Save);
     simple(&mut call, "Background saving scheduled")
 }
 
 fn bgrewriteaof(engine: &mut Engine, mut call: Call) -> Handled {
     check_store(engine)?;
     let queued = in_transaction(engine, &call);
-    match engine.persist.running() {
+    match engine.persist.snapshots.running() {
         Some(Reason::Rewrite) => {
             return Err(Fault::Text("ERR Background append only file rewriting already in progress"))
         }
         None if !queued => {
-            engine.with_position(|persist, space| persist.begin(space, Reason::Rewrite));
+            engine.with_position(|persist, space| persist.begin_snapshot(space, Reason::Rewrite));
             return simple(&mut call, "Background append only file rewriting started");
         }
         _ => {}
     }
-    engine.persist.queue(Reason::Rewrite);
+    engine.persist.snapshots.queued = Some(Reason::Rewrite);
     simple(&mut call, "Background append only file rewriting scheduled")
 }
 
 fn lastsave(engine: &mut Engine, mut call: Call) -> Handled {
     let at = if engine.persist.is_attached() {
-        engine.persist.last_save
+        engine.persist.history.last_save
     } else {
         engine.metrics.started_us().div_euclid(1000)
     };
@@ -178,7 +178,7 @@ impl Engine {
             }
             let ended = match wait.snapshot {
                 Some(number) => !self.persist.is_writing(number),
-                None => self.persist.is_durable() || self.persist.log.is_none() || self.persist.log_fails_now(),
+                None => self.persist.is_durable() || !self.persist.log.is_on() || self.persist.log_fails_now(),
             };
             let asks = self.session(wait.session).is_some_and(|session| session.asks);
             if !ended || (asks && asking != Some(wait.session)) {
@@ -186,7 +186,7 @@ impl Engine {
                 continue;
             }
             let done = match wait.snapshot {
-                Some(number) if self.persist.has_written(number) => Ok(()),
+                Some(number) if self.persist.snapshots.has_written(number) => Ok(()),
                 Some(_) => Err(Fault::Text(self.persist.why_unsaved().unwrap_or("ERR"))),
                 None => self.read_back(),
             };
@@ -199,16 +199,16 @@ impl Engine {
 
     /// Says that this engine will be given a store: what CONFIG says of persistence may then be set.
     pub fn expect_store(&mut self) {
-        self.persist.expected = true;
+        self.persist.settings.expects_store = true;
         let size = self.memory.usage().map_or(u64::MAX, |usage| usage.limit as u64 / MIN_REWRITE_SHARE);
-        if size < self.persist.rewrite_min_size {
+        if size < self.persist.settings.rewrite_min_size {
             self.configure("auto-aof-rewrite-min-size", &[size.to_string().as_bytes()]).expect("a valid size");
         }
     }
 
     /// Says that the store is empty. Nothing is written until the next change.
-    pub fn rest_store(&mut self) {
-        self.persist.rest(&mut self.keyspace);
+    pub fn make_store_dormant(&mut self) {
+        self.persist.become_dormant(&mut self.keyspace);
         self.count_unloaded();
     }
 
@@ -219,14 +219,14 @@ impl Engine {
             return false;
         }
         // The first call frees what is waiting for the store, and the second keeps the flush itself from being stored.
-        self.rest_store();
+        self.make_store_dormant();
         self.run_here(&[b"FLUSHALL", b"SYNC"]);
         if libraries && !self.keyspace.libraries.is_empty() {
             self.run_here(&[b"FUNCTION", b"FLUSH"]);
         }
         self.run_here(&[b"SLOWLOG", b"RESET"]);
         self.resynchronize();
-        self.rest_store();
+        self.make_store_dormant();
         self.serve_store_waits(None);
         self.finish();
         true
@@ -236,7 +236,7 @@ impl Engine {
     /// before another is handed out.
     pub fn next_write(&mut self, flushing: u32) -> Option<Write> {
         // A script that runs in slices has made only some of its writes.
-        if self.persist.is_full() && !self.scripts.is_running() {
+        if self.persist.quota.is_full() && !self.scripts.is_running() {
             self.make_room_in_store();
         }
         if self.persist.needs_driving() && !self.scripts.is_running() {
@@ -246,11 +246,11 @@ impl Engine {
         }
         self.keep_position();
         // Notes cost nothing extra in a write that happens anyway.
-        if self.loading.history.due().is_some() && self.persist.has_pending_log() {
+        if self.loading.history.due().is_some() && self.persist.log.buffered() > 0 {
             self.write_notes();
         }
         self.make_room_for_log_part();
-        self.persist.next(self.keyspace.now(), flushing)
+        self.persist.next_write(self.keyspace.now(), flushing)
     }
 
     /// Whether the last command of a session changed what is not durable yet, though `appendfsync always` promises it.
@@ -265,14 +265,18 @@ impl Engine {
         self.session(id).map_or(0, |session| session.logged.0)
     }
 
-    /// Says how the last write went. Under `appendfsync always` a failure closes the connections that were to be told of what
-    /// it held: nobody may take for done what is not. Who only read is answered.
-    pub fn wrote(&mut self, result: Result<(), String>) {
-        let failed = result.is_err();
-        let held = self.persist.want(self.keyspace.now()).hold;
+    /// Takes the result of the last write. Under `appendfsync always`, a failure closes the connections whose replies
+    /// would acknowledge the lost effects. Connections that only read get their replies.
+    pub fn wrote(&mut self, result: Result<(), WriteError>) {
+        let result = match result {
+            Ok(()) => Ok(()),
+            Err(WriteError::Quota(error)) if self.persist.exceeded_quota(&mut self.keyspace, &error) => return,
+            Err(WriteError::Quota(error) | WriteError::Other(error)) => Err(error),
+        };
+        let breaks_promise = result.is_err() && self.persist.replies() != Replies::Free;
         if self.persist.wrote(&mut self.keyspace, result) {
             self.serve_store_waits(None);
-            if failed && held && self.persist.log_failure.is_some() {
+            if breaks_promise && self.persist.log.has_failed() {
                 self.disconnect_unstored();
             }
             self.finish();
@@ -286,23 +290,17 @@ impl Engine {
         waiting.into_iter().for_each(|id| self.kill(id));
     }
 
-    /// Takes the first of them, and whether the second is there; an error is the store's.
-    pub fn store_looked(&mut self, found: Result<(Option<&[u8]>, bool), String>) {
-        self.persist.look(&mut self.keyspace, found);
+    /// Takes the result of the reads that [`crate::persist::Persistence::next_read`] has requested.
+    pub fn store_was_read(&mut self, result: Result<ReadResult, String>) {
+        self.persist.was_read(&mut self.keyspace, result);
         self.serve_store_waits(None);
         self.finish();
     }
 
-    /// Asks that all that was done so far becomes durable now, in a snapshot where SHUTDOWN SAVE said so; what to wait for.
-    pub fn request_durable(&mut self) -> Goal {
+    /// Requests that every change so far becomes durable now, after SHUTDOWN SAVE in a snapshot. Returns the goal.
+    pub fn request_durable(&mut self, erase: Erase) -> Goal {
         let in_snapshot = self.shutdown.saves() == Some(true);
-        self.with_position(|persist, space| persist.ask(space, in_snapshot))
-    }
-
-    /// Like [`Engine::request_durable`], but also asks that flushed data leaves the store, or with `always` all deleted data.
-    pub fn request_compacted(&mut self, always: bool) -> Goal {
-        let always = always || self.shutdown.saves() == Some(true);
-        self.with_position(|persist, space| persist.ask_erased(space, always))
+        self.with_position(|persist, space| persist.request_erased(space, erase, in_snapshot))
     }
 }
 

@@ -1,6 +1,6 @@
 use crate::engine::tests::{ask, engine, text};
 use crate::engine::{Engine, SessionId};
-use crate::persist::{Mode, Operation, Store, MANIFEST};
+use crate::persist::{Erase, Mode, Operation, Replies, Store, WriteError, MANIFEST};
 use std::collections::BTreeMap;
 
 const STORE: Store = Store {
@@ -11,6 +11,8 @@ const STORE: Store = Store {
     logs: true,
     eventual: false,
     synchronous: true,
+    holds_output: false,
+    in_browser: false,
 };
 
 /// An engine with an empty store that takes everything.
@@ -101,7 +103,7 @@ fn a_save_that_fails_answers_err_and_refuses_writes_until_one_succeeds() {
     ask(&mut engine, a, "SET a 1");
     assert_eq!(ask(&mut engine, a, "SAVE"), "");
     assert!(engine.next_write(0).is_some());
-    engine.wrote(Err("no space".into()));
+    engine.wrote(Err(WriteError::Other("no space".into())));
     assert_eq!(text(&mut engine, a), "-ERR\r\n");
     assert!(ask(&mut engine, a, "SET a 2").starts_with("-MISCONF Redis is configured to save RDB snapshots"));
     assert!(ask(&mut engine, a, "PING").starts_with("-MISCONF"));
@@ -284,7 +286,7 @@ fn a_log_that_goes_on_while_it_is_rewritten_counts_what_came_meanwhile() {
 fn shutdown_save_writes_a_snapshot_beside_the_log() {
     let (mut engine, a) = kept(&[("appendonly", "yes")]);
     let saved = |engine: &mut Engine| {
-        let goal = engine.request_durable();
+        let goal = engine.request_durable(Erase::Nothing);
         for _ in 0..50 {
             while let Some(write) = engine.next_write(0) {
                 engine.wrote(Ok(()));
@@ -311,9 +313,9 @@ fn what_is_in_memory_is_written_again_when_the_store_was_emptied() {
     ask(&mut engine, a, "SET b 2");
     // One is under way, and goes with what was there.
     assert!(engine.next_write(0).is_some());
-    engine.persist.begin_anew(&mut engine.keyspace);
+    engine.persist.rewrite_store(&mut engine.keyspace);
     ask(&mut engine, a, "SET c 3");
-    assert!(engine.persist.want(engine.keyspace.now()).hold);
+    assert!(engine.persist.replies() == Replies::Held);
     let mut objects = std::collections::BTreeMap::<String, Vec<u8>>::new();
     for _ in 0..50 {
         while let Some(write) = engine.next_write(0) {
@@ -329,7 +331,7 @@ fn what_is_in_memory_is_written_again_when_the_store_was_emptied() {
         }
         engine.tick();
     }
-    assert!(!engine.persist.want(engine.keyspace.now()).hold);
+    assert!(engine.persist.replies() == Replies::Free);
     let mut next = self::engine();
     next.expect_store();
     next.configure("appendonly", &[b"yes"]).unwrap();

@@ -1,5 +1,5 @@
 //! The engine's part in recovering from a full browser store: eviction, and the replies to dropped writes.
-//! `persist/state/quota.rs` has the design.
+//! `persist/writer/quota.rs` has the design.
 
 use super::Engine;
 use crate::persist::{FailedAttempt, Remedy};
@@ -11,13 +11,6 @@ const EVICTED_SHARE: usize = 4;
 const MIN_OVERSIZED: u64 = 1 << 20;
 
 impl Engine {
-    /// Like [`Engine::wrote`], for a write that has exceeded the store's quota.
-    pub fn exceeded_quota(&mut self, error: String) {
-        if !self.persist.exceeded_quota(&mut self.keyspace, &error) {
-            self.wrote(Err(error));
-        }
-    }
-
     /// Ends a failed attempt to make room in the store, and begins the next one if it is due.
     #[cold]
     pub(super) fn make_room_in_store(&mut self) {

@@ -4,7 +4,7 @@ use super::large_values::{contents, fill, noise, run};
 use super::tests::engine;
 use super::Engine;
 use crate::bytes::Rng;
-use crate::persist::{Damaged, Mode, Operation, Report, Store, CHUNKS, LOGS};
+use crate::persist::{Damaged, Erase, Mode, Operation, Report, Store, CHUNKS, LOGS};
 use crate::rdb::crc64;
 use std::collections::BTreeMap;
 
@@ -16,6 +16,8 @@ const FILES: Store = Store {
     logs: true,
     eventual: false,
     synchronous: true,
+    holds_output: false,
+    in_browser: false,
 };
 pub(super) const SMALL_OBJECTS: Store = Store { object: 50_000, appends: false, synchronous: false, ..FILES };
 
@@ -59,8 +61,8 @@ impl Disk {
     }
 
     pub fn settle(&mut self, engine: &mut Engine) {
-        engine.request_durable();
-        while self.write(engine) || engine.persist.want(engine.keyspace.now()).tick {
+        engine.request_durable(Erase::Nothing);
+        while self.write(engine) || engine.persist.needs_ticks() {
             engine.tick();
         }
     }
@@ -102,7 +104,7 @@ fn a_snapshot_keeps_its_instant_while_large_values_and_one_slot_are_written() {
     run(&mut engine, "CONFIG SET appendonly no", &[]);
     let expected = contents(&mut engine);
     run(&mut engine, "BGSAVE", &[]);
-    while engine.persist.running().is_some() {
+    while engine.persist.snapshots.running().is_some() {
         engine.tick();
         disk.write(&mut engine);
         for _ in 0..100 {
@@ -126,7 +128,7 @@ fn a_synchronous_store_saves_a_hot_large_key_first_instead_of_copying_it() {
         engine.tick();
         while disk.write(&mut engine) {}
     }
-    assert_eq!((engine.persist.saves.count, engine.persist.saves.failed), (1, false));
+    assert_eq!((engine.persist.history.saves.count, engine.persist.history.saves.failed), (1, false));
     assert!(contents(&mut disk.open(Mode::Refuse).unwrap().0) == contents(&mut engine));
 }
 
@@ -212,7 +214,7 @@ impl Disk {
 
     /// Writes until the goal is reached, and no further.
     fn reach(&mut self, engine: &mut Engine, always: bool) {
-        let goal = engine.request_compacted(always);
+        let goal = engine.request_durable(if always { Erase::All } else { Erase::Flushed });
         while !engine.persist.is_reached(goal).unwrap() {
             if !self.write(engine) {
                 engine.tick();
@@ -225,20 +227,20 @@ impl Disk {
 fn compaction_on_request_removes_flushed_and_deleted_values() {
     for (line, always) in [("FLUSHALL", false), ("FLUSHDB ASYNC", false), ("DEL token", true), ("SET token x", true)] {
         for store in [FILES, SMALL_OBJECTS] {
-            let (mut disk, mut engine) = Disk::create(store);
+            let (mut disk, mut engine) = Disk::create(Store { in_browser: true, ..store });
             for step in ["SET token secret", "BGSAVE", "SET token secret"] {
                 run(&mut engine, step, &[]);
                 disk.settle(&mut engine);
             }
-            let snapshots = engine.persist.snapshot_number();
+            let snapshots = engine.persist.snapshots.number;
             disk.reach(&mut engine, false);
-            assert!(disk.contains("secret") && engine.persist.snapshot_number() == snapshots);
+            assert!(disk.contains("secret") && engine.persist.snapshots.number == snapshots);
             run(&mut engine, line, &[]);
             disk.reach(&mut engine, always);
             assert!(!disk.contains("secret"), "{line}");
             run(&mut engine, "SET other 1", &[]);
             disk.reach(&mut engine, false);
-            assert_eq!(engine.persist.snapshot_number(), snapshots + 1);
+            assert_eq!(engine.persist.snapshots.number, snapshots + 1);
         }
     }
 }
@@ -246,8 +248,7 @@ fn compaction_on_request_removes_flushed_and_deleted_values() {
 #[test]
 fn counted_removals_reach_a_save_point() {
     for expire in ["PEXPIRE token 500", "HPEXPIRE token 500 FIELDS 1 a"] {
-        let (mut disk, mut engine) = Disk::create(SMALL_OBJECTS);
-        engine.persist.count_removals();
+        let (mut disk, mut engine) = Disk::create(Store { in_browser: true, ..SMALL_OBJECTS });
         for line in ["CONFIG SET save", "HSET token a secret b 1", expire, "BGSAVE"] {
             run(&mut engine, line, &[&b"10 1"[..]][..line.ends_with("save") as usize]);
         }

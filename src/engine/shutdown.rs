@@ -48,7 +48,7 @@ impl Shutdown {
 
     /// Whether the host must write a snapshot before it exits.
     pub fn needs_snapshot(&self, persist: &Persistence) -> bool {
-        persist.is_attached() && self.saves().unwrap_or(!persist.save_points.is_empty())
+        persist.is_attached() && self.saves().unwrap_or(!persist.settings.save_points.is_empty())
     }
 
     /// Milliseconds until the wait for replicas times out, while there is one.

@@ -7,7 +7,7 @@ use crate::persist::Persistence;
 impl Engine {
     /// Runs work that encodes part of the store's snapshot. Must be called between commands.
     pub(super) fn advance_snapshot(&mut self, work: impl FnOnce(&mut Persistence, &mut Keyspace)) {
-        if self.persist.is_encoding() {
+        if self.persist.snapshots.is_encoding() {
             self.make_room_for_part();
         }
         self.with_position(work);

@@ -5,7 +5,7 @@ use super::blocking::AckWait;
 use super::{Call, Engine, PowerHandler, Replication, SessionId, Sessions};
 use crate::bytes::number::parse_i64;
 use crate::commands::{Handled, Outcome, TimeoutReply, Wait};
-use crate::persist::Persistence;
+use crate::persist::{Erase, Persistence};
 use crate::resp::{Fault, Reply};
 
 crate::commands! {
@@ -76,12 +76,12 @@ fn waitaof(engine: &mut Engine, call: Call) -> Handled {
              and are not propagated.",
         ));
     }
-    if local > 0 && engine.persist.log.is_none() {
+    if local > 0 && !engine.persist.log.is_on() {
         return Err(Fault::Text("ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled."));
     }
-    let number = engine.persist.sequence();
+    let number = engine.persist.log.last();
     if local > 0 && engine.persist.durable() < number {
-        engine.request_durable();
+        engine.request_durable(Erase::Nothing);
     }
     block(engine, call, replicas, Some((local > 0, number)), deadline)
 }
@@ -122,7 +122,7 @@ pub(super) struct Acks {
 
 impl AckWait {
     pub(super) fn count(&self, persist: &Persistence, replication: &Replication, sessions: &Sessions) -> Acks {
-        let local = self.logs.map(|(_, number)| persist.log.is_some() && persist.durable() >= number);
+        let local = self.logs.map(|(_, number)| persist.log.is_on() && persist.durable() >= number);
         Acks { local, replicas: replication.count_acknowledged(sessions, self.offset, self.logs.is_some()) }
     }
 }

@@ -46,13 +46,15 @@ mod manifest;
 mod on_demand;
 mod recovery;
 mod snapshot;
-mod state;
+mod store;
+mod writer;
 
 pub use log::LogBuffer;
 pub use on_demand::{Journal, Note, OnDemand, Reader};
 pub use recovery::{Cause, Damaged, EarlyReads, Failure, LoadError, Mode, Recovery, Report, Target};
-pub(crate) use state::{FailedAttempt, Reason, Remedy};
-pub use state::{Fsync, Goal, Operation, Persistence, Spill, Store, Want, Write};
+pub use store::{Action, Erase, Goal, Operation, Replies, Store, Write, WriteError};
+pub(crate) use writer::{FailedAttempt, Reason, Remedy};
+pub use writer::{Fsync, Persistence, ReadResult, Spill};
 
 /// Begins to keep track of which segments of a keyspace are written.
 pub fn track(space: &mut crate::keyspace::Keyspace) {
@@ -62,6 +64,11 @@ pub fn track(space: &mut crate::keyspace::Keyspace) {
 /// Whether these bytes are the manifest that a store has until its first snapshot is complete. Such a store holds no data.
 pub fn is_blank_manifest(bytes: &[u8]) -> bool {
     matches!(manifest::Manifest::read(bytes), Ok(manifest::Found::Manifest(manifest)) if manifest.snapshot == 0)
+}
+
+/// The manifest that a store has until its first snapshot is complete.
+pub fn blank_manifest() -> Vec<u8> {
+    manifest::Manifest::default().write(usize::MAX).and_then(|mut objects| objects.pop()).unwrap_or_default().1
 }
 
 /// Name of the manifest.

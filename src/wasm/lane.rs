@@ -101,7 +101,7 @@ impl Inner {
         let Some(spans) = self.spans.get_mut(..count).filter(|spans| !spans.is_empty()) else { return 0 };
         spans[0] = name;
         self.engine.call_known(session, index, Args::new(&self.request, spans), &mut self.reply);
-        self.leave_wants();
+        self.update_store_status();
         allocator::settle();
         self.outcome()
     }

@@ -67,8 +67,7 @@ struct Inner {
     reply: Vec<u8>,
     /// A keyspace that is being read back.
     recovery: Option<crate::persist::Recovery>,
-    /// What is to be done for the store; see [`storage`].
-    wants: u32,
+    store_status: storage::Status,
     /// The export that is under way.
     export: Option<LiveWriter>,
     /// The key whose commands the host is collecting.
@@ -132,7 +131,7 @@ impl Door {
             usual_spans: Vec::new(),
             reply: new_reply_buffer(),
             recovery: None,
-            wants: 0,
+            store_status: Default::default(),
             export: None,
             rebuild: Default::default(),
             units: None,
@@ -463,7 +462,7 @@ pub unsafe extern "C" fn door_call(door: *mut u8, session: SessionId, count: usi
     let inner = unsafe { enter(door, now) };
     let spans = &inner.spans[..count.min(inner.spans.len())];
     inner.engine.call(session, Args::new(&inner.request, spans), &mut inner.reply);
-    inner.leave_wants();
+    inner.update_store_status();
     allocator::settle();
     inner.reply.len()
 }

@@ -1,10 +1,12 @@
-//! Persistence through the door: the host reads objects for a recovery, and then carries out one write after the other.
+//! The persistence calls of the wasm boundary: the host reads objects for recovery, and then performs one request at a time.
 
 use super::shapes::{shown, Recovered};
 use super::{allocator, at, micros, Door};
-use crate::catalog::numbers::{operation, store as flag, want as bit};
+use crate::catalog::numbers::{action, erase, operation, replies, store as flag};
 use crate::engine::SessionId;
-use crate::persist::{Cause, Goal, Mode, Operation, Reader, Recovery, Store};
+use crate::persist::{
+    Action, Cause, Erase, Goal, Mode, Operation, ReadResult, Reader, Recovery, Replies, Store, WriteError,
+};
 use js_sys::{Array, Function, Reflect, Uint8Array};
 use wasm_bindgen::prelude::*;
 
@@ -115,6 +117,8 @@ impl Door {
             logs: flags & flag::LOGS != 0,
             eventual: flags & flag::EVENTUAL != 0,
             synchronous: flags & flag::SYNCHRONOUS != 0,
+            holds_output: flags & flag::HOLDS_OUTPUT != 0,
+            in_browser: flags & flag::IN_BROWSER != 0,
         };
         let mode = match (salvage, evict) {
             (true, _) => Mode::Salvage,
@@ -173,12 +177,22 @@ impl Door {
         shown(&Recovered::from(self.inner.engine.end_recovery(recovery, micros(now))))
     }
 
-    /// The next write: `[durable, kind, name, bytes, kind, name, bytes, ...]`, kinds being those of [`operation`];
-    /// `undefined` when nothing is due, or what is due would wait for one of the `flushing` objects that the store still
-    /// flushes by itself. No operation asks for a sync.
-    pub fn next_write(&mut self, now: f64, flushing: u32) -> Option<Array> {
+    /// The next request, as `[durable, kind, name, bytes, kind, name, bytes, ...]` with the kinds of [`operation`].
+    /// A request has either reads, which `store_was_read` answers, or writes, which `wrote` answers. One without
+    /// operations is a sync. For `flushing`, see [`crate::persist::Persistence::next_write`].
+    pub fn next_request(&mut self, now: f64, flushing: u32) -> Option<Array> {
         let engine = &mut self.inner.engine;
         engine.set_clock(micros(now));
+        let add = |list: &Array, kind: u32, name: String, bytes: &[u8]| {
+            list.push(&kind.into());
+            list.push(&name.into());
+            list.push(&Uint8Array::from(bytes));
+        };
+        if let Some(names) = engine.persist.next_read() {
+            let list = Array::of1(&false.into());
+            names.into_iter().for_each(|name| add(&list, operation::GET, name, &[]));
+            return Some(list);
+        }
         let write = engine.next_write(flushing)?;
         let list = Array::of1(&write.durable.into());
         for (kind, name, bytes) in write.operations {
@@ -188,96 +202,75 @@ impl Door {
                 Operation::Delete => operation::DELETE,
                 Operation::Clear => operation::CLEAR,
             };
-            list.push(&kind.into());
-            list.push(&name.into());
-            list.push(&Uint8Array::from(bytes.as_slice()));
+            add(&list, kind, name, &bytes);
         }
         Some(list)
     }
 
-    /// Says that the store is empty, though it was not: all is written again. No write is under way any more.
-    pub fn renew_store(&mut self, now: f64) {
+    /// Takes the result of a write: the store's message if it failed.
+    pub fn wrote(&mut self, error: Option<String>, is_over_quota: bool, now: f64) {
         let engine = &mut self.inner.engine;
         engine.set_clock(micros(now));
-        engine.persist.begin_anew(&mut engine.keyspace);
+        engine.wrote(match error {
+            None => Ok(()),
+            Some(error) if is_over_quota => Err(WriteError::Quota(error)),
+            Some(error) => Err(WriteError::Other(error)),
+        });
     }
 
-    /// Says how the write went: the store's words where it failed.
-    pub fn wrote(&mut self, error: Option<String>, now: f64) {
+    /// Takes the result of the reads: the first object and whether the second exists, or the store's error.
+    pub fn store_was_read(&mut self, first: Option<Vec<u8>>, has_second: bool, error: Option<String>, now: f64) {
         let engine = &mut self.inner.engine;
         engine.set_clock(micros(now));
-        engine.wrote(error.map_or(Ok(()), Err));
+        let found = ReadResult { manifest: first.as_deref(), has_missing_object: has_second };
+        engine.store_was_read(error.map_or(Ok(found), Err));
     }
 
-    /// Like `wrote`, for a write that has exceeded the store's quota.
-    pub fn exceeded_quota(&mut self, error: String, now: f64) {
+    /// Takes the names of all objects in a shared store, one per line, in order to find unreferenced chunks.
+    pub fn store_was_listed(&mut self, names: &str) {
+        self.inner.engine.persist.was_listed(names);
+    }
+
+    /// Records that the store is empty, and writes everything to it again. The write in progress is forgotten.
+    pub fn rewrite_store(&mut self, now: f64) {
         let engine = &mut self.inner.engine;
         engine.set_clock(micros(now));
-        engine.exceeded_quota(error);
+        engine.persist.rewrite_store(&mut engine.keyspace);
     }
 
-    /// Whether memory has writes that did not fit in the store's quota.
-    pub fn lacks_writes(&self) -> bool {
-        self.inner.engine.persist.lacks_writes()
+    /// Records that the store is empty. Nothing is written until the next change.
+    pub fn make_store_dormant(&mut self) {
+        self.inner.engine.make_store_dormant();
     }
 
-    /// Says that nothing is in the store any more, or is to be there yet: it begins anew with the next change.
-    pub fn rest_store(&mut self) {
-        self.inner.engine.rest_store();
-    }
-
-    /// What is to be read before the next write, a line each, where others write to the store: `undefined` when nothing is.
-    pub fn store_looks(&self) -> Option<String> {
-        Some(self.inner.engine.persist.looks()?.join("\n"))
-    }
-
-    /// Takes the first of these objects, `undefined` where there is none, and whether the second is there; or the store's words
-    /// where it failed.
-    pub fn store_looked(&mut self, bytes: Option<Vec<u8>>, is_there: bool, error: Option<String>, now: f64) {
-        let engine = &mut self.inner.engine;
-        engine.set_clock(micros(now));
-        engine.store_looked(error.map_or(Ok((bytes.as_deref(), is_there)), Err));
-    }
-
-    /// Takes the names of all objects in such a store, a line each, to see which are nobody's.
-    pub fn tidy_store(&mut self, names: &str) {
-        let names: Vec<String> = names.lines().map(str::to_owned).collect();
-        self.inner.engine.persist.tidy(&names);
-    }
-
-    /// Asks that all that was done so far becomes durable now; what to give to `is_durable`.
-    pub fn request_durable(&mut self, now: f64) -> f64 {
-        let engine = &mut self.inner.engine;
-        engine.set_clock(micros(now));
-        encode_goal(engine.request_durable())
-    }
-
-    /// Like `request_durable`, but the goal is reached only when flushed data has left the store. With `always`, the
-    /// same applies to everything else that was deleted or overwritten.
-    pub fn request_compacted(&mut self, now: f64, always: bool) -> f64 {
-        let engine = &mut self.inner.engine;
-        engine.set_clock(micros(now));
-        encode_goal(engine.request_compacted(always))
-    }
-
-    /// Says that the store is a browser's, and has a quota. Expiration and eviction then count as changes, so that a
-    /// save point removes their values from the store.
-    pub fn expect_browser_store(&mut self) {
-        self.inner.engine.persist.count_removals();
-        self.inner.engine.persist.expect_quota();
-    }
-
-    /// Like `rest_store`, and empties memory too. Returns false and does nothing while a script is running.
+    /// Like `make_store_dormant`, and empties memory too. Returns false and does nothing while a script is running.
     pub fn clear_store(&mut self, libraries: bool) -> bool {
         self.inner.engine.clear_store(libraries)
     }
 
-    /// Whether what was asked for is durable. Throws the store's words when it fails for now.
+    /// Whether memory has writes that did not fit in the store's quota.
+    pub fn lacks_writes(&self) -> bool {
+        self.inner.engine.persist.quota.lacks_writes()
+    }
+
+    /// Requests that every change so far becomes durable now, and returns the argument for `is_durable`. `erasing` is
+    /// one of [`erase`].
+    pub fn request_durable(&mut self, now: f64, erasing: u32) -> f64 {
+        let engine = &mut self.inner.engine;
+        engine.set_clock(micros(now));
+        encode_goal(engine.request_durable(match erasing {
+            erase::ALL => Erase::All,
+            erase::FLUSHED => Erase::Flushed,
+            _ => Erase::Nothing,
+        }))
+    }
+
+    /// Whether a goal has been reached. Throws the store's error if it cannot be reached for now.
     pub fn is_durable(&self, goal: f64) -> Result<bool, JsError> {
         self.inner.engine.persist.is_reached(decode_goal(goal)).map_err(|text| JsError::new(&text))
     }
 
-    /// Whether the last command of a session changed what is not durable yet, though that is promised.
+    /// Whether a session's last command made a change that `appendfsync always` promises, and that is not durable yet.
     pub fn owes(&self, session: SessionId) -> bool {
         self.inner.engine.owes(session)
     }
@@ -289,7 +282,7 @@ impl Door {
 
     /// The number of the last logged effect. The numbering continues when the store is reopened.
     pub fn last_effect(&self) -> f64 {
-        self.inner.engine.persist.sequence() as f64
+        self.inner.engine.persist.log.last() as f64
     }
 
     /// The number of the last logged effect of a session's commands, or 0.
@@ -299,17 +292,17 @@ impl Door {
 
     /// The number of the last effect that the store contained when it was opened.
     pub fn recovered_effect(&self) -> f64 {
-        self.inner.engine.persist.recovered_sequence as f64
+        self.inner.engine.persist.log.recovered as f64
     }
 
     /// Makes each write due for the log at once, as in the last moments of a page.
     pub fn set_eager(&mut self, is_eager: bool) {
-        self.inner.engine.persist.is_eager = is_eager;
+        self.inner.engine.persist.settings.is_eager = is_eager;
     }
 
     /// Whether there is an append log.
     pub fn logs(&self) -> bool {
-        self.inner.engine.persist.has_log()
+        self.inner.engine.persist.log.is_on()
     }
 
     /// Whether the end of the program is to write a snapshot first.
@@ -335,36 +328,66 @@ impl Door {
     }
 }
 
+/// The state of the store after the last command. JavaScript reads it from memory, which saves a call per command.
+#[repr(C)]
+#[derive(Default)]
+pub struct Status {
+    /// 1 if the host must call [`door_store_action`].
+    needs_host: u32,
+    /// One of [`replies`].
+    replies: u32,
+}
+
 impl super::Inner {
-    /// Leaves what is to be done for the store where JavaScript looks after every call.
     #[inline]
-    pub(super) fn leave_wants(&mut self) {
-        let want = self.engine.persist.want(self.engine.keyspace.now());
-        self.wants = (want.write as u32 * bit::WRITE)
-            | (want.hold as u32 * bit::HOLD)
-            | (want.tick as u32 * bit::TICK)
-            | (want.asked as u32 * bit::ASKED)
-            | (want.begin as u32 * bit::BEGIN)
-            | (want.fails as u32 * bit::FAILS);
+    pub(super) fn update_store_status(&mut self) {
+        self.store_status.needs_host = self.engine.persist.needs_host(self.engine.keyspace.now()).into();
+        self.update_replies();
+    }
+
+    #[inline]
+    fn update_replies(&mut self) -> u32 {
+        self.store_status.replies = match self.engine.persist.replies() {
+            Replies::Free => replies::FREE,
+            Replies::Held => replies::HELD,
+            Replies::Failing => replies::FAILING,
+        };
+        self.store_status.replies
     }
 }
 
-/// Where [`door_call`](super::door_call) and its like leave what is to be done for the store.
+/// The address of the [`Status`].
 ///
 /// # Safety
 /// See [`super::door_request`].
 #[no_mangle]
-pub unsafe extern "C" fn door_wants_at(door: *mut u8) -> *const u32 {
-    &raw const unsafe { at(door) }.wants
+pub unsafe extern "C" fn door_store_status(door: *mut u8) -> *const Status {
+    &raw const unsafe { at(door) }.store_status
 }
 
-/// What is to be done for the store, in the bits of [`bit`].
+/// Whether replies may be sent now, as one of [`replies`].
 ///
 /// # Safety
 /// See [`super::door_request`].
 #[no_mangle]
-pub unsafe extern "C" fn door_storage(door: *mut u8) -> u32 {
+pub unsafe extern "C" fn door_replies(door: *mut u8) -> u32 {
+    unsafe { at(door) }.update_replies()
+}
+
+/// The host's next action, as one of [`action`]. `is_replying` is 1 if it is about to send replies to connections.
+///
+/// # Safety
+/// See [`super::door_request`].
+#[no_mangle]
+pub unsafe extern "C" fn door_store_action(door: *mut u8, is_replying: u32) -> u32 {
     let inner = unsafe { at(door) };
-    inner.leave_wants();
-    inner.wants
+    inner.update_replies();
+    match inner.engine.persist.action(inner.engine.keyspace.now(), is_replying != 0) {
+        Action::None => action::NONE,
+        Action::Tick => action::TICK,
+        Action::WriteNow => action::WRITE_NOW,
+        Action::WriteSoon => action::WRITE_SOON,
+        Action::HoldAndWriteSoon => action::HOLD_AND_WRITE_SOON,
+        Action::Flush => action::FLUSH,
+    }
 }

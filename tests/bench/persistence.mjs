@@ -30,7 +30,7 @@ async function snapshot(db, bytes) {
   const before = bytes();
   const start = performance.now();
   const calls = [timed(() => db.call("BGSAVE"))];
-  for (; /rdb_bgsave_in_progress:1/.test(db.info("persistence")) || db.instance.door.storage() & 5; ) {
+  for (; /rdb_bgsave_in_progress:1/.test(db.info("persistence")) || (db.instance.door.storeAction?.(false) ?? db.instance.door.storage() & 5); ) {
     calls.push(timed(() => (db.instance.tick(), db.instance.persistence.pump())));
     await new Promise(setImmediate);
   }

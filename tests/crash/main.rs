@@ -9,7 +9,7 @@ mod on_demand;
 
 use cachelet::bytes::Rng;
 use cachelet::engine::{Engine, Setup};
-use cachelet::persist::{Mode, Report, Store};
+use cachelet::persist::{Erase, Mode, ReadResult, Report, Store};
 use disk::{Crash, Disk};
 use histories::{digest, History, State};
 
@@ -23,8 +23,20 @@ const STORES: [Store; 3] = [
         logs: true,
         eventual: false,
         synchronous: true,
+        holds_output: false,
+        in_browser: false,
     },
-    Store { object: 700, operations: 4, bytes: 2000, appends: false, logs: true, eventual: false, synchronous: false },
+    Store {
+        object: 700,
+        operations: 4,
+        bytes: 2000,
+        appends: false,
+        logs: true,
+        eventual: false,
+        synchronous: false,
+        holds_output: false,
+        in_browser: false,
+    },
     Store {
         object: 1 << 20,
         operations: 8,
@@ -33,6 +45,8 @@ const STORES: [Store; 3] = [
         logs: false,
         eventual: true,
         synchronous: false,
+        holds_output: false,
+        in_browser: false,
     },
 ];
 
@@ -105,9 +119,9 @@ impl Life {
         if self.unheard.is_some() {
             return Ok(false);
         }
-        if let Some(names) = self.engine.persist.looks() {
+        if let Some(names) = self.engine.persist.next_read() {
             let manifest = disk.get(&names[0]);
-            self.engine.store_looked(Ok((manifest.as_deref(), false)));
+            self.engine.store_was_read(Ok(ReadResult { manifest: manifest.as_deref(), has_missing_object: false }));
         }
         let flushing = self.flushing;
         let Some(write) = self.engine.next_write(flushing) else { return Ok(false) };
@@ -176,7 +190,7 @@ fn run(seed: u64, limit: Option<usize>) -> Tally {
                         alive.command(&histories::words(line));
                         alive.session = own;
                     }
-                    8 if rng.below(4) == 0 => drop(alive.engine.request_durable()),
+                    8 if rng.below(4) == 0 => drop(alive.engine.request_durable(Erase::Nothing)),
                     _ if slow && rng.below(2) == 0 => alive.hear(),
                     _ if slow => drop(alive.begin_write(&mut disk)?),
                     _ => drop(alive.write(&mut disk)?),

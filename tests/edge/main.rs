@@ -13,7 +13,7 @@ mod walk;
 use cachelet::bytes::Rng;
 use cachelet::engine::{Engine, SessionId, Setup};
 use cachelet::memory::leaving;
-use cachelet::persist::{Mode, Store};
+use cachelet::persist::{Mode, Replies, Store};
 use cachelet::rdb::file::FileWriter;
 use cachelet::resp::{Args, Span};
 use std::collections::HashMap;
@@ -29,6 +29,8 @@ const STORE: Store = Store {
     logs: true,
     eventual: false,
     synchronous: true,
+    holds_output: false,
+    in_browser: false,
 };
 
 /// What a run came to.
@@ -160,7 +162,7 @@ impl Host {
                 self.sessions.iter_mut().filter(|session| **session == id).for_each(|session| *session = fresh);
             }
         }
-        if self.keeps && (self.engine.persist.want(self.engine.keyspace.now()).hold || self.rng.below(20) == 0) {
+        if self.keeps && (self.engine.persist.replies() == Replies::Held || self.rng.below(20) == 0) {
             while self.engine.next_write(0).is_some() {
                 self.engine.wrote(Ok(()));
             }

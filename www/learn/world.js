@@ -199,7 +199,7 @@ export class World extends Machine {
       instance.tick();
       instance.persistence?.pump();
       // A snapshot goes on a slice at a time.
-      if (instance.persistence && instance.door.storage() & 5) continue;
+      if (instance.persistence && instance.door.storeAction(false) !== 0) continue;
       const next = instance.door.nextTick();
       if (next < 0 || next > this.now) return;
     }

@@ -158,7 +158,7 @@ fn can_be_node(wanted: bool) -> Result<(), &'static str> {
 
 /// Refuses what only makes sense for a database that is kept somewhere.
 fn needs_store(engine: &Engine, wanted: bool) -> Result<(), &'static str> {
-    if wanted && !engine.persist.expected {
+    if wanted && !engine.persist.settings.expects_store {
         return Err("persistence is disabled. Open the database with the storage option");
     }
     if cfg!(feature = "server") && wanted && matches!(engine.config.host().claim_store(), Err(HostError::Failed(_))) {
@@ -183,7 +183,7 @@ pub(super) static PARAMETERS: &[Parameter] = &[
     parameter("appenddirname", Kind::Text, "appendonlydir", looked_up).at_start().server_only(),
     parameter("appendfilename", Kind::Text, "appendonly.aof", looked_up).at_start().server_only(),
     parameter("appendfsync", Kind::Choice(&["everysec", "always", "no"]), "everysec", |engine, value| {
-        engine.persist.fsync = match value.int() {
+        engine.persist.settings.fsync = match value.int() {
             0 => Fsync::Everysec,
             1 => Fsync::Always,
             _ => Fsync::No,
@@ -192,10 +192,10 @@ pub(super) static PARAMETERS: &[Parameter] = &[
     parameter("appendonly", Kind::Flag, "no", |engine, value| engine.set_append_log(value.is_yes()))
         .check(|engine, value| needs_log_store(engine, value.is_yes())),
     parameter("auto-aof-rewrite-min-size", Kind::Memory(0, i64::MAX), "67108864", |engine, value| {
-        engine.persist.rewrite_min_size = value.size() as u64;
+        engine.persist.settings.rewrite_min_size = value.size() as u64;
     }),
     parameter("auto-aof-rewrite-percentage", Kind::Int(0, i32::MAX as i64), "100", |engine, value| {
-        engine.persist.rewrite_percentage = value.size() as u64;
+        engine.persist.settings.rewrite_percentage = value.size() as u64;
     }),
     parameter("bind-source-addr", Kind::Words, "", looked_up).server_only(),
     parameter("busy-reply-threshold", COUNT, "5000", |engine, value| engine.scripts.set_busy_threshold(value.int()))
@@ -472,7 +472,7 @@ pub(super) static PARAMETERS: &[Parameter] = &[
     .secrecy(Secrecy::DefaultPassword),
     parameter("save", Kind::SavePoints, "", |engine, value| {
         if let Value::SavePoints(points) = value {
-            engine.persist.save_points.clone_from(points);
+            engine.persist.settings.save_points.clone_from(points);
         }
     })
     .check(|engine, value| needs_store(engine, matches!(value, Value::SavePoints(points) if !points.is_empty()))),
@@ -492,7 +492,7 @@ pub(super) static PARAMETERS: &[Parameter] = &[
     parameter("slowlog-max-len", COUNT, "128", |engine, value| engine.metrics.set_slowlog_limit(value.size()))
         .alias("commandlog-slow-execution-max-len"),
     parameter("stop-writes-on-bgsave-error", Kind::Flag, "yes", |engine, value| {
-        engine.persist.stop_writes = value.is_yes();
+        engine.persist.settings.stop_writes = value.is_yes();
     }),
     parameter("stream-idmp-duration", Kind::Int(1, 86_400), "100", |engine, value| {
         engine.keyspace.limits.idempotency.duration = value.size() as u32;

@@ -194,9 +194,9 @@ fn an_early_read_leaves_the_deletion_of_an_expired_key_for_later() {
     let id = opening.engine.open(false);
     assert_eq!(opening.ask(id, "GET token"), "$-1\r\n");
     let (mut engine, _) = opening.finish();
-    let sequence = engine.persist.sequence();
+    let sequence = engine.persist.log.last();
     run(&mut engine, "GET token", &[]);
-    assert_eq!(engine.persist.sequence(), sequence + 1);
+    assert_eq!(engine.persist.log.last(), sequence + 1);
 }
 
 #[test]

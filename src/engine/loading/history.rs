@@ -58,7 +58,11 @@ impl Engine {
     /// Collects the keys that a command is about to read. Replaying a write restores its key's history by itself.
     pub(in crate::engine) fn collect_reads(&mut self, db: usize, command: Command, args: Args) {
         let has_history = matches!(self.keyspace.policy().order, Some(Order::LeastRecent | Order::LeastFrequent));
-        if !has_history || !command.spec.has(flags::READONLY) || !self.keyspace.touches || !self.persist.takes_notes() {
+        if !has_history
+            || !command.spec.has(flags::READONLY)
+            || !self.keyspace.touches
+            || !self.persist.log.is_working()
+        {
             return;
         }
         if self.loading.history.keys.as_ref().is_some_and(|keys| keys.len() >= MAX_KEYS) {
@@ -85,7 +89,7 @@ impl Engine {
     /// Writes the notes if they are due. Must be called after active expiration.
     pub(in crate::engine) fn tick_notes(&mut self) {
         let (Some(state), now) = (self.persist.on_demand.as_ref(), self.keyspace.now()) else { return };
-        if self.persist.takes_notes() && !state.outdated_expiries(&self.keyspace).is_empty() {
+        if self.persist.log.is_working() && !state.outdated_expiries(&self.keyspace).is_empty() {
             self.loading.history.schedule(now);
         }
         if self.loading.history.due.is_some_and(|due| due <= now) {
@@ -99,7 +103,7 @@ impl Engine {
         let history = &mut self.loading.history;
         let keys = history.keys.take();
         (history.due, history.period) = (None, 0);
-        let Some(state) = self.persist.on_demand.as_ref().filter(|_| self.persist.takes_notes()) else { return };
+        let Some(state) = self.persist.on_demand.as_ref().filter(|_| self.persist.log.is_working()) else { return };
         for note in state.outdated_expiries(&self.keyspace) {
             self.persist.add_note(&note, 0, &mut self.keyspace);
         }

@@ -86,7 +86,7 @@ impl Engine {
     /// Turns the log off until the import ends, and returns whether it was on. It would hold a second copy of the data
     /// while the host is busy with the file. It restarts with a snapshot, and the store keeps its state until then.
     pub fn suspend_log_for_import(&mut self) -> bool {
-        let Some(import) = self.loading.import.as_mut().filter(|_| self.persist.log.is_some()) else { return false };
+        let Some(import) = self.loading.import.as_mut().filter(|_| self.persist.log.is_on()) else { return false };
         import.has_stopped_log = true;
         self.set_append_log(false);
         true

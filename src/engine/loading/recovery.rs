@@ -50,7 +50,7 @@ impl Engine {
         self.set_clock(now_us);
         let report = recovery.finish(&mut self.persist, &mut self.keyspace);
         self.count_unloaded();
-        self.effects.continue_from(self.persist.sequence());
+        self.effects.continue_from(self.persist.log.last());
         self.scripts.ready_functions(&mut self.keyspace, &self.memory);
         self.reset_stats();
         self.refresh_listeners();
@@ -61,7 +61,7 @@ impl Engine {
     /// Reads back all that the store has, in the place of what is in memory; that stays where something is damaged.
     pub(in crate::engine) fn read_back(&mut self) -> Result<(), Fault> {
         let listed = self.config.host().list_objects();
-        let Some((store, listed)) = self.persist.store().zip(listed).filter(|_| self.persist.log.is_some()) else {
+        let Some((store, listed)) = self.persist.store().zip(listed).filter(|_| self.persist.log.is_on()) else {
             return Err(UNREAD);
         };
         if !self.persist.is_durable() {

@@ -108,14 +108,14 @@ impl Engine {
             return;
         }
         if !self.effects.is_in_unit() {
-            self.persist.push_frame();
+            self.persist.end_frame();
         }
         let all = self.supply().with_buffers(&need);
         self.compact_for(&all);
         if !self.supply().grow_buffers(need.effect_bytes) {
             // The buffers cannot grow any more, so they are emptied. The rest of a long script becomes another unit.
             self.effects.cut_unit(&mut self.persist, &mut self.replication);
-            self.persist.push_frame();
+            self.persist.end_frame();
             self.feed_followers();
             self.supply().grow_buffers(need.effect_bytes);
         }
@@ -132,7 +132,7 @@ impl Engine {
         }
         let all = self.supply().with_buffers(&need);
         !is_long && all.total() <= 2 * RESERVE || self.supply().grow_buffers(UNCHECKED) || {
-            self.persist.push_frame();
+            self.persist.end_frame();
             let all = self.supply().with_buffers(&need);
             self.compact_for(&all);
             self.supply().grow_buffers(UNCHECKED)
@@ -165,7 +165,7 @@ impl Engine {
 
     /// The length of the log that waits for the store, and of the stream that was not passed on.
     pub(super) fn effect_length(&self) -> usize {
-        self.persist.waiting_log() + self.replication.stream_length()
+        self.persist.log.waiting_bytes() + self.replication.stream_length()
     }
 
     /// Compacts the heap for a need that does not fit. It changes no data, so it can run while effects are passed on.

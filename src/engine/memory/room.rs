@@ -333,7 +333,7 @@ impl Engine {
 
     /// How many times a request's bytes are in memory while it is stored.
     pub(super) fn copies_of_request(&self) -> usize {
-        let readers = usize::from(self.persist.log.is_some()) + usize::from(self.replication.writes());
+        let readers = usize::from(self.persist.log.is_on()) + usize::from(self.replication.writes());
         2 + readers + usize::from(self.wants_effects())
     }
 

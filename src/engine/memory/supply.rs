@@ -154,7 +154,7 @@ pub(in crate::engine) struct Supply<'e> {
 impl Supply<'_> {
     /// Whether a log, a replica or the host receives the effects of writes.
     fn is_logged(&self) -> bool {
-        self.persist.log.is_some() || self.replication.writes() || self.effects.has_host()
+        self.persist.log.is_on() || self.replication.writes() || self.effects.has_host()
     }
 
     /// A handler's need, with the memory that it must leave free.
@@ -175,7 +175,7 @@ impl Supply<'_> {
     pub(super) fn with_buffers(&mut self, need: &Need) -> Need {
         let (mut all, bytes) = (need.clone(), need.effect_bytes);
         self.persist.begin_frame_for(bytes);
-        let log = self.persist.log.as_ref().map_or(0, |log| log.growth(bytes));
+        let log = self.persist.log.buffer.as_ref().map_or(0, |log| log.growth(bytes));
         let stream = self.replication.stream_growth(bytes);
         if bytes > 0 && log.max(stream) > 0 {
             all.piece(log).piece(stream).piece(RESERVE / 2);
@@ -254,10 +254,12 @@ impl Engine {
     /// Makes a need fit, if that is possible, and returns whether it does.
     #[cold]
     pub(super) fn provide(&mut self, need: &Need, eviction: Eviction) -> bool {
-        if need.effect_bytes > 0 && self.persist.log.as_ref().is_some_and(|log| log.growth(need.effect_bytes) > 0) {
+        if need.effect_bytes > 0
+            && self.persist.log.buffer.as_ref().is_some_and(|log| log.growth(need.effect_bytes) > 0)
+        {
             // A new buffer is smaller than a copy of the full one.
-            self.persist.push_frame();
-            self.persist.forget_early_log();
+            self.persist.end_frame();
+            self.persist.discard_unestablished_log();
         }
         if self.may_defer_expiry() && !matches!(eviction, Eviction::None) {
             self.remove_loaded_expired(&|_| true);
@@ -266,7 +268,7 @@ impl Engine {
         let may_evict = !matches!(eviction, Eviction::None);
         if need.effect_bytes > LARGE && may_evict && !self.effects.is_in_unit() && self.surplus(need) == 0 {
             // The deletions would take some of the room that these buffers have, which would then have to grow after all.
-            self.persist.log.iter_mut().for_each(|log| log.release_room());
+            self.persist.log.buffer.iter_mut().for_each(|log| log.release_room());
             self.replication.release_room_in_stream();
         }
         let all = self.supply().with_buffers(need);

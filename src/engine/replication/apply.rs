@@ -160,7 +160,7 @@ impl Engine {
 
     /// Writes into the log where in which stream the data stands; zeros for none.
     pub(super) fn log_position(&mut self, history: HistoryId) {
-        if self.persist.log.is_some() {
+        if self.persist.log.is_on() {
             let (offset, database) = (self.replication.offset.to_string(), self.replication.database.to_string());
             let words = [b"REPLCONF", POSITION, &history, offset.as_bytes(), database.as_bytes()];
             self.keyspace.changes.effect(0, &words);
@@ -170,7 +170,7 @@ impl Engine {
 
     /// Tells the log the place in the master's stream again where a snapshot has begun since: that takes the place of the log before it.
     pub(in crate::engine) fn keep_position(&mut self) {
-        let (number, replication) = (self.persist.snapshot_number(), &mut self.replication);
+        let (number, replication) = (self.persist.snapshots.number, &mut self.replication);
         if replication.noted != number && replication.is_replica() && replication.backlog.is_some() {
             replication.noted = number;
             self.log_position(self.replication.history());
@@ -187,7 +187,7 @@ impl Engine {
 
     /// The position that a snapshot would record now. A log has its own entries for that.
     fn snapshot_position(&self) -> Option<Vec<u8>> {
-        (IS_HERE && self.replication.backlog.is_some() && self.persist.log.is_none()).then(|| {
+        (IS_HERE && self.replication.backlog.is_some() && !self.persist.log.is_on()).then(|| {
             let (history, offset) = (self.replication.history(), self.replication.written());
             format!("{} {offset} {}", String::from_utf8_lossy(&history), self.replication.database).into()
         })
@@ -196,15 +196,15 @@ impl Engine {
     /// Counts a position that differs from the stored one as a change, so that the final snapshot is not skipped.
     /// Heartbeats and promotions move the position without changing a key.
     pub(in crate::engine) fn count_unsaved_position(&mut self) {
-        if self.snapshot_position().is_some_and(|position| self.persist.saved_position() != Some(&position)) {
+        if self.snapshot_position().is_some_and(|position| self.persist.snapshots.saved_position() != Some(&position)) {
             self.persist.changes += 1;
         }
     }
 
     /// A store was read: the place in a stream is known that its snapshot tells.
     pub(in crate::engine) fn settle_position(&mut self, is_complete: bool) {
-        self.replication.noted = self.persist.snapshot_number();
-        let saved = self.persist.saved_position().map(|text| String::from_utf8_lossy(text).into_owned());
+        self.replication.noted = self.persist.snapshots.number;
+        let saved = self.persist.snapshots.saved_position().map(|text| String::from_utf8_lossy(text).into_owned());
         if let Some([history, offset, database]) = saved.as_deref().and_then(|text| words(text)) {
             let number = |text: &str| text.parse().unwrap_or_default();
             self.replication.take_position(
@@ -231,7 +231,7 @@ impl Engine {
         if self.replication.is_replica() || self.replication.id.is_none() {
             return;
         }
-        if self.persist.saved_position().is_some() {
+        if self.persist.snapshots.saved_position().is_some() {
             // Who followed it this far goes on with it.
             self.replication.begin_history(self.keyspace.now_us());
             self.replication.start_writer(self.keyspace.now());

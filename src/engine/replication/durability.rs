@@ -16,12 +16,12 @@ pub(super) struct DurableOffset {
 impl DurableOffset {
     /// Notes that the stream has been applied up to `offset`, and returns the highest offset known to be durable.
     pub(super) fn update(&mut self, persist: &Persistence, offset: u64) -> Option<u64> {
-        if !persist.has_log() {
+        if !persist.log.is_on() {
             *self = DurableOffset::default();
             return None;
         }
         self.pending.truncate(MAX_PENDING - 1);
-        self.pending.push((persist.sequence(), offset));
+        self.pending.push((persist.log.last(), offset));
         self.pending.retain(|&(effect, offset)| {
             let is_durable = persist.is_reached(Goal::Effect(effect)) == Ok(true);
             if is_durable {

@@ -152,7 +152,7 @@ impl Engine {
 
     /// Starts a new log with a snapshot, after a change that no effect describes.
     pub(super) fn restart_log(&mut self) {
-        if self.persist.log.is_some() {
+        if self.persist.log.is_on() {
             self.set_append_log(false);
             self.set_append_log(true);
         }

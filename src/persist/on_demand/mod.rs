@@ -127,7 +127,7 @@ impl OnDemand {
             journal: Journal::new(memory_limit),
             chunks: Vec::new(),
             patches: Patches::default(),
-            chunk_size: super::state::CHUNK,
+            chunk_size: super::writer::CHUNK,
             max_deferred: Self::max_partial_size(memory_limit) as u64,
             indexing: None,
             unloaded_size: 0,

@@ -17,11 +17,11 @@ pub(in crate::persist) struct Recovered {
     /// Objects that nothing names.
     pub leftover: Vec<String>,
     /// What is in the store is not what is in memory: all is to be written again.
-    pub anew: bool,
+    pub needs_rewrite: bool,
     /// The chunks were left in the store.
     pub is_deferred: bool,
     /// There is no manifest.
-    pub bare: bool,
+    pub lacks_manifest: bool,
     /// An object that the manifest names and the store did not show, though others may see it.
     pub unread: Option<String>,
     /// Effects since the snapshot.
@@ -35,7 +35,7 @@ impl Recovery {
         if self.is_deferred {
             self.report.keys = self.manifest.chunks.iter().filter_map(|chunk| chunk.summary).map(|one| one.keys).sum();
         }
-        let anew = !self.report.lost.is_empty();
+        let needs_rewrite = !self.report.lost.is_empty();
         let mut manifest = self.manifest;
         // Numbers of objects are never used twice: what a listing still shows of an old one stays harmless.
         let mut number = manifest.snapshot;
@@ -50,11 +50,11 @@ impl Recovery {
                 segment = segment.max(log);
                 match segments.last_mut() {
                     Some(last) if last.0 == log => last.1 += 1,
-                    _ if manifest.log && log >= manifest.log_from && !anew => segments.push((log, 1)),
+                    _ if manifest.log && log >= manifest.log_from && !needs_rewrite => segments.push((log, 1)),
                     _ => leftover.push(name),
                 }
             } else if let Some(number) = name.strip_prefix(RESERVE) {
-                persistence.found_reserve(number);
+                persistence.quota.found_reserve(number);
             } else if let Some(rest) = name.strip_prefix(CHUNKS) {
                 let mut words = rest.split('.');
                 let of = words.next().and_then(|text| text.parse().ok()).unwrap_or(0);
@@ -64,12 +64,12 @@ impl Recovery {
                     Some(own) => named((of, own)),
                     None => of == manifest.snapshot,
                 };
-                if !stays || anew {
+                if !stays || needs_rewrite {
                     leftover.push(name);
                 }
             }
         }
-        if anew {
+        if needs_rewrite {
             // Nothing of the old may be named again; it goes once the new stands.
             manifest.chunks.clear();
             let tracker = &mut space.tracker;
@@ -83,13 +83,13 @@ impl Recovery {
             log_bytes: self.log_bytes,
             sequence: self.sequence,
             leftover,
-            anew,
+            needs_rewrite,
             is_deferred: self.is_deferred,
-            bare: self.bare,
+            lacks_manifest: self.bare,
             unread: self.unread,
             changes: self.report.effects,
         };
-        persistence.loaded = self.report.keys;
+        persistence.history.loaded_keys = self.report.keys;
         persistence.attach(space, self.store, recovered);
         self.report
     }

@@ -44,7 +44,7 @@ const MIN_LIMIT_FOR_BUFFERS: usize = 8 << 20;
 const SMALL_WINDOW: usize = WINDOW / 4;
 
 /// The assumed size of a log object, for prefetching.
-const LOG_PIECE: u64 = super::state::LOG_PART as u64;
+const LOG_PIECE: u64 = super::writer::LOG_PART as u64;
 
 /// What a recovery fills.
 pub trait Target {

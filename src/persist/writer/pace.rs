@@ -8,7 +8,9 @@
 //! 2. If copies repeatedly do not fit in memory, the next attempt is exclusive. A synchronous store receives the whole
 //!    snapshot at once. For any other store, writes are paused until the snapshot has been encoded.
 
-use super::{Persistence, Phase, Reason, HURRIED, QUEUED};
+use super::history::Failure;
+use super::snapshotter::{Running, LARGE_SLICE, MAX_QUEUED};
+use super::{Persistence, Reason};
 use crate::keyspace::{Cut, Keyspace, Lost, SEGMENTS};
 use crate::persist::snapshot::Slice;
 
@@ -29,8 +31,6 @@ const CATCH_UP: usize = 4;
 
 /// One obsolete object may be deleted for every so many bytes added to the log.
 const BYTES_PER_DELETION: usize = 16 << 10;
-
-pub(super) const NO_MEMORY: &str = "OOM not enough memory to write a snapshot";
 
 #[derive(Default)]
 pub(super) struct Pace {
@@ -73,138 +73,128 @@ impl Pace {
 }
 
 impl Persistence {
-    /// Whether a snapshot is being encoded.
-    pub(crate) fn is_encoding(&self) -> bool {
-        matches!(self.plan, Some((_, _, Phase::Taking)))
-    }
-
-    fn is_exclusive(&self) -> bool {
-        self.is_encoding() && self.pace.attempts >= SHARED_ATTEMPTS
-    }
-
     /// Whether writes must be paused for the snapshot to finish.
     pub(crate) fn needs_pause(&self) -> bool {
-        self.is_exclusive() && !self.store.is_some_and(|store| store.synchronous)
+        let is_exclusive = self.snapshots.is_encoding() && self.snapshots.pace.attempts >= SHARED_ATTEMPTS;
+        is_exclusive && !self.store.is_some_and(|store| store.synchronous)
     }
 
     /// Whether the snapshot advances with each write to the store, instead of waiting for ticks.
     #[inline]
     pub(super) fn is_driven(&self) -> bool {
-        let Some((plan, _, _)) = &self.plan else { return false };
+        let (Some(plan), pace) = (self.snapshots.plan(), &self.snapshots.pace) else { return false };
         // The log of a full store waits for the snapshot.
-        let is_awaited = self.pace.at_once || self.is_full();
-        is_awaited || self.pace.debt > 0 || self.pace.attempts >= SHARED_ATTEMPTS || plan.is_urgent()
+        let is_awaited = pace.at_once || self.quota.is_full();
+        is_awaited || pace.debt > 0 || pace.attempts >= SHARED_ATTEMPTS || plan.is_urgent()
     }
 
     /// Whether [`Persistence::drive`] has anything to do.
     #[inline]
     pub(crate) fn needs_driving(&self) -> bool {
-        match self.plan {
-            Some(_) => self.is_encoding() && self.is_driven() && self.chunks.is_empty() && self.step.is_none(),
-            None => self.pace.debt > 0,
+        let snapshots = &self.snapshots;
+        match snapshots.is_running() {
+            true => snapshots.is_encoding() && self.is_driven() && snapshots.objects.is_empty() && self.queue.is_idle(),
+            false => snapshots.pace.debt > 0,
         }
     }
 
     /// Starts an overdue compaction, and encodes until there is an object to write. Must be called between commands.
     pub(crate) fn drive(&mut self, space: &mut Keyspace) {
-        if self.plan.is_none() && !self.begin_as(space, Reason::Rewrite, true) {
-            self.pace.debt = 0;
+        if !self.snapshots.is_running() && !self.begin_snapshot_as(space, Reason::Rewrite, true) {
+            self.snapshots.pace.debt = 0;
         }
-        while self.plan.is_some() && self.needs_driving() {
-            self.take_some(space, HURRIED);
+        while self.snapshots.is_running() && self.needs_driving() {
+            self.encode_slice(space, LARGE_SLICE);
         }
     }
 
     /// Accounts for bytes that were added to the log, so that compaction keeps up even if timers never run.
     pub(super) fn keep_up_with(&mut self, bytes: usize) {
-        let is_overdue = self.log_exceeds(2) && !self.rewrites.failed;
-        self.pace.debt = if is_overdue { self.pace.debt.saturating_add(CATCH_UP * bytes) } else { 0 };
-        if self.deletes_alone() {
-            let credit = self.pace.deletion_credit + bytes;
-            self.deletions = (self.deletions + credit / BYTES_PER_DELETION).min(self.deletes.len());
-            self.pace.deletion_credit = credit % BYTES_PER_DELETION;
+        let is_overdue = self.log_exceeds(2) && !self.history.rewrites.failed;
+        let pace = &mut self.snapshots.pace;
+        pace.debt = if is_overdue { pace.debt.saturating_add(CATCH_UP * bytes) } else { 0 };
+        if self.garbage.is_deletable() {
+            let credit = pace.deletion_credit + bytes;
+            self.garbage.allow_more(credit / BYTES_PER_DELETION);
+            pace.deletion_credit = credit % BYTES_PER_DELETION;
         }
     }
 
     /// Whether the store has outgrown the live data by `factor` times the configured growth and minimum size.
     pub(super) fn log_exceeds(&self, factor: u64) -> bool {
-        let size = self.base_bytes + self.log_bytes;
-        if self.log.is_none() || self.log_bytes == 0 || self.rewrite_percentage == 0 {
+        let (settings, snapshots, size) = (&self.settings, &self.snapshots, self.stored_bytes());
+        if !self.log.is_on() || self.log.stored_bytes() == 0 || settings.rewrite_percentage == 0 {
             return false;
         }
         if let Some(state) = self.on_demand.as_ref() {
-            return state.log_exceeds(factor, self.log_bytes, self.rewrite_min_size);
+            return state.log_exceeds(factor, self.log.stored_bytes(), settings.rewrite_min_size);
         }
-        size > self.rewrite_min_size.saturating_mul(factor) && {
+        size > settings.rewrite_min_size.saturating_mul(factor) && {
             // After deletions, a new snapshot would be smaller than the last one.
-            let share = self.memory_used().map_or(1.0, |used| (used as f64 / self.base_memory as f64).min(1.0));
-            size as f64 >= self.base_bytes as f64 * share * (1.0 + (factor * self.rewrite_percentage) as f64 / 100.0)
+            let share = self.memory_used().map_or(1.0, |used| (used as f64 / snapshots.stored_memory as f64).min(1.0));
+            let growth = 1.0 + (factor * settings.rewrite_percentage) as f64 / 100.0;
+            size as f64 >= snapshots.stored_bytes as f64 * share * growth
         }
     }
 
     /// Encodes about `budget` bytes of the running snapshot, unless enough is already waiting for the store.
-    pub(super) fn take_some(&mut self, space: &mut Keyspace, budget: usize) {
+    pub(super) fn encode_slice(&mut self, space: &mut Keyspace, budget: usize) {
         self.restart_if_lost(space);
-        let queued: usize = self.chunks.iter().map(|chunk| chunk.1.len()).sum();
-        let is_drained = queued == 0 && self.rest.is_none();
-        if !self.is_encoding() || queued >= QUEUED || self.pace.is_stalled && !is_drained || self.take_patches(space) {
+        let queued: usize = self.snapshots.objects.iter().map(|(_, bytes)| bytes.len()).sum();
+        let was_stalled = self.snapshots.pace.is_stalled;
+        let must_wait = queued >= MAX_QUEUED || was_stalled && (queued > 0 || self.queue.holds_operations());
+        if !self.snapshots.is_encoding() || must_wait || self.encode_patches(space) {
             return;
         }
-        let Some((plan, _, _)) = &mut self.plan else { return };
-        let was_stalled = self.pace.is_stalled;
-        let slice = plan.go_on(space, budget, &mut self.chunks);
-        self.pace.is_stalled = slice == Slice::Stalled;
-        self.pace.debt = self.pace.debt.saturating_sub(if slice == Slice::Last { 0 } else { budget });
+        let snapshots = &mut self.snapshots;
+        let Some(Running { plan, .. }) = &mut snapshots.running else { return };
+        let slice = plan.go_on(space, budget, &mut snapshots.objects);
+        snapshots.pace.is_stalled = slice == Slice::Stalled;
+        snapshots.pace.debt = snapshots.pace.debt.saturating_sub(if slice == Slice::Last { 0 } else { budget });
         match slice {
             Slice::Last => self.encode_manifest(space),
             Slice::Failed => self.restart(space, Lost::Memory),
-            Slice::Stalled if was_stalled && self.chunks.is_empty() => self.restart(space, Lost::Memory),
+            Slice::Stalled if was_stalled && snapshots.objects.is_empty() => self.restart(space, Lost::Memory),
             Slice::Partial | Slice::Stalled => {}
         }
     }
 
     /// Encodes the manifest after the last chunk. Without memory for it, the snapshot restarts.
     pub(super) fn encode_manifest(&mut self, space: &mut Keyspace) {
-        let Some((plan, _, phase)) = &mut self.plan else { return };
-        plan.root = Vec::new();
-        // A manifest too long for one object stands in parts, which its own object names.
-        let Some(mut parts) = plan.manifest.write(self.store.map_or(usize::MAX, |store| store.object)) else {
-            return self.restart(space, Lost::Memory);
-        };
-        *phase = Phase::Settling;
-        plan.root = parts.pop().expect("the manifest's own object").1;
-        self.chunks.retain(|(name, _)| parts.iter().all(|(part, _)| part != name));
-        self.chunks.append(&mut parts);
+        if !self.snapshots.encode_manifest(self.store.map_or(usize::MAX, |store| store.object)) {
+            self.restart(space, Lost::Memory);
+        }
     }
 
     /// Restarts a snapshot that has lost its point in time, which also frees its buffers.
     pub(crate) fn restart_if_lost(&mut self, space: &mut Keyspace) {
-        if let Some(lost) = space.tracker.lost(Cut::SNAPSHOT).filter(|_| self.is_encoding()) {
+        if let Some(lost) = space.tracker.lost(Cut::SNAPSHOT).filter(|_| self.snapshots.is_encoding()) {
             self.restart(space, lost);
         }
     }
 
     /// Replaces a snapshot that cannot continue with one of the present moment.
     pub(super) fn restart(&mut self, space: &mut Keyspace, lost: Lost) {
+        let pace = &mut self.snapshots.pace;
         match lost {
-            Lost::Memory if self.pace.attempts + 1 >= MAX_ATTEMPTS => {
-                self.snapshot_failure = Some(NO_MEMORY.into());
-                self.abandon(space, false);
-                self.forget_early_log();
+            Lost::Memory if pace.attempts + 1 >= MAX_ATTEMPTS => {
+                self.fail_snapshot(space, Failure::Memory, false);
+                self.discard_unestablished_log();
                 return;
             }
-            Lost::Memory => self.pace.attempts += 1,
-            Lost::Large(position) if !self.pace.urgent.contains(&position) => self.pace.urgent.push(position),
+            Lost::Memory => pace.attempts += 1,
+            Lost::Large(position) if !pace.urgent.contains(&position) => pace.urgent.push(position),
             Lost::Large(_) | Lost::Whole => {}
         }
-        let (pace, is_waited_for) = (std::mem::take(&mut self.pace), self.is_waited_for);
-        let Some((old, reason)) = self.give_up(space) else { return };
-        let origin = old.origin;
-        drop(old);
-        (self.pace, self.is_waited_for) = (Pace { is_stalled: false, ..pace }, is_waited_for);
-        self.begin(space, reason);
-        if let Some((plan, _, _)) = &mut self.plan {
-            plan.origin = origin;
+        let (pace, is_awaited) = (std::mem::take(pace), self.snapshots.is_awaited);
+        // The old plan's buffers are freed before the new one is made.
+        let Some((origin, reason)) = self.cancel_snapshot(space).map(|old| (old.plan.origin, old.reason)) else {
+            return;
+        };
+        (self.snapshots.pace, self.snapshots.is_awaited) = (Pace { is_stalled: false, ..pace }, is_awaited);
+        self.begin_snapshot(space, reason);
+        if let Some(running) = &mut self.snapshots.running {
+            running.plan.origin = origin;
         }
     }
 }

@@ -71,11 +71,11 @@ impl Relocate for FrameBytes {
 impl Persistence {
     /// Moves the waiting frames out of the engine, as long as at most `max_bytes` are outside.
     pub(crate) fn spill_log(&mut self, spill: &'static dyn Spill, max_bytes: usize) {
-        if self.pending_log() >= MIN_FRAME {
-            self.push_frame();
+        if self.log.buffered() >= MIN_FRAME {
+            self.end_frame();
         }
         let mut total = 0;
-        for frame in &mut self.frames {
+        for frame in &mut self.log.frames {
             total += frame.bytes.len();
             match &frame.bytes {
                 _ if total > max_bytes => break,

@@ -1,8 +1,10 @@
-//! Gets deleted values out of a store promptly, for hosts that promise it. The log and the old chunks still contain such
+//! Gets deleted values out of a store promptly, as browsers' stores promise. The log and the old chunks still contain such
 //! values, so they are gone only after the next snapshot has been written and the objects that it replaces are deleted.
 
-use super::{Goal, Persistence, Reason};
+use super::queue::Step;
+use super::{Persistence, Reason};
 use crate::keyspace::Keyspace;
+use crate::persist::{Erase, Goal};
 
 #[derive(Default)]
 pub(super) struct Erasure {
@@ -18,6 +20,11 @@ pub(super) struct Erasure {
 }
 
 impl Erasure {
+    /// Makes expiration and eviction count as changes, so that they reach a save point. In Redis they do not.
+    pub(super) fn enable(&mut self) {
+        self.removed = Some(0);
+    }
+
     pub(super) fn begin_snapshot(&mut self, space: &Keyspace) {
         self.running = space.flushes;
     }
@@ -41,11 +48,6 @@ fn removed(space: &Keyspace) -> u64 {
 }
 
 impl Persistence {
-    /// Makes expiration and eviction count as changes, so that they reach a save point. In Redis they do not.
-    pub fn count_removals(&mut self) {
-        self.erasure.removed = Some(0);
-    }
-
     /// Counts the keys and fields that were removed since the last call, and notices completed deletions.
     pub(super) fn update_erasure(&mut self, space: &Keyspace) {
         if let Some(counted) = &mut self.erasure.removed {
@@ -59,28 +61,31 @@ impl Persistence {
     }
 
     fn has_obsolete_objects(&self) -> bool {
-        self.deletes_alone() || matches!(self.step, Some(super::Step::Deletes))
+        self.garbage.is_deletable() || matches!(self.queue.step(), Some(Step::Deletions))
     }
 
-    /// Like [`Persistence::ask`], but the goal is reached only when flushed data has left the store. With `always`, the
-    /// same applies to everything else that was deleted or overwritten.
-    pub(crate) fn ask_erased(&mut self, space: &mut Keyspace, always: bool) -> Goal {
+    /// Like [`Persistence::request_durable`], but in a browser the goal includes the removal of deleted values.
+    pub(crate) fn request_erased(&mut self, space: &mut Keyspace, erase: Erase, in_snapshot: bool) -> Goal {
+        if erase == Erase::Nothing || !self.store.is_some_and(|store| store.in_browser) {
+            return self.request_durable(space, in_snapshot);
+        }
         self.update_erasure(space);
         // Only a snapshot can store the writes that were dropped from the log.
-        if !always && self.erasure.erased == space.flushes && !self.lacks_writes() {
-            return self.ask(space, false);
+        let needs_snapshot = in_snapshot || erase == Erase::All || self.quota.lacks_writes();
+        if !needs_snapshot && self.erasure.erased == space.flushes {
+            return self.request_durable(space, false);
         }
         self.erasure.failure = None;
         // Flushing a database whose last keys have expired changes nothing, although they may still be in the store.
-        if self.erasure.saved != space.flushes && self.changes == 0 && self.running().is_none() {
-            self.begin(space, Reason::Save);
+        if self.erasure.saved != space.flushes && self.changes == 0 {
+            self.begin_snapshot(space, Reason::Save);
         }
-        let number = match (self.ask(space, true), self.running_number()) {
+        let number = match (self.request_durable(space, true), self.snapshots.running_number()) {
             (Goal::Snapshot(number), running) => number.max(running.unwrap_or(0)),
             (goal, _) => return goal,
         };
-        if self.running().is_some() {
-            self.hurry(space, false);
+        if self.snapshots.is_running() {
+            self.expedite_snapshot(space, false);
         }
         Goal::Erased(number)
     }
