@@ -1,40 +1,42 @@
-// Sessions whose clients speak RESP, as their transports see them.
+// The interface between an engine's RESP sessions and the transports that carry their bytes.
 
-/** Where a session's bytes go. */
+/** The destination of a session's output. */
 export interface Transport {
-  /** Takes bytes; false when it wants no more until {@link Connection.drained} is called. */
+  /** Sends bytes. Returns false to pause the output until {@link Connection.drained} is called. */
   write(bytes: Uint8Array): boolean;
   /**
-   * Whether it will call {@link Connection.drained} by itself soon, and wants nothing before: what others bring for this client, as a replica
-   * or a subscriber, then goes out together.
+   * Whether the transport is batching output, and will call {@link Connection.drained} soon by itself. Messages that
+   * other clients cause for this one, such as a replica's or a subscriber's, are then sent together.
    */
   gathers?(): boolean;
-  /** The engine ended the session: close once what was written is out. */
+  /** The engine has ended the session. Close after sending the remaining output. */
   close(): void;
 }
 
 /** A session whose client speaks RESP. */
 export interface Connection {
-  /** Hands in what the client sent. */
+  /** Passes the client's input to the engine. */
   receive(bytes: Uint8Array): void;
-  /** The transport takes bytes again. */
+  /** Resumes the output. */
   drained(): void;
-  /** The session's number at the door, where that is in this program. */
+  /** The session's ID, if the engine is in this process. */
   readonly id?: number;
-  /** The client is gone. */
+  /** Ends the session, because the client has disconnected. */
   close(): void;
 }
 
-/** How to reach a connection's client, for CLIENT LIST. */
+/** Describes a connection's client. */
 export interface Peer {
   /** The client's address, `ip:port`. */
   address?: string;
   /** The address it connected to. */
   local?: string;
-  /** A client in this program, which need not authenticate. */
+  /** An in-process client, which need not authenticate. */
   internal?: boolean;
-  /** Another node of the cluster, which came to the port of the bus. */
+  /** Another cluster node, which connected to the bus port. */
   node?: boolean;
-  /** Its transport has found out by itself who it is: it may do everything, within the limits of a connection. */
+  /**
+   * The transport has authenticated the client, which may run every command. The limits for connections still apply.
+   */
   trusted?: boolean;
 }

@@ -1,12 +1,12 @@
-// Links: connections that the engine asks for. The platform dials, a page or a test has streams in memory; from then on
-// the other side's bytes come and go as those of any session.
+// Outgoing connections that the engine requests, such as to a master or another cluster node. They use the platform's
+// sockets or in-memory streams. Once connected, they are sessions like any other.
 import type { Connection, Transport } from "./connection.js";
 
-/** Bytes both ways, as `Deno.connect` and `connect` of `cloudflare:sockets` give them. */
+/** A duplex stream, as returned by `Deno.connect` and by `connect` of `cloudflare:sockets`. */
 export interface ByteStream {
   readonly readable: ReadableStream<Uint8Array>;
   readonly writable: WritableStream<Uint8Array>;
-  /** The other side's address and the own one, `ip:port`, where the platform tells. */
+  /** The remote and the local address as `ip:port`, if the platform reports them. */
   readonly addresses?: readonly [string, string];
 }
 
@@ -20,10 +20,13 @@ export interface DialOptions {
   readonly localAddress?: string;
 }
 
-/** Connects to an address; rejects when nobody is there. */
+/** Connects to an address, or rejects. */
 export type Dial = (host: string, port: number, options?: DialOptions) => ByteStream | Promise<ByteStream>;
 
-/** Connects a session's other side, whose bytes it hands in; tells the addresses, `ip:port`, where they are known. */
+/**
+ * Connects a session to an address, and returns its transport. `connected` gets the remote and the local address, if
+ * known.
+ */
 export type Join = (
   host: string,
   port: number,
@@ -34,7 +37,7 @@ export type Join = (
 let platform: Dial = () =>
   Promise.reject(new Error("this platform has no TCP sockets. Open the database with the dial option"));
 
-/** Says how the platform connects. */
+/** Sets the platform's default way to connect. */
 export function setDial(dial: Dial): void {
   platform = dial;
 }
@@ -42,7 +45,7 @@ export function setDial(dial: Dial): void {
 /** Connects with the platform's sockets. */
 export const platformDial: Dial = (...address) => platform(...address);
 
-/** Connects a session's transport by `dial`; what is written before that waits. `connected` is told the addresses. */
+/** Implements {@link Join} with a {@link Dial}. Output waits until the connection is established. */
 export function link(
   dial: Dial | undefined,
   host: string,
@@ -71,7 +74,7 @@ export function link(
   };
 }
 
-/** A stream to a database in this program, where another would connect to it over a network. */
+/** A stream to an in-process database, in place of a network connection. */
 export function streamTo(instance: { connect(transport: Transport): Connection }): ByteStream {
   let connection!: Connection;
   const readable = new ReadableStream<Uint8Array>({

@@ -1,49 +1,50 @@
-// A network in this program, for groups of servers that follow, watch and fail over each other: the playground's lessons and tests have
-// them. What is sent arrives in order and without delay, cables can be cut, and time passes when it is told to: the same steps always
-// come to the same end.
+// A simulated network for the playground's lessons and for tests of replication, Sentinel and clusters. Packets arrive
+// in order and without delay, machines can be cut off, and the clock is manual, so the same steps always have the same
+// result.
 import { TICK_END, TICK_NEVER } from "../generated/numbers.js";
 import type { Connection, Transport } from "./connection.js";
 import type { Instance } from "./instance.js";
 
-/** The bus of a cluster's node is so many ports behind its own. */
+/** The distance from a node's client port to its cluster bus port. */
 const BUS = 10_000;
 
-/** Shortest time between two rounds of housekeeping, in milliseconds; and the longest for who always has more to do, as a script without end. */
+/**
+ * The shortest interval between two ticks, and the longest for a server that is always busy, as with an endless script.
+ */
 const ROUND = 10;
 const PAUSE = 1000;
 
-/** Where those connect from who called: nobody listens there. */
+/** The source port of all connections. No server listens on it. */
 const CALLER = 50_000;
 
 interface Server {
   ip: string;
   instance: Instance;
-  /** It has taken its place in its cluster. */
+  /** It has joined its cluster. */
   isReady: boolean;
-  /** How long it is left alone after a round, and until when: longer each time that it wants the next at once. */
+  /** The pause after a tick, and its end. It doubles whenever the server wants the next tick at once. */
   pause: number;
   rests: number;
 }
 
-/** Something on its way between two machines. */
 interface Packet {
   from: string;
   to: string;
   arrive(): void;
 }
 
-/** Machines by their IPs, and the cables between them. */
+/** The simulated machines, identified by IP address. */
 export class Network {
   readonly #servers = new Map<string, Server>();
   readonly #cut = new Set<string>();
-  /** What is on its way, and what a cut cable holds back: it is sent again until it arrives, as TCP does. */
+  /** The packets in transit, and those held back by a partition. As with TCP, they arrive once the partition ends. */
   #sent: Packet[] = [];
   #held: Packet[] = [];
 
-  /** @param now the clock of all of them, in milliseconds since 1970 */
+  /** @param now the clock of all machines, in milliseconds since 1970 */
   constructor(public now: number) {}
 
-  /** Options for `open` and `openSync`: a server that others reach at this address. Where one was there, this takes its place. */
+  /** The options for `open` or `openSync` that put a server at this address, replacing any earlier one. */
   place(ip: string, port: number): { now: () => number; prepared: (instance: Instance) => void } {
     const prepared = (instance: Instance) => {
       this.#servers.set(`${ip}:${port}`, { ip, instance, isReady: false, pause: 0, rests: 0 });
@@ -54,7 +55,7 @@ export class Network {
     return { now: () => this.now, prepared };
   }
 
-  /** Cuts a machine off from all others, or ends that. Connections stay, and silent. */
+  /** Partitions a machine from all others, or reconnects it. Its connections stay open but silent. */
   cut(ip: string, is = true): void {
     if (is) this.#cut.add(ip);
     else if (this.#cut.delete(ip)) this.#sent.unshift(...this.#held.splice(0));
@@ -91,7 +92,7 @@ export class Network {
       if (from !== to && (this.#cut.has(from) || this.#cut.has(to))) this.#held.push(packet);
       else packet.arrive();
     }
-    // Who was told to SHUTDOWN is gone.
+    // Stop the servers that have received SHUTDOWN.
     for (const { instance } of this.#running()) if (instance.door.nextTick() === TICK_END) instance.close();
   }
 
@@ -129,7 +130,7 @@ export class Network {
   }
 }
 
-/** Hands what is written to the other side. */
+/** A transport that delivers to the other end of the connection. */
 function transportBy(send: (arrive: () => void) => void, other: () => Connection | undefined): Transport {
   return {
     write(bytes) {
@@ -140,7 +141,7 @@ function transportBy(send: (arrive: () => void) => void, other: () => Connection
   };
 }
 
-/** When a server is to look after itself. */
+/** The time of a server's next tick. */
 function wanted({ instance, rests }: Server): number {
   if (instance.closed) return Infinity;
   const next = instance.door.nextTick();

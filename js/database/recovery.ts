@@ -9,7 +9,7 @@ import type { StoreOwner } from "./store/driver.js";
 import { messageOf } from "./store/errors.js";
 import { readOnDemand, readStore } from "./store-reader.js";
 
-/** How a database is read back. */
+/** Options for loading a database from its store. */
 export interface RecoverOptions {
   /**
    * What to do if the store cannot be loaded completely. `"refuse"`, the default, fails and changes nothing.
@@ -24,22 +24,22 @@ export interface RecoverOptions {
    * synchronous storage and the full build, and has no effect with `recover: "salvage"` or on a replica. Default: false.
    */
   loadOnDemand?: boolean;
-  /** The store is known to be left by whoever had it: see {@link Storage.open}. */
+  /** Claims the store although it seems to be open, because its owner is known to be gone. See {@link Storage.open}. */
   takeOver?: boolean;
-  /** Settings that were made; see `OpenOptions`. */
+  /** CONFIG parameters. See `OpenOptions`. */
   config?: Readonly<Record<string, string | number>>;
-  /** Called as soon as commands are answered LOADING. With it the thread is left to others now and then until all is read. */
+  /** Called as soon as commands get a LOADING error. With this option, loading yields to the event loop regularly. */
   onLoading?: () => Promise<void>;
   /** @internal Called after each piece of the store has been loaded. Loading waits for the result. */
   onProgress?: () => Promise<void> | undefined;
 }
 
-/** So long the thread is held by who reads a database back while others are served, in milliseconds. */
+/** The longest time that loading blocks the event loop while clients are served. */
 const STRETCH = 50;
 
 /**
- * What is set where `config` says nothing: Redis' save points, and a log where the store is fit for one. Where others write as well
- * the last one wins, and a snapshot ends with the request that began it: a failed one is no reason to refuse writes.
+ * The default configuration: Redis' save points, and a log if the store supports one. In an eventually consistent
+ * store, a snapshot fails whenever the request that began it ends, so that must not block writes.
  */
 const defaults = ({ logs, eventual, savePoints }: Store) => ({
   save: savePoints ?? "3600 1 300 100 60 10000",
@@ -64,7 +64,7 @@ function* openSteps(instance: Target, storage: Storage, options: RecoverOptions,
   let { door } = instance;
   let listed: string[];
   const begin = (loadOnDemand = options.loadOnDemand) => {
-    // Before that nobody knows whether the store is fit for a log; after it, the log that is there could not go on.
+    // The defaults depend on the store, and must be set before recovery, or the stored log could not be continued.
     for (const [name, value] of Object.entries(defaults(store))) if (!(name in config)) door.configure(name, [value]);
     if (loadOnDemand) readOnDemand(door, store);
     door.beginRecovery(store, listed, recover === "salvage", recover === "evict", isInBrowser(store));
@@ -78,7 +78,7 @@ function* openSteps(instance: Target, storage: Storage, options: RecoverOptions,
     if (onLoading) yield onLoading();
     let rested = Date.now();
     const checkOpen = () => {
-      // Somebody may have said SHUTDOWN.
+      // A client may have sent SHUTDOWN.
       if (instance.closed) throw new ClosedError();
     };
     const read = () =>
@@ -114,7 +114,7 @@ function* openSteps(instance: Target, storage: Storage, options: RecoverOptions,
       }
     }
     const recovered = door.endRecovery();
-    // A store that its platform can delete exists once it is open, so its log may as well start now.
+    // A store that exists only while it has data, like a Durable Object's, is not created before the first write.
     if (store.onEmptied && !store.present && listed.length === 0) door.rarely((engine) => engine.make_store_dormant());
     recovered.ms = Date.now() - begun;
     if (discarded) {
@@ -123,7 +123,7 @@ function* openSteps(instance: Target, storage: Storage, options: RecoverOptions,
       later(() => instance.closed || onCleared?.({ reason: "unreadable" }), 0);
     }
     instance.persistence = new AttachedStore(instance, store, recovered, onCleared);
-    // A log counts once the manifest names it: where that can be at once, nobody has to wait for it later.
+    // A new log needs its manifest. Writing that now spares the first command the wait.
     if (store.synchronous && door.logs()) instance.persistence.flush();
     else instance.work(() => {});
   } catch (error) {
@@ -137,7 +137,7 @@ function* openSteps(instance: Target, storage: Storage, options: RecoverOptions,
   }
 }
 
-/** Reads a database back; it is kept from then on. */
+/** Loads a database from its store, and persists it from then on. */
 export const openStore = (
   instance: Target,
   storage: Storage,

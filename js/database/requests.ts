@@ -1,16 +1,16 @@
-// Requests of a Worker. They share an isolate and its memory, but not what they open: a socket, a stream or a timer of one no other
-// can use, and all of it is gone without a word when its visitor leaves. In a Durable Object, as on other platforms, there is no
-// such border.
+// Helpers for the requests of a Cloudflare Worker. They share an isolate's memory, but a socket, stream or timer
+// belongs to the request that created it, and ends silently when that request's client disconnects. Durable Objects and
+// other platforms have no such boundary.
 import type { Instance } from "./instance.js";
 import { later, timer } from "../engine/timers.js";
 
-/** What of a Worker's `ctx` is used: the third argument of its handler. */
+/** The part of a Worker's `ctx`, the third argument of its handlers, that Cachelet uses. */
 export interface RequestContext {
-  /** Has a promise go on when the visitor has left. */
+  /** Keeps the request alive until the promise settles. */
   waitUntil(promise: Promise<unknown>): void;
 }
 
-/** The `ctx` among what a handler was called with. */
+/** Finds the `ctx` among a handler's arguments. */
 export const contextOf = (given: readonly unknown[]): RequestContext | undefined =>
   given.find((one): one is RequestContext => typeof (one as RequestContext | undefined)?.waitUntil === "function");
 
@@ -47,8 +47,8 @@ export function border(): () => boolean {
 const first = new WeakMap<Instance, () => boolean>();
 
 /**
- * Whether requests that use a database cannot send what others bring: they are a Worker's own, not a Durable Object's. That shows in
- * the `ctx` of a request, and from the second request on.
+ * Whether the database is used by plain Worker requests, which cannot deliver each other's messages, rather than by a
+ * Durable Object. The `ctx` shows that at once. Without it, the second request does.
  */
 export function isApart(instance: Instance, context?: RequestContext): boolean {
   if (!isWorkers || instance.persistence?.store.hold) return false;
@@ -60,18 +60,18 @@ export function isApart(instance: Instance, context?: RequestContext): boolean {
   );
 }
 
-/** Why such requests are refused. */
+/** The error for WebSockets and subscriptions in such requests. */
 export const APART =
   "WebSockets and subscriptions require a Durable Object: Worker requests cannot message each other. Use CacheletObject from cachelet/durable-object";
 
-/** The same, as short as the end of a WebSocket wants it. */
+/** The same, short enough for a WebSocket's close reason. */
 export const APART_SHORT =
   "WebSockets and subscriptions require a Durable Object: Worker requests cannot message each other";
 
-/** Between two looks of a session whether others have found that they cannot reach it, in milliseconds. */
+/** The interval at which a session checks whether another request has found it unreachable. */
 const LOOK = 1_000;
 
-/** Calls `ended` in the request where this was called once `isOver`. Returns what stops that. */
+/** Polls `isOver`, and then calls `ended` in the current request. Returns a function that stops this. */
 export function watchFor(isOver: () => boolean, ended: () => void): () => void {
   if (!isWorkers) return () => {};
   const look = () => {
@@ -82,12 +82,13 @@ export function watchFor(isOver: () => boolean, ended: () => void): () => void {
   return () => callOff();
 }
 
-/** How long an open may take before it counts as gone with the request that began it, in milliseconds. */
+/** An open that takes longer is assumed to have been cancelled with its request. */
 const PATIENCE = 30_000;
 
 /**
- * Has all requests of an isolate share what `open` opens at the first of them. That goes on when its visitor leaves, if the
- * request's `ctx` is given; an open that failed, or that never ended, is forgotten, and the next request begins another.
+ * Opens something once, at the first request, and shares it with all requests of the isolate. Given the request's
+ * `ctx`, opening continues if that client disconnects. After an open that failed or never finished, the next request
+ * tries again.
  *
  *     const database = share((env) => open({ storage: workersKV(env.KV) }));
  *     const db = await database(ctx, env);
@@ -116,7 +117,7 @@ export function share<T, A extends any[]>(
     return opened.then(() => shared!.value!.of);
   };
   return async (context, ...args) => {
-    // Others look by timers of their own: a promise is its request's, and may never be kept.
+    // Other requests poll, because the promise of a cancelled request never settles.
     for (let wait = 1; ; wait = Math.min(2 * wait, 50)) {
       if (shared && !shared.value && Math.abs(Date.now() - shared.begun) > PATIENCE) shared = undefined;
       const found = shared;

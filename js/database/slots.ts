@@ -1,34 +1,34 @@
-// Hash slots for a program that holds a node of a cluster and decides itself which slots are whose: no bus, no gossip. Keys move from
-// engine to engine as they are; src/engine/cluster/export.rs draws the whole way. None of this can be reached by a command.
+// Lets a host assign hash slots itself, without the cluster bus, and move their keys between engines. No command
+// reaches these functions. src/engine/cluster/export.rs describes the protocol.
 //
 //     const slots = new Slots(db.instance);
 //     slots.set({ epoch: 7, nodes: [{ name: "main:0", slots: [[0, 8191]] }, { name: "main:1", slots: [[8192, 16383]] }] });
 //
 //     const there = other.import([[0, 100]]);                        // at the new owner
-//     const here = slots.export([[0, 100]]);                         // at the old one
+//     const here = slots.export([[0, 100]]);                         // at the old owner
 //     let arrived = 0;
-//     while (here.left > 100) there.apply(here.next(arrived++));     // clients go on writing
-//     slots.hold([[0, 100]]);                                        // now those of these slots wait
+//     while (here.left > 100) there.apply(here.next(arrived++));     // clients keep writing
+//     slots.hold([[0, 100]]);                                        // commands for these slots now wait
 //     do there.apply(here.next(arrived++)); while (here.left > 0);
-//     …                                                              // whoever owns the map says whose they are now
+//     …                                                              // the owner of the slot map reassigns them
 //     other.set(next); there.end();
 //     slots.set(next); here.end(); slots.drop([[0, 100]]); slots.release([[0, 100]]);
 import { ClosedError, EngineLostError, ReplyError } from "../errors/index.js";
 import type { Door as Engine } from "../wasm/glue.js";
 import type { Instance } from "./instance.js";
 
-/** Neighbouring slots, the last one included. */
+/** An inclusive range of slots. */
 export type SlotRange = readonly [first: number, last: number];
 
-/** Who has which slots. */
+/** The assignment of slots to nodes. */
 export interface SlotMap {
-  /** Rises with every change; an older map is refused. */
+  /** Increases with every change. An older map is refused. */
   epoch: number;
-  /** All nodes, this one first. `name` is what MOVED says behind the slot: an address, or what only the program understands. */
+  /** All nodes, this one first. MOVED errors contain the `name`, which may be an address or any ID. */
   nodes: readonly { name: string; slots: readonly SlotRange[] }[];
 }
 
-/** Keys that are sent. */
+/** The sending side of a slot migration. */
 export interface SlotExport {
   /** An estimate of what remains to be sent. It is 0 only if the batches so far contain every key, in full. */
   readonly left: number;
@@ -39,24 +39,24 @@ export interface SlotExport {
    * `arrived` is the number of batches that the other side has.
    */
   next(arrived: number, bytes?: number): Uint8Array;
-  /** Ends it, done or not. */
+  /** Ends the export, whether or not it is complete. */
   end(): void;
 }
 
-/** Keys that are taken. */
+/** The receiving side of a slot migration. */
 export interface SlotImport {
-  /** Applies a batch. Throws where the move has to begin again: all keys were deleted here, or there is no memory. */
+  /** Applies a batch. Throws if the migration must restart, because the database was flushed or memory is full. */
   apply(batch: Uint8Array): void;
-  /** Ends it; the keys stay. {@link Slots.drop} deletes them. */
+  /** Ends the import. The keys stay until {@link Slots.drop} deletes them. */
   end(): void;
 }
 
-/** An RPC between Durable Objects carries 32 MiB, and the other side has a batch in memory twice. */
+/** An RPC between Durable Objects is limited to 32 MiB, and the receiver holds a batch in memory twice. */
 const BATCH = 1 << 20;
 
 const text = (slots: readonly SlotRange[]) => slots.map(([first, last]) => `${first}-${last}`).join(" ");
 
-/** The slots of an instance. What the engine refuses throws a {@link ReplyError}. */
+/** The slots of an instance. A call that the engine refuses throws a {@link ReplyError}. */
 export class Slots {
   readonly #instance: Instance;
 
@@ -80,8 +80,8 @@ export class Slots {
   }
 
   /**
-   * Sets the map. The instance is a cluster's node from then on: it has database 0 alone, and answers CROSSSLOT, MOVED and CLUSTERDOWN. Those
-   * who wait for keys that are elsewhere now are sent there.
+   * Sets the map. The instance becomes a cluster node: it has only database 0, and returns CROSSSLOT, MOVED and
+   * CLUSTERDOWN errors. Clients that are blocked on keys of other nodes are redirected.
    */
   set({ epoch, nodes }: SlotMap): void {
     const strange = nodes.find(({ name }) => !/^[^\s,]+$/.test(name));
@@ -93,7 +93,7 @@ export class Slots {
     this.#ask((engine) => engine.set_slots(epoch, lines));
   }
 
-  /** Begins to send keys. */
+  /** Starts sending the keys of these slots. */
   export(slots: readonly SlotRange[]): SlotExport {
     const ask = this.#ask.bind(this);
     const id = ask((engine) => engine.begin_export(text(slots)));
@@ -109,7 +109,7 @@ export class Slots {
     };
   }
 
-  /** Begins to take keys of slots that are still another's. */
+  /** Starts receiving the keys of slots that another node still owns. */
   import(slots: readonly SlotRange[]): SlotImport {
     const id = this.#ask((engine) => engine.begin_import_of_slots(text(slots)));
     return {
@@ -119,29 +119,28 @@ export class Slots {
   }
 
   /**
-   * Has commands with keys of these slots wait, and writes that name no key. They wait on connections; a client in this program is answered
-   * TRYAGAIN.
+   * Postpones commands with keys in these slots, and writes without keys. An in-process client gets TRYAGAIN instead.
    */
   hold(slots: readonly SlotRange[]): void {
     this.#ask((engine) => engine.hold_slots(text(slots), true));
   }
 
-  /** Lets them go on, or be sent away. */
+  /** Resumes the postponed commands, which run or are redirected. */
   release(slots: readonly SlotRange[]): void {
     this.#ask((engine) => engine.hold_slots(text(slots), false));
   }
 
-  /** Deletes the keys of slots that the map gives to others, a slice at a time and without events. */
+  /** Deletes the keys of slots that other nodes own, in slices and without notifications. */
   drop(slots: readonly SlotRange[]): void {
     this.#ask((engine) => engine.drop_slots(text(slots)));
   }
 
-  /** Whether keys are left of what is to be deleted. */
+  /** Whether {@link drop} has keys left to delete. */
   get isDropping(): boolean {
     return this.#ask((engine) => engine.is_dropping());
   }
 
-  /** How many keys there are in some slots. */
+  /** The number of keys in these slots. */
   count(slots: readonly SlotRange[]): number {
     return this.#ask((engine) => engine.keys_in_slots(text(slots)));
   }

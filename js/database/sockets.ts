@@ -1,4 +1,4 @@
-// A socket of Node as streams of the web.
+// Adapts Node's sockets to web streams.
 import type { Duplex } from "node:stream";
 import { useNodeReader } from "../resp/text.js";
 import type { ByteStream, DialOptions } from "./links.js";
@@ -35,13 +35,13 @@ export async function dialNode(host: string, port: number, options: DialOptions 
 }
 
 /**
- * Both ways of a socket; `toWeb` is that of Node's `Duplex`. Only its readable half is used: the writable one of Node 20 throws where
- * nobody can catch it, and so ends the program, when it is closed while the other side hangs up.
+ * Wraps a socket. `toWeb` is `Duplex.toWeb`, of which only the readable half is used: in Node 20, the writable half
+ * throws an uncaught exception if it is closed while the peer disconnects.
  */
 export function streamOf(socket: Duplex, toWeb: typeof Duplex.toWeb): ByteStream {
   socket.on("error", () => {});
   const writable = new WritableStream<Uint8Array>({
-    // Done at once while there is room, else when it is sent.
+    // Resolves at once while the socket's buffer has space, and otherwise when the bytes are sent.
     write: (bytes) => new Promise<void>((done) => socket.write(bytes, () => done()) && done()),
     close: () => new Promise<void>((done) => void socket.end(() => done())),
     abort: () => void socket.destroy(),

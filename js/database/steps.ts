@@ -1,13 +1,13 @@
-// Work on a store that is written once, as a generator, and runs with or without waiting.
+// Lets one generator serve both synchronous and asynchronous stores.
 import type { Awaitable } from "../storage/adapter.js";
 
-/** Work that waits for a store now and then. */
+/** Work that yields the result of each store call, and is resumed with its awaited value. */
 export type Steps<T> = Generator<Awaitable<unknown>, T, unknown>;
 
 export const isPromise = (value: unknown): value is Promise<unknown> =>
   typeof (value as { then?: unknown } | undefined)?.then === "function";
 
-/** Does the steps without waiting; a store that promises something is a TypeError. */
+/** Runs the steps synchronously. Throws a TypeError if the store returns a promise. */
 export function now<T>(steps: Steps<T>): T {
   for (let step = steps.next(); ;) {
     if (step.done) return step.value;
@@ -19,7 +19,7 @@ export function now<T>(steps: Steps<T>): T {
   }
 }
 
-/** Does the steps, waiting where a store promises. With a synchronous store, they are done when this returns. */
+/** Runs the steps, and awaits any promises. With a synchronous store, they are done when this returns. */
 export async function inTime<T>(steps: Steps<T>): Promise<T> {
   for (let step = steps.next(); ;) {
     if (step.done) return step.value;

@@ -1,24 +1,26 @@
-// Those who wait in a request of a Worker: for a key, the store or a message. Any of them may be gone without a word, and what is
-// given to one who is would be lost. So each comes for it by a timer of its own request; one whose request is running gets it at once.
+// Serves the Worker requests that wait for a key, the store or a message. A request can end silently, and an element
+// popped for it would be lost. So each waiter polls with a timer of its own request, and is served at once only while
+// that request runs.
 import type { Connection, Instance } from "./instance.js";
 import { border } from "./requests.js";
 import { timer } from "../engine/timers.js";
 
-/** Somebody who waits in a request of a Worker. */
+/** A caller that waits in a Worker request. */
 export interface Waiter {
-  /** Its session, which gets what it waits for while the request is there. */
+  /** Its session, whose blocked command is retried at each poll. */
   connection?: Connection | undefined;
-  /** Looks whether something has come. */
+  /** Checks for a reply or a message. */
   look?: () => void;
-  /** The request is gone. */
+  /** Called when the request is assumed to have ended. */
   lost: () => void;
 }
 
-/** Longest time between two looks for a waiter of a request, and without one after which the request is gone, in milliseconds. */
+/**
+ * The longest interval between two polls, and the time without a poll after which a request is assumed to have ended.
+ */
 const LOOK = 50;
 const GONE = 30_000;
 
-/** Those who wait in requests. */
 class Waiters {
   readonly #instance: Instance;
   readonly #all = new Map<Waiter, { isHere: () => boolean; seen: number }>();
@@ -29,8 +31,8 @@ class Waiters {
   }
 
   /**
-   * {@link Sessions.attend} in a request, whose timers end with it. What others bring stays where it is until one of them rings: so
-   * nothing is taken for a request that is gone.
+   * Starts polling for a waiter, and returns a function that stops it. The timers end with the request, so nothing is
+   * popped for a request that is gone.
    */
   attend(waiter: Waiter): () => void {
     for (const [other, { seen }] of this.#all) {
@@ -54,7 +56,7 @@ class Waiters {
     try {
       callOff = timer(pass, wait);
     } catch {
-      // Outside of a request Workers have no timers.
+      // Workers have no timers outside a request.
     }
     return () => {
       this.#end(waiter);
@@ -67,7 +69,7 @@ class Waiters {
     if (this.#all.size === 0) this.#instance.serveRequest = undefined;
   }
 
-  /** Serves those of the running request. */
+  /** Serves the waiters of the current request. */
   #serveAll(): void {
     if (this.#isServing) return;
     for (const [waiter, { isHere }] of this.#all) if (isHere()) this.#serve(waiter);
@@ -89,7 +91,7 @@ class Waiters {
 
 const waiters = new WeakMap<Instance, Waiters>();
 
-/** Those who wait in requests for what an instance has. */
+/** The waiters of an instance. */
 export function waitersOf(instance: Instance): Waiters {
   const all = waiters.get(instance) ?? new Waiters(instance);
   waiters.set(instance, all);

@@ -8,7 +8,7 @@ use crate::persist::{Erase, Goal, ReadResult, Reason, Replies, Write, WriteError
 use crate::resp::Fault;
 
 crate::commands! {
-    /// The commands that make what is in memory last.
+    /// The persistence commands.
     pub static TABLE: PowerHandler, group "server";
 
     /// Compacts the append-only log by replacing it with a snapshot.
@@ -45,7 +45,7 @@ crate::commands! {
     }
 }
 
-/// The `kind` of waits that the store ends.
+/// The `kind` of a command that is blocked on the store.
 const SAVED: &str = "save";
 
 /// By default, `auto-aof-rewrite-min-size` is at most this fraction of the memory limit.
@@ -78,11 +78,10 @@ fn save(engine: &mut Engine, call: Call) -> Handled {
     if engine.persist.snapshots.running() == Some(Reason::Save) {
         return Err(Fault::Text("ERR Background save already in progress"));
     }
-    // A rewrite that runs is no obstacle: it makes way, and what it was for is done by this snapshot; or it is all but
-    // written, and this snapshot follows it.
+    // This snapshot replaces a running rewrite and does its work too, unless the rewrite is about to be committed.
     let number = if engine.persist.try_cancel_snapshot(&mut engine.keyspace) {
         engine.with_position(|persist, space| persist.begin_snapshot(space, Reason::Save));
-        // A client in this program may have its answer from this very call; others are served meanwhile.
+        // An in-process client needs its reply from this call. For a connection, other clients are served meanwhile.
         let at_once = engine.caller(&call).internal;
         engine.advance_snapshot(|persist, space| persist.expedite_snapshot(space, at_once));
         if let Some(why) = engine.persist.why_unsaved().filter(|_| engine.persist.snapshots.running().is_none()) {
@@ -96,7 +95,7 @@ fn save(engine: &mut Engine, call: Call) -> Handled {
     Ok(wait_for_store(engine, &call, Some(number)))
 }
 
-/// DEBUG LOADAOF: what the store has takes the place of what is in memory.
+/// DEBUG LOADAOF: replaces the data in memory with that in the store.
 pub(super) fn load_log(engine: &mut Engine, mut call: Call) -> Handled {
     if engine.persist.log.is_on() && !engine.persist.is_durable() {
         engine.persist.request_durable(&mut engine.keyspace, false);
@@ -167,7 +166,8 @@ fn wait_for_store(engine: &mut Engine, call: &Call, snapshot: Option<u64>) -> Ou
 }
 
 impl Engine {
-    /// Ends the waits of those for whom the store is done; of those who ask by themselves only that of `asking`.
+    /// Unblocks the commands whose snapshot or log is done. A session that polls for its reply is served only if it is
+    /// `asking`.
     pub(super) fn serve_store_waits(&mut self, asking: Option<SessionId>) {
         if self.waits.has_ack_waits() {
             self.serve_acknowledged(asking);
@@ -197,7 +197,7 @@ impl Engine {
         }
     }
 
-    /// Says that this engine will be given a store: what CONFIG says of persistence may then be set.
+    /// Announces that a store will be attached, so that CONFIG accepts the persistence parameters.
     pub fn expect_store(&mut self) {
         self.persist.settings.expects_store = true;
         let size = self.memory.usage().map_or(u64::MAX, |usage| usage.limit as u64 / MIN_REWRITE_SHARE);
@@ -206,13 +206,13 @@ impl Engine {
         }
     }
 
-    /// Says that the store is empty. Nothing is written until the next change.
+    /// Records that the store is empty. Nothing is written until the next change.
     pub fn make_store_dormant(&mut self) {
         self.persist.become_dormant(&mut self.keyspace);
         self.count_unloaded();
     }
 
-    /// Says that the store is empty or about to be, and empties memory too: all databases, the slow log, and with
+    /// Records that the store is empty or about to be, and empties memory too: all databases, the slow log, and with
     /// `libraries` the functions. Returns false and does nothing while a script is between two slices.
     pub fn clear_store(&mut self, libraries: bool) -> bool {
         if self.scripts.is_running() {
@@ -232,8 +232,8 @@ impl Engine {
         true
     }
 
-    /// The next write for the store, which still flushes so many objects by itself; [`Engine::wrote`] says how it went
-    /// before another is handed out.
+    /// The next write for the store. The host must call [`Engine::wrote`] before it asks again. For `flushing`, see
+    /// [`crate::persist::Persistence::next_write`].
     pub fn next_write(&mut self, flushing: u32) -> Option<Write> {
         // A script that runs in slices has made only some of its writes.
         if self.persist.quota.is_full() && !self.scripts.is_running() {
@@ -253,7 +253,7 @@ impl Engine {
         self.persist.next_write(self.keyspace.now(), flushing)
     }
 
-    /// Whether the last command of a session changed what is not durable yet, though `appendfsync always` promises it.
+    /// Whether a session's last command made a change that `appendfsync always` promises, and that is not durable yet.
     pub fn owes(&self, id: SessionId) -> bool {
         let Some(session) = self.session(id) else { return false };
         let (last, command) = session.logged;

@@ -1,4 +1,4 @@
-//! Frames: pieces of bytes that know their length and whether they are whole.
+//! Frames, which give stored bytes a length, a checksum, a kind and a format version. The parent module has the layout.
 
 use super::{EXTENDED_VERSION, ON_DEMAND_VERSION, VERSION};
 use crate::rdb::crc64;
@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 /// Bytes before a frame's payload.
 pub(super) const HEAD: usize = 12;
 
-/// What a frame holds.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Kind {
     Manifest = b'M' as isize,
@@ -16,16 +15,16 @@ pub(super) enum Kind {
     Patch = b'P' as isize,
 }
 
-/// Why bytes are no frame.
+/// Why a frame cannot be read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Unframed {
-    /// The checksum is another's, or the length cannot be.
+    /// The checksum, length or contents are wrong.
     Unsound,
-    /// A sound frame of a format that came later.
+    /// The frame is intact, but has this newer format version.
     Newer(u8),
 }
 
-/// Makes room for a frame's head and begins its payload; see [`seal`].
+/// Appends a blank header and starts the payload. Returns the offset for [`seal`].
 pub(super) fn begin(out: &mut Vec<u8>, kind: Kind) -> usize {
     begin_versioned(out, kind, false, false)
 }
@@ -39,7 +38,7 @@ pub(super) fn begin_versioned(out: &mut Vec<u8>, kind: Kind, is_on_demand: bool,
     start
 }
 
-/// Ends the frame that began at `start`.
+/// Fills in the length and checksum of the frame that began at `start`.
 pub(super) fn seal(out: &mut [u8], start: usize) {
     let sum = crc64(0, &out[start + HEAD..]);
     let length = (out.len() - start - HEAD) as u32;
@@ -77,7 +76,7 @@ pub(super) fn read(bytes: &[u8], kind: Kind) -> Result<(u8, &[u8]), Unframed> {
     }
 }
 
-/// Writes a value in postcard behind what is there.
+/// Appends a value in postcard encoding.
 #[inline]
 pub(super) fn put<T: Serialize>(out: &mut Vec<u8>, value: &T) {
     *out = postcard::to_extend(value, std::mem::take(out)).expect("a Vec takes everything");
@@ -91,7 +90,7 @@ pub(super) fn take<'b, T: Deserialize<'b>>(bytes: &mut &'b [u8]) -> Option<T> {
     Some(value)
 }
 
-/// Writes a number as postcard writes one that is not signed.
+/// Appends an unsigned number, as postcard would.
 #[inline]
 pub(super) fn put_number(out: &mut Vec<u8>, mut number: u64) {
     while number >= 0x80 {
@@ -101,7 +100,7 @@ pub(super) fn put_number(out: &mut Vec<u8>, mut number: u64) {
     out.push(number as u8);
 }
 
-/// Writes bytes as postcard does: their length, and they.
+/// Appends a length and the bytes, as postcard would.
 #[inline]
 pub(super) fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     put_number(out, bytes.len() as u64);

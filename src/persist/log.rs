@@ -1,11 +1,12 @@
-//! The append log's bytes: units of effects, gathered until a frame of them is handed to the store.
+//! Encodes effects for the append-only log. They are buffered in units, or atomic groups, until a frame is made of
+//! them.
 
 use super::extended::is_extended_effect;
 use super::frame::{self, Kind};
 use crate::keyspace::{EffectReader, Words};
 use crate::memory::{buffer_growth, grow_buffer, room_for};
 
-/// Bytes of a frame's head at most, and of a buffer that is kept for what follows.
+/// A bound on the size of a frame's headers, and the largest buffer that is copied and reused rather than moved.
 const HEAD: usize = 48;
 const MODEST: usize = 64 << 10;
 
@@ -15,14 +16,14 @@ const MAX_WAITING_NOTES: usize = 4 << 10;
 /// A bound on the notes of one command, which has at most one for each segment.
 const MAX_NEW_NOTES: usize = 40 << 10;
 
-/// Effects that were not handed to a store yet, as they will stand in the log.
+/// The encoded effects that are not in a frame yet.
 #[derive(Default)]
 pub struct LogBuffer {
     units: Vec<u8>,
-    /// Number of the last effect in it, and how many are.
+    /// The number of the last effect, and how many the buffer has.
     pub(super) last: u64,
     count: u64,
-    /// The last unit's instant.
+    /// The time of the last unit.
     time: i64,
     open: Option<Open>,
     /// Encoded notes for the end of the current or the next unit. `None` unless the database loads on demand.
@@ -31,9 +32,9 @@ pub struct LogBuffer {
     is_extended: bool,
 }
 
-/// The unit that is being written.
+/// The incomplete unit.
 struct Open {
-    /// Where it begins, and where its first effect does.
+    /// The offsets of the unit and of its first effect.
     start: usize,
     effects: usize,
     time: i64,
@@ -79,23 +80,23 @@ impl LogBuffer {
         is_needed
     }
 
-    /// Bytes that wait. Those of a unit that is open do not yet.
+    /// The bytes of the complete units.
     pub fn len(&self) -> usize {
         self.open.as_ref().map_or(self.units.len(), |open| open.start)
     }
 
-    /// Whether nothing waits.
+    /// Whether there is no complete unit.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// Makes room for `bytes` more of effects, and for the head of their frame; false where memory has none.
+    /// Reserves space for `bytes` more of effects, and for their frame's header. Returns false if memory is short.
     pub fn reserve(&mut self, bytes: usize) -> bool {
         let more = self.with_overhead(bytes);
         grow_buffer(&mut self.units, more)
     }
 
-    /// Frees the room that [`LogBuffer::reserve`] has made.
+    /// Frees the space that [`LogBuffer::reserve`] has reserved.
     pub fn release_room(&mut self) {
         self.units.shrink_to_fit();
     }
@@ -122,13 +123,14 @@ impl LogBuffer {
         self.units.capacity()
     }
 
-    /// Number of the last effect of a whole unit.
+    /// The number of the last effect of a complete unit.
     pub fn last(&self) -> u64 {
         self.open.as_ref().map_or(self.last, |open| open.before.0)
     }
 
-    /// Takes all whole units out as one frame of the log `epoch`. One that is open stays: half of it must never be repeated.
-    /// `memory` is the number of bytes that the engine uses. Stored effect numbers are lower by `dropped`.
+    /// Removes the complete units, and returns them as one frame. An incomplete unit stays, because half a transaction
+    /// must never be replayed. `memory` is the number of bytes that the engine uses. Stored effect numbers are lower by
+    /// `dropped`.
     pub(super) fn frame(&mut self, epoch: u64, memory: usize, dropped: u64) -> Vec<u8> {
         let open = self.open.take().map(|open| {
             // Only the shorter side is copied. The open unit of a script can take most of the memory.
@@ -158,7 +160,7 @@ impl LogBuffer {
             // The next command will want the buffer.
             self.units.clear();
         } else {
-            // A second copy of that much may be more than memory has: the head moves in before it.
+            // There may be no memory for a second copy, so the header is inserted in place.
             let (head, length) = (out, self.units.len());
             out = std::mem::take(&mut self.units);
             out.reserve_exact(head.len());
@@ -190,7 +192,7 @@ impl EffectReader for LogBuffer {
         debug_assert_eq!(first, self.last + 1, "the log misses no effect");
         let start = self.units.len();
         let since = if start == 0 { time } else { time - self.time };
-        // As postcard writes a signed number: its sign is its lowest bit.
+        // Zigzag encoding, as in postcard: the lowest bit is the sign.
         frame::put_number(&mut self.units, (since << 1 ^ since >> 63) as u64);
         self.open = Some(Open { start, effects: self.units.len(), time, before: (self.last, self.count) });
     }

@@ -5,7 +5,7 @@ fn set(log: &mut LogBuffer, key: &str) {
     log.effect(0, Words::Made(&argv));
 }
 
-/// What a frame holds: the number of its first effect; the instant, and the keys, of each unit.
+/// Decodes a frame into the number of its first effect, and the time and keys of each unit.
 fn read(frame: &[u8]) -> (u64, Vec<(i64, String)>) {
     let (version, mut body) = frame::read(frame, Kind::Log).expect("a frame");
     let first = Header::take(&mut body, version).expect("a header").first;

@@ -1,4 +1,4 @@
-//! The manifest: what the keyspace is made of.
+//! The manifest, which lists the chunks of the current snapshot and says where its log begins.
 
 use super::frame::{self, Kind, Unframed};
 use crate::keyspace::Summary;
@@ -9,17 +9,17 @@ use std::rc::Rc;
 /// A manifest that names more parts of a patch object is invalid.
 const MAX_PATCH_PARTS: u64 = 99_999;
 
-/// Segments that stand in one object.
+/// A range of keyspace segments that is stored as one object.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Chunk {
-    /// Number of the snapshot that wrote it, and its own in that.
+    /// The number of the snapshot that wrote it, and its number within that snapshot.
     pub id: (u64, u32),
-    /// The first segment's position, and the one behind the last; see [`crate::keyspace::Tracker`].
+    /// The half-open range of segment positions. See [`crate::keyspace::Tracker`].
     pub from: u32,
     pub to: u32,
     /// Length in bytes; 0 for segments without keys, which have no object.
     pub bytes: u64,
-    /// How many objects it is cut into.
+    /// The number of objects that it is split into.
     pub parts: u32,
     /// The totals of its keys, including its patch. All are in the database of its last segment. `None` for a chunk from
     /// before format 4. The summaries are stored after the manifest.
@@ -38,7 +38,7 @@ impl Chunk {
         chunk_name(self.id)
     }
 
-    /// The names of its objects, added to `to`.
+    /// Adds the names of its objects to `to`.
     pub(super) fn names(&self, to: &mut Vec<String>) {
         names(self.name(), if self.bytes == 0 { 0 } else { self.parts }, to);
     }
@@ -52,7 +52,7 @@ pub(super) fn part_name(name: &str, part: u32) -> String {
     format!("{name}.{part:05}")
 }
 
-/// The names of the objects that `name` is cut into, added to `to`.
+/// Adds the names of the objects that `name` is split into. A single part has no suffix.
 pub(super) fn names(name: String, parts: u32, to: &mut Vec<String>) {
     match parts {
         1 => to.push(name),
@@ -60,30 +60,31 @@ pub(super) fn names(name: String, parts: u32, to: &mut Vec<String>) {
     }
 }
 
-/// The names of the parts of `name`, added to `to`.
+/// Adds the names of the parts of `name`, each with a suffix.
 pub(super) fn part_names(name: &str, parts: u32, to: &mut Vec<String>) {
     for part in 0..parts {
         to.push(part_name(name, part));
     }
 }
 
-/// What the manifest says.
+/// The description of one snapshot. Fields that serde skips were added in later formats, and are stored after the
+/// others.
 #[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(super) struct Manifest {
-    /// Number of the snapshot.
+    /// The snapshot's number, or 0 in a store without data.
     pub snapshot: u64,
-    /// Its instant, in milliseconds since 1970.
+    /// The moment that it shows, in milliseconds since 1970.
     pub at: i64,
     /// Number of the last effect that is in the snapshot.
     pub sequence: u64,
-    /// Whether a log follows it, and which.
+    /// Whether a log follows it, and that log's epoch.
     pub log: bool,
     pub epoch: u64,
-    /// Number of the log segment that begins right behind the snapshot.
+    /// The number of the first log segment after the snapshot.
     pub log_from: u64,
-    /// All segments, in order of their position.
+    /// They cover all segments, in order.
     pub chunks: Vec<Chunk>,
-    /// Objects that this manifest no longer names and that stay one snapshot longer, for those who still see the last one.
+    /// In a shared store: replaced chunks, which stay for some minutes for readers that still see an older manifest.
     pub leaving: Vec<Chunk>,
     /// Bytes that the engine used when the snapshot began. Formats before 4 do not record it.
     #[serde(skip)]
@@ -91,29 +92,29 @@ pub(super) struct Manifest {
     /// The length of a part of the patch object.
     #[serde(skip)]
     pub patch_part: u32,
-    /// The texts of the libraries of functions. They stand behind the manifest, where there are some.
+    /// The source code of the function libraries.
     #[serde(skip)]
     pub libraries: Vec<Rc<[u8]>>,
-    /// The data's place in a stream of replication, where there is one and no log tells it. It stands among the libraries.
+    /// The replication ID and offset, unless a log follows. It is stored like a library that starts with a zero byte.
     #[serde(skip)]
     pub position: Option<Vec<u8>>,
 }
 
-/// What the object under the manifest's name holds.
+/// The contents of the object named `manifest`.
 #[derive(Serialize, Deserialize)]
 enum Root {
     Whole(Manifest),
-    /// It is too long for one object: the frame of a `Whole` one stands in so many parts.
+    /// The manifest is too large for one object, so its `Whole` frame is stored in this many parts.
     Elsewhere {
         snapshot: u64,
         parts: u32,
     },
 }
 
-/// What was read under the manifest's name.
+/// The result of reading the object named `manifest`.
 pub(super) enum Found {
     Manifest(Manifest),
-    /// The objects that hold it.
+    /// The names of the parts to read instead.
     Parts(Vec<String>),
 }
 
@@ -173,7 +174,7 @@ impl Manifest {
         Some(objects)
     }
 
-    /// Reads the object under the manifest's name, or its parts put together.
+    /// Decodes the object named `manifest`, or its concatenated parts.
     pub(super) fn read(bytes: &[u8]) -> Result<Found, Unframed> {
         let (version, mut body) = frame::read(bytes, Kind::Manifest)?;
         let mut root = frame::take(&mut body);

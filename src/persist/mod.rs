@@ -1,17 +1,19 @@
-//! Persistence without I/O: which bytes go under which name, when, and what they mean when they are read back. A host
-//! carries out the writes that [`Persistence`] asks for, one after the other, and says how each went.
+//! Persistence without I/O: the storage format, the write path in `writer/`, and the way back in `recovery/`. The host
+//! performs the writes that [`Persistence`] requests, one at a time, and reports each result.
+//!
+//! A store holds these objects:
 //!
 //! ```text
-//! manifest                       names what makes up the keyspace; written last, so that it swaps old for new
-//! chunk/<snapshot>.<number>      neighbouring segments as they were at one instant; never changed. Where several programs write
-//!                                to a store, the numbers begin where chance says, so that no two make the same name
-//! chunk/<snapshot>.patch         for each chunk, the effects between its own snapshot and this one. Always in parts
-//! log/<number>                   what was changed since, in order; where a store cannot append, an object for each piece
-//! ballast/<number>               only in browsers: bytes without meaning or frames, deleted when the quota is reached
-//! <name>.<part>                  an object that is longer than the store allows, in parts
+//! manifest                    lists the snapshot's chunks. It is written last, and so commits the snapshot
+//! chunk/<snapshot>.<number>   adjacent segments of the keyspace at one moment. Immutable. In a store with several
+//!                             writers, the numbers start at a random value, so that names do not collide
+//! chunk/<snapshot>.patch      for each chunk, the effects between its own snapshot and this one. Always in parts
+//! log/<number>                the effects since the snapshot, in order. One object per frame if the store cannot append
+//! ballast/<number>            only in browsers: random bytes, deleted to make room when the quota is reached
+//! <name>.<part>               a part of an object that exceeds the store's size limit
 //! ```
 //!
-//! All others are made of frames:
+//! All but the ballast consist of frames:
 //!
 //! ```text
 //! frame:    length u32 LE | CRC64 of the payload, u64 LE | payload
@@ -22,22 +24,26 @@
 //!   P  time | argc, database, words | 0 | ...
 //! ```
 //!
-//! A segment takes as many S frames as it needs. The last value of a frame may be cut at any byte. Its rest then follows
-//! in frames with `continues` set, which contain nothing else.
+//! A unit is an atomic group of effects, such as those of one transaction. A segment takes as many S frames as it
+//! needs. The last value of a frame may be cut at any byte. Its rest then follows in frames with `continues` set, which
+//! contain nothing else.
 //!
-//! Formats 1 to 3 have no memory figures and no summaries. They store each segment in one S frame, with its number of
-//! keys in place of `continues`. Function libraries were added in format 2, and the replication position in format 3.
+//! Formats 1 to 3 have no memory statistics and no summaries. They store each segment in one S frame, with its number
+//! of keys in place of `continues`. Function libraries were added in format 2, and the replication position in format
+//! 3.
 //!
 //! Format 5 is written only by a database that loads on demand, see [`OnDemand`]. It adds the P frames, [`Note`]s among
 //! the effects of L frames, and the patch sizes: that of a part, and that of each chunk's patch.
 //!
-//! Format 6 is written only where `extended.rs` finds data that earlier releases cannot read. Its L frames say after the
-//! memory in use whether they have notes. Its M frames always have the patch sizes, and then a flag for each chunk that
-//! holds such data, in itself or in its patch. S and P frames keep their formats, because the manifest guards them.
+//! Format 6 is written only where `extended.rs` finds data that earlier releases cannot read. Its L frames say after
+//! the memory in use whether they have notes. Its M frames always have the patch sizes, and then a flag for each chunk
+//! that holds such data, in itself or in its patch. S and P frames keep their formats, because the manifest guards
+//! them.
 //!
-//! A snapshot costs what changed: chunks all of whose segments are as they were stay, and the next manifest names
-//! them again. The log's frames carry the number of their first effect, so a hole shows, and a piece that was written
-//! twice is applied once; and an epoch, which a snapshot of a database that had no log begins anew.
+//! Snapshots are incremental: the next manifest refers again to each chunk whose segments have not changed. A log frame
+//! carries the number of its first effect, so recovery detects a gap, and applies a frame once even if it was written
+//! twice. It also carries an epoch, which changes whenever the log starts over, so frames of an earlier log are
+//! ignored.
 
 mod extended;
 mod frame;
@@ -56,7 +62,7 @@ pub use store::{Action, Erase, Goal, Operation, Replies, Store, Write, WriteErro
 pub(crate) use writer::{FailedAttempt, Reason, Remedy};
 pub use writer::{Fsync, Persistence, ReadResult, Spill};
 
-/// Begins to keep track of which segments of a keyspace are written.
+/// Starts tracking which segments of a keyspace are modified.
 pub fn track(space: &mut crate::keyspace::Keyspace) {
     space.tracker.start(space.databases());
 }
@@ -71,13 +77,13 @@ pub fn blank_manifest() -> Vec<u8> {
     manifest::Manifest::default().write(usize::MAX).and_then(|mut objects| objects.pop()).unwrap_or_default().1
 }
 
-/// Name of the manifest.
+/// The name of the manifest.
 pub const MANIFEST: &str = "manifest";
 
-/// What chunks' names begin with.
+/// The prefix of the names of chunks.
 pub const CHUNKS: &str = "chunk/";
 
-/// What the names of the log's segments begin with.
+/// The prefix of the names of log segments.
 pub const LOGS: &str = "log/";
 
 /// The prefix of the objects that reserve space in a store with a quota. It sorts before all other names, because

@@ -1,8 +1,8 @@
-//! Snapshots: which segments are written anew, and what they look like.
+//! Plans and encodes one snapshot.
 //!
-//! A snapshot is of one instant. Segments are taken in order, a slice of them at a time; what is written to before its turn is
-//! kept as it was (see [`crate::keyspace::Cut`]). Neighbours share a chunk of about [`Plan::target`] bytes;
-//! a chunk none of whose segments was written since it was made is left as it is.
+//! A snapshot shows a single moment. Its segments are encoded in order, a slice at a time, and a key that is modified
+//! before its turn is copied first (see [`crate::keyspace::Cut`]). Adjacent segments share a chunk of about
+//! [`Plan::target`] bytes. A chunk of the previous snapshot is reused if none of its segments has changed.
 
 mod chunk;
 
@@ -41,9 +41,9 @@ pub(super) enum Slice {
     Last,
 }
 
-/// A snapshot that runs.
+/// The encoding state of a snapshot in progress.
 pub(super) struct Plan {
-    /// What the next manifest will say; its chunks are those that are done or stay.
+    /// The next manifest, with the chunks that are reused or finished so far.
     pub manifest: Manifest,
     /// The encoded object that commits the snapshot, once all chunks are encoded.
     pub root: Vec<u8>,
@@ -59,14 +59,14 @@ pub(super) struct Plan {
     chunk: ChunkWriter,
     /// The number of the first attempt, if this snapshot was restarted.
     pub origin: u64,
-    /// When it began, and how many changes it will have saved.
+    /// When it began, and the number of changes that it saves.
     pub begun_us: i64,
     pub changes: u64,
-    /// Bytes of the log before it, which it takes the place of.
+    /// The size of the log that it replaces.
     pub log_bytes: u64,
     /// About how many bytes a chunk has.
     target: usize,
-    /// Bytes that were copied before a write.
+    /// The bytes that were copied on write.
     pub copied: usize,
     /// Writes the patches of the chunks that stay, before any chunk is encoded.
     pub patches: Option<PatchWriter>,
@@ -80,7 +80,7 @@ impl Plan {
         self.chunk.buffer_bytes() + self.root.capacity()
     }
 
-    /// Decides what is to be written, and marks it as wanted.
+    /// Chooses the segments to write, and starts copy-on-write for them.
     pub(super) fn new(space: &mut Keyspace, last: &Manifest, next: Manifest, layout: Layout) -> Self {
         let target = layout.target;
         let tracker = &mut space.tracker;
@@ -91,7 +91,7 @@ impl Plan {
             Some(range) if range.1 == from => range.1 = to,
             _ => ranges.push((from, to)),
         };
-        // A small chunk beside one that is written is written with it: else they would only become more.
+        // A small chunk is merged with a neighbour that is rewritten. Otherwise the number of chunks could only grow.
         let written = |(index, chunk): (usize, &Chunk)| match layout.fates {
             Some(fates) => fates[index] == Fate::Rewritten,
             None if chunk.summary.is_none() || chunk.patch > 0 => true,
@@ -212,7 +212,7 @@ impl Plan {
         Patches::of(&self.manifest).names(to);
     }
 
-    /// The snapshot is given up: what it was to write counts as written to again.
+    /// Stops copy-on-write, and marks the segments that this snapshot was to write as modified again.
     pub(super) fn give_up(&self, space: &mut Keyspace) {
         space.end_cut(Cut::SNAPSHOT);
         let mut again = |from: usize, to: usize| {
@@ -223,7 +223,7 @@ impl Plan {
         self.ranges.iter().for_each(|range| again(range.0, range.1));
     }
 
-    /// The chunks that this snapshot made itself.
+    /// The chunks that this snapshot has written, rather than reused.
     fn own(&self) -> impl Iterator<Item = &Chunk> {
         let number = self.manifest.snapshot;
         self.manifest.chunks.iter().filter(move |chunk| chunk.id.0 == number)

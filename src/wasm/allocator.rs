@@ -1,5 +1,5 @@
-//! The allocator of this instance: dlmalloc, which Rust's own for this target is too, counted, on memory that grows in
-//! large steps and, where the host says so, only up to a ceiling.
+//! The global allocator: dlmalloc, as in Rust's default for this target, with usage accounting. Memory grows in large
+//! steps, up to the host's limit.
 
 use crate::memory::{is_reserve_deferred, Chunked, Counted, Ground, Heap, Usage, MIN_LIMIT_TO_DEFER, SMALL_INSTANCE};
 use core::arch::wasm32::{memory_grow, memory_size};
@@ -15,30 +15,30 @@ const PAGE: usize = 64 << 10;
 
 const WORD: usize = size_of::<usize>();
 
-/// Most pages there can be.
+/// The most pages of a 32-bit memory.
 const PAGES: usize = 1 << 16;
 
 #[global_allocator]
 static HEAP: Counted<Dl> = Counted::new(Dl(UnsafeCell::new(
     const {
         let mut heap = Dlmalloc::new_with_allocator(Memory);
-        // Asked for less than a page at first it takes what the linker left of one.
+        // With a granularity below a page, the first allocations fit in the rest of the linker's last page.
         assert!(heap.set_granularity(4096));
         heap
     },
 )));
 
-/// Bytes that were handed to dlmalloc so far.
+/// The bytes that dlmalloc has been given.
 static TAKEN: AtomicUsize = AtomicUsize::new(0);
 
-/// Where the first of them begins.
+/// The address of the first of them.
 static START: AtomicUsize = AtomicUsize::new(0);
 
-/// Pages that memory may come to.
+/// The memory limit, in pages.
 static CEILING: AtomicUsize = AtomicUsize::new(PAGES);
 
 extern "C" {
-    /// Where what is static ends; the linker sets it.
+    /// The end of the static data, set by the linker.
     static __heap_base: u8;
 }
 
@@ -55,8 +55,8 @@ impl Memory {
     }
 }
 
-// SAFETY: what is handed out is memory that nobody else has: pages that were just added, or what the linker left between
-// what is static and the end of the first pages, once.
+// SAFETY: each range is unused and is returned only once. It is either newly added pages, or the space between the
+// static data and the end of the initial pages.
 unsafe impl dlmalloc::Allocator for Memory {
     fn alloc(&self, size: usize) -> (*mut u8, usize, u32) {
         let pages = memory_size::<0>();
@@ -74,8 +74,8 @@ unsafe impl dlmalloc::Allocator for Memory {
         if needed > room {
             return (null_mut(), 0, 0);
         }
-        // A sixteenth of what there is, if that is more: every growth makes JavaScript engines drop the old buffer, which can
-        // hold the thread for milliseconds, so few large steps cost less than thousands of small ones.
+        // Grow by at least a sixteenth. Each growth makes the JavaScript engine replace the memory's buffer, which can
+        // take milliseconds, so a few large steps cost less than thousands of small ones.
         let ahead = needed.max(pages / 16).min(room);
         for step in [ahead, needed] {
             if memory_grow::<0>(step) != usize::MAX {
@@ -123,7 +123,7 @@ impl Dl {
     }
 }
 
-// SAFETY: handed on to dlmalloc, which keeps what GlobalAlloc asks for.
+// SAFETY: every call is forwarded to dlmalloc, which meets the contract of GlobalAlloc.
 unsafe impl GlobalAlloc for Dl {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         unsafe { self.get().malloc(layout.size(), layout.align()) }
@@ -150,8 +150,9 @@ unsafe impl Heap for Dl {
     }
 }
 
-// SAFETY: memory grows by pages that follow what there is, so dlmalloc has one segment, whose chunks stand one behind another. The first
-// begins at the first address whose block is aligned, with a word of the chunk before; its size and flags are the next.
+// SAFETY: new pages are adjacent to the old ones, so dlmalloc has one segment of consecutive chunks. The first chunk
+// starts at the first address whose block is aligned. Its first word belongs to the previous chunk, and its second has
+// the size and flags.
 unsafe impl Chunked for Dl {
     fn extent(&self) -> Range<usize> {
         let start = START.load(Relaxed);
@@ -159,12 +160,12 @@ unsafe impl Chunked for Dl {
     }
 }
 
-/// The heap, for who moves what is in it.
+/// The heap, for compaction.
 pub(super) fn ground() -> &'static dyn Ground {
     &HEAP
 }
 
-/// What is known of this instance's memory. A reserve that can be had again is had from here on.
+/// The allocator's statistics. It also refills the reserve if that is possible.
 pub(super) fn usage() -> Usage {
     settle();
     Usage {
@@ -175,7 +176,7 @@ pub(super) fn usage() -> Usage {
     }
 }
 
-/// Sets up the reserve, without which the first allocation that fails ends the instance. Call [`set_ceiling`] first.
+/// Sets up the reserve, without which the first failed allocation would abort. Call [`set_ceiling`] first.
 pub(super) fn begin() {
     if CEILING.load(Relaxed) >= MIN_LIMIT_TO_DEFER / PAGE && memory_size::<0>() <= SMALL_INSTANCE / PAGE {
         HEAP.defer_reserve();
@@ -184,7 +185,7 @@ pub(super) fn begin() {
     }
 }
 
-/// Fills the reserve again if it was given up and can be had.
+/// Refills the reserve if it was used and there is memory for it.
 #[inline]
 pub(super) fn settle() {
     if HEAP.is_exhausted() {
@@ -192,7 +193,7 @@ pub(super) fn settle() {
     }
 }
 
-/// Lets memory grow up to `bytes` and no further; 0 for as far as it can.
+/// Limits the memory to `bytes`. 0 means no limit.
 pub(super) fn set_ceiling(bytes: usize) {
     // Unloaded data lowers the ceiling of a running instance.
     if is_reserve_deferred() && (1..MIN_LIMIT_TO_DEFER).contains(&bytes) {

@@ -48,7 +48,7 @@ impl Door {
 
 #[wasm_bindgen]
 impl Door {
-    /// Starts or stops keeping effects for [`Door::take_effects`]. Whoever starts it takes them regularly.
+    /// Starts or stops recording effects. The host must then call [`Door::take_effects`] regularly.
     pub fn record_effects(&mut self, wanted: bool) {
         match wanted {
             true => self.receive_effects(),
@@ -57,7 +57,7 @@ impl Door {
         self.inner.engine.record_effects(wanted);
     }
 
-    /// The effects since the last call: a list of them for each unit.
+    /// The effects since the last call, as one array for each atomic group.
     pub fn take_effects(&mut self) -> JsValue {
         self.inner.units.as_ref().map(|units| units.complete.take()).unwrap_or_default().into()
     }

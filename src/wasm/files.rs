@@ -1,4 +1,4 @@
-//! Files through the door: one export, the steps of an import and of an export by number.
+//! RDB import and export across the wasm boundary. One exported function performs all their steps, selected by number.
 
 use super::{enter, scratch, Inner};
 use crate::catalog::numbers::file as step;
@@ -7,10 +7,13 @@ use crate::rdb::file::{ExportError, LiveWriter};
 use crate::rdb::UNIT;
 use crate::resp::Reply;
 
-/// One [`step`]. The reply is RESP3, but for pieces of an export, which are answered as they are. [`step::FEED`] answers null while RDB
-/// goes on, [`step::LAST`] what stands behind it; for what is wrong both answer an array: why; database and key, where that is its value.
-/// [`step::FOUND`] answers version, keys, expired, empty, function libraries, names of modules, and skipped types with their counts. A piece for which memory has no room is
-/// [`NO_ROOM`] long, and can be asked for again.
+/// Performs one [`step`], and returns the length of its reply. That is RESP3, except for the raw pieces of an export.
+///
+/// - [`step::FEED`] replies null while the RDB data continues, and [`step::LAST`] with the bytes that follow it. On an error,
+///   both reply with an array of the reason and, if a value caused it, its database and key.
+/// - [`step::FOUND`] replies with the RDB version, the numbers of keys, expired keys, empty keys and function libraries, the
+///   names of modules, and the skipped types with their counts.
+/// - If there is no memory for a piece, the length is [`NO_ROOM`], and the step can be repeated.
 ///
 /// # Safety
 /// See [`super::door_request`].
@@ -31,7 +34,6 @@ const NO_ROOM: usize = usize::MAX;
 const CHANGED: usize = usize::MAX - 1;
 
 impl Inner {
-    /// Does a step.
     fn file(&mut self, number: u32, count: usize) -> Result<(), ExportError> {
         let engine = &mut self.engine;
         let mut reply = Reply::new(&mut self.reply, true);

@@ -1,10 +1,10 @@
-//! The short way of the typed client: commands by their index in the table, and replies that need no bytes as plain numbers.
-//! Every command goes through the engine's gates as all do.
+//! The fast path of the in-process client. Commands are identified by their index in the table, and simple replies are
+//! returned as numbers. Every command still passes the engine's admission checks.
 //!
 //! ```text
-//! request: | names of commands | scratch: what JavaScript writes ... |
+//! request: | names of commands | scratch: the arguments that JavaScript writes ... |
 //!          ^ Shared::base        ^ door_request(door, length)
-//! spans:   start and length of each argument, counted from Shared::base; the name's is set here
+//! spans:   start and length of each argument, relative to Shared::base. This module sets the span of the name.
 //! ```
 
 #[cfg(feature = "fast-paths")]
@@ -24,35 +24,37 @@ fn is_ascii(bytes: &[u8]) -> bool {
 #[repr(C)]
 #[derive(Default)]
 pub(super) struct Shared {
-    /// GETs that JavaScript answered from copies, for the session of the last [`door_read`] before each. Goes round.
+    /// The number of GETs that JavaScript served from its read cache, for the session of the preceding [`door_read`].
+    /// It wraps.
     pub(super) copied: u32,
     /// The address of [`crate::engine::Sessions::epoch`].
     epoch: u32,
-    /// Where the request begins.
+    /// The address of the request buffer.
     pub(super) base: u32,
-    /// Where the reply that is a text stands, and its length; the reply that is an integer.
+    /// The address and length of a string reply, and the value of an integer reply.
     text: u32,
     length: u32,
     integer: i32,
-    /// Where the version of the key of the last [`door_read`] stands; 0 when no copy may be made.
+    /// The address of the version of the key that [`door_read`] read last, or 0 if the value must not be cached.
     version: u32,
     /// The database it was read from.
     db: u32,
 }
 
-/// What an engine's door has for the short way.
+/// The state of the fast path.
 pub(super) struct Lane {
     pub(super) shared: Shared,
-    /// By index in the table: where the name stands; empty for what is not plain.
+    /// The span of each command's name, by index. It is empty for commands that cannot use the fast path.
     names: Vec<Span>,
-    /// The session of the last [`door_read`], the epoch in which it was looked at, its database if it may have copies.
+    /// The session of the last [`door_read`], the epoch at which it was checked, and its database if it may cache
+    /// values.
     reader: (SessionId, u32, Option<usize>),
-    /// The session that JavaScript answers from copies, and how many of these answers the engine has counted.
+    /// The session that JavaScript serves from its read cache, and how many of those reads the engine has counted.
     copier: SessionId,
     pub(super) counted: u32,
 }
 
-/// Whether the words stand where JavaScript looks for them.
+/// The layout must match the offsets that JavaScript uses.
 const _: () = {
     assert!(offset_of!(Shared, copied) == 4 * word::COPIED);
     assert!(offset_of!(Shared, epoch) == 4 * word::EPOCH);
@@ -83,7 +85,7 @@ impl Lane {
         (Lane { shared: Shared::default(), names, reader: (SessionId::MAX, 0, None), copier: 0, counted: 0 }, request)
     }
 
-    /// Whether the command at `index` may go this way.
+    /// Whether the command at `index` can use the fast path.
     pub(super) fn takes(&self, index: usize) -> bool {
         self.names.get(index).is_some_and(|name| name.len > 0)
     }
@@ -106,7 +108,7 @@ impl Inner {
         self.outcome()
     }
 
-    /// What the reply says, as a code where that is enough, else its length.
+    /// The reply as a code if one describes it, and otherwise its length.
     #[inline]
     fn outcome(&mut self) -> i32 {
         let shared = &mut self.lane.shared;
@@ -132,8 +134,8 @@ impl Inner {
         self.reply.len() as i32
     }
 
-    /// The database from which the value just read for `session` may be copied: it will be there to the end of this
-    /// second, if nobody changes it.
+    /// The database of the value that `session` has just read, if JavaScript may cache it. The key must not expire
+    /// before the end of the current second.
     fn source(&mut self, session: SessionId) -> Option<usize> {
         let epoch = *self.engine.sessions.epoch();
         if (self.lane.reader.0, self.lane.reader.1) != (session, epoch) {
@@ -146,7 +148,7 @@ impl Inner {
         keyspace.keys(db).expiry(key)?.is_none_or(|at| at >= end).then_some(db)
     }
 
-    /// Counts what JavaScript answered from copies.
+    /// Adds the reads that JavaScript served from its cache to the statistics.
     #[cold]
     #[inline(never)]
     pub(super) fn count_copied(&mut self) {
@@ -156,7 +158,7 @@ impl Inner {
     }
 }
 
-/// Where the words of `Shared` stand.
+/// The address of the words of `Shared`.
 ///
 /// # Safety
 /// See [`super::door_request`].
@@ -177,8 +179,8 @@ pub unsafe extern "C" fn door_run(door: *mut u8, session: SessionId, index: usiz
     unsafe { enter(door, now) }.run(session, index, count)
 }
 
-/// [`door_run`] of a GET by a client that would copy what it reads: `Shared` says whether it may.
-/// The copy is good until the second ends, the epoch moves, or the key's version does.
+/// Like [`door_run`], for a GET whose value the client wants to cache. `Shared` says whether it may. The cached value
+/// is valid until the second ends, or the epoch or the key's version changes.
 ///
 /// # Safety
 /// See [`super::door_request`].

@@ -1,16 +1,18 @@
-//! The one room that knows JavaScript.
+//! The wasm boundary, and the only module that knows JavaScript. [`Door`] is the handle through which the host calls an
+//! engine.
 //!
-//! Two doors. wasm-bindgen carries what is rare: making an engine, configuration, figures. The hot path is a
-//! handful of plain exports over one shared buffer: requests in, replies out, nothing allocated.
+//! Rare calls, such as construction, configuration and statistics, use wasm-bindgen. The hot path is a few plain
+//! `door_*` exports, which pass requests and replies through shared buffers without allocating.
 //!
-//! # The buffer
+//! # The buffers
 //! ```text
 //! request: | ... | bytes of the arguments, or RESP as it came from a socket …  |   door_request(door, length)
 //! spans:   | start u32, length u32 | start u32, length u32 | …                 |   door_spans(door, count)
 //! reply:   | RESP3                                                             |   door_reply(door)
 //! ```
-//! JavaScript fills `request` and `spans`, calls [`door_call`], and reads the reply. Every address may move when
-//! memory grows, so it is asked for again whenever `memory.buffer` has changed.
+//!
+//! JavaScript fills `request` and `spans`, calls [`door_call`], and reads the reply. Any address may change when memory
+//! grows, so JavaScript asks for them again whenever `memory.buffer` has changed.
 
 mod allocator;
 mod files;
@@ -46,13 +48,13 @@ const REQUEST: usize = 64 << 10;
 /// The size of the request buffer while the instance is small. js/engine/door.ts has the same constant.
 const SMALL_REQUEST: usize = 12 << 10;
 
-/// Most spans a plain call may have before it asks for more.
+/// The usual capacity for argument spans. A longer command must call [`door_spans`] first.
 const SPANS: usize = 1024;
 
 /// A request buffer of up to this size is kept for the next large request.
 const MAX_IDLE_REQUEST: usize = 1 << 20;
 
-/// Reply buffers above this are given back after use.
+/// A larger reply buffer is freed after use.
 const REPLY: usize = 1 << 20;
 
 struct Inner {
@@ -65,10 +67,10 @@ struct Inner {
     /// Like `usual_request`, for the spans.
     usual_spans: Vec<Span>,
     reply: Vec<u8>,
-    /// A keyspace that is being read back.
+    /// The recovery in progress.
     recovery: Option<crate::persist::Recovery>,
     store_status: storage::Status,
-    /// The export that is under way.
+    /// The RDB export in progress.
     export: Option<LiveWriter>,
     /// The key whose commands the host is collecting.
     rebuild: crate::engine::Rebuild,
@@ -87,16 +89,16 @@ pub struct Door {
 
 #[wasm_bindgen]
 extern "C" {
-    /// The platform's chance for secrets; called by ACL GENPASS alone.
+    /// The platform's secure randomness, used only by ACL GENPASS.
     #[wasm_bindgen(js_namespace = crypto, js_name = getRandomValues)]
     fn fill_with_chance(bytes: &mut [u8]);
 
-    /// Milliseconds of a clock that only goes forward.
+    /// A monotonic clock, in milliseconds.
     #[wasm_bindgen(js_namespace = performance, js_name = now)]
     fn stopwatch_millis() -> f64;
 }
 
-/// What SLOWLOG and LATENCY time commands with, in nanoseconds. By default only commands that may be slow are timed.
+/// The clock for SLOWLOG and LATENCY, in nanoseconds. By default, only commands that may be slow are timed.
 fn stopwatch() -> u64 {
     (stopwatch_millis() * 1e6) as u64
 }
@@ -143,17 +145,17 @@ impl Door {
         Door { inner }
     }
 
-    /// Gives the engine the seed and the instant that it was made without.
+    /// Sets the seed and the time of an engine that was created without them, as in a Worker's global scope.
     pub fn begin(&mut self, seed_high: u32, seed_low: u32, now: f64) {
         self.inner.engine.begin((seed_high as u64) << 32 | seed_low as u64, micros(now));
     }
 
-    /// What the plain exports take as `door`; valid until `free()`.
+    /// The `door` argument of the plain exports. It is valid until `free()`.
     pub fn address(&mut self) -> usize {
         &raw mut *self.inner as usize
     }
 
-    /// Says where a session's client is, and where it connected to, for CLIENT LIST: a line each.
+    /// Sets a session's remote and local address for CLIENT LIST, one per line.
     pub fn set_address(&mut self, session: SessionId, addresses: &str) {
         if let (Some(session), Some((address, local))) =
             (self.inner.engine.session_mut(session), addresses.split_once('\n'))
@@ -163,12 +165,12 @@ impl Door {
         self.inner.engine.enforce_protected_mode(session);
     }
 
-    /// Bounds the steps of scripts that nobody could end.
+    /// Limits the steps of scripts that no other client could kill.
     pub fn set_script_steps(&mut self, steps: f64) {
         self.inner.engine.scripts.set_step_limit(steps as u64);
     }
 
-    /// How old a replica's data may be, in milliseconds.
+    /// The milliseconds since a replica last heard from its master.
     pub fn lag(&self) -> f64 {
         let engine = &self.inner.engine;
         engine.replication.lag(engine.keyspace.now()).map_or(f64::INFINITY, |millis| millis as f64)
@@ -179,14 +181,14 @@ impl Door {
         self.inner.engine.set_clock(micros(now));
     }
 
-    /// Has the link to the master there for so many milliseconds from `now` on.
+    /// Keeps a replica connected to its master for so many milliseconds from `now`.
     pub fn keep_link(&mut self, millis: f64, now: f64) {
         self.inner.engine.set_clock(micros(now));
         self.inner.engine.replication.keep_link(millis as i64, self.inner.engine.keyspace.now());
     }
 
-    /// Where to connect a session that the engine asked for: `port host`, by TLS where `s` stands behind the port. None for others, and
-    /// once it was told.
+    /// The address for an outgoing session, as `port host`, with an `s` after the port for TLS. Returns `None` for
+    /// other sessions, and on later calls.
     pub fn dial(&mut self, session: SessionId) -> Option<String> {
         let engine = &self.inner.engine;
         let uses_tls = engine.session(session).is_some_and(|link| engine.replication.uses_tls(link));
@@ -194,12 +196,12 @@ impl Door {
         self.inner.engine.next_dial(session).map(|(host, port)| format!("{port}{secured} {host}"))
     }
 
-    /// Says that a session's other side is a node of the cluster.
+    /// Marks a session as a cluster bus connection.
     pub fn accept_node(&mut self, session: SessionId) {
         self.inner.engine.accept_node(session);
     }
 
-    /// Takes the node's place in its cluster; for one that is none does nothing. Throws when its file is damaged.
+    /// Loads the cluster configuration and joins the cluster, if it is enabled. Throws if that file is corrupt.
     pub fn join_cluster(&mut self, now: f64) -> Result<(), JsError> {
         self.inner.engine.set_clock(micros(now));
         self.inner.engine.join_cluster().map_err(|text| JsError::new(&text))
@@ -210,38 +212,38 @@ impl Door {
         self.inner.engine.session(session).map_or(0.0, |session| session.client_id as f64)
     }
 
-    /// The index of a command for `door_run`, or -1 when it cannot go that way.
+    /// The index of a command for `door_run`, or -1 if it cannot use the fast path.
     pub fn find(&self, name: &str) -> i32 {
         let table = self.inner.engine.table();
         let index = table.commands().binary_search_by_key(&name, |command| command.spec.name);
         index.ok().filter(|&index| self.inner.lane.takes(index)).map_or(-1, |index| index as i32)
     }
 
-    /// Sets a parameter as an option at the start does; throws Redis' text when there is no such parameter, or the
-    /// values do not fit. `args` are `Uint8Array`s.
+    /// Sets a parameter as at startup. Throws Redis' error for an unknown parameter or an invalid value. `args` are
+    /// `Uint8Array`s.
     pub fn configure(&mut self, name: &str, args: &Array) -> Result<(), JsError> {
         let args: Vec<Vec<u8>> = args.iter().map(|arg| arg.unchecked_into::<Uint8Array>().to_vec()).collect();
         let args: Vec<&[u8]> = args.iter().map(Vec::as_slice).collect();
         self.inner.engine.configure(name, &args).map_err(|text| JsError::new(&text))
     }
 
-    /// Whether anybody who connects is let in without a password.
+    /// Whether connections are accepted without a password.
     pub fn needs_no_password(&self) -> bool {
         self.inner.engine.acl.needs_no_password()
     }
 
-    /// Gives a session what it waits for only when it is asked for with `ask_again`.
+    /// Makes a session's blocked commands complete only when the host polls with `ask_again`.
     pub fn set_asking(&mut self, session: SessionId) {
         self.inner.engine.sessions.set_asking(session);
     }
 
-    /// Gives a session what it waits for, if that has come.
+    /// Completes a session's blocked command if it can.
     pub fn ask_again(&mut self, session: SessionId, now: f64) {
         self.inner.engine.set_clock(micros(now));
         self.inner.engine.ask_again(session);
     }
 
-    /// Lets the scripts of a session have the flag `allow-key-locking`, which means nothing here.
+    /// Lets a session's scripts have the `allow-key-locking` flag, which has no effect here.
     pub fn allow_key_locking(&mut self, session: SessionId) {
         self.inner.engine.sessions.allow_key_locking(session);
     }
@@ -253,7 +255,7 @@ impl Door {
         self.inner.engine.is_eviction_paused()
     }
 
-    /// Lets a session do everything: the host knows who it is.
+    /// Exempts a session from ACL checks, because the host has authenticated it.
     pub fn trust(&mut self, session: SessionId) {
         self.inner.engine.sessions.trust(session);
     }
@@ -297,7 +299,7 @@ impl Door {
         self.inner.engine.config.is_parameter_idle(name)
     }
 
-    /// Figures: keys, commands, sessions, reads that found their key and that did not, keys that expired.
+    /// The numbers of keys, commands, sessions, hits, misses and expired keys.
     pub fn figures(&mut self) -> JsValue {
         self.inner.take_counts();
         let engine = &self.inner.engine;
@@ -324,17 +326,17 @@ fn micros(millis: f64) -> i64 {
     (millis * 1000.0) as i64
 }
 
-/// The engine behind an address.
+/// The engine at an address.
 ///
 /// # Safety
-/// `door` is what [`Door::address`] returned and its `Door` was not freed; there is one thread, and no export is
+/// `door` must come from [`Door::address`], and its `Door` must not have been freed. There is one thread, and no export is
 /// called from within another, so no second reference exists.
 unsafe fn at<'a>(door: *mut u8) -> &'a mut Inner {
     unsafe { &mut *door.cast::<Inner>() }
 }
 
 impl Inner {
-    /// Takes in what JavaScript did by itself meanwhile.
+    /// Counts the reads that JavaScript has served from its cache since the last call.
     #[inline(always)]
     fn take_counts(&mut self) {
         if self.lane.shared.copied != self.lane.counted {
@@ -349,7 +351,7 @@ fn scratch<'a>(request: &'a [u8], lane: &Lane, length: usize) -> &'a [u8] {
     &scratch[..length.min(scratch.len())]
 }
 
-/// [`at`] for what runs commands or counts them: at `now` (ms since 1970), with an empty reply.
+/// Like [`at`], for calls that run or count commands. It sets the clock to `now` (ms since 1970) and empties the reply.
 ///
 /// # Safety
 /// See [`at`].
@@ -382,10 +384,10 @@ fn allocate_for_host<T>(inner: &mut Inner, count: usize) -> Option<Vec<T>> {
     allocate().or_else(|| inner.engine.make_piece_for_request(bytes).then(|| crate::memory::after_probe(allocate))?)
 }
 
-/// Makes the scratch of the request buffer hold at least `length` bytes; its address, or 0 when there is no memory for it.
+/// Makes the request buffer hold at least `length` bytes. Returns its address, or 0 if there is no memory.
 ///
 /// # Safety
-/// As for all plain exports: `door` comes from [`Door::address`] of a living `Door`.
+/// As for all plain exports, `door` must come from [`Door::address`] of a `Door` that has not been freed.
 #[no_mangle]
 pub unsafe extern "C" fn door_request(door: *mut u8, length: usize) -> *mut u8 {
     let inner = unsafe { at(door) };
@@ -431,7 +433,7 @@ pub unsafe extern "C" fn door_request(door: *mut u8, length: usize) -> *mut u8 {
     inner.request[head..].as_mut_ptr()
 }
 
-/// Makes room for `count` spans; their address, or 0 when there is no memory for them.
+/// Reserves `count` spans. Returns their address, or 0 if there is no memory.
 ///
 /// # Safety
 /// See [`door_request`].
@@ -467,7 +469,7 @@ pub unsafe extern "C" fn door_call(door: *mut u8, session: SessionId, count: usi
     inner.reply.len()
 }
 
-/// Where the reply of [`door_call`] stands.
+/// The address of the reply of [`door_call`].
 ///
 /// # Safety
 /// See [`door_request`].
@@ -476,7 +478,7 @@ pub unsafe extern "C" fn door_reply(door: *mut u8) -> *const u8 {
     unsafe { at(door) }.reply.as_ptr()
 }
 
-/// Hands in the first `length` bytes of the request buffer as RESP from a session's client.
+/// Passes the first `length` bytes of the request buffer to a session as RESP input.
 ///
 /// # Safety
 /// See [`door_request`].
@@ -487,7 +489,7 @@ pub unsafe extern "C" fn door_receive(door: *mut u8, session: SessionId, length:
     allocator::settle();
 }
 
-/// Opens a session; `internal` is a client in this program. Returns -1 if there is no memory for it.
+/// Opens a session, which is `internal` for an in-process client. Returns -1 if there is no memory for it.
 ///
 /// # Safety
 /// See [`door_request`].
@@ -516,7 +518,7 @@ pub unsafe extern "C" fn door_next(door: *mut u8) -> i32 {
     unsafe { at(door) }.engine.next_listed().map_or(-1, |id| id as i32)
 }
 
-/// Length of a session's unsent output; [`door_output_at`] says where it stands.
+/// The length of a session's unsent output.
 ///
 /// # Safety
 /// See [`door_request`].
@@ -525,7 +527,7 @@ pub unsafe extern "C" fn door_output(door: *mut u8, session: SessionId) -> usize
     unsafe { at(door) }.engine.output(session).len()
 }
 
-/// Where a session's unsent output stands.
+/// The address of a session's unsent output.
 ///
 /// # Safety
 /// See [`door_request`].
@@ -554,8 +556,7 @@ pub unsafe extern "C" fn door_is_to_close(door: *mut u8, session: SessionId) -> 
     unsafe { at(door) }.engine.is_to_close(session)
 }
 
-/// Does what time asks for; when it is wanted again (ms since 1970), -1 for not before something else happens, -2 when
-/// SHUTDOWN asks for the end.
+/// Runs the time-driven work, and returns the same as [`door_next_tick`].
 ///
 /// # Safety
 /// See [`door_request`].
@@ -567,8 +568,7 @@ pub unsafe extern "C" fn door_tick(door: *mut u8, now: f64) -> f64 {
     wanted(&inner.engine, next)
 }
 
-/// When [`door_tick`] is wanted (ms since 1970), -1 for not before something else happens, -2 when SHUTDOWN asks for the
-/// end.
+/// The time of the next [`door_tick`] in ms since 1970, or one of [`tick`].
 ///
 /// # Safety
 /// See [`door_request`].
@@ -578,7 +578,7 @@ pub unsafe extern "C" fn door_next_tick(door: *mut u8) -> f64 {
     wanted(engine, engine.next_tick())
 }
 
-/// When a tick is wanted, as a number: -1 for not before something else happens, -2 when SHUTDOWN asks for the end.
+/// Encodes the time of the next tick for JavaScript.
 fn wanted(engine: &Engine, at: Option<i64>) -> f64 {
     if engine.shutdown.is_requested() {
         return tick::END.into();

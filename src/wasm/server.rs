@@ -7,7 +7,7 @@ use wasm_bindgen::prelude::*;
 
 #[wasm_bindgen]
 impl Door {
-    /// Reads a configuration file: its directives. Throws when its quotes do not fit.
+    /// Parses a configuration file into directives. Throws on unbalanced quotes.
     pub fn read_directives(&self, text: &[u8]) -> Result<JsValue, JsError> {
         let directives = crate::engine::read_directives(text).map_err(|text| JsError::new(&text))?;
         let lines = directives.iter().map(|one| Directive {
@@ -23,32 +23,33 @@ impl Door {
         crate::persist::is_blank_manifest(bytes)
     }
 
-    /// Says whether imports load a starting server's own data, regardless of its role, slots and `maxmemory`.
+    /// Sets whether imports load a starting server's own data, regardless of its role, slots and `maxmemory`.
     pub fn import_at_start(&mut self, is_starting: bool) {
         self.inner.engine.loading.imports_at_start = is_starting;
     }
 
-    /// Says that the data in memory did not come from the store, so that the store needs a snapshot.
+    /// Records that the data in memory did not come from the store, so that the store needs a snapshot.
     pub fn mark_unsaved(&mut self) {
         self.inner.engine.persist.changes += 1;
     }
 
-    /// Tells a sentinel what the host saw happen, as to a script.
+    /// Reports an event that the host has observed, such as the failure of a script, to Sentinel.
     pub fn tell_event(&mut self, level: u8, name: &str, text: &str) {
         self.inner.engine.tell_event(level, name, text);
     }
 
-    /// A session as bytes, for a connection that outlives this engine; `undefined` while they cannot say what it holds.
+    /// Serializes a session whose connection outlives this engine. Returns `undefined` if its state cannot be
+    /// serialized now.
     pub fn remember(&self, session: SessionId) -> Option<Vec<u8>> {
         self.inner.engine.remember(session)
     }
 
-    /// Makes a new session what `remember` said of another; false where that cannot be.
+    /// Restores the state that `remember` returned into a new session. Returns false if that is impossible.
     pub fn resume(&mut self, session: SessionId, state: &[u8]) -> bool {
         self.inner.engine.resume(session, state)
     }
 
-    /// Follows masters in turns, with so many milliseconds in between.
+    /// Makes a replica synchronize periodically at this interval, instead of staying connected.
     pub fn follow_in_turns(&mut self, millis: f64) {
         self.inner.engine.replication.follow_in_turns(millis as i64);
     }

@@ -1,13 +1,13 @@
-//! What crosses the door, has a shape and is not hot: reports, statistics, views. serde-wasm-bindgen carries them as plain
-//! objects, so both sides use names instead of positions. Counts are `f64`: a `u64` beyond 2^53 would be refused.
+//! The structured values that cross the wasm boundary outside the hot path, such as reports and statistics.
+//! serde-wasm-bindgen turns them into plain objects. Counts are `f64`, because it would reject a `u64` above 2^53.
 
 use crate::persist::Report;
 use serde::{Serialize, Serializer};
 use wasm_bindgen::prelude::*;
 
-/// A shape as JavaScript gets it.
+/// Converts a value for JavaScript.
 pub(super) fn shown(shape: &impl Serialize) -> JsValue {
-    // Only wide integers and maps can be refused, and no shape has one.
+    // Only large integers and maps can fail, and these types have neither.
     serde_wasm_bindgen::to_value(shape).unwrap_or_default()
 }
 
@@ -46,7 +46,7 @@ pub(super) struct Effect<W> {
     pub words: W,
 }
 
-/// What a recovery found: `Recovered` of js/engine/recovered.ts.
+/// The result of a recovery: `Recovered` of js/engine/recovered.ts.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Recovered {

@@ -1,5 +1,5 @@
-//! Slots through the door: the map of a host, and keys that move between engines. Slots are texts as `0-5460 7000`. What is refused throws the
-//! text of the fault.
+//! Bindings for a host that assigns hash slots itself and migrates their keys. Sets of slots are strings such as
+//! `0-5460 7000`. A refused call throws the engine's error message.
 
 use super::Door;
 use crate::bytes::SlotSet;
@@ -31,7 +31,8 @@ impl Door {
 
 #[wasm_bindgen]
 impl Door {
-    /// See [`crate::engine::Engine::set_slots`]. A line for each node: its name and its slots; this one's first.
+    /// See [`crate::engine::Engine::set_slots`]. `nodes` has one line with a name and slots for each node, this one
+    /// first.
     pub fn set_slots(&mut self, epoch: f64, nodes: &str) -> Result<(), JsError> {
         let map = SlotMap::read(epoch as u64, nodes).ok_or_else(|| JsError::new("ERR Invalid or out of range slot"))?;
         self.inner.engine.set_slots(&map).map_err(thrown)
@@ -42,13 +43,13 @@ impl Door {
 #[cfg(feature = "cluster")]
 #[wasm_bindgen]
 impl Door {
-    /// Begins to send the keys of some slots; its number.
+    /// Starts an export of the keys in some slots, and returns its ID.
     pub fn begin_export(&mut self, slots: &str) -> Result<u32, JsError> {
         self.inner.engine.load_all().map_err(thrown)?;
         self.inner.engine.cluster.begin_export(&mut self.inner.engine.keyspace, read(slots)?).map_err(thrown)
     }
 
-    /// The next batch of an export, of about `most` bytes, where the other side has `arrived` batches.
+    /// The next batch of an export, of about `most` bytes. `arrived` is the number of batches that the receiver has.
     pub fn export_keys(&mut self, id: u32, arrived: u32, most: u32, now: f64) -> Result<Uint8Array, JsError> {
         let engine = &mut self.inner.engine;
         engine.set_clock(super::micros(now));
@@ -57,7 +58,7 @@ impl Door {
         Ok(Uint8Array::from(&batch[..]))
     }
 
-    /// About how many keys an export has still to send.
+    /// An estimate of the keys that an export has yet to send.
     pub fn left_to_export(&self, id: u32) -> f64 {
         self.inner.engine.left_to_export(id) as f64
     }
@@ -72,18 +73,18 @@ impl Door {
         self.inner.engine.cluster.end_export(&mut self.inner.engine.keyspace, id);
     }
 
-    /// Has commands with keys of these slots wait, or go on.
+    /// Postpones or resumes the commands with keys in these slots.
     pub fn hold_slots(&mut self, slots: &str, holds: bool) -> Result<(), JsError> {
         self.inner.engine.hold_slots(&read(slots)?, holds);
         Ok(())
     }
 
-    /// Deletes the keys of slots that are another's, slice by slice.
+    /// Deletes the keys of slots that another node owns, in slices.
     pub fn drop_slots(&mut self, slots: &str) -> Result<(), JsError> {
         self.inner.engine.cluster.drop_slots(&read(slots)?).map_err(thrown)
     }
 
-    /// Whether there are keys left of what is to be deleted.
+    /// Whether `drop_slots` has keys left to delete.
     pub fn is_dropping(&self) -> bool {
         self.inner.engine.cluster.is_dropping()
     }
@@ -95,7 +96,7 @@ impl Door {
         Ok(engine.keyspace.keys_in_slots(&slots) as f64)
     }
 
-    /// Begins to take keys of slots that are another's; its number.
+    /// Starts an import into slots that another node owns, and returns its ID.
     pub fn begin_import_of_slots(&mut self, slots: &str) -> Result<u32, JsError> {
         self.inner.engine.cluster.begin_import(&self.inner.engine.keyspace, read(slots)?).map_err(thrown)
     }

@@ -88,14 +88,14 @@ impl Door {
         self.inner.engine.load_all().map_err(|fault| JsError::new(&fault.text()))
     }
 
-    /// Says that there will be a store, so that CONFIG takes what concerns it.
+    /// Announces that a store will be attached, so that CONFIG accepts the persistence parameters.
     pub fn expect_store(&mut self) {
         self.inner.engine.expect_store();
     }
 
-    /// Begins to read back a keyspace from a store that takes objects of so many bytes, and so many operations and bytes in
-    /// one write; `flags` are those of [`flag`]. `listed` are
-    /// the names of all its objects, sorted, a line each. `salvage` and `evict` are values of the `recover` option.
+    /// Begins a recovery. `object`, `operations` and `bytes` are the limits of the [`Store`], and `flags` are those of
+    /// [`flag`]. `listed` has the sorted names of all objects, one per line. `salvage` and `evict` are values of the
+    /// `recover` option.
     #[allow(clippy::too_many_arguments)]
     pub fn begin_recovery(
         &mut self,
@@ -107,7 +107,7 @@ impl Door {
         salvage: bool,
         evict: bool,
     ) {
-        // Beyond what a frame's length can say nothing is written in one piece.
+        // A frame's length is a `u32`, so no piece may come near that size.
         let size = |number: f64| (number as usize).min(1 << 30);
         let store = Store {
             object: size(object),
@@ -129,7 +129,7 @@ impl Door {
         self.inner.recovery = Some(self.inner.engine.begin_recovery(store, listed, mode));
     }
 
-    /// The object that the recovery wants next, and with `prefetch` those that follow, a line each.
+    /// The object that the recovery needs next, and with `prefetch` those that follow, one per line.
     pub fn wanted(&mut self, prefetch: bool) -> String {
         let inner = &mut *self.inner;
         let Some(recovery) = &mut inner.recovery else { return String::new() };
@@ -171,7 +171,7 @@ impl Door {
         })
     }
 
-    /// Ends the recovery: from here on what happens is kept. Answers what was loaded.
+    /// Ends the recovery, and returns its report. Changes are persisted from now on.
     pub fn end_recovery(&mut self, now: f64) -> JsValue {
         let Some(recovery) = self.inner.recovery.take() else { return JsValue::UNDEFINED };
         shown(&Recovered::from(self.inner.engine.end_recovery(recovery, micros(now))))
@@ -300,29 +300,29 @@ impl Door {
         self.inner.engine.persist.settings.is_eager = is_eager;
     }
 
-    /// Whether there is an append log.
+    /// Whether the append-only log is on.
     pub fn logs(&self) -> bool {
         self.inner.engine.persist.log.is_on()
     }
 
-    /// Whether the end of the program is to write a snapshot first.
+    /// Whether a shutdown must write a snapshot.
     pub fn saves_at_end(&self) -> bool {
         self.inner.engine.shutdown.needs_snapshot(&self.inner.engine.persist)
     }
 
-    /// Asks for the end as a signal does, in the way that a parameter says.
+    /// Requests a shutdown as a signal does, with the options in a parameter such as `shutdown-on-sigterm`.
     pub fn end_as(&mut self, parameter: &str) {
         let engine = &mut self.inner.engine;
         engine.shutdown.request_by_signal(&engine.config.parameter(parameter).unwrap_or_default());
     }
 
-    /// Whether the end that was asked for may come, or has to wait for replicas; `undefined` when it was called off.
+    /// Whether the requested shutdown may proceed, or must wait for replicas. `undefined` if it was aborted.
     pub fn may_end(&mut self, now: f64) -> Option<bool> {
         self.inner.engine.set_clock(super::micros(now));
         self.inner.engine.may_end()
     }
 
-    /// Says that the end's writes failed; whether that calls the end off.
+    /// Reports that the final writes have failed. Returns whether that aborts the shutdown.
     pub fn refuse_shutdown(&mut self) -> bool {
         self.inner.engine.refuse_shutdown()
     }

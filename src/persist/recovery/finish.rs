@@ -5,31 +5,31 @@ use crate::keyspace::Keyspace;
 use crate::persist::manifest::{Chunk, Manifest};
 use crate::persist::{Persistence, CHUNKS, RESERVE};
 
-/// What [`Persistence`] goes on from.
+/// The state from which [`Persistence`] continues.
 pub(in crate::persist) struct Recovered {
     pub manifest: Manifest,
-    /// Number of the last snapshot there ever was, and of the next log segment.
+    /// The highest snapshot number ever used, and the number of the next log segment.
     pub number: u64,
     pub segment: u64,
     pub segments: Vec<(u64, u32)>,
     pub log_bytes: u64,
     pub sequence: u64,
-    /// Objects that nothing names.
+    /// Objects that the manifest does not refer to.
     pub leftover: Vec<String>,
-    /// What is in the store is not what is in memory: all is to be written again.
+    /// Data was lost or evicted, so memory differs from the store and everything must be written again.
     pub needs_rewrite: bool,
     /// The chunks were left in the store.
     pub is_deferred: bool,
     /// There is no manifest.
     pub lacks_manifest: bool,
-    /// An object that the manifest names and the store did not show, though others may see it.
+    /// An object that the manifest refers to, but that an eventually consistent store did not return.
     pub unread: Option<String>,
     /// Effects since the snapshot.
     pub changes: u64,
 }
 
 impl Recovery {
-    /// Ends the recovery: `persistence` goes on from here.
+    /// Ends the recovery, and attaches the store to `persistence`.
     pub fn finish(mut self, persistence: &mut Persistence, space: &mut Keyspace) -> Report {
         (self.report.cut, self.report.keys) = (self.torn.take(), self.keys.count);
         if self.is_deferred {
@@ -37,7 +37,7 @@ impl Recovery {
         }
         let needs_rewrite = !self.report.lost.is_empty();
         let mut manifest = self.manifest;
-        // Numbers of objects are never used twice: what a listing still shows of an old one stays harmless.
+        // Numbers are never reused, so an old object that a listing still shows cannot be mistaken for a new one.
         let mut number = manifest.snapshot;
         let mut segment = manifest.log_from;
         let (mut leftover, mut segments) = (Vec::new(), Vec::<(u64, u32)>::new());
@@ -70,7 +70,7 @@ impl Recovery {
             }
         }
         if needs_rewrite {
-            // Nothing of the old may be named again; it goes once the new stands.
+            // No old chunk may be reused. They are deleted once the new manifest is stored.
             manifest.chunks.clear();
             let tracker = &mut space.tracker;
             (0..tracker.len()).for_each(|at| tracker.set_written(at, true));

@@ -1,8 +1,8 @@
-//! Reading a keyspace back: the manifest, the chunks it names, the log behind them. What is damaged is refused, with the
-//! object, the offset and the way out; only the end of the log may be missing, as a crash leaves it.
+//! Loads a keyspace from a store: the manifest, its chunks, and then the log. Corruption is an error that names the
+//! object and the offset. Only the end of the log may be incomplete, as it is after a crash.
 //!
-//! Compaction cannot move the recovery's own blocks, and one in the middle of the heap could leave no gap for a large value.
-//! They are therefore allocated early, while the heap is small.
+//! Compaction cannot move the recovery's own blocks, and one in the middle of the heap could leave no gap for a large
+//! value. They are therefore allocated early, while the heap is small.
 
 mod chunk;
 mod early;
@@ -46,7 +46,7 @@ const SMALL_WINDOW: usize = WINDOW / 4;
 /// The assumed size of a log object, for prefetching.
 const LOG_PIECE: u64 = super::writer::LOG_PART as u64;
 
-/// What a recovery fills.
+/// The engine that a recovery loads data into.
 pub trait Target {
     /// The keyspace.
     fn space(&mut self) -> &mut Keyspace;
@@ -109,7 +109,7 @@ struct LogSegment {
 pub struct Recovery {
     store: Store,
     salvage: bool,
-    /// Names of chunks and of log segments in the store.
+    /// The names of all objects in the store.
     listed: Vec<String>,
     manifest: Manifest,
     stage: Stage,
@@ -119,7 +119,7 @@ pub struct Recovery {
     evictor: Evictor,
     /// Memory has run out. The rest of the log is read only to work out the limit that is needed.
     shortage: Option<Shortage>,
-    /// What is still to be read, the next one last.
+    /// The chunks and log segments still to be read, the next one last.
     chunks: Vec<Chunk>,
     logs: Vec<LogSegment>,
     /// The size of the pieces that are read, once the buffers have been allocated for it.
@@ -133,9 +133,9 @@ pub struct Recovery {
     /// The current log frame continues the sequence, so its effects are applied.
     replays_frame: bool,
     log_frame: FrameSize,
-    /// The log went on behind a place where it is torn.
+    /// The object, offset and length of a torn frame. It is harmless if the next frame continues the numbering.
     torn: Option<(String, u64, u64)>,
-    /// The rest of the log is given up.
+    /// The rest of the log is discarded.
     ended: bool,
     may_tear: bool,
     bare: bool,
@@ -146,7 +146,7 @@ pub struct Recovery {
 }
 
 impl Recovery {
-    /// Begins; `listed` are the names of all objects in the store, sorted.
+    /// `listed` are the names of all objects in the store, sorted.
     pub fn new(store: Store, listed: Vec<String>, mode: Mode) -> Self {
         let mut frames = Frames::default();
         frames.open(vec![MANIFEST.to_owned()]);
@@ -217,7 +217,7 @@ impl Recovery {
 
     fn log_segment(&self, number: u64, parts: u32) -> LogSegment {
         let (name, mut names) = (log_name(number), Vec::new());
-        // One in parts has names with numbers even if only the first is there.
+        // A segment in parts has suffixes in its names, even if only the first part exists.
         let is_single = self.listed.binary_search(&name).is_ok();
         match is_single {
             true => names.push(name),
@@ -410,13 +410,13 @@ impl Recovery {
         self.keys.count = 0;
     }
 
-    /// Gives up the rest of the log because of damage.
+    /// Discards the rest of the log because of corruption.
     fn end_log(&mut self, object: String, offset: u64, what: impl Into<String>) -> Result<(), Damaged> {
         self.ended = true;
         self.damage(object, offset, what)
     }
 
-    /// Damage: an error, or written down where it is to be salvaged.
+    /// Reports corruption as an error, or records it when salvaging.
     fn damage(&mut self, object: String, offset: u64, what: impl Into<String>) -> Result<(), Damaged> {
         let damaged = Damaged { object, offset, what: what.into(), cause: Cause::Corrupt };
         if !self.salvage {
@@ -523,7 +523,7 @@ impl Recovery {
         target.space().take_measured();
         if let Some(log) = self.logs.pop().filter(|_| !self.ended) {
             self.frames.open(log.names);
-            // What is written as one object stands whole or not at all.
+            // A put is atomic, so a segment that is a single put cannot be torn.
             self.may_tear = self.store.appends || !log.is_single;
             self.stage = Stage::Log(log.number);
             return Ok(());
@@ -567,7 +567,8 @@ impl Recovery {
         Ok(self.frames.source.is_missing)
     }
 
-    /// What the manifest names cannot be seen here, yet or any more: half of a keyspace would be a wrong one.
+    /// Handles a chunk that an eventually consistent store does not return. Partial data would be wrong, so all is
+    /// dropped.
     fn start_empty(&mut self, chunk: &Chunk, target: &mut dyn Target) {
         let mut names = Vec::new();
         chunk.names(&mut names);
@@ -622,7 +623,7 @@ fn newer(object: String, offset: u64, version: u8) -> Damaged {
     beyond(object, offset, format!("format version {version} was written by a later release. Upgrade Cachelet"))
 }
 
-/// What a build that leaves out a family cannot read.
+/// The error for data of a command group that this build omits.
 fn lacking(object: String, offset: u64, family: &str) -> Damaged {
     beyond(object, offset, format!("it contains {family}, which require the full build of Cachelet"))
 }
@@ -640,7 +641,7 @@ fn log_name(number: u64) -> String {
     format!("{LOGS}{number:012}")
 }
 
-/// The number of the log segment that an object's name tells, and the part's.
+/// Parses the name of a log object into the numbers of its segment and its part.
 fn log_number(name: &str) -> Option<(u64, u32)> {
     let rest = name.strip_prefix(LOGS)?;
     let (number, part) = rest.split_once('.').unwrap_or((rest, "0"));

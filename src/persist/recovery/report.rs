@@ -26,14 +26,14 @@ pub enum Cause {
     Databases,
 }
 
-/// What is wrong with an object.
+/// A problem that prevents data from being loaded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Damaged {
-    /// Its name.
+    /// The object's name.
     pub object: String,
-    /// Where in it, in bytes.
+    /// The offset in it, in bytes.
     pub offset: u64,
-    /// What.
+    /// The description.
     pub what: String,
     /// The kind of problem.
     pub cause: Cause,
@@ -50,10 +50,10 @@ impl fmt::Display for Damaged {
     }
 }
 
-/// What was loaded.
+/// The result of a recovery.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Report {
-    /// There was something to load.
+    /// The store had a snapshot.
     pub found: bool,
     /// Keys in the snapshot.
     pub keys: u64,
@@ -63,8 +63,8 @@ pub struct Report {
     pub effects: u64,
     /// Bytes read.
     pub bytes: u64,
-    /// The end of the log that a crash left torn: object, offset, bytes that were cut off.
+    /// The torn end of the log after a crash: the object, the offset, and the number of bytes that were ignored.
     pub cut: Option<(String, u64, u64)>,
-    /// What was given up, where damage was to be salvaged.
+    /// The data that was discarded by salvaging or eviction.
     pub lost: Vec<Damaged>,
 }
