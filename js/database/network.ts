@@ -6,16 +6,16 @@ import type { Connection, Transport } from "./connection.js";
 import type { Instance } from "./instance.js";
 
 /** The distance from a node's client port to its cluster bus port. */
-const BUS = 10_000;
+const BUS_PORT_OFFSET = 10_000;
 
 /**
  * The shortest interval between two ticks, and the longest for a server that is always busy, as with an endless script.
  */
-const ROUND = 10;
-const PAUSE = 1000;
+const MIN_TICK_MS = 10;
+const MAX_PAUSE_MS = 1000;
 
 /** The source port of all connections. No server listens on it. */
-const CALLER = 50_000;
+const CLIENT_PORT = 50_000;
 
 interface Server {
   ip: string;
@@ -24,7 +24,7 @@ interface Server {
   isReady: boolean;
   /** The pause after a tick, and its end. It doubles whenever the server wants the next tick at once. */
   pause: number;
-  rests: number;
+  pausedUntil: number;
 }
 
 interface Packet {
@@ -47,7 +47,7 @@ export class Network {
   /** The options for `open` or `openSync` that put a server at this address, replacing any earlier one. */
   place(ip: string, port: number): { now: () => number; prepared: (instance: Instance) => void } {
     const prepared = (instance: Instance) => {
-      this.#servers.set(`${ip}:${port}`, { ip, instance, isReady: false, pause: 0, rests: 0 });
+      this.#servers.set(`${ip}:${port}`, { ip, instance, isReady: false, pause: 0, pausedUntil: 0 });
       instance.door.setHostParameter("port", String(port));
       instance.onSchedule = () => {};
       instance.join = (host, to, connection, connected) => this.#call(ip, host, to, connection, connected);
@@ -70,9 +70,9 @@ export class Network {
     for (const until = this.now + ms; ;) {
       this.settle(shouldStop);
       if (shouldStop?.()) return;
-      const next = Math.max(Math.min(...this.#running().map(wanted)), this.now + ROUND);
+      const next = Math.max(Math.min(...this.#running().map(nextTickOf)), this.now + MIN_TICK_MS);
       this.now = Math.min(next, until);
-      for (const server of this.#running()) if (wanted(server) <= this.now) this.#tick(server);
+      for (const server of this.#running()) if (nextTickOf(server) <= this.now) this.#tick(server);
       if (next >= until) break;
     }
     this.settle(shouldStop);
@@ -98,9 +98,9 @@ export class Network {
 
   #tick(server: Server): void {
     server.instance.tick();
-    server.rests = 0;
-    server.pause = wanted(server) <= this.now ? Math.min(2 * server.pause + ROUND, PAUSE) : 0;
-    server.rests = this.now + server.pause;
+    server.pausedUntil = 0;
+    server.pause = nextTickOf(server) <= this.now ? Math.min(2 * server.pause + MIN_TICK_MS, MAX_PAUSE_MS) : 0;
+    server.pausedUntil = this.now + server.pause;
   }
 
   #running(): Server[] {
@@ -119,9 +119,9 @@ export class Network {
     let called: Connection | undefined;
     send(() => {
       const node = !this.#servers.has(`${to}:${port}`);
-      const server = this.#servers.get(`${to}:${node ? port - BUS : port}`);
+      const server = this.#servers.get(`${to}:${node ? port - BUS_PORT_OFFSET : port}`);
       if (!server || server.instance.closed) return answer(() => caller.close());
-      const addresses = [`${to}:${port}`, `${from}:${CALLER}`] as const;
+      const addresses = [`${to}:${port}`, `${from}:${CLIENT_PORT}`] as const;
       answer(() => connected(...addresses));
       const transport = transportBy(answer, () => caller);
       called = server.instance.connect(transport, { address: addresses[1], local: addresses[0], node });
@@ -142,8 +142,8 @@ function transportBy(send: (arrive: () => void) => void, other: () => Connection
 }
 
 /** The time of a server's next tick. */
-function wanted({ instance, rests }: Server): number {
+function nextTickOf({ instance, pausedUntil }: Server): number {
   if (instance.closed) return Infinity;
   const next = instance.door.nextTick();
-  return next === TICK_NEVER || next === TICK_END ? Infinity : Math.max(next, rests);
+  return next === TICK_NEVER || next === TICK_END ? Infinity : Math.max(next, pausedUntil);
 }

@@ -35,7 +35,7 @@ export interface RecoverOptions {
 }
 
 /** The longest time that loading blocks the event loop while clients are served. */
-const STRETCH = 50;
+const MAX_BLOCKING_MS = 50;
 
 /**
  * The default configuration: Redis' save points, and a log if the store supports one. In an eventually consistent
@@ -76,7 +76,7 @@ function* openSteps(instance: Target, storage: Storage, options: RecoverOptions,
     listed = (store.eventual ? [] : yield store.list("")) as string[];
     begin();
     if (onLoading) yield onLoading();
-    let rested = Date.now();
+    let yieldedAt = Date.now();
     const checkOpen = () => {
       // A client may have sent SHUTDOWN.
       if (instance.closed) throw new ClosedError();
@@ -86,8 +86,8 @@ function* openSteps(instance: Target, storage: Storage, options: RecoverOptions,
         door,
         store,
         () => {
-          if (!onLoading || Date.now() - rested < STRETCH) return checkOpen();
-          return new Promise<void>((go) => later(go, 0)).then(() => ((rested = Date.now()), checkOpen()));
+          if (!onLoading || Date.now() - yieldedAt < MAX_BLOCKING_MS) return checkOpen();
+          return new Promise<void>((go) => later(go, 0)).then(() => ((yieldedAt = Date.now()), checkOpen()));
         },
         options.onProgress,
       );

@@ -69,21 +69,21 @@ export const APART_SHORT =
   "WebSockets and subscriptions require a Durable Object: Worker requests cannot message each other";
 
 /** The interval at which a session checks whether another request has found it unreachable. */
-const LOOK = 1_000;
+const POLL_MS = 1_000;
 
 /** Polls `isOver`, and then calls `ended` in the current request. Returns a function that stops this. */
 export function watchFor(isOver: () => boolean, ended: () => void): () => void {
   if (!isWorkers) return () => {};
   const look = () => {
     if (isOver()) ended();
-    else callOff = timer(look, LOOK);
+    else cancel = timer(look, POLL_MS);
   };
-  let callOff = timer(look, LOOK);
-  return () => callOff();
+  let cancel = timer(look, POLL_MS);
+  return () => cancel();
 }
 
 /** An open that takes longer is assumed to have been cancelled with its request. */
-const PATIENCE = 30_000;
+const OPEN_TIMEOUT_MS = 30_000;
 
 /**
  * Opens something once, at the first request, and shares it with all requests of the isolate. Given the request's
@@ -119,7 +119,7 @@ export function share<T, A extends any[]>(
   return async (context, ...args) => {
     // Other requests poll, because the promise of a cancelled request never settles.
     for (let wait = 1; ; wait = Math.min(2 * wait, 50)) {
-      if (shared && !shared.value && Math.abs(Date.now() - shared.begun) > PATIENCE) shared = undefined;
+      if (shared && !shared.value && Math.abs(Date.now() - shared.begun) > OPEN_TIMEOUT_MS) shared = undefined;
       const found = shared;
       if (!found) return begin(context, args);
       if (found.value) return found.value.of;

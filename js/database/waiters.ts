@@ -18,8 +18,8 @@ export interface Waiter {
 /**
  * The longest interval between two polls, and the time without a poll after which a request is assumed to have ended.
  */
-const LOOK = 50;
-const GONE = 30_000;
+const MAX_POLL_MS = 50;
+const REQUEST_TIMEOUT_MS = 30_000;
 
 class Waiters {
   readonly #instance: Instance;
@@ -36,31 +36,31 @@ class Waiters {
    */
   attend(waiter: Waiter): () => void {
     for (const [other, { seen }] of this.#all) {
-      if (Date.now() - seen < GONE) continue;
+      if (Date.now() - seen < REQUEST_TIMEOUT_MS) continue;
       this.#end(other);
       other.lost();
     }
     const entry = { isHere: border(), seen: Date.now() };
-    let callOff = () => {};
+    let cancel = () => {};
     let wait = 1;
     const pass = () => {
       if (!this.#all.has(waiter) || this.#instance.closed) return;
       entry.seen = Date.now();
-      if (entry.seen - this.#instance.lastTick > LOOK) this.#instance.tick();
+      if (entry.seen - this.#instance.lastTick > MAX_POLL_MS) this.#instance.tick();
       this.#serve(waiter);
-      wait = Math.min(2 * wait, LOOK);
-      if (this.#all.has(waiter)) callOff = timer(pass, wait);
+      wait = Math.min(2 * wait, MAX_POLL_MS);
+      if (this.#all.has(waiter)) cancel = timer(pass, wait);
     };
     this.#all.set(waiter, entry);
     this.#instance.serveRequest = () => this.#serveAll();
     try {
-      callOff = timer(pass, wait);
+      cancel = timer(pass, wait);
     } catch {
       // Workers have no timers outside a request.
     }
     return () => {
       this.#end(waiter);
-      callOff();
+      cancel();
     };
   }
 

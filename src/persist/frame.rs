@@ -17,9 +17,9 @@ pub(super) enum Kind {
 
 /// Why a frame cannot be read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Unframed {
+pub(super) enum FrameError {
     /// The checksum, length or contents are wrong.
-    Unsound,
+    Corrupt,
     /// The frame is intact, but has this newer format version.
     Newer(u8),
 }
@@ -64,15 +64,15 @@ pub(super) fn is_known(kind: Kind, version: u8) -> bool {
 }
 
 /// Reads an object that consists of one frame, and returns its format version and body.
-pub(super) fn read(bytes: &[u8], kind: Kind) -> Result<(u8, &[u8]), Unframed> {
-    let (start, payload) = bytes.split_at_checked(HEAD).ok_or(Unframed::Unsound)?;
+pub(super) fn read(bytes: &[u8], kind: Kind) -> Result<(u8, &[u8]), FrameError> {
+    let (start, payload) = bytes.split_at_checked(HEAD).ok_or(FrameError::Corrupt)?;
     match *payload {
-        _ if head(start) != (payload.len() as u64, crc64(0, payload)) => Err(Unframed::Unsound),
+        _ if head(start) != (payload.len() as u64, crc64(0, payload)) => Err(FrameError::Corrupt),
         [found, version, ..] if found == kind as u8 => match is_known(kind, version) {
             true => Ok((version, &payload[2..])),
-            false => Err(Unframed::Newer(version)),
+            false => Err(FrameError::Newer(version)),
         },
-        _ => Err(Unframed::Unsound),
+        _ => Err(FrameError::Corrupt),
     }
 }
 

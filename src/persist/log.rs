@@ -8,7 +8,7 @@ use crate::memory::{buffer_growth, grow_buffer, room_for};
 
 /// A bound on the size of a frame's headers, and the largest buffer that is copied and reused rather than moved.
 const HEAD: usize = 48;
-const MODEST: usize = 64 << 10;
+const SMALL_BUFFER: usize = 64 << 10;
 
 /// Notes wait for the end of their unit until they have this many bytes. A script can make any number of them.
 const MAX_WAITING_NOTES: usize = 4 << 10;
@@ -134,7 +134,7 @@ impl LogBuffer {
     pub(super) fn frame(&mut self, epoch: u64, memory: usize, dropped: u64) -> Vec<u8> {
         let open = self.open.take().map(|open| {
             // Only the shorter side is copied. The open unit of a script can take most of the memory.
-            let effects = if self.units.len() - open.effects > open.start.max(MODEST) {
+            let effects = if self.units.len() - open.effects > open.start.max(SMALL_BUFFER) {
                 let whole = self.units[..open.start].to_vec();
                 self.units.drain(..open.effects);
                 std::mem::replace(&mut self.units, whole)
@@ -146,7 +146,7 @@ impl LogBuffer {
             (self.last, self.count) = open.before;
             (open.time, effects, seen)
         });
-        let copy = if self.units.capacity() <= MODEST { room_for(HEAD + self.units.len()) } else { None };
+        let copy = if self.units.capacity() <= SMALL_BUFFER { room_for(HEAD + self.units.len()) } else { None };
         let is_copied = copy.is_some();
         let mut out = copy.unwrap_or_else(|| Vec::with_capacity(HEAD));
         let start = frame::begin_versioned(&mut out, Kind::Log, self.notes.is_some(), self.is_extended);
@@ -173,7 +173,7 @@ impl LogBuffer {
         self.count = 0;
         if let Some((time, mut effects, seen)) = open {
             self.begin(self.last + 1, time);
-            if effects.len() > MODEST {
+            if effects.len() > SMALL_BUFFER {
                 effects.reserve_exact(self.units.len());
                 effects.extend_from_slice(&self.units);
                 effects.rotate_right(self.units.len());

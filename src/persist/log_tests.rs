@@ -23,7 +23,7 @@ fn read(frame: &[u8]) -> (u64, Vec<(i64, String)>) {
 }
 
 #[test]
-fn a_unit_that_is_open_is_handed_over_when_it_is_whole() {
+fn an_open_unit_enters_a_frame_only_once_it_is_complete() {
     let mut log = LogBuffer::new(6);
     log.begin(7, 1000);
     set(&mut log, "a");
@@ -45,7 +45,7 @@ fn a_unit_that_is_open_is_handed_over_when_it_is_whole() {
 
 #[test]
 fn a_long_open_unit_stays_in_its_buffer() {
-    let (mut log, long) = (LogBuffer::new(0), "k".repeat(2 * MODEST));
+    let (mut log, long) = (LogBuffer::new(0), "k".repeat(2 * SMALL_BUFFER));
     log.begin(1, 1000);
     set(&mut log, "a");
     log.end();

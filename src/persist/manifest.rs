@@ -1,6 +1,6 @@
 //! The manifest, which lists the chunks of the current snapshot and says where its log begins.
 
-use super::frame::{self, Kind, Unframed};
+use super::frame::{self, FrameError, Kind};
 use crate::keyspace::Summary;
 use crate::memory::{copy_sparing, reserve_urgently};
 use serde::{Deserialize, Serialize};
@@ -175,36 +175,36 @@ impl Manifest {
     }
 
     /// Decodes the object named `manifest`, or its concatenated parts.
-    pub(super) fn read(bytes: &[u8]) -> Result<Found, Unframed> {
+    pub(super) fn read(bytes: &[u8]) -> Result<Found, FrameError> {
         let (version, mut body) = frame::read(bytes, Kind::Manifest)?;
         let mut root = frame::take(&mut body);
         if let (Some(Root::Whole(manifest)), super::VERSION..) = (&mut root, version) {
-            manifest.memory = frame::take(&mut body).ok_or(Unframed::Unsound)?;
+            manifest.memory = frame::take(&mut body).ok_or(FrameError::Corrupt)?;
             for chunk in &mut manifest.chunks {
-                chunk.summary = frame::take(&mut body).ok_or(Unframed::Unsound)?;
+                chunk.summary = frame::take(&mut body).ok_or(FrameError::Corrupt)?;
             }
             if version >= super::ON_DEMAND_VERSION {
-                manifest.patch_part = frame::take(&mut body).ok_or(Unframed::Unsound)?;
+                manifest.patch_part = frame::take(&mut body).ok_or(FrameError::Corrupt)?;
                 let mut total = 0u64;
                 for chunk in &mut manifest.chunks {
-                    chunk.patch = frame::take(&mut body).ok_or(Unframed::Unsound)?;
+                    chunk.patch = frame::take(&mut body).ok_or(FrameError::Corrupt)?;
                     total = total.saturating_add(chunk.patch);
                 }
                 if total > 0
                     && total.checked_div(manifest.patch_part.into()).is_none_or(|parts| parts > MAX_PATCH_PARTS)
                 {
-                    return Err(Unframed::Unsound);
+                    return Err(FrameError::Corrupt);
                 }
             }
             if version == super::EXTENDED_VERSION {
                 for chunk in &mut manifest.chunks {
-                    chunk.is_extended = frame::take::<u32>(&mut body).ok_or(Unframed::Unsound)? != 0;
+                    chunk.is_extended = frame::take::<u32>(&mut body).ok_or(FrameError::Corrupt)? != 0;
                 }
             }
         }
         let (mut libraries, mut position) = (Vec::new(), None);
         while !body.is_empty() {
-            let text: &[u8] = frame::take(&mut body).ok_or(Unframed::Unsound)?;
+            let text: &[u8] = frame::take(&mut body).ok_or(FrameError::Corrupt)?;
             match text.strip_prefix(b"\0") {
                 Some(place) => position = Some(place.to_vec()),
                 None => libraries.push(text.into()),
@@ -213,7 +213,7 @@ impl Manifest {
         match root {
             Some(Root::Whole(manifest)) => Ok(Found::Manifest(Manifest { libraries, position, ..manifest })),
             Some(Root::Elsewhere { snapshot, parts }) => Ok(Found::Parts(Self::part_names(snapshot, parts))),
-            None => Err(Unframed::Unsound),
+            None => Err(FrameError::Corrupt),
         }
     }
 }

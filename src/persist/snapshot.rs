@@ -159,7 +159,7 @@ impl Plan {
     }
 
     /// Encodes about `budget` bytes, and adds the objects that this completes to `done`.
-    pub(super) fn go_on(&mut self, space: &mut Keyspace, budget: usize, done: &mut Vec<Object>) -> Slice {
+    pub(super) fn encode(&mut self, space: &mut Keyspace, budget: usize, done: &mut Vec<Object>) -> Slice {
         let mut taken = 0;
         while let Some(&(_, to)) = self.ranges.last() {
             while self.at < to {
@@ -213,7 +213,7 @@ impl Plan {
     }
 
     /// Stops copy-on-write, and marks the segments that this snapshot was to write as modified again.
-    pub(super) fn give_up(&self, space: &mut Keyspace) {
+    pub(super) fn cancel(&self, space: &mut Keyspace) {
         space.end_cut(Cut::SNAPSHOT);
         let mut again = |from: usize, to: usize| {
             (from..to.min(space.tracker.len())).for_each(|position| space.tracker.set_written(position, true));

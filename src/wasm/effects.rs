@@ -1,6 +1,6 @@
 //! Gives the effect stream to the host: for a shared log, and for pages that show what is written to a log.
 
-use super::shapes::{shown, Bytes, Effect};
+use super::shapes::{to_js, Bytes, Effect};
 use super::Door;
 use crate::engine::EffectSink;
 use crate::keyspace::Words;
@@ -27,7 +27,7 @@ impl Serialize for WordList<'_> {
 
 impl EffectSink for Units {
     fn effect(&self, db: usize, words: Words) {
-        self.open.borrow().push(&shown(&Effect { db: db as f64, words: WordList(words) }));
+        self.open.borrow().push(&to_js(&Effect { db: db as f64, words: WordList(words) }));
     }
 
     fn end_unit(&self) {
@@ -40,7 +40,7 @@ impl Door {
     pub(super) fn receive_effects(&mut self) {
         // serde-wasm-bindgen caches field names in a table that cannot move. Allocated during an eviction, it would
         // divide the space that is being cleared.
-        shown(&Effect { db: 0.0, words: () });
+        to_js(&Effect { db: 0.0, words: () });
         let units = self.inner.units.get_or_insert_with(Rc::default);
         self.inner.engine.effects.set_sink(units.clone());
     }

@@ -43,7 +43,7 @@ impl Inner {
             }
             step::BEGIN | step::REPLACE => engine.begin_import(count as SessionId, number == step::REPLACE),
             step::FEED | step::LAST => {
-                match engine.import(scratch(&self.request, &self.lane, count), number == step::LAST) {
+                match engine.import(scratch(&self.request, &self.fast_path, count), number == step::LAST) {
                     Ok(None) => {}
                     Ok(Some(rest)) => {
                         reply.bulk(&rest);
@@ -90,7 +90,7 @@ impl Inner {
             }
             step::COMMANDS => {
                 self.reply.clear();
-                if let Some((db, key)) = scratch(&self.request, &self.lane, count).split_first_chunk() {
+                if let Some((db, key)) = scratch(&self.request, &self.fast_path, count).split_first_chunk() {
                     let db = u32::from_le_bytes(*db) as usize;
                     self.rebuild.write(&engine.keyspace, db, key, UNIT, &mut self.reply);
                 }

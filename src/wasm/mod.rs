@@ -18,7 +18,7 @@ mod allocator;
 mod files;
 mod effects;
 mod host;
-mod lane;
+mod fast_path;
 #[cfg(feature = "server")]
 mod server;
 mod shapes;
@@ -35,10 +35,10 @@ use crate::engine::{Engine, SessionId, Setup};
 use crate::memory::{is_reserve_deferred, leaving, room_for};
 use crate::rdb::file::LiveWriter;
 use crate::resp::{Args, Span};
+use fast_path::FastPath;
+pub use fast_path::{door_read, door_run, door_words};
 use js_sys::{Array, Uint8Array};
-use lane::Lane;
-pub use lane::{door_read, door_run, door_words};
-use shapes::{shown, Figures};
+use shapes::{to_js, Figures};
 use std::cell::RefCell;
 use wasm_bindgen::prelude::*;
 
@@ -76,7 +76,7 @@ struct Inner {
     rebuild: crate::engine::Rebuild,
     /// The effects for the host, if it records them.
     units: Option<std::rc::Rc<effects::Units>>,
-    lane: Lane,
+    fast_path: FastPath,
 }
 
 /// An engine with its buffers.
@@ -91,7 +91,7 @@ pub struct Door {
 extern "C" {
     /// The platform's secure randomness, used only by ACL GENPASS.
     #[wasm_bindgen(js_namespace = crypto, js_name = getRandomValues)]
-    fn fill_with_chance(bytes: &mut [u8]);
+    fn fill_with_random(bytes: &mut [u8]);
 
     /// A monotonic clock, in milliseconds.
     #[wasm_bindgen(js_namespace = performance, js_name = now)]
@@ -122,9 +122,9 @@ impl Door {
         allocator::set_ceiling(memory_limit as usize);
         allocator::begin();
         let mut engine = Engine::new(crate::catalog::table_of(sentinel), setup);
-        engine.acl.set_entropy(fill_with_chance);
+        engine.acl.set_entropy(fill_with_random);
         engine.metrics.set_stopwatch(Some(stopwatch));
-        let (lane, request) = Lane::new(&engine, SMALL_REQUEST);
+        let (fast_path, request) = FastPath::new(&engine, SMALL_REQUEST);
         let inner = Box::leak(Box::new(Inner {
             engine,
             request,
@@ -137,7 +137,7 @@ impl Door {
             export: None,
             rebuild: Default::default(),
             units: None,
-            lane,
+            fast_path,
         }));
         inner.engine.set_memory_source(Some(allocator::usage));
         inner.engine.memory.set_ground(allocator::ground());
@@ -216,7 +216,7 @@ impl Door {
     pub fn find(&self, name: &str) -> i32 {
         let table = self.inner.engine.table();
         let index = table.commands().binary_search_by_key(&name, |command| command.spec.name);
-        index.ok().filter(|&index| self.inner.lane.takes(index)).map_or(-1, |index| index as i32)
+        index.ok().filter(|&index| self.inner.fast_path.takes(index)).map_or(-1, |index| index as i32)
     }
 
     /// Sets a parameter as at startup. Throws Redis' error for an unknown parameter or an invalid value. `args` are
@@ -305,7 +305,7 @@ impl Door {
         let engine = &self.inner.engine;
         let space = &engine.keyspace;
         let keys = space.key_count();
-        shown(&Figures {
+        to_js(&Figures {
             keys: keys as f64,
             commands: engine.metrics.stats.commands as f64,
             sessions: engine.sessions.iter().count() as f64,
@@ -339,15 +339,15 @@ impl Inner {
     /// Counts the reads that JavaScript has served from its cache since the last call.
     #[inline(always)]
     fn take_counts(&mut self) {
-        if self.lane.shared.copied != self.lane.counted {
+        if self.fast_path.shared.copied != self.fast_path.counted {
             self.count_copied();
         }
     }
 }
 
 /// The first `length` bytes that JavaScript wrote into the request.
-fn scratch<'a>(request: &'a [u8], lane: &Lane, length: usize) -> &'a [u8] {
-    let scratch = &request[lane.head()..];
+fn scratch<'a>(request: &'a [u8], fast_path: &FastPath, length: usize) -> &'a [u8] {
+    let scratch = &request[fast_path.head()..];
     &scratch[..length.min(scratch.len())]
 }
 
@@ -391,7 +391,7 @@ fn allocate_for_host<T>(inner: &mut Inner, count: usize) -> Option<Vec<T>> {
 #[no_mangle]
 pub unsafe extern "C" fn door_request(door: *mut u8, length: usize) -> *mut u8 {
     let inner = unsafe { at(door) };
-    let head = inner.lane.head();
+    let head = inner.fast_path.head();
     // The host calls this function whenever memory has grown, so the buffer reaches its usual size long before memory is full.
     let missing = (head + REQUEST).saturating_sub(inner.request.len());
     if missing > 0
@@ -416,7 +416,7 @@ pub unsafe extern "C" fn door_request(door: *mut u8, length: usize) -> *mut u8 {
     let held = inner.request.len() - head;
     if held < length {
         let Some(mut larger) = allocate_for_host::<u8>(inner, head.saturating_add(length)) else {
-            inner.lane.shared.base = inner.request.as_ptr() as u32;
+            inner.fast_path.shared.base = inner.request.as_ptr() as u32;
             return std::ptr::null_mut();
         };
         larger.extend_from_slice(&inner.request);
@@ -429,7 +429,7 @@ pub unsafe extern "C" fn door_request(door: *mut u8, length: usize) -> *mut u8 {
         }
     }
     inner.engine.memory.pin(&inner.request);
-    inner.lane.shared.base = inner.request.as_ptr() as u32;
+    inner.fast_path.shared.base = inner.request.as_ptr() as u32;
     inner.request[head..].as_mut_ptr()
 }
 
@@ -455,7 +455,7 @@ pub unsafe extern "C" fn door_spans(door: *mut u8, count: usize) -> *mut Span {
 }
 
 /// Runs the command whose `count` arguments are in the buffers, name included, at `now` (ms since 1970). The spans count
-/// from the beginning of the request, see [`lane`]. Returns the reply's length in bytes, 0 when the session waits.
+/// from the beginning of the request, see [`fast_path`]. Returns the reply's length in bytes, 0 when the session waits.
 ///
 /// # Safety
 /// See [`door_request`].
@@ -485,7 +485,7 @@ pub unsafe extern "C" fn door_reply(door: *mut u8) -> *const u8 {
 #[no_mangle]
 pub unsafe extern "C" fn door_receive(door: *mut u8, session: SessionId, length: usize, now: f64) {
     let inner = unsafe { enter(door, now) };
-    inner.engine.receive(session, scratch(&inner.request, &inner.lane, length));
+    inner.engine.receive(session, scratch(&inner.request, &inner.fast_path, length));
     allocator::settle();
 }
 

@@ -1,6 +1,6 @@
 //! The exports that only the server and Durable Objects call.
 
-use super::shapes::{shown, Bytes, Directive};
+use super::shapes::{to_js, Bytes, Directive};
 use super::Door;
 use crate::engine::SessionId;
 use wasm_bindgen::prelude::*;
@@ -15,7 +15,7 @@ impl Door {
             name: &one.name,
             args: one.args.iter().map(|arg| Bytes(arg)).collect(),
         });
-        Ok(shown(&lines.collect::<Vec<_>>()))
+        Ok(to_js(&lines.collect::<Vec<_>>()))
     }
 
     /// Whether a store with this manifest has never completed a snapshot, and so holds no data.

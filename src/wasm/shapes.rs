@@ -6,7 +6,7 @@ use serde::{Serialize, Serializer};
 use wasm_bindgen::prelude::*;
 
 /// Converts a value for JavaScript.
-pub(super) fn shown(shape: &impl Serialize) -> JsValue {
+pub(super) fn to_js(shape: &impl Serialize) -> JsValue {
     // Only large integers and maps can fail, and these types have neither.
     serde_wasm_bindgen::to_value(shape).unwrap_or_default()
 }

@@ -1,6 +1,6 @@
 //! Bindings for an engine that shares its log with others. `src/engine/shared.rs` describes the protocol.
 
-use super::slots::thrown;
+use super::slots::to_js_error;
 use super::{micros, Door};
 use crate::engine::{Engine, SessionId};
 use js_sys::Uint8Array;
@@ -61,7 +61,8 @@ impl Door {
         while at < end {
             let next = end.min(at.saturating_add(part));
             let bytes = self.copy_in(&effects.subarray(at, next))?;
-            let left = self.engine_at(now).apply_effects(&bytes, &mut db, next == end, is_replay).map_err(thrown)?;
+            let left =
+                self.engine_at(now).apply_effects(&bytes, &mut db, next == end, is_replay).map_err(to_js_error)?;
             part = if left == bytes.len() { end } else { part };
             at = next - left as u32;
         }

@@ -9,7 +9,7 @@ use crate::resp::Fault;
 use js_sys::Uint8Array;
 use wasm_bindgen::prelude::*;
 
-pub(super) fn thrown(fault: Fault) -> JsError {
+pub(super) fn to_js_error(fault: Fault) -> JsError {
     JsError::new(&fault.text())
 }
 
@@ -22,7 +22,7 @@ impl Door {
     pub(super) fn copy_in(&mut self, source: &Uint8Array) -> Result<Vec<u8>, JsError> {
         let (engine, length) = (&mut self.inner.engine, source.length() as usize);
         let buffer = room_for(length).or_else(|| engine.make_piece(length).then(|| room_for(length)).flatten());
-        let mut bytes = buffer.ok_or_else(|| thrown(Fault::NO_MEMORY))?;
+        let mut bytes = buffer.ok_or_else(|| to_js_error(Fault::NO_MEMORY))?;
         bytes.resize(length, 0);
         source.copy_to(&mut bytes);
         Ok(bytes)
@@ -35,7 +35,7 @@ impl Door {
     /// first.
     pub fn set_slots(&mut self, epoch: f64, nodes: &str) -> Result<(), JsError> {
         let map = SlotMap::read(epoch as u64, nodes).ok_or_else(|| JsError::new("ERR Invalid or out of range slot"))?;
-        self.inner.engine.set_slots(&map).map_err(thrown)
+        self.inner.engine.set_slots(&map).map_err(to_js_error)
     }
 }
 
@@ -45,8 +45,8 @@ impl Door {
 impl Door {
     /// Starts an export of the keys in some slots, and returns its ID.
     pub fn begin_export(&mut self, slots: &str) -> Result<u32, JsError> {
-        self.inner.engine.load_all().map_err(thrown)?;
-        self.inner.engine.cluster.begin_export(&mut self.inner.engine.keyspace, read(slots)?).map_err(thrown)
+        self.inner.engine.load_all().map_err(to_js_error)?;
+        self.inner.engine.cluster.begin_export(&mut self.inner.engine.keyspace, read(slots)?).map_err(to_js_error)
     }
 
     /// The next batch of an export, of about `most` bytes. `arrived` is the number of batches that the receiver has.
@@ -54,7 +54,7 @@ impl Door {
         let engine = &mut self.inner.engine;
         engine.set_clock(super::micros(now));
         let mut batch = Vec::new();
-        engine.export_keys(id, arrived, most as usize, &mut batch).map_err(thrown)?;
+        engine.export_keys(id, arrived, most as usize, &mut batch).map_err(to_js_error)?;
         Ok(Uint8Array::from(&batch[..]))
     }
 
@@ -81,7 +81,7 @@ impl Door {
 
     /// Deletes the keys of slots that another node owns, in slices.
     pub fn drop_slots(&mut self, slots: &str) -> Result<(), JsError> {
-        self.inner.engine.cluster.drop_slots(&read(slots)?).map_err(thrown)
+        self.inner.engine.cluster.drop_slots(&read(slots)?).map_err(to_js_error)
     }
 
     /// Whether `drop_slots` has keys left to delete.
@@ -92,20 +92,20 @@ impl Door {
     /// How many keys are in some slots.
     pub fn keys_in_slots(&mut self, slots: &str) -> Result<f64, JsError> {
         let (engine, slots) = (&mut self.inner.engine, read(slots)?);
-        engine.load_slots(&slots).map_err(thrown)?;
+        engine.load_slots(&slots).map_err(to_js_error)?;
         Ok(engine.keyspace.keys_in_slots(&slots) as f64)
     }
 
     /// Starts an import into slots that another node owns, and returns its ID.
     pub fn begin_import_of_slots(&mut self, slots: &str) -> Result<u32, JsError> {
-        self.inner.engine.cluster.begin_import(&self.inner.engine.keyspace, read(slots)?).map_err(thrown)
+        self.inner.engine.cluster.begin_import(&self.inner.engine.keyspace, read(slots)?).map_err(to_js_error)
     }
 
     /// Applies a batch.
     pub fn import_keys(&mut self, id: u32, batch: &Uint8Array, now: f64) -> Result<(), JsError> {
         self.inner.engine.set_clock(super::micros(now));
         let bytes = self.copy_in(batch)?;
-        self.inner.engine.import_keys(id, &bytes).map_err(thrown)
+        self.inner.engine.import_keys(id, &bytes).map_err(to_js_error)
     }
 
     /// Ends an import.

@@ -1,6 +1,6 @@
 //! The persistence calls of the wasm boundary: the host reads objects for recovery, and then performs one request at a time.
 
-use super::shapes::{shown, Recovered};
+use super::shapes::{to_js, Recovered};
 use super::{allocator, at, micros, Door};
 use crate::catalog::numbers::{action, erase, operation, replies, store as flag};
 use crate::engine::SessionId;
@@ -174,7 +174,7 @@ impl Door {
     /// Ends the recovery, and returns its report. Changes are persisted from now on.
     pub fn end_recovery(&mut self, now: f64) -> JsValue {
         let Some(recovery) = self.inner.recovery.take() else { return JsValue::UNDEFINED };
-        shown(&Recovered::from(self.inner.engine.end_recovery(recovery, micros(now))))
+        to_js(&Recovered::from(self.inner.engine.end_recovery(recovery, micros(now))))
     }
 
     /// The next request, as `[durable, kind, name, bytes, kind, name, bytes, ...]` with the kinds of [`operation`].

@@ -85,7 +85,7 @@ impl Recovery {
             leftover,
             needs_rewrite,
             is_deferred: self.is_deferred,
-            lacks_manifest: self.bare,
+            lacks_manifest: self.lacks_manifest,
             unread: self.unread,
             changes: self.report.effects,
         };

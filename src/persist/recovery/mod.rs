@@ -14,7 +14,7 @@ mod replay;
 mod report;
 mod shortage;
 
-use super::frame::{Kind, Unframed};
+use super::frame::{FrameError, Kind};
 use super::log::Header;
 use super::manifest::{part_names, Chunk, Found, Manifest};
 use super::on_demand::{Patches, IS_BUILT};
@@ -138,7 +138,7 @@ pub struct Recovery {
     /// The rest of the log is discarded.
     ended: bool,
     may_tear: bool,
-    bare: bool,
+    lacks_manifest: bool,
     /// The chunks and their patches stay in the store until they are needed.
     is_deferred: bool,
     unread: Option<String>,
@@ -173,7 +173,7 @@ impl Recovery {
             torn: None,
             ended: false,
             may_tear: false,
-            bare: true,
+            lacks_manifest: true,
             is_deferred: false,
             unread: None,
             report: Report::default(),
@@ -309,7 +309,7 @@ impl Recovery {
             _ => self.read_frames(target)?,
         };
         if self.abandon_early_reads(target) || is_read {
-            self.go_on(target)?;
+            self.next_object(target)?;
         }
         Ok(())
     }
@@ -450,7 +450,7 @@ impl Recovery {
                 self.frames.open(names);
                 return Ok(false);
             }
-            Err(Unframed::Newer(version)) => return Err(newer(MANIFEST.into(), 0, version)),
+            Err(FrameError::Newer(version)) => return Err(newer(MANIFEST.into(), 0, version)),
             _ => return self.damage(MANIFEST.into(), 0, "checksum mismatch").map(|()| true),
         };
         if cfg!(not(feature = "scripts")) && !manifest.libraries.is_empty() {
@@ -463,7 +463,7 @@ impl Recovery {
         }
         target.space().set_libraries(manifest.libraries.clone());
         (self.report.found, self.report.snapshot_at) = (manifest.snapshot > 0, manifest.at);
-        (self.bare, self.sequence) = (false, manifest.sequence);
+        (self.lacks_manifest, self.sequence) = (false, manifest.sequence);
         self.chunks =
             manifest.chunks.iter().rev().filter(|chunk| chunk.bytes > 0 && chunk.parts > 0).cloned().collect();
         // A large element briefly exists twice, so the largest ones are loaded first, while there is memory to spare.
@@ -496,7 +496,7 @@ impl Recovery {
     }
 
     /// Moves on to the next object.
-    fn go_on(&mut self, target: &mut dyn Target) -> Result<(), Damaged> {
+    fn next_object(&mut self, target: &mut dyn Target) -> Result<(), Damaged> {
         self.complete_early_keys(target)?;
         let mut names = Vec::new();
         if let Some(chunk) = self.chunks.pop() {
@@ -620,12 +620,12 @@ impl Recovery {
 }
 
 fn newer(object: String, offset: u64, version: u8) -> Damaged {
-    beyond(object, offset, format!("format version {version} was written by a later release. Upgrade Cachelet"))
+    unsupported(object, offset, format!("format version {version} was written by a later release. Upgrade Cachelet"))
 }
 
 /// The error for data of a command group that this build omits.
 fn lacking(object: String, offset: u64, family: &str) -> Damaged {
-    beyond(object, offset, format!("it contains {family}, which require the full build of Cachelet"))
+    unsupported(object, offset, format!("it contains {family}, which require the full build of Cachelet"))
 }
 
 fn too_few_databases(target: &mut dyn Target) -> Damaged {
@@ -633,7 +633,7 @@ fn too_few_databases(target: &mut dyn Target) -> Damaged {
     Damaged { object: String::new(), offset: 0, what, cause: Cause::Databases }
 }
 
-fn beyond(object: String, offset: u64, what: String) -> Damaged {
+fn unsupported(object: String, offset: u64, what: String) -> Damaged {
     Damaged { object, offset, what, cause: Cause::Unsupported }
 }
 

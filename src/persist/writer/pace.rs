@@ -148,7 +148,7 @@ impl Persistence {
         }
         let snapshots = &mut self.snapshots;
         let Some(Running { plan, .. }) = &mut snapshots.running else { return };
-        let slice = plan.go_on(space, budget, &mut snapshots.objects);
+        let slice = plan.encode(space, budget, &mut snapshots.objects);
         snapshots.pace.is_stalled = slice == Slice::Stalled;
         snapshots.pace.debt = snapshots.pace.debt.saturating_sub(if slice == Slice::Last { 0 } else { budget });
         match slice {

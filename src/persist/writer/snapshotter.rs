@@ -233,7 +233,7 @@ impl Snapshotter {
     /// Ends the running snapshot early, and hands the objects that it has written over for deletion.
     pub(super) fn cancel(&mut self, space: &mut Keyspace, garbage: &mut Garbage) -> Option<Running> {
         let running = self.take_running()?;
-        running.plan.give_up(space);
+        running.plan.cancel(space);
         running.plan.names(&mut garbage.names);
         self.objects.clear();
         Some(running)

@@ -42,7 +42,7 @@ pub(super) struct Shared {
 }
 
 /// The state of the fast path.
-pub(super) struct Lane {
+pub(super) struct FastPath {
     pub(super) shared: Shared,
     /// The span of each command's name, by index. It is empty for commands that cannot use the fast path.
     names: Vec<Span>,
@@ -66,7 +66,7 @@ const _: () = {
     assert!(offset_of!(Shared, db) == 4 * word::DATABASE);
 };
 
-impl Lane {
+impl FastPath {
     /// Also returns the request buffer: the names of the plain commands, followed by `scratch` bytes.
     pub(super) fn new(engine: &Engine, scratch: usize) -> (Self, Vec<u8>) {
         let commands = engine.table().commands();
@@ -82,7 +82,10 @@ impl Lane {
                 request[name.start as usize + at] = command.spec.name.as_bytes()[at].to_ascii_uppercase();
             }
         }
-        (Lane { shared: Shared::default(), names, reader: (SessionId::MAX, 0, None), copier: 0, counted: 0 }, request)
+        (
+            FastPath { shared: Shared::default(), names, reader: (SessionId::MAX, 0, None), copier: 0, counted: 0 },
+            request,
+        )
     }
 
     /// Whether the command at `index` can use the fast path.
@@ -99,7 +102,7 @@ impl Lane {
 
 impl Inner {
     fn run(&mut self, session: SessionId, index: usize, count: usize) -> i32 {
-        let Some(&name) = self.lane.names.get(index) else { return 0 };
+        let Some(&name) = self.fast_path.names.get(index) else { return 0 };
         let Some(spans) = self.spans.get_mut(..count).filter(|spans| !spans.is_empty()) else { return 0 };
         spans[0] = name;
         self.engine.call_known(session, index, Args::new(&self.request, spans), &mut self.reply);
@@ -111,7 +114,7 @@ impl Inner {
     /// The reply as a code if one describes it, and otherwise its length.
     #[inline]
     fn outcome(&mut self) -> i32 {
-        let shared = &mut self.lane.shared;
+        let shared = &mut self.fast_path.shared;
         match self.reply[..] {
             [b'+', b'O', b'K', b'\r', b'\n'] => return code::OK,
             [b'_', ..] => return code::NULL,
@@ -138,10 +141,10 @@ impl Inner {
     /// before the end of the current second.
     fn source(&mut self, session: SessionId) -> Option<usize> {
         let epoch = *self.engine.sessions.epoch();
-        if (self.lane.reader.0, self.lane.reader.1) != (session, epoch) {
-            self.lane.reader = (session, epoch, self.engine.copies_for(session));
+        if (self.fast_path.reader.0, self.fast_path.reader.1) != (session, epoch) {
+            self.fast_path.reader = (session, epoch, self.engine.copies_for(session));
         }
-        let db = self.lane.reader.2?;
+        let db = self.fast_path.reader.2?;
         let key = Args::new(&self.request, &self.spans).at(1);
         let keyspace = &mut self.engine.keyspace;
         let end = (keyspace.now().div_euclid(1000) + 1) * 1000;
@@ -152,9 +155,9 @@ impl Inner {
     #[cold]
     #[inline(never)]
     pub(super) fn count_copied(&mut self) {
-        let copied = self.lane.shared.copied;
-        let reads = copied.wrapping_sub(std::mem::replace(&mut self.lane.counted, copied));
-        self.engine.count_copied(self.lane.copier, reads);
+        let copied = self.fast_path.shared.copied;
+        let reads = copied.wrapping_sub(std::mem::replace(&mut self.fast_path.counted, copied));
+        self.engine.count_copied(self.fast_path.copier, reads);
     }
 }
 
@@ -165,8 +168,8 @@ impl Inner {
 #[no_mangle]
 pub unsafe extern "C" fn door_words(door: *mut u8) -> *const u32 {
     let inner = unsafe { super::at(door) };
-    inner.lane.shared.epoch = inner.engine.sessions.epoch() as *const u32 as u32;
-    (&raw const inner.lane.shared).cast()
+    inner.fast_path.shared.epoch = inner.engine.sessions.epoch() as *const u32 as u32;
+    (&raw const inner.fast_path.shared).cast()
 }
 
 /// Runs the plain command at `index` in the table with `count` arguments, name included, at `now` (ms since 1970); all
@@ -189,9 +192,9 @@ pub unsafe extern "C" fn door_read(door: *mut u8, session: SessionId, index: usi
     let inner = unsafe { enter(door, now) };
     let code = inner.run(session, index, count);
     let source = if matches!(code, code::ASCII | code::TEXT) { inner.source(session) } else { None };
-    inner.lane.shared.version = source.map_or(0, |db| {
-        inner.lane.shared.db = db as u32;
-        inner.lane.copier = session;
+    inner.fast_path.shared.version = source.map_or(0, |db| {
+        inner.fast_path.shared.db = db as u32;
+        inner.fast_path.copier = session;
         let key = Args::new(&inner.request, &inner.spans).at(1);
         inner.engine.keyspace.version(key) as *const u32 as u32
     });
