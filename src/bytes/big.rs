@@ -29,7 +29,7 @@ pub(super) fn round_binary((value, more, exponent): Unrounded, precision: i64, m
     (mantissa as u64, exponent)
 }
 
-/// A natural number of any size, lowest 32 bits first, without zeros at the end.
+/// An unsigned integer of any size, as 32-bit limbs. The least significant limb comes first, and the last is not zero.
 #[derive(Clone, Default)]
 pub(super) struct Big(Vec<u32>);
 
@@ -73,7 +73,7 @@ impl Big {
     }
 
     pub(super) fn multiply_by_power_of_five(&mut self, power: usize) {
-        // 5^13 is the greatest that fits 32 bits.
+        // 5^13 is the largest power of five that fits in 32 bits.
         for _ in 0..power / 13 {
             self.multiply_add(5u32.pow(13), 0);
         }
@@ -110,7 +110,7 @@ impl Big {
         } else {
             divisor = divisor.shifted_left(-shift as usize);
         }
-        // Both have as many bits now: one bit of the quotient before the binary point, the others behind it.
+        // Both have the same number of bits now, so the quotient has one bit before the binary point.
         let mut quotient = 0u128;
         for _ in 0..=66 {
             quotient = quotient << 1 | self.subtract_if_greater(&divisor) as u128;
@@ -119,7 +119,7 @@ impl Big {
         (quotient, !self.is_zero(), power - shift - 66)
     }
 
-    /// Its uppermost 128 bits, whether any bit below them is set, and the exponent of the lowest of the 128.
+    /// Its top 128 bits, whether any lower bit is set, and the exponent of the lowest of the 128.
     fn top(&self) -> Unrounded {
         let below = self.bits().saturating_sub(128);
         let part = |at: usize| self.0.get(at).copied().unwrap_or_default() as u128;
@@ -130,7 +130,7 @@ impl Big {
         (value, more, below as i64)
     }
 
-    /// Subtracts `other` unless that is greater; whether it did.
+    /// Subtracts `other` unless the result would be negative. Returns whether it did.
     fn subtract_if_greater(&mut self, other: &Big) -> bool {
         let order = self.0.len().cmp(&other.0.len()).then_with(|| self.0.iter().rev().cmp(other.0.iter().rev()));
         if order.is_lt() {

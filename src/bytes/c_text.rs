@@ -1,4 +1,4 @@
-//! Text as C sees it. Where Redis reads or prints an argument as a C string, bytes behind the first zero are not there.
+//! Truncation at the first zero byte, for arguments that Redis reads or prints as C strings.
 
 /// The bytes of `text` before its first zero byte. O(n).
 pub fn c_text(text: &[u8]) -> &[u8] {

@@ -31,7 +31,7 @@ const fn tables() -> [[u16; 256]; 4] {
 
 static TABLES: [[u16; 256]; 4] = tables();
 
-/// CRC16/XMODEM of `bytes`. Four bytes a step: every command pays for this once per key.
+/// The CRC16/XMODEM of `bytes`. It handles four bytes per step, because every command computes it for each key.
 #[inline(always)]
 pub fn crc16(bytes: &[u8]) -> u16 {
     if cfg!(not(feature = "fast-paths")) {
@@ -64,17 +64,17 @@ fn crc16_without_tables(mut bytes: &[u8]) -> u16 {
     crc
 }
 
-/// The hash slot of `key`: of its `{tag}` when the first `{` is followed by a non-empty run up to a `}`.
+/// The hash slot of `key`. If its first `{` is followed by a `}` with bytes in between, only that hash tag is hashed.
 #[inline(never)]
 pub fn key_slot(key: &[u8]) -> u16 {
     crc16(hash_tag(key)) & (SLOTS - 1)
 }
 
-/// Whether some byte may be `{`, eight at a time.
+/// Whether `key` may contain `{`. It checks eight bytes at a time.
 #[inline(always)]
 fn may_have_brace(key: &[u8]) -> bool {
     const ONES: u64 = 0x0101_0101_0101_0101;
-    // A byte that is zero borrows from its highest bit.
+    // After the XOR a brace is a zero byte, and subtracting 1 from that sets its highest bit.
     let found = |word: u64| {
         let word = word ^ (ONES * b'{' as u64);
         word.wrapping_sub(ONES) & !word & (ONES << 7) != 0

@@ -61,7 +61,7 @@ fn split_sign(text: &[u8]) -> (bool, &[u8]) {
     }
 }
 
-/// Parses `e` and a signed integer, which saturates far beyond what the digits of any text can make up for.
+/// Parses `e` and a signed integer. It saturates at a value that no number of digits could compensate for.
 fn parse_exponent(text: &[u8]) -> Option<i64> {
     let [b'e' | b'E', rest @ ..] = text else { return None };
     let (is_negative, digits) = split_sign(rest);

@@ -1,11 +1,14 @@
-//! The decimal digits of a double, by Florian Loitsch's Grisu2: they read back the same and are nearly always the fewest that do.
+//! The decimal digits of a double, by Florian Loitsch's Grisu2 algorithm. They parse back to the same double, and are
+//! nearly always the shortest that do.
 //!
-//! In about one of a thousand doubles a shorter text would do, and then Redis prints the longer one, too. So a method that is
-//! always shortest, like the standard library's, would answer something else now and then: `99999999999999990000000` is what
-//! Redis calls 1e23. The interval of numbers that read back as the double is scaled by a power of ten until its upper end has a
-//! binary exponent from -60 to -32. Then its digits are cut off from the front until what is left lies within the interval.
+//! For about one double in a thousand a shorter form exists, and Redis prints the longer one: 1e23 becomes
+//! `99999999999999990000000`. An algorithm that is always shortest, like the standard library's, would differ from
+//! Redis.
+//!
+//! The interval of numbers that parse to the double is scaled by a power of ten, so that its upper bound has a binary
+//! exponent from -60 to -32. Digits are then generated from that bound until the result lies within the interval.
 
-/// Powers of ten from 10^-348 on in steps of 10^8: 64 bits, the highest set, rounded to the nearest.
+/// Powers of ten from 10^-348 in steps of 10^8, as normalized 64-bit fractions, rounded to nearest.
 #[rustfmt::skip]
 const POWERS: [u64; 87] = [
     0xfa8fd5a0081c0288, 0xbaaee17fa23ebf76, 0x8b16fb203055ac76, 0xcf42894a5dce35ea,
@@ -34,7 +37,7 @@ const POWERS: [u64; 87] = [
 const FIRST: i32 = -348;
 const STEP: i32 = 8;
 
-/// Digits that a double can have, at most.
+/// The maximum number of digits of a double.
 const LONGEST: usize = 18;
 
 /// `fraction` × 2^`exponent`.
@@ -62,8 +65,8 @@ fn binary_exponent(power: i32) -> i32 {
     ((power * 217_706) >> 16) - 63
 }
 
-/// The power of ten that brings a normal number's exponent between -60 and -32, and which it is. Where two do, the digits can
-/// depend on which is taken: this finds Redis' one.
+/// The power of ten that scales a normalized number's exponent to between -60 and -32, and its decimal exponent. If two
+/// qualify, the choice can affect the digits, so this picks the same one as Redis.
 fn scale(exponent: i32) -> (Binary, i32) {
     let near = (-(exponent + POWERS.len() as i32) as f64 * std::f64::consts::LOG10_2) as i32;
     let mut index = (near - FIRST) / STEP;
@@ -99,7 +102,7 @@ pub(super) struct Digits {
 }
 
 impl Digits {
-    /// Those of a finite number above zero.
+    /// The digits of a finite, positive number.
     pub(super) fn of(value: f64) -> Self {
         let bits = value.to_bits();
         let (fraction, exponent) = (bits & ((1 << 52) - 1), (bits >> 52) as i32 & 0x7FF);
@@ -107,7 +110,7 @@ impl Digits {
             0 => Binary { fraction, exponent: -1074 },
             _ => Binary { fraction: fraction | 1 << 52, exponent: exponent - 1075 },
         };
-        // Half way to the next double; and to the one before, which is nearer below a power of two.
+        // The bounds are halfway to the neighbouring doubles. At a power of two, the lower neighbour is closer.
         let upper = Binary { fraction: 2 * value.fraction + 1, exponent: value.exponent - 1 }.normal();
         let nearer = 1 + (value.fraction == 1 << 52) as i32;
         let lower = (value.fraction << nearer) - 1;
@@ -115,7 +118,7 @@ impl Digits {
 
         let (ten, power) = scale(upper.exponent);
         let (value, upper, lower) = (value.normal().times(ten), upper.times(ten), lower.times(ten));
-        // A unit inwards: the products are rounded.
+        // Narrow the interval by one unit, because the products are rounded.
         let top = upper.fraction - 1;
         let mut digits = Digits { text: [0; LONGEST], count: 0, exponent: 0 };
         let last = digits.cut(top, -upper.exponent as u32, top - value.fraction, top - (lower.fraction + 1));
@@ -134,8 +137,8 @@ impl Digits {
         }
     }
 
-    /// Cuts digits off `top`, which has `point` bits behind the point, until the rest is within `width`; the power of ten of the
-    /// last one. The number itself lies `distance` below the top.
+    /// Generates digits from the upper bound `top`, which has `point` fractional bits, until the remainder is within
+    /// `width`. Returns the power of ten of the last digit. The number itself is `distance` below `top`.
     fn cut(&mut self, top: u64, point: u32, distance: u64, mut width: u64) -> i32 {
         let one = 1u64 << point;
         let (mut whole, mut rest) = (top >> point, top & (one - 1));
@@ -163,7 +166,8 @@ impl Digits {
         }
     }
 
-    /// Lowers the last digit, which is worth `unit`, while that comes nearer to the number and stays within the width.
+    /// Decrements the last digit, whose value is `unit`, while that gets closer to the number and stays within the
+    /// interval.
     fn approach(&mut self, width: u64, mut left: u64, unit: u64, distance: u64) {
         while left < distance
             && width - left >= unit

@@ -1,15 +1,15 @@
-//! The 80-bit floats of x87 in software: what INCRBYFLOAT and HINCRBYFLOAT count in.
+//! x87 80-bit extended-precision floats in software, for the arithmetic of INCRBYFLOAT and HINCRBYFLOAT.
 //!
-//! Redis adds in C's `long double` and prints with `%.17Lf`, so that 0.1 + 0.2 is 0.3. Clients rely on these
-//! digits, and neither `f64` nor a decimal type gives them. Only what the two commands need is here: reading
-//! (correctly rounded, as glibc's `strtold`), adding (to nearest, ties to even) and writing. Numbers of up to 19
-//! digits and moderate exponents stay in 128-bit integers; the rest goes through a big integer, at a cost that is
-//! quadratic in the text, whose length [`MAX_TEXT`] bounds.
+//! Redis adds in C's `long double` and prints with `%.17Lf`, so that 0.1 + 0.2 is 0.3. Clients rely on these digits,
+//! and neither `f64` nor a decimal type gives them. This module has only what the commands need: parsing (correctly
+//! rounded, like glibc's `strtold`), addition (to nearest, ties to even) and formatting. Numbers with up to 19 digits
+//! and a moderate exponent use 128-bit integers. Others use a big integer, at a cost that is quadratic in the length of
+//! the text, which [`MAX_TEXT`] bounds.
 
 use super::big::{round_binary, Big};
 use super::number::push_i64;
 
-/// Longest text that is read, in bytes: Redis' buffer for such numbers.
+/// The longest text that is parsed, in bytes. It follows from the size of Redis' buffer for such numbers.
 pub const MAX_TEXT: usize = 5 * 1024 - 1;
 
 /// Exponent of the last bit of the smallest numbers.
@@ -18,7 +18,7 @@ const MIN_EXPONENT: i64 = -16445;
 const MAX_EXPONENT: i64 = 16320;
 /// The exponent that marks infinity.
 const INFINITE: i64 = i64::MAX;
-/// 5 to this power fits 64 bits, and so does what it divides a 128-bit number down to.
+/// 5 to this power fits in 64 bits, so dividing a 128-bit number by it leaves a quotient with enough bits.
 const FAST_POWER: usize = 27;
 
 /// A number with a 64-bit mantissa: ±`mantissa` × 2^`exponent`. The mantissa's top bit is set unless the exponent
@@ -30,7 +30,7 @@ pub struct Extended {
     exponent: i64,
 }
 
-/// Why [`add_decimal`] has no sum.
+/// Why [`add_decimal`] failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DecimalError {
     /// The current value is not a number.
@@ -41,7 +41,7 @@ pub enum DecimalError {
     NotFinite,
 }
 
-/// The sum of two numbers as text, in the digits that Redis gives.
+/// Adds two numbers given as text, and formats the sum as Redis does.
 pub fn add_decimal(current: &[u8], increment: &[u8]) -> Result<Vec<u8>, DecimalError> {
     let current = Extended::parse(current).ok_or(DecimalError::Current)?;
     let sum = current + Extended::parse(increment).ok_or(DecimalError::Increment)?;
@@ -68,8 +68,8 @@ impl Extended {
         }
     }
 
-    /// Reads the whole of `text`: decimal or hexadecimal, with or without exponent, or `inf`, `infinity`. `None` for
-    /// anything else, for NaN, and for what is too great or too small to be told from infinity or zero.
+    /// Parses all of `text`: decimal or hexadecimal, with an optional exponent, or `inf` or `infinity`. Returns `None`
+    /// for anything else, including NaN, and on overflow to infinity or underflow to zero.
     pub fn parse(text: &[u8]) -> Option<Self> {
         if text.len() > MAX_TEXT {
             return None;
@@ -88,18 +88,18 @@ impl Extended {
         } else {
             Literal::scan(body, false)?.decimal()
         };
-        // strtold says ERANGE for both ends, and Redis then refuses the text.
+        // `strtold` reports ERANGE on overflow and underflow, and Redis then rejects the text.
         let kept = magnitude.is_finite() && (magnitude.mantissa != 0 || !nonzero);
         kept.then_some(Extended { negative, ..magnitude })
     }
 
-    /// Whether it is neither infinite nor what is left of infinity minus infinity.
+    /// Whether it is finite. NaN, such as infinity minus infinity, is represented as infinity.
     pub fn is_finite(&self) -> bool {
         self.exponent != INFINITE
     }
 
-    /// The number nearest to `value` × 2^`exponent`, where `more` says that the true value is a little above (by less
-    /// than one unit of `value`; then `value` must have at least 65 bits, unless it is too small to count).
+    /// The number nearest to `value` × 2^`exponent`. With `more`, the true value is greater by less than one unit of
+    /// `value`, which must then have at least 65 bits, unless the number is too small for that to matter.
     fn round(negative: bool, value: u128, more: bool, exponent: i64) -> Self {
         let (mantissa, mut exponent) = round_binary((value, more, exponent), 64, MIN_EXPONENT);
         if mantissa == 0 {
@@ -110,8 +110,8 @@ impl Extended {
         Extended { negative, mantissa, exponent }
     }
 
-    /// Appends the number as `%.17Lf` prints it, without the zeros at the end of the fraction and without the sign
-    /// of a zero. At most 4,952 bytes. Infinity is `inf`.
+    /// Appends the number as `%.17Lf` prints it, without trailing zeros in the fraction or the sign of a zero. It takes
+    /// at most 4,952 bytes. Infinity is `inf`.
     pub fn push(&self, out: &mut Vec<u8>) {
         let start = out.len();
         if self.negative {
@@ -150,7 +150,7 @@ impl Extended {
             out.push(b'.');
             let fraction = out.len();
             push_unsigned(out, digits as u64 + SCALE as u64);
-            // The leading 1 kept the zeros behind the point.
+            // The leading 1 only preserved the zeros after the point.
             out.remove(fraction);
             while out.last() == Some(&b'0') {
                 out.pop();
@@ -170,7 +170,7 @@ impl std::ops::Neg for Extended {
 impl std::ops::Add for Extended {
     type Output = Self;
 
-    /// The sum, rounded to nearest, ties to even. Anything with an infinity in it is not finite.
+    /// The sum, rounded to nearest, ties to even. It is not finite if either operand is infinite.
     fn add(self, other: Self) -> Self {
         if !self.is_finite() || !other.is_finite() {
             return Extended { exponent: INFINITE, ..self };
@@ -180,7 +180,7 @@ impl std::ops::Add for Extended {
         } else {
             (other, self)
         };
-        // One bit of room above for the carry, 63 below for what the smaller number adds there.
+        // Leave one bit above for the carry, and 63 below for the low bits of the smaller number.
         let distance = great.exponent - small.exponent;
         let (wide, narrow) = ((great.mantissa as u128) << 63, (small.mantissa as u128) << 63);
         let (narrow, lost) = if distance < 128 {
@@ -194,7 +194,7 @@ impl std::ops::Add for Extended {
 }
 
 fn push_unsigned(out: &mut Vec<u8>, number: u64) {
-    // A whole part is at most 2^64 - 1 and may not fit i64: its last digit goes apart.
+    // An integer part can be up to 2^64 - 1, which exceeds `i64`, so its last digit is written separately.
     if number > i64::MAX as u64 {
         push_i64(out, (number / 10) as i64);
         out.push(b'0' + (number % 10) as u8);
@@ -203,13 +203,13 @@ fn push_unsigned(out: &mut Vec<u8>, number: u64) {
     }
 }
 
-/// The parts of a written number, checked.
+/// The parts of a syntactically valid number.
 struct Literal<'a> {
     /// Digits with at most one point among them.
     digits: &'a [u8],
-    /// Of ten or of two.
+    /// A power of ten, or of two for a hexadecimal number.
     exponent: i64,
-    /// Digits behind the point.
+    /// The number of digits after the point.
     fraction: i64,
 }
 
@@ -237,7 +237,7 @@ impl<'a> Literal<'a> {
             if digits.is_empty() || !digits.iter().all(u8::is_ascii_digit) {
                 return None;
             }
-            // Far beyond all that a text of this length can make up for.
+            // Saturate at a value that the digits of such a short text cannot compensate for.
             exponent = digits.iter().fold(0, |sum, digit| (sum * 10 + (digit - b'0') as i64).min(1_000_000));
             if negative {
                 exponent = -exponent;

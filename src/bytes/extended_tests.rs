@@ -1,4 +1,4 @@
-//! The rows were answered by a redis-server on x86-64.
+//! Tests of extended-precision arithmetic. The expected results come from a redis-server on x86-64.
 
 use super::*;
 
@@ -27,7 +27,7 @@ fn sums_have_the_digits_of_a_long_double() {
         ("-0.99999999999999999999", "0", "-1"),
         ("0", "0.000003814697265625", "0.00000381469726562"),
         ("0", "0.000011444091796875", "0.00001144409179688"),
-        // The tie between two numbers of 64 bits goes to the even one; a digit far behind breaks it.
+        // A tie between two 64-bit mantissas rounds to even. Any later nonzero digit breaks the tie.
         ("0", "18446744073709551617", "18446744073709551616"),
         ("0", "18446744073709551619", "18446744073709551620"),
         ("0", "18446744073709551617.000000000000000000000000000000000000001", "18446744073709551618"),
@@ -125,9 +125,9 @@ fn the_big_and_the_fast_way_agree() {
     let mut rng = crate::bytes::Rng::new(7);
     for _ in 0..2000 {
         let digits = rng.next_u64() >> 11;
-        // Small enough never to be a tie, which the 1 behind would break.
+        // The number is small enough never to be a tie, which the appended 1 would break.
         let power = rng.below(24) as i64 - 20;
-        // Zeros in front do not change the value, zeros within the digits take the long way.
+        // The appended digits are negligible, but force the use of a big integer.
         let short = format!("{digits}e{power}");
         let long = format!("{digits}.{}1e{power}", "0".repeat(60));
         assert_eq!(sum(&short, "0"), sum(&long, "0"), "{short}");
@@ -141,7 +141,7 @@ fn small_sums_agree_with_integers() {
         let mut number = || (rng.next_u64() >> 24) as i64 - (1 << 39);
         let (a, b) = (number(), number());
         assert_eq!(sum(&a.to_string(), &b.to_string()), (a + b).to_string());
-        // Exact in binary: quarters.
+        // Quarters are exact in binary.
         let quarters = |n: i64| format!("{}", n as f64 / 4.0);
         assert_eq!(sum(&quarters(a), &quarters(b)), quarters(a + b));
     }

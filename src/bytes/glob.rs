@@ -1,13 +1,13 @@
-//! Redis' glob patterns: `*`, `?`, `[a-z]`, `[^x]`, `\` escapes. Iterative with one restart point, so the work
-//! is bounded by pattern × text however many stars a hostile pattern has.
+//! Redis' glob patterns: `*`, `?`, `[a-z]`, `[^x]` and `\` escapes. Matching is iterative with one backtracking point,
+//! so it takes O(pattern × text) however many stars a hostile pattern has.
 
-/// Whether `text` matches `pattern`; ASCII case is ignored when `nocase`. As in Redis an empty text matches the
-/// empty pattern alone: where `*` is to mean everything, callers do not ask.
+/// Whether `text` matches `pattern`. With `nocase`, ASCII case is ignored. As in Redis, an empty string matches only
+/// the empty pattern, so callers for which `*` means everything must check for that pattern themselves.
 pub fn matches(pattern: &[u8], text: &[u8], nocase: bool) -> bool {
     measured(pattern, text, nocase).0
 }
 
-/// The same, and how many bytes of the pattern were looked at: never more than (pattern + 1) × (text + 1).
+/// Like [`matches()`], and also returns the number of pattern bytes examined, at most (pattern + 1) × (text + 1).
 #[inline]
 pub fn measured(pattern: &[u8], text: &[u8], nocase: bool) -> (bool, u64) {
     let mut work = 0;
@@ -44,8 +44,8 @@ fn walk(pattern: &[u8], text: &[u8], nocase: bool, work: &mut u64) -> bool {
         } else if t == text.len() {
             return true;
         }
-        // The last star takes one byte more. Earlier stars need not be tried again: the last one can take
-        // whatever they could have.
+        // Backtrack: the last star consumes one more byte. Earlier stars need no retry, because the last one can
+        // consume anything that they could.
         match restart {
             Some((after, from)) if from < text.len() => {
                 restart = Some((after, from + 1));
@@ -57,7 +57,7 @@ fn walk(pattern: &[u8], text: &[u8], nocase: bool, work: &mut u64) -> bool {
     }
 }
 
-/// Matches one byte against the single-byte element at `p`; whether it does, and the position behind it.
+/// Matches one byte against the pattern element at `p`. Returns whether it matches, and the position after the element.
 fn step(pattern: &[u8], p: usize, byte: u8, nocase: bool) -> (bool, usize) {
     let fold = |b: u8| if nocase { b.to_ascii_lowercase() } else { b };
     match pattern[p] {

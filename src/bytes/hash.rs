@@ -1,5 +1,5 @@
-//! The seeded hash of the tables. Folded 32×32-bit products: wasm has no 64×64→128 multiply, and this shape
-//! costs two `i64.mul` a block. The seed is secret per engine so that keys cannot be chosen to collide.
+//! The seeded hash function of the hash tables. It folds 32×32-bit products, because WebAssembly has no 64×64→128-bit
+//! multiplication. Each engine has a secret seed, so that an attacker cannot choose colliding keys.
 
 #[inline(always)]
 fn fold(a: u64, b: u64) -> u64 {

@@ -1,4 +1,5 @@
-//! Byte strings and what is read from or written to them: numbers, patterns, hashes, slots, randomness.
+//! Utilities for byte strings: number parsing and formatting, glob patterns, hash functions, hash slots and random
+//! numbers.
 
 mod big;
 pub mod c_text;

@@ -1,12 +1,12 @@
-//! Numbers as text, by Redis' rules: what counts as an integer, how a double is read and printed.
+//! Parses and formats integers and doubles by Redis' rules.
 
 use super::decimal::parse_decimal;
 use super::digits::Digits;
 
-/// Room enough for any `i64` in decimal.
+/// The maximum length of an `i64` in decimal.
 pub const I64_TEXT: usize = 20;
 
-/// Reads an integer as Redis does: no blanks, no plus, no leading zeros, no `-0`; `None` also on overflow.
+/// Parses an integer as Redis does: no spaces, plus sign, leading zeros or `-0`. Also returns `None` on overflow.
 #[inline]
 pub fn parse_i64(text: &[u8]) -> Option<i64> {
     if text.is_empty() || text.len() > I64_TEXT {
@@ -26,7 +26,8 @@ pub fn parse_i64(text: &[u8]) -> Option<i64> {
         if digit > 9 {
             return None;
         }
-        // Nineteen digits always fit: only the twentieth is worth a check, which in wasm is a product of 128 bits.
+        // Nineteen digits always fit. Only the twentieth needs an overflow check, which in wasm is a 128-bit
+        // multiplication.
         value = if at < 19 { value * 10 + digit as u64 } else { value.checked_mul(10)?.checked_add(digit as u64)? };
     }
     if negative {
@@ -36,7 +37,8 @@ pub fn parse_i64(text: &[u8]) -> Option<i64> {
     }
 }
 
-/// A number without its last digit, and that digit as text. A product: compilers that mind size divide.
+/// Divides by 10, and returns the quotient and the last digit in ASCII. It multiplies, which a build for size would not
+/// do.
 #[inline(always)]
 fn last_digit(number: u32) -> (u32, u8) {
     let rest = ((number as u64 * 0xCCCC_CCCD) >> 35) as u32;
@@ -48,7 +50,7 @@ fn last_digit(number: u32) -> (u32, u8) {
 pub fn format_i64(value: i64, buffer: &mut [u8; I64_TEXT]) -> &[u8] {
     let mut at = I64_TEXT;
     let mut rest = value.unsigned_abs();
-    // 64 bits are divided once for eight digits.
+    // Use one 64-bit division for every eight digits.
     while rest > u32::MAX as u64 {
         let mut low = (rest % 100_000_000) as u32;
         rest /= 100_000_000;
@@ -78,8 +80,8 @@ pub fn push_i64(out: &mut Vec<u8>, value: i64) {
     super::append(out, format_i64(value, &mut [0; I64_TEXT]));
 }
 
-/// Reads a double as Redis' `string2d` does: the whole text, no leading blank, decimal or hexadecimal,
-/// `inf`/`infinity` with a sign, never NaN; out of range is `None`.
+/// Parses a double as Redis' `string2d` does: the whole text, without leading spaces, as decimal, hexadecimal, or `inf`
+/// or `infinity` with an optional sign. Returns `None` for NaN and for numbers out of range.
 pub fn parse_f64(text: &[u8]) -> Option<f64> {
     if text.is_empty() || text.len() > 4096 {
         return None;
@@ -101,7 +103,7 @@ pub fn parse_f64(text: &[u8]) -> Option<f64> {
         let value = parse_decimal(body)?;
         let is_zero =
             || body.iter().take_while(|byte| !matches!(byte, b'e' | b'E')).all(|byte| matches!(byte, b'0' | b'.'));
-        // strtod reports ERANGE for both ends and Redis refuses them.
+        // `strtod` reports ERANGE on overflow and underflow, and Redis then rejects the text.
         if value.is_infinite() || (value == 0.0 && !is_zero()) {
             return None;
         }
@@ -145,8 +147,8 @@ pub fn integral(value: f64) -> Option<i64> {
     (whole as f64 == value && value.abs() <= INTEGRAL).then_some(whole)
 }
 
-/// Appends a double as Redis 7.4 replies it: few digits that read back the same, integers without a
-/// point, exponents as in `1e+21` and `1e-7`, `inf`, `-inf`, `nan`.
+/// Appends a double as Redis 7.4 formats it in replies: with digits that parse back to the same value, integers without
+/// a point, exponents as in `1e+21` and `1e-7`, and `inf`, `-inf` or `nan`.
 pub fn push_f64(out: &mut Vec<u8>, value: f64) {
     if value.is_nan() {
         return out.extend_from_slice(b"nan");
@@ -163,7 +165,7 @@ pub fn push_f64(out: &mut Vec<u8>, value: f64) {
     }
 }
 
-/// Appends a finite double other than 0 by its fewest digits, also an integer: `1e+8`.
+/// Appends a finite, nonzero double in its shortest form, even if it is an integer: `1e+8`.
 pub fn push_shortest(out: &mut Vec<u8>, value: f64) {
     let digits = Digits::of(value.abs());
     if value < 0.0 {

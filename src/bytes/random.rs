@@ -1,13 +1,13 @@
-//! The engine's only source of chance: xorshift64* over a seed that the host hands in.
+//! The engine's only source of randomness: xorshift64*, with a seed from the host.
 
-/// A small deterministic generator. Not for secrets.
+/// A small deterministic generator. It is not cryptographically secure.
 #[derive(Clone, Debug)]
 pub struct Rng(u64);
 
 impl Rng {
-    /// A generator whose whole output follows from `seed`.
+    /// A generator whose output is determined by `seed`.
     pub fn new(seed: u64) -> Self {
-        // One splitmix step: neighbouring seeds must not give neighbouring streams, and zero is a fixed point.
+        // One SplitMix64 step, so that similar seeds give unrelated streams. The state must not be zero, a fixed point.
         let mut z = seed.wrapping_add(0x9E37_79B9_7F4A_7C15);
         z = (z ^ (z >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
         z = (z ^ (z >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);

@@ -1,4 +1,4 @@
-//! SHA-1 (FIPS 180-4): scripts are called by the hash of their text. Nothing is kept safe by it.
+//! SHA-1 (FIPS 180-4), which identifies scripts by their source code. It is not used for security.
 
 /// Twenty rounds that share a constant and a function of three words.
 #[inline(always)]

@@ -1,6 +1,6 @@
-//! SHA-256 (FIPS 180-4), for passwords: only their hashes are kept.
+//! SHA-256 (FIPS 180-4), for passwords, of which only the hashes are stored.
 //!
-//! Written for size, not speed: it runs when somebody authenticates or a password is set.
+//! It is written for size, not speed, because it only runs when a client authenticates or a password is set.
 
 const ROUNDS: [u32; 64] = [
     0x428a2f98, 0x71374491, 0xb5c0fbcf, 0xe9b5dba5, 0x3956c25b, 0x59f111f1, 0x923f82a4, 0xab1c5ed5, 0xd807aa98,
@@ -49,7 +49,7 @@ pub fn sha256(bytes: &[u8]) -> [u8; 32] {
     let blocks = bytes.chunks_exact(64);
     let rest = blocks.remainder();
     blocks.for_each(|block| mix(&mut state, block));
-    // A one bit, zeros, and the length in bits: one block more, or two.
+    // The padding is a one bit, zeros and the length in bits. It completes one or two blocks.
     let mut tail = [0u8; 128];
     tail[..rest.len()].copy_from_slice(rest);
     tail[rest.len()] = 0x80;
@@ -101,7 +101,7 @@ mod tests {
         assert_eq!(hex(&million), "cdc76e5c9914fb9281a1c7e284d73e67f1809a48a497200e046d39ccc7112cd0");
     }
 
-    /// Lengths around the ends of blocks, where the padding changes its form.
+    /// Lengths near a block boundary, where the form of the padding changes.
     #[test]
     fn every_length_of_padding() {
         for (length, hash) in [

@@ -1,8 +1,8 @@
-//! Copying and comparing a few bytes where they are. In wasm `memory.copy` is a call out of the module, and comparing
-//! slices is a loop over bytes: for keys and short values either costs more than the rest of the work on them. Both here
-//! are at most four overlapping loads; longer bytes go the usual way.
+//! Fast copying and comparison of short byte strings. In wasm, `memory.copy` is a call out of the module and slice
+//! comparison is a loop over bytes. For keys and short values, either costs more than all other work on them. These
+//! functions use at most four overlapping loads instead, and fall back to a loop or `memory.copy` for longer strings.
 
-/// Bytes that [`append`] copies by itself.
+/// The longest string that is copied without `memory.copy`.
 const SHORT: usize = 64;
 
 #[inline(always)]
@@ -15,20 +15,20 @@ fn read4(bytes: &[u8], at: usize) -> u32 {
     u32::from_le_bytes(bytes[at..at + 4].try_into().expect("four bytes"))
 }
 
-/// Whether both are the same bytes. O(n).
+/// Whether two byte strings are equal. O(n).
 #[inline(never)]
 pub fn same(a: &[u8], b: &[u8]) -> bool {
     same_at_once(a, b)
 }
 
-/// [`same`] where a call counts.
+/// The inlined version of [`same`], for hot paths.
 #[inline(always)]
 pub fn same_at_once(a: &[u8], b: &[u8]) -> bool {
     let length = a.len();
     if length != b.len() {
         return false;
     }
-    // The second length is the same: saying so spares its checks.
+    // Reslicing tells the compiler that the lengths are equal, which removes bounds checks.
     let b = &b[..length];
     match length {
         0 => true,
@@ -72,7 +72,7 @@ fn reserve(out: &mut Vec<u8>, more: usize) {
     }
 }
 
-/// Copies `N` bytes at `at` from one to the other.
+/// Copies `N` bytes at offset `at`.
 ///
 /// # Safety
 /// `from` is valid for reads and `to` for writes of `at + N` bytes, and they do not overlap.
@@ -87,17 +87,17 @@ unsafe fn copy<const N: usize>(from: *const u8, to: *mut u8, at: usize) {
 /// `from` is valid for reads and `to` for writes of `length` bytes, and they do not overlap.
 #[inline(never)]
 pub unsafe fn copy_bytes(from: *const u8, to: *mut u8, length: usize) {
-    // SAFETY: by the caller's promise.
+    // SAFETY: guaranteed by the caller.
     unsafe { copy_at_once(from, to, length) }
 }
 
-/// [`copy_bytes`] where a call counts.
+/// The inlined version of [`copy_bytes`], for hot paths.
 ///
 /// # Safety
-/// As for that.
+/// The same as for [`copy_bytes`].
 #[inline(always)]
 pub unsafe fn copy_at_once(from: *const u8, to: *mut u8, length: usize) {
-    // SAFETY: each arm copies within 0..length and together all of it, by its pattern.
+    // SAFETY: for the lengths that an arm matches, its copies stay within `0..length` and cover all of it.
     unsafe {
         match length {
             0 => {}
@@ -144,20 +144,20 @@ pub fn append_at_once(out: &mut Vec<u8>, bytes: &[u8]) {
     }
     reserve(out, length);
     let start = out.len();
-    // SAFETY: `bytes` has `length` bytes, and room for as many behind `start` was just made in another allocation, which
-    // a `&mut` keeps apart from `bytes`.
+    // SAFETY: `length` bytes were just reserved after `start`. `bytes` cannot overlap them, because `out` is borrowed
+    // mutably.
     unsafe {
         copy_at_once(bytes.as_ptr(), out.as_mut_ptr().add(start), length);
         out.set_len(start + length);
     }
 }
 
-/// Appends a few bytes, whose number is known, without a call. O(n).
+/// Appends a fixed number of bytes, without a function call. O(n).
 #[inline(always)]
 pub fn append_array<const N: usize>(out: &mut Vec<u8>, bytes: &[u8; N]) {
     reserve(out, N);
     let start = out.len();
-    // SAFETY: room for as many bytes behind `start` was just made.
+    // SAFETY: `N` bytes were just reserved after `start`.
     unsafe {
         out.as_mut_ptr().add(start).cast::<[u8; N]>().write_unaligned(*bytes);
         out.set_len(start + N);

@@ -1,4 +1,4 @@
-//! A set of hash slots: a bit for each, as the cluster's bus has them.
+//! A set of hash slots, as a bitmap in the format of the cluster bus.
 
 use super::crc16::SLOTS;
 
@@ -19,30 +19,30 @@ impl SlotSet {
         self.0[slot as usize / 8] & 1 << (slot % 8) != 0
     }
 
-    /// Makes a slot a member, or none.
+    /// Adds a slot if `yes`, and otherwise removes it.
     pub fn set(&mut self, slot: u16, yes: bool) {
         let (byte, bit) = (&mut self.0[slot as usize / 8], 1 << (slot % 8));
         *byte = if yes { *byte | bit } else { *byte & !bit };
     }
 
-    /// Adds the members of another set, or removes them.
+    /// Adds the members of another set if `yes`, and otherwise removes them.
     pub fn set_all(&mut self, others: &SlotSet, yes: bool) {
         for (byte, other) in self.0.iter_mut().zip(&*others.0) {
             *byte = if yes { *byte | other } else { *byte & !other };
         }
     }
 
-    /// Whether there is no member.
+    /// Whether the set is empty.
     pub fn is_empty(&self) -> bool {
         self.0.iter().all(|&byte| byte == 0)
     }
 
-    /// Whether one of the slots is a member that are `first` modulo `step`.
+    /// Whether any of the slots `first`, `first + step`, `first + 2 * step` and so on is a member.
     pub fn has_some(&self, first: usize, step: usize) -> bool {
         (first..SLOTS as usize).step_by(step).any(|slot| self.has(slot as u16))
     }
 
-    /// Whether some slot is a member of both.
+    /// Whether the two sets intersect.
     pub fn meets(&self, other: &SlotSet) -> bool {
         self.0.iter().zip(&*other.0).any(|(own, other)| own & other != 0)
     }
@@ -52,7 +52,7 @@ impl SlotSet {
         self.ranges().into_iter().flat_map(|(first, last)| first..=last)
     }
 
-    /// Reads slots and ranges of slots with spaces in between: `0-5460 7000`.
+    /// Parses slots and ranges of slots, separated by spaces: `0-5460 7000`.
     pub fn read(text: &str) -> Option<SlotSet> {
         let mut slots = SlotSet::default();
         for word in text.split_ascii_whitespace() {
@@ -64,7 +64,7 @@ impl SlotSet {
         Some(slots)
     }
 
-    /// The members as ranges, ends included.
+    /// The members as inclusive ranges.
     pub fn ranges(&self) -> Vec<(u16, u16)> {
         let mut found: Vec<(u16, u16)> = Vec::new();
         for (at, &byte) in self.0.iter().enumerate() {
@@ -87,7 +87,7 @@ impl SlotSet {
 }
 
 impl std::fmt::Display for SlotSet {
-    /// As [`SlotSet::read`] takes it, a range also where it is one slot.
+    /// The format that [`SlotSet::read`] parses. A single slot is also written as a range.
     fn fmt(&self, out: &mut std::fmt::Formatter) -> std::fmt::Result {
         for (at, (first, last)) in self.ranges().iter().enumerate() {
             write!(out, "{}{first}-{last}", if at > 0 { " " } else { "" })?;
@@ -97,7 +97,7 @@ impl std::fmt::Display for SlotSet {
 }
 
 impl FromIterator<(u16, u16)> for SlotSet {
-    /// The slots of ranges, ends included.
+    /// Collects inclusive ranges of slots.
     fn from_iter<I: IntoIterator<Item = (u16, u16)>>(ranges: I) -> Self {
         let mut slots = SlotSet::default();
         ranges.into_iter().flat_map(|(first, last)| first..=last).for_each(|slot| slots.set(slot, true));

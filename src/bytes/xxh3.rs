@@ -1,5 +1,5 @@
-//! XXH3, the 64-bit digest that DIGEST answers: seed 0 and the default secret, as defined by the xxHash
-//! specification. Each range of lengths has a way of its own; past 240 bytes eight lanes run over stripes of 64.
+//! XXH3, the 64-bit hash that DIGEST returns, with seed 0 and the default secret of the xxHash specification. Each
+//! range of lengths has its own algorithm. Above 240 bytes, eight accumulator lanes process stripes of 64 bytes.
 
 mod wide;
 
@@ -32,7 +32,7 @@ const SECRET: [u8; 192] = [
     0x45, 0xcb, 0x3a, 0x8f, 0x95, 0x16, 0x04, 0x28, 0xaf, 0xd7, 0xfb, 0xca, 0xbb, 0x4b, 0x40, 0x7e,
 ];
 
-/// Bytes that all lanes take at once.
+/// The bytes that the eight lanes consume in one step.
 const STRIPE: usize = 64;
 /// How far the secret moves with each stripe.
 const SECRET_STEP: usize = 8;
@@ -47,7 +47,7 @@ fn read8(bytes: &[u8], at: usize) -> u64 {
     u64::from_le_bytes(bytes[at..at + 8].try_into().expect("eight bytes"))
 }
 
-/// Both halves of the whole product, folded.
+/// The XOR of the two halves of the 128-bit product.
 fn fold(a: u64, b: u64) -> u64 {
     let product = a as u128 * b as u128;
     product as u64 ^ (product >> 64) as u64
@@ -65,7 +65,7 @@ fn old_avalanche(mut hash: u64) -> u64 {
     hash ^ hash >> 32
 }
 
-/// Sixteen bytes at `at` with sixteen of the secret.
+/// Mixes sixteen bytes at `at` with sixteen bytes of the secret.
 fn mix(bytes: &[u8], at: usize, secret: usize) -> u64 {
     fold(read8(bytes, at) ^ read8(&SECRET, secret), read8(bytes, at + 8) ^ read8(&SECRET, secret + 8))
 }
@@ -159,7 +159,7 @@ fn merge(lanes: &[u64; 8], secret: usize, mut hash: u64) -> u64 {
 mod tests {
     use super::*;
 
-    /// Digests by the reference implementation, of bytes made as in the test, at all borders between lengths.
+    /// The reference implementation's digests of `data(length)`, at every boundary between two ranges of lengths.
     const KNOWN: &[(usize, u64)] = &[
         (0, 0x2d06800538d394c2),
         (1, 0xc44bdff4074eecdb),

@@ -1,4 +1,4 @@
-//! What is remembered of a key's use: 24 bits beside it, which mean one of two things.
+//! Access data for eviction: 24 bits in each entry, with one of two layouts.
 //!
 //! ```text
 //! LRU   | seconds since 1970, modulo 2^24: 194 days                  |
@@ -7,35 +7,35 @@
 //!
 //! LRM has the layout of LRU, but only a change to the key sets the time.
 //!
-//! Which it is follows from the eviction policy. As in Redis nothing is rewritten when that changes: what was remembered
-//! before reads wrong until the key is used again.
+//! The eviction policy selects the layout. As in Redis, entries are not rewritten when the policy changes, so a key's
+//! access data is misread until the key is used again.
 
 use super::entry::{Entry, ACCESS_MASK};
 use super::Keys;
 use crate::bytes::Rng;
 
-/// What a new key's counter starts with: not so little that it is evicted before it had a chance.
+/// The initial LFU counter. It is high enough that a new key is not evicted before it can be used.
 const FIRST_USE: u32 = 5;
 
-/// What is remembered of a key's use.
+/// The decoded access data of a key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Used {
-    /// Seconds since it was last used, under all policies but LFU.
+    /// Seconds since the last use. `None` under LFU.
     pub idle: Option<u32>,
-    /// How often it is used, from 0 to 255, under LFU.
+    /// The logarithmic access counter, from 0 to 255. `None` unless the policy is LFU.
     pub frequency: Option<u32>,
 }
 
-/// How use is remembered, and the clocks for it.
+/// The settings and clocks for recording accesses.
 #[derive(Debug)]
 pub(crate) struct Access {
-    /// By frequency (LFU) instead of by time (LRU).
+    /// Record the frequency (LFU) instead of the time (LRU).
     pub(super) by_frequency: bool,
     /// Only changes count as a use (LRM).
     pub(super) by_modification: bool,
-    /// `lfu-log-factor`: the higher, the more uses it takes to count one more.
+    /// `lfu-log-factor`: the higher it is, the more accesses it takes to increment a counter.
     pub(super) log_factor: i64,
-    /// `lfu-decay-time`: minutes without use after which a counter loses one; 0 for never.
+    /// `lfu-decay-time`: idle minutes after which a counter is decremented. 0 disables decay.
     pub(super) decay_minutes: i64,
     /// Seconds and minutes since 1970.
     seconds: u32,
@@ -67,7 +67,7 @@ impl Access {
         self.minutes = (self.seconds / 60) & 0xFFFF;
     }
 
-    /// What a new key remembers.
+    /// The access data of a new key.
     #[inline]
     pub(super) fn fresh(&self) -> u32 {
         if self.by_frequency {
@@ -87,7 +87,8 @@ impl Access {
         }
     }
 
-    /// One use more: the counter decays for the time that passed, then grows by chance, the less likely the higher it is.
+    /// Counts an access. The counter decays for the elapsed time, and is then incremented with a probability that falls
+    /// as it grows.
     #[inline(never)]
     fn count_use(&mut self, access: u32) -> u32 {
         let counter = self.frequency(access);
@@ -96,21 +97,21 @@ impl Access {
         self.minutes << 8 | (counter + grows as u32)
     }
 
-    /// The counter of LFU, 0 to 255, decayed up to now.
+    /// The LFU counter, from 0 to 255, with decay applied.
     pub(super) fn frequency(&self, access: u32) -> u32 {
         let (then, counter) = (access >> 8, access & 0xFF);
-        // As Redis has it, one minute less where the clock went round.
+        // As in Redis, the result is one minute short if the clock has wrapped around.
         let passed = if self.minutes >= then { self.minutes - then } else { 0xFFFF - then + self.minutes };
         let periods = (passed as i64).checked_div(self.decay_minutes).unwrap_or(0);
         counter.saturating_sub(periods.min(255) as u32)
     }
 
-    /// Seconds without use, modulo 2^24.
+    /// The idle time in seconds, modulo 2^24.
     pub(super) fn idle(&self, access: u32) -> u32 {
         self.seconds.wrapping_sub(access) & ACCESS_MASK
     }
 
-    /// What a key's 24 bits say.
+    /// Decodes a key's access data.
     pub(super) fn used(&self, access: u32) -> Used {
         Used {
             idle: (!self.by_frequency).then(|| self.idle(access)),
@@ -118,8 +119,8 @@ impl Access {
         }
     }
 
-    /// What a key remembers that was last used so many seconds ago (194 days at most), or, under LFU, was used as often as
-    /// this counter says.
+    /// Encodes an idle time in seconds (capped at 194 days) or, under LFU, a counter. `None` if the value that the
+    /// policy needs is missing.
     pub(super) fn imported(&self, idle: Option<u64>, frequency: Option<u8>) -> Option<u32> {
         if self.by_frequency {
             frequency.map(|counter| self.minutes << 8 | counter as u32)

@@ -1,12 +1,12 @@
-//! What a command changed: effects for those who must repeat it, events for those who listen to keys, touched
-//! keys for those who watch or wait. Each list is kept only while somebody reads it, so that a plain SET in a
-//! cache without listeners pays for one counter.
+//! The record of a command's changes: effects for the log and replicas, events for keyspace notifications, and touched
+//! keys for WATCH, blocked clients and client tracking. Each list is filled only while it has a reader, so a plain SET
+//! otherwise costs one counter increment.
 
 use super::Expiry;
 use crate::bytes::number::{format_i64, I64_TEXT};
 use crate::resp::Args;
 
-/// The class of a keyspace event, as the letters of `notify-keyspace-events` name them.
+/// The classes of keyspace events, which correspond to the letters of `notify-keyspace-events`.
 pub struct Class;
 
 #[allow(missing_docs)]
@@ -38,18 +38,18 @@ impl Class {
         Class::SUBKEYSPACE | Class::SUBKEYEVENT | Class::SUBKEYSPACE_ITEM | Class::SUBKEYSPACE_EVENT;
 }
 
-/// A keyspace event: a class, the event's name, the key it happened to.
+/// A keyspace event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Event {
     /// One of [`Class`].
     pub class: u32,
     /// As in Redis: `set`, `lpush`, `expired`...
     pub name: &'static str,
-    /// The key.
+    /// The affected key.
     pub key: Box<[u8]>,
-    /// The database it is in.
+    /// The key's database.
     pub db: usize,
-    /// The hash fields it happened to, if [`Changes::records_fields`].
+    /// The affected hash fields, if [`Changes::records_fields`].
     #[cfg(feature = "subkey-events")]
     pub fields: Vec<Box<[u8]>>,
 }
@@ -63,8 +63,8 @@ pub struct Effect {
     pub argv: Vec<Box<[u8]>>,
 }
 
-/// A SET of the running command's first argument, which stands for that command. It refers to the arguments, so that the
-/// value is not copied on its way to the log.
+/// An effect that replaces the running command with a SET of its first argument. It refers to the arguments, so that
+/// the value is not copied on its way to the log.
 #[derive(Clone, Copy, Debug)]
 pub struct SetEffect {
     /// The index of the argument that is the value.
@@ -86,19 +86,19 @@ impl SetEffect {
     }
 }
 
-/// The words of an effect, from where they are.
+/// A borrowed view of an effect's command name and arguments.
 #[derive(Clone, Copy)]
 pub enum Words<'a> {
-    /// Of a command that is its own effect.
+    /// The arguments of a command that is its own effect.
     Given(Args<'a>),
-    /// Of an [`Effect`].
+    /// The arguments of an [`Effect`].
     Made(&'a [Box<[u8]>]),
-    /// Of a [`SetEffect`] or a published message.
+    /// The arguments of a [`SetEffect`] or a published message.
     Borrowed(&'a [&'a [u8]]),
 }
 
 impl<'a> Words<'a> {
-    /// How many there are, the command's name included.
+    /// The number of words, including the command's name.
     #[allow(clippy::len_without_is_empty)]
     pub fn len(self) -> usize {
         match self {
@@ -108,7 +108,7 @@ impl<'a> Words<'a> {
         }
     }
 
-    /// The word at `index`; 0 is the command's name. Panics behind the end, as slices do.
+    /// The word at `index`, where 0 is the command's name. Panics if the index is out of bounds.
     pub fn at(self, index: usize) -> &'a [u8] {
         match self {
             Words::Given(args) => args.at(index),
@@ -123,23 +123,24 @@ impl<'a> Words<'a> {
     }
 }
 
-/// Reads the stream of effects: the append log, a host. All readers are told the same, in the same order.
+/// A consumer of the stream of effects, such as the append log or a host. All consumers get the same effects in the
+/// same order.
 pub trait EffectReader {
-    /// A unit begins: its effects are repeated whole or not at all, at the instant `time` (milliseconds since 1970). The
-    /// first of them has the number `first`, the next ones follow it.
+    /// Begins a unit: a group of effects that is replayed atomically, with the clock at `time` (milliseconds since
+    /// 1970). Its effects are numbered consecutively from `first`.
     fn begin(&mut self, first: u64, time: i64);
-    /// An effect of the unit that is open: a command that runs in database `db`.
+    /// Adds an effect to the open unit: a command that runs in database `db`.
     fn effect(&mut self, db: usize, words: Words);
-    /// The unit is whole.
+    /// Ends the unit.
     fn end(&mut self);
 }
 
-/// What the running command changed so far. The engine empties it after each command.
+/// The changes that the running command has made so far. The engine clears them after each command.
 #[derive(Debug, Default)]
 pub struct Changes {
-    /// How many changes, as Redis counts them.
+    /// The number of changes, as Redis counts them.
     pub dirty: u64,
-    /// Effects that stand for the command; none means that the command itself is its effect.
+    /// Effects that replace the command. If there are none, the command is its own effect.
     pub effects: Vec<Effect>,
     /// The only effect of a command that sets one string, instead of `effects`.
     pub set_effect: Option<SetEffect>,
@@ -149,20 +150,20 @@ pub struct Changes {
     pub events: Vec<Event>,
     /// Keys that were written, with their databases.
     pub touched: Vec<(usize, Box<[u8]>)>,
-    /// Keys whose waiting commands are to look again, with their databases; those who watch them see no change.
+    /// Keys whose blocked commands must be retried, with their databases. WATCH does not see these as changed.
     pub woken: Vec<(usize, Box<[u8]>)>,
-    /// Somebody reads the effects.
+    /// Whether effects are recorded.
     pub record_effects: bool,
-    /// Classes of events that somebody reads.
+    /// The classes of events that are recorded.
     pub record_events: u32,
-    /// A whole database was changed at once. Its keys are not among the touched ones for those who track, only for
-    /// those who watch or wait.
+    /// A whole database was changed at once. Its keys are listed in `touched` for WATCH and blocked clients, but not
+    /// for client tracking.
     pub whole: bool,
     /// There was no memory to list the keys of that database, so every key that is watched or awaited counts as touched.
     pub touches_all: bool,
-    /// Somebody watches, waits for or tracks keys.
+    /// Whether touched keys are recorded, because a client watches, blocks on or tracks keys.
     pub record_touched: bool,
-    /// Somebody watches or waits for keys, and must know every key of a database that changes whole.
+    /// Whether a change to a whole database must list all its keys, because a client watches or blocks on keys.
     pub record_whole: bool,
     /// About the memory that the pending records of evictions take. It does not count towards `maxmemory`: the records
     /// of a small key are larger than the key, so evicting for them would empty the database.
@@ -191,7 +192,7 @@ impl Changes {
         self.removals.len() + self.events.len() + self.touched.len()
     }
 
-    /// Puts `argv` in the place of the command that runs as what reproduces its change; several add up.
+    /// Records `argv` as an effect that replaces the running command. Each call adds one effect.
     pub fn effect(&mut self, db: usize, argv: &[&[u8]]) {
         if self.record_effects {
             self.effects.push(Effect { db, argv: argv.iter().map(|&arg| arg.into()).collect() });
@@ -226,7 +227,7 @@ impl Changes {
         });
     }
 
-    /// Whether hash events are to list their fields.
+    /// Whether hash events must list their fields.
     #[inline(always)]
     pub fn records_fields(&self) -> bool {
         cfg!(feature = "subkey-events")

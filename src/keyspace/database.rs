@@ -1,5 +1,5 @@
-//! One database: a table for each segment of 16 hash slots. A segment is the unit of growth, of expiry, of the
-//! SCAN cursor, and later of snapshot and migration; the tables exist only once the database holds a key.
+//! One database, with a hash table for each segment of 16 hash slots. A segment is the unit of table growth, active
+//! expiry, the SCAN cursor, snapshots and migration. The tables are allocated when the first key is stored.
 
 use super::entry::{Entry, NEVER};
 use super::local_expiry::Schedule;
@@ -7,18 +7,18 @@ use super::{KeyCopier, Summary};
 use crate::bytes::{hash_bytes, key_slot};
 use crate::structures::dict::{Dict, CURSOR_BITS};
 
-/// Segments of a database.
+/// The number of segments in a database.
 pub const SEGMENTS: usize = 1024;
 
 pub(super) struct Segment {
     pub(super) entries: Dict<Entry>,
-    /// Entries that have an expiry.
+    /// The number of entries with a TTL.
     pub(super) volatile: usize,
-    /// Hashes whose fields may expire, and extended streams.
+    /// The number of hashes whose fields may expire, plus that of extended streams.
     timed: usize,
-    /// No entry and no field expires before this; a lower bound, made exact by a whole walk.
+    /// No entry or field expires before this time. It is a lower bound, which a complete scan makes exact.
     pub(super) soonest: i64,
-    /// Where the walk that looks for due entries stands, and the earliest expiry it saw.
+    /// The cursor of the scan for expired entries, and the earliest expiry that the scan has seen.
     walk: (u64, i64),
 }
 
@@ -35,13 +35,13 @@ impl Segment {
         }
     }
 
-    /// Says that something expires at `at`.
+    /// Records that something expires at `at`.
     fn lower(&mut self, at: i64) {
         self.soonest = self.soonest.min(at);
         self.walk.1 = self.walk.1.min(at);
     }
 
-    /// Forgets the bound once nothing is left that could expire.
+    /// Resets the lower bound once nothing is left that could expire.
     fn relax(&mut self) {
         if self.volatile == 0 && self.timed == 0 {
             self.soonest = NEVER;
@@ -49,7 +49,7 @@ impl Segment {
     }
 }
 
-/// Where a key belongs: its segment and its hash in the segment's table.
+/// The location of a key: its segment, and its hash in the segment's table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Place {
     pub(super) segment: usize,
@@ -57,7 +57,7 @@ pub(crate) struct Place {
 }
 
 impl Place {
-    /// Of no key in particular.
+    /// A placeholder.
     pub(super) const NONE: Place = Place { segment: 0, hash: 0 };
 }
 
@@ -76,11 +76,11 @@ pub struct Database {
     pub(super) len: usize,
     pub(super) volatile: usize,
     timed: usize,
-    /// The part of `timed` that is streams, see `streams.rs`.
+    /// The number of extended streams, which `timed` includes. See `streams.rs`.
     pub(super) extended_streams: usize,
-    /// The keys that are still in the store.
+    /// The totals of the keys that are still in the store.
     pub(super) unloaded: Summary,
-    /// The most keys, and the most volatile keys, that a segment was seen to have when keys were sampled.
+    /// The largest number of keys, and of volatile keys, that sampling has seen in one segment.
     pub(super) widest: [usize; 2],
     /// The keys that a writable replica must expire by itself.
     pub(super) local_expiry: Schedule,
@@ -89,7 +89,7 @@ pub struct Database {
 /// [`Dict::scan`] or [`Dict::scan_tagged`].
 type ScanTable<'a> = fn(&'a Dict<Entry>, u64, usize, &mut dyn FnMut(&'a Entry)) -> u64;
 
-/// Where `key` belongs in a keyspace seeded with `seed`.
+/// The location of `key` in a keyspace seeded with `seed`.
 #[inline(never)]
 pub(crate) fn place(seed: u64, key: &[u8]) -> Place {
     Place { segment: key_slot(key) as usize % SEGMENTS, hash: hash_bytes(seed, key) }
@@ -108,7 +108,7 @@ impl Database {
         self.len() == 0
     }
 
-    /// How many keys have an expiry.
+    /// The number of keys with a TTL.
     pub fn volatile(&self) -> usize {
         self.volatile + self.unloaded.volatile as usize
     }
@@ -130,7 +130,7 @@ impl Database {
         }
     }
 
-    /// Bytes of its tables, without what entries point at. O(segments).
+    /// The size of its hash tables in bytes, without the entries' blocks. O(segments).
     pub fn table_bytes(&self) -> usize {
         self.segments.iter().map(|segment| size_of::<Segment>() + segment.entries.table_bytes()).sum()
     }
@@ -141,7 +141,7 @@ impl Database {
         entries.table_bytes().checked_div(entries.len()).unwrap_or(0)
     }
 
-    /// How many hashes have fields that may expire.
+    /// The number of hashes whose fields may expire.
     pub fn timed(&self) -> usize {
         self.timed - self.extended_streams
     }
@@ -162,7 +162,7 @@ impl Database {
         self.segments.get(place.segment)?.entries.get_hashed(place.hash, key)
     }
 
-    /// All entries at a place: keys that share their hash, too.
+    /// All entries at a place. There are several if the hashes of their keys collide.
     pub(super) fn all_at(&self, place: Place) -> impl Iterator<Item = &Entry> {
         let entries = self.segments.get(place.segment).map(|segment| segment.entries.all_hashed(place.hash));
         entries.into_iter().flatten()
@@ -173,7 +173,7 @@ impl Database {
         self.segments.get_mut(place.segment)?.entries.get_mut_hashed(place.hash, key)
     }
 
-    /// Whether some entry near `place` may be due: only then is an expiry check needed.
+    /// Whether the segment of `place` may have an expired entry. If not, the expiry check can be skipped.
     #[inline(always)]
     pub(crate) fn may_be_due(&self, place: Place, now: i64) -> bool {
         self.segments.get(place.segment).is_some_and(|segment| segment.soonest <= now)
@@ -186,8 +186,9 @@ impl Database {
             .collect();
     }
 
-    /// Opens the entry of `key`, which `make` makes where there is none; says whether it is new. One lookup. The caller
-    /// says by [`Database::deadline_changed`] what becomes of its deadline, from [`NEVER`] on.
+    /// Finds the entry of `key` or inserts the result of `make`, with one lookup. Also returns whether the entry is
+    /// new. The caller must report its deadline with [`Database::deadline_changed`], starting from [`NEVER`] for a new
+    /// entry.
     #[inline]
     pub(crate) fn open(
         &mut self,
@@ -205,7 +206,7 @@ impl Database {
         (entry, new)
     }
 
-    /// Says that the deadline of the key at `place` was one and is another; [`NEVER`] for none.
+    /// Records that the deadline of the key at `place` changed from `was` to `is`. [`NEVER`] means no deadline.
     pub(crate) fn deadline_changed(&mut self, place: Place, was: i64, is: i64) {
         let segment = &mut self.segments[place.segment];
         let change = (is != NEVER) as isize - (was != NEVER) as isize;
@@ -266,7 +267,8 @@ impl Database {
         Some(entry)
     }
 
-    /// Says that the value at `place` was a timed hash before, is one now, and when its first field expires.
+    /// Records whether the value at `place` was and is timed (a hash with field TTLs, or an extended stream), and when
+    /// its first field expires.
     pub(crate) fn retime(&mut self, place: Place, was: bool, is: bool, soonest: i64) {
         let Some(segment) = self.segments.get_mut(place.segment) else { return };
         let change = is as isize - was as isize;
@@ -276,14 +278,14 @@ impl Database {
         segment.relax();
     }
 
-    /// Says that something at `place` expires at `at`.
+    /// Records that something at `place` expires at `at`.
     pub(crate) fn note_due(&mut self, place: Place, at: i64) {
         if let Some(segment) = self.segments.get_mut(place.segment) {
             segment.lower(at);
         }
     }
 
-    /// Sets when the key at `place` expires ([`NEVER`] for not at all); false when it is not there.
+    /// Sets the deadline of `key`, or removes it with [`NEVER`]. Returns false if the key does not exist.
     pub(crate) fn set_expiry(&mut self, place: Place, key: &[u8], at: i64) -> bool {
         let Some(segment) = self.segments.get_mut(place.segment) else { return false };
         let Some(entry) = segment.entries.get_mut_hashed(place.hash, key) else { return false };
@@ -293,13 +295,13 @@ impl Database {
         true
     }
 
-    /// Whether something in `segment` may be due.
+    /// Whether something in `segment` may have expired.
     pub(crate) fn segment_due(&self, segment: usize, now: i64) -> bool {
         self.segments.get(segment).is_some_and(|segment| segment.soonest <= now)
     }
 
-    /// Walks on through `segment` by about `budget` entries and collects the keys that are due, or that have fields which are. Returns how many
-    /// were visited and whether the walk reached the end.
+    /// Continues the scan of `segment` for about `budget` entries, and collects the keys that have expired or have
+    /// expired fields. Returns the number of visited entries, and whether the scan reached the end.
     pub(crate) fn find_due(
         &mut self,
         segment: usize,
@@ -343,7 +345,7 @@ impl Database {
         (seen, cursor == 0)
     }
 
-    /// No key and no field expires before this; [`NEVER`] when none does.
+    /// No key or field expires before this time. [`NEVER`] if nothing has a TTL.
     pub(crate) fn soonest(&self) -> i64 {
         if self.volatile == 0 && self.timed == 0 {
             return NEVER;
@@ -351,9 +353,9 @@ impl Database {
         self.segments.iter().map(|segment| segment.soonest).min().unwrap_or(NEVER)
     }
 
-    /// Visits about `count` entries from `cursor` on; the next cursor, 0 at the end. An entry that is there
-    /// from the first call to the last is visited, whatever is written in between. The cursor is a segment's
-    /// number above the position in its table: 52 bits, which clients that keep it in a double do not lose.
+    /// Visits about `count` entries from `cursor` on. Returns the next cursor, or 0 at the end. An entry that exists
+    /// throughout the scan is visited, whatever is written in between. The cursor has the segment's number in its high
+    /// bits and the position in its table below. These 52 bits survive clients that store them in a double.
     pub fn scan(&self, cursor: u64, count: usize, visit: &mut dyn FnMut(&Entry)) -> u64 {
         self.scan_segments(Dict::scan, cursor, count, visit)
     }
@@ -416,7 +418,7 @@ impl Database {
         segment.entries.clear();
     }
 
-    /// Its tables, for freeing them in slices.
+    /// Returns its tables, so that they can be freed in slices.
     pub(crate) fn into_tables(self) -> impl Iterator<Item = Dict<Entry>> {
         self.segments.into_iter().map(|segment| segment.entries).filter(|entries| !entries.is_empty())
     }

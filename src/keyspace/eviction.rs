@@ -1,13 +1,13 @@
-//! Eviction: which key goes when memory is short.
+//! Eviction: choosing the keys to remove when memory is short.
 //!
-//! As in Redis a few keys of each database are looked at, chosen by chance, and the best of them are kept in a pool of
-//! [`POOL`]; the best of the pool goes. A few samples and a small memory of good ones come close to looking at all keys.
-//! Differently from Redis the pool holds what does not change with time (when a key was last used, not for how long it has
-//! not been), a key that was used since it came into the pool is no candidate any more, and each sample is chosen by
-//! itself, not with its neighbours in the table. Random policies are the same with chance for a score.
+//! As in Redis, a few random keys of each database are sampled, the best candidates are kept in a pool of [`POOL`], and
+//! the best of the pool is evicted. This comes close to ranking all keys. There are three differences from Redis.
+//! Scores do not change with time: they use the time of last access, not the idle time. A key that was used after it
+//! entered the pool stops being a candidate. And samples are drawn independently, not as neighbours in the table. The
+//! random policies work the same way, with a random score.
 //!
-//! Costs O(databases in use × samples) for each key that goes. Where fewer than one key in sixteen is volatile, and only those may
-//! go, a sample is all volatile keys of a segment, and costs O(keys of a segment).
+//! Each eviction costs O(databases in use × samples). Under a volatile policy, if fewer than one in sixteen keys of a
+//! segment is volatile, all its volatile keys are sampled at once, which costs O(keys of the segment).
 
 use super::access::Access;
 use super::database::{Database, Place, Segment};
@@ -17,46 +17,46 @@ use crate::bytes::{hash_bytes, Rng};
 use crate::memory::room_for;
 use crate::structures::order::sort_indices;
 
-/// Most candidates that are remembered.
+/// The maximum number of candidates in the pool.
 const POOL: usize = 16;
 
 /// Rounds of sampling that may find only spared keys, before all keys are searched.
 const SPARED_ROUNDS: usize = 32;
 
-/// Which keys may go, and which of them first.
+/// An eviction policy: which keys may be evicted, and in which order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Policy {
-    /// Only keys that have an expiry.
+    /// Only keys with a TTL may be evicted.
     pub volatile_only: bool,
-    /// What makes a key the first to go; `None` when none may go.
+    /// The order of eviction, or `None` for `noeviction`.
     pub order: Option<Order>,
 }
 
-/// What makes a key the first to go.
+/// Which keys are evicted first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Order {
-    /// It was not used for the longest time.
+    /// Least recently used (LRU).
     LeastRecent,
-    /// It was not modified for the longest time.
+    /// Least recently modified (LRM).
     LeastModified,
-    /// It is used least often.
+    /// Least frequently used (LFU).
     LeastFrequent,
-    /// Chance.
+    /// Random keys.
     Random,
-    /// It expires first.
+    /// The keys with the shortest remaining TTL.
     Soonest,
 }
 
-/// A key that could go. Keys are known by their place and hash: whoever shares both goes in its stead.
+/// A key in the eviction pool. It is identified by segment and hash, so a colliding key may be evicted instead.
 #[derive(Clone, Copy, Debug)]
 struct Candidate {
-    /// The higher, the earlier it goes.
+    /// Higher scores are evicted first.
     score: u64,
     db: usize,
     place: Place,
 }
 
-/// How keys are chosen, and those that were looked at.
+/// The eviction settings and the pool of candidates.
 #[derive(Debug, Default)]
 pub(crate) struct Eviction {
     pub(super) policy: Policy,
@@ -64,7 +64,7 @@ pub(crate) struct Eviction {
     pub(super) samples: usize,
     /// Candidates, the best last.
     pool: Vec<Candidate>,
-    /// The database and segment from which many go next.
+    /// The database and segment at which [`Keyspace::evict_many`] continues.
     next: (usize, usize),
     /// The sorted hashes of the keys that must not be evicted for now.
     pub(super) spared: Vec<u64>,
@@ -97,40 +97,41 @@ impl Eviction {
 }
 
 impl Keyspace {
-    /// Chooses the policy of eviction. What keys remember of their use changes its meaning with it, see [`super::access`].
+    /// Sets the eviction policy. This can change the meaning of the keys' access data, see [`super::access`].
     pub fn set_policy(&mut self, policy: Policy) {
         self.eviction.policy = policy;
         self.eviction.pool.clear();
-        // What is remembered of the last use reads otherwise now: it takes a use to set it right, which a copy would spare.
+        // Access data is misread until the key is used again. Invalidate the read cache, whose hits would not update
+        // it.
         self.will_write_all();
         self.access.by_frequency = policy.order == Some(Order::LeastFrequent);
         self.access.by_modification = policy.order == Some(Order::LeastModified);
     }
 
-    /// The policy of eviction.
+    /// The eviction policy.
     pub fn policy(&self) -> Policy {
         self.eviction.policy
     }
 
-    /// `maxmemory-samples`: how many keys of a database are looked at for each that goes.
+    /// Sets `maxmemory-samples`: the number of keys sampled from each database for one eviction.
     pub fn set_samples(&mut self, samples: usize) {
         self.eviction.samples = samples;
     }
 
-    /// `lfu-log-factor` and `lfu-decay-time` in minutes; what is `None` stays.
+    /// Sets `lfu-log-factor`, and `lfu-decay-time` in minutes. `None` leaves a setting unchanged.
     pub fn set_frequency_limits(&mut self, log_factor: Option<i64>, decay_minutes: Option<i64>) {
         self.access.log_factor = log_factor.unwrap_or(self.access.log_factor);
         self.access.decay_minutes = decay_minutes.unwrap_or(self.access.decay_minutes);
     }
 
-    /// Evicts one key by the policy, or removes one that has expired; how many keys were looked at for it, 0 when none may go. Its
-    /// memory may be given back later, see [`Keyspace::free_some`].
+    /// Evicts one key by the policy, or removes an expired one. Returns the number of keys examined, or 0 if none can
+    /// be evicted. The key's memory may be freed later, see [`Keyspace::free_some`].
     pub fn evict_one(&mut self) -> usize {
         let Policy { volatile_only, order: Some(order) } = self.eviction.policy else { return 0 };
         let (mut looked, mut has_skipped, mut copier) = (0, false, self.changes.key_copier());
         for round in 0.. {
             if round >= SPARED_ROUNDS && (self.spares_keys() || has_skipped) {
-                // Nearly all candidates are spared or too long to copy, or all of them.
+                // All or nearly all candidates are spared, or have names too long to copy.
                 let found = self.evictable().find(|(_, entry)| copier.admits(entry.key()));
                 let found = found.map(|(db, entry)| (db, Box::<[u8]>::from(entry.key()), entry.deadline()));
                 let Some((db, key, deadline)) = found else { return 0 };
@@ -148,7 +149,7 @@ impl Keyspace {
                 let Some(entry) = self.databases.get(db).and_then(|database| database.find_hash(place)) else {
                     continue;
                 };
-                // It may be not volatile any more, or used meanwhile.
+                // The key may have lost its TTL or been used since it entered the pool.
                 let fits = (!volatile_only || entry.deadline() != NEVER) && !self.eviction.spares(place.hash);
                 if !fits || score(&self.access, entry, order, self.now, u64::MAX) < offered {
                     continue;
@@ -182,7 +183,7 @@ impl Keyspace {
         true
     }
 
-    /// Removes a key for good, and says so to everybody.
+    /// Removes a key, and records that as an eviction or, if `is_due`, as an expiration.
     fn evict(&mut self, db: usize, key: &[u8], is_due: bool) {
         if self.eviction.log.is_on() {
             self.record_eviction(db, key);
@@ -210,8 +211,9 @@ impl Keyspace {
         self.eviction.log.push(record);
     }
 
-    /// Evicts keys that held about `bytes` at once, where to choose one after the other would take too long: from segment after
-    /// segment what the policy has go first, a quarter at most. Stops after `max_keys`, and returns the number of evicted keys.
+    /// Evicts about `bytes` of keys in bulk, for when choosing them one by one would take too long. It takes the best
+    /// candidates of one segment after another, at most a quarter of each. Stops after `max_keys`, and returns the
+    /// number of evicted keys.
     pub fn evict_many(&mut self, bytes: usize, max_keys: usize) -> usize {
         let Policy { volatile_only, order: Some(order) } = self.eviction.policy else { return 0 };
         let (mut freed, mut count) = (0, 0);
@@ -232,7 +234,8 @@ impl Keyspace {
                 next => (db, next),
             };
             let Some(victims) = self.best_quarter((db, segment), volatile_only, order, cutoff) else {
-                // One after the other takes no room. The next call finds that out without a walk to this segment.
+                // Evicting one key at a time needs no memory. The next call starts at this segment, to find that out at
+                // once.
                 self.eviction.next = (db, segment);
                 return count + (self.evict_one() > 0) as usize;
             };
@@ -301,7 +304,7 @@ impl Keyspace {
         Some(victims)
     }
 
-    /// Offers some keys of a database to the pool, chosen by chance; how many were looked at for that.
+    /// Offers a random sample of a database's keys to the pool. Returns the number of keys examined.
     fn offer_some(&mut self, db: usize, volatile: bool, order: Order) -> usize {
         let (database, now, lot) = (&mut self.databases[db], self.now, self.rng.next_u64());
         let (mut looked, mut offered) = (0, 0);
@@ -319,7 +322,7 @@ impl Keyspace {
             }
             offered
         };
-        // Of very few keys chance would miss some.
+        // With so few keys, random sampling would miss some.
         if database.weight(volatile) <= samples {
             for (number, segment) in database.segments.iter().enumerate().filter(|(_, one)| one.weight(volatile) > 0) {
                 segment.entries.scan(0, usize::MAX, &mut |entry| {
@@ -333,11 +336,12 @@ impl Keyspace {
             let Some(number) = database.draw_segment(volatile, &mut self.rng) else { break };
             let Segment { entries, .. } = &database.segments[number];
             if volatile && database.segments[number].is_sparse() {
-                // All of those that may go are offered: to hit one by chance would take as long.
+                // Offer all volatile keys, since finding one at random would take as long.
                 entries.scan(0, usize::MAX, &mut |entry| seen = offer(number, entries.hash_of(entry.key()), entry));
                 continue;
             }
-            // Again until one is hit that may go: each is then as likely whatever others there are in its segment.
+            // Retry until the key is evictable, so that its probability does not depend on the other keys of its
+            // segment.
             let before = seen;
             while let Some(entry) = entries.random(&mut self.rng).filter(|_| seen == before) {
                 seen = offer(number, entries.hash_of(entry.key()), entry);
@@ -347,8 +351,9 @@ impl Keyspace {
     }
 }
 
-/// The higher, the earlier the entry goes; what has expired first of all. Does not change while time passes, but for LFU, where it
-/// rises; falls when the entry is used. `lot` is what decides where chance does.
+/// The eviction score of an entry. Higher scores are evicted first, and expired entries have the highest. A score falls
+/// when the entry is used, and does not change with time, except that it rises under LFU. `lot` is the score under a
+/// random policy.
 fn score(access: &Access, entry: &Entry, order: Order, now: i64, lot: u64) -> u64 {
     if entry.deadline() <= now {
         return u64::MAX;
@@ -361,11 +366,11 @@ fn score(access: &Access, entry: &Entry, order: Order, now: i64, lot: u64) -> u6
     }
 }
 
-/// How often a segment is drawn, and drawn again where that would favour those with few keys, before all are counted.
+/// The number of attempts to pick a segment by rejection sampling, before the keys of all segments are counted instead.
 const DRAWS: usize = 32;
 
 impl Segment {
-    /// How many of its keys may go.
+    /// The number of its keys, or of its volatile keys.
     pub(super) fn weight(&self, volatile: bool) -> usize {
         if volatile {
             self.volatile
@@ -374,14 +379,14 @@ impl Segment {
         }
     }
 
-    /// Whether so few of its keys are volatile that to draw one by chance takes about as long as to look at all.
+    /// Whether so few of its keys are volatile that finding one at random takes about as long as a full scan.
     fn is_sparse(&self) -> bool {
         self.volatile * 16 < self.entries.len()
     }
 }
 
 impl Database {
-    /// How many of its loaded keys may go.
+    /// The number of its loaded keys, or of the volatile ones among them.
     pub(super) fn weight(&self, volatile: bool) -> usize {
         if volatile {
             self.volatile
@@ -390,16 +395,16 @@ impl Database {
         }
     }
 
-    /// An entry by chance, all are equally likely. O(1) expected where keys are spread over segments, else O(segments).
+    /// A uniformly random entry. Expected O(1) if keys are spread over the segments, and otherwise O(segments).
     pub(super) fn random(&mut self, rng: &mut Rng) -> Option<&Entry> {
         let segment = self.draw_segment(false, rng)?;
         self.segments[segment].entries.random(rng)
     }
 
-    /// A segment by chance, each as likely as it has keys that may go.
+    /// A random segment, with a probability proportional to its number of evictable keys.
     fn draw_segment(&mut self, volatile: bool, rng: &mut Rng) -> Option<usize> {
         let widest = &mut self.widest[volatile as usize];
-        // At first nothing is known of how many keys a segment has at most.
+        // Rejection sampling needs the size of the largest segment, which is unknown at first.
         for _ in 0..if *widest == 0 { 0 } else { DRAWS } {
             let segment = rng.below(self.segments.len());
             let weight = self.segments[segment].weight(volatile);
@@ -418,7 +423,7 @@ impl Database {
         })
     }
 
-    /// The entry at a place that was sampled, if one is there still.
+    /// The entry at a sampled place, if it still exists.
     fn find_hash(&self, place: Place) -> Option<&Entry> {
         self.segments.get(place.segment)?.entries.find_hashed(place.hash, |_| true)
     }

@@ -10,7 +10,7 @@ const MAX_KEY: usize = 64;
 /// The most sampled keys that one record lists.
 const MAX_SAMPLED: usize = 64;
 
-/// A key, and its standing at the time of an eviction.
+/// A key, and the value by which it was ranked at the time of an eviction.
 #[derive(Debug)]
 pub struct Ranked {
     key: [u8; MAX_KEY],

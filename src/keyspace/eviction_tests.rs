@@ -1,3 +1,5 @@
+//! Tests of sampling and of the order of eviction.
+
 use super::*;
 use crate::keyspace::Expiry;
 
@@ -12,13 +14,13 @@ fn policy(volatile_only: bool, order: Order) -> Policy {
     Policy { volatile_only, order: Some(order) }
 }
 
-/// Puts a key into database `db`, with an expiry in so many seconds or none.
+/// Puts a key into database `db`, with an optional TTL in seconds.
 fn put(space: &mut Keyspace, db: usize, key: &str, seconds: Option<i64>) {
     let expiry = seconds.map_or(Expiry::Never, |seconds| Expiry::At(space.now() + seconds * 1000));
     space.keys(db).put_string(key.as_bytes(), b"value", expiry);
 }
 
-/// Looks for candidates `rounds` times; how often each number was one, of keys that end in one below `keys`.
+/// Samples `rounds` times, and counts how often each key was a candidate. Key names end in a number below `keys`.
 fn drawn(space: &mut Keyspace, volatile: bool, rounds: usize, keys: usize) -> Vec<usize> {
     let mut counts = vec![0; keys];
     for _ in 0..rounds {
@@ -32,7 +34,7 @@ fn drawn(space: &mut Keyspace, volatile: bool, rounds: usize, keys: usize) -> Ve
     counts
 }
 
-/// Whether counts are as even as chance makes them: the sum of squares is what it should be, within five deviations.
+/// Whether the counts are uniform: their chi-squared statistic is within five standard deviations of its mean.
 fn even(counts: &[usize]) -> bool {
     let (count, total) = (counts.len() as f64, counts.iter().sum::<usize>() as f64);
     let mean = total / count;
@@ -42,7 +44,7 @@ fn even(counts: &[usize]) -> bool {
 
 #[test]
 fn every_key_is_as_likely_a_sample_however_keys_lie() {
-    // Spread over all segments; in one segment, by a tag; half and half.
+    // Keys are spread over all segments, put in one segment by a hash tag, or half of each.
     for names in [[""; 2], ["{a}"; 2], ["", "{a}"]] {
         let mut space = space(policy(false, Order::Random));
         for i in 0..600 {
@@ -85,7 +87,7 @@ fn with_as_many_samples_as_keys_the_order_is_exact_over_databases() {
         let mut space = space(policy(true, order));
         space.set_samples(64);
         space.set_frequency_limits(Some(0), Some(0));
-        // The higher the number, the later it was used, the later it expires, the more often it was used.
+        // A key with a higher number was used later, expires later and was used more often.
         for i in 0..60 {
             put(&mut space, i % 3, &format!("k{i:02}"), Some(1000 + i as i64));
             for _ in 0..i {
@@ -132,7 +134,7 @@ fn a_candidate_that_was_used_since_or_is_gone_or_stays_now_is_passed_over() {
     space.keys(0).delete(b"k3");
     put(&mut space, 0, "k3", None);
     let gone = |space: &mut Keyspace, key: &str| !space.keys(0).exists(key.as_bytes());
-    // The pool holds what was known before: only what still holds counts.
+    // The pool is out of date, and only candidates that are still valid may be evicted.
     assert!(space.evict_one() > 0 && gone(&mut space, "k4"));
     assert!(space.evict_one() > 0 && gone(&mut space, "k5"));
     for _ in 0..3 {

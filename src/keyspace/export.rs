@@ -1,12 +1,14 @@
-//! Which keys of some slots another engine lacks: a walk over all of them, then those that were written behind it.
+//! Tracks the keys that a slot migration still has to send: first a scan of all keys, then those that were written
+//! after the scan passed them.
 //!
 //! ```text
 //! segment  0 ......... 411 ......... 1023
-//!          sent   │ the walk │  not sent: a write needs no note
-//!          a write notes its key
+//!          sent   │ the scan │  not sent: writes are not recorded
+//!          a write records its key
 //! ```
 //!
-//! What is sent is a key as it is then, so a key stands once in the notes however often it is written, and nothing is copied for a write.
+//! A key is sent with the value that it has at that time. So it is recorded once however often it is written, and a
+//! write never copies a value.
 
 use super::key_copies::try_copy;
 use super::{Keyspace, SEGMENTS};
@@ -14,34 +16,34 @@ use crate::bytes::{key_slot, SlotSet};
 use crate::memory::{allocated, is_room_for, promised, RESERVE};
 use crate::structures::dict::Dict;
 
-/// Keys that one step of the walk finds.
+/// The number of keys that one step of the scan visits.
 const STEP: usize = 16;
 
-/// Names an export.
+/// Identifies an export.
 pub type ExportId = u32;
 
-/// Keys on their way to another engine.
+/// The state of one migration of slots to another engine.
 pub(super) struct Export {
     id: ExportId,
     slots: SlotSet,
-    /// The segment that is walked, [`SEGMENTS`] when all are behind, and the position in it.
+    /// The segment being scanned and the cursor in it. The segment is [`SEGMENTS`] once the scan is complete.
     walk: (usize, u64),
-    /// Found by the walk, to be sent next.
+    /// Keys that the scan has found, which are sent next.
     found: Vec<Box<[u8]>>,
-    /// Written since they were sent.
+    /// Keys that were written after they were sent.
     written: Dict<Box<[u8]>>,
     /// The key that is being sent, until it is complete or is written.
     current: Option<Box<[u8]>>,
-    /// The keys of the last batch, and whether it said that all were deleted before: it may not have arrived.
+    /// The keys of the last batch, and whether it began with [`Next::Emptied`]. They are resent if the batch is lost.
     sent: (Vec<Box<[u8]>>, bool),
-    /// All keys were deleted at once. The other side is told so before anything else.
+    /// All keys were deleted at once. The target must learn this before anything else.
     is_emptied: bool,
-    /// Memory had no room for a note.
+    /// There was no memory to record a written key, so the export has failed.
     is_lost: bool,
 }
 
 impl Export {
-    /// Begins anew: the other side is to delete all that it has.
+    /// Starts over. The target must delete all keys that it has received.
     pub(super) fn restart(&mut self) {
         (self.walk, self.is_emptied) = ((0, 0), true);
         (self.found, self.current) = (Vec::new(), None);
@@ -49,13 +51,13 @@ impl Export {
         self.sent = Default::default();
     }
 
-    /// Notes that a key is written.
+    /// Records a write to a key.
     pub(super) fn note(&mut self, segment: usize, key: &[u8]) {
         self.current.take_if(|current| **current == *key);
         if segment > self.walk.0 || self.is_lost || !self.slots.has(key_slot(key)) || self.written.contains(key) {
             return;
         }
-        // The allocator's reserve covers a few notes, so a node that is full can still export.
+        // The allocator's reserve covers a few recorded keys, so a node that is full can still export.
         let size = allocated(key.len()) + 4 * size_of::<Box<[u8]>>();
         let is_few = size.saturating_mul(self.written.len() + 1) <= RESERVE / 8;
         if !is_few && !is_room_for(size + promised() + RESERVE / 2) {
@@ -67,12 +69,12 @@ impl Export {
     }
 }
 
-/// What is to be sent next.
+/// The next item to send.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Next {
-    /// That all keys are gone.
+    /// The target must delete all keys of the slots.
     Emptied,
-    /// What became of this key.
+    /// The current value of this key, or its deletion.
     Key(Box<[u8]>),
     /// The rest of the previous key, which has not changed. This repeats until [`Keyspace::exported_key`] is called.
     Rest(Box<[u8]>),
@@ -81,7 +83,7 @@ pub enum Next {
 }
 
 impl Keyspace {
-    /// Begins an export of the keys of some slots of database 0. Their writes are noted until [`Keyspace::end_export`].
+    /// Begins an export of some slots of database 0. Writes to their keys are recorded until [`Keyspace::end_export`].
     pub fn begin_export(&mut self, slots: SlotSet) -> ExportId {
         self.tracker.start(self.databases.len());
         let exports = &mut self.tracker.exports;
@@ -100,7 +102,7 @@ impl Keyspace {
         id
     }
 
-    /// Ends an export, if there is such a one.
+    /// Ends an export, if it exists.
     pub fn end_export(&mut self, id: ExportId) {
         self.tracker.exports.retain(|export| export.id != id);
         self.tracker.note_nothing();
@@ -110,12 +112,12 @@ impl Keyspace {
         self.tracker.exports.iter_mut().find(|export| export.id == id && !export.is_lost)
     }
 
-    /// The slots of an export; nothing where there is none, or memory ended.
+    /// The slots of an export. `None` if it does not exist, or ran out of memory.
     pub fn exported_slots(&mut self, id: ExportId) -> Option<&SlotSet> {
         self.export(id).map(|export| &export.slots)
     }
 
-    /// Says that the last batch arrived, or that it has to be made again.
+    /// Records whether the last batch arrived. If not, its keys are sent again.
     pub fn end_batch(&mut self, id: ExportId, has_arrived: bool) {
         let Some(export) = self.export(id) else { return };
         let (keys, was_emptied) = std::mem::take(&mut export.sent);
@@ -125,7 +127,7 @@ impl Keyspace {
         }
     }
 
-    /// Says that the current key has been added to the batch completely.
+    /// Records that the current key has been added to the batch completely.
     pub fn exported_key(&mut self, id: ExportId) {
         let Some(export) = self.export(id) else { return };
         export.sent.0.extend(export.current.take());
@@ -136,7 +138,7 @@ impl Keyspace {
         self.tracker.exports.iter().any(|export| export.id == id && export.current.is_some())
     }
 
-    /// What to send next. `budget` is how many more keys the walk may look at in search of it.
+    /// The next item to send. `budget` is the number of keys that the scan may still visit to find it.
     pub fn next_to_export(&mut self, id: ExportId, budget: &mut usize) -> Option<Next> {
         loop {
             let export = self.tracker.exports.iter_mut().find(|export| export.id == id && !export.is_lost)?;
@@ -192,15 +194,15 @@ impl Keyspace {
         }
     }
 
-    /// How many keys are in some slots. O(N) for the keys of their segments.
+    /// The number of keys in some slots. O(N) in the keys of their segments.
     pub fn keys_in_slots(&self, slots: &SlotSet) -> usize {
         let database = self.database(0);
         let segments = (0..SEGMENTS).filter(|&segment| slots.has_some(segment, SEGMENTS));
         segments.map(|segment| database.segment(segment).filter(|entry| slots.has(key_slot(entry.key()))).count()).sum()
     }
 
-    /// Deletes up to `most` keys of some slots out of a segment of database 0, though nothing happened to them: who hears of events does not
-    /// hear of it. How many.
+    /// Deletes up to `max_keys` keys of some slots from a segment of database 0, and returns their number. There are no
+    /// keyspace events, because the keys have only moved.
     pub fn delete_unheard(&mut self, segment: usize, slots: &SlotSet, most: usize) -> usize {
         let entries = self.databases[0].segment(segment).filter(|entry| slots.has(key_slot(entry.key())));
         let keys: Vec<Box<[u8]>> = entries.take(most).map(|entry| entry.key().into()).collect();
@@ -218,13 +220,13 @@ impl Keyspace {
         keys.len()
     }
 
-    /// About how many keys are still to be sent; 0 when the other side has everything, once it has the last batch.
+    /// About how many keys remain to be sent. At 0, the last batch completes the target's data.
     pub fn left_to_export(&self, id: ExportId) -> usize {
         let Some(export) = self.tracker.exports.iter().find(|export| export.id == id) else { return 0 };
         let ahead: usize = (export.walk.0..SEGMENTS).map(|segment| self.databases[0].segment_len(segment)).sum();
         let flags = export.is_emptied as usize + export.current.is_some() as usize;
         let noted = export.found.len() + export.written.len() + flags;
-        // What is ahead may be of other slots, but the walk has to see it.
+        // The remaining keys may belong to other slots, but the scan has to visit them.
         noted + if export.walk.0 < SEGMENTS { ahead.max(1) } else { 0 }
     }
 }

@@ -1,5 +1,5 @@
-//! Expiry of the fields of hashes. A segment's bound on what is due covers fields as it covers keys, so a key whose
-//! segment has nothing due pays nothing; and active expiry finds hashes by the walk that finds keys.
+//! Expiration of hash fields. A segment's lower bound on expiry times covers fields as well as keys. So there is no
+//! cost for a key in a segment where nothing has expired, and active expiry finds fields with the same scan as keys.
 
 use super::database::Place;
 use super::entry::NEVER;
@@ -7,15 +7,15 @@ use super::{Class, Effect, Entry, Keys};
 use crate::resp::Fault;
 use crate::structures::hash::Hash;
 
-/// About how many fields an access to a hash removes that are due. Should there be more, the rest is hidden, and removed by
-/// further accesses and by active expiry: no access holds the thread for as long as a large hash may ask for.
+/// About how many expired fields one access to a hash removes. The rest are hidden, and removed by later accesses and
+/// by active expiry, so that a large hash never blocks the thread for long.
 pub(super) const AT_ONCE: usize = 100;
 
 /// A bound on the copies of a removed field: its effect, its event, and the growing log and replication stream.
 const FIELD_COPIES: usize = 8;
 
 impl Keys<'_> {
-    /// Opens a hash to write `fields`, if the key is there: those of them that are due are gone then.
+    /// Opens a hash to write `fields`, if the key exists. Any of these fields that have expired are removed first.
     #[inline]
     pub fn hash_fields<'a>(
         &mut self,
@@ -27,8 +27,8 @@ impl Keys<'_> {
         self.hash_at(place, key)
     }
 
-    /// [`Keys::hash_fields`] that makes an empty hash where there is no key. The caller must leave it non-empty or call
-    /// [`Keys::remove_if_empty`].
+    /// Like [`Keys::hash_fields`], but creates an empty hash if the key is missing. The caller must leave it non-empty
+    /// or call [`Keys::remove_if_empty`].
     #[inline]
     pub fn hash_fields_or_new<'a>(
         &mut self,
@@ -40,7 +40,8 @@ impl Keys<'_> {
         self.hash_at_or_new(place, key)
     }
 
-    /// Opens a hash to set expiries of `fields`, if the key is there. The caller says so by [`Keys::fields_expire`].
+    /// Opens a hash to set the TTLs of `fields`, if the key exists. The caller must report them with
+    /// [`Keys::fields_expire`].
     pub fn timed_hash<'a>(
         &mut self,
         key: &[u8],
@@ -57,15 +58,15 @@ impl Keys<'_> {
         Ok(hash)
     }
 
-    /// Says that a field of the hash at `key` was given the expiry `at`.
+    /// Records that a field of the hash at `key` now expires at `at`.
     pub fn fields_expire(&mut self, key: &[u8], at: i64) {
         let place = self.place(key);
         self.space.databases[self.db].note_due(place, at);
         self.schedule_locally(key, at);
     }
 
-    /// Removes all fields of the hash at `key` that are due: for commands that look at all fields in any case.
-    /// During a pause and on a replica, they are only hidden. So are most of them if memory is short.
+    /// Removes all expired fields of the hash at `key`, for commands that visit all fields anyway. During a pause and
+    /// on a replica, they are only hidden. So are most of them if memory is short.
     pub fn settle_hash(&mut self, key: &[u8]) {
         let place = self.place(key);
         self.settle(place, key);
@@ -92,7 +93,7 @@ impl Keys<'_> {
         self.fields_gone(place, key, gone, count, empty);
     }
 
-    /// Removes fields that are due, about `budget` of a large hash, and says so to everybody; how many.
+    /// Removes expired fields, about `budget` of them from a large hash, and records that. Returns their number.
     pub(super) fn expire_fields(&mut self, place: Place, key: &[u8], budget: usize) -> usize {
         if let Some(count) = self.expire_records(place, key, budget) {
             return count;
@@ -125,8 +126,8 @@ impl Keys<'_> {
         count
     }
 
-    /// Records that `count` fields of a hash expired, which are `gone` where somebody wants to know, and removes the
-    /// hash when it has become empty by that.
+    /// Records that `count` fields of a hash expired, and removes the hash if it is now `empty`. `gone` has their names
+    /// if effects or events need them.
     fn fields_gone(&mut self, place: Place, key: &[u8], gone: Vec<Box<[u8]>>, count: usize, empty: bool) {
         if count == 0 {
             return;
@@ -149,7 +150,8 @@ impl Keys<'_> {
         }
     }
 
-    /// Removes a key that is due, or fields of it that are, about `budget` at most; how many fields.
+    /// Removes a key if it has expired, and otherwise up to about `budget` of its expired fields. Returns the number of
+    /// fields.
     pub(crate) fn expire_due(&mut self, key: &[u8], budget: usize) -> usize {
         let place = self.place(key);
         let now = self.space.now;
@@ -167,7 +169,8 @@ impl Keys<'_> {
         }
     }
 
-    /// Says that the value of `key` was a timed hash before, is one now, and when its first field expires.
+    /// Records whether the value of `key` was and is timed (a hash with field TTLs, or an extended stream), and when
+    /// its first field expires.
     #[cold]
     pub(super) fn retime(&mut self, key: &[u8], was: bool, is: bool, soonest: i64) {
         let place = self.place(key);

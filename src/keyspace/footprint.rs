@@ -1,5 +1,5 @@
-//! How many bytes a key and its value occupy. Sizes come from the structures, which know what they hold, and count what the
-//! allocator adds; they are those of the machine the engine runs on, so pointers count four bytes in WebAssembly.
+//! The memory usage of a key and its value. Sizes come from the data structures and include the allocator's overhead.
+//! They are those of the target, so a pointer counts as four bytes in WebAssembly.
 
 use super::entry::Entry;
 use super::ValueRef;
@@ -18,7 +18,7 @@ fn value_bytes(entry: &Entry, samples: usize) -> usize {
     match value {
         ValueRef::Str(_) => entry.buffer().map_or(0, |bytes| boxed(bytes, bytes.capacity())),
         ValueRef::List(list) => allocated(list.heap_bytes()),
-        // Each field has an allocation of its own, as members have, which are rounded already.
+        // Each field has its own allocation, with a header. The sizes of set members include that already.
         ValueRef::Hash(hash) if is_table => hash.heap_bytes() + hash.len() * size_of::<usize>(),
         ValueRef::Hash(hash) => allocated(hash.heap_bytes()),
         ValueRef::Set(set) if is_table => set.heap_bytes(samples),
@@ -35,8 +35,8 @@ fn boxed<T>(_: &T, heap: usize) -> usize {
 }
 
 impl Entry {
-    /// Bytes that it takes, its place in the table excluded. What the members of a large set take is estimated from the first
-    /// `samples` of them, 0 for all. O(1), for lists and streams O(nodes).
+    /// Its size in bytes, without its bucket in the hash table. The size of a large set is estimated from its first
+    /// `samples` members, or from all if that is 0. O(1), or O(nodes) for lists and streams.
     pub fn footprint(&self, samples: usize) -> usize {
         allocated(self.block_bytes()) + value_bytes(self, samples)
     }

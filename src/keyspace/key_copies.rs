@@ -1,8 +1,8 @@
 //! Checks for the memory that copies of keys and hash fields take.
 //!
-//! A name is copied to be removed, and again for its effect, its events and those who watch it. Short names are removed
-//! in batches that fit in the memory that writes leave free. Admission covers the long keys that a command names, and
-//! this module covers all others.
+//! A name is copied to be removed, and again for its effect, its events and the clients that watch it. Short names are
+//! removed in batches that fit in the memory that writes leave free. Admission covers the long keys that a command
+//! names, and this module covers all others.
 
 use super::Changes;
 use crate::memory::{room_for, Need};

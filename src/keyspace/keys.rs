@@ -1,4 +1,4 @@
-//! The keys of one database as a command sees them: expired keys are gone, reads are counted, writes are noted.
+//! The keys of one database as a command sees them: expired keys are absent, reads are counted and writes are recorded.
 
 use super::database::{place, Place};
 use super::entry::{Body, Entry, Scratch, LAST, NEVER};
@@ -6,24 +6,24 @@ use super::{Class, Keyspace, StrRef, StringMut, Used, Value, ValueRef};
 use crate::resp::Fault;
 use crate::structures::hash::Hash;
 
-/// A view of one database, made for the length of a command.
+/// A view of one database, for the duration of a command.
 pub struct Keys<'k> {
     pub(super) space: &'k mut Keyspace,
     pub(super) db: usize,
 }
 
-/// What becomes of a key's expiry when its value is replaced.
+/// What happens to a key's TTL when its value is replaced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Expiry {
-    /// It stays; a new key does not expire.
+    /// Keep the existing TTL. A new key gets none.
     Keep,
     /// The key does not expire.
     Never,
-    /// The key expires at this instant, in milliseconds since 1970.
+    /// The key expires at this time, in milliseconds since 1970.
     At(i64),
 }
 
-/// When the first field of a timed hash expires.
+/// When the first field of a timed hash or record of an extended stream expires. `None` for other values.
 fn timing(value: &Value) -> Option<i64> {
     match value {
         Value::Hash(hash) if hash.is_timed() => Some(hash.soonest().unwrap_or(NEVER)),
@@ -33,7 +33,7 @@ fn timing(value: &Value) -> Option<i64> {
 }
 
 impl Keys<'_> {
-    /// Reads a string; counts a hit or a miss.
+    /// Reads a string, and counts a hit or a miss.
     #[inline]
     pub fn read_string(&mut self, key: &[u8]) -> Result<Option<StrRef<'_>>, Fault> {
         match self.read_entry(key) {
@@ -42,7 +42,7 @@ impl Keys<'_> {
         }
     }
 
-    /// Opens a string for writing in place, if the key is there.
+    /// Opens a string for writing in place, if the key exists.
     #[inline]
     pub fn string_mut(&mut self, key: &[u8]) -> Result<Option<StringMut<'_>>, Fault> {
         match self.write(key) {
@@ -62,7 +62,7 @@ impl Keys<'_> {
         self.db
     }
 
-    /// The keyspace behind this view: clock, limits, chance, changes, other databases.
+    /// The keyspace behind this view, with the clock, limits, random generator, changes and other databases.
     pub fn space(&mut self) -> &mut Keyspace {
         self.space
     }
@@ -85,14 +85,15 @@ impl Keys<'_> {
         place(self.space.seed, key)
     }
 
-    /// Comes before every write to `key`, whose place this is, and to all that belongs to it.
+    /// Must be called before every change to `key`, its value or its TTL. `place` is the key's place.
     #[inline]
     pub(super) fn will_write(&mut self, place: Place, key: &[u8]) {
         self.space.versions.bump(place);
         self.space.will_write(self.db, place, key);
     }
 
-    /// Removes the key when its time has come; true where it stays, and is to be hidden.
+    /// Lazy expiration: removes the key or some of its fields if they have expired. Returns true if the key has expired
+    /// but is retained, in which case the caller must treat it as missing.
     #[inline(always)]
     pub(super) fn settle(&mut self, place: Place, key: &[u8]) -> bool {
         self.space.databases[self.db].may_be_due(place, self.space.now) && self.settle_slowly(place, key)
@@ -115,7 +116,8 @@ impl Keys<'_> {
         false
     }
 
-    /// What has expired is hidden from clients, and there for a master's commands. Whether that is so of the whole key.
+    /// Hides expired fields from clients, or reveals them for a master's commands. Returns whether the whole key is
+    /// hidden.
     fn hide_expired(&mut self, place: Place, key: &[u8]) -> bool {
         let (now, holds, limits) = (self.space.now, self.space.holds_expiry, self.space.limits.hash);
         let Some(entry) = self.space.databases[self.db].find_mut(place, key) else { return false };
@@ -127,7 +129,7 @@ impl Keys<'_> {
         !holds && entry.deadline() <= now
     }
 
-    /// Removes a key whose time has come, and says so to everybody.
+    /// Removes an expired key, and records the expiration.
     pub(super) fn expire_now(&mut self, key: &[u8]) {
         let place = self.place(key);
         self.will_write(place, key);
@@ -141,7 +143,7 @@ impl Keys<'_> {
         }
     }
 
-    /// Frees what was a key; a large value in slices, later.
+    /// Frees a removed entry. A large value is freed lazily.
     pub(super) fn discard(&mut self, entry: Entry) {
         if entry.value().is_large() {
             self.space.free_later(entry.into_value());
@@ -174,7 +176,7 @@ impl Keys<'_> {
         }
     }
 
-    /// Opens the entry of `key` for writing to its value: marks it as used, counts nothing.
+    /// Opens the entry of `key` to modify its value. Marks it as used, but counts no hit or miss.
     #[inline]
     pub fn write(&mut self, key: &[u8]) -> Option<&mut Entry> {
         let place = self.place(key);
@@ -182,7 +184,7 @@ impl Keys<'_> {
         self.write_at(place, key)
     }
 
-    /// [`Keys::write`] of a key that is settled.
+    /// Like [`Keys::write`], for a key to which lazy expiration has been applied already.
     #[inline]
     pub(super) fn write_at(&mut self, place: Place, key: &[u8]) -> Option<&mut Entry> {
         self.will_write(place, key);
@@ -192,7 +194,7 @@ impl Keys<'_> {
         Some(entry)
     }
 
-    /// Looks at the entry of `key` without counting or marking it as used.
+    /// Returns the entry of `key`, without counting a hit or a miss, or marking it as used.
     #[inline]
     pub fn peek(&mut self, key: &[u8]) -> Option<&Entry> {
         let place = self.place(key);
@@ -200,13 +202,13 @@ impl Keys<'_> {
         self.space.databases[self.db].find(place, key).filter(|_| !hidden)
     }
 
-    /// What is remembered of the use of `key`; nothing without such a key.
+    /// The idle time or access frequency of `key`. Both are `None` if the key is missing.
     pub fn used(&mut self, key: &[u8]) -> Used {
         let access = self.peek(key).map(Entry::access);
         access.map_or(Used::default(), |access| self.space.access.used(access))
     }
 
-    /// Looks at the entry of `key`: counts a hit or a miss as reading does, but does not mark it as used.
+    /// Returns the entry of `key` and counts a hit or a miss, but does not mark it as used.
     pub fn look(&mut self, key: &[u8]) -> Option<&Entry> {
         let place = self.place(key);
         let hidden = self.settle(place, key);
@@ -234,23 +236,23 @@ impl Keys<'_> {
         self.settle(self.place(key), key)
     }
 
-    /// Whether the key is there. Counts and marks nothing.
+    /// Whether the key exists. Counts no hit or miss, and does not mark it as used.
     #[inline]
     pub fn exists(&mut self, key: &[u8]) -> bool {
         self.peek(key).is_some()
     }
 
-    /// Gives `key` this value, whatever it held, and no expiry. True when the key is new.
+    /// Stores a value under `key`, replacing any old value and TTL. Returns whether the key is new.
     pub fn put(&mut self, key: &[u8], value: Value) -> bool {
         self.replace(key, value, Expiry::Never)
     }
 
-    /// Gives `key` this value and keeps its expiry. True when the key is new.
+    /// Stores a value under `key` and keeps its TTL. Returns whether the key is new.
     pub fn put_keeping_expiry(&mut self, key: &[u8], value: Value) -> bool {
         self.replace(key, value, Expiry::Keep)
     }
 
-    /// Gives `key` this value, whatever it held, and this expiry. True when the key is new.
+    /// Stores a value under `key` with this expiry, replacing any old value. Returns whether the key is new.
     pub fn put_until(&mut self, key: &[u8], value: Value, expiry: Expiry) -> bool {
         self.replace(key, value, expiry)
     }
@@ -265,15 +267,15 @@ impl Keys<'_> {
         new
     }
 
-    /// Gives `key` the string `bytes`, whatever it held, with one lookup and, over a string of about the same length,
-    /// without allocating. True when the key is new.
+    /// Stores a string under `key`, replacing any old value. It takes one lookup, and does not allocate if it replaces
+    /// a string of about the same length. Returns whether the key is new.
     #[inline(never)]
     pub fn put_string(&mut self, key: &[u8], bytes: &[u8], expiry: Expiry) -> bool {
         self.will_replace(key, "string");
         self.store(key, Body::string(bytes), expiry)
     }
 
-    /// Gives `key` this value as used now, with one lookup. True when the key is new.
+    /// Stores a value under `key` and marks it as used, with one lookup. Returns whether the key is new.
     fn store(&mut self, key: &[u8], body: Body, expiry: Expiry) -> bool {
         let place = self.place(key);
         self.settle_for_write(place, key);
@@ -319,8 +321,8 @@ impl Keys<'_> {
         new
     }
 
-    /// Gives a key that is not there a value, an expiry (milliseconds since 1970) and access data, as they were kept
-    /// somewhere: notes nothing. False when the key is there already.
+    /// Inserts a persisted key with its expiry (milliseconds since 1970) and access data, without recording a change.
+    /// Returns false if the key exists already.
     pub fn load(&mut self, key: &[u8], value: Value, expire_at: Option<i64>, access: u32) -> bool {
         let place = self.place(key);
         let timed = timing(&value);
@@ -338,7 +340,7 @@ impl Keys<'_> {
         new
     }
 
-    /// Removes `key` and hands out its value. Notes nothing: see [`Keys::delete`].
+    /// Removes `key`, and returns its value and expiry. Unlike [`Keys::delete`], it records no change or event.
     pub fn take(&mut self, key: &[u8]) -> Option<(Value, Option<i64>)> {
         let entry = self.remove(key)?;
         let expiry = entry.expire_at();
@@ -352,8 +354,8 @@ impl Keys<'_> {
         self.space.databases[self.db].remove(place, key)
     }
 
-    /// Removes `key` and notes a `del` event and one change; false when it was not there. Large values are freed
-    /// in slices, so this never holds the thread.
+    /// Removes `key`, and records one change and a `del` event. Returns false if the key was missing. Large values are
+    /// freed lazily, so this never blocks the thread.
     pub fn delete(&mut self, key: &[u8]) -> bool {
         let removed = self.remove(key);
         let deleted = removed.is_some();
@@ -364,8 +366,8 @@ impl Keys<'_> {
         deleted
     }
 
-    /// Removes `key` with a `del` event when its aggregate has lost its last element. Does not count as a change
-    /// of its own: the removal of the element did.
+    /// Removes `key` with a `del` event if its aggregate has lost its last element. This does not count as a change,
+    /// because the removal of the element did.
     pub fn remove_if_empty(&mut self, key: &[u8]) -> bool {
         let empty = self.peek(key).is_some_and(|entry| entry.value().is_empty());
         if empty {
@@ -377,18 +379,18 @@ impl Keys<'_> {
         empty
     }
 
-    /// Says that members of the sorted set at `key` were taken out whose memory can be given back later.
+    /// Schedules the freeing of the members that were removed from the sorted set at `key`.
     pub fn purge_later(&mut self, key: &[u8]) {
         self.space.thinned.push((self.db, key.into()));
     }
 
-    /// When `key` expires: `None` without such a key, `Some(None)` when it does not expire. Milliseconds since 1970.
+    /// When `key` expires, in milliseconds since 1970. `None` if the key is missing, and `Some(None)` if it has no TTL.
     pub fn expiry(&mut self, key: &[u8]) -> Option<Option<i64>> {
         self.peek(key).map(Entry::expire_at)
     }
 
-    /// Sets when `key` expires (milliseconds since 1970), or that it does not; false without such a key. Notes
-    /// nothing.
+    /// Sets the expiry of `key` in milliseconds since 1970, or removes it with `None`. Returns false if the key is
+    /// missing. Records no change or event.
     pub fn set_expiry(&mut self, key: &[u8], at: Option<i64>) -> bool {
         let place = self.place(key);
         let at = at.map_or(NEVER, |at| at.min(LAST));
@@ -397,8 +399,8 @@ impl Keys<'_> {
         self.space.databases[self.db].set_expiry(place, key, at)
     }
 
-    /// Takes over what another server remembers of the use of `key`: for how many seconds it was not used, its counter under LFU. Where
-    /// the policy has no use for what is given, the key is new. Nothing without such a key.
+    /// Sets the idle seconds or the LFU counter of `key`, for example from RESTORE. If the value that the policy needs
+    /// is not given, the key gets the access data of a new key. Does nothing if the key is missing.
     pub fn set_use(&mut self, key: &[u8], idle: Option<u64>, frequency: Option<u8>) {
         let access = &self.space.access;
         let access = access.imported(idle, frequency).unwrap_or(access.fresh());
@@ -408,7 +410,8 @@ impl Keys<'_> {
         }
     }
 
-    /// Notes one change of `key`: for the effects, for those who watch it or wait for it, and as an event.
+    /// Records one change to `key`: counts it, touches the key for WATCH, blocked clients and tracking, and emits an
+    /// event.
     #[inline]
     pub fn modified(&mut self, key: &[u8], class: u32, event: &'static str) {
         let changes = &mut self.space.changes;
@@ -418,7 +421,7 @@ impl Keys<'_> {
         self.mark_modified(key);
     }
 
-    /// Notes one change of `key` that those who watch it or wait for it do not see: what consumer groups keep.
+    /// Like [`Keys::modified`], but does not touch the key. This is for changes to consumer groups.
     #[inline]
     pub fn modified_unseen(&mut self, key: &[u8], class: u32, event: &'static str) {
         let changes = &mut self.space.changes;
@@ -427,7 +430,7 @@ impl Keys<'_> {
         self.mark_modified(key);
     }
 
-    /// Has those who wait for `key` look again, though nothing changed that those who watch it see.
+    /// Retries the commands that are blocked on `key`, without a change that WATCH would see.
     pub fn wake(&mut self, key: &[u8]) {
         let changes = &mut self.space.changes;
         if changes.record_touched {
@@ -435,7 +438,7 @@ impl Keys<'_> {
         }
     }
 
-    /// Notes an event of `key` and nothing else.
+    /// Records a keyspace event for `key`, without counting a change.
     #[inline]
     pub fn notify(&mut self, key: &[u8], class: u32, event: &'static str) {
         self.space.changes.notify(class, event, key, self.db);
@@ -447,7 +450,7 @@ impl Keys<'_> {
         self.space.changes.dirty += more;
     }
 
-    /// Replaces the running command by `argv` as what reproduces its change; several calls add up.
+    /// Records `argv` as an effect that replaces the running command. Each call adds one effect.
     pub fn effect(&mut self, argv: &[&[u8]]) {
         self.space.changes.effect(self.db, argv);
     }
@@ -474,13 +477,13 @@ impl Keys<'_> {
         self.space.changes.record_effects
     }
 
-    /// Milliseconds since 1970.
+    /// The current time, in milliseconds since 1970.
     #[inline]
     pub fn now(&self) -> i64 {
         self.space.now
     }
 
-    /// Whether what expires at `at` (milliseconds since 1970) is gone now.
+    /// Whether an expiry at `at` (milliseconds since 1970) has taken effect.
     #[inline]
     pub fn is_past(&self, at: i64) -> bool {
         at <= self.space.now && !self.space.holds_expiry
@@ -488,7 +491,7 @@ impl Keys<'_> {
 
     /// A key chosen at random among those that have not expired.
     pub fn random_key(&mut self) -> Result<Option<Box<[u8]>>, Fault> {
-        // Redis gives up after a hundred expired ones when nothing else may be there.
+        // Redis also gives up after a hundred expired keys, since there may be no others.
         for _ in 0..100 {
             let space = &mut *self.space;
             let Some(entry) = space.databases[self.db].random(&mut space.rng) else { break };

@@ -1,5 +1,6 @@
-//! The keyspace: databases of keys cut into segments by hash slot, expiry, and the record of what a command
-//! changed. Time, seed and limits are handed in; nothing here knows a session or a protocol.
+//! The keyspace: the databases and their keys, expiration, eviction, and the record of the changes that a command made.
+//! Each database is split into segments by hash slot. The time, the seed and the limits are passed in, and nothing here
+//! depends on sessions or on the protocol.
 
 mod access;
 mod changes;
@@ -55,7 +56,7 @@ use std::rc::Rc;
 /// How long active expiry waits for memory. An expired key cannot be read meanwhile.
 const EXPIRY_RETRY_MS: i64 = 1000;
 
-/// When the compact encodings give way, under Redis' CONFIG names.
+/// Size limits, mostly those at which a compact encoding is converted. Each field names its Redis CONFIG parameters.
 #[derive(Clone, Copy, Debug)]
 pub struct EncodingLimits {
     /// `hash-max-listpack-entries`, `hash-max-listpack-value`.
@@ -66,7 +67,7 @@ pub struct EncodingLimits {
     pub intset: usize,
     /// `zset-max-listpack-entries`, `zset-max-listpack-value`.
     pub sorted_set: Limits,
-    /// `list-max-listpack-size`: bytes by class when negative, entries when positive.
+    /// `list-max-listpack-size`: a size class in bytes if negative, a number of entries if positive.
     pub list: i64,
     /// `hll-sparse-max-bytes`: longest sparse HyperLogLog in bytes.
     pub sparse: usize,
@@ -76,17 +77,17 @@ pub struct EncodingLimits {
     pub idempotency: Retention,
     /// `proto-max-bulk-len`: longest string in bytes.
     pub bulk: usize,
-    /// `lazyfree-lazy-user-flush`: a flush that does not say how gives its memory back later.
+    /// `lazyfree-lazy-user-flush`: a flush without SYNC or ASYNC frees its memory lazily.
     pub lazy_flush: bool,
 }
 
 impl EncodingLimits {
-    /// Lifts `proto-max-bulk-len` for replaying the log, which may be from before it was lowered. Returns the old value.
+    /// Lifts `proto-max-bulk-len` for replaying the log, which may predate a lower limit. Returns the old value.
     pub fn lift_bulk(&mut self) -> usize {
         std::mem::replace(&mut self.bulk, usize::MAX >> 1)
     }
 
-    /// Redis' defaults; tables that grow out of compact forms hash with `seed`.
+    /// Redis' defaults. Hash tables that replace a compact encoding hash with `seed`.
     fn new(seed: u64) -> Self {
         let small = Limits { entries: 128, value: 64, seed };
         let hash = Limits { entries: 512, ..small };
@@ -110,93 +111,94 @@ impl EncodingLimits {
 pub struct Stats {
     /// Reads that found their key.
     pub hits: u64,
-    /// Reads that did not.
+    /// Reads that did not find their key.
     pub misses: u64,
     /// Keys that expired.
     pub expired: u64,
-    /// Fields of hashes that expired.
+    /// Hash fields that expired.
     pub expired_fields: u64,
     /// Keys that were evicted.
     pub evicted: u64,
-    /// Large values, and entries of flushed databases, that were freed in slices.
+    /// Large values, and entries of flushed databases, that were freed lazily.
     pub freed: u64,
 }
 
-/// All databases, and what every command on them shares.
+/// All databases, and the state that commands on them share.
 pub struct Keyspace {
     pub(crate) databases: Vec<Database>,
     now_us: i64,
     pub(crate) now: i64,
     pub(crate) access: access::Access,
     pub(crate) eviction: eviction::Eviction,
-    /// Whether reading and writing mark a key as used now (CLIENT NO-TOUCH).
+    /// Whether a read updates the key's LRU or LFU data. False under CLIENT NO-TOUCH.
     pub(crate) touches: bool,
     pub(crate) seed: u64,
-    /// The only source of chance for commands.
+    /// The only source of randomness for commands.
     pub rng: Rng,
-    /// What the running command changed.
+    /// The changes that the running command has made.
     pub changes: Changes,
     /// Counters for INFO.
     pub stats: Stats,
-    /// When compact encodings give way.
+    /// The limits of the compact encodings.
     pub limits: EncodingLimits,
-    /// Values taken out of the keyspace by UNLINK and its like, freed a slice at a time.
+    /// Large values that were removed from the keyspace, for example by UNLINK. They are freed a slice at a time.
     pub(crate) garbage: Vec<Value>,
     pub(crate) garbage_limit: lazy_free::GarbageLimit,
-    /// Sorted sets, by database and key, that still hold members which were taken out of them.
+    /// The database and key of each sorted set that still has removed members to free.
     thinned: Vec<(usize, Box<[u8]>)>,
-    /// Tables of databases that were flushed lazily, freed likewise.
+    /// The tables of lazily flushed databases. They are also freed a slice at a time.
     flushed: Vec<Dict<Entry>>,
-    /// How often a database has been flushed.
+    /// The number of times that a database was flushed.
     pub flushes: u64,
-    /// Where the next slice of active expiry starts: database, segment.
+    /// The database and segment at which the next slice of active expiry starts.
     pub(crate) expiry_at: (usize, usize),
-    /// When to try again to remove an expired key whose name there was no memory to copy.
+    /// When to retry the removal of an expired key, if there was no memory to copy its name.
     expiry_retry_at: i64,
-    /// Some hash may hide fields that are due: there were too many to remove at once.
+    /// Some hash may be hiding expired fields, because there were too many to remove at once.
     pub(crate) backlog: bool,
-    /// What was written since the last snapshot.
+    /// Tracks writes for snapshots, full synchronizations and slot migrations.
     pub tracker: Tracker,
     /// A string has grown since [`Keyspace::trim_strings`] last ran.
     pub(crate) has_spare_capacity: bool,
-    /// Tell a host whether its copies of values are still good.
+    /// Version counters, with which a host validates its read cache.
     versions: Versions,
-    /// The key of the running command, and where it belongs.
+    /// The cached place of the running command's key.
     pub(crate) known: Known,
     #[cfg(feature = "fast-paths")]
     prefetched: prefetch::Prefetched,
-    /// The texts of the libraries of functions, which are no database's.
+    /// The source code of the function libraries, which belong to no database.
     pub libraries: Vec<Rc<[u8]>>,
-    /// Nothing expires: a log is repeated, in which the deletion of what expired stands where it happened.
+    /// Nothing expires. Set while a log or a master's stream is applied, which has an explicit deletion for each
+    /// expiration.
     pub holds_expiry: bool,
-    /// A log is read back: what stands there was done, by whatever rules.
+    /// A log is being replayed. Its commands have succeeded before, so they must succeed under any current settings.
     pub replays: bool,
-    /// What has expired is hidden, and stays until a master's deletion comes.
+    /// Expired keys and fields are hidden, and stay until the master deletes them.
     pub hides_expired: bool,
     /// This is a replica that accepts writes from its own clients.
     is_writable_replica: bool,
     /// Writes are paused: expired keys and fields are hidden as on a replica, and deleted after the pause.
     pub defers_expiry: bool,
-    /// It is that of a cluster's node, which has one database.
+    /// This keyspace belongs to a cluster node, which has only one database.
     pub is_clustered: bool,
 }
 
-/// A key whose place has been found: commands ask for the place of their key several times.
+/// A key and its cached place. Commands look up their key several times, and this avoids hashing it again.
 #[derive(Clone, Copy)]
 pub(crate) struct Known {
-    /// Where its bytes stand: nothing else does while the command runs that has it among its arguments.
+    /// The address of the key's bytes. It identifies the key while the command that has it as an argument runs.
     address: usize,
     length: usize,
     place: database::Place,
 }
 
 impl Known {
-    /// No key.
+    /// Matches no key.
     const NONE: Known = Known { address: 0, length: usize::MAX, place: database::Place::NONE };
 }
 
 impl Keyspace {
-    /// Has all chance, and the tables, begin with another seed. Nothing was stored yet.
+    /// Changes the seed of all random generators and hash tables. The keyspace must be empty.
     pub(crate) fn reseed(&mut self, seed: u64) {
         debug_assert!(self.databases.iter().all(|database| database.is_empty()));
         (self.seed, self.rng) = (seed, Rng::new(seed));
@@ -206,7 +208,7 @@ impl Keyspace {
         }
     }
 
-    /// `databases` empty databases whose tables hash with `seed`.
+    /// Creates `databases` empty databases whose tables hash with `seed`.
     pub fn new(databases: usize, seed: u64) -> Self {
         Keyspace {
             databases: (0..databases).map(|_| Database::default()).collect(),
@@ -244,12 +246,12 @@ impl Keyspace {
         }
     }
 
-    /// Whether every read of a key counts, as LFU policies have it, and not only the last one in a second.
+    /// Whether every read of a key counts, as under the LFU policies. Otherwise one read per second is enough.
     pub(crate) fn counts_uses(&self) -> bool {
         self.access.by_frequency
     }
 
-    /// Finds the place of the key that the next command is about, which stays where it is until [`Keyspace::forget`].
+    /// Caches the place of the next command's key. The key's bytes must not move or change until [`Keyspace::forget`].
     #[inline]
     pub(crate) fn remember(&mut self, key: &[u8]) {
         #[cfg(feature = "fast-paths")]
@@ -259,13 +261,13 @@ impl Keyspace {
         self.known = Known { address: key.as_ptr() as usize, length: key.len(), place };
     }
 
-    /// The key of [`Keyspace::remember`] is no longer where it was.
+    /// Clears the place that [`Keyspace::remember`] cached.
     #[inline]
     pub(crate) fn forget(&mut self) {
         self.known.length = usize::MAX;
     }
 
-    /// Sets the instant that commands see, in microseconds since 1970.
+    /// Sets the time that commands see, in microseconds since 1970.
     #[inline]
     pub fn set_clock(&mut self, now_us: i64) {
         if now_us != self.now_us {
@@ -275,18 +277,18 @@ impl Keyspace {
         }
     }
 
-    /// The instant that commands see, in milliseconds since 1970.
+    /// The time that commands see, in milliseconds since 1970.
     #[inline]
     pub fn now(&self) -> i64 {
         self.now
     }
 
-    /// The instant that commands see, in microseconds since 1970.
+    /// The time that commands see, in microseconds since 1970.
     pub fn now_us(&self) -> i64 {
         self.now_us
     }
 
-    /// How many databases there are.
+    /// The number of databases.
     pub fn databases(&self) -> usize {
         self.databases.len()
     }
@@ -303,28 +305,28 @@ impl Keyspace {
         Keys { space: self, db: index }
     }
 
-    /// Database `index` for counting and walking.
+    /// Database `index`, for counting and iterating.
     pub fn database(&self, index: usize) -> &Database {
         &self.databases[index]
     }
 
-    /// The entry of `key` as it stands, also when its time has come.
+    /// The entry of `key`, even if it has expired.
     pub fn find(&self, db: usize, key: &[u8]) -> Option<&Entry> {
         self.databases[db].find(database::place(self.seed, key), key)
     }
 
-    /// What an entry's place in its table costs `key`'s entry, in bytes: the table's free places are shared by
-    /// all. 0 in an empty database. O(1).
+    /// The share of its hash table, in bytes, that the entry of `key` accounts for. Empty buckets are divided among all
+    /// entries. Returns 0 for an empty database. O(1).
     pub fn entry_share(&self, db: usize, key: &[u8]) -> usize {
         self.databases[db].entry_share(database::place(self.seed, key))
     }
 
-    /// What is remembered of the use of an entry.
+    /// The idle time or access frequency of an entry.
     pub fn used(&self, entry: &Entry) -> Used {
         self.access.used(entry.access())
     }
 
-    /// Exchanges two databases, whole.
+    /// Swaps two databases (SWAPDB).
     pub fn swap(&mut self, a: usize, b: usize) {
         if a != b {
             self.note_whole(a);
@@ -340,7 +342,8 @@ impl Keyspace {
         }
     }
 
-    /// Empties database `index`; the memory is given back in slices when `lazily`. Returns how many keys it held.
+    /// Empties database `index`, and returns the number of keys that it held. If `lazily`, its memory is freed in
+    /// slices.
     pub fn flush(&mut self, index: usize, lazily: bool) -> usize {
         self.flushes += 1;
         self.note_whole(index);
@@ -358,12 +361,12 @@ impl Keyspace {
         count
     }
 
-    /// Whether the command that runs was done before, by a master or a log: what only guards clients is not asked again.
+    /// Whether the running command comes from a master or a log. Checks that only apply to clients are skipped then.
     pub fn is_repeated(&self) -> bool {
         self.holds_expiry || self.replays
     }
 
-    /// An empty keyspace of the same kind, whose data [`Keyspace::adopt`] takes.
+    /// An empty keyspace with the same settings, to load data into before [`Keyspace::adopt`].
     pub fn beside(&self) -> Keyspace {
         let mut other = Keyspace::new(self.databases(), self.seed);
         other.set_clock(self.now_us);
@@ -374,7 +377,7 @@ impl Keyspace {
         other
     }
 
-    /// Takes the data of a keyspace that was made by [`Keyspace::beside`] in place of its own, whose memory is given back in slices.
+    /// Replaces all data with that of a keyspace from [`Keyspace::beside`]. The old data is freed lazily.
     pub fn adopt(&mut self, other: Keyspace) {
         for (index, database) in other.databases.into_iter().enumerate().take(self.databases.len()) {
             self.flush(index, true);
@@ -385,7 +388,7 @@ impl Keyspace {
         self.limits.sorted_set.seed = other.limits.sorted_set.seed;
     }
 
-    /// Marks every key of a database as touched, for those who watch or wait.
+    /// Marks every key of a database as touched, for WATCH and blocked clients.
     fn note_whole(&mut self, index: usize) {
         self.changes.whole = true;
         if self.changes.record_whole {
@@ -403,22 +406,22 @@ impl Keyspace {
         }
     }
 
-    /// Whether unlinked values wait to be freed.
+    /// Whether any values are waiting to be freed.
     pub fn has_garbage(&self) -> bool {
         !self.garbage.is_empty() || !self.flushed.is_empty() || !self.thinned.is_empty()
     }
 
-    /// How many values, and entries of flushed databases, wait to be freed.
+    /// The number of values, and of entries of flushed databases, that are waiting to be freed.
     pub fn garbage_len(&self) -> usize {
         self.garbage.len() + self.flushed.iter().map(Dict::len).sum::<usize>()
     }
 
-    /// Frees all values that were unlinked.
+    /// Frees all values that are waiting to be freed.
     pub fn free_garbage(&mut self) {
         while self.free_some(100_000) {}
     }
 
-    /// Frees about `budget` items of values that were unlinked; true while some are left.
+    /// Frees about `budget` elements of removed values. Returns whether any are left.
     pub fn free_some(&mut self, budget: usize) -> bool {
         let mut left = budget as isize;
         while left > 0 {
@@ -429,7 +432,7 @@ impl Keyspace {
                     self.stats.freed += 1;
                 }
             } else if let Some((db, key)) = self.thinned.last() {
-                // To take a member out of a set costs several times what dropping a value does.
+                // Removing a member from a sorted set costs several times as much as dropping a value.
                 left -= budget as isize / 2 + 1;
                 let place = database::place(self.seed, key);
                 let entry = self.databases.get_mut(*db).and_then(|database| database.find_mut(place, key));
@@ -479,8 +482,8 @@ impl Keyspace {
         count
     }
 
-    /// One slice of active expiry: visits about `budget` entries of segments in which something is due, removes
-    /// keys and fields that have expired, about twice as many at most, and says whether more may be due now.
+    /// Runs one slice of active expiry. Visits about `budget` entries of the segments that may have expired keys or
+    /// fields, and removes at most about twice as many keys and fields. Returns whether more may have expired.
     pub fn expire_some(&mut self, budget: usize) -> bool {
         if self.holds_expiry || self.defers_expiry {
             return false;
@@ -527,7 +530,7 @@ impl Keyspace {
         more && self.expiry_retry_at <= self.now
     }
 
-    /// No key and no field expires before this instant (milliseconds since 1970); `None` when none has an expiry.
+    /// No key or field expires before this time, in milliseconds since 1970. `None` if nothing has a TTL.
     pub fn next_expiry(&self) -> Option<i64> {
         if self.hides_expired {
             return self.next_local_expiry().map(|at| at.max(self.expiry_retry_at));
@@ -537,11 +540,11 @@ impl Keyspace {
     }
 }
 
-/// Bytes of a block that are read to find out whose it is.
+/// The number of bytes read from a heap block to find the entry that owns it.
 const READ: usize = 1024;
 
 impl Keyspace {
-    /// A stretch of memory from some entry on; nothing where the heap ends before, or there is no key.
+    /// A range of the heap that starts at a random entry. `None` if there are no keys, or the heap ends too early.
     pub(crate) fn some_stretch(&mut self, ground: &dyn Ground, bytes: usize) -> Option<Stretch> {
         let held = (0..self.databases.len()).max_by_key(|&db| self.databases[db].weight(false))?;
         let entry = self.databases[held].random(&mut self.rng)?;
@@ -549,7 +552,7 @@ impl Keyspace {
         unsafe { Stretch::from(ground, entry.place_in_memory(), bytes) }
     }
 
-    /// Moves the entries that lie in a stretch, and `with_tables` the tables.
+    /// Moves the entries out of a range of the heap. With `with_tables`, also moves the hash tables.
     pub(crate) fn clear_stretch(&mut self, stretch: &Stretch, mover: &mut Mover, with_tables: bool) {
         let mut bytes = [0; READ];
         for block in &stretch.blocks {

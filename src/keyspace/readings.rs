@@ -1,8 +1,9 @@
-//! Reads a value in parts, as it was when the reading began, while other commands run in between.
+//! Reads a value in parts, as it was when the read began, while other commands run in between. One such incremental
+//! read is called a reading.
 //!
-//! Parts are encoded on request from the live value, so a reading normally holds only a position. Just before the key is
-//! written, all remaining parts are encoded and saved. That is smaller than a copy of the value, and it can fail safely:
-//! the write always proceeds, and the reading reports [`ReadError::NoMemory`].
+//! Parts are encoded on request from the live value, so a reading normally holds only a position. Just before the key
+//! is written, all remaining parts are encoded and saved. That is smaller than a copy of the value, and it can fail
+//! safely: the write always proceeds, and the reading reports [`ReadError::NoMemory`].
 
 use super::database::place;
 use super::{position_of, Entry, Keyspace, ValueRef, SEGMENTS};
@@ -48,7 +49,7 @@ pub enum ReadError {
 }
 
 enum Source {
-    /// The key has not been written. Hiding expired fields is no write, but it may change the `encoding`.
+    /// The key has not been written. Hiding expired fields is not a write, but it may change the `encoding`.
     Live {
         encoder: PartEncoder,
         encoding: &'static str,

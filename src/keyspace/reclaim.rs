@@ -1,4 +1,4 @@
-//! Tells what eviction could free, before any key is evicted.
+//! Computes how much memory eviction could free, protects keys from eviction, and releases unused capacity.
 
 use super::entry::{Entry, NEVER};
 use super::Keyspace;
@@ -7,7 +7,7 @@ use crate::structures::order::sort_by_key;
 use crate::structures::sorted_set::SortedSet;
 
 impl Keyspace {
-    /// The hash by which [`Keyspace::spare`] knows a key.
+    /// The hash that identifies a key for [`Keyspace::spare`].
     pub fn hash_of(&self, key: &[u8]) -> u64 {
         hash_bytes(self.seed, key)
     }

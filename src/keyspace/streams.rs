@@ -28,8 +28,8 @@ impl Keys<'_> {
         self.space.changes.touch(self.db, key);
     }
 
-    /// Removes up to `budget` expired idempotency records, and returns their number, or `None` if the key is no stream.
-    /// This has no effect to record, because every copy of the data expires its own records.
+    /// Removes up to `budget` expired idempotency records, and returns their number, or `None` if the key is not an
+    /// extended stream. No effect is recorded, because every copy of the data expires its own records.
     pub(super) fn expire_records(&mut self, place: Place, key: &[u8], budget: usize) -> Option<usize> {
         let database = &mut self.space.databases[self.db];
         database.find(place, key).filter(|entry| cfg!(feature = "streams") && entry.value().is_extended_stream())?;

@@ -1,3 +1,5 @@
+//! Tests of expiration, scanning and lazy freeing.
+
 use super::*;
 
 fn space() -> Keyspace {

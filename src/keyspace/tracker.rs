@@ -1,9 +1,11 @@
-//! Cuts: the keyspace as it was at one instant, while it is written to. A cut is read segment by segment. Until a segment is read the old
-//! form of each entry that is written to is kept, and the names of new ones, which do not count; so a write costs a copy of
-//! its own entry, once for each cut. Several can be read at a time: snapshots, and what replicas are sent.
+//! Point-in-time views of the keyspace, called cuts, which stay consistent while the keyspace is written to.
 //!
-//! Beside that there is a flag for each segment that was written since it was last put into a snapshot. A keyspace that nobody keeps
-//! anywhere has no flags, and a write pays for one comparison.
+//! A cut is read segment by segment, and uses copy-on-write. Until it has read a segment, the first write to each key
+//! there saves a copy of the old entry, or marks a new key as absent. So a write costs at most one copy of its entry
+//! per cut. Several cuts can be open at once, for snapshots and for the full synchronization of replicas.
+//!
+//! The tracker also has a dirty flag for each segment that was written since its last snapshot. A keyspace that is
+//! neither persisted nor copied has no flags, and a write then costs one comparison.
 
 use super::database::Place;
 use super::entry::Entry;
@@ -18,10 +20,10 @@ use crate::structures::dict::{CURSOR_BITS, SEGMENT_ITEMS};
 use crate::structures::ordered::OrderedMap;
 use std::rc::Rc;
 
-/// The flag of a segment that was written since a snapshot; the others are those of cuts that have not read it.
+/// The flag of a segment that was written since its last snapshot. Bits 1 to 7 mark the cuts that have not read it yet.
 const WRITTEN: u16 = 1;
 
-/// The flag of a segment whose writes are noted for an export.
+/// The flag of a segment whose writes are recorded for an export.
 const NOTED: u16 = 1 << 8;
 
 /// The flag of a segment whose keys are still in the store.
@@ -36,15 +38,15 @@ const BEING_READ: u16 = 1 << 11;
 /// Above this size, the estimate of a copy's size is accurate to within an eighth.
 const LARGE_COPY: usize = 1 << 20;
 
-/// A cut that is being read.
+/// The handle of a point-in-time view of the keyspace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Cut(usize);
 
 impl Cut {
-    /// The one of the store's snapshots.
+    /// The cut that the store's snapshots use.
     pub const SNAPSHOT: Cut = Cut(0);
 
-    /// Most that there can be beside that.
+    /// The maximum number of other cuts.
     pub const MORE: usize = 6;
 
     fn flag(self) -> u16 {
@@ -55,43 +57,44 @@ impl Cut {
 /// Why a cut cannot be read to its end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lost {
-    /// A database was emptied, or exchanged.
+    /// A database was flushed or swapped.
     Whole,
-    /// Memory had no room for an entry's old form.
+    /// There was no memory to copy an old entry.
     Memory,
     /// A key in the segment at this position was written, and it exceeds the cut's copy limit.
     Large(usize),
 }
 
-/// What is kept for a cut.
+/// The state of one cut.
 #[derive(Default)]
 struct Kept {
-    /// By segment.
+    /// The saved old entries, by segment position.
     entries: OrderedMap<usize, OldEntries>,
     /// Bytes that were copied.
     bytes: usize,
     lost: Option<Lost>,
     /// The size of the largest key that may be copied.
     copy_limit: Option<usize>,
-    /// A command was about two databases since it began.
+    /// A command has accessed two databases since the cut began.
     crossed: bool,
-    /// Where each database of its instant is now; nothing while all are where they were.
+    /// The current index of each database of the cut, after swaps. Empty if there has been no swap.
     places: Vec<usize>,
 }
 
-/// The flags of all segments, by position: the database's number times [`SEGMENTS`], plus the segment's in it.
+/// The open cuts, and the flags of all segments. A segment's position is its database's number times [`SEGMENTS`], plus
+/// its number in that database.
 #[derive(Default)]
 pub struct Tracker {
     flags: Vec<u16>,
     kept: [Kept; Cut::MORE + 1],
-    /// Flags of the cuts that are being read.
+    /// The flags of the open cuts.
     cuts: u16,
-    /// Bytes of what is kept for all of them now.
+    /// Bytes currently held for all cuts.
     held: usize,
     pub(super) exports: Vec<Export>,
     /// The values that are being read in parts.
     pub readings: Readings,
-    /// How often a database was emptied or exchanged.
+    /// The number of times that a database was flushed or swapped.
     pub(crate) wholes: u32,
     /// Measures writes, in a database that loads on demand.
     pub(super) meter: Option<Box<Meter>>,
@@ -118,12 +121,12 @@ fn fits_tightly(bytes: usize, has_small_blocks: bool) -> bool {
         || has_small_blocks && held.take(promised() + UNCHECKED) && (0..8).all(|_| held.take(bytes / 6))
 }
 
-/// Bytes of a list of copies, without those.
+/// The size of a list of copies, without the copies themselves.
 fn list_bytes(copies: &[Rc<Entry>]) -> usize {
     allocated(size_of_val(copies))
 }
 
-/// Bytes that are free when this is dropped: of the copies those that no other cut has.
+/// The bytes that dropping `old` frees. This excludes copies that another cut shares.
 fn own_bytes(old: &OldEntries) -> usize {
     let copies = old.iter_from(0).flat_map(|(_, copies)| copies).filter(|copy| Rc::strong_count(copy) == 1);
     let lists = old.iter_from(0).map(|(_, copies)| list_bytes(copies)).sum::<usize>();
@@ -131,27 +134,27 @@ fn own_bytes(old: &OldEntries) -> usize {
 }
 
 impl Tracker {
-    /// Begins to keep flags, all segments being written.
+    /// Allocates the flags, if that has not been done yet. All segments start as written.
     pub fn start(&mut self, databases: usize) {
         self.flags.resize(databases * SEGMENTS, WRITTEN);
     }
 
-    /// How many segments there are; 0 when nobody keeps flags.
+    /// The number of segments, or 0 before [`Tracker::start`].
     pub fn len(&self) -> usize {
         self.flags.len()
     }
 
-    /// Whether nobody keeps flags.
+    /// Whether the flags have not been allocated.
     pub fn is_empty(&self) -> bool {
         self.flags.is_empty()
     }
 
-    /// Whether the segment at `position` was written since it was last said not to be.
+    /// Whether the segment at `position` is dirty, that is, written since its flag was last cleared.
     pub fn is_written(&self, position: usize) -> bool {
         self.flags[position] & WRITTEN != 0
     }
 
-    /// Says whether the segment at `position` differs from what the last snapshot has.
+    /// Sets whether the segment at `position` differs from the last snapshot.
     pub fn set_written(&mut self, position: usize, written: bool) {
         self.set_flag(position, WRITTEN, written);
     }
@@ -194,7 +197,7 @@ impl Tracker {
         self.flags[position] & cut.flag() != 0
     }
 
-    /// Why a cut cannot be read to its end, if so.
+    /// The reason why a cut cannot be read to its end, if there is one.
     pub fn lost(&self, cut: Cut) -> Option<Lost> {
         self.kept[cut.0].lost
     }
@@ -209,19 +212,20 @@ impl Tracker {
         self.kept[cut.0].bytes
     }
 
-    /// Bytes that are kept for cuts and readings now. They do not count towards `maxmemory`: evictions would make more of them.
+    /// Bytes currently held for cuts and readings. They do not count towards `maxmemory`, since evicting would only add
+    /// copies.
     pub fn held(&self) -> usize {
         self.held + self.readings.held() + self.kept.iter().map(|kept| kept.entries.heap_bytes()).sum::<usize>()
     }
 
-    /// Drops what is kept for a cut.
+    /// Frees the old entries of a cut.
     fn drop_kept(&mut self, cut: Cut) {
         for old in std::mem::take(&mut self.kept[cut.0].entries).values() {
             self.held = self.held.saturating_sub(own_bytes(old));
         }
     }
 
-    /// A database is another one at once: exports of its slots begin anew.
+    /// Records that a database was flushed or swapped. Exports of its slots start over.
     fn tell_whole(&mut self, db: usize) {
         self.wholes = self.wholes.wrapping_add(1);
         if db == 0 {
@@ -229,14 +233,14 @@ impl Tracker {
         }
     }
 
-    /// Where the segment is now that was at `position` when a cut began.
+    /// The current position of the segment that was at `position` when a cut began.
     fn place(&self, cut: Cut, position: usize) -> usize {
         let moved = self.kept[cut.0].places.get(position / SEGMENTS);
         moved.map_or(position, |db| db * SEGMENTS + position % SEGMENTS)
     }
 
-    /// Two databases were exchanged. Cuts read on: what they have not read is in the other one's place. The store's snapshot cannot, since the
-    /// next one builds upon its places.
+    /// Records that two databases were swapped. Cuts continue, and find their unread segments in the other database.
+    /// The store's snapshot is lost if it has not read both, because the next snapshot builds on its positions.
     pub(super) fn exchange(&mut self, a: usize, b: usize) {
         [a, b].into_iter().for_each(|db| self.tell_whole(db));
         let databases = self.flags.len() / SEGMENTS;
@@ -281,10 +285,10 @@ impl Tracker {
         }
     }
 
-    /// A database was emptied.
+    /// Records that a database was flushed.
     ///
-    /// What a replica is sent may then lack the rest of an emptied one: the stream behind it empties that, too, and till then nothing else
-    /// depends on what was there, unless a command was about two databases.
+    /// The cut for a replica may omit the rest of that database, because the replication stream that follows flushes it
+    /// too. Nothing before the flush depends on the omitted keys, unless a command has accessed two databases.
     pub(super) fn emptied(&mut self, db: usize) {
         self.tell_whole(db);
         let Some(flags) = self.flags.get_mut(db * SEGMENTS..(db + 1) * SEGMENTS) else { return };
@@ -298,19 +302,19 @@ impl Tracker {
         }
     }
 
-    /// Has writes to a segment of database 0 be noted for exports.
+    /// Starts to record the writes to a segment of database 0 for exports.
     pub(super) fn note_writes(&mut self, segment: usize) {
         self.flags[segment] |= NOTED;
     }
 
-    /// Has nothing be noted any more, unless there is an export.
+    /// Stops recording writes for exports, unless one is still running.
     pub(super) fn note_nothing(&mut self) {
         if self.exports.is_empty() {
             self.flags.iter_mut().for_each(|flags| *flags &= !NOTED);
         }
     }
 
-    /// A command is about two databases.
+    /// Records that a command accesses two databases.
     pub(super) fn cross(&mut self) {
         self.kept.iter_mut().for_each(|kept| kept.crossed = true);
     }
@@ -327,7 +331,7 @@ impl Relocate for Tracker {
 }
 
 impl Keyspace {
-    /// Begins a cut of this instant, of the segments in `ranges` of positions.
+    /// Begins a cut at the current state. It covers the segments whose positions are in `ranges`.
     pub fn begin_cut(&mut self, cut: Cut, ranges: &[(usize, usize)]) {
         self.end_cut(cut);
         self.tracker.start(self.databases.len());
@@ -338,7 +342,7 @@ impl Keyspace {
         }
     }
 
-    /// Begins a cut of all there is, for who is no snapshot; none when too many are being read.
+    /// Begins a cut of the whole keyspace, for a reader other than the store's snapshot. `None` if too many are open.
     pub fn cut(&mut self) -> Option<Cut> {
         let cut = (1..=Cut::MORE).map(Cut).find(|cut| self.tracker.cuts & cut.flag() == 0)?;
         self.begin_cut(cut, &[(0, self.databases.len() * SEGMENTS)]);
@@ -385,7 +389,8 @@ impl Keyspace {
         }
     }
 
-    /// Gives up the cuts that have segments to read, where memory ends: what is evicted from those would be kept. Whether there were any.
+    /// Frees memory by abandoning the cuts that have segments left to read, since they would keep a copy of each
+    /// evicted key. Also drops the saved parts of readings. Returns whether there was anything to abandon.
     pub fn give_up_cuts(&mut self) -> bool {
         let tracker = &mut self.tracker;
         let is_read = |cut: &Cut| tracker.flags.iter().all(|flags| flags & cut.flag() == 0);
@@ -440,7 +445,7 @@ impl Keyspace {
         (entries, to)
     }
 
-    /// Says that a cut has read the segment at `position`: nothing is kept of it any more.
+    /// Records that a cut has read the segment at `position`, and frees its old entries.
     pub fn has_read(&mut self, cut: Cut, position: usize) {
         let position = self.tracker.place(cut, position);
         self.tracker.flags[position] &= !cut.flag();
@@ -449,7 +454,7 @@ impl Keyspace {
         }
     }
 
-    /// Comes before every write to the entry of `key`, whose place this is.
+    /// Must be called before every write to the entry of `key`. `place` is the key's place.
     #[inline]
     pub(super) fn will_write(&mut self, db: usize, place: Place, key: &[u8]) {
         let position = db * SEGMENTS + place.segment();

@@ -1,9 +1,11 @@
+//! Tests of cuts: point-in-time views under concurrent writes, swaps and flushes.
+
 use super::*;
 use crate::bytes::Rng;
 use crate::keyspace::{Expiry, Value};
 use std::collections::BTreeMap;
 
-/// What the keys of a database are and hold.
+/// The keys of a database and their values.
 type Content = BTreeMap<Vec<u8>, String>;
 
 fn shown(entry: &Entry) -> (Vec<u8>, String) {
@@ -44,7 +46,7 @@ fn each_cut_reads_as_the_keyspace_was_while_others_are_read_and_all_is_written_t
             cuts.extend(space.cut().map(|cut| (cut, there, Content::new(), 0)));
         }
         for (cut, there, read, at) in &mut cuts {
-            // At speeds of their own.
+            // Each cut is read at its own speed.
             for _ in 0..rng.below(1 + cut.0) {
                 if *at < SEGMENTS {
                     read.extend(entries(&space, *cut, *at).into_iter().map(shown));

@@ -1,6 +1,7 @@
 //! Keys that are in the store but not in memory yet, and the bookkeeping that keeps their totals known.
 //!
-//! The keyspace only counts such keys. Whoever runs a command loads its segments first, see `persist::OnDemand`.
+//! The keyspace only counts such keys. The caller loads a command's segments before running it, see
+//! `persist::OnDemand`.
 
 use super::database::{Database, Place};
 use super::entry::{Entry, NEVER};

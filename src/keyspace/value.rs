@@ -1,4 +1,5 @@
-//! The types a key can hold: a [`Value`] in transit, owned by nobody's entry, and a [`ValueRef`] of what an entry holds.
+//! The types that a key can hold: an owned [`Value`] outside any entry, and a [`ValueRef`] that borrows an entry's
+//! value.
 
 use super::entry::NEVER;
 use crate::bytes::number::{format_i64, parse_i64, I64_TEXT};
@@ -10,17 +11,17 @@ use crate::structures::set::Set;
 use crate::structures::sorted_set::SortedSet;
 use crate::structures::stream::Stream;
 
-/// Longest string that Redis embeds in its object, in bytes: the border between `embstr` and `raw`.
+/// The longest string that Redis embeds in its object, in bytes: the boundary between `embstr` and `raw`.
 const EMBEDDED: usize = 44;
 
-/// A string value on its way into or out of an entry: an integer while its text is one, else bytes.
+/// An owned string value. It is stored as an integer if it spells one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Str {
-    /// A text that [`parse_i64`] reads.
+    /// A string that [`parse_i64`] accepts.
     Int(i64),
-    /// Bytes at their exact size, as SET leaves them.
+    /// Bytes without spare capacity, as SET stores them.
     Fixed(Box<[u8]>),
-    /// Bytes that were appended to or written into: they keep room to grow.
+    /// Bytes that were appended to or modified in place. They keep spare capacity.
     Growing(Vec<u8>),
 }
 
@@ -35,17 +36,17 @@ impl Str {
     }
 }
 
-/// A string value as it is read.
+/// A borrowed string value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StrRef<'v> {
-    /// A text that [`parse_i64`] reads.
+    /// A string that [`parse_i64`] accepts.
     Int(i64),
-    /// Any other.
+    /// Any other string.
     Bytes(&'v [u8]),
 }
 
 impl<'v> StrRef<'v> {
-    /// The bytes; an integer's text is written into `buffer`.
+    /// The bytes of the string. An integer is formatted into `buffer`.
     #[inline]
     pub fn bytes(self, buffer: &'v mut [u8; I64_TEXT]) -> &'v [u8] {
         match self {
@@ -65,7 +66,7 @@ impl<'v> StrRef<'v> {
     }
 }
 
-/// What a key is to hold or has held.
+/// An owned value of any type.
 #[derive(Clone, Debug)]
 pub enum Value {
     /// A string.
@@ -92,7 +93,7 @@ impl Value {
         Value::Str(Str::new(bytes))
     }
 
-    /// The value to be read.
+    /// Borrows the value.
     pub fn view(&self) -> ValueRef<'_> {
         match self {
             Value::Str(Str::Int(number)) => ValueRef::Str(StrRef::Int(*number)),
@@ -108,7 +109,7 @@ impl Value {
         }
     }
 
-    /// Frees about `budget` elements; true when nothing is left.
+    /// Frees about `budget` elements. Returns whether nothing is left.
     pub(crate) fn free_some(&mut self, budget: usize) -> bool {
         match self {
             Value::Str(_) => true,
@@ -123,7 +124,7 @@ impl Value {
     }
 }
 
-/// What a key holds, to be read.
+/// A borrowed value of any type.
 #[derive(Clone, Copy, Debug)]
 pub enum ValueRef<'v> {
     /// A string.
@@ -144,7 +145,7 @@ pub enum ValueRef<'v> {
 }
 
 impl ValueRef<'_> {
-    /// What TYPE calls it.
+    /// The name that TYPE reports.
     pub fn type_name(self) -> &'static str {
         match self {
             ValueRef::Str(_) => "string",
@@ -158,7 +159,8 @@ impl ValueRef<'_> {
         }
     }
 
-    /// What OBJECT ENCODING calls it, but for a short string that was written into: of that the entry knows.
+    /// The name that OBJECT ENCODING reports. Only the entry knows that a short string is `raw` because it was modified
+    /// in place.
     pub fn encoding(self) -> &'static str {
         match self {
             ValueRef::Str(StrRef::Int(_)) => "int",
@@ -188,12 +190,13 @@ impl ValueRef<'_> {
         }
     }
 
-    /// Whether an aggregate has no elements: such a key must not stay. A stream may be empty and stays.
+    /// Whether an aggregate has no elements, so that its key must be deleted. Always false for streams, which may be
+    /// empty.
     pub fn is_empty(self) -> bool {
         !matches!(self, ValueRef::Stream(_)) && self.len() == 0
     }
 
-    /// How much there is to free, in items of [`Value::free_some`].
+    /// The cost of freeing it, in the units of [`Value::free_some`].
     pub(crate) fn weight(self) -> usize {
         match self {
             ValueRef::Stream(stream) => stream.if_built().weight(),
@@ -204,7 +207,7 @@ impl ValueRef<'_> {
         }
     }
 
-    /// Whether it is a hash in which some field was ever to expire, or an extended stream.
+    /// Whether it is a hash that has ever had a field TTL, or an extended stream.
     #[inline]
     pub(crate) fn is_timed(self) -> bool {
         matches!(self, ValueRef::Hash(hash) if hash.is_timed()) || self.is_extended_stream()
@@ -216,7 +219,7 @@ impl ValueRef<'_> {
         cfg!(feature = "streams") && matches!(self, ValueRef::Stream(stream) if stream.is_extended)
     }
 
-    /// When the first field of a hash or idempotency record of a stream expires, [`NEVER`] where none does.
+    /// When the first field of a hash or idempotency record of a stream expires, or [`NEVER`].
     #[inline]
     pub(crate) fn soonest(self) -> i64 {
         match self {
@@ -226,7 +229,7 @@ impl ValueRef<'_> {
         }
     }
 
-    /// Whether it has so much in it that it is better freed in slices.
+    /// Whether it is large enough to be freed lazily.
     pub(crate) fn is_large(self) -> bool {
         self.weight() > 64
     }

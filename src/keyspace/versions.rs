@@ -1,16 +1,16 @@
-//! Versions of keys, for a host that keeps copies of values: a counter for every group of keys, found by their hash, that
-//! moves before any of them changes in any way. A copy is good as long as its group's counter stands where it stood when
-//! the copy was made. Writing costs one addition, and reading a copy none of the engine's work.
+//! Version counters for the host's read cache. Keys are grouped by hash, and a group's counter is incremented before
+//! any change to one of its keys. A cached value is valid as long as its group's counter is unchanged. A write costs
+//! one addition, and a cache hit does not call the engine.
 
 use super::database::Place;
 use super::Keyspace;
 
-/// How many groups there are: a write makes one in so many copies doubtful.
+/// The number of groups. A write invalidates the cached values of one group.
 const GROUPS: usize = 8192;
 
 /// A counter for each group. Their address stays the same as long as the keyspace lives.
 pub struct Versions {
-    // 32 bits: a copy would have to sleep through four billion writes to its group.
+    // 32 bits are enough: a cached value would have to go unread for four billion writes to its group.
     groups: Box<[u32]>,
 }
 
@@ -21,27 +21,27 @@ impl Default for Versions {
 }
 
 impl Versions {
-    /// The counter of the group of the key at `place` moves.
+    /// Increments the counter of the key at `place`.
     #[inline(always)]
     pub(super) fn bump(&mut self, place: Place) {
         let group = &mut self.groups[place.hash as usize % GROUPS];
         *group = group.wrapping_add(1);
     }
 
-    /// All counters move.
+    /// Increments all counters.
     fn bump_all(&mut self) {
         self.groups.iter_mut().for_each(|group| *group = group.wrapping_add(1));
     }
 }
 
 impl Keyspace {
-    /// Comes before a change of whole databases, and of what all keys have in common.
+    /// Must be called before a change to a whole database, or to a setting that affects all keys.
     pub(super) fn will_write_all(&mut self) {
         self.versions.bump_all();
     }
 
-    /// The counter of the group that `key` is in, of whatever database; it moves before the key changes in any way,
-    /// and stays where it is in memory.
+    /// The counter of the group of `key`, in any database. It is incremented before any change to the key, and its
+    /// address is stable.
     pub fn version(&self, key: &[u8]) -> &u32 {
         let place = super::database::place(self.seed, key);
         &self.versions.groups[place.hash as usize % GROUPS]

@@ -1,9 +1,10 @@
-//! Free memory in one piece. A heap that may not grow falls into pieces: half of it may be free, and no piece large enough for
-//! a value that comes. What is in use in some stretch of it is then moved out ([`Mover`]), by its owners, who alone know
-//! what points at it. While that goes on nothing new is put there ([`Ground::fence`]).
+//! Heap compaction. A heap that cannot grow becomes fragmented: half of it may be free, with no hole large enough for a
+//! new value. Compaction then picks a range of addresses, the window, and moves all blocks out of it ([`Mover`]). The
+//! owners of the blocks do the moving, because only they know the pointers to them. Meanwhile nothing is allocated in
+//! the window ([`Ground::fence`]).
 //!
-//! A [`Map`] finds the window that is cheapest to clear. It costs a walk over the heap, and to clear a window one over all that owners have: O(blocks)
-//! both.
+//! A [`Map`] finds the window that is cheapest to clear. Building it walks the heap, and clearing a window visits all
+//! blocks of all owners. Both are O(blocks).
 
 use super::{has_piece, hide_provenance, push_sparing, room_for, sparing};
 use hashbrown::HashTable;
@@ -15,26 +16,25 @@ use std::ptr::NonNull;
 
 const WORD: usize = size_of::<usize>();
 
-/// The flags of a chunk that is in use and of one that follows such a chunk, and all flags.
+/// The bits in a chunk's header: this chunk is in use, the previous chunk is in use, and the mask of all flags.
 const USED: usize = 2;
 const PREVIOUS_USED: usize = 1;
 const FLAGS: usize = 7;
 
-/// A heap in one range of addresses that is cut into chunks without gaps.
+/// The interface to a heap that can be compacted: one range of addresses, divided into chunks without gaps.
 ///
 /// # Safety
-/// From the start of `extent` to its end each chunk begins with a word: its size, which is a multiple of eight and leads to the next
-/// chunk, and in the lowest bits flags, of which the first says that the previous chunk is in use, and the second that this
-/// one is. The block that was handed out
-/// follows the word. The last chunk is never handed out.
+/// Each chunk in `extent` must begin with a header word. The word holds the chunk's size, which is a multiple of eight
+/// and leads to the next chunk. Its bit 0 is set if the previous chunk is in use, and its bit 1 if this one is. The
+/// allocated block follows the header. The last chunk must never be allocated.
 pub unsafe trait Ground {
-    /// Where the first chunk's word stands, and the end of the last. Empty before the first allocation.
+    /// The range from the first chunk's header to the end of the last chunk. It is empty before the first allocation.
     fn extent(&self) -> Range<usize>;
 
-    /// Hands out nothing in `window` until [`Ground::unfence`].
+    /// Prevents allocations in `window` until [`Ground::unfence`].
     fn fence(&self, window: Range<usize>);
 
-    /// Ends [`Ground::fence`]: what is free in the window can be had again.
+    /// Ends [`Ground::fence`], so that the free memory in the window can be allocated again.
     fn unfence(&self);
 
     /// Moves the blocks of the allocator's own reserve out of the fenced window.
@@ -62,7 +62,7 @@ impl std::fmt::Debug for dyn Ground {
     }
 }
 
-/// A chunk: its bytes, those of the word included.
+/// A chunk of the heap. Its range includes the header.
 struct Chunk {
     range: Range<usize>,
     is_used: bool,
@@ -74,12 +74,12 @@ fn heap_pointer(address: usize) -> *const u8 {
     hide_provenance(std::ptr::with_exposed_provenance_mut(address))
 }
 
-/// The chunk whose word stands at `at`.
+/// The chunk whose header is at `at`.
 ///
 /// # Safety
-/// `at` lies in the extent of a [`Ground`], at a word.
+/// `at` must be a word-aligned address in the extent of a [`Ground`].
 unsafe fn chunk(at: usize) -> Chunk {
-    // SAFETY: by the caller's promise.
+    // SAFETY: guaranteed by the caller.
     let head = unsafe { heap_pointer(at).cast::<usize>().read_volatile() };
     Chunk { range: at..at + (head & !FLAGS), is_used: head & USED != 0, follows_hole: head & PREVIOUS_USED == 0 }
 }
@@ -87,9 +87,9 @@ unsafe fn chunk(at: usize) -> Chunk {
 /// The size of the chunk after `block` if it is free, otherwise 0.
 ///
 /// # Safety
-/// `block` is an allocated block of a [`Ground`], whose last chunk is never handed out.
+/// `block` must be an allocated block of a [`Ground`], whose last chunk is never allocated.
 pub(super) unsafe fn free_after(block: *const u8) -> usize {
-    // SAFETY: a block follows its chunk's word, and that chunk leads to another.
+    // SAFETY: a block follows its chunk's header, and that chunk is not the last one.
     let next = unsafe { chunk(chunk(block as usize - WORD).range.end) };
     if next.is_used {
         0
@@ -104,12 +104,12 @@ const BLOCK_COST: usize = 4096;
 /// A walk reads this far ahead to fill the CPU cache, because the address of each chunk depends on the one before.
 const READ_AHEAD: usize = 1024;
 
-/// All chunks from `at` on, which is one's word. Do not allocate or free while iterating: that can merge chunks and
-/// leave the iterator inside a block.
+/// All chunks from the header at `at` on. Do not allocate or free while iterating: that can merge chunks and leave the
+/// iterator inside a block.
 fn chunks(ground: &dyn Ground, mut at: usize) -> impl Iterator<Item = Chunk> {
     let end = ground.extent().end;
     std::iter::from_fn(move || {
-        // SAFETY: each chunk leads to the next, by the promise of the heap; behind the last word that could have one nothing is read.
+        // SAFETY: `Ground` guarantees that each chunk leads to the next, and nothing is read past the end of the heap.
         let chunk = (at + WORD <= end).then(|| unsafe { chunk(at) })?;
         at = chunk.range.end;
         if cfg!(feature = "fast-paths") && end.saturating_sub(at) > READ_AHEAD {
@@ -120,9 +120,9 @@ fn chunks(ground: &dyn Ground, mut at: usize) -> impl Iterator<Item = Chunk> {
     })
 }
 
-/// A stretch of whole chunks.
+/// A run of consecutive chunks.
 pub struct Stretch {
-    /// Where it lies.
+    /// Its range of addresses.
     pub window: Range<usize>,
     /// Bytes in use.
     pub used: usize,
@@ -132,7 +132,7 @@ pub struct Stretch {
     pub blocks: Vec<Block>,
 }
 
-/// A block in use, of which the owner is not known.
+/// An allocated block whose owner is unknown.
 #[derive(Clone, Copy)]
 pub struct Block {
     /// Its address.
@@ -141,10 +141,11 @@ pub struct Block {
 }
 
 impl Stretch {
-    /// The stretch of `bytes` from a block on that is in use. Nothing where the heap ends before, or has no room for the list. O(chunks in it).
+    /// The run of chunks that starts at an allocated block and covers at least `bytes`. `None` if the heap ends first,
+    /// or there is no memory for the list of blocks. O(chunks in the run).
     ///
     /// # Safety
-    /// `block` was handed out by `ground` and was not freed.
+    /// `block` must have been allocated from `ground`, and not freed.
     pub unsafe fn from<T>(ground: &dyn Ground, block: *const T, bytes: usize) -> Option<Stretch> {
         let start = (block as usize).wrapping_sub(WORD);
         // The list must not grow during the walk. Allocating it can add one block to the stretch: its own.
@@ -167,23 +168,24 @@ impl Stretch {
 }
 
 impl Block {
-    /// What stands in it, as far as there is place in `into`.
+    /// Copies as much of its contents as fits into `into`, and returns that part.
     pub fn read<'b>(&self, into: &'b mut [u8]) -> &'b [u8] {
         let count = self.bytes.min(into.len());
         let start = heap_pointer(self.at);
         for (at, byte) in into[..count].iter_mut().enumerate() {
-            // SAFETY: a byte of a block that is in use. Nobody may have written it yet: read as volatile it is what the memory holds.
+            // SAFETY: the byte is in an allocated block. It may never have been written, so it is read as volatile,
+            // which yields whatever the memory holds.
             *byte = unsafe { start.add(at).read_volatile() };
         }
         &into[..count]
     }
 }
 
-/// Stretches that a map has at most, and bytes of the shortest.
+/// The maximum number of parts in a map, and the minimum size of a part in bytes.
 const PARTS: usize = 4096;
 const SHORTEST: usize = 4096;
 
-/// A chunk of at least this part of the heap is large: a [`Map`] checks that there is a place to move it to.
+/// A chunk is large if it exceeds 1/`LARGE_SHARE` of the heap. A [`Map`] checks that there is a hole to move it to.
 const LARGE_SHARE: usize = 256;
 
 /// One of the equal parts into which a [`Map`] divides the heap.
@@ -210,7 +212,7 @@ fn size_class(bytes: usize) -> usize {
 /// How the heap is used, part by part.
 pub struct Map {
     start: usize,
-    /// Bytes of a part, as a power of two.
+    /// The binary logarithm of a part's size in bytes.
     shift: u32,
     parts: Vec<Part>,
     /// The large chunks, both used and free.
@@ -348,7 +350,7 @@ impl Map {
     }
 
     /// The window of `bytes` that takes the least time to clear, among those whose blocks may be movable and fit
-    /// elsewhere. Of equal ones the last. A few large values are cheaper to move than many small keys.
+    /// elsewhere. Ties go to the last one. A few large values are cheaper to move than many small keys.
     pub fn window(&self, bytes: usize) -> Option<Range<usize>> {
         let step = 1usize << self.shift;
         let free: usize = self.parts.iter().map(|part| step.saturating_sub(part.used)).sum();
@@ -415,7 +417,7 @@ impl Map {
         }
     }
 
-    /// Looks again after `window` was cleared: what is still in use there cannot be moved.
+    /// Updates the map after `window` was cleared. Parts of it that are still in use are marked as immovable.
     pub fn look_again(&mut self, ground: &dyn Ground, window: &Range<usize>) {
         for part in &mut self.parts {
             (part.used, part.blocks, part.class) = (0, 0, 0);
@@ -437,19 +439,19 @@ impl Relocate for Map {
     }
 }
 
-/// What owns blocks on the heap.
+/// An owner of heap blocks, which can move them.
 pub trait Relocate {
-    /// Shows `mover` each of them, and moves those it wants moved.
+    /// Offers each of its blocks to `mover`, and moves those that it asks for.
     fn relocate(&mut self, mover: &mut Mover);
 }
 
-/// Goes through all that owners have, to have moved what lies in a window.
+/// A visitor to which owners offer their blocks. It decides which blocks must move, normally those in its window.
 pub struct Mover<'m> {
     ground: &'m dyn Ground,
     window: Range<usize>,
-    /// Blocks that were moved.
+    /// The number of blocks that were moved.
     pub moved: u64,
-    /// Blocks in the window that their owners have offered.
+    /// The number of blocks in the window that their owners have offered.
     pub seen: usize,
     /// The size of the block that found no place. Nothing is moved after it.
     pub stuck: Option<usize>,
@@ -469,11 +471,11 @@ enum Task<'m> {
 /// The size of a buffer of [`Task::MergeHoles`]. They are small, because all holes are.
 const WAITING_BYTES: usize = 2 << 10;
 
-/// Blocks that begin so many bytes before a window may reach into it, as far as [`Mover::is_near`] knows.
+/// [`Mover::is_near`] assumes that a block that begins up to this many bytes before the window may overlap it.
 const REACH: usize = 64 << 10;
 
 impl<'m> Mover<'m> {
-    /// Has all moved that lies in `window`, where nothing new is put until this is dropped.
+    /// Moves all blocks out of `window`. Nothing is allocated there until the mover is dropped.
     pub fn new(ground: &'m dyn Ground, window: Range<usize>) -> Self {
         ground.fence(window.clone());
         ground.move_reserve();
@@ -494,14 +496,15 @@ impl<'m> Mover<'m> {
         Mover { ground, window, moved: 0, seen: 0, stuck: None, task }
     }
 
-    /// Whether a block may lie in the window, of which only the address is known yet.
+    /// A quick check, by address alone, of whether a block may overlap the window.
     #[inline(always)]
     pub fn is_near<T>(&self, block: *const T) -> bool {
         (block as usize).wrapping_sub(self.window.start.wrapping_sub(REACH)) < self.window.len().saturating_add(REACH)
     }
 
-    /// Whether the owner of the block that begins at `block` and holds `bytes` at least is to move it: to copy it into a
-    /// new one of the same size, for which there is room then. What is no block of this heap stays.
+    /// Whether the owner should move the block at `block`, which holds at least `bytes`, by copying it into a new
+    /// allocation of the same size. If so, there is memory for that. Returns false for an address that is not a block
+    /// of this heap.
     #[inline]
     pub fn wants<T>(&mut self, block: *const T, bytes: usize) -> bool {
         self.size_to_move(block as usize, bytes).is_some_and(|size| self.count_move(size, has_piece(size)))
@@ -514,7 +517,7 @@ impl<'m> Mover<'m> {
         if !overlaps || self.stuck.is_some() || bytes == 0 || at % WORD != 0 || !self.ground.extent().contains(&at) {
             return None;
         }
-        // SAFETY: a word in the heap. Where it is no chunk's the sizes do not fit, and nothing is done.
+        // SAFETY: this is an aligned word in the heap. If it is not a chunk's header, the size check below rejects it.
         let chunk = unsafe { chunk(at) };
         let fits = (bytes + WORD..=bytes + bytes / 2 + 16 * WORD).contains(&chunk.range.len());
         let size = (chunk.is_used && fits && chunk.range.end > self.window.start).then(|| chunk.range.len() - WORD)?;
@@ -534,13 +537,13 @@ impl<'m> Mover<'m> {
         has_room
     }
 
-    /// Moves the block at `block`, if it is to be moved.
+    /// Moves `block` if necessary, and updates the pointer.
     ///
     /// # Safety
-    /// It was allocated with `layout`, which has a size, and nothing but `block` points at it.
+    /// The block must have been allocated with `layout`, whose size is not zero, and `block` must be the only pointer to it.
     pub unsafe fn block(&mut self, block: &mut NonNull<u8>, layout: Layout) {
         if self.size_to_move(block.as_ptr() as usize, layout.size()).is_some() {
-            // SAFETY: by the caller's promise; the new block has the layout of the old one.
+            // SAFETY: guaranteed by the caller. The new block has the same layout as the old one.
             unsafe {
                 if let Task::MergeHoles(_) = self.task {
                     return self.reallocate(block, layout);
@@ -596,7 +599,7 @@ impl<'m> Mover<'m> {
         self.wants(start, table.allocation_size())
     }
 
-    /// Moves what a vector has on the heap.
+    /// Moves the buffer of a vector.
     pub fn vector<T>(&mut self, vector: &mut Vec<T>) {
         let (length, capacity) = (vector.len(), vector.capacity());
         let layout = Layout::array::<T>(capacity).ok().filter(|layout| layout.size() > 0);
@@ -609,7 +612,7 @@ impl<'m> Mover<'m> {
         }
     }
 
-    /// Moves what a deque has on the heap, for which it is laid out from the front.
+    /// Moves the buffer of a deque, after making its items contiguous.
     pub fn deque<T>(&mut self, deque: &mut VecDeque<T>) {
         let mut vector = Vec::from(std::mem::take(deque));
         self.vector(&mut vector);
@@ -622,7 +625,7 @@ impl<'m> Mover<'m> {
         self.vector(unsafe { string.as_mut_vec() });
     }
 
-    /// Moves bytes, or other plain items, in a box.
+    /// Moves a boxed slice, but not any memory that its items own.
     pub fn bytes<T>(&mut self, bytes: &mut Box<[T]>) {
         let mut vector = std::mem::take(bytes).into_vec();
         self.vector(&mut vector);
@@ -635,12 +638,12 @@ impl<'m> Mover<'m> {
         names.iter_mut().for_each(|name| self.bytes(name));
     }
 
-    /// Moves what a box holds.
+    /// Moves the allocation of a box.
     pub fn boxed<T>(&mut self, held: &mut Box<T>) {
         let layout = Layout::new::<T>();
         if layout.size() > 0 {
             let mut block = NonNull::from(&mut **held).cast();
-            // SAFETY: what a box points at was allocated with its type's layout. The old pointer is written over, not dropped.
+            // SAFETY: a box is allocated with its type's layout. The old box is overwritten, not dropped.
             unsafe {
                 self.block(&mut block, layout);
                 std::ptr::write(held, Box::from_raw(block.cast().as_ptr()));

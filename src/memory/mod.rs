@@ -1,9 +1,9 @@
-//! The heap, counted: what it holds to the byte, the most it ever held, and a reserve that is given up when an
-//! allocation fails, so that what runs can finish.
+//! Memory accounting: the exact number of bytes in use, their peak, and an emergency reserve. The reserve is released
+//! when an allocation fails, so that the running command can finish.
 //!
-//! [`Counted`] wraps any allocator that can tell the size of its blocks, and knows no target: `src/wasm` puts it around
-//! the allocator of WebAssembly, tests around the system's. The counters are atomics only to be statics; where there is
-//! one thread they cost a load and a store.
+//! [`Counted`] wraps any allocator that can report the size of its blocks, and does not depend on the target:
+//! `src/wasm` wraps the WebAssembly allocator, and tests wrap the system's. The counters are atomics only so that they
+//! can be in a static. With one thread, an update costs a load and a store.
 
 mod compaction;
 mod forwarding;
@@ -29,20 +29,20 @@ use std::ops::Range;
 use std::ptr::{null_mut, NonNull};
 use std::sync::atomic::{AtomicBool, AtomicPtr, AtomicUsize, Ordering::Relaxed};
 
-/// What is known of the heap, in bytes.
+/// Memory statistics, in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Usage {
-    /// What allocations hold now, with what the allocator adds to each; the reserve is not counted.
+    /// The size of all allocations, including the allocator's overhead but not the reserve.
     pub used: usize,
-    /// The most that `used` ever was.
+    /// The highest value of `used` so far.
     pub peak: usize,
-    /// What the allocator has taken from its host: `used`, the reserve, and what is free between.
+    /// The memory that the allocator has taken from its host: `used`, the reserve and the free chunks.
     pub heap: usize,
-    /// All memory of the instance: the heap, the stack and what is static.
+    /// All memory of the instance: the heap, the stack and static data.
     pub total: usize,
-    /// What `total` may become.
+    /// The maximum of `total`.
     pub limit: usize,
-    /// An allocation failed and took the reserve: until it can be had again, nothing may grow.
+    /// An allocation failed and the reserve was released. Data must not grow until the reserve has been refilled.
     pub exhausted: bool,
 }
 
@@ -59,29 +59,30 @@ impl Usage {
         self.limit.saturating_sub(self.total)
     }
 
-    /// Whether memory could end in one command: what is left is less than twice what is in use, with the reserve.
+    /// Whether one command could exhaust memory: the heap can grow by less than twice the sum of `used` and the
+    /// reserve.
     #[inline]
     pub fn is_tight(&self) -> bool {
         self.ungrown() / 2 < self.used + RESERVE
     }
 
-    /// Whether memory could end in one command that copies no key: what is left is less than half of what is in use, with the
-    /// reserve twice: an index that doubles is a small part of its elements.
+    /// Whether even a command that copies no key could exhaust memory: the heap can grow by less than half of `used`
+    /// plus twice the reserve. Half is enough, because an index that doubles is small compared to its elements.
     #[inline]
     pub fn is_close(&self) -> bool {
         self.ungrown() < self.used / 2 + 2 * RESERVE
     }
 }
 
-/// Bytes of each block of the reserve, and how many blocks there are. Small ones come back sooner where free memory lies in
-/// pieces; given up together they are one piece again, as a rule.
+/// The layout and the number of the reserve's blocks. Small blocks are easier to allocate again in a fragmented heap,
+/// and usually merge into one hole when they are released together.
 const BLOCK: Layout = match Layout::from_size_align(64 << 10, 8) {
     Ok(layout) => layout,
     Err(_) => unreachable!(),
 };
 const BLOCKS: usize = 4;
 
-/// Bytes of the reserve: what a command may allocate in all without asking beforehand.
+/// The size of the reserve: the total that a command may allocate without checking first.
 pub const RESERVE: usize = BLOCK.size() * BLOCKS;
 
 /// The size up to which an instance's memory may grow without a reserve: see [`Counted::defer_reserve`].
@@ -109,14 +110,15 @@ pub fn certainly_fits(bytes: usize) -> bool {
     is_reserve_deferred() && bytes <= CERTAIN_ROOM
 }
 
-/// Whether `bytes` can be had, in two equal pieces: for what is about to allocate without being able to fail. What the reserve
-/// holds several times over need not be asked for. O(1); memory may grow by it, as what follows would make it.
+/// Whether `bytes` can be allocated in two equal pieces. Call it before allocations that cannot handle failure. Amounts
+/// up to [`UNCHECKED`] always pass, because the reserve covers them. O(1). The check may grow the heap, as the
+/// allocations themselves would.
 #[inline]
 pub fn is_room_for(bytes: usize) -> bool {
     bytes <= UNCHECKED || can_reserve(bytes)
 }
 
-/// Whether `bytes` can be had in one piece, with or without the reserve.
+/// Whether `bytes` can be allocated as one block, without using the reserve.
 #[cold]
 pub fn has_piece(bytes: usize) -> bool {
     certainly_fits(bytes) || room_for::<u8>(bytes).map(drop_probe).is_some()
@@ -131,7 +133,7 @@ fn drop_probe(mut probe: Vec<u8>) {
     }
 }
 
-/// Whether `bytes` can be had in two equal pieces, with or without the reserve.
+/// Whether `bytes` can be allocated in two equal pieces, without using the reserve.
 #[cold]
 #[inline(never)]
 pub fn can_reserve(bytes: usize) -> bool {
@@ -148,11 +150,11 @@ pub fn can_reserve(bytes: usize) -> bool {
 }
 
 thread_local! {
-    /// Whether what fails now does so without the reserve.
+    /// Whether a failed allocation must leave the reserve alone.
     static SPARING: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Runs `work`, which is ready for allocations that fail: they leave the reserve alone.
+/// Runs `work`, which handles failed allocations itself. Such failures do not release the reserve.
 pub fn sparing<R>(work: impl FnOnce() -> R) -> R {
     let before = SPARING.replace(true);
     let result = work();
@@ -164,12 +166,12 @@ thread_local! {
     static PROMISED: Cell<usize> = const { Cell::new(0) };
 }
 
-/// Says how many bytes were found to be there for the command that runs.
+/// Records how many bytes were found to be available for the running command.
 pub fn promise(bytes: usize) {
     PROMISED.set(bytes);
 }
 
-/// What [`promise`] said: who takes memory while a command runs leaves that much.
+/// The value set by [`promise`]. Other work that allocates during the command must leave this much free.
 pub fn promised() -> usize {
     PROMISED.get()
 }
@@ -201,7 +203,7 @@ pub fn grow_buffer(buffer: &mut Vec<u8>, more: usize) -> bool {
     leaving(more, || buffer.try_reserve_exact(ample + 1).or_else(|_| buffer.try_reserve_exact(more)).ok()).is_some()
 }
 
-/// Room for `count` items, if it can be had without the reserve.
+/// An empty vector with a capacity of `count` items, if it can be allocated without the reserve.
 pub fn room_for<T>(count: usize) -> Option<Vec<T>> {
     #[cfg(test)]
     if count > tests::MOST.get() {
@@ -212,7 +214,7 @@ pub fn room_for<T>(count: usize) -> Option<Vec<T>> {
     Some(room)
 }
 
-/// Adds an item, if there is room for it without the reserve.
+/// Pushes an item, if there is memory for it without the reserve.
 pub fn push_sparing<T>(items: &mut Vec<T>, item: T) -> Option<()> {
     if items.len() == items.capacity() {
         #[cfg(test)]
@@ -236,18 +238,18 @@ pub fn push_recent<T>(log: &mut VecDeque<T>, entry: T, limit: usize) {
     log.truncate(limit);
 }
 
-/// A copy of some bytes, if there is room for it without the reserve.
+/// A copy of `bytes`, if there is memory for it without the reserve.
 pub fn copy_sparing(bytes: &[u8]) -> Option<Vec<u8>> {
     let mut copy = room_for(bytes.len())?;
     copy.extend_from_slice(bytes);
     Some(copy)
 }
 
-/// What is next to nothing, in bytes.
+/// A size in bytes that is too small for [`leaving`] to check.
 const SMALL: usize = 4 << 10;
 
-/// [`sparing`], and half a reserve is left afterwards, unless `whole` bytes, what the block then holds, are next to nothing: once the reserve is gone
-/// what can do without memory leaves the rest to what cannot.
+/// Like [`sparing`], but also requires half the reserve's size to stay free, unless `whole`, the resulting size of the
+/// block, is negligible. Once the reserve is gone, this leaves the remaining memory to allocations that cannot fail.
 pub fn leaving<R>(whole: usize, work: impl FnOnce() -> Option<R>) -> Option<R> {
     sparing(|| {
         let mut rest = Vec::<u8>::new();
@@ -283,8 +285,8 @@ pub fn reserve_urgently(buffer: &mut Vec<u8>, more: usize) -> bool {
     buffer.try_reserve_exact(more).is_ok()
 }
 
-/// Bytes that an allocation of `bytes` takes: a word of the allocator's own, rounded up to two words, four at least.
-/// So it is with dlmalloc, which WebAssembly has.
+/// The heap space that an allocation of `bytes` takes with dlmalloc, the allocator in WebAssembly. It adds a header of
+/// one word and rounds up to a multiple of two words, with a minimum of four.
 pub fn allocated(bytes: usize) -> usize {
     const WORD: usize = size_of::<usize>();
     match bytes {
@@ -308,37 +310,37 @@ fn hide_provenance(pointer: *mut u8) -> *mut u8 {
     unsafe { (&raw const pointer).read_volatile() }
 }
 
-/// An allocator that can tell how much a block takes.
+/// An allocator that can report the size of a block.
 ///
 /// # Safety
-/// As for [`GlobalAlloc`]; `size_of` must answer the same from the block's allocation to its end.
+/// As for [`GlobalAlloc`]. In addition, `size_of` must return the same value for the whole lifetime of a block.
 pub unsafe trait Heap: GlobalAlloc {
-    /// Bytes that the block at `block`, which is allocated, takes with the allocator's own.
+    /// The size of the block at `block`, including the allocator's overhead.
     ///
     /// # Safety
     /// `block` was returned by this allocator and was not freed.
     unsafe fn size_of(&self, block: *mut u8) -> usize;
 }
 
-/// A heap in one range of addresses, cut into chunks as [`Ground`] has them.
+/// A heap in one range of addresses, divided into chunks as [`Ground`] describes.
 ///
 /// # Safety
-/// As for [`Ground`]. A block has room for three words, however little was asked for.
+/// As for [`Ground`]. In addition, every block must hold at least three words, whatever size was requested.
 pub unsafe trait Chunked: Heap {
     /// See [`Ground::extent`].
     fn extent(&self) -> Range<usize>;
 }
 
-/// An allocator that counts; see the module.
+/// An allocator wrapper that counts the bytes in use and manages the reserve.
 pub struct Counted<H> {
     heap: H,
     used: AtomicUsize,
     peak: AtomicUsize,
     reserve: [AtomicPtr<u8>; BLOCKS],
     exhausted: AtomicBool,
-    /// Where nothing is handed out now, and where that ends; see [`Ground::fence`].
+    /// The start and end of the window in which nothing may be allocated. See [`Ground::fence`].
     fence: [AtomicUsize; 2],
-    /// Blocks that were to be had there, and are held until then: each names the next.
+    /// A linked list of blocks in the fenced window, which stay allocated until the fence is removed.
     held: AtomicPtr<Plug>,
     /// The blocks of [`Ground::set_aside`], as a list of the same kind. The last one that was added comes first.
     aside: AtomicPtr<Plug>,
@@ -347,7 +349,7 @@ pub struct Counted<H> {
 /// Bytes that a plug leaves of a free chunk, so that the heap can enlarge it in place.
 const PLUG_GAP: usize = 64;
 
-/// A block that is held so that nobody else has it.
+/// The list node in a block that is held only to keep the allocator from reusing its memory.
 struct Plug {
     next: *mut Plug,
     size: usize,
@@ -368,7 +370,7 @@ impl Plug {
 }
 
 impl<H: Heap> Counted<H> {
-    /// Counts `heap`, of which nothing is allocated. There is no reserve yet: see [`Counted::refill`].
+    /// Wraps `heap`, which must have no allocations. There is no reserve until [`Counted::refill`].
     pub const fn new(heap: H) -> Self {
         Counted {
             heap,
@@ -382,12 +384,12 @@ impl<H: Heap> Counted<H> {
         }
     }
 
-    /// The allocator below.
+    /// The underlying allocator.
     pub fn heap(&self) -> &H {
         &self.heap
     }
 
-    /// The figures kept here: the rest is left at 0, for who knows the machine to fill in.
+    /// The statistics that this wrapper tracks. The other fields are 0, and the target's code fills them in.
     #[inline]
     pub fn usage(&self) -> Usage {
         Usage {
@@ -404,12 +406,13 @@ impl<H: Heap> Counted<H> {
         self.exhausted.load(Relaxed)
     }
 
-    /// Bytes of the reserve that are held now.
+    /// The bytes of the reserve that are currently held.
     pub fn reserved(&self) -> usize {
         self.reserve.iter().filter(|block| !block.load(Relaxed).is_null()).count() * BLOCK.size()
     }
 
-    /// The blocks of the reserve, unless they lie together. In that case they stay, to be one piece when given up.
+    /// The blocks of the reserve, unless they are adjacent. In that case they stay, to form one hole when they are
+    /// released.
     fn movable_reserve(&self) -> &[AtomicPtr<u8>] {
         let addresses = self.reserve.iter().map(|place| place.load(Relaxed) as usize);
         let span = addresses.clone().max().unwrap_or(0) - addresses.min().unwrap_or(0);
@@ -423,7 +426,7 @@ impl<H: Heap> Counted<H> {
         IS_RESERVE_DEFERRED.set(self.reserved() == 0);
     }
 
-    /// Fills the reserve if it can be had, in which case the heap is exhausted no more; else gives back what there is of it.
+    /// Allocates the reserve and clears the exhausted flag. If not all of it fits, releases the rest and sets the flag.
     pub fn refill(&self) {
         if IS_RESERVE_LENT.get() {
             return;
@@ -434,7 +437,7 @@ impl<H: Heap> Counted<H> {
         let mut whole = true;
         for place in &self.reserve {
             if place.load(Relaxed).is_null() {
-                // SAFETY: the layout has a size, and the block goes back to the heap it came from.
+                // SAFETY: the layout's size is not zero, and the block is later freed to the same heap.
                 place.store(unsafe { self.heap.alloc(BLOCK) }, Relaxed);
             }
             whole &= !place.load(Relaxed).is_null();
@@ -445,13 +448,13 @@ impl<H: Heap> Counted<H> {
         }
     }
 
-    /// Gives the reserve back to the heap; whether there was any.
+    /// Frees the reserve. Returns whether any of it was held.
     pub fn release(&self) -> bool {
         let mut any = false;
         for place in &self.reserve {
             let block = place.swap(null_mut(), Relaxed);
             if !block.is_null() {
-                // SAFETY: it was allocated by `refill` with this layout, and no place names it any more.
+                // SAFETY: the block was allocated with this layout, and its only pointer has just been cleared.
                 unsafe { self.heap.dealloc(block, BLOCK) };
                 any = true;
             }
@@ -459,8 +462,8 @@ impl<H: Heap> Counted<H> {
         any
     }
 
-    /// Tries again what failed, with the reserve given up. What the reserve could not hold is not worth it: who asks for that
-    /// much is ready for a refusal.
+    /// Retries a failed allocation after freeing the blocks that were set aside, and finally the reserve. The reserve
+    /// is not released for a request that exceeds it, because callers that ask for that much handle failure.
     #[cold]
     #[inline(never)]
     fn last_resort(&self, size: usize, again: &dyn Fn() -> *mut u8) -> *mut u8 {
@@ -499,7 +502,7 @@ impl<H: Heap> Counted<H> {
         }
     }
 
-    /// Whether any of the `size` bytes at `block` are behind the fence.
+    /// Whether any of the `size` bytes at `block` are in the fenced window.
     fn is_fenced(&self, block: *mut u8, size: usize) -> bool {
         let at = block as usize;
         at != 0 && at < self.fence[1].load(Relaxed) && at + size > self.fence[0].load(Relaxed)
@@ -532,7 +535,7 @@ impl<H: Heap> Counted<H> {
         false
     }
 
-    /// Holds `block`, which lies behind the fence, and others like it, until one is had that does not.
+    /// Holds `block` and retries the allocation for as long as the result is in the fenced window.
     #[cold]
     #[inline(never)]
     fn beyond(&self, mut block: *mut u8, layout: Layout, again: &dyn Fn() -> *mut u8) -> *mut u8 {
@@ -555,10 +558,11 @@ impl<H: Heap> Counted<H> {
         block
     }
 
-    /// Allocates by `make`, which takes `old` if there is one, and counts.
+    /// Allocates with `make` and updates the counters. `old` is the block that `make` reallocates, if any.
     #[inline]
     fn counted(&self, layout: Layout, make: impl Fn() -> *mut u8, old: Option<*mut u8>) -> *mut u8 {
-        // SAFETY: what is asked for its size is the old block before the heap may free it, or one the heap just returned.
+        // SAFETY: `size_of` is only called for the old block before it is freed, or for a block that the heap just
+        // returned.
         let before = old.map_or(0, |block| unsafe { self.heap.size_of(block) });
         let mut block = make();
         if self.fence[1].load(Relaxed) != 0 && old.is_none() {
@@ -572,7 +576,7 @@ impl<H: Heap> Counted<H> {
             if Some(block) == old {
                 self.count(size, before);
             } else {
-                // A block that moved was there twice for a moment, which the peak knows.
+                // A block that moved briefly existed twice, which counts towards the peak.
                 self.count(size, 0);
                 self.count(0, before);
             }
@@ -581,8 +585,7 @@ impl<H: Heap> Counted<H> {
     }
 }
 
-// SAFETY: every call is handed on to the heap with what it was called with; a block that `last_resort` gets comes from the
-// same call made again.
+// SAFETY: every call is forwarded to the heap with the same arguments, and `last_resort` only repeats that call.
 unsafe impl<H: Heap> GlobalAlloc for Counted<H> {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         self.counted(layout, || unsafe { self.heap.alloc(layout) }, None)
@@ -595,7 +598,7 @@ unsafe impl<H: Heap> GlobalAlloc for Counted<H> {
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
         let block = hide_provenance(block);
         self.count(0, unsafe { self.heap.size_of(block) });
-        // The heap would offer it again for the next block that is moved.
+        // The heap would otherwise offer this memory for the next block that is moved.
         if cfg!(feature = "fast-paths") && self.fence[1].load(Relaxed) != 0 && self.is_fenced(block, layout.size()) {
             return unsafe { self.hold(block, layout) };
         }
@@ -604,13 +607,13 @@ unsafe impl<H: Heap> GlobalAlloc for Counted<H> {
 
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
         let block = hide_provenance(block);
-        // SAFETY: the caller keeps the size within what a layout may have.
+        // SAFETY: the caller guarantees that the size is valid for a layout.
         let new = unsafe { Layout::from_size_align_unchecked(size, layout.align()) };
         self.counted(new, || unsafe { self.heap.realloc(block, layout, size) }, Some(block))
     }
 }
 
-// SAFETY: the heap below promises what is promised here.
+// SAFETY: `Chunked` requires the same chunk layout of the underlying heap.
 unsafe impl<H: Chunked> Ground for Counted<H> {
     fn extent(&self) -> Range<usize> {
         self.heap.extent()
@@ -627,7 +630,8 @@ unsafe impl<H: Chunked> Ground for Counted<H> {
 
     fn move_reserve(&self) {
         for place in self.movable_reserve().iter().filter(|place| self.is_fenced(place.load(Relaxed), BLOCK.size())) {
-            // SAFETY: the layout has a size. The old block was allocated with it, and no place names it afterwards.
+            // SAFETY: the layout's size is not zero. The old block was allocated with it, and its only pointer is
+            // replaced.
             unsafe {
                 let allocate = || self.heap.alloc(BLOCK);
                 let moved = self.beyond(allocate(), BLOCK, &allocate);
@@ -652,7 +656,7 @@ unsafe impl<H: Chunked> Ground for Counted<H> {
 
     fn set_aside(&self, bytes: usize) -> bool {
         let Ok(layout) = Layout::from_size_align(bytes.max(1), 1) else { return false };
-        // SAFETY: the layout has a size, and the new block has no other owner.
+        // SAFETY: the layout's size is not zero, and the new block has no other owner.
         unsafe {
             let block = NonNull::new(self.heap.alloc(layout));
             block.map(|block| Plug::push(&self.aside, block.as_ptr(), layout)).is_some()

@@ -47,7 +47,7 @@ pub struct Need {
     pub halves_margin: bool,
     /// Its largest piece is the new place of a value that moves, and `spare` covers what a replay needs for that.
     pub is_move: bool,
-    /// Most of it was provided when the command was admitted, so a refusal would make that eviction vain.
+    /// Most of it was provided when the command was admitted, so a refusal would waste that eviction.
     pub is_mostly_provided: bool,
     /// Bytes that the operation adds to the log and to the replication stream.
     pub effect_bytes: usize,
@@ -185,11 +185,11 @@ impl Need {
 thread_local! {
     /// The size of the last allocation that failed, and the bytes in use at that moment.
     static MISS: Cell<(usize, usize)> = const { Cell::new((0, 0)) };
-    /// What the failing command said that it still needs, and the bytes in use at that moment.
+    /// The remaining need that the failing command has stated, and the bytes in use at that moment.
     static STATED: Cell<Option<(Need, usize)>> = const { Cell::new(None) };
     /// The fraction of its work that the failing command had done.
     static PROGRESS: Cell<Option<(usize, usize)>> = const { Cell::new(None) };
-    /// What the failing command would have needed after the step that failed.
+    /// The memory that the failing command would have needed after the step that failed.
     static LATER: Cell<Option<Need>> = const { Cell::new(None) };
     /// The size of the running command's list of items, and of the indexes that sort it.
     static LIST: Cell<(usize, usize)> = const { Cell::new((0, 0)) };
@@ -252,14 +252,14 @@ pub fn waive_margin(is_waived: bool) {
     IS_MARGIN_WAIVED.set(is_waived);
 }
 
-/// What [`waive_margin`] has set.
+/// The value set by [`waive_margin`].
 pub fn is_margin_waived() -> bool {
     IS_MARGIN_WAIVED.get()
 }
 
-/// What a command that has failed needs in order to succeed. `used` is the memory in use after it has released its own.
-/// `reply` is the size of its reply, if that is what did not fit. With `is_contiguous`, the memory that it held counts as one
-/// allocation.
+/// The memory that a failed command needs in order to succeed. `used` is the memory in use after it has released its
+/// own. `reply` is the size of its reply, if the reply did not fit. With `is_contiguous`, the memory that it held
+/// counts as one allocation.
 pub fn take_shortage(used: usize, reply: Option<usize>, is_contiguous: bool) -> Need {
     let ((missed, used_at_miss), stated, progress) = (MISS.take(), STATED.take(), PROGRESS.take());
     let is_stated = stated.is_some();

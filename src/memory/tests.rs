@@ -1,15 +1,17 @@
+//! Tests of memory accounting, the reserve and compaction, and hooks with which other tests simulate a memory shortage.
+
 use super::*;
 use std::alloc::System;
 use std::cell::Cell;
 
 thread_local! {
-    /// Most items that [`push_sparing`] finds room for in a test that wants memory to end.
+    /// The most items that [`room_for`] and [`push_sparing`] find memory for. A test lowers it to simulate a shortage.
     pub(crate) static MOST: Cell<usize> = const { Cell::new(usize::MAX) };
     /// The largest buffer that [`reserve_urgently`] finds room for.
     pub(crate) static LARGEST: Cell<usize> = const { Cell::new(usize::MAX) };
 }
 
-/// The system's allocator with a limit, and blocks of the size that was asked for.
+/// The system's allocator with a limit. It reports the requested size as a block's size.
 struct Limited {
     held: Cell<usize>,
     limit: Cell<usize>,

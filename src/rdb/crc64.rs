@@ -1,4 +1,5 @@
-//! CRC64 as Redis ends its files and payloads with: the polynomial of Jones, reflected, start 0, nothing added.
+//! The CRC64 that ends RDB files and DUMP payloads: the Jones polynomial, reflected, with initial value 0 and no final
+//! XOR.
 
 use crate::memory::Mover;
 use std::cell::RefCell;
@@ -6,7 +7,7 @@ use std::cell::RefCell;
 /// 0xAD93D23594C935A9 with its bits reversed.
 const POLYNOMIAL: u64 = 0x95AC_9329_AC4B_C9B5;
 
-/// `tables[n][b]` is what byte b does to the sum n bytes later.
+/// Lookup tables for slicing-by-8: `tables[n][b]` is the CRC of byte `b` followed by `n` zero bytes.
 type Tables = [[u64; 256]; 8];
 
 thread_local! {
@@ -38,7 +39,7 @@ pub fn relocate_checksum_tables(mover: &mut Mover) {
     TABLES.with_borrow_mut(|tables| tables.iter_mut().for_each(|tables| mover.boxed(tables)));
 }
 
-/// The sum of `bytes` behind whatever gave `crc`; 0 to begin. Eight bytes a step.
+/// Updates the checksum `crc` with `bytes`, eight at a time. The initial value is 0.
 pub fn crc64(crc: u64, bytes: &[u8]) -> u64 {
     TABLES.with_borrow_mut(|tables| sum(tables.get_or_insert_with(compute_tables), crc, bytes))
 }
@@ -48,7 +49,7 @@ fn sum(tables: &Tables, crc: u64, bytes: &[u8]) -> u64 {
     let mut rest = bytes;
     while let Some((word, tail)) = rest.split_first_chunk() {
         (crc, rest) = (crc ^ u64::from_le_bytes(*word), tail);
-        // Written out: the engine is compiled for size, which unrolls no loop.
+        // Unrolled by hand, because the engine is optimized for size, which unrolls no loops.
         let lane = |n: usize| tables[7 - n][(crc >> (8 * n)) as u8 as usize];
         crc = lane(0) ^ lane(1) ^ lane(2) ^ lane(3) ^ lane(4) ^ lane(5) ^ lane(6) ^ lane(7);
     }

@@ -1,24 +1,25 @@
-//! What was wrong with bytes that were to be read.
+//! Errors from decoding RDB data.
 
 use super::{NEWEST, VALKEY};
 use std::fmt;
 use std::ops::Deref;
 
-/// A place that does not read, and why. In a box of its own: every string that is read could be damaged, and hardly one is.
+/// A decoding error, with its offset and cause. It is boxed to keep results small, since every read can fail and few
+/// do.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Damage(Box<Found>);
 
-/// What a [`Damage`] says.
+/// The details of a [`Damage`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Found {
-    /// Offset in the bytes that were read; of a compressed or nested part, where that begins.
+    /// The offset in the input. For a compressed or nested part, it is the offset at which that part begins.
     pub offset: u64,
-    /// Why.
+    /// The cause.
     pub kind: Kind,
 }
 
 impl Damage {
-    /// Damage at `offset`.
+    /// An error at `offset`.
     #[cold]
     pub fn new(offset: u64, kind: Kind) -> Self {
         Damage(Box::new(Found { offset, kind }))
@@ -33,52 +34,52 @@ impl Deref for Damage {
     }
 }
 
-/// Why bytes were refused.
+/// The cause of a decoding error.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// They end before what they announce.
+    /// The input ends too early.
     Truncated,
-    /// A length that no writer writes.
+    /// An invalid length prefix.
     Length,
-    /// A string encoding that does not exist.
+    /// An unknown string encoding.
     StringEncoding(u8),
-    /// LZF that does not decompress to the stated length.
+    /// LZF data that does not decompress to the stated length.
     Compression,
-    /// A nested encoding, by name, that is not sound.
+    /// A corrupt nested encoding, with its name.
     Nested(&'static str),
-    /// An aggregate with nothing in it, which no key may hold.
+    /// An empty collection, which no key may hold.
     Empty,
-    /// A field or member for the second time.
+    /// A duplicate field or member.
     Duplicate,
-    /// A score that is no number.
+    /// A score that is not a number.
     Score,
-    /// A value that none of ours may be as large as.
+    /// A value that exceeds the maximum size.
     TooLarge,
-    /// A type number that does not exist.
+    /// An unknown type number.
     Type(u8),
-    /// A type whose values are the private matter of a module.
+    /// A module's type, which only that module can decode.
     Module(Box<str>),
     /// An array, a type of Redis 8.8.
     Array,
     /// A type of a family that this build leaves out.
     Lacks(&'static str),
-    /// An expiry that no field can have.
+    /// A field's expiration time is out of range.
     Expiry,
-    /// A file that does not begin as RDB does.
+    /// The file does not begin with an RDB header.
     Magic,
-    /// A file of a version that is not known.
+    /// An unsupported RDB version.
     Version(u16),
-    /// An operation that does not exist.
+    /// An unknown opcode.
     Operation(u8),
-    /// A database that there is not.
+    /// A database number that is out of range.
     Database(u64),
-    /// A key for the second time.
+    /// A duplicate key.
     DoubledKey,
-    /// A checksum that is another's.
+    /// The checksum does not match.
     Checksum,
-    /// A library of functions that does not load: why.
+    /// A function library failed to load, for this reason.
     Library(Box<str>),
-    /// Nothing wrong but that memory is used up.
+    /// Memory ran out. The input may be valid.
     NoMemory,
 }
 
@@ -88,7 +89,7 @@ impl Kind {
         matches!(self, Kind::Truncated | Kind::NoMemory)
     }
 
-    /// Whether the bytes may well be sound, but hold what is not supported here.
+    /// Whether the input may be valid, but holds something that is not supported here.
     pub fn is_unsupported(&self) -> bool {
         matches!(self, Kind::Module(_) | Kind::Array | Kind::Lacks(_))
     }

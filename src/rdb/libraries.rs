@@ -1,11 +1,11 @@
-//! Libraries of functions, in files and in the payload of FUNCTION DUMP: an operation and the text of each.
+//! Function libraries in RDB files and in the payload of FUNCTION DUMP. Each is an opcode followed by its source code.
 
 use super::file::ops;
 use super::{seal_as, Reader, Writer, WRITTEN};
 use crate::bytes::number::I64_TEXT;
 use std::rc::Rc;
 
-/// Writes libraries by their texts. Returns `None` if there is no memory for them.
+/// Writes the source code of libraries. Returns `None` if there is no memory for them.
 pub(super) fn write_libraries(writer: &mut Writer, codes: &[Rc<[u8]>]) -> Option<()> {
     // The compressor overshoots a little before it gives up. The constant covers lengths and a payload's footer.
     let size = codes.iter().map(|code| code.len() + code.len() / 16 + 128).sum();
@@ -17,7 +17,7 @@ pub(super) fn write_libraries(writer: &mut Writer, codes: &[Rc<[u8]>]) -> Option
     Some(())
 }
 
-/// The payload that FUNCTION DUMP answers, if there is memory for it. O(bytes).
+/// The payload of FUNCTION DUMP, if there is memory for it. O(bytes).
 pub fn dump_libraries(codes: &[Rc<[u8]>]) -> Option<Vec<u8>> {
     let mut writer = Writer::new();
     write_libraries(&mut writer, codes)?;
@@ -26,7 +26,7 @@ pub fn dump_libraries(codes: &[Rc<[u8]>]) -> Option<Vec<u8>> {
     Some(payload)
 }
 
-/// The texts of the libraries in the body of such a payload; what is wrong where it holds something else. O(bytes).
+/// Returns the source code of the libraries in the body of such a payload, or an error reply. O(bytes).
 pub fn read_libraries(body: &[u8]) -> Result<Vec<Box<[u8]>>, &'static str> {
     let mut reader = Reader::new(body);
     let mut codes = Vec::new();

@@ -1,4 +1,4 @@
-//! LZF, the compression inside of RDB: runs of literals, and copies of what was written up to 8 KB before.
+//! LZF, the compression that RDB uses: runs of literals, and back-references to the previous 8 KB of output.
 //!
 //! ```text
 //! 000lllll  byte × (l+1)               literals, 1 to 32
@@ -6,18 +6,18 @@
 //! 111ooooo  llllllll  oooooooo         copy of l+9 bytes
 //! ```
 //!
-//! What is compressed makes the same choices as Redis' compressor with a clean table, so that a dump is the same
-//! bytes. (Redis' own table is not cleaned between calls; once in a great while it finds a match more.)
+//! The compressor makes the same choices as Redis' compressor with a cleared table, so that dumps are byte-identical.
+//! Redis does not clear its table between calls, so it very rarely finds an additional match.
 
 use super::Kind;
 use crate::memory::{has_piece, room_for, RESERVE};
 
 const HASH_BITS: u32 = 16;
-/// Copies reach this far back.
+/// The maximum distance of a back-reference.
 const WINDOW: usize = 1 << 13;
-/// Longest copy.
+/// The maximum length of a back-reference.
 const LONGEST: usize = 264;
-/// Longest run of literals.
+/// The maximum length of a run of literals.
 const RUN: usize = 32;
 
 /// Bytes that a compressor handles before it allocates the full table of 256 KB.
@@ -26,21 +26,21 @@ const SHORT_TOTAL: usize = 4 << 10;
 /// Bytes that are copied at once.
 const WORD: usize = 8;
 
-/// Most bytes that compressed bytes can stand for, each: a copy of 264 takes three.
+/// The maximum expansion of one compressed byte: a back-reference of 264 bytes takes three.
 pub(super) const MOST_PER_BYTE: u64 = 88;
 
-/// Compresses; keeps its table from call to call.
+/// An LZF compressor, which reuses its hash table between calls.
 #[derive(Default)]
 pub struct Compressor {
-    /// By hash of three bytes: where they were seen last, counted on from call to call.
+    /// The last position of each three-byte sequence, by hash. Positions keep counting up across calls.
     places: Vec<u32>,
-    /// What position 0 of the running call is counted as. Smaller places are of earlier calls.
+    /// The position at which the next call starts. Lower positions belong to earlier calls.
     base: u32,
     /// Bytes that went through [`encode_short`].
     short_bytes: usize,
 }
 
-/// Writes literals, as runs of their greatest length and a rest.
+/// Writes literals, split into runs of the maximum length.
 fn put_literals(out: &mut Vec<u8>, literals: &[u8]) {
     for run in literals.chunks(RUN) {
         out.push(run.len() as u8 - 1);
@@ -48,12 +48,12 @@ fn put_literals(out: &mut Vec<u8>, literals: &[u8]) {
     }
 }
 
-/// Bytes that so many literals take with what is written before the next: room for another run's length is counted.
+/// The encoded size of this many literals, including the control byte that Redis reserves for the next run.
 fn taken_by(literals: usize) -> usize {
     1 + literals + literals / RUN
 }
 
-/// The least number of literals that take `room` bytes.
+/// The smallest number of literals whose encoded size is `room` bytes.
 fn literals_in(room: usize) -> usize {
     let room = room.saturating_sub(1);
     room / (RUN + 1) * RUN + room % (RUN + 1)
@@ -76,8 +76,8 @@ impl Compressor {
         self.places.capacity() * size_of::<u32>()
     }
 
-    /// Appends `input` compressed to `out`; false, and nothing appended, when that would not save at least four
-    /// bytes, or memory has no room for the table. O(input).
+    /// Appends the compressed `input` to `out`. Returns false, having appended nothing, if that would save less than
+    /// four bytes or there is no memory for the table. O(input).
     pub fn compress(&mut self, input: &[u8], out: &mut Vec<u8>) -> bool {
         let start = out.len();
         let done = input.len() > 4 && input.len() < u32::MAX as usize / 2 && self.run(input, out, input.len() - 4);
@@ -119,7 +119,8 @@ impl Compressor {
         !self.places.is_empty()
     }
 
-    /// Readies the table for a call on `length` bytes and returns the call's base; nothing where memory has no room for it.
+    /// Prepares the table for a call on `length` bytes, and returns the call's base position. `None` if there is no
+    /// memory for the table.
     fn begin(&mut self, length: usize) -> Option<usize> {
         if self.places.is_empty() || self.base.checked_add(length as u32).is_none() {
             if self.places.is_empty() {
@@ -174,12 +175,12 @@ fn encode_short(input: &[u8], out: &mut Vec<u8>, most: usize) -> bool {
 /// returns the previous one.
 fn encode(input: &[u8], out: &mut Vec<u8>, most: usize, mut record: impl FnMut(usize, usize) -> usize) -> bool {
     let (start, end) = (out.len(), input.len());
-    // From `first` on are literals that are not written yet; at `full` they would be too many.
+    // Pending literals start at `first`. At `full` they would exceed the size limit.
     let (mut at, mut first, mut full) = (0, 0, literals_in(most));
     let mut bytes = three(input, at);
     while at + 2 < end {
         let seen = record(hash(bytes), at);
-        // Position 0 is never copied from: as an offset it means an empty place. Places of earlier calls lie beyond `at`.
+        // Position 0 marks an empty slot, so it never matches. Positions of earlier calls wrap around to beyond `at`.
         if seen == 0 || seen >= at || at - seen > WINDOW || three(input, seen) != bytes {
             if at >= full {
                 return false;
@@ -221,14 +222,15 @@ fn three(input: &[u8], at: usize) -> u32 {
     }
 }
 
-/// Place in the table of three bytes.
+/// The table index of three bytes.
 #[inline(always)]
 fn hash(three: u32) -> usize {
     ((three >> 8).wrapping_sub(three.wrapping_mul(5)) & ((1 << HASH_BITS) - 1)) as usize
 }
 
-/// How many bytes at `seen` and `at` are the same, three at least. Two bytes before the end a match is cut short,
-/// save for one that begins more than eighteen bytes before it: there the first sixteen are looked at unchecked.
+/// The length of the match between `seen` and `at`, which is at least three. As in Redis, a match stops two bytes
+/// before the end of the input. The exception is one that starts more than eighteen bytes before the end: Redis
+/// compares its next sixteen bytes without checking that limit.
 #[inline(always)]
 fn matching(input: &[u8], seen: usize, at: usize) -> usize {
     let most = (input.len() - at - 2).min(LONGEST);
@@ -248,8 +250,8 @@ fn matching(input: &[u8], seen: usize, at: usize) -> usize {
     length.max(3)
 }
 
-/// Decompresses `input`, which must stand for exactly `length` bytes. The control bytes are validated before anything is
-/// allocated. O(input + length).
+/// Decompresses `input`, which must expand to exactly `length` bytes. The control bytes are validated before anything
+/// is allocated. O(input + length).
 pub fn decompress(input: &[u8], length: u64) -> Result<Vec<u8>, Kind> {
     if length > (input.len() as u64).saturating_mul(MOST_PER_BYTE) || measure(input) != Some(length) {
         return Err(Kind::Compression);
@@ -287,7 +289,8 @@ fn inflate(input: &[u8], mut out: Vec<u8>, whole: usize) -> Option<Vec<u8>> {
     while at < input.len() {
         let Step { size, length, back } = Step::read(input, at)?;
         let stop = end + length;
-        // Most runs are a few bytes: words of them cost less than a call that copies. What a last word has too much is written over.
+        // Most runs are a few bytes, so copying words is cheaper than calling memcpy. The next run overwrites any
+        // excess.
         let in_words = stop + WORD <= whole;
         match back {
             0 if in_words && at + size + WORD <= input.len() => {
@@ -303,7 +306,7 @@ fn inflate(input: &[u8], mut out: Vec<u8>, whole: usize) -> Option<Vec<u8>> {
                     out[to..][..WORD].copy_from_slice(&word);
                 }
             }
-            // The copy reaches into what it writes itself: a pattern repeated.
+            // The copy may overlap its own output, which repeats a pattern.
             _ => (end..stop).for_each(|to| out[to] = out[to - back]),
         }
         (at, end) = (at + size, stop);
@@ -311,18 +314,18 @@ fn inflate(input: &[u8], mut out: Vec<u8>, whole: usize) -> Option<Vec<u8>> {
     Some(out)
 }
 
-/// One control byte with what belongs to it.
+/// A decoded control byte: a run of literals or a back-reference.
 struct Step {
-    /// Bytes it takes.
+    /// Its compressed size.
     size: usize,
-    /// Bytes it stands for.
+    /// Its decompressed size.
     length: usize,
-    /// From how far back they are copied; 0 for literals.
+    /// The distance of a back-reference, or 0 for literals.
     back: usize,
 }
 
 impl Step {
-    // A call for each run takes half of the time that decompressing takes.
+    // Without inlining, these calls take half of the decompression time.
     #[inline(always)]
     fn read(input: &[u8], at: usize) -> Option<Step> {
         let control = input[at] as usize;
@@ -342,7 +345,7 @@ impl Step {
     }
 }
 
-/// How many bytes `input` stands for; `None` if it is cut or copies from before its beginning.
+/// The decompressed length of `input`. `None` if it is truncated, or refers back to before its start.
 fn measure(input: &[u8]) -> Option<u64> {
     let (mut at, mut length) = (0, 0u64);
     while at < input.len() {

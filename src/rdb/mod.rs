@@ -1,16 +1,16 @@
-//! RDB: the bytes in which Redis keeps values, in files and in the payloads of DUMP.
+//! RDB, the format in which Redis serializes values, in files and in the payloads of DUMP.
 //!
 //! ```text
-//! payload: type u8 | value | version u16 LE | CRC64 of all before u64 LE
+//! payload: type u8 | value | version u16 LE | CRC64 of all preceding bytes u64 LE
 //! ```
 //!
-//! Every type has a number, and with each better encoding it got another one. [`Reader`] takes all that Redis has
-//! written up to version 14 (8.8), and Valkey's version 80. [`Writer`] writes the oldest version that can hold a value,
-//! and at least 10 (Redis 7.0): see [`version_for`]. Both work on slices and know nothing of footers and files: those
-//! are made of their parts, files in [`mod@file`].
+//! Each encoding of each type has its own type number. [`Reader`] accepts everything that Redis writes up to version 14
+//! (8.8), and Valkey's version 80. [`Writer`] writes the oldest version that can hold a value, and at least 10 (Redis
+//! 7.0): see [`version_for`]. Both work on slices and handle only values. Payload footers are added in this module, and
+//! files are in [`mod@file`].
 //!
-//! What comes from outside is checked whole before it becomes a value. A stated length is never allocated until the
-//! data, or for a large string a fixed fraction of it, has arrived.
+//! External input is fully validated before it becomes a value. A stated length is never allocated until the data, or
+//! for a large string a fixed fraction of it, has arrived.
 
 mod crc64;
 mod damage;
@@ -52,7 +52,7 @@ pub use write::Writer;
 use crate::keyspace::{EncodingLimits, Value, ValueRef};
 use std::cell::RefCell;
 
-/// Numbers of the types, as they stand before a value.
+/// The type numbers that precede values.
 pub mod types {
     #![allow(missing_docs)]
     pub const STRING: u8 = 0;
@@ -87,19 +87,19 @@ pub mod types {
     pub const VALKEY_HASH_2: u8 = 22;
 }
 
-/// The version that is written: Redis 7.0's.
+/// The version that is written by default: that of Redis 7.0.
 pub const WRITTEN: u16 = 10;
 
-/// The version that is written around a hash whose fields expire: Redis 7.4's.
+/// The version that is written for a hash with field TTLs: that of Redis 7.4.
 pub const WRITTEN_FIELDS: u16 = 12;
 
-/// The latest version of Redis that is read: that of 8.8.
+/// The latest Redis version that can be read: that of Redis 8.8.
 pub const NEWEST: u16 = 14;
 
 /// The version of Valkey 9.
 pub const VALKEY: u16 = 80;
 
-/// The version that is written around a value of this type.
+/// The version that is written for a value of this type.
 pub fn version_for(kind: u8) -> u16 {
     match kind {
         ..types::SET_LISTPACK => WRITTEN,
@@ -112,7 +112,7 @@ pub fn version_for(kind: u8) -> u16 {
 const FOOTER: usize = 10;
 
 thread_local! {
-    /// What dumps are written with: the table of its compressor, a quarter of a megabyte, is made once.
+    /// The writer for DUMP. It is reused so that its compressor's table of 256 KB is allocated once.
     static DUMPS: RefCell<Writer> = RefCell::default();
 }
 
@@ -135,7 +135,7 @@ pub fn relocate_compressor(mover: &mut crate::memory::Mover) {
     DUMPS.with_borrow_mut(|writer| crate::memory::Relocate::relocate(writer, mover));
 }
 
-/// The payload DUMP answers for `value`. O(bytes of the value).
+/// The DUMP payload of `value`. O(bytes of the value).
 pub fn dump(value: ValueRef) -> Vec<u8> {
     DUMPS.with_borrow_mut(|writer| {
         writer.kind(value);
@@ -179,7 +179,7 @@ pub fn dump_in_pieces(value: ValueRef, take: &mut dyn FnMut(&[u8])) -> Option<()
     })
 }
 
-/// Makes a payload of a type and a value: puts the footer behind them. O(bytes).
+/// Turns a type and a value into a payload, by appending the footer. O(bytes).
 fn seal(payload: &mut Vec<u8>) {
     seal_as(payload, version_for(payload[0]));
 }
@@ -190,7 +190,8 @@ fn seal_as(payload: &mut Vec<u8>, version: u16) {
     payload.extend_from_slice(&sum.to_le_bytes());
 }
 
-/// Takes the footer off a payload; `None` if it is cut, of an unknown version or has another checksum. O(bytes).
+/// Checks a payload and returns it without its footer. `None` if it is truncated, or its version or checksum is
+/// invalid. O(bytes).
 pub fn open(payload: &[u8]) -> Option<&[u8]> {
     let (body, footer) = payload.split_at(payload.len().checked_sub(FOOTER)?);
     let version = u16::from_le_bytes([footer[0], footer[1]]);
@@ -203,7 +204,7 @@ pub fn version_of(payload: &[u8]) -> u16 {
     u16::from_le_bytes([payload[payload.len() - FOOTER], payload[payload.len() - FOOTER + 1]])
 }
 
-/// Reads the body of a payload of Redis: type and value. O(bytes of the value).
+/// Decodes the body of a Redis payload, which is a type and a value. O(bytes of the value).
 pub fn restore(body: &[u8], limits: &EncodingLimits) -> Result<Value, Damage> {
     restore_version(body, NEWEST, limits)
 }

@@ -40,13 +40,13 @@ impl Name {
             }
             return Ok(());
         }
-        // The key's table may grow first, and take some of the place.
+        // The key's table may grow first, and take some of the reserved memory.
         let place = allocate(length.saturating_mul(copies).saturating_add(UNIT + table), length, reader);
         self.place = place.inspect_err(|_| self.clear())?;
         Ok(())
     }
 
-    /// Frees the place. Call it just before the key is stored.
+    /// Frees the reserved memory. Call it just before the key is stored.
     pub fn free_place(&mut self) {
         self.place = Vec::new();
     }

@@ -1,8 +1,8 @@
-//! The compact encodings before listpacks. They are read and turned into listpacks; nothing writes them any more.
+//! Converts ziplists and zipmaps, the compact encodings of old Redis versions, to listpacks. They are never written.
 
 use crate::structures::listpack::{Item, Listpack};
 
-/// End mark of both.
+/// The end marker of both encodings.
 const END: u8 = 0xFF;
 
 fn u32_at(bytes: &[u8], at: usize) -> Option<usize> {
@@ -18,12 +18,12 @@ fn push(pack: &mut Listpack, item: Item<'_>) -> Option<()> {
     Some(())
 }
 
-/// The entries of a ziplist; `None` if it is not sound in every byte. O(bytes).
+/// The entries of a ziplist, or `None` if any of it is invalid. O(bytes).
 ///
 /// ```text
 /// total bytes u32 LE | offset of the last entry u32 LE | entries u16 LE (65535: not stated) | entry* | FF
-/// entry: size of the one before (u8, or FE and u32 LE) | encoding and data
-///   00llllll text | 01llllll l text | 80 u32 BE text
+/// entry: size of the previous entry (u8, or FE and u32 LE) | encoding and data
+///   00llllll string | 01llllll l string | 80 u32 BE string
 ///   C0 i16 | D0 i32 | E0 i64 | F0 i24 (all LE) | FE i8 | F1..FD: the integers 0..12
 /// ```
 pub(super) fn ziplist(bytes: &[u8]) -> Option<Listpack> {
@@ -55,7 +55,7 @@ pub(super) fn ziplist(bytes: &[u8]) -> Option<Listpack> {
     (counted && last == tail).then_some(pack)
 }
 
-/// Encoding and data at the start of `bytes`, and their size.
+/// Decodes the encoding and data at the start of `bytes`. Returns the item and its encoded size.
 fn ziplist_entry(bytes: &[u8]) -> Option<(Item<'_>, usize)> {
     let first = *bytes.first()?;
     let (head, length): (usize, usize) = match first >> 6 {
@@ -75,7 +75,7 @@ fn ziplist_entry(bytes: &[u8]) -> Option<(Item<'_>, usize)> {
                 0xF1..=0xFD => return Some((Item::Int(first as i64 - 0xF1), 1)),
                 _ => return None,
             };
-            // At the top of eight bytes, so that the shift down brings the sign along.
+            // Put the integer in the high bytes, so that the right shift extends its sign.
             let mut wide = [0; 8];
             wide[8 - width..].copy_from_slice(bytes.get(1..1 + width)?);
             return Some((Item::Int(i64::from_le_bytes(wide) >> (64 - 8 * width)), 1 + width));
@@ -85,7 +85,7 @@ fn ziplist_entry(bytes: &[u8]) -> Option<(Item<'_>, usize)> {
     Some((Item::from(text), head + length))
 }
 
-/// Fields and values of a zipmap; `None` if it is not sound. O(bytes).
+/// The fields and values of a zipmap, or `None` if it is invalid. O(bytes).
 ///
 /// ```text
 /// fields u8 (254: not stated) | (length field | length unused u8 value unused bytes)* | FF

@@ -1,4 +1,4 @@
-//! Reading lengths and strings. `write.rs` shows their layout, and `decode.rs` builds values from them.
+//! Reads RDB lengths and strings. `write.rs` shows their layout, and `decode.rs` builds values from them.
 
 use super::damage::{Damage, Kind};
 use super::text::{Length, Text};
@@ -16,14 +16,14 @@ const CHECK_INTERVAL: usize = RESERVE / 16;
 /// An estimate of the bytes that a collection adds to each element.
 const ELEMENT_OVERHEAD: usize = 64;
 
-/// Reads values one after the other.
+/// A cursor over RDB input, which also checks that decoded values fit in memory.
 #[derive(Clone, Debug)]
 pub struct Reader<'b> {
     bytes: &'b [u8],
     at: usize,
-    /// Offset of the first of `bytes` in what they were cut from.
+    /// The offset of `bytes` in the whole input.
     base: u64,
-    /// How many bytes there had to be, at least, where they ended too early.
+    /// The minimum length that `bytes` needed when a read last ran past their end.
     wanted: u64,
     /// More input may follow `bytes`.
     pub(super) is_partial: bool,
@@ -34,7 +34,7 @@ pub struct Reader<'b> {
     /// An estimate of the bytes allocated so far, and its value at the next check of free memory.
     pub(super) cost: usize,
     next_check: usize,
-    /// The size of the allocation behind [`Kind::NoMemory`].
+    /// The size of the allocation that failed with [`Kind::NoMemory`].
     needed: usize,
 }
 
@@ -110,22 +110,22 @@ impl<'b> Reader<'b> {
         self.damage(Kind::NoMemory)
     }
 
-    /// How many bytes were read.
+    /// The number of bytes consumed.
     pub fn position(&self) -> usize {
         self.at
     }
 
-    /// How many bytes are left.
+    /// The number of bytes left.
     pub fn left(&self) -> usize {
         self.bytes.len() - self.at
     }
 
-    /// How many bytes there had to be, at least, for what was [`Kind::Truncated`].
+    /// After [`Kind::Truncated`], the minimum input length that the failed read needs.
     pub fn wanted(&self) -> u64 {
         self.wanted
     }
 
-    /// That what begins here is unsound.
+    /// An error at the current position.
     pub fn damage<T>(&self, kind: Kind) -> Read<T> {
         self.damage_at(self.at, kind)
     }
@@ -134,7 +134,7 @@ impl<'b> Reader<'b> {
         Err(Damage::new(self.base + at as u64, kind))
     }
 
-    /// The next `length` bytes.
+    /// Reads the next `length` bytes.
     pub fn raw(&mut self, length: u64) -> Read<&'b [u8]> {
         match usize::try_from(length).ok().filter(|&length| length <= self.left()) {
             Some(length) => {
@@ -154,12 +154,12 @@ impl<'b> Reader<'b> {
         Ok(bytes.try_into().expect("as many as asked for"))
     }
 
-    /// The next byte.
+    /// Reads one byte.
     pub fn byte(&mut self) -> Read<u8> {
         Ok(self.fixed::<1>()?[0])
     }
 
-    /// A length, or the number of a string encoding in its place.
+    /// Reads a length, or the number of a string encoding in its place.
     pub fn length_or_encoding(&mut self) -> Read<Length> {
         let at = self.at;
         let first = self.byte()?;
@@ -173,7 +173,7 @@ impl<'b> Reader<'b> {
         })
     }
 
-    /// A length.
+    /// Reads a length.
     pub fn length(&mut self) -> Read<u64> {
         let at = self.at;
         match self.length_or_encoding()? {
@@ -182,7 +182,7 @@ impl<'b> Reader<'b> {
         }
     }
 
-    /// A nonzero count of elements of at least `least` bytes each. Complete input must be long enough for them.
+    /// Reads a nonzero count of elements of at least `least` bytes each. Complete input must be long enough for them.
     pub(super) fn count(&mut self, least: usize) -> Read<usize> {
         let at = self.at;
         let count = self.length()?;
@@ -196,7 +196,7 @@ impl<'b> Reader<'b> {
         }
     }
 
-    /// A string.
+    /// Reads a string in any encoding.
     pub fn string(&mut self) -> Read<Text<'b>> {
         let at = self.at;
         Ok(match self.length_or_encoding()? {
@@ -216,14 +216,14 @@ impl<'b> Reader<'b> {
         })
     }
 
-    /// A string that the caller is about to copy.
+    /// Reads a string, and checks that there is memory for the caller to copy it.
     pub fn element(&mut self) -> Read<Text<'b>> {
         let text = self.string()?;
         self.reserve(text.bytes(&mut [0; I64_TEXT]).len())?;
         Ok(text)
     }
 
-    /// A score in eight bytes; never NaN.
+    /// Reads a score of eight bytes. NaN is an error.
     pub fn double(&mut self) -> Read<f64> {
         let at = self.at;
         let number = f64::from_le_bytes(self.fixed()?);
@@ -233,7 +233,7 @@ impl<'b> Reader<'b> {
         Ok(number)
     }
 
-    /// A score as old versions wrote it: the length of a text, or 253 for NaN, 254 and 255 for the infinities.
+    /// Reads a score in the old format: a length byte and decimal text, or 253 for NaN, 254 and 255 for the infinities.
     pub(super) fn double_text(&mut self) -> Read<f64> {
         let at = self.at;
         let number = match self.byte()? {
@@ -248,12 +248,12 @@ impl<'b> Reader<'b> {
         }
     }
 
-    /// A whole value of type `kind`, which was read before it.
+    /// Reads a whole value of type `kind`.
     pub fn value(&mut self, kind: u8, limits: &EncodingLimits) -> Read<Value> {
         Decoder::new(kind, self).resume(self, limits)
     }
 
-    /// A string that holds another encoding, which `open` checks and takes in.
+    /// Reads a string that holds another encoding, which `open` validates and converts.
     pub(super) fn nested<T>(&mut self, name: &'static str, open: impl FnOnce(&[u8]) -> Option<T>) -> Read<T> {
         let (at, text, mut buffer) = (self.at, self.string()?, [0; I64_TEXT]);
         let bytes = text.bytes(&mut buffer);
@@ -265,13 +265,13 @@ impl<'b> Reader<'b> {
         }
     }
 
-    /// A string that is a listpack.
+    /// Reads a string that holds a listpack.
     pub(super) fn listpack(&mut self) -> Read<Listpack> {
         self.nested("listpack", Listpack::from_bytes)
     }
 }
 
-/// The name in a module type's number: nine letters of six bits above ten bits of version.
+/// The name in a module type's ID: nine letters of six bits, followed by ten bits for the version.
 pub(super) fn module_name(id: u64) -> Box<str> {
     const LETTERS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
     (0..9).map(|at| LETTERS[(id >> (58 - 6 * at)) as usize & 63] as char).collect::<String>().into_boxed_str()

@@ -1,16 +1,17 @@
-//! Streams.
+//! Encodes and decodes streams. The format has five revisions, v1 to v5: the types `STREAM_LISTPACKS` to
+//! `STREAM_LISTPACKS_5`.
 //!
 //! ```text
-//! count | (id, listpack)×          nodes; the id as a string of sixteen bytes, high first
+//! count | (id, listpack)×          nodes; the id is a string of sixteen bytes, big-endian
 //! length | last ms | last seq
-//! first ms | first seq | deleted ms | deleted seq | added                   from the second edition on
+//! first ms | first seq | deleted ms | deleted seq | added                   since v2
 //! count | group×
-//! duration | size | count | producer× | added | duplicates                  from the fourth edition on
-//! group:    name | last ms | last seq | entries read, from the second edition on
-//!           count | (id 16 bytes, time i64 LE, count)×                      what is pending
+//! duration | size | count | producer× | added | duplicates                  since v4
+//! group:    name | last ms | last seq | entries read, since v2
+//!           count | (id 16 bytes, time i64 LE, count)×                      pending entries
 //!           count | consumer×
-//!           count | (id 16 bytes)×                                          released by XNACK, in the fifth edition
-//! consumer: name | seen i64 LE | active i64 LE, from the third edition on | count | (id 16 bytes)×
+//!           count | (id 16 bytes)×                                          released by XNACK, since v5
+//! consumer: name | seen i64 LE | active i64 LE, since v3 | count | (id 16 bytes)×
 //! producer: name | count | (idempotency ID, ms, seq)×
 //! ```
 
@@ -45,7 +46,7 @@ pub(super) fn kind_of(stream: &Stream) -> u8 {
 }
 
 impl Encoder<'_> {
-    /// Writes the type that [`kind_of`] names. The second edition omits when consumers were last active.
+    /// Writes the type that [`kind_of`] names. v2 omits when consumers were last active.
     pub(super) fn stream(&mut self, stream: &Stream) -> Encoded {
         let (log, kind) = (&stream.log, kind_of(stream));
         if self.progress.stage == NODE_COUNT {
@@ -210,7 +211,7 @@ impl StreamDecoder {
         }
     }
 
-    /// Reads an item of the idempotency state. After the last one, the rest is as in the third edition.
+    /// Reads an item of the idempotency state. After the last one, decoding continues as for v3.
     fn idempotency(&mut self, reader: &mut Reader) -> Read<bool> {
         let (Some(state), Some(producers)) = (&mut self.stream.idempotency, self.producers) else {
             let (duration, size) = (reader.length()?, reader.length()?);
@@ -316,7 +317,7 @@ impl StreamDecoder {
             }
             Some(left) => {
                 let (name, seen) = (reader.element()?, read_time(reader)?);
-                // Older editions record only when a consumer was last seen.
+                // Revisions before v3 record only when a consumer was last seen.
                 let active = if self.kind >= types::STREAM_LISTPACKS_3 { read_time(reader)? } else { seen };
                 (self.consumer_ids, self.consumers) = (reader.length()?, Some(left - 1));
                 self.consumer = group.add_consumer(name.bytes(&mut [0; I64_TEXT]), seen);

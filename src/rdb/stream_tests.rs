@@ -1,3 +1,5 @@
+//! Tests of the RDB format of streams.
+
 use super::super::tests::word;
 use super::*;
 use crate::bytes::Rng;
@@ -5,7 +7,7 @@ use crate::keyspace::Keyspace;
 use crate::rdb::{dump, open, restore};
 use crate::structures::stream::NodeLimits;
 
-/// A stream in words: counters, entries, groups with what is pending.
+/// A stream as lines of text: its counters, entries, and groups with their pending entries.
 pub(in crate::rdb) fn show(stream: &Stream) -> Vec<String> {
     let log = &stream.log;
     let text = |bytes: &[u8]| bytes.escape_ascii().to_string();
@@ -97,8 +99,7 @@ fn what_was_dumped_restores_to_the_same_and_damage_is_refused_or_sound() {
     assert!(sound > 300 && refused > 3000, "{sound} {refused}");
 }
 
-/// What a 7.0 server answered to DUMP of a stream with a deleted entry, two groups, and entries pending at two
-/// consumers; and what the same is in the first edition, which 5.0 wrote.
+/// The payload is a Redis 7.0 DUMP of a stream with a deleted entry, two groups, and entries pending for two consumers.
 #[test]
 fn a_payload_of_a_server_restores_and_is_written_back() {
     let Ok(Value::Stream(stream)) = restore(open(SERVER).expect("a footer"), &Keyspace::new(1, 7).limits) else {
@@ -147,7 +148,7 @@ fn the_editions_differ_in_their_counters() {
     assert_eq!(restored(&second), shown("1-1 1-1 0-5 6", "Some(4)"));
     let third = [&[21][..], &node, &[1, 1, 1, 1, 1, 0, 5, 6], &group(&[4], &9i64.to_le_bytes())].concat();
     assert_eq!(restored(&third), shown("1-1 1-1 0-5 6", "Some(4)"));
-    // A wrong count of entries, a last id before them, an entry pending at nobody, or at two.
+    // A wrong entry count, a last ID below the entries, and an entry that is pending for no consumer, or twice.
     for (at, byte) in [(node.len() + 1, 2), (node.len() + 2, 0)] {
         let mut wrong = second.clone();
         wrong[at] = byte;
@@ -164,7 +165,7 @@ fn the_editions_differ_in_their_counters() {
     assert_eq!(restored(&twice), None);
 }
 
-/// The payload of that test.
+/// The reply of Redis 7.0 to DUMP.
 const SERVER: &[u8] = b"\x13\x01\x10\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x01<<\x00\x00\x00\
     \x18\x00\x02\x01\x01\x01\x02\x01\x81a\x02\x81b\x02\x00\x01\x02\x01\x00\x01\x00\x01\x01\x01\
     \x81x\x02\x05\x01\x03\x01\x01\x01\x00\x01\x02\x01\x81y\x02\x05\x01\x02\x01\x02\x01\x00\x01\

@@ -1,4 +1,4 @@
-//! Payloads of real servers, of ours, and damaged ones.
+//! Tests of DUMP payloads: in every encoding that Redis has used, from this encoder, and corrupted.
 
 use super::*;
 use crate::bytes::number::I64_TEXT;
@@ -148,7 +148,7 @@ fn what_was_dumped_restores_to_the_same() {
     assert_eq!(encodings.len(), 13, "{encodings:?}");
 }
 
-/// A string with a short length.
+/// Encodes a plain, uncompressed string.
 pub(super) fn string(bytes: &[u8]) -> Vec<u8> {
     let mut writer = Writer::new();
     writer.length(bytes.len() as u64);
@@ -229,14 +229,14 @@ fn listpack(entries: &[&str]) -> Vec<u8> {
     pack.to_bytes()
 }
 
-/// `kind` before the pieces.
+/// A payload's body: the type `kind`, followed by the pieces.
 fn body(kind: u8, pieces: &[&[u8]]) -> Vec<u8> {
     let mut body = vec![kind];
     pieces.iter().for_each(|piece| body.extend_from_slice(piece));
     body
 }
 
-/// One body of every encoding that is read, with what it reads as.
+/// A body in each supported encoding, and the expected text of its value.
 pub(super) fn every_encoding() -> Vec<(Vec<u8>, String)> {
     let long = "l".repeat(300);
     let numbers =
@@ -314,7 +314,7 @@ pub(super) fn every_encoding() -> Vec<(Vec<u8>, String)> {
             "listpackex f=1 g=v@5".to_owned(),
         ),
     ];
-    // What is past the limits of a compact form comes in its large one.
+    // A value beyond the limits of its compact encoding is converted.
     let many: Vec<String> = (0..600).map(|number| format!("{number:04}x")).collect();
     let pairs: Vec<&str> = many.iter().flat_map(|field| [field.as_str(), "1"]).collect();
     let shown = |infix: &str| many.iter().map(|field| format!("{field}{infix}")).collect::<Vec<_>>().join(" ");
@@ -390,7 +390,7 @@ fn damage_is_named_with_its_place() {
             assert_eq!(found.kind, why, "{}", body.escape_ascii());
         }
     }
-    // Members out of order, a field without value, a field that comes twice.
+    // Members out of order, a field without a value, and duplicate fields.
     for body in [
         body(types::ZSET_LISTPACK, &[&string(&listpack(&["b", "2", "a", "1"]))]),
         body(types::ZSET_LISTPACK, &[&string(&listpack(&["a", "1", "a", "2"]))]),
@@ -403,7 +403,7 @@ fn damage_is_named_with_its_place() {
     }
 }
 
-/// What may be done with a value that came from outside is done to it.
+/// Checks that a value from corrupted input can be read, dumped and restored.
 fn exercise(value: &Value, limits: &EncodingLimits) {
     assert!(!value.view().is_empty());
     let shown = show(value);
@@ -425,7 +425,7 @@ fn damaged_bodies_are_refused_or_sound() {
         for _ in 0..1 + rng.below(3) {
             let at = match round % 2 {
                 0 => rng.below(body.len()),
-                // Where the lengths and headers are.
+                // Lengths and headers are near the start.
                 _ => rng.below(body.len().min(24)),
             };
             match rng.below(5) {

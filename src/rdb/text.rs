@@ -1,9 +1,9 @@
-//! A string as it was read: in place where it lies there plain.
+//! Decoded RDB strings and lengths. A plain string borrows from the input.
 
 use crate::bytes::number::{format_i64, I64_TEXT};
 use crate::structures::listpack::Item;
 
-/// A length, or what stands in the place of one.
+/// A length, or the marker of a special string encoding in its place.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Length {
     /// A length.
@@ -12,19 +12,19 @@ pub enum Length {
     Encoding(u8),
 }
 
-/// A string.
+/// A decoded string.
 #[derive(Clone, Debug)]
 pub enum Text<'b> {
-    /// Plain bytes, where they were read.
+    /// Plain bytes, borrowed from the input.
     Slice(&'b [u8]),
     /// The decimal text of a number.
     Number(i64),
-    /// Bytes that were compressed.
+    /// Decompressed bytes.
     Inflated(Vec<u8>),
 }
 
 impl Text<'_> {
-    /// The bytes; a number's are written into `buffer`.
+    /// The bytes of the string. A number is formatted into `buffer`.
     pub fn bytes<'a>(&'a self, buffer: &'a mut [u8; I64_TEXT]) -> &'a [u8] {
         match self {
             Text::Slice(bytes) => bytes,
@@ -33,7 +33,7 @@ impl Text<'_> {
         }
     }
 
-    /// As an entry of a listpack: an integer where it is one.
+    /// The string as a listpack entry, which is an integer if possible.
     pub fn item(&self) -> Item<'_> {
         match self {
             Text::Slice(bytes) => Item::from(*bytes),
@@ -42,7 +42,7 @@ impl Text<'_> {
         }
     }
 
-    /// The bytes as an allocation of their own.
+    /// The bytes in their own allocation.
     pub fn into_boxed(self) -> Box<[u8]> {
         match self {
             Text::Slice(bytes) => bytes.into(),

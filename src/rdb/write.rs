@@ -1,9 +1,9 @@
-//! Writing lengths and strings. `encode.rs` builds values from them.
+//! Writes RDB lengths and strings. `encode.rs` builds values from them.
 //!
 //! ```text
 //! length:  00vvvvvv | 01vvvvvv v | 80 u32 BE | 81 u64 BE
 //! string:  length bytes
-//!          C0 i8 | C1 i16 LE | C2 i32 LE           its text is that integer's
+//!          C0 i8 | C1 i16 LE | C2 i32 LE           the decimal text of this integer
 //!          C3 length length bytes                  LZF: compressed length, length, compressed bytes
 //! ```
 
@@ -15,17 +15,17 @@ use crate::structures::hash::Hash;
 use crate::structures::listpack::Item;
 use crate::structures::set::Set;
 
-/// Strings longer than this are compressed, where that makes them shorter.
+/// Strings longer than this are compressed, if that makes them shorter.
 const COMPRESSED: usize = 20;
 
-/// Longest text of a number that is written as one.
+/// The longest string that may be encoded as an integer.
 const NUMBER_TEXT: usize = 11;
 
-/// Container numbers of a quicklist's nodes.
+/// The container types of a quicklist's nodes.
 pub(super) const PLAIN: u64 = 1;
 pub(super) const PACKED: u64 = 2;
 
-/// Writes values one after the other.
+/// A buffer of RDB output, with its compressor.
 #[derive(Default)]
 pub struct Writer {
     pub(super) out: Vec<u8>,
@@ -35,17 +35,17 @@ pub struct Writer {
 }
 
 impl Writer {
-    /// A writer with nothing written.
+    /// An empty writer.
     pub fn new() -> Self {
         Writer::default()
     }
 
-    /// A writer that goes on behind what stands in `out`.
+    /// A writer that appends to `out`.
     pub fn continuing(out: Vec<u8>) -> Self {
         Writer { out, ..Writer::default() }
     }
 
-    /// Where it writes, for those who put something of their own in between.
+    /// The output buffer, for callers that add their own data.
     pub fn buffer(&mut self) -> &mut Vec<u8> {
         &mut self.out
     }
@@ -55,32 +55,32 @@ impl Writer {
         self.out.capacity() + self.compressor.heap_bytes()
     }
 
-    /// What was written.
+    /// The output so far.
     pub fn bytes(&self) -> &[u8] {
         &self.out
     }
 
-    /// What was written, given away.
+    /// Returns the output.
     pub fn into_bytes(self) -> Vec<u8> {
         self.out
     }
 
-    /// Hands out what was written and begins anew, for writing in pieces.
+    /// Returns the output and empties the buffer, for writing in pieces.
     pub fn take(&mut self) -> Vec<u8> {
         std::mem::take(&mut self.out)
     }
 
-    /// One byte: a type, an operation.
+    /// Writes one byte, such as a type or an opcode.
     pub fn byte(&mut self, byte: u8) {
         self.out.push(byte);
     }
 
-    /// Bytes as they are.
+    /// Writes bytes without a length prefix.
     pub fn raw(&mut self, bytes: &[u8]) {
         self.out.extend_from_slice(bytes);
     }
 
-    /// A length.
+    /// Writes a length.
     pub fn length(&mut self, length: u64) {
         match length {
             0..=0x3F => self.out.push(length as u8),
@@ -98,7 +98,7 @@ impl Writer {
         }
     }
 
-    /// A string: as a number if it reads as a small one, compressed if that pays, else plain.
+    /// Writes a string: as an integer if it spells a 32-bit one, compressed if that is shorter, and otherwise plain.
     pub fn string(&mut self, bytes: &[u8]) {
         if bytes.len() <= NUMBER_TEXT {
             if let Some(number) = parse_i64(bytes).and_then(|number| i32::try_from(number).ok()) {
@@ -111,7 +111,7 @@ impl Writer {
         self.plain(bytes);
     }
 
-    /// A string that is the text of `number`.
+    /// Writes the decimal text of `number` as a string.
     pub fn number(&mut self, number: i64) {
         match i32::try_from(number) {
             Ok(number) => self.small(number),
@@ -136,7 +136,7 @@ impl Writer {
     }
 
     fn compressed(&mut self, bytes: &[u8]) -> bool {
-        // The compressed length goes before what it counts: compress first, then turn the two around.
+        // The compressed length precedes the data. So compress first, append the header, and rotate it to the front.
         let start = self.out.len();
         if !self.compressor.compress(bytes, &mut self.out) {
             return false;
@@ -156,7 +156,7 @@ impl Writer {
         }
     }
 
-    /// A score: eight bytes.
+    /// Writes a score as eight bytes.
     pub fn double(&mut self, number: f64) {
         self.out.extend_from_slice(&number.to_le_bytes());
     }
@@ -165,14 +165,14 @@ impl Writer {
         cfg!(feature = "replication") && self.is_for_valkey && hash.is_timed()
     }
 
-    /// The number of the type that [`Writer::value`] writes `value` as.
+    /// Writes the type number of the encoding that [`Writer::value`] uses for `value`.
     pub fn kind(&mut self, value: ValueRef) {
         self.byte(match value {
             ValueRef::Str(_) => types::STRING,
             ValueRef::List(_) => types::LIST_QUICKLIST_2,
             ValueRef::Set(set) => match set {
                 Set::Intset(_) => types::SET_INTSET,
-                // A listpack of its own type only came with version 11.
+                // The type for a listpack set requires version 11.
                 Set::Listpack(_) | Set::Table(_) => types::SET,
             },
             ValueRef::SortedSet(set) if set.listpack().is_some() => types::ZSET_LISTPACK,

@@ -21,7 +21,7 @@ fn mix_both(halves: &mut [u64; 2], bytes: &[u8], offsets: [usize; 2], secret: us
     }
 }
 
-/// The low and the high half of the digest of `bytes`, which must be at least four. O(n).
+/// The low and the high half of the digest of `bytes`, which must have at least four bytes. O(n).
 pub fn xxh3_128(bytes: &[u8]) -> [u64; 2] {
     let (length, size) = (bytes.len(), bytes.len() as u64);
     let mut halves = [size.wrapping_mul(PRIME64_1), 0];

@@ -1,4 +1,4 @@
-//! What an entry is made of, before it lies in its block.
+//! The encoding of a value and of lengths in an entry's block.
 
 use super::{BUFFER, EMBEDDED, HASH, LIST, POINTER, SET, SHORT, SHORT_MAX, SORTED_SET, STREAM};
 use crate::bytes::copy_bytes;
@@ -6,21 +6,22 @@ use crate::bytes::number::parse_i64;
 use crate::keyspace::{Str, Value};
 use std::mem::{size_of, MaybeUninit};
 
-/// A value as it is to lie in a block.
+/// A value that is ready to be written into a block.
 #[derive(Clone, Copy)]
 pub(in crate::keyspace) enum Body<'b> {
     Int(i64),
     /// A string, of any length.
     Text(&'b [u8]),
-    /// Its kind, and the bytes of an aggregate or of a pointer to a box, with all they own: they go into exactly one entry.
+    /// The kind and the raw bytes of an aggregate, or of a pointer to a box. The bytes own memory, so they must be
+    /// written into exactly one entry.
     Owner(u8, &'b [MaybeUninit<u8>]),
-    /// The value that is there.
+    /// Keep the entry's current value.
     Kept,
 }
 
 const OWNER_BYTES: usize = if EMBEDDED > POINTER { EMBEDDED } else { POINTER };
 
-/// What a value that becomes a [`Body`] lies in meanwhile.
+/// Temporary storage for a value that a [`Body`] borrows.
 pub(in crate::keyspace) struct Scratch {
     short: Box<[u8]>,
     owner: [MaybeUninit<u8>; OWNER_BYTES],
@@ -31,23 +32,24 @@ impl Scratch {
         Scratch { short: Box::default(), owner: [MaybeUninit::uninit(); OWNER_BYTES] }
     }
 
-    /// Takes a value over.
+    /// Takes ownership of a value.
     fn own<T>(&mut self, kind: u8, value: T) -> Body<'_> {
         let bytes = &mut self.owner[..size_of::<T>()];
-        // SAFETY: there are as many bytes as the type has.
+        // SAFETY: `bytes` is exactly as long as `T`.
         unsafe { bytes.as_mut_ptr().cast::<T>().write_unaligned(value) };
         Body::Owner(kind, bytes)
     }
 }
 
-/// Bytes that an integer takes: at least 3, so that the eight up to its end lie inside any block.
+/// The encoded size of an integer. It is at least 3, so that the eight bytes that end with it are always inside the
+/// block.
 #[inline]
 pub(super) fn width(number: i64) -> usize {
     let bits = 65 - (number ^ number >> 63).leading_zeros() as usize;
     bits.div_ceil(8).max(3)
 }
 
-/// Bytes that a length takes.
+/// The encoded size of a length.
 pub(super) fn length_size(mut length: usize) -> usize {
     let mut size = 1;
     while length > 0x7F {
@@ -57,13 +59,13 @@ pub(super) fn length_size(mut length: usize) -> usize {
     size
 }
 
-/// Writes a length, followed by as many bytes.
+/// Writes the length of `bytes`, followed by `bytes`.
 ///
 /// # Safety
-/// At `at` there must be room for both, apart from `bytes`.
+/// `at` must be valid for writing both, and must not overlap `bytes`.
 pub(super) unsafe fn write_bytes(mut at: *mut u8, bytes: &[u8]) {
     let mut length = bytes.len();
-    // SAFETY: `length_size` bytes for the length and the bytes themselves are within the room.
+    // SAFETY: the caller provides `length_size` bytes for the length, plus space for the bytes.
     unsafe {
         while length > 0x7F {
             at.write(length as u8 | 0x80);
@@ -75,30 +77,30 @@ pub(super) unsafe fn write_bytes(mut at: *mut u8, bytes: &[u8]) {
     }
 }
 
-/// Reads a length: what it is, and how many bytes it takes.
+/// Reads a length. Returns its value and its encoded size.
 ///
 /// # Safety
-/// At `at` there must be one that [`write_bytes`] wrote.
+/// `at` must point to a length that [`write_bytes`] wrote.
 #[inline(always)]
 pub(super) unsafe fn read_length(at: *const u8) -> (usize, usize) {
-    // SAFETY: the first byte is there.
+    // SAFETY: a length has at least one byte.
     match unsafe { at.read() } {
         length @ ..=0x7F => (length as usize, 1),
-        // SAFETY: by the caller's promise.
+        // SAFETY: guaranteed by the caller.
         _ => unsafe { read_long(at) },
     }
 }
 
-/// [`read_length`] of any length.
+/// The slow path of [`read_length`], for lengths of any size.
 ///
 /// # Safety
-/// As for that.
+/// The same as for [`read_length`].
 #[cold]
 #[inline(never)]
 unsafe fn read_long(at: *const u8) -> (usize, usize) {
     let (mut length, mut size) = (0, 0);
     loop {
-        // SAFETY: the first byte is there, and each with its high bit set is followed by another.
+        // SAFETY: a length has at least one byte, and each byte with its high bit set is followed by another.
         let byte = unsafe { at.add(size).read() };
         length |= ((byte & 0x7F) as usize) << (7 * size);
         size += 1;
@@ -113,13 +115,13 @@ impl<'b> Body<'b> {
     #[inline]
     pub(in crate::keyspace) fn string(bytes: &'b [u8]) -> Self {
         match bytes {
-            // What does not begin like a number need not be read as one.
+            // Only a string that starts like a number needs to be parsed.
             [b'-' | b'0'..=b'9', ..] => parse_i64(bytes).map_or(Body::Text(bytes), Body::Int),
             _ => Body::Text(bytes),
         }
     }
 
-    /// What becomes of a value. It must go into an entry, or what the value owns is lost.
+    /// Converts a value. The result must be written into an entry, or the value's memory leaks.
     pub(in crate::keyspace) fn value(value: Value, scratch: &'b mut Scratch) -> Self {
         match value {
             Value::Str(Str::Int(number)) => Body::Int(number),
@@ -139,12 +141,12 @@ impl<'b> Body<'b> {
         }
     }
 
-    /// A string in a buffer of its own. It must go into an entry.
+    /// A string in its own buffer. The result must be written into an entry, or the buffer leaks.
     pub(super) fn buffer(bytes: Vec<u8>, scratch: &'b mut Scratch) -> Self {
         scratch.own(BUFFER, Box::into_raw(Box::new(bytes)))
     }
 
-    /// Its kind, and the bytes it takes.
+    /// Its kind and its encoded size.
     #[inline]
     pub(super) fn shape(self) -> (u8, usize) {
         match self {
@@ -156,10 +158,12 @@ impl<'b> Body<'b> {
         }
     }
 
+    /// Writes the encoded value.
+    ///
     /// # Safety
-    /// At `at` there must be room for as many bytes as [`Body::shape`] says, apart from those of a string.
+    /// `at` must be valid for writing the size that [`Body::shape`] returns, and must not overlap the bytes of a string.
     pub(super) unsafe fn write(self, at: *mut u8) {
-        // SAFETY: each kind writes as many bytes as its shape says.
+        // SAFETY: each kind writes exactly the size that `shape` returns.
         unsafe {
             match self {
                 Body::Int(number) => copy_bytes(number.to_le_bytes().as_ptr(), at, width(number)),

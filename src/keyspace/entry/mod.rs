@@ -1,18 +1,18 @@
-//! One key with all that belongs to it: one block of memory behind a thin pointer, so that a place in a segment's
-//! table is as small as can be, and a key that was found is one cache line away from its value.
+//! An entry: a key with its value, expiry and access data, in one block of memory behind a thin pointer. This keeps
+//! hash table buckets as small as possible, and puts the value within a cache line of its key.
 //!
 //! ```text
 //! head, 4 bytes          expiry, 8 bytes       key               value
-//! access << 8 | flags    only where flagged    length, bytes     by kind:
-//!                                                integer        3 to 8 bytes, least significant first
+//! access << 8 | flags    only if flagged       length, bytes     by kind:
+//!                                                integer        3 to 8 bytes, little-endian
 //!                                                short string   length, bytes
-//!                                                aggregate      itself, a few bytes that may lie anywhere
+//!                                                aggregate      the struct itself, a few unaligned bytes
 //!                                                other          pointer to a box
 //! ```
 //!
-//! Lengths are in base 128, least significant first, the high bit says that more follows. Nothing behind the head is
-//! aligned. A block is as large as the allocator's next step allows: what still fits that is written in place.
-//! All memory that is handled by hand is handled here.
+//! Lengths are varints: 7 bits per byte, least significant first, with the high bit set if another byte follows.
+//! Nothing after the head is aligned. A block is rounded up to the allocator's size class, and a new value in the same
+//! class is written in place. All of the keyspace's manual memory management is in this module.
 
 mod body;
 mod string;
@@ -43,18 +43,18 @@ use std::ptr::{self, NonNull};
 /// The deadline of a key that does not expire.
 pub(crate) const NEVER: i64 = i64::MAX;
 
-/// The deadline of a key that expires in the last millisecond there is, whose own number means never.
+/// The deadline of a key that expires at `i64::MAX`, since that value is taken by [`NEVER`].
 pub(crate) const LAST: i64 = NEVER - 1;
 
-/// What access data holds: 24 bits.
+/// The 24 bits of access data.
 pub(crate) const ACCESS_MASK: u32 = 0xFF_FFFF;
 
-/// Longest string that lies in its entry's block, in bytes. Longer ones have a buffer of their own, so that to move an
-/// entry's parts stays cheap; what that costs in memory is little beside so many bytes. Strings that were written into
-/// have one too, to grow in: a string in a buffer is what Redis calls `raw`.
+/// The longest string that is stored in its entry's block, in bytes. A longer one gets its own buffer, which keeps it
+/// cheap to move the entry's parts and adds little overhead at that size. A string that was modified in place also gets
+/// a buffer, to grow in. Redis calls a string in a buffer `raw`.
 const SHORT_MAX: usize = 4096;
 
-/// The flags' kind of value: an integer's is how many bytes it takes, from 3 on.
+/// The mask of the value's kind in the flags. The kind of an integer is its size in bytes, from 3 to 8.
 const KIND: u8 = 15;
 const SHORT: u8 = 0;
 const BUFFER: u8 = 9;
@@ -72,7 +72,7 @@ const EXPIRES: u8 = 16;
 const HEAD: usize = size_of::<u32>();
 const POINTER: usize = size_of::<*mut u8>();
 
-/// Bytes of an aggregate that lies in its block.
+/// The size of an aggregate's struct, which is stored in the block.
 const EMBEDDED: usize = size_of::<List>();
 
 const _: () = {
@@ -81,14 +81,14 @@ const _: () = {
     assert!(align_of::<Set>() == 1 && align_of::<SortedSet>() == 1);
 };
 
-/// A key and what belongs to it.
+/// A key with its value, expiry and access data.
 ///
-/// The pointer is to a block made by `alloc(layout(size))`, where `size` is [`class`] of the bytes in use: `HEAD`, the
-/// expiry where flagged, the key and the value as the module draws them, all written. The block, and what the value in it
-/// owns, belong to this entry alone.
+/// Invariant: the pointer is to a block from `alloc(layout(size))`, where `size` is [`class`] of the bytes in use.
+/// Those are the head, the expiry if flagged, the key and the value, as drawn in the module documentation, and all are
+/// initialized. The entry is the only owner of the block and of the value's memory.
 pub struct Entry(NonNull<u8>);
 
-/// Where the parts of a block begin, in bytes from its start.
+/// The offsets of the parts of a block, in bytes.
 #[derive(Clone, Copy)]
 struct Parts {
     /// The key's length.
@@ -98,8 +98,8 @@ struct Parts {
     value: usize,
 }
 
-/// What a block for `bytes` bytes is rounded up to: all that the allocator gives for them. dlmalloc, which WebAssembly
-/// has, adds a word of its own and rounds up to two words, four at least.
+/// The size class of a block of `bytes`: the usable size that the allocator provides for it. dlmalloc, the allocator in
+/// WebAssembly, adds a header of one word and rounds up to a multiple of two words, with a minimum of four.
 fn class(bytes: usize) -> usize {
     const WORD: usize = size_of::<usize>();
     (bytes + WORD).next_multiple_of(2 * WORD).max(4 * WORD) - WORD
@@ -115,17 +115,17 @@ fn key_at(deadline: i64) -> usize {
 }
 
 impl Entry {
-    /// A key that holds `body` and expires at `deadline`, with this access data.
+    /// Creates an entry that holds `body` and expires at `deadline`.
     pub(super) fn new(key: &[u8], body: Body, deadline: i64, access: u32) -> Self {
         crate::memory::note_name(key.len());
         let key_at = key_at(deadline);
         let value_at = key_at + length_size(key.len()) + key.len();
         let (flags, size) = body.shape();
         let layout = layout(class(value_at + size));
-        // SAFETY: a class is not zero.
+        // SAFETY: a size class is never zero.
         let Some(block) = NonNull::new(unsafe { alloc(layout) }) else { handle_alloc_error(layout) };
         let at = block.as_ptr();
-        // SAFETY: key and value have room, by the sum above; the head comes with the expiry below.
+        // SAFETY: the size computed above covers the key and the value. The head and the expiry are written below.
         unsafe {
             write_bytes(at.add(key_at), key);
             body.write(at.add(value_at));
@@ -135,22 +135,24 @@ impl Entry {
         entry
     }
 
-    /// Writes head and expiry. The block must have the parts that both tell of.
+    /// Writes the head and the expiry. The block's layout must match `flags` and `deadline`.
     #[inline]
     fn seal(&mut self, access: u32, flags: u8, deadline: i64) {
         let expires = if deadline != NEVER { EXPIRES } else { 0 };
         self.set_head(access & !0xFF | (flags | expires) as u32);
         if expires != 0 {
-            // SAFETY: where an expiry is flagged its bytes follow the head.
+            // SAFETY: a flagged expiry follows the head.
             unsafe { self.at(HEAD).cast::<i64>().write_unaligned(deadline) };
         }
     }
 
+    /// The address at `offset` in the block.
+    ///
     /// # Safety
-    /// `offset` must lie in the block, or be its end.
+    /// `offset` must be inside the block, or at its end.
     #[inline(always)]
     unsafe fn at(&self, offset: usize) -> *mut u8 {
-        // SAFETY: by the caller's promise.
+        // SAFETY: guaranteed by the caller.
         unsafe { self.0.as_ptr().add(offset) }
     }
 
@@ -162,7 +164,7 @@ impl Entry {
 
     #[inline(always)]
     fn set_head(&mut self, head: u32) {
-        // SAFETY: as for reading.
+        // SAFETY: a block begins with its head, and is aligned for it.
         unsafe { self.0.cast::<u32>().write(head) };
     }
 
@@ -181,16 +183,16 @@ impl Entry {
         self.parts_at_once()
     }
 
-    /// [`Entry::parts`] where a call counts.
+    /// The inlined version of [`Entry::parts`], for hot paths.
     #[inline(always)]
     fn parts_at_once(&self) -> Parts {
         let key = if self.has(EXPIRES) { HEAD + size_of::<i64>() } else { HEAD };
-        // SAFETY: there the key's length was written.
+        // SAFETY: the key's length is stored at this offset.
         let (length, size) = unsafe { read_length(self.at(key)) };
         Parts { key, name: key + size, value: key + size + length }
     }
 
-    /// Bytes that a value takes that lies at `value` of the block.
+    /// The size of the value, which is at offset `value` in the block.
     #[inline]
     fn value_size(&self, value: usize) -> usize {
         match self.kind() {
@@ -211,17 +213,17 @@ impl Entry {
         value + self.value_size(value)
     }
 
-    /// Bytes of its block, as it was asked of the allocator.
+    /// The size of its block, as requested from the allocator.
     pub(crate) fn block_bytes(&self) -> usize {
         class(self.used())
     }
 
-    /// Where a value of a kind from [`BUFFER`] on is: an aggregate in the block, another in its box.
+    /// The address of a value whose kind is [`BUFFER`] or above: in the block for an aggregate, otherwise in its box.
     #[inline(never)]
     fn address(&self) -> *mut u8 {
         let kind = self.kind();
         debug_assert!(kind >= BUFFER);
-        // SAFETY: the value lies in the block, and is a pointer where it has a box.
+        // SAFETY: the value's offset is inside the block, and a boxed kind stores a pointer there.
         unsafe {
             let at = self.at(self.parts().value);
             match kind {
@@ -231,25 +233,25 @@ impl Entry {
         }
     }
 
-    /// The string in its buffer.
+    /// The buffer of a string of kind [`BUFFER`].
     fn buffer_mut(&mut self) -> &mut Vec<u8> {
         debug_assert!(self.kind() == BUFFER);
-        // SAFETY: under this kind the box holds a vector, which is this entry's alone.
+        // SAFETY: for this kind the box holds a vector, which only this entry owns.
         unsafe { &mut *self.address().cast() }
     }
 
-    /// The string in its buffer, if it has one.
+    /// The buffer of its string, if it has one.
     pub(crate) fn buffer(&self) -> Option<&Vec<u8>> {
-        // SAFETY: under this kind the box holds a vector, which is this entry's alone.
+        // SAFETY: for this kind the box holds a vector, which only this entry owns.
         (self.kind() == BUFFER).then(|| unsafe { &*self.address().cast() })
     }
 
-    /// Where its block lies.
+    /// The address of its block.
     pub(super) fn place_in_memory(&self) -> *const u8 {
         self.0.as_ptr()
     }
 
-    /// The key that a block has which begins with `bytes`, if it is an entry's.
+    /// Reads the key from a heap block that begins with `bytes`, on the assumption that the block is an entry.
     pub(super) fn key_in(bytes: &[u8]) -> Option<&[u8]> {
         let at = HEAD + if bytes.first()? & EXPIRES != 0 { size_of::<i64>() } else { 0 };
         let (mut length, mut size) = (0, 0);
@@ -273,7 +275,7 @@ impl Entry {
 
     #[inline(always)]
     fn key_of(&self, parts: Parts) -> &[u8] {
-        // SAFETY: there the key's bytes were written; they live as long as the block.
+        // SAFETY: the key's bytes are stored at this offset, and live as long as the block.
         unsafe { std::slice::from_raw_parts(self.at(parts.name), parts.value - parts.name) }
     }
 
@@ -281,8 +283,8 @@ impl Entry {
     #[inline(always)]
     pub(super) fn string(&self) -> Option<StrRef<'_>> {
         let (value, kind) = (self.parts_at_once().value, self.kind());
-        // SAFETY: what lies at the value's place is what the kind says. The eight bytes up to the end of an integer are
-        // in the block: before its three at least there are the head and the key's length. A box lives as
+        // SAFETY: the kind describes the bytes at the value's offset. The eight bytes that end with an integer are
+        // inside the block, because it has at least three and the head and the key's length precede it. A box lives as
         // long as the entry, and is borrowed with it.
         unsafe {
             let at = self.at(value);
@@ -308,7 +310,7 @@ impl Entry {
             return ValueRef::Str(string);
         }
         let at = self.address();
-        // SAFETY: what is there is of the kind's type, lives as long as the entry, and is borrowed with it.
+        // SAFETY: the value has the type that its kind names, lives as long as the entry, and is borrowed with it.
         unsafe {
             match self.kind() {
                 LIST => ValueRef::List(&*at.cast()),
@@ -328,7 +330,7 @@ impl Entry {
         (self.kind() <= BUFFER).then(|| StringMut::new(self))
     }
 
-    /// What OBJECT ENCODING calls its value.
+    /// The value's encoding, as OBJECT ENCODING reports it.
     pub fn encoding(&self) -> &'static str {
         match self.kind() {
             BUFFER => "raw",
@@ -336,17 +338,17 @@ impl Entry {
         }
     }
 
-    /// When it expires, in milliseconds since 1970; [`NEVER`] when it does not.
+    /// The expiry time in milliseconds since 1970, or [`NEVER`].
     #[inline]
     pub(crate) fn deadline(&self) -> i64 {
         match self.has(EXPIRES) {
-            // SAFETY: where an expiry is flagged its bytes follow the head.
+            // SAFETY: a flagged expiry follows the head.
             true => unsafe { self.at(HEAD).cast::<i64>().read_unaligned() },
             false => NEVER,
         }
     }
 
-    /// When it expires, in milliseconds since 1970.
+    /// The expiry time in milliseconds since 1970, if there is one.
     pub fn expire_at(&self) -> Option<i64> {
         match self.deadline() {
             NEVER => None,
@@ -355,7 +357,7 @@ impl Entry {
         }
     }
 
-    /// What is remembered of its use, 24 bits: see [`super::access`].
+    /// Its 24 bits of LRU or LFU data. See [`super::access`].
     #[inline(always)]
     pub fn access(&self) -> u32 {
         self.head() >> 8
@@ -367,13 +369,13 @@ impl Entry {
         self.set_head(access << 8 | self.head() & 0xFF);
     }
 
-    /// Sets when it expires; [`NEVER`] for not at all. To begin or to end to expire moves the rest of the block.
+    /// Sets the expiry time, or removes it with [`NEVER`]. Adding or removing an expiry moves the rest of the block.
     pub(crate) fn set_deadline(&mut self, deadline: i64) {
         self.set(Body::Kept, deadline);
     }
 
-    /// Gives it another value and deadline; the old value where that owned more than the block. Allocates only when the size
-    /// of the block changes, or a buffer is not of the right size.
+    /// Replaces the value and the deadline. Returns the old value if it owned memory outside the block. Allocates only
+    /// if the block's size changes, or a string needs a buffer of another size.
     pub(super) fn set(&mut self, body: Body, deadline: i64) -> Option<Value> {
         let (mut flags, size) = body.shape();
         let body = match body {
@@ -388,10 +390,10 @@ impl Entry {
             false => (key_at(deadline), value - key, size),
         };
         let sizes = (class(end), class(new + kept + size));
-        // Where the block changes, both layouts are known before anything is: from here on nothing can panic.
+        // Both layouts are computed before anything is modified, so that nothing below can panic.
         let change = (new != key || sizes.0 != sizes.1).then(|| (layout(sizes.0), layout(sizes.1)));
-        // SAFETY: key, and value unless that is replaced, are what is kept; a new value, head and expiry are written before
-        // anybody looks, and a value that is detached is overwritten.
+        // SAFETY: `kept` covers the key, and also the value unless it is replaced. The new value, head and expiry are
+        // written before the entry is read again, and a detached value is overwritten.
         let old = unsafe {
             let old = if keeps { None } else { self.detach() };
             if let Some((before, after)) = change {
@@ -416,7 +418,7 @@ impl Entry {
             return false;
         }
         let value = self.parts_at_once().value;
-        // SAFETY: a short string begins with its length, of which one byte at least is there.
+        // SAFETY: a short string begins with its length, which has at least one byte.
         let held = unsafe { self.at(value).read() } as usize;
         let fits = held <= 0x7F && class(value + 1 + held) == class(value + 1 + bytes.len());
         if fits {
@@ -432,7 +434,7 @@ impl Entry {
         fits
     }
 
-    /// Writes a long string into the buffer that is there, if it is one of about the size; whether it is.
+    /// Writes a long string into the existing buffer, if there is one of about the right size. Returns whether it did.
     fn rewrite(&mut self, bytes: &[u8]) -> bool {
         let fits = self
             .buffer()
@@ -445,13 +447,13 @@ impl Entry {
         fits
     }
 
-    /// Gives the block another size and moves `kept` bytes in it from `from` to `to`.
+    /// Resizes the block, and moves `kept` bytes in it from offset `from` to offset `to`.
     ///
     /// # Safety
-    /// `old` must be the block's layout, `new` that of a class; `from + kept` must lie in the old, `to + kept` in the new
-    /// one, and the caller must write what then belongs before and behind what was kept.
+    /// `old` must be the block's layout, and `new` that of a size class. `from + kept` must be within the old size, and
+    /// `to + kept` within the new one. The caller must then write the parts before and after the kept bytes.
     unsafe fn reshape(&mut self, old: Layout, new: Layout, from: usize, to: usize, kept: usize) {
-        // SAFETY: what is kept is moved while the block has the larger of both sizes, in which it lies before and after.
+        // SAFETY: the bytes are moved while the block has the larger of the two sizes, which contains both ranges.
         unsafe {
             if new.size() > old.size() {
                 self.resize(old, new);
@@ -469,12 +471,12 @@ impl Entry {
     /// As for [`Entry::reshape`].
     #[cold]
     unsafe fn resize(&mut self, old: Layout, new: Layout) {
-        // SAFETY: the block was made with the old layout, a class is not zero, and a layout's size is one that may be.
+        // SAFETY: the block was allocated with `old`, a size class is never zero, and the size of a `Layout` is valid.
         let block = unsafe { realloc(self.0.as_ptr(), old, new.size()) };
         self.0 = NonNull::new(block).unwrap_or_else(|| handle_alloc_error(new));
     }
 
-    /// Takes out a value that owns more than the block.
+    /// Takes out the value, if it owns memory outside the block.
     ///
     /// # Safety
     /// The caller must overwrite the value, or free the block, before the entry is used again or dropped.
@@ -484,7 +486,7 @@ impl Entry {
             return None;
         }
         let at = self.address();
-        // SAFETY: there is a value of the kind's type, in a box where such a kind has one, and it is not used again.
+        // SAFETY: the value has the type that its kind names, is boxed if the kind is, and is not used again.
         unsafe {
             Some(match kind {
                 BUFFER => Value::Str(Str::Growing(*Box::from_raw(at.cast()))),
@@ -499,11 +501,12 @@ impl Entry {
         }
     }
 
-    /// Frees the block; the value where that owned more.
+    /// Frees the block. Returns the value if it owns memory outside the block.
     fn free(self) -> Option<Value> {
         let entry = ManuallyDrop::new(self);
         let layout = layout(entry.block_bytes());
-        // SAFETY: the block goes right after its value did, was made with this layout, and nobody drops the entry.
+        // SAFETY: the block was allocated with this layout, and is freed right after its value is detached. The entry
+        // is not dropped.
         unsafe {
             let value = entry.detach();
             dealloc(entry.0.as_ptr(), layout);
@@ -511,7 +514,7 @@ impl Entry {
         }
     }
 
-    /// Its value, the rest of it freed.
+    /// Returns its value, and frees the rest.
     pub(crate) fn into_value(self) -> Value {
         match self.kind() {
             BUFFER.. => self.free().expect("such a value owns more"),
@@ -519,7 +522,7 @@ impl Entry {
         }
     }
 
-    /// A copy of all that belongs to the key.
+    /// A deep copy of the entry.
     pub(super) fn copy(&self) -> Entry {
         let mut scratch = Scratch::new();
         let body = match self.string() {
@@ -552,8 +555,8 @@ impl Relocate for Entry {
         let kind = self.kind();
         if kind >= BUFFER {
             let at = self.address();
-            // SAFETY: what is there is of the kind's type, and this entry's alone; what has a box of its own was allocated as one, and
-            // its new address is written where the old one was.
+            // SAFETY: the value has the type that its kind names, and only this entry owns it. A boxed value was
+            // allocated as a `Box`, and its new address replaces the old one.
             unsafe {
                 match kind {
                     BUFFER => mover.vector(&mut *at.cast::<Vec<u8>>()),
@@ -581,7 +584,7 @@ impl Relocate for Entry {
         }
         if mover.is_near(self.0.as_ptr()) {
             let layout = layout(self.block_bytes());
-            // SAFETY: the block was made with this layout and is this entry's alone.
+            // SAFETY: the block was allocated with this layout, and only this entry owns it.
             unsafe { mover.block(&mut self.0, layout) };
         }
     }
@@ -589,7 +592,7 @@ impl Relocate for Entry {
 
 impl Drop for Entry {
     fn drop(&mut self) {
-        // SAFETY: the entry is not used again, and what it points at goes once, with the copy.
+        // SAFETY: `self` is not used again, so the block is freed exactly once, through the copy.
         drop(unsafe { ptr::read(self) }.free());
     }
 }

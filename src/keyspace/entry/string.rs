@@ -1,4 +1,4 @@
-//! A string opened for writing: what it becomes may move its entry's block.
+//! Write access to an entry's string. A write may reallocate the entry's block.
 
 use super::body::{width, Body, Scratch};
 use super::{Entry, BUFFER};
@@ -14,7 +14,7 @@ impl Entry {
     }
 }
 
-/// The string of an entry, opened for writing. Its expiry stays.
+/// The string of an entry, opened for writing. Writes keep the entry's expiry.
 pub struct StringMut<'e>(&'e mut Entry);
 
 impl<'e> StringMut<'e> {
@@ -24,13 +24,13 @@ impl<'e> StringMut<'e> {
         StringMut(entry)
     }
 
-    /// The string to be read.
+    /// The current value.
     #[inline(never)]
     pub fn get(&self) -> StrRef<'_> {
         self.0.string().expect("what is not a string is not opened as one")
     }
 
-    /// Becomes an integer, in place where it was one that takes as many bytes.
+    /// Stores an integer. It is written in place if the old value is an integer of the same width.
     #[inline]
     pub fn set_int(self, number: i64) {
         let (kind, width) = (self.0.kind() as usize, width(number));
@@ -41,8 +41,8 @@ impl<'e> StringMut<'e> {
         }
         let end = self.0.parts().value + width;
         let shift = 64 - 8 * width;
-        // SAFETY: as where an integer is read, the eight bytes up to its end are in the block; those before it are
-        // written as they were.
+        // SAFETY: the eight bytes that end with the integer are inside the block, as in `Entry::string`. Those before
+        // the integer are written back unchanged.
         unsafe {
             let word = self.0.at(end - 8).cast::<[u8; 8]>();
             let before = u64::from_le_bytes(word.read()) & !(u64::MAX << shift);
@@ -50,13 +50,13 @@ impl<'e> StringMut<'e> {
         }
     }
 
-    /// Becomes `bytes`, even where they are an integer's text.
+    /// Stores `bytes` as a string, even if they spell an integer.
     pub fn set_text(self, bytes: &[u8]) {
         let deadline = self.0.deadline();
         drop(self.0.set(Body::Text(bytes), deadline));
     }
 
-    /// The bytes, to be written into and appended to: they get a buffer of their own and keep room to grow.
+    /// Returns the bytes for modifying and appending. They are moved into their own buffer, which keeps spare capacity.
     pub fn into_bytes(self) -> &'e mut Vec<u8> {
         let entry = self.0;
         if entry.kind() != BUFFER {

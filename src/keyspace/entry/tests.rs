@@ -1,10 +1,12 @@
+//! Tests of the memory layout of entries.
+
 use super::*;
 use crate::bytes::number::{format_i64, I64_TEXT};
 use crate::bytes::Rng;
 use crate::structures::list::List;
 use crate::structures::list::{End, Fill};
 
-/// An entry that SET made.
+/// Creates an entry as SET does.
 fn set(key: &[u8], bytes: &[u8], deadline: i64, access: u32) -> Entry {
     Entry::new(key, Body::string(bytes), deadline, access)
 }
@@ -36,7 +38,8 @@ fn an_entry_is_a_pointer_and_its_block_is_what_its_parts_need() {
         assert_eq!((entry.used(), entry.block_bytes()), (used, class(used)), "{}", value.escape_ascii());
         assert_eq!((entry.key(), text(&entry), entry.deadline()), (&b"key:000000"[..], value.to_vec(), deadline));
     }
-    // Redis' 74.5 bytes of an integer and 106.7 of sixteen bytes, table included: here a place in the table is five or six.
+    // Redis takes 74.5 bytes for an integer and 106.7 for sixteen bytes, including its table. Here the table adds five
+    // or six bytes.
     #[cfg(target_pointer_width = "32")]
     assert_eq!((class(18), class(32)), (20, 36));
 }
@@ -70,7 +73,7 @@ fn what_fits_the_block_is_written_where_it_was() {
     assert!(long.set(Body::string(&[b'y'; 9990]), NEVER).is_none());
     assert_eq!((long.0, long.buffer().map(|bytes| bytes.as_ptr())), (block, buffer));
     assert_eq!(text(&long), [b'y'; 9990]);
-    // Much shorter it must not keep the room.
+    // A much shorter string must not keep the old capacity.
     assert!(long.set(Body::string(&[b'z'; 5000]), NEVER).is_some());
     assert_eq!(long.buffer().map(Vec::capacity), Some(5000));
 }
@@ -104,7 +107,7 @@ fn a_key_of_any_length_is_told_apart_from_its_value() {
     }
 }
 
-/// What an entry should hold.
+/// The expected contents of an entry.
 struct Model {
     text: Option<Vec<u8>>,
     raw: bool,
@@ -211,7 +214,7 @@ fn any_sequence_of_changes_leaves_what_a_model_says() {
                     model.access = access & ACCESS_MASK;
                 }
                 _ => {
-                    // Out of its block, or as a copy, and into another.
+                    // Move or copy the value into a new entry.
                     let copied = entry.to_value();
                     let value = if rng.below(2) == 0 { copied } else { entry.into_value() };
                     entry = Entry::new(&key, Body::value(value, &mut Scratch::new()), deadline, model.access);

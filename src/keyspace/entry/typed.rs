@@ -1,5 +1,5 @@
-//! The values of keys by their type: reading, writing, and writing with creation. All answer WRONGTYPE to another type.
-//! What is the same for all types is compiled once: it answers a bare pointer, which each type makes a reference of.
+//! Typed access to values: read, open for writing, and open or create. All return WRONGTYPE for a key of another type.
+//! The shared lookup is compiled once and returns a raw pointer, which each typed wrapper turns into a reference.
 
 use super::super::database::Place;
 use super::{Entry, HASH, LIST, SET, SORTED_SET, STREAM};
@@ -14,11 +14,10 @@ use crate::structures::sorted_set::SortedSet;
 use crate::structures::stream::Stream;
 use std::ptr;
 
-/// Stands for a value of another type where null stands for no key; no value has this address, in the middle of the first
-/// word of memory.
+/// The result for a value of another type, whereas null means that the key is missing. No value can have address 1.
 const OTHER: *mut u8 = ptr::without_provenance_mut(1);
 
-/// A type of values that are not strings.
+/// A value type other than string.
 ///
 /// # Safety
 /// A value of kind `KIND` must be of this type.
@@ -34,14 +33,16 @@ fn find(entry: Option<&Entry>, kind: u8) -> *mut u8 {
     }
 }
 
+/// Converts the result of [`find`] into a typed reference.
+///
 /// # Safety
-/// `at` must be what [`find`] answers for the kind of `T` and an entry that nobody else uses during `'e`.
+/// `at` must be the result of [`find`] for the kind of `T`, and for an entry that nothing else uses during `'e`.
 #[inline(always)]
 unsafe fn found<'e, T: Boxed>(at: *mut u8) -> Result<Option<&'e mut T>, Fault> {
     if at == OTHER {
         return Err(Fault::WrongType);
     }
-    // SAFETY: it is null, or where a value of that kind is.
+    // SAFETY: the pointer is null, or points to a value of that kind.
     Ok(unsafe { at.cast::<T>().as_mut() })
 }
 
@@ -49,7 +50,7 @@ impl Entry {
     /// Its value for writing, if that is of this type.
     #[inline]
     pub(in crate::keyspace) fn get_mut<T: Boxed>(&mut self) -> Option<&mut T> {
-        // SAFETY: a value of that kind is of that type, and this entry's alone.
+        // SAFETY: a value of that kind has type `T`, and only this entry owns it.
         unsafe { found(find(Some(self), T::KIND)).ok().flatten() }
     }
 }
@@ -67,14 +68,14 @@ macro_rules! typed {
             #[doc = concat!("Reads ", $what, "; counts a hit or a miss.")]
             #[inline(always)]
             pub fn $read(&mut self, key: &[u8]) -> Result<Option<&$variant>, Fault> {
-                // SAFETY: the keyspace is borrowed for as long as what was found in it.
+                // SAFETY: the keyspace is borrowed for as long as the result.
                 unsafe { found(self.read_kind(key, $kind)).map(|found| found.map(|found| &*found)) }
             }
 
             #[doc = concat!("Opens ", $what, " for writing, if the key is there.")]
             #[inline(always)]
             pub fn $write(&mut self, key: &[u8]) -> Result<Option<&mut $variant>, Fault> {
-                // SAFETY: the keyspace is borrowed for as long as what was found in it.
+                // SAFETY: the keyspace is borrowed for as long as the result.
                 unsafe { found(self.write_kind(key, $kind)) }
             }
 
@@ -82,7 +83,7 @@ macro_rules! typed {
                 leave it non-empty or call [`Keys::remove_if_empty`].")]
             pub fn $create(&mut self, key: &[u8]) -> Result<&mut $variant, Fault> {
                 let make = || Value::$variant(Default::default());
-                // SAFETY: the keyspace is borrowed for as long as what was found in it.
+                // SAFETY: the keyspace is borrowed for as long as the result.
                 unsafe { found(self.make_kind(key, $kind, make))?.ok_or(Fault::WrongType) }
             }
         )* }
@@ -193,21 +194,21 @@ impl Keys<'_> {
         self.write_kind(key, kind)
     }
 
-    /// Opens a hash for writing that is settled; makes an empty one where there is no key.
+    /// Opens a hash for writing, or creates an empty one. The caller must have applied lazy expiration already.
     pub(in crate::keyspace) fn hash_at_or_new(&mut self, place: Place, key: &[u8]) -> Result<&mut Hash, Fault> {
         let mut at = find(self.write_at(place, key).map(|entry| &*entry), HASH);
         if at.is_null() {
             self.put(key, Value::Hash(Default::default()));
             at = self.write_kind(key, HASH);
         }
-        // SAFETY: the keyspace is borrowed for as long as what was found in it.
+        // SAFETY: the keyspace is borrowed for as long as the result.
         unsafe { found(at)?.ok_or(Fault::WrongType) }
     }
 
-    /// Opens a hash for writing that is settled, if the key is there.
+    /// Opens a hash for writing, if the key exists. The caller must have applied lazy expiration already.
     #[inline(always)]
     pub(in crate::keyspace) fn hash_at(&mut self, place: Place, key: &[u8]) -> Result<Option<&mut Hash>, Fault> {
-        // SAFETY: the keyspace is borrowed for as long as what was found in it.
+        // SAFETY: the keyspace is borrowed for as long as the result.
         unsafe { found(find(self.write_at(place, key).map(|entry| &*entry), HASH)) }
     }
 }

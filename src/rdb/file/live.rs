@@ -1,4 +1,5 @@
-//! Writes a keyspace to a file while commands run between the pieces, without a copy of any key that is not written.
+//! Writes the keyspace as an RDB file while commands run between the pieces. A value is only copied if a command
+//! modifies it while it is being written.
 
 use super::super::parts::reserve_piece;
 use super::super::{crc64, estimated_size, part_encoder, Progress, Writer, UNIT};
@@ -20,7 +21,8 @@ pub enum ExportError {
     Changed,
 }
 
-/// Writes every key once, each in a state that it really had. Without writes in between, that is one instant.
+/// Writes every key once, each with a value that it really had. If nothing is modified meanwhile, the file is a
+/// point-in-time snapshot.
 #[derive(Default)]
 pub struct LiveWriter {
     writer: Writer,

@@ -1,24 +1,24 @@
-//! RDB files: every key of every database, one after the other.
+//! RDB files, which hold all keys of all databases.
 //!
 //! ```text
-//! file:  header | item* | FF | CRC64 of all before, u64 LE: from version 5 on; 0 is not checked
-//! header: "REDIS" and four digits of version, or "VALKEY" and three
-//! item:  type key value                   a key of the database chosen last; FC, F8, F9 before it are its own
-//!        FC ms i64 LE | FD seconds i32 LE when the key that follows expires
-//!        F8 seconds | F9 frequency u8     how long it was not used, or how often it was
-//!        FE number                        chooses a database
-//!        FB keys expiries                 how many it holds
-//!        F4 slot keys expiries            how many are in a hash slot
-//!        F3 metadata                      Redis: modules' data about the key that follows, see `skip.rs`
+//! file:  header | item* | FF | CRC64 of all preceding bytes, u64 LE: from version 5 on; 0 is not checked
+//! header: "REDIS" and a version of four digits, or "VALKEY" and one of three
+//! item:  type key value                   a key of the selected database; a preceding FC, FD, F8 or F9 applies to it
+//!        FC ms i64 LE | FD seconds i32 LE the expiration time of the next key
+//!        F8 seconds | F9 frequency u8     the idle time or LFU counter of the next key
+//!        FE number                        selects a database
+//!        FB keys expiries                 the size of that database
+//!        F4 slot keys expiries            the size of a hash slot
+//!        F3 metadata                      Redis: modules' data about the next key, see `skip.rs`
 //!        F3 name count (first last)×      Valkey: slots that are being imported. Their keys are read like any others
-//!        FA name value                    about the file
-//!        F5 library                       functions
-//!        F7 module data                   data of a module that is no key's
+//!        FA name value                    an auxiliary field, which describes the file
+//!        F5 library                       a function library
+//!        F7 module data                   module data that belongs to no key
 //! ```
 //!
-//! [`FileReader`] takes a file in pieces of any size, [`FileWriter`] gives one out in pieces: the reader holds at most one
-//! element, and the writer one piece of a cut or one segment of the live keyspace. [`LiveWriter`] is for exports, and holds
-//! one piece whatever the size of a segment or a value.
+//! [`FileReader`] takes a file in pieces of any size, and [`FileWriter`] produces one in pieces. The reader holds at
+//! most one element, and the writer one piece of a cut or one segment of the live keyspace. [`LiveWriter`] is for
+//! exports, and holds one piece whatever the size of a segment or a value.
 
 mod live;
 mod read;
@@ -30,7 +30,7 @@ pub use live::{ExportError, LiveWriter};
 pub use read::{FileReader, Report};
 pub use write::FileWriter;
 
-/// Operations, as they stand where a type could.
+/// Opcodes, which appear in place of a value's type.
 pub(super) mod ops {
     pub const KEY_METADATA: u8 = 0xF3;
     pub const VALKEY_SLOT_IMPORT: u8 = 0xF3;
@@ -48,8 +48,8 @@ pub(super) mod ops {
     pub const EOF: u8 = 0xFF;
 }
 
-/// What a file begins with.
+/// The magic string at the start of a file.
 pub const MAGIC: &[u8; 5] = b"REDIS";
 
-/// What a file of Valkey 9 begins with.
+/// The magic string of Valkey 9.
 const VALKEY_MAGIC: &[u8] = b"VALKEY";

@@ -1,4 +1,4 @@
-//! Reading files into a keyspace.
+//! Loads an RDB file, which may arrive in pieces, into a keyspace.
 
 use super::super::skip::{metadata_class, Skipper};
 use super::super::{crc64, dump, read::module_name, seal, types, Damage, Decoder, Input, Kind, Name, Reader};
@@ -8,13 +8,13 @@ use crate::bytes::number::I64_TEXT;
 use crate::keyspace::{Changes, Expiry, Keyspace, Value};
 use crate::memory::{has_piece, sparing};
 
-/// Bytes of the header.
+/// The size of the header in bytes.
 const HEADER: u64 = 9;
 
-/// First version with a checksum.
+/// The first version with a checksum.
 const CHECKED: u16 = 5;
 
-/// Longest string or nested encoding that is waited for, in bytes: none of ours is longer.
+/// The longest string or nested encoding that the reader waits for, in bytes. No value here can be longer.
 const LONGEST: u64 = 1 << 31;
 
 /// A value whose encoding is longer than this is not copied into an effect, if the reader's owner can do without.
@@ -23,33 +23,33 @@ const MAX_EFFECT: usize = 512 << 10;
 /// The most names of modules or types in a report. Only a corrupt file has more.
 const MAX_NAMES: usize = 256;
 
-/// What was found in a file.
+/// A summary of a file's contents.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Report {
-    /// Version of the format; 0 before it is known.
+    /// The RDB version, or 0 before the header has been read.
     pub version: u16,
     /// Keys that were read into the keyspace.
     pub keys: u64,
-    /// Keys that were left out because their time had come.
+    /// Keys that were skipped because they had expired.
     pub expired: u64,
-    /// Keys that were left out because their value was an aggregate without elements, which a bug of old servers wrote.
+    /// Keys that were skipped because their collection was empty. A bug in old servers wrote such keys.
     pub empty: u64,
-    /// Libraries of functions.
+    /// The number of function libraries.
     pub functions: u64,
-    /// Names of modules whose data beside the keys was left out, and of classes of key metadata, each once.
+    /// The distinct names of the modules whose auxiliary data was skipped, and of the classes of skipped key metadata.
     pub modules: Vec<Box<str>>,
     /// The names of the unsupported types whose keys were skipped, each with the number of keys.
     pub skipped: Vec<(Box<str>, u64)>,
-    /// The database that a replica has selected behind the file, where a master says.
+    /// The database that is selected in the replication stream after the file, if the master states one.
     pub stream_database: Option<usize>,
 }
 
-/// Reads a file that comes in pieces.
+/// Reads a file that arrives in pieces.
 #[derive(Default)]
 pub struct FileReader {
-    /// What was found so far.
+    /// A summary of the contents so far.
     pub report: Report,
-    /// The texts of libraries that nobody has loaded yet.
+    /// The source code of the function libraries that the owner has yet to load.
     pub libraries: Vec<Box<[u8]>>,
     /// Whether arrays and values of unknown modules are skipped. Otherwise they are an error.
     pub skips_unsupported: bool,
@@ -63,7 +63,7 @@ pub struct FileReader {
     /// Unparsed input, and its offset in the file.
     input: Input,
     offset: u64,
-    /// The size of the allocation behind [`Kind::NoMemory`].
+    /// The size of the allocation that failed with [`Kind::NoMemory`].
     needed: usize,
     /// The value that is being read.
     decoder: Option<Decoder>,
@@ -74,12 +74,12 @@ pub struct FileReader {
     slots_left: u64,
     /// The value's type and its bytes so far, if effects are recorded.
     payload: Vec<u8>,
-    /// The file is the first part of an append log, or of a master's stream.
+    /// The file is the preamble of an append log, or precedes a replication stream.
     preamble: bool,
-    /// Checksum of what was read.
+    /// The checksum of the consumed input.
     sum: u64,
     db: usize,
-    /// What is known of the key that follows.
+    /// The expiration time and access data of the next key.
     expire_at: Option<i64>,
     idle: Option<u64>,
     frequency: Option<u8>,
@@ -99,13 +99,13 @@ impl crate::memory::Relocate for FileReader {
 }
 
 impl FileReader {
-    /// A reader at the beginning of a file. Keys that are there already are replaced when `replaces`, else they are
-    /// doubled ones, and the file is refused.
+    /// A reader at the start of a file. A key that exists already is replaced if `replaces` is set, and is an error
+    /// otherwise.
     pub fn new(replaces: bool) -> Self {
         FileReader { replaces, ..FileReader::default() }
     }
 
-    /// A reader of what a master sends: keys whose time has come stay until their deletion comes.
+    /// A reader for a full synchronization. It keeps expired keys, because the master sends their deletion.
     pub fn for_replicas() -> Self {
         FileReader { preamble: true, ..FileReader::default() }
     }
@@ -173,30 +173,30 @@ impl FileReader {
         }
     }
 
-    /// Where it stands in the file: everything before was read.
+    /// The number of bytes of the file that have been consumed.
     pub fn offset(&self) -> u64 {
         self.offset
     }
 
-    /// Database and name of the key whose value is being read; `None` where it is something else.
+    /// The database and name of the key whose value is being read, if any.
     pub fn key(&self) -> Option<(usize, &[u8])> {
         self.in_value.then_some((self.db, self.word.bytes()))
     }
 
-    /// Bytes of the file that it holds.
+    /// The size of its input buffer.
     #[cfg(test)]
     pub(super) fn held(&self) -> usize {
         self.input.capacity()
     }
 
-    /// Reads a string.
+    /// Reads a string into `last_string`.
     #[inline(never)]
     fn word(&mut self, reader: &mut Reader) -> Result<(), Damage> {
         let text = reader.element()?;
         self.word.set(text.bytes(&mut [0; I64_TEXT]), reader)
     }
 
-    /// One item; true when it was the end.
+    /// Reads one item. Returns true at the end of the file.
     fn item(&mut self, reader: &mut Reader, bytes: &[u8], space: &mut Keyspace) -> Result<bool, Damage> {
         if self.decoder.is_some() {
             return self.value(reader, bytes, space).map(|()| false);
@@ -242,7 +242,7 @@ impl FileReader {
             }
             ops::AUX => {
                 self.word(reader)?;
-                // Names of before and since 7.0.
+                // Redis 7.0 renamed this field.
                 let is_preamble = matches!(self.word.bytes(), b"aof-preamble" | b"aof-base");
                 let is_database = self.word.bytes() == b"repl-stream-db";
                 self.word(reader)?;
@@ -390,7 +390,7 @@ impl FileReader {
     }
 }
 
-/// Reads the header: the version.
+/// Reads the header, and returns the version.
 fn header(reader: &mut Reader) -> Result<u16, Damage> {
     let bytes = reader.raw(HEADER)?;
     let digits = bytes.strip_prefix(MAGIC).or(bytes.strip_prefix(VALKEY_MAGIC));

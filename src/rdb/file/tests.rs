@@ -1,4 +1,4 @@
-//! Files written here byte by byte, as the format is published; files of ours; damaged ones.
+//! Tests of RDB files: built byte by byte from the published format, written by [`FileWriter`], and corrupted.
 
 use super::super::tests::{any_value, every_encoding, shown, string};
 use super::super::{crc64, dump, open, restore, types, Damage, Kind, Writer, NEWEST};
@@ -15,7 +15,7 @@ fn empty() -> Keyspace {
     space
 }
 
-/// A file's bytes, piece by piece.
+/// A builder for the bytes of a file.
 struct File(Vec<u8>);
 
 impl File {
@@ -29,7 +29,7 @@ impl File {
         self
     }
 
-    /// A key with this body: a type and a value.
+    /// Adds a key. `body` is its type followed by its value.
     fn key(self, key: &str, body: &[u8]) -> Self {
         self.op(body[0], &[&string(key.as_bytes()), &body[1..]].concat())
     }
@@ -38,7 +38,7 @@ impl File {
         self.key(key, &[&[types::STRING][..], &string(text.as_bytes())].concat())
     }
 
-    /// The end without the checksum of versions before 5.
+    /// Ends the file without a checksum, as versions before 5 do.
     fn ended(self) -> Vec<u8> {
         self.op(ops::EOF, &[]).0
     }
@@ -51,7 +51,7 @@ impl File {
     }
 }
 
-/// Reads a file handed in by pieces of `piece` bytes: what was found, and what stood behind its end.
+/// Feeds a file in pieces of `piece` bytes. Returns the bytes that follow its end.
 fn feed(space: &mut Keyspace, reader: &mut FileReader, file: &[u8], piece: usize) -> Result<Vec<u8>, Damage> {
     for (at, bytes) in file.chunks(piece).enumerate() {
         if let Some(mut rest) = reader.feed(bytes, false, space)? {
@@ -81,14 +81,14 @@ fn listing(space: &Keyspace) -> Vec<String> {
     all
 }
 
-/// What a file reads as.
+/// Loads a file, and lists its contents.
 fn read(file: &[u8]) -> Result<Vec<String>, Damage> {
     let mut space = empty();
     read_into(&mut space, file, usize::MAX)?;
     Ok(listing(&space))
 }
 
-/// A module type's number, as it stands in files.
+/// The encoded ID of a module type.
 fn module(name: &[u8; 9], version: u64) -> Vec<u8> {
     let letters = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
     let place = |letter| letters.iter().position(|other| other == letter).expect("a letter of modules") as u64;
@@ -170,7 +170,7 @@ fn keys_whose_time_has_come_are_left_out_unless_a_log_goes_on_about_them() {
         let (report, _) = read_into(&mut space, &body(file), 10).expect("a sound file");
         assert_eq!((report.keys, report.expired), (4, 0));
         assert_eq!(space.keys(0).expiry(b"past"), Some(Some(NOW - 1)));
-        // A log can still say that it stays; and once it is over, what is due goes.
+        // The log can still remove the TTL. Once the log has ended, expired keys are deleted.
         space.keys(0).set_expiry(b"long past", None);
         space.holds_expiry = false;
         assert_eq!(space.keys(0).expiry(b"past"), None);
@@ -237,7 +237,7 @@ fn damage_is_named_with_its_place_and_its_key() {
             assert_eq!(reader.key().map(|(_, key)| key), key.map(str::as_bytes), "{text}");
         }
     }
-    // A sum of 0 says that nobody made one.
+    // A checksum of 0 means that none was computed.
     let unchecked = [&File::new(10).text("a", "1").ended()[..], &[0; 8]].concat();
     assert_eq!(read(&unchecked).expect("a sound file"), ["0 a int 1"]);
 }
@@ -276,7 +276,7 @@ fn every_bit_flipped_is_refused_or_reads_as_something_sound() {
     for bit in 0..sealed.len() * 8 {
         let mut file = sealed.clone();
         file[bit / 8] ^= 1 << (bit % 8);
-        // A version without a checksum is another file, to which the sum does not belong.
+        // A flip to a version without a checksum cannot be detected.
         let version = std::str::from_utf8(&file[5..9]).ok().and_then(|digits| digits.parse().ok());
         if version.is_none_or(|version: u16| version >= 5) {
             assert!(read_into(&mut empty(), &file, 4096).is_err(), "bit {bit}");
@@ -330,7 +330,7 @@ fn filled(rng: &mut Rng, keys: usize) -> Keyspace {
     let mut space = empty();
     for number in 0..keys {
         let db = [0, 0, 3, 15][rng.below(4)];
-        // What a dump brings into its tightest form is there first.
+        // Restoring a dump may choose a more compact encoding, so start with that one.
         let limits = space.limits;
         let value = restore(open(&dump(any_value(rng, &limits).view())).expect("a footer"), &limits).expect("a value");
         let expiry = if rng.below(3) == 0 { Expiry::At(NOW + 1 + rng.below(1_000_000) as i64) } else { Expiry::Never };
@@ -339,7 +339,7 @@ fn filled(rng: &mut Rng, keys: usize) -> Keyspace {
     space
 }
 
-/// The file of a keyspace, written in pieces of `least` bytes at least.
+/// Writes a keyspace as a file, in pieces of at least `least` bytes.
 fn write(space: &Keyspace, least: usize) -> Vec<u8> {
     let mut writer = FileWriter::default();
     let mut file = Vec::new();

@@ -1,4 +1,4 @@
-//! Writing a keyspace out.
+//! Writes the keyspace, or a point-in-time view of it, as an RDB file in pieces.
 
 use super::super::libraries::write_libraries;
 use super::super::{crc64, stream, version_for, Piece, SegmentCursor, Writer, WRITTEN, WRITTEN_FIELDS};
@@ -6,10 +6,10 @@ use super::{ops, MAGIC, VALKEY_MAGIC};
 use crate::keyspace::{Cut, Database, Entry, Keyspace, Order, ValueRef, SEGMENTS};
 use crate::memory::can_reserve;
 
-/// Bytes of the end: a mark and the checksum.
+/// The size of the trailer: the EOF opcode and the checksum.
 const END: u64 = 9;
 
-/// Most bytes of a field that fills a file up, and those that it has beside its value.
+/// The maximum size of a padding field, and its size without the value.
 const FILLING: u64 = 16 << 10;
 const FIELD: u64 = 10;
 
@@ -27,26 +27,28 @@ fn version_needed(database: &Database) -> u16 {
 }
 
 /// Writes all keys of a keyspace in pieces, in the oldest version that can hold them.
-/// A segment is written as it is when its turn comes: a keyspace that is not written to between
-/// two pieces is written as of one instant, and another is still written whole, each key once.
+///
+/// Without a cut, each segment is written in the state that it has when it is reached. If the keyspace is modified
+/// between pieces, the file is not a point-in-time snapshot, but still has each key once and complete.
 #[derive(Default)]
 pub struct FileWriter {
     writer: Writer,
     sum: u64,
-    /// Database and segment that come next; `None` before the header.
+    /// The next database and segment, or `None` before the header.
     at: Option<(usize, usize)>,
     /// The position within that segment, when writing a cut.
     cursor: SegmentCursor,
     keys: KeyHeaders,
-    /// It goes to replicas, which have selected this database in the stream that follows; -1 when that says.
+    /// Set if the file is for replicas: the database that is selected in the stream that follows, or -1 if the stream
+    /// selects one itself.
     stream_database: Option<i64>,
-    /// What it reads, where that is not the keyspace as it stands.
+    /// The point-in-time view to write, or `None` for the live keyspace.
     cut: Option<Cut>,
-    /// Bytes of the pieces that were given out.
+    /// The total size of the pieces returned so far.
     written: u64,
-    /// It is written twice, the first time to know its length: this is how it begins.
+    /// Set if the file is written twice, first to measure its length: the header, which both passes must share.
     head: Option<Vec<u8>>,
-    /// What it is filled up to.
+    /// The length to which the file is padded.
     length: Option<u64>,
     /// The reader knows Valkey's version 80, and maybe not Redis' 12.
     is_for_valkey: bool,
@@ -96,37 +98,39 @@ impl KeyHeaders {
 }
 
 impl FileWriter {
-    /// A writer for replicas: keys whose time has come are in it, and the database that the stream behind it goes on in.
+    /// A writer for replicas. The file includes expired keys, and names the database in which the replication stream
+    /// continues.
     pub fn for_replicas(stream_database: i64) -> Self {
         FileWriter { stream_database: Some(stream_database), ..FileWriter::default() }
     }
 
-    /// [`FileWriter::for_replicas`] that writes the keyspace as it was at a cut, however many pieces that takes: see
+    /// Like [`FileWriter::for_replicas`], but writes a point-in-time view, however many pieces that takes. See
     /// [`FileWriter::next_of_cut`].
     pub fn of_cut(cut: Cut, stream_database: i64) -> Self {
         FileWriter { cut: Some(cut), ..FileWriter::for_replicas(stream_database) }
     }
 
-    /// [`FileWriter::of_cut`] for who has to know the length first. What it writes says that, and is sent to nobody: see
-    /// [`FileWriter::measured`]. How lately keys were used is left out, since that changes.
+    /// Like [`FileWriter::of_cut`], for a replica that needs the file's length in advance. The output of this first
+    /// pass is only measured and must be discarded, see [`FileWriter::measured`]. LRU and LFU data is omitted, because
+    /// it changes between the passes.
     pub fn measuring(cut: Cut, stream_database: i64) -> Self {
         FileWriter { head: Some(Vec::new()), ..FileWriter::of_cut(cut, stream_database) }
     }
 
-    /// Says whether the reader knows Valkey 9's format, which is then used if hashes have field TTLs.
+    /// Sets whether the reader knows Valkey 9's format, which is then used if hashes have field TTLs.
     pub fn for_valkey(self, is_for_valkey: bool) -> Self {
         FileWriter { is_for_valkey, ..self }
     }
 
-    /// Begins anew, with the length that the file will have.
+    /// Returns the writer for the second pass, and the length that its file will have.
     pub fn measured(self) -> (Self, u64) {
-        // A value may be held in another form by then.
+        // Leave a margin, because a value's encoding may change between the passes.
         let length = self.written + self.written / 256 + 4096;
         let (cut, stream_database, head) = (self.cut, self.stream_database, self.head);
         (FileWriter { cut, stream_database, head, length: Some(length), ..FileWriter::default() }, length)
     }
 
-    /// [`FileWriter::next`] of a cut, for which nothing is kept of what was written.
+    /// Like [`FileWriter::next`], and releases the cut's copies for the segments that have been written.
     pub fn next_of_cut(&mut self, space: &mut Keyspace, least: usize) -> Option<Vec<u8>> {
         let position = |at: Option<(usize, usize)>| at.map_or(0, |(db, segment)| db * SEGMENTS + segment);
         let from = position(self.at);
@@ -176,7 +180,8 @@ impl FileWriter {
         Some(piece)
     }
 
-    /// Fills the file up with fields that readers pass over; whether all but its end is there. `None` where it has got too long.
+    /// Pads the file with auxiliary fields that readers ignore. Returns whether only the trailer is missing, or `None`
+    /// if the file has become too long.
     fn fill(&mut self, least: usize) -> Option<bool> {
         let Some(length) = self.length else { return Some(true) };
         loop {
@@ -184,7 +189,7 @@ impl FileWriter {
             if left == 0 || self.writer.bytes().len() >= least {
                 return Some(left == 0);
             }
-            // So that what is left is none or enough for another.
+            // The remainder must be zero, or large enough for another field.
             let size = left.min(FILLING) - if (1..FIELD).contains(&left.saturating_sub(FILLING)) { FIELD } else { 0 };
             let value = size.checked_sub(FIELD)? as u32;
             self.writer.byte(ops::AUX);
@@ -228,7 +233,8 @@ impl FileWriter {
         Some(file.writer)
     }
 
-    /// The header, and when the file was written. Returns `None` if there is no memory for the function libraries.
+    /// Writes the header, the auxiliary fields and the function libraries. Returns `None` if there is no memory for
+    /// them.
     fn header(&mut self, space: &Keyspace) -> Option<()> {
         // An earlier attempt may have written a part.
         self.writer.buffer().clear();
