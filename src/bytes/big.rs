@@ -113,7 +113,7 @@ impl Big {
         // Both have the same number of bits now, so the quotient has one bit before the binary point.
         let mut quotient = 0u128;
         for _ in 0..=66 {
-            quotient = quotient << 1 | self.subtract_if_greater(&divisor) as u128;
+            quotient = quotient << 1 | self.try_subtract(&divisor) as u128;
             self = self.shifted_left(1);
         }
         (quotient, !self.is_zero(), power - shift - 66)
@@ -131,7 +131,7 @@ impl Big {
     }
 
     /// Subtracts `other` unless the result would be negative. Returns whether it did.
-    fn subtract_if_greater(&mut self, other: &Big) -> bool {
+    fn try_subtract(&mut self, other: &Big) -> bool {
         let order = self.0.len().cmp(&other.0.len()).then_with(|| self.0.iter().rev().cmp(other.0.iter().rev()));
         if order.is_lt() {
             return false;

@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn four_bytes_a_step_equals_one() {
+    fn four_bytes_per_step_match_one_byte_per_step() {
         let bytes: Vec<u8> = (0..257u32).map(|i| (i * 31 + 7) as u8).collect();
         for end in 0..bytes.len() {
             let mut slow = 0u16;

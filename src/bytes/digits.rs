@@ -38,7 +38,7 @@ const FIRST: i32 = -348;
 const STEP: i32 = 8;
 
 /// The maximum number of digits of a double.
-const LONGEST: usize = 18;
+const MAX_DIGITS: usize = 18;
 
 /// `fraction` × 2^`exponent`.
 #[derive(Clone, Copy)]
@@ -95,7 +95,7 @@ pub(super) fn approximate(digits: u64, power: i32) -> Option<(u64, i32)> {
 
 /// The digits of a number.
 pub(super) struct Digits {
-    text: [u8; LONGEST],
+    text: [u8; MAX_DIGITS],
     count: usize,
     /// The power of ten of the first digit.
     pub(super) exponent: i32,
@@ -120,8 +120,8 @@ impl Digits {
         let (value, upper, lower) = (value.normal().times(ten), upper.times(ten), lower.times(ten));
         // Narrow the interval by one unit, because the products are rounded.
         let top = upper.fraction - 1;
-        let mut digits = Digits { text: [0; LONGEST], count: 0, exponent: 0 };
-        let last = digits.cut(top, -upper.exponent as u32, top - value.fraction, top - (lower.fraction + 1));
+        let mut digits = Digits { text: [0; MAX_DIGITS], count: 0, exponent: 0 };
+        let last = digits.generate(top, -upper.exponent as u32, top - value.fraction, top - (lower.fraction + 1));
         digits.exponent = last - power + digits.count as i32 - 1;
         digits
     }
@@ -139,7 +139,7 @@ impl Digits {
 
     /// Generates digits from the upper bound `top`, which has `point` fractional bits, until the remainder is within
     /// `width`. Returns the power of ten of the last digit. The number itself is `distance` below `top`.
-    fn cut(&mut self, top: u64, point: u32, distance: u64, mut width: u64) -> i32 {
+    fn generate(&mut self, top: u64, point: u32, distance: u64, mut width: u64) -> i32 {
         let one = 1u64 << point;
         let (mut whole, mut rest) = (top >> point, top & (one - 1));
         let mut unit = 1_000_000_000u64;
@@ -148,7 +148,7 @@ impl Digits {
             whole %= unit;
             let left = (whole << point) + rest;
             if left <= width {
-                self.approach(width, left, unit << point, distance);
+                self.round_last_digit(width, left, unit << point, distance);
                 return power;
             }
             unit /= 10;
@@ -160,7 +160,7 @@ impl Digits {
             self.push(rest >> point);
             rest &= one - 1;
             if rest < width {
-                self.approach(width, rest, one, distance);
+                self.round_last_digit(width, rest, one, distance);
                 return power;
             }
         }
@@ -168,7 +168,7 @@ impl Digits {
 
     /// Decrements the last digit, whose value is `unit`, while that gets closer to the number and stays within the
     /// interval.
-    fn approach(&mut self, width: u64, mut left: u64, unit: u64, distance: u64) {
+    fn round_last_digit(&mut self, width: u64, mut left: u64, unit: u64, distance: u64) {
         while left < distance
             && width - left >= unit
             && (left + unit < distance || distance - left > left + unit - distance)

@@ -175,21 +175,21 @@ impl std::ops::Add for Extended {
         if !self.is_finite() || !other.is_finite() {
             return Extended { exponent: INFINITE, ..self };
         }
-        let (great, small) = if (self.exponent, self.mantissa) >= (other.exponent, other.mantissa) {
+        let (large, small) = if (self.exponent, self.mantissa) >= (other.exponent, other.mantissa) {
             (self, other)
         } else {
             (other, self)
         };
         // Leave one bit above for the carry, and 63 below for the low bits of the smaller number.
-        let distance = great.exponent - small.exponent;
-        let (wide, narrow) = ((great.mantissa as u128) << 63, (small.mantissa as u128) << 63);
+        let distance = large.exponent - small.exponent;
+        let (wide, narrow) = ((large.mantissa as u128) << 63, (small.mantissa as u128) << 63);
         let (narrow, lost) = if distance < 128 {
             (narrow >> distance, narrow & !(u128::MAX << distance) != 0)
         } else {
             (0, narrow != 0)
         };
-        let sum = if great.negative == small.negative { wide + narrow } else { wide - narrow - lost as u128 };
-        Self::round(great.negative, sum, lost, great.exponent - 63)
+        let sum = if large.negative == small.negative { wide + narrow } else { wide - narrow - lost as u128 };
+        Self::round(large.negative, sum, lost, large.exponent - 63)
     }
 }
 

@@ -48,7 +48,7 @@ fn sums_have_the_digits_of_a_long_double() {
 }
 
 #[test]
-fn texts_that_are_no_number_are_refused_on_their_side() {
+fn an_invalid_number_is_reported_for_the_right_operand() {
     let long = format!("0.{}", "0".repeat(MAX_TEXT - 1));
     for text in [
         "",
@@ -96,7 +96,7 @@ fn texts_that_are_no_number_are_refused_on_their_side() {
 }
 
 #[test]
-fn the_ends_of_the_range() {
+fn numbers_at_the_limits_of_the_range_are_handled() {
     for text in ["+5", "5.", "+5.0", "005", "5e0", "50E-1", "0x5", "0xap-1", "0.05e00000000000000000000002"] {
         assert_eq!(sum(text, "0"), "5", "{text}");
     }
@@ -121,7 +121,7 @@ fn long_zero() -> String {
 }
 
 #[test]
-fn the_big_and_the_fast_way_agree() {
+fn the_big_integer_path_and_the_fast_path_agree() {
     let mut rng = crate::bytes::Rng::new(7);
     for _ in 0..2000 {
         let digits = rng.next_u64() >> 11;

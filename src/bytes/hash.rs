@@ -70,7 +70,7 @@ mod tests {
     }
 
     #[test]
-    fn the_seed_changes_it() {
+    fn the_hash_depends_on_the_seed() {
         assert_ne!(hash_bytes(1, b"key"), hash_bytes(2, b"key"));
     }
 }

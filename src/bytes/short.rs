@@ -88,7 +88,7 @@ unsafe fn copy<const N: usize>(from: *const u8, to: *mut u8, at: usize) {
 #[inline(never)]
 pub unsafe fn copy_bytes(from: *const u8, to: *mut u8, length: usize) {
     // SAFETY: guaranteed by the caller.
-    unsafe { copy_at_once(from, to, length) }
+    unsafe { copy_inlined(from, to, length) }
 }
 
 /// The inlined version of [`copy_bytes`], for hot paths.
@@ -96,7 +96,7 @@ pub unsafe fn copy_bytes(from: *const u8, to: *mut u8, length: usize) {
 /// # Safety
 /// The same as for [`copy_bytes`].
 #[inline(always)]
-pub unsafe fn copy_at_once(from: *const u8, to: *mut u8, length: usize) {
+pub unsafe fn copy_inlined(from: *const u8, to: *mut u8, length: usize) {
     // SAFETY: for the lengths that an arm matches, its copies stay within `0..length` and cover all of it.
     unsafe {
         match length {
@@ -147,7 +147,7 @@ pub fn append_at_once(out: &mut Vec<u8>, bytes: &[u8]) {
     // SAFETY: `length` bytes were just reserved after `start`. `bytes` cannot overlap them, because `out` is borrowed
     // mutably.
     unsafe {
-        copy_at_once(bytes.as_ptr(), out.as_mut_ptr().add(start), length);
+        copy_inlined(bytes.as_ptr(), out.as_mut_ptr().add(start), length);
         out.set_len(start + length);
     }
 }

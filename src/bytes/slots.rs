@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ranges_come_back_as_they_were_given() {
+    fn ranges_round_trip() {
         let ranges = vec![(0, 0), (2, 30), (32, 39), (100, 8191), (16383, 16383)];
         let slots: SlotSet = ranges.iter().copied().collect();
         assert_eq!(slots.ranges(), ranges);

@@ -15,7 +15,7 @@ use super::Keys;
 use crate::bytes::Rng;
 
 /// The initial LFU counter. It is high enough that a new key is not evicted before it can be used.
-const FIRST_USE: u32 = 5;
+const INITIAL_LFU_COUNTER: u32 = 5;
 
 /// The decoded access data of a key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -71,7 +71,7 @@ impl Access {
     #[inline]
     pub(super) fn fresh(&self) -> u32 {
         if self.by_frequency {
-            self.minutes << 8 | FIRST_USE
+            self.minutes << 8 | INITIAL_LFU_COUNTER
         } else {
             self.seconds
         }
@@ -92,7 +92,7 @@ impl Access {
     #[inline(never)]
     fn count_use(&mut self, access: u32) -> u32 {
         let counter = self.frequency(access);
-        let above = counter.saturating_sub(FIRST_USE) as f64;
+        let above = counter.saturating_sub(INITIAL_LFU_COUNTER) as f64;
         let grows = counter < 255 && self.rng.unit() < 1.0 / (above * self.log_factor as f64 + 1.0);
         self.minutes << 8 | (counter + grows as u32)
     }

@@ -81,7 +81,7 @@ pub struct Database {
     /// The totals of the keys that are still in the store.
     pub(super) unloaded: Summary,
     /// The largest number of keys, and of volatile keys, that sampling has seen in one segment.
-    pub(super) widest: [usize; 2],
+    pub(super) largest_segment: [usize; 2],
     /// The keys that a writable replica must expire by itself.
     pub(super) local_expiry: Schedule,
 }

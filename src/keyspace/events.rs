@@ -20,7 +20,7 @@ impl Keys<'_> {
 
     /// Reports that the value of `key` replaced one of `old_type`, if there was one.
     pub fn notify_replaced(&mut self, key: &[u8], old_type: Option<&str>) {
-        if let (Some(old_type), Some(new_type)) = (old_type, self.type_if_heard(key)) {
+        if let (Some(old_type), Some(new_type)) = (old_type, self.type_if_notified(key)) {
             self.notify_overwritten(key, old_type != new_type);
         }
     }
@@ -28,14 +28,14 @@ impl Keys<'_> {
     /// Reports that a value of `new_type` is about to replace that of `key`, if there is one.
     #[inline(always)]
     pub(super) fn will_replace(&mut self, key: &[u8], new_type: &str) {
-        if let Some(old_type) = self.type_if_heard(key) {
+        if let Some(old_type) = self.type_if_notified(key) {
             self.notify_overwritten(key, old_type != new_type);
         }
     }
 
     /// The type of `key`. Skips the lookup unless overwrites are published.
     #[inline(always)]
-    fn type_if_heard(&mut self, key: &[u8]) -> Option<&'static str> {
+    fn type_if_notified(&mut self, key: &[u8]) -> Option<&'static str> {
         (self.space.changes.record_events & Class::OVERWRITES != 0).then(|| self.type_of(key))?
     }
 

@@ -1,6 +1,6 @@
 //! Eviction: choosing the keys to remove when memory is short.
 //!
-//! As in Redis, a few random keys of each database are sampled, the best candidates are kept in a pool of [`POOL`], and
+//! As in Redis, a few random keys of each database are sampled, the best candidates are kept in a pool of [`POOL_SIZE`], and
 //! the best of the pool is evicted. This comes close to ranking all keys. There are three differences from Redis.
 //! Scores do not change with time: they use the time of last access, not the idle time. A key that was used after it
 //! entered the pool stops being a candidate. And samples are drawn independently, not as neighbours in the table. The
@@ -18,7 +18,7 @@ use crate::memory::room_for;
 use crate::structures::order::sort_indices;
 
 /// The maximum number of candidates in the pool.
-const POOL: usize = 16;
+const POOL_SIZE: usize = 16;
 
 /// Rounds of sampling that may find only spared keys, before all keys are searched.
 const SPARED_ROUNDS: usize = 32;
@@ -87,7 +87,7 @@ impl Eviction {
         if self.pool.iter().any(known) || self.spares(candidate.place.hash) {
             return;
         }
-        if self.pool.len() < POOL {
+        if self.pool.len() < POOL_SIZE {
             self.pool.insert(at, candidate);
         } else if at > 0 {
             self.pool[..at].rotate_left(1);
@@ -128,7 +128,7 @@ impl Keyspace {
     /// be evicted. The key's memory may be freed later, see [`Keyspace::free_some`].
     pub fn evict_one(&mut self) -> usize {
         let Policy { volatile_only, order: Some(order) } = self.eviction.policy else { return 0 };
-        let (mut looked, mut has_skipped, mut copier) = (0, false, self.changes.key_copier());
+        let (mut examined, mut has_skipped, mut copier) = (0, false, self.changes.key_copier());
         for round in 0.. {
             if round >= SPARED_ROUNDS && (self.spares_keys() || has_skipped) {
                 // All or nearly all candidates are spared, or have names too long to copy.
@@ -138,11 +138,11 @@ impl Keyspace {
                 self.evict(db, &key, deadline <= self.now);
                 break;
             }
-            let before = looked;
+            let before = examined;
             for db in 0..self.databases.len() {
-                looked += self.offer_some(db, volatile_only, order);
+                examined += self.sample_into_pool(db, volatile_only, order);
             }
-            if looked == before {
+            if examined == before {
                 return 0;
             }
             while let Some(Candidate { score: offered, db, place }) = self.eviction.pool.pop() {
@@ -160,10 +160,10 @@ impl Keyspace {
                 }
                 let (key, due) = (Box::<[u8]>::from(entry.key()), entry.deadline() <= self.now);
                 self.evict(db, &key, due);
-                return looked;
+                return examined;
             }
         }
-        looked
+        examined
     }
 
     /// Evicts the key that the policy ranks first among those with an allocation of more than `bytes`. Returns whether
@@ -262,7 +262,7 @@ impl Keyspace {
     fn median_score(&mut self, volatile_only: bool, order: Order) -> u64 {
         const SAMPLES: usize = 15;
         let total: usize = self.databases.iter().map(|database| database.weight(volatile_only)).sum();
-        let may_go = |entry: &&Entry| !volatile_only || entry.deadline() != NEVER;
+        let is_evictable = |entry: &&Entry| !volatile_only || entry.deadline() != NEVER;
         let mut sample = || {
             let mut at = self.rng.below(total.max(1));
             let database = self.databases.iter_mut().find(|database| {
@@ -271,7 +271,8 @@ impl Keyspace {
             })?;
             let segment = database.draw_segment(volatile_only, &mut self.rng)?;
             let entries = &database.segments[segment].entries;
-            let entry = entries.random(&mut self.rng).filter(may_go).or_else(|| entries.iter().find(may_go))?;
+            let entry =
+                entries.random(&mut self.rng).filter(is_evictable).or_else(|| entries.iter().find(is_evictable))?;
             Some(score(&self.access, entry, order, self.now, 0))
         };
         let scores: [u64; SAMPLES] = std::array::from_fn(|_| sample().unwrap_or(0));
@@ -290,34 +291,34 @@ impl Keyspace {
     ) -> Option<Vec<u64>> {
         let segment = &self.databases[db].segments[segment];
         let count = segment.weight(volatile_only);
-        let going = count.div_ceil(4);
-        let (mut scored, mut ranks, mut victims) = (room_for(count)?, room_for(count)?, room_for(going)?);
+        let victim_count = count.div_ceil(4);
+        let (mut scored, mut ranks, mut victims) = (room_for(count)?, room_for(count)?, room_for(victim_count)?);
         segment.prefetch();
         ranks.extend(0..count);
         for entry in segment.entries.iter().filter(|entry| !volatile_only || entry.deadline() != NEVER) {
-            let lot = if order == Order::Random { self.rng.next_u64() >> 1 } else { 0 };
-            scored.push((score(&self.access, entry, order, self.now, lot), entry));
+            let random_score = if order == Order::Random { self.rng.next_u64() >> 1 } else { 0 };
+            scored.push((score(&self.access, entry, order, self.now, random_score), entry));
         }
-        sort_indices(&mut ranks, 0..going, &mut |&a, &b| scored[b].0.cmp(&scored[a].0));
-        let chosen = ranks[..going].iter().filter(|&&at| scored[at].0 >= cutoff);
+        sort_indices(&mut ranks, 0..victim_count, &mut |&a, &b| scored[b].0.cmp(&scored[a].0));
+        let chosen = ranks[..victim_count].iter().filter(|&&at| scored[at].0 >= cutoff);
         victims.extend(chosen.map(|&at| hash_bytes(self.seed, scored[at].1.key())));
         Some(victims)
     }
 
     /// Offers a random sample of a database's keys to the pool. Returns the number of keys examined.
-    fn offer_some(&mut self, db: usize, volatile: bool, order: Order) -> usize {
-        let (database, now, lot) = (&mut self.databases[db], self.now, self.rng.next_u64());
-        let (mut looked, mut offered) = (0, 0);
+    fn sample_into_pool(&mut self, db: usize, volatile: bool, order: Order) -> usize {
+        let (database, now, random_score) = (&mut self.databases[db], self.now, self.rng.next_u64());
+        let (mut examined, mut offered) = (0, 0);
         let (access, eviction) = (&self.access, &mut self.eviction);
         let samples = eviction.samples;
         let mut offer = |segment: usize, hash: u64, entry: &Entry| {
-            looked += 1;
+            examined += 1;
             if !volatile || entry.deadline() != NEVER {
                 offered += 1;
                 if eviction.log.is_on() {
                     eviction.log.add_sample(Ranked::of(entry, access, order, now));
                 }
-                let score = score(access, entry, order, now, hash.wrapping_mul(lot | 1) >> 1);
+                let score = score(access, entry, order, now, hash.wrapping_mul(random_score | 1) >> 1);
                 eviction.offer(Candidate { score, db, place: Place { segment, hash } });
             }
             offered
@@ -329,7 +330,7 @@ impl Keyspace {
                     offer(number, segment.entries.hash_of(entry.key()), entry);
                 });
             }
-            return looked;
+            return examined;
         }
         let mut seen = 0;
         while seen < samples {
@@ -347,14 +348,14 @@ impl Keyspace {
                 seen = offer(number, entries.hash_of(entry.key()), entry);
             }
         }
-        looked
+        examined
     }
 }
 
 /// The eviction score of an entry. Higher scores are evicted first, and expired entries have the highest. A score falls
-/// when the entry is used, and does not change with time, except that it rises under LFU. `lot` is the score under a
+/// when the entry is used, and does not change with time, except that it rises under LFU. `random_score` is the score under a
 /// random policy.
-fn score(access: &Access, entry: &Entry, order: Order, now: i64, lot: u64) -> u64 {
+fn score(access: &Access, entry: &Entry, order: Order, now: i64, random_score: u64) -> u64 {
     if entry.deadline() <= now {
         return u64::MAX;
     }
@@ -362,12 +363,12 @@ fn score(access: &Access, entry: &Entry, order: Order, now: i64, lot: u64) -> u6
         Order::Soonest => i64::MAX.abs_diff(entry.deadline()),
         Order::LeastFrequent => 255 - access.frequency(entry.access()) as u64,
         Order::LeastRecent | Order::LeastModified => i64::MAX.abs_diff(now / 1000 - access.idle(entry.access()) as i64),
-        Order::Random => lot,
+        Order::Random => random_score,
     }
 }
 
 /// The number of attempts to pick a segment by rejection sampling, before the keys of all segments are counted instead.
-const DRAWS: usize = 32;
+const MAX_DRAWS: usize = 32;
 
 impl Segment {
     /// The number of its keys, or of its volatile keys.
@@ -403,18 +404,18 @@ impl Database {
 
     /// A random segment, with a probability proportional to its number of evictable keys.
     fn draw_segment(&mut self, volatile: bool, rng: &mut Rng) -> Option<usize> {
-        let widest = &mut self.widest[volatile as usize];
+        let largest_segment = &mut self.largest_segment[volatile as usize];
         // Rejection sampling needs the size of the largest segment, which is unknown at first.
-        for _ in 0..if *widest == 0 { 0 } else { DRAWS } {
+        for _ in 0..if *largest_segment == 0 { 0 } else { MAX_DRAWS } {
             let segment = rng.below(self.segments.len());
             let weight = self.segments[segment].weight(volatile);
-            *widest = weight.max(*widest);
-            if rng.below(*widest) < weight {
+            *largest_segment = weight.max(*largest_segment);
+            if rng.below(*largest_segment) < weight {
                 return Some(segment);
             }
         }
         let weights = || self.segments.iter().map(|segment| segment.weight(volatile));
-        *widest = weights().max()?;
+        *largest_segment = weights().max()?;
         let mut at = rng.below(weights().sum::<usize>().max(1));
         weights().position(|weight| {
             let here = at < weight;

@@ -24,7 +24,7 @@ fn put(space: &mut Keyspace, db: usize, key: &str, seconds: Option<i64>) {
 fn drawn(space: &mut Keyspace, volatile: bool, rounds: usize, keys: usize) -> Vec<usize> {
     let mut counts = vec![0; keys];
     for _ in 0..rounds {
-        space.offer_some(0, volatile, Order::Random);
+        space.sample_into_pool(0, volatile, Order::Random);
         for candidate in std::mem::take(&mut space.eviction.pool) {
             let entry = space.databases[0].find_hash(candidate.place).expect("it is there");
             let digits: Vec<u8> = entry.key().iter().copied().filter(u8::is_ascii_digit).collect();
@@ -43,7 +43,7 @@ fn even(counts: &[usize]) -> bool {
 }
 
 #[test]
-fn every_key_is_as_likely_a_sample_however_keys_lie() {
+fn sampling_is_uniform_however_keys_are_distributed() {
     // Keys are spread over all segments, put in one segment by a hash tag, or half of each.
     for names in [[""; 2], ["{a}"; 2], ["", "{a}"]] {
         let mut space = space(policy(false, Order::Random));
@@ -56,7 +56,7 @@ fn every_key_is_as_likely_a_sample_however_keys_lie() {
 }
 
 #[test]
-fn every_volatile_key_is_as_likely_a_sample_whether_many_or_few_are() {
+fn sampling_of_volatile_keys_is_uniform_whatever_their_share() {
     for (share, tag) in [(1, ""), (3, ""), (40, ""), (3, "{a}"), (100, "{a}")] {
         let mut space = space(policy(true, Order::Random));
         for i in 0..100 * share {
@@ -69,7 +69,7 @@ fn every_volatile_key_is_as_likely_a_sample_whether_many_or_few_are() {
 }
 
 #[test]
-fn nothing_is_sampled_where_nothing_is() {
+fn nothing_is_evicted_without_an_evictable_key() {
     let mut space = space(policy(true, Order::Soonest));
     assert_eq!(space.evict_one(), 0);
     put(&mut space, 2, "a", None);
@@ -107,7 +107,7 @@ fn with_as_many_samples_as_keys_the_order_is_exact_over_databases() {
 }
 
 #[test]
-fn what_has_expired_goes_first_and_is_no_eviction() {
+fn expired_keys_are_removed_first_and_do_not_count_as_evictions() {
     let mut space = space(policy(false, Order::LeastRecent));
     space.set_samples(64);
     put(&mut space, 0, "old", None);
@@ -120,7 +120,7 @@ fn what_has_expired_goes_first_and_is_no_eviction() {
 }
 
 #[test]
-fn a_candidate_that_was_used_since_or_is_gone_or_stays_now_is_passed_over() {
+fn a_candidate_that_was_used_deleted_or_persisted_is_skipped() {
     let mut space = space(policy(true, Order::LeastRecent));
     space.set_samples(64);
     for i in 0..8 {
@@ -145,7 +145,7 @@ fn a_candidate_that_was_used_since_or_is_gone_or_stays_now_is_passed_over() {
 }
 
 #[test]
-fn of_many_no_more_go_than_free_what_is_wanted_and_one_where_there_is_no_room_to_choose() {
+fn bulk_eviction_stops_at_its_target_and_evicts_one_key_without_memory() {
     let mut space = space(policy(false, Order::LeastRecent));
     (0..1000).for_each(|i| put(&mut space, 0, &format!("{{a}}{i}"), None));
     let each = space.databases[0].iter().next().expect("a key").footprint(1);

@@ -105,7 +105,7 @@ impl Keyspace {
     /// Ends an export, if it exists.
     pub fn end_export(&mut self, id: ExportId) {
         self.tracker.exports.retain(|export| export.id != id);
-        self.tracker.note_nothing();
+        self.tracker.stop_recording_if_idle();
     }
 
     fn export(&mut self, id: ExportId) -> Option<&mut Export> {
@@ -203,9 +203,9 @@ impl Keyspace {
 
     /// Deletes up to `max_keys` keys of some slots from a segment of database 0, and returns their number. There are no
     /// keyspace events, because the keys have only moved.
-    pub fn delete_unheard(&mut self, segment: usize, slots: &SlotSet, most: usize) -> usize {
+    pub fn delete_unheard(&mut self, segment: usize, slots: &SlotSet, max_keys: usize) -> usize {
         let entries = self.databases[0].segment(segment).filter(|entry| slots.has(key_slot(entry.key())));
-        let keys: Vec<Box<[u8]>> = entries.take(most).map(|entry| entry.key().into()).collect();
+        let keys: Vec<Box<[u8]>> = entries.take(max_keys).map(|entry| entry.key().into()).collect();
         for key in &keys {
             let mut all = self.keys(0);
             let place = all.place(key);

@@ -9,7 +9,7 @@ use crate::structures::hash::Hash;
 
 /// About how many expired fields one access to a hash removes. The rest are hidden, and removed by later accesses and
 /// by active expiry, so that a large hash never blocks the thread for long.
-pub(super) const AT_ONCE: usize = 100;
+pub(super) const FIELDS_EXPIRED_PER_ACCESS: usize = 100;
 
 /// A bound on the copies of a removed field: its effect, its event, and the growing log and replication stream.
 const FIELD_COPIES: usize = 8;
@@ -88,9 +88,9 @@ impl Keys<'_> {
         self.will_write(place, key);
         let entry = self.space.databases[self.db].find_mut(place, key);
         let Some(hash) = entry.and_then(Entry::get_mut::<Hash>) else { return };
-        let gone: Vec<Box<[u8]>> = fields.filter(|field| hash.remove_hidden(field)).map(Box::from).collect();
-        let (count, empty) = (gone.len(), hash.is_empty());
-        self.fields_gone(place, key, gone, count, empty);
+        let expired_names: Vec<Box<[u8]>> = fields.filter(|field| hash.remove_hidden(field)).map(Box::from).collect();
+        let (count, empty) = (expired_names.len(), hash.is_empty());
+        self.record_expired_fields(place, key, expired_names, count, empty);
     }
 
     /// Removes expired fields, about `budget` of them from a large hash, and records that. Returns their number.
@@ -108,7 +108,7 @@ impl Keys<'_> {
         };
         let is_batched = recorded && !(budget == usize::MAX && entry.as_deref().is_some_and(has_ample_memory));
         let Some(hash) = entry.and_then(Entry::get_mut::<Hash>) else { return 0 };
-        let (mut gone, mut copier) = (Vec::new(), space.changes.key_copier());
+        let (mut expired_names, mut copier) = (Vec::new(), space.changes.key_copier());
         let budget =
             if is_batched { hash.limit_expiry(space.now, budget, &mut |name| copier.add(name)) } else { budget };
         if copier.has_refused && budget == 0 {
@@ -116,30 +116,37 @@ impl Keys<'_> {
         }
         let count = hash.expire(space.now, budget, &mut |field| {
             if recorded {
-                gone.push(Box::from(field));
+                expired_names.push(Box::from(field));
             }
         });
         let (empty, soonest) = (hash.is_empty(), hash.soonest().unwrap_or(NEVER));
         space.backlog |= hash.hides_some();
         database.note_due(place, soonest);
-        self.fields_gone(place, key, gone, count, empty);
+        self.record_expired_fields(place, key, expired_names, count, empty);
         count
     }
 
-    /// Records that `count` fields of a hash expired, and removes the hash if it is now `empty`. `gone` has their names
+    /// Records that `count` fields of a hash expired, and removes the hash if it is now `empty`. `expired_names` has their names
     /// if effects or events need them.
-    fn fields_gone(&mut self, place: Place, key: &[u8], gone: Vec<Box<[u8]>>, count: usize, empty: bool) {
+    fn record_expired_fields(
+        &mut self,
+        place: Place,
+        key: &[u8],
+        expired_names: Vec<Box<[u8]>>,
+        count: usize,
+        empty: bool,
+    ) {
         if count == 0 {
             return;
         }
         let (space, db) = (&mut *self.space, self.db);
         space.stats.expired_fields += count as u64;
         space.changes.notify(Class::HASH, "hexpired", key, db);
-        space.changes.event_fields(gone.iter().map(|field| &**field));
-        gone.iter().for_each(|field| space.changes.count_name(field));
+        space.changes.event_fields(expired_names.iter().map(|field| &**field));
+        expired_names.iter().for_each(|field| space.changes.count_name(field));
         if space.changes.record_effects {
             let mut argv = vec![Box::from(&b"HDEL"[..]), key.into()];
-            argv.extend(gone);
+            argv.extend(expired_names);
             space.changes.removals.push(Effect { db, argv });
         }
         space.changes.touch(db, key);

@@ -96,11 +96,11 @@ impl Keys<'_> {
     /// but is retained, in which case the caller must treat it as missing.
     #[inline(always)]
     pub(super) fn settle(&mut self, place: Place, key: &[u8]) -> bool {
-        self.space.databases[self.db].may_be_due(place, self.space.now) && self.settle_slowly(place, key)
+        self.space.databases[self.db].may_be_due(place, self.space.now) && self.settle_slow_path(place, key)
     }
 
     #[cold]
-    fn settle_slowly(&mut self, place: Place, key: &[u8]) -> bool {
+    fn settle_slow_path(&mut self, place: Place, key: &[u8]) -> bool {
         if self.space.retains_expired() {
             return self.hide_expired(place, key);
         }
@@ -111,7 +111,7 @@ impl Keys<'_> {
         if entry.deadline() <= self.space.now {
             self.expire_now(key);
         } else if entry.value().soonest() <= self.space.now {
-            self.expire_fields(place, key, super::fields::AT_ONCE);
+            self.expire_fields(place, key, super::fields::FIELDS_EXPIRED_PER_ACCESS);
         }
         false
     }
@@ -381,7 +381,7 @@ impl Keys<'_> {
 
     /// Schedules the freeing of the members that were removed from the sorted set at `key`.
     pub fn purge_later(&mut self, key: &[u8]) {
-        self.space.thinned.push((self.db, key.into()));
+        self.space.sets_to_purge.push((self.db, key.into()));
     }
 
     /// When `key` expires, in milliseconds since 1970. `None` if the key is missing, and `Some(None)` if it has no TTL.

@@ -145,13 +145,13 @@ pub struct Keyspace {
     pub(crate) garbage: Vec<Value>,
     pub(crate) garbage_limit: lazy_free::GarbageLimit,
     /// The database and key of each sorted set that still has removed members to free.
-    thinned: Vec<(usize, Box<[u8]>)>,
+    sets_to_purge: Vec<(usize, Box<[u8]>)>,
     /// The tables of lazily flushed databases. They are also freed a slice at a time.
     flushed: Vec<Dict<Entry>>,
     /// The number of times that a database was flushed.
     pub flushes: u64,
     /// The database and segment at which the next slice of active expiry starts.
-    pub(crate) expiry_at: (usize, usize),
+    pub(crate) expiry_cursor: (usize, usize),
     /// When to retry the removal of an expired key, if there was no memory to copy its name.
     expiry_retry_at: i64,
     /// Some hash may be hiding expired fields, because there were too many to remove at once.
@@ -163,7 +163,7 @@ pub struct Keyspace {
     /// Version counters, with which a host validates its read cache.
     versions: Versions,
     /// The cached place of the running command's key.
-    pub(crate) known: Known,
+    pub(crate) known: CachedPlace,
     #[cfg(feature = "fast-paths")]
     prefetched: prefetch::Prefetched,
     /// The source code of the function libraries, which belong to no database.
@@ -185,16 +185,16 @@ pub struct Keyspace {
 
 /// A key and its cached place. Commands look up their key several times, and this avoids hashing it again.
 #[derive(Clone, Copy)]
-pub(crate) struct Known {
+pub(crate) struct CachedPlace {
     /// The address of the key's bytes. It identifies the key while the command that has it as an argument runs.
     address: usize,
     length: usize,
     place: database::Place,
 }
 
-impl Known {
+impl CachedPlace {
     /// Matches no key.
-    const NONE: Known = Known { address: 0, length: usize::MAX, place: database::Place::NONE };
+    const NONE: CachedPlace = CachedPlace { address: 0, length: usize::MAX, place: database::Place::NONE };
 }
 
 impl Keyspace {
@@ -224,14 +224,14 @@ impl Keyspace {
             limits: EncodingLimits::new(seed),
             garbage: Vec::new(),
             garbage_limit: Default::default(),
-            thinned: Vec::new(),
+            sets_to_purge: Vec::new(),
             flushed: Vec::new(),
             flushes: 0,
-            expiry_at: (0, 0),
+            expiry_cursor: (0, 0),
             expiry_retry_at: i64::MIN,
             backlog: false,
             versions: Versions::default(),
-            known: Known::NONE,
+            known: CachedPlace::NONE,
             #[cfg(feature = "fast-paths")]
             prefetched: prefetch::Prefetched::NONE,
             has_spare_capacity: false,
@@ -258,7 +258,7 @@ impl Keyspace {
         let place = self.prefetched.take(key).unwrap_or_else(|| database::place(self.seed, key));
         #[cfg(not(feature = "fast-paths"))]
         let place = database::place(self.seed, key);
-        self.known = Known { address: key.as_ptr() as usize, length: key.len(), place };
+        self.known = CachedPlace { address: key.as_ptr() as usize, length: key.len(), place };
     }
 
     /// Clears the place that [`Keyspace::remember`] cached.
@@ -329,15 +329,15 @@ impl Keyspace {
     /// Swaps two databases (SWAPDB).
     pub fn swap(&mut self, a: usize, b: usize) {
         if a != b {
-            self.note_whole(a);
-            self.note_whole(b);
+            self.touch_all_keys(a);
+            self.touch_all_keys(b);
             [a, b].into_iter().for_each(|db| self.save_readings(db, None));
             self.will_write_all();
             self.meter_key(None);
             self.databases.swap(a, b);
             self.tracker.exchange(a, b);
-            self.note_whole(a);
-            self.note_whole(b);
+            self.touch_all_keys(a);
+            self.touch_all_keys(b);
             self.changes.dirty += 1;
         }
     }
@@ -346,7 +346,7 @@ impl Keyspace {
     /// slices.
     pub fn flush(&mut self, index: usize, lazily: bool) -> usize {
         self.flushes += 1;
-        self.note_whole(index);
+        self.touch_all_keys(index);
         self.save_readings(index, None);
         self.will_write_all();
         self.meter_key(None);
@@ -382,14 +382,14 @@ impl Keyspace {
         for (index, database) in other.databases.into_iter().enumerate().take(self.databases.len()) {
             self.flush(index, true);
             self.databases[index] = database;
-            self.note_whole(index);
+            self.touch_all_keys(index);
         }
         self.backlog |= other.backlog;
         self.limits.sorted_set.seed = other.limits.sorted_set.seed;
     }
 
     /// Marks every key of a database as touched, for WATCH and blocked clients.
-    fn note_whole(&mut self, index: usize) {
+    fn touch_all_keys(&mut self, index: usize) {
         self.changes.whole = true;
         if self.changes.record_whole {
             let (database, touched) = (&self.databases[index], &mut self.changes.touched);
@@ -408,7 +408,7 @@ impl Keyspace {
 
     /// Whether any values are waiting to be freed.
     pub fn has_garbage(&self) -> bool {
-        !self.garbage.is_empty() || !self.flushed.is_empty() || !self.thinned.is_empty()
+        !self.garbage.is_empty() || !self.flushed.is_empty() || !self.sets_to_purge.is_empty()
     }
 
     /// The number of values, and of entries of flushed databases, that are waiting to be freed.
@@ -431,13 +431,13 @@ impl Keyspace {
                     self.garbage.pop();
                     self.stats.freed += 1;
                 }
-            } else if let Some((db, key)) = self.thinned.last() {
+            } else if let Some((db, key)) = self.sets_to_purge.last() {
                 // Removing a member from a sorted set costs several times as much as dropping a value.
                 left -= budget as isize / 2 + 1;
                 let place = database::place(self.seed, key);
                 let entry = self.databases.get_mut(*db).and_then(|database| database.find_mut(place, key));
                 if entry.and_then(Entry::get_mut::<SortedSet>).is_none_or(|set| set.purge(budget / 8)) {
-                    self.thinned.pop();
+                    self.sets_to_purge.pop();
                 }
             } else if let Some(table) = self.flushed.last_mut() {
                 left -= 1;
@@ -496,7 +496,7 @@ impl Keyspace {
         let mut visited = 0;
         let segments = self.databases.len() * SEGMENTS;
         for _ in 0..segments {
-            let (db, segment) = self.expiry_at;
+            let (db, segment) = self.expiry_cursor;
             if self.databases[db].segment_due(segment, self.now) {
                 if visited >= budget || self.changes.is_batch_full() {
                     return true;
@@ -516,13 +516,13 @@ impl Keyspace {
                     return true;
                 }
             } else if segment == 0 && self.databases[db].soonest() > self.now {
-                self.expiry_at = ((db + 1) % self.databases.len(), 0);
-                if self.expiry_at.0 == 0 && self.databases.iter().all(|db| db.soonest() > self.now) {
+                self.expiry_cursor = ((db + 1) % self.databases.len(), 0);
+                if self.expiry_cursor.0 == 0 && self.databases.iter().all(|db| db.soonest() > self.now) {
                     break;
                 }
                 continue;
             }
-            self.expiry_at =
+            self.expiry_cursor =
                 if segment + 1 < SEGMENTS { (db, segment + 1) } else { ((db + 1) % self.databases.len(), 0) };
         }
         let more = self.databases.iter().any(|db| db.soonest() <= self.now);
@@ -541,7 +541,7 @@ impl Keyspace {
 }
 
 /// The number of bytes read from a heap block to find the entry that owns it.
-const READ: usize = 1024;
+const OWNER_LOOKUP_BYTES: usize = 1024;
 
 impl Keyspace {
     /// A range of the heap that starts at a random entry. `None` if there are no keys, or the heap ends too early.
@@ -549,17 +549,17 @@ impl Keyspace {
         let held = (0..self.databases.len()).max_by_key(|&db| self.databases[db].weight(false))?;
         let entry = self.databases[held].random(&mut self.rng)?;
         // SAFETY: an entry's block is in use.
-        unsafe { Stretch::from(ground, entry.place_in_memory(), bytes) }
+        unsafe { Stretch::from(ground, entry.block_address(), bytes) }
     }
 
     /// Moves the entries out of a range of the heap. With `with_tables`, also moves the hash tables.
     pub(crate) fn clear_stretch(&mut self, stretch: &Stretch, mover: &mut Mover, with_tables: bool) {
-        let mut bytes = [0; READ];
+        let mut bytes = [0; OWNER_LOOKUP_BYTES];
         for block in &stretch.blocks {
             let owner = Entry::key_in(block.read(&mut bytes)).and_then(|key| {
                 let place = database::place(self.seed, key);
                 let mut entries = self.databases.iter_mut().filter_map(|database| database.find_mut(place, key));
-                entries.find(|entry| entry.place_in_memory() as usize == block.at)
+                entries.find(|entry| entry.block_address() as usize == block.at)
             });
             if let Some(entry) = owner {
                 entry.relocate(mover);
@@ -582,7 +582,7 @@ impl Relocate for Keyspace {
         self.tracker.relocate(mover);
         self.eviction.relocate(mover);
         mover.vector(&mut self.garbage);
-        mover.vector(&mut self.thinned);
+        mover.vector(&mut self.sets_to_purge);
         mover.vector(&mut self.flushed);
         mover.vector(&mut self.changes.effects);
         mover.vector(&mut self.changes.removals);

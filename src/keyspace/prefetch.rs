@@ -5,7 +5,7 @@
 //! steps are ordinary loads.
 
 use super::database::{place, Place};
-use super::{Entry, Keyspace, Known};
+use super::{CachedPlace, Entry, Keyspace};
 use std::hint::black_box;
 
 /// The most keys in one batch.
@@ -16,14 +16,14 @@ const MIN_KEYS: usize = 16_384;
 
 /// The places of the keys of the last batch, so that their commands need not hash them again.
 pub(super) struct Prefetched {
-    keys: [Known; PREFETCH_BATCH],
+    keys: [CachedPlace; PREFETCH_BATCH],
     /// The keys from `next` to `end` have not been used yet.
     next: usize,
     end: usize,
 }
 
 impl Prefetched {
-    pub(super) const NONE: Prefetched = Prefetched { keys: [Known::NONE; PREFETCH_BATCH], next: 0, end: 0 };
+    pub(super) const NONE: Prefetched = Prefetched { keys: [CachedPlace::NONE; PREFETCH_BATCH], next: 0, end: 0 };
 
     /// The place of `key`, if these very bytes were prefetched. Keys must be asked for in the order of the batch.
     #[inline(always)]
@@ -56,7 +56,7 @@ impl Keyspace {
         for index in 0..count {
             let key = keys[index];
             batch.keys[index] =
-                Known { address: key.as_ptr() as usize, length: key.len(), place: place(self.seed, key) };
+                CachedPlace { address: key.as_ptr() as usize, length: key.len(), place: place(self.seed, key) };
         }
         let mut entries: [Option<&Entry>; PREFETCH_BATCH] = [None; PREFETCH_BATCH];
         for index in 0..count {

@@ -26,7 +26,7 @@ fn an_expired_key_is_gone_for_every_access_and_is_recorded_as_removed() {
 }
 
 #[test]
-fn active_expiry_removes_what_is_due_in_slices_and_nothing_else() {
+fn active_expiry_removes_only_expired_keys_in_slices() {
     let mut space = space();
     let mut keys = space.keys(1);
     for i in 0..5000i64 {
@@ -60,7 +60,7 @@ fn overwriting_forgets_the_expiry_unless_it_is_kept() {
 }
 
 #[test]
-fn scan_visits_all_that_stays_while_others_come_and_go() {
+fn scan_visits_every_lasting_key_while_others_are_added_and_removed() {
     let mut space = space();
     for i in 0..3000 {
         space.keys(0).put(format!("stay:{i}").as_bytes(), Value::string(b"x"));
@@ -83,7 +83,7 @@ fn scan_visits_all_that_stays_while_others_come_and_go() {
 }
 
 #[test]
-fn a_lazy_flush_gives_memory_back_in_slices() {
+fn a_lazy_flush_frees_memory_in_slices() {
     let mut space = space();
     for i in 0..5000 {
         space.keys(0).put(format!("key:{i}").as_bytes(), Value::string(b"x"));

@@ -24,7 +24,7 @@ use std::rc::Rc;
 const WRITTEN: u16 = 1;
 
 /// The flag of a segment whose writes are recorded for an export.
-const NOTED: u16 = 1 << 8;
+const EXPORTED: u16 = 1 << 8;
 
 /// The flag of a segment whose keys are still in the store.
 const UNLOADED: u16 = 1 << 9;
@@ -67,7 +67,7 @@ pub enum Lost {
 
 /// The state of one cut.
 #[derive(Default)]
-struct Kept {
+struct CutState {
     /// The saved old entries, by segment position.
     entries: OrderedMap<usize, OldEntries>,
     /// Bytes that were copied.
@@ -86,7 +86,7 @@ struct Kept {
 #[derive(Default)]
 pub struct Tracker {
     flags: Vec<u16>,
-    kept: [Kept; Cut::MORE + 1],
+    kept: [CutState; Cut::MORE + 1],
     /// The flags of the open cuts.
     cuts: u16,
     /// Bytes currently held for all cuts.
@@ -219,14 +219,14 @@ impl Tracker {
     }
 
     /// Frees the old entries of a cut.
-    fn drop_kept(&mut self, cut: Cut) {
+    fn drop_old_entries(&mut self, cut: Cut) {
         for old in std::mem::take(&mut self.kept[cut.0].entries).values() {
             self.held = self.held.saturating_sub(own_bytes(old));
         }
     }
 
     /// Records that a database was flushed or swapped. Exports of its slots start over.
-    fn tell_whole(&mut self, db: usize) {
+    fn note_database_replaced(&mut self, db: usize) {
         self.wholes = self.wholes.wrapping_add(1);
         if db == 0 {
             self.exports.iter_mut().for_each(Export::restart);
@@ -242,7 +242,7 @@ impl Tracker {
     /// Records that two databases were swapped. Cuts continue, and find their unread segments in the other database.
     /// The store's snapshot is lost if it has not read both, because the next snapshot builds on its positions.
     pub(super) fn exchange(&mut self, a: usize, b: usize) {
-        [a, b].into_iter().for_each(|db| self.tell_whole(db));
+        [a, b].into_iter().for_each(|db| self.note_database_replaced(db));
         let databases = self.flags.len() / SEGMENTS;
         if a.max(b) >= databases {
             return;
@@ -290,7 +290,7 @@ impl Tracker {
     /// The cut for a replica may omit the rest of that database, because the replication stream that follows flushes it
     /// too. Nothing before the flush depends on the omitted keys, unless a command has accessed two databases.
     pub(super) fn emptied(&mut self, db: usize) {
-        self.tell_whole(db);
+        self.note_database_replaced(db);
         let Some(flags) = self.flags.get_mut(db * SEGMENTS..(db + 1) * SEGMENTS) else { return };
         let all = flags.iter().fold(0, |all, flag| all | flag);
         flags.fill(WRITTEN | self.metered);
@@ -304,13 +304,13 @@ impl Tracker {
 
     /// Starts to record the writes to a segment of database 0 for exports.
     pub(super) fn note_writes(&mut self, segment: usize) {
-        self.flags[segment] |= NOTED;
+        self.flags[segment] |= EXPORTED;
     }
 
     /// Stops recording writes for exports, unless one is still running.
-    pub(super) fn note_nothing(&mut self) {
+    pub(super) fn stop_recording_if_idle(&mut self) {
         if self.exports.is_empty() {
-            self.flags.iter_mut().for_each(|flags| *flags &= !NOTED);
+            self.flags.iter_mut().for_each(|flags| *flags &= !EXPORTED);
         }
     }
 
@@ -355,8 +355,8 @@ impl Keyspace {
             self.tracker.flags.iter_mut().for_each(|flags| *flags &= !cut.flag());
         }
         self.tracker.cuts &= !cut.flag();
-        self.tracker.drop_kept(cut);
-        self.tracker.kept[cut.0] = Kept::default();
+        self.tracker.drop_old_entries(cut);
+        self.tracker.kept[cut.0] = CutState::default();
     }
 
     /// Ends a cut that has read nothing and is not lost, and undoes all writes since it began. No client is notified.
@@ -401,7 +401,7 @@ impl Keyspace {
         };
         let open: Vec<Cut> = (0..=Cut::MORE).map(Cut).filter(is_open).collect();
         for &cut in &open {
-            tracker.drop_kept(cut);
+            tracker.drop_old_entries(cut);
             tracker.kept[cut.0].lost.get_or_insert(Lost::Memory);
         }
         tracker.readings.give_up() || !open.is_empty()
@@ -459,13 +459,13 @@ impl Keyspace {
     pub(super) fn will_write(&mut self, db: usize, place: Place, key: &[u8]) {
         let position = db * SEGMENTS + place.segment();
         if self.tracker.flags.get(position).is_some_and(|&flags| flags | self.tracker.metered != WRITTEN) {
-            self.keep(position, place, key);
+            self.prepare_write(position, place, key);
         }
     }
 
     #[cold]
     #[inline(never)]
-    fn keep(&mut self, position: usize, place: Place, key: &[u8]) {
+    fn prepare_write(&mut self, position: usize, place: Place, key: &[u8]) {
         assert!(!self.tracker.is_unloaded(position), "the key is not loaded");
         self.meter_key(Some((position, place)));
         if self.tracker.flags[position] & BEING_READ != 0 {
@@ -473,7 +473,7 @@ impl Keyspace {
         }
         let Tracker { flags, kept, held, exports, .. } = &mut self.tracker;
         flags[position] |= WRITTEN;
-        if flags[position] & NOTED != 0 {
+        if flags[position] & EXPORTED != 0 {
             exports.iter_mut().for_each(|export| export.note(position, key));
         }
         let mut old: Option<Vec<Rc<Entry>>> = None;

@@ -34,7 +34,7 @@ fn entries(space: &Keyspace, cut: Cut, position: usize) -> Vec<&Entry> {
 }
 
 #[test]
-fn each_cut_reads_as_the_keyspace_was_while_others_are_read_and_all_is_written_to() {
+fn concurrent_cuts_each_keep_their_point_in_time_under_writes() {
     let mut space = Keyspace::new(1, 7);
     let mut rng = Rng::new(1);
     (0..5000).for_each(|_| write(&mut space, &mut rng));
@@ -65,7 +65,7 @@ fn each_cut_reads_as_the_keyspace_was_while_others_are_read_and_all_is_written_t
 }
 
 #[test]
-fn a_cut_reads_on_when_databases_are_exchanged() {
+fn a_cut_continues_after_databases_are_swapped() {
     let mut space = Keyspace::new(3, 7);
     let mut rng = Rng::new(2);
     let content = |space: &Keyspace| -> Vec<Content> {
@@ -103,7 +103,7 @@ fn a_cut_reads_on_when_databases_are_exchanged() {
 }
 
 #[test]
-fn a_cut_is_lost_when_a_database_is_emptied_that_it_has_not_read_and_another_depends_on() {
+fn flushing_an_unread_database_loses_a_cut_after_a_cross_database_command() {
     let mut space = Keyspace::new(2, 7);
     space.keys(1).put_string(b"k", b"v", Expiry::Never);
     space.begin_cut(Cut::SNAPSHOT, &[(0, 2 * SEGMENTS)]);
@@ -126,7 +126,7 @@ fn a_cut_is_lost_when_a_database_is_emptied_that_it_has_not_read_and_another_dep
 }
 
 #[test]
-fn what_is_kept_for_cuts_is_counted_until_the_last_of_them_has_read_it() {
+fn old_entries_are_counted_until_the_last_cut_has_read_them() {
     let mut space = Keyspace::new(1, 7);
     for at in 0..200 {
         space.keys(0).put_string(format!("k{at}").as_bytes(), &[b'x'; 100], Expiry::Never);

@@ -182,8 +182,8 @@ impl Block {
 }
 
 /// The maximum number of parts in a map, and the minimum size of a part in bytes.
-const PARTS: usize = 4096;
-const SHORTEST: usize = 4096;
+const MAX_PARTS: usize = 4096;
+const MIN_PART_BYTES: usize = 4096;
 
 /// A chunk is large if it exceeds 1/`LARGE_SHARE` of the heap. A [`Map`] checks that there is a hole to move it to.
 const LARGE_SHARE: usize = 256;
@@ -229,8 +229,8 @@ impl Map {
         let extent = ground.extent();
         let large = room_for(LARGE_SHARE + 1)?;
         // A heap without a hole for a fine map needs compaction the most.
-        let (step, count, mut parts) = [PARTS, PARTS / 4, PARTS / 16].into_iter().find_map(|most| {
-            let step = (extent.len() / most).next_power_of_two().max(SHORTEST);
+        let (step, count, mut parts) = [MAX_PARTS, MAX_PARTS / 4, MAX_PARTS / 16].into_iter().find_map(|most| {
+            let step = (extent.len() / most).next_power_of_two().max(MIN_PART_BYTES);
             let count = extent.len().div_ceil(step);
             Some((step, count, room_for(count)?))
         })?;

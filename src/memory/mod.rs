@@ -466,10 +466,10 @@ impl<H: Heap> Counted<H> {
     /// is not released for a request that exceeds it, because callers that ask for that much handle failure.
     #[cold]
     #[inline(never)]
-    fn last_resort(&self, size: usize, again: &dyn Fn() -> *mut u8) -> *mut u8 {
+    fn last_resort(&self, size: usize, retry: &dyn Fn() -> *mut u8) -> *mut u8 {
         // The smallest block that is large enough goes first. Several smaller ones may form a hole together.
         while self.free_first(&self.aside, size) || self.free_first(&self.aside, 0) {
-            let block = again();
+            let block = retry();
             if !block.is_null() {
                 return block;
             }
@@ -477,7 +477,7 @@ impl<H: Heap> Counted<H> {
         if is_reserve_deferred() {
             // The reserve goes first, because this allocation may take all the memory that is left.
             self.refill();
-            let block = again();
+            let block = retry();
             if !block.is_null() {
                 return block;
             }
@@ -487,7 +487,7 @@ impl<H: Heap> Counted<H> {
             return null_mut();
         }
         self.exhausted.store(true, Relaxed);
-        again()
+        retry()
     }
 
     #[inline]
@@ -538,7 +538,7 @@ impl<H: Heap> Counted<H> {
     /// Holds `block` and retries the allocation for as long as the result is in the fenced window.
     #[cold]
     #[inline(never)]
-    fn beyond(&self, mut block: *mut u8, layout: Layout, again: &dyn Fn() -> *mut u8) -> *mut u8 {
+    fn allocate_outside_fence(&self, mut block: *mut u8, layout: Layout, retry: &dyn Fn() -> *mut u8) -> *mut u8 {
         while self.is_fenced(block, layout.size()) {
             // SAFETY: the heap has just returned the block for this layout, and only a `Chunked` heap has a fence. A block
             // that grows stays within a free chunk, so its size is valid for a layout.
@@ -553,7 +553,7 @@ impl<H: Heap> Counted<H> {
                     false => self.hold(grown, Layout::from_size_align_unchecked(size, layout.align())),
                 }
             }
-            block = again();
+            block = retry();
         }
         block
     }
@@ -566,7 +566,7 @@ impl<H: Heap> Counted<H> {
         let before = old.map_or(0, |block| unsafe { self.heap.size_of(block) });
         let mut block = make();
         if self.fence[1].load(Relaxed) != 0 && old.is_none() {
-            block = self.beyond(block, layout, &make);
+            block = self.allocate_outside_fence(block, layout, &make);
         }
         if block.is_null() {
             block = self.last_resort(layout.size(), &make);
@@ -634,7 +634,7 @@ unsafe impl<H: Chunked> Ground for Counted<H> {
             // replaced.
             unsafe {
                 let allocate = || self.heap.alloc(BLOCK);
-                let moved = self.beyond(allocate(), BLOCK, &allocate);
+                let moved = self.allocate_outside_fence(allocate(), BLOCK, &allocate);
                 if !moved.is_null() {
                     self.hold(place.swap(moved, Relaxed), BLOCK);
                 }

@@ -58,7 +58,7 @@ fn layout(size: usize) -> Layout {
 }
 
 #[test]
-fn what_is_held_is_counted_to_the_byte_and_the_reserve_is_not() {
+fn allocations_are_counted_exactly_without_the_reserve() {
     let heap = counted(1 << 20);
     assert_eq!((heap.usage().used, heap.reserved()), (0, RESERVE));
     unsafe {
@@ -75,7 +75,7 @@ fn what_is_held_is_counted_to_the_byte_and_the_reserve_is_not() {
 }
 
 #[test]
-fn what_fails_is_served_from_the_reserve_once_and_the_heap_says_so_until_it_can_be_filled() {
+fn a_failed_allocation_takes_the_reserve_and_exhausts_the_heap_until_a_refill() {
     let heap = counted(RESERVE + 1000);
     unsafe {
         let a = heap.alloc(layout(1000));
@@ -102,7 +102,7 @@ fn what_fails_is_served_from_the_reserve_once_and_the_heap_says_so_until_it_can_
 }
 
 #[test]
-fn what_is_larger_than_the_reserve_does_not_take_it() {
+fn an_allocation_larger_than_the_reserve_does_not_release_it() {
     let heap = counted(RESERVE + 1000);
     unsafe {
         assert!(heap.alloc(layout(RESERVE + 1001)).is_null());

@@ -64,7 +64,7 @@ mod tests {
     use super::crc64;
 
     #[test]
-    fn the_check_value_and_any_split() {
+    fn the_checksum_matches_the_check_value_and_can_be_split_anywhere() {
         assert_eq!(crc64(0, b"123456789"), 0xE9C6_D914_C4B8_D9CA);
         let bytes: Vec<u8> = (0..1000u32).map(|at| (at * 7) as u8).collect();
         let whole = crc64(0, &bytes);

@@ -19,7 +19,7 @@ use crate::structures::set::{Limits as SetLimits, Set};
 use crate::structures::sorted_set::{Change, SortedSet};
 
 /// A stated length is allocated only after this fraction of it has arrived, so corrupt input cannot claim gigabytes.
-pub(super) const EVIDENCE: usize = 128;
+pub(super) const MAX_PREALLOCATION_RATIO: usize = 128;
 
 /// A value that is being decoded.
 #[derive(Default)]
@@ -261,13 +261,13 @@ fn large_string(reader: &mut Reader) -> Read<Option<(usize, Partial)>> {
         Length::Encoding(_) => (0, 0, false),
     };
     // `Reader::string` handles small strings, and reports impossible lengths.
-    let is_possible = length <= size.saturating_mul(lzf::MOST_PER_BYTE) && size.max(length) <= i32::MAX as u64;
+    let is_possible = length <= size.saturating_mul(lzf::MAX_EXPANSION) && size.max(length) <= i32::MAX as u64;
     if length <= UNIT as u64 || !is_possible || size <= reader.left() as u64 {
         reader.rewind(at);
         return Ok(None);
     }
     let (size, length, data) = (size as usize, length as usize, reader.position());
-    reader.raw(if reader.is_partial { length / EVIDENCE } else { size } as u64)?;
+    reader.raw(if reader.is_partial { length / MAX_PREALLOCATION_RATIO } else { size } as u64)?;
     reader.rewind(data);
     let Some(bytes) = room_for(length) else { return reader.out_of_memory(length) };
     reader.cost = reader.cost.saturating_add(length);

@@ -1,6 +1,6 @@
 //! Holds the input that a streaming parser has not consumed yet.
 
-use super::decode::EVIDENCE;
+use super::decode::MAX_PREALLOCATION_RATIO;
 use super::UNIT;
 use crate::memory::{copy_sparing, room_for, sparing};
 
@@ -29,7 +29,7 @@ impl Input {
         let (held, needed) = (self.bytes.len(), self.bytes.len() + piece.len());
         if needed > self.bytes.capacity() {
             // Repeated doubling would need twice the size of a large element.
-            let is_known = (held + 1..=needed.saturating_mul(EVIDENCE)).contains(&self.wanted);
+            let is_known = (held + 1..=needed.saturating_mul(MAX_PREALLOCATION_RATIO)).contains(&self.wanted);
             let capacity = if is_known { self.wanted + piece.len() } else { needed + held };
             if self.is_preallocated && self.spare.capacity() == 0 {
                 self.spare = room_for(capacity).ok_or(capacity)?;

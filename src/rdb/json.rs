@@ -25,7 +25,7 @@ const END: u8 = 0;
 /// How far back LZF can refer.
 const WINDOW: usize = 8 << 10;
 
-/// The input that one step reads. Compressed input can expand to `lzf::MOST_PER_BYTE` times its size.
+/// The input that one step reads. Compressed input can expand to `lzf::MAX_EXPANSION` times its size.
 const PLAIN_STEP: usize = 16 << 10;
 const COMPRESSED_STEP: usize = 256;
 
@@ -140,11 +140,11 @@ impl LongText {
             self.text.drain(..self.parsed - WINDOW);
             self.parsed = WINDOW;
         }
-        let (step, most) = match self.is_compressed {
-            true => (COMPRESSED_STEP, COMPRESSED_STEP * lzf::MOST_PER_BYTE as usize),
+        let (step, max_output) = match self.is_compressed {
+            true => (COMPRESSED_STEP, COMPRESSED_STEP * lzf::MAX_EXPANSION as usize),
             false => (PLAIN_STEP, PLAIN_STEP),
         };
-        check(grow(&mut self.text, most), reader, start)?;
+        check(grow(&mut self.text, max_output), reader, start)?;
         // The document's allocations fail safely, but others rely on the reader to leave some memory free.
         reader.reserve(0)?;
         let (input, before) = (reader.peek(self.input_left.min(step)), self.text.len());

@@ -16,9 +16,9 @@ const HASH_BITS: u32 = 16;
 /// The maximum distance of a back-reference.
 const WINDOW: usize = 1 << 13;
 /// The maximum length of a back-reference.
-const LONGEST: usize = 264;
+const MAX_MATCH: usize = 264;
 /// The maximum length of a run of literals.
-const RUN: usize = 32;
+const MAX_LITERALS: usize = 32;
 
 /// Bytes that a compressor handles before it allocates the full table of 256 KB.
 const SHORT_TOTAL: usize = 4 << 10;
@@ -27,13 +27,13 @@ const SHORT_TOTAL: usize = 4 << 10;
 const WORD: usize = 8;
 
 /// The maximum expansion of one compressed byte: a back-reference of 264 bytes takes three.
-pub(super) const MOST_PER_BYTE: u64 = 88;
+pub(super) const MAX_EXPANSION: u64 = 88;
 
 /// An LZF compressor, which reuses its hash table between calls.
 #[derive(Default)]
 pub struct Compressor {
     /// The last position of each three-byte sequence, by hash. Positions keep counting up across calls.
-    places: Vec<u32>,
+    positions: Vec<u32>,
     /// The position at which the next call starts. Lower positions belong to earlier calls.
     base: u32,
     /// Bytes that went through [`encode_short`].
@@ -42,21 +42,21 @@ pub struct Compressor {
 
 /// Writes literals, split into runs of the maximum length.
 fn put_literals(out: &mut Vec<u8>, literals: &[u8]) {
-    for run in literals.chunks(RUN) {
+    for run in literals.chunks(MAX_LITERALS) {
         out.push(run.len() as u8 - 1);
         out.extend_from_slice(run);
     }
 }
 
 /// The encoded size of this many literals, including the control byte that Redis reserves for the next run.
-fn taken_by(literals: usize) -> usize {
-    1 + literals + literals / RUN
+fn literals_size(literals: usize) -> usize {
+    1 + literals + literals / MAX_LITERALS
 }
 
 /// The smallest number of literals whose encoded size is `room` bytes.
 fn literals_in(room: usize) -> usize {
     let room = room.saturating_sub(1);
-    room / (RUN + 1) * RUN + room % (RUN + 1)
+    room / (MAX_LITERALS + 1) * MAX_LITERALS + room % (MAX_LITERALS + 1)
 }
 
 #[inline(always)]
@@ -73,7 +73,7 @@ fn put_copy(out: &mut Vec<u8>, back: usize, length: usize) {
 impl Compressor {
     /// The memory of its table.
     pub fn heap_bytes(&self) -> usize {
-        self.places.capacity() * size_of::<u32>()
+        self.positions.capacity() * size_of::<u32>()
     }
 
     /// Appends the compressed `input` to `out`. Returns false, having appended nothing, if that would save less than
@@ -106,29 +106,29 @@ impl Compressor {
 
     /// Like [`Compressor::allocate_table`], for output that cannot go on uncompressed. It may take the last free memory.
     pub fn require_table(&mut self) -> bool {
-        if self.places.is_empty() {
-            let Some(places) = room_for(1 << HASH_BITS) else { return false };
-            self.places = places;
-            self.places.resize(1 << HASH_BITS, 0);
+        if self.positions.is_empty() {
+            let Some(positions) = room_for(1 << HASH_BITS) else { return false };
+            self.positions = positions;
+            self.positions.resize(1 << HASH_BITS, 0);
         }
         true
     }
 
     /// Whether the table has been allocated.
     pub fn has_table(&self) -> bool {
-        !self.places.is_empty()
+        !self.positions.is_empty()
     }
 
     /// Prepares the table for a call on `length` bytes, and returns the call's base position. `None` if there is no
     /// memory for the table.
     fn begin(&mut self, length: usize) -> Option<usize> {
-        if self.places.is_empty() || self.base.checked_add(length as u32).is_none() {
-            if self.places.is_empty() {
+        if self.positions.is_empty() || self.base.checked_add(length as u32).is_none() {
+            if self.positions.is_empty() {
                 // Compression is optional, so it must leave memory for the output.
-                self.places = room_for(1 << HASH_BITS).filter(|_: &Vec<u32>| has_piece(2 * RESERVE))?;
+                self.positions = room_for(1 << HASH_BITS).filter(|_: &Vec<u32>| has_piece(2 * RESERVE))?;
             }
-            self.places.clear();
-            self.places.resize(1 << HASH_BITS, 0);
+            self.positions.clear();
+            self.positions.resize(1 << HASH_BITS, 0);
             self.base = 0;
         }
         let base = self.base;
@@ -136,30 +136,30 @@ impl Compressor {
         Some(base as usize)
     }
 
-    fn run(&mut self, input: &[u8], out: &mut Vec<u8>, most: usize) -> bool {
-        if self.places.is_empty() && self.short_bytes + input.len() <= SHORT_TOTAL {
+    fn run(&mut self, input: &[u8], out: &mut Vec<u8>, max_bytes: usize) -> bool {
+        if self.positions.is_empty() && self.short_bytes + input.len() <= SHORT_TOTAL {
             self.short_bytes += input.len();
-            return encode_short(input, out, most);
+            return encode_short(input, out, max_bytes);
         }
         let Some(base) = self.begin(input.len()) else { return false };
-        let Some(places) = self.places.first_chunk_mut::<{ 1 << HASH_BITS }>() else { return false };
+        let Some(positions) = self.positions.first_chunk_mut::<{ 1 << HASH_BITS }>() else { return false };
         encode(
             input,
             out,
-            most,
+            max_bytes,
             #[inline(always)]
-            |hash, at| (std::mem::replace(&mut places[hash], (base + at) as u32) as usize).wrapping_sub(base),
+            |hash, at| (std::mem::replace(&mut positions[hash], (base + at) as u32) as usize).wrapping_sub(base),
         )
     }
 }
 
 /// [`encode`] with an open-addressing table that fits the input. It holds the same entries as the full table would, so
 /// the output is the same.
-fn encode_short(input: &[u8], out: &mut Vec<u8>, most: usize) -> bool {
+fn encode_short(input: &[u8], out: &mut Vec<u8>, max_bytes: usize) -> bool {
     let size = (2 * input.len()).next_power_of_two();
     let Some(mut slots) = room_for::<(u16, u16)>(size) else { return false };
     slots.resize(size, (0, 0));
-    encode(input, out, most, |hash, at| {
+    encode(input, out, max_bytes, |hash, at| {
         let mut index = hash;
         loop {
             let slot = &mut slots[index & (size - 1)];
@@ -171,12 +171,12 @@ fn encode_short(input: &[u8], out: &mut Vec<u8>, most: usize) -> bool {
     })
 }
 
-/// Appends `input` compressed, unless that takes more than `most` bytes. `record` stores a position under a hash and
+/// Appends `input` compressed, unless that takes more than `max_bytes` bytes. `record` stores a position under a hash and
 /// returns the previous one.
-fn encode(input: &[u8], out: &mut Vec<u8>, most: usize, mut record: impl FnMut(usize, usize) -> usize) -> bool {
+fn encode(input: &[u8], out: &mut Vec<u8>, max_bytes: usize, mut record: impl FnMut(usize, usize) -> usize) -> bool {
     let (start, end) = (out.len(), input.len());
     // Pending literals start at `first`. At `full` they would exceed the size limit.
-    let (mut at, mut first, mut full) = (0, 0, literals_in(most));
+    let (mut at, mut first, mut full) = (0, 0, literals_in(max_bytes));
     let mut bytes = three(input, at);
     while at + 2 < end {
         let seen = record(hash(bytes), at);
@@ -190,14 +190,14 @@ fn encode(input: &[u8], out: &mut Vec<u8>, most: usize, mut record: impl FnMut(u
             continue;
         }
         let literals = at - first;
-        if out.len() - start + taken_by(literals) + 4 - usize::from(literals % RUN == 0) >= most {
+        if out.len() - start + literals_size(literals) + 4 - usize::from(literals % MAX_LITERALS == 0) >= max_bytes {
             return false;
         }
         put_literals(out, &input[first..at]);
-        let length = matching(input, seen, at);
+        let length = match_length(input, seen, at);
         put_copy(out, at - seen, length);
         at += length;
-        (first, full) = (at, at + literals_in(most.saturating_sub(out.len() - start)));
+        (first, full) = (at, at + literals_in(max_bytes.saturating_sub(out.len() - start)));
         if at + 2 >= end {
             break;
         }
@@ -206,7 +206,7 @@ fn encode(input: &[u8], out: &mut Vec<u8>, most: usize, mut record: impl FnMut(u
         }
         bytes = three(input, at);
     }
-    if out.len() - start + taken_by(at - first) + 3 > most {
+    if out.len() - start + literals_size(at - first) + 3 > max_bytes {
         return false;
     }
     put_literals(out, &input[first..]);
@@ -232,10 +232,10 @@ fn hash(three: u32) -> usize {
 /// before the end of the input. The exception is one that starts more than eighteen bytes before the end: Redis
 /// compares its next sixteen bytes without checking that limit.
 #[inline(always)]
-fn matching(input: &[u8], seen: usize, at: usize) -> usize {
-    let most = (input.len() - at - 2).min(LONGEST);
-    let most = if most > 16 { most.max(19) } else { most };
-    let (one, other) = (&input[seen..seen + most], &input[at..at + most]);
+fn match_length(input: &[u8], seen: usize, at: usize) -> usize {
+    let max_bytes = (input.len() - at - 2).min(MAX_MATCH);
+    let max_bytes = if max_bytes > 16 { max_bytes.max(19) } else { max_bytes };
+    let (one, other) = (&input[seen..seen + max_bytes], &input[at..at + max_bytes]);
     let mut length = 0;
     while let (Some(one), Some(other)) = (one[length..].first_chunk(), other[length..].first_chunk()) {
         let differing = u64::from_le_bytes(*one) ^ u64::from_le_bytes(*other);
@@ -244,7 +244,7 @@ fn matching(input: &[u8], seen: usize, at: usize) -> usize {
         }
         length += WORD;
     }
-    while length < most && one[length] == other[length] {
+    while length < max_bytes && one[length] == other[length] {
         length += 1;
     }
     length.max(3)
@@ -253,7 +253,7 @@ fn matching(input: &[u8], seen: usize, at: usize) -> usize {
 /// Decompresses `input`, which must expand to exactly `length` bytes. The control bytes are validated before anything
 /// is allocated. O(input + length).
 pub fn decompress(input: &[u8], length: u64) -> Result<Vec<u8>, Kind> {
-    if length > (input.len() as u64).saturating_mul(MOST_PER_BYTE) || measure(input) != Some(length) {
+    if length > (input.len() as u64).saturating_mul(MAX_EXPANSION) || measure(input) != Some(length) {
         return Err(Kind::Compression);
     }
     let whole = usize::try_from(length).map_err(|_| Kind::TooLarge)?;
@@ -329,7 +329,7 @@ impl Step {
     #[inline(always)]
     fn read(input: &[u8], at: usize) -> Option<Step> {
         let control = input[at] as usize;
-        if control < RUN {
+        if control < MAX_LITERALS {
             return (at + 1 + control < input.len()).then_some(Step {
                 size: control + 2,
                 length: control + 1,
@@ -361,7 +361,7 @@ fn measure(input: &[u8]) -> Option<u64> {
 
 impl crate::memory::Relocate for Compressor {
     fn relocate(&mut self, mover: &mut crate::memory::Mover) {
-        mover.vector(&mut self.places);
+        mover.vector(&mut self.positions);
     }
 }
 
@@ -388,7 +388,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_compressed_comes_back() {
+    fn compression_round_trips() {
         let (mut rng, mut compressor) = (Rng::new(1), Compressor::default());
         let mut shorter = 0;
         for round in 0..2000 {
@@ -411,7 +411,7 @@ mod tests {
     }
 
     #[test]
-    fn damage_is_refused_or_gives_the_stated_length() {
+    fn corrupt_input_is_rejected_or_gives_the_stated_length() {
         let (mut rng, mut compressor) = (Rng::new(2), Compressor::default());
         for _ in 0..3000 {
             let length = 40 + rng.below(500);

@@ -11,7 +11,7 @@ const SHORT: usize = 4 << 10;
 #[derive(Default)]
 pub struct Name {
     bytes: Vec<u8>,
-    place: Vec<u8>,
+    reserved: Vec<u8>,
 }
 
 impl Name {
@@ -36,19 +36,19 @@ impl Name {
         if length <= SHORT {
             reader.reserve(length * (copies + 1))?;
             if table > 0 {
-                self.place = allocate(table, 0, reader)?;
+                self.reserved = allocate(table, 0, reader)?;
             }
             return Ok(());
         }
         // The key's table may grow first, and take some of the reserved memory.
-        let place = allocate(length.saturating_mul(copies).saturating_add(UNIT + table), length, reader);
-        self.place = place.inspect_err(|_| self.clear())?;
+        let reserved = allocate(length.saturating_mul(copies).saturating_add(UNIT + table), length, reader);
+        self.reserved = reserved.inspect_err(|_| self.clear())?;
         Ok(())
     }
 
     /// Frees the reserved memory. Call it just before the key is stored.
     pub fn free_place(&mut self) {
-        self.place = Vec::new();
+        self.reserved = Vec::new();
     }
 
     /// Forgets the name, and frees the memory of a long one.

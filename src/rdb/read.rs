@@ -70,9 +70,9 @@ impl<'b> Reader<'b> {
         self.at = position;
     }
 
-    /// Up to `most` of the next bytes, without consuming them.
-    pub fn peek(&self, most: usize) -> &'b [u8] {
-        &self.bytes[self.at..][..most.min(self.left())]
+    /// Up to `max_bytes` of the next bytes, without consuming them.
+    pub fn peek(&self, max_bytes: usize) -> &'b [u8] {
+        &self.bytes[self.at..][..max_bytes.min(self.left())]
     }
 
     /// An estimate of the memory taken by the values that were read.
@@ -182,14 +182,14 @@ impl<'b> Reader<'b> {
         }
     }
 
-    /// Reads a nonzero count of elements of at least `least` bytes each. Complete input must be long enough for them.
-    pub(super) fn count(&mut self, least: usize) -> Read<usize> {
+    /// Reads a nonzero count of elements of at least `min_bytes` bytes each. Complete input must be long enough for them.
+    pub(super) fn count(&mut self, min_bytes: usize) -> Read<usize> {
         let at = self.at;
         let count = self.length()?;
         if count == 0 {
             return self.damage_at(at, Kind::Empty);
         }
-        match usize::try_from(count).ok().filter(|&count| self.is_partial || count <= self.left() / least) {
+        match usize::try_from(count).ok().filter(|&count| self.is_partial || count <= self.left() / min_bytes) {
             Some(count) => Ok(count),
             None if self.is_partial => self.damage_at(at, Kind::TooLarge),
             None => self.damage_at(at, Kind::Truncated),

@@ -7,7 +7,7 @@ use crate::structures::dict::CURSOR_BITS;
 use crate::structures::order::sort_by;
 
 /// Values with more elements than this are assumed to be large, because measuring them takes too long.
-const MEASURED: usize = 4096;
+const MAX_MEASURED_ELEMENTS: usize = 4096;
 
 /// How much of a segment has been written. Keys are visited in batches, each covering a range of hash positions.
 #[derive(Default)]
@@ -118,7 +118,7 @@ fn reserve(writer: &mut Writer, limit: usize) -> bool {
 
 fn is_small(entries: &[&Entry]) -> bool {
     let add = |sum: usize, entry: &&Entry| {
-        (entry.value().len() <= MEASURED).then(|| sum + entry.footprint(0)).filter(|&sum| sum <= UNIT)
+        (entry.value().len() <= MAX_MEASURED_ELEMENTS).then(|| sum + entry.footprint(0)).filter(|&sum| sum <= UNIT)
     };
     entries.iter().try_fold(0, add).is_some()
 }

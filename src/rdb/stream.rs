@@ -218,8 +218,8 @@ impl StreamDecoder {
             self.producers = Some(reader.length()?);
             let retention = Retention { duration: duration as u32, size: size as u32 };
             self.stream.idempotency = Some(Box::new(Idempotency::new(retention)));
-            let most = Retention::MAX;
-            return Ok((1..=most.duration.into()).contains(&duration) && (1..=most.size.into()).contains(&size));
+            let max = Retention::MAX;
+            return Ok((1..=max.duration.into()).contains(&duration) && (1..=max.size.into()).contains(&size));
         };
         if self.records > 0 {
             let (name, id) = (reader.element()?.into_boxed(), read_id(reader)?);

@@ -65,8 +65,8 @@ fn restored(body: &[u8]) -> Option<Vec<String>> {
 }
 
 #[test]
-fn what_was_dumped_restores_to_the_same_and_damage_is_refused_or_sound() {
-    let (mut sound, mut refused) = (0, 0);
+fn a_stream_round_trips_and_corrupt_dumps_are_rejected_or_valid() {
+    let (mut valid, mut refused) = (0, 0);
     for seed in 0..400 {
         let mut rng = Rng::new(seed);
         let many = if seed % 8 == 0 { rng.below(300) } else { rng.below(8) };
@@ -90,13 +90,13 @@ fn what_was_dumped_restores_to_the_same_and_damage_is_refused_or_sound() {
                 Ok(value) => {
                     let Value::Stream(stream) = &value else { continue };
                     assert_eq!(restored(open(&dump(value.view())).expect("a footer")), Some(show(stream)));
-                    sound += 1;
+                    valid += 1;
                 }
                 Err(_) => refused += 1,
             }
         }
     }
-    assert!(sound > 300 && refused > 3000, "{sound} {refused}");
+    assert!(valid > 300 && refused > 3000, "{valid} {refused}");
 }
 
 /// The payload is a Redis 7.0 DUMP of a stream with a deleted entry, two groups, and entries pending for two consumers.
@@ -123,7 +123,7 @@ fn a_payload_of_a_server_restores_and_is_written_back() {
 }
 
 #[test]
-fn the_editions_differ_in_their_counters() {
+fn each_format_revision_restores_its_counters() {
     let stream = any_stream(&mut Rng::new(3), 0);
     assert_eq!(show(&stream)[0], "0-0 0-0 0-0 0");
     let mut one = Stream::default();

@@ -124,7 +124,7 @@ pub(super) fn any_value(rng: &mut Rng, limits: &EncodingLimits) -> Value {
 }
 
 #[test]
-fn what_was_dumped_restores_to_the_same() {
+fn every_value_round_trips_through_dump_and_restore() {
     let (mut rng, limits) = (Rng::new(1), limits());
     let mut encodings = std::collections::BTreeSet::new();
     for _ in 0..3000 {
@@ -338,20 +338,20 @@ fn every_encoding_reads() {
 
 #[test]
 fn a_footer_is_checked() {
-    let sound = payload(b"\0\x02hi", WRITTEN);
-    assert!(open(&sound).is_some());
+    let valid = payload(b"\0\x02hi", WRITTEN);
+    assert!(open(&valid).is_some());
     assert!(open(&payload(b"\0\x02hi", NEWEST)).is_some());
     assert!(open(&payload(b"\0\x02hi", NEWEST + 1)).is_none());
-    for at in 0..sound.len() {
-        assert!(open(&sound[..at]).is_none());
-        let mut damaged = sound.clone();
+    for at in 0..valid.len() {
+        assert!(open(&valid[..at]).is_none());
+        let mut damaged = valid.clone();
         damaged[at] ^= 16;
         assert!(open(&damaged).is_none());
     }
 }
 
 #[test]
-fn damage_is_named_with_its_place() {
+fn errors_report_their_offset() {
     let kind = |body: &[u8]| read(body).expect_err("damage");
     for (body, offset, why) in [
         (&b""[..], 0, Kind::Truncated),
@@ -412,14 +412,14 @@ fn exercise(value: &Value, limits: &EncodingLimits) {
 }
 
 #[test]
-fn damaged_bodies_are_refused_or_sound() {
+fn corrupt_payloads_are_rejected_or_valid() {
     let (mut rng, limits) = (Rng::new(5), limits());
     let mut bodies: Vec<Vec<u8>> = every_encoding().into_iter().map(|(body, _)| body).collect();
     for _ in 0..60 {
         let payload = dump(any_value(&mut rng, &limits).view());
         bodies.push(open(&payload).expect("a footer").to_vec());
     }
-    let (mut sound, mut refused) = (0, 0);
+    let (mut valid, mut refused) = (0, 0);
     for round in 0..30_000 {
         let mut body = bodies[rng.below(bodies.len())].clone();
         for _ in 0..1 + rng.below(3) {
@@ -439,7 +439,7 @@ fn damaged_bodies_are_refused_or_sound() {
         match restore(&body, &limits) {
             Ok(value) => {
                 exercise(&value, &limits);
-                sound += 1;
+                valid += 1;
             }
             Err(damage) => {
                 assert!(damage.offset <= body.len() as u64, "{damage}");
@@ -447,5 +447,5 @@ fn damaged_bodies_are_refused_or_sound() {
             }
         }
     }
-    assert!(sound > 1000 && refused > 10_000, "{sound} {refused}");
+    assert!(valid > 1000 && refused > 10_000, "{valid} {refused}");
 }

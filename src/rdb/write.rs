@@ -16,10 +16,10 @@ use crate::structures::listpack::Item;
 use crate::structures::set::Set;
 
 /// Strings longer than this are compressed, if that makes them shorter.
-const COMPRESSED: usize = 20;
+const MAX_UNCOMPRESSED: usize = 20;
 
 /// The longest string that may be encoded as an integer.
-const NUMBER_TEXT: usize = 11;
+const MAX_INTEGER_TEXT: usize = 11;
 
 /// The container types of a quicklist's nodes.
 pub(super) const PLAIN: u64 = 1;
@@ -100,12 +100,12 @@ impl Writer {
 
     /// Writes a string: as an integer if it spells a 32-bit one, compressed if that is shorter, and otherwise plain.
     pub fn string(&mut self, bytes: &[u8]) {
-        if bytes.len() <= NUMBER_TEXT {
+        if bytes.len() <= MAX_INTEGER_TEXT {
             if let Some(number) = parse_i64(bytes).and_then(|number| i32::try_from(number).ok()) {
                 return self.small(number);
             }
         }
-        if bytes.len() > COMPRESSED && self.compressed(bytes) {
+        if bytes.len() > MAX_UNCOMPRESSED && self.compressed(bytes) {
             return;
         }
         self.plain(bytes);

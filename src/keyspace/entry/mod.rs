@@ -131,13 +131,13 @@ impl Entry {
             body.write(at.add(value_at));
         }
         let mut entry = Entry(block);
-        entry.seal(access << 8, flags, deadline);
+        entry.write_head(access << 8, flags, deadline);
         entry
     }
 
     /// Writes the head and the expiry. The block's layout must match `flags` and `deadline`.
     #[inline]
-    fn seal(&mut self, access: u32, flags: u8, deadline: i64) {
+    fn write_head(&mut self, access: u32, flags: u8, deadline: i64) {
         let expires = if deadline != NEVER { EXPIRES } else { 0 };
         self.set_head(access & !0xFF | (flags | expires) as u32);
         if expires != 0 {
@@ -180,12 +180,12 @@ impl Entry {
 
     #[inline(never)]
     fn parts(&self) -> Parts {
-        self.parts_at_once()
+        self.parts_inlined()
     }
 
     /// The inlined version of [`Entry::parts`], for hot paths.
     #[inline(always)]
-    fn parts_at_once(&self) -> Parts {
+    fn parts_inlined(&self) -> Parts {
         let key = if self.has(EXPIRES) { HEAD + size_of::<i64>() } else { HEAD };
         // SAFETY: the key's length is stored at this offset.
         let (length, size) = unsafe { read_length(self.at(key)) };
@@ -247,7 +247,7 @@ impl Entry {
     }
 
     /// The address of its block.
-    pub(super) fn place_in_memory(&self) -> *const u8 {
+    pub(super) fn block_address(&self) -> *const u8 {
         self.0.as_ptr()
     }
 
@@ -282,7 +282,7 @@ impl Entry {
     /// Its value, if that is a string.
     #[inline(always)]
     pub(super) fn string(&self) -> Option<StrRef<'_>> {
-        let (value, kind) = (self.parts_at_once().value, self.kind());
+        let (value, kind) = (self.parts_inlined().value, self.kind());
         // SAFETY: the kind describes the bytes at the value's offset. The eight bytes that end with an integer are
         // inside the block, because it has at least three and the head and the key's length precede it. A box lives as
         // long as the entry, and is borrowed with it.
@@ -383,7 +383,7 @@ impl Entry {
             body => body,
         };
         let keeps = matches!(body, Body::Kept);
-        let Parts { key, value, .. } = self.parts_at_once();
+        let Parts { key, value, .. } = self.parts_inlined();
         let end = value + self.value_size(value);
         let (new, kept, size) = match keeps {
             true => (key_at(deadline), end - key, 0),
@@ -405,7 +405,7 @@ impl Entry {
         if keeps {
             flags = self.head() as u8 & !EXPIRES;
         }
-        self.seal(self.head(), flags, deadline);
+        self.write_head(self.head(), flags, deadline);
         old
     }
 
@@ -417,7 +417,7 @@ impl Entry {
         if bytes.len() > 0x7F || self.head() as u8 != if deadline == NEVER { SHORT } else { SHORT | EXPIRES } {
             return false;
         }
-        let value = self.parts_at_once().value;
+        let value = self.parts_inlined().value;
         // SAFETY: a short string begins with its length, which has at least one byte.
         let held = unsafe { self.at(value).read() } as usize;
         let fits = held <= 0x7F && class(value + 1 + held) == class(value + 1 + bytes.len());
@@ -606,6 +606,6 @@ impl std::fmt::Debug for Entry {
 impl Keyed for Entry {
     #[inline(always)]
     fn key(&self) -> &[u8] {
-        self.key_of(self.parts_at_once())
+        self.key_of(self.parts_inlined())
     }
 }

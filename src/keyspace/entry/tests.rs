@@ -21,7 +21,7 @@ fn open(entry: &mut Entry) -> StringMut<'_> {
 }
 
 #[test]
-fn an_entry_is_a_pointer_and_its_block_is_what_its_parts_need() {
+fn an_entry_is_one_pointer_to_a_block_of_minimal_size() {
     assert_eq!(size_of::<Entry>(), size_of::<usize>());
     assert_eq!(size_of::<Option<Entry>>(), size_of::<usize>());
     for (value, deadline, used) in [
@@ -45,7 +45,7 @@ fn an_entry_is_a_pointer_and_its_block_is_what_its_parts_need() {
 }
 
 #[test]
-fn integers_at_the_borders_of_their_widths_read_back() {
+fn integers_round_trip_at_the_boundaries_of_their_widths() {
     for bits in 0..64 {
         for near in -2..=2 {
             for number in [(1i64 << bits).wrapping_add(near), (1i64 << bits).wrapping_neg().wrapping_add(near)] {
@@ -61,7 +61,7 @@ fn integers_at_the_borders_of_their_widths_read_back() {
 }
 
 #[test]
-fn what_fits_the_block_is_written_where_it_was() {
+fn a_value_that_fits_the_block_is_written_in_place() {
     let mut entry = set(b"key:000000", b"sixteen bytes ok", NEVER, 9);
     let block = entry.0;
     for value in [&b"sixteen other by"[..], b"seventeen bytes k"] {
@@ -95,7 +95,7 @@ fn a_string_that_is_appended_to_moves_rarely() {
 }
 
 #[test]
-fn a_key_of_any_length_is_told_apart_from_its_value() {
+fn a_key_of_any_length_survives_changes_to_its_deadline() {
     for length in [0, 1, 127, 128, 129, 16_383, 16_384, 70_000, 2_200_000] {
         let key: Vec<u8> = (0..length).map(|at| at as u8).collect();
         let mut entry = set(&key, b"value", NEVER, 0xABCDEF);
@@ -153,7 +153,7 @@ fn check(entry: &Entry, key: &[u8], model: &Model) {
 }
 
 #[test]
-fn any_sequence_of_changes_leaves_what_a_model_says() {
+fn random_changes_to_an_entry_match_a_model() {
     let mut rng = Rng::new(7);
     for _ in 0..400 {
         let longest = if rng.below(9) == 0 { 300 } else { 20 };

@@ -15,7 +15,7 @@ use crate::structures::stream::Stream;
 use std::ptr;
 
 /// The result for a value of another type, whereas null means that the key is missing. No value can have address 1.
-const OTHER: *mut u8 = ptr::without_provenance_mut(1);
+const WRONG_TYPE: *mut u8 = ptr::without_provenance_mut(1);
 
 /// A value type other than string.
 ///
@@ -29,7 +29,7 @@ fn find(entry: Option<&Entry>, kind: u8) -> *mut u8 {
     match entry {
         None => ptr::null_mut(),
         Some(entry) if entry.kind() == kind => entry.address(),
-        Some(_) => OTHER,
+        Some(_) => WRONG_TYPE,
     }
 }
 
@@ -39,7 +39,7 @@ fn find(entry: Option<&Entry>, kind: u8) -> *mut u8 {
 /// `at` must be the result of [`find`] for the kind of `T`, and for an entry that nothing else uses during `'e`.
 #[inline(always)]
 unsafe fn found<'e, T: Boxed>(at: *mut u8) -> Result<Option<&'e mut T>, Fault> {
-    if at == OTHER {
+    if at == WRONG_TYPE {
         return Err(Fault::WrongType);
     }
     // SAFETY: the pointer is null, or points to a value of that kind.

@@ -12,10 +12,10 @@ use crate::memory::{has_piece, sparing};
 const HEADER: u64 = 9;
 
 /// The first version with a checksum.
-const CHECKED: u16 = 5;
+const FIRST_CHECKSUM_VERSION: u16 = 5;
 
 /// The longest string or nested encoding that the reader waits for, in bytes. No value here can be longer.
-const LONGEST: u64 = 1 << 31;
+const MAX_STRING_BYTES: u64 = 1 << 31;
 
 /// A value whose encoding is longer than this is not copied into an effect, if the reader's owner can do without.
 const MAX_EFFECT: usize = 512 << 10;
@@ -84,7 +84,7 @@ pub struct FileReader {
     idle: Option<u64>,
     frequency: Option<u8>,
     /// The string that was read last, and whether it is the key of the value that is being read.
-    word: Name,
+    last_string: Name,
     in_value: bool,
     key_offset: u64,
     /// Bytes passed to the parser, counting each retry of an incomplete value.
@@ -159,7 +159,7 @@ impl FileReader {
         if is_truncated && last {
             return Err(Damage::new(self.offset + bytes.len() as u64, Kind::Truncated));
         }
-        if wanted > LONGEST {
+        if wanted > MAX_STRING_BYTES {
             return Err(Damage::new(damage.offset, Kind::TooLarge));
         }
         self.sum = crc64(self.sum, &bytes[..start]);
@@ -180,7 +180,7 @@ impl FileReader {
 
     /// The database and name of the key whose value is being read, if any.
     pub fn key(&self) -> Option<(usize, &[u8])> {
-        self.in_value.then_some((self.db, self.word.bytes()))
+        self.in_value.then_some((self.db, self.last_string.bytes()))
     }
 
     /// The size of its input buffer.
@@ -191,9 +191,9 @@ impl FileReader {
 
     /// Reads a string into `last_string`.
     #[inline(never)]
-    fn word(&mut self, reader: &mut Reader) -> Result<(), Damage> {
+    fn read_string(&mut self, reader: &mut Reader) -> Result<(), Damage> {
         let text = reader.element()?;
-        self.word.set(text.bytes(&mut [0; I64_TEXT]), reader)
+        self.last_string.set(text.bytes(&mut [0; I64_TEXT]), reader)
     }
 
     /// Reads one item. Returns true at the end of the file.
@@ -241,30 +241,30 @@ impl FileReader {
                 }
             }
             ops::AUX => {
-                self.word(reader)?;
+                self.read_string(reader)?;
                 // Redis 7.0 renamed this field.
-                let is_preamble = matches!(self.word.bytes(), b"aof-preamble" | b"aof-base");
-                let is_database = self.word.bytes() == b"repl-stream-db";
-                self.word(reader)?;
+                let is_preamble = matches!(self.last_string.bytes(), b"aof-preamble" | b"aof-base");
+                let is_database = self.last_string.bytes() == b"repl-stream-db";
+                self.read_string(reader)?;
                 if is_database {
-                    let number = crate::bytes::number::parse_i64(self.word.bytes());
+                    let number = crate::bytes::number::parse_i64(self.last_string.bytes());
                     self.report.stream_database = number.and_then(|db| usize::try_from(db).ok());
                 }
-                self.preamble |= is_preamble && self.word.bytes() == b"1";
+                self.preamble |= is_preamble && self.last_string.bytes() == b"1";
             }
             ops::FUNCTION => {
-                self.word(reader)?;
-                self.libraries.push(self.word.bytes().into());
+                self.read_string(reader)?;
+                self.libraries.push(self.last_string.bytes().into());
                 self.report.functions += 1;
             }
             ops::MODULE_AUX => self.skip_module_data(module_name(reader.length()?)),
             ops::VALKEY_SLOT_IMPORT if reader.is_valkey => {
-                self.word(reader)?;
+                self.read_string(reader)?;
                 self.slots_left = reader.length()?.saturating_mul(2);
             }
             ops::KEY_METADATA if self.report.version >= 13 => self.metadata_left = reader.length()?,
             ops::EOF => {
-                if self.report.version >= CHECKED {
+                if self.report.version >= FIRST_CHECKSUM_VERSION {
                     let sum = crc64(self.sum, &bytes[..reader.position()]);
                     let stated = u64::from_le_bytes(reader.fixed()?);
                     if stated != 0 && stated != sum {
@@ -276,10 +276,10 @@ impl FileReader {
             _ if op >= ops::SLOT_INFO => return reader.damage_at(at, Kind::Operation(op)),
             kind => {
                 self.key_offset = reader.offset();
-                self.word(reader)?;
+                self.read_string(reader)?;
                 let Changes { record_touched, record_effects, .. } = space.changes;
                 let copies = 1 + 2 * usize::from(record_touched) + 2 * usize::from(record_effects);
-                self.word.hold_place(copies, space.database(self.db).unallocated_bytes(), reader)?;
+                self.last_string.hold_place(copies, space.database(self.db).unallocated_bytes(), reader)?;
                 (self.in_value, self.decoder) = (true, Some(Decoder::new(kind, reader)));
                 self.is_large = false;
                 self.payload.clear();
@@ -318,7 +318,7 @@ impl FileReader {
             value => Some(value?),
         };
         self.decoder = None;
-        self.word.free_place();
+        self.last_string.free_place();
         if self.store(value, space) {
             Ok(())
         } else {
@@ -338,7 +338,7 @@ impl FileReader {
             self.report.empty += 1;
             return true;
         };
-        let (db, key) = (self.db, self.word.bytes());
+        let (db, key) = (self.db, self.last_string.bytes());
         // Replicas and earlier releases may not know the types of later versions, which most values do not need.
         let is_late = self.payload[0] > types::STREAM_LISTPACKS_3 && self.report.version > 12;
         let rewritten = (is_late && space.changes.record_effects && !self.is_large).then(|| dump(value.view()));

@@ -119,7 +119,7 @@ fn every_version_and_every_encoding_reads_in_pieces_of_any_size() {
 }
 
 #[test]
-fn what_stands_between_the_keys_is_taken_in() {
+fn opcodes_between_keys_are_applied() {
     let later = (NOW + 5000).to_le_bytes();
     let module = [&module(b"ReJSON-RL", 3)[..], b"\x02\x02\x01\x40\x50\x03abcd\x04abcdefgh\x05\x02hi\x00"].concat();
     let library = string(b"#!lua name=l\n");
@@ -149,7 +149,7 @@ fn what_stands_between_the_keys_is_taken_in() {
 }
 
 #[test]
-fn keys_whose_time_has_come_are_left_out_unless_a_log_goes_on_about_them() {
+fn expired_keys_are_skipped_unless_the_file_is_a_log_preamble() {
     let body = |file: File| {
         file.op(ops::EXPIRE_MS, &(NOW - 1).to_le_bytes())
             .text("past", "1")
@@ -179,7 +179,7 @@ fn keys_whose_time_has_come_are_left_out_unless_a_log_goes_on_about_them() {
 }
 
 #[test]
-fn aggregates_without_elements_are_left_out() {
+fn empty_collections_are_skipped() {
     let empty_pack = string(b"\x07\0\0\0\0\0\xff");
     let mut file = File::new(10);
     for (number, kind) in [types::LIST, types::SET, types::ZSET, types::ZSET_2, types::HASH].into_iter().enumerate() {
@@ -202,9 +202,9 @@ fn aggregates_without_elements_are_left_out() {
 }
 
 #[test]
-fn damage_is_named_with_its_place_and_its_key() {
-    let sound = File::new(10).text("a", "1").sealed();
-    let mut broken = sound.clone();
+fn errors_report_their_offset_and_key() {
+    let valid = File::new(10).text("a", "1").sealed();
+    let mut broken = valid.clone();
     broken[13] = b'2';
     let module = [&[types::MODULE_2][..], &module(b"MBbloom--", 4)].concat();
     for (file, offset, kind, key) in [
@@ -258,7 +258,7 @@ fn small() -> File {
 }
 
 #[test]
-fn every_length_cut_is_refused() {
+fn a_file_truncated_at_any_length_is_rejected() {
     let file = small().sealed();
     for length in 0..file.len() {
         let damage = read(&file[..length]).expect_err("the end is missing");
@@ -268,11 +268,11 @@ fn every_length_cut_is_refused() {
 }
 
 #[test]
-fn every_bit_flipped_is_refused_or_reads_as_something_sound() {
+fn any_bit_flip_is_rejected_or_loads_valid_values() {
     let sealed = small().sealed();
     let unchecked = [&small().ended()[..], &[0; 8]].concat();
     let limits = empty().limits;
-    let mut sound = 0;
+    let mut valid = 0;
     for bit in 0..sealed.len() * 8 {
         let mut file = sealed.clone();
         file[bit / 8] ^= 1 << (bit % 8);
@@ -287,7 +287,7 @@ fn every_bit_flipped_is_refused_or_reads_as_something_sound() {
         if read_into(&mut space, &file, 4096).is_err() {
             continue;
         }
-        sound += 1;
+        valid += 1;
         for db in 0..space.databases() {
             for entry in space.database(db).iter() {
                 let again = restore(open(&dump(entry.value())).expect("a footer"), &limits).expect("a value");
@@ -295,15 +295,15 @@ fn every_bit_flipped_is_refused_or_reads_as_something_sound() {
                 assert_eq!(words(shown(again.view())), words(shown(entry.value())));
             }
         }
-        if sound % 50 == 0 {
+        if valid % 50 == 0 {
             read_into(&mut empty(), &write(&space, 1), 11).expect("our own");
         }
     }
-    assert!(sound > 300, "{sound}");
+    assert!(valid > 300, "{valid}");
 }
 
 #[test]
-fn a_stated_length_is_not_believed() {
+fn a_stated_length_is_not_allocated_before_its_data_arrives() {
     for (kind, count) in [
         (types::LIST, &b"\x80\x7f\xff\xff\xff"[..]),
         (types::HASH, b"\x80\x7f\xff\xff\xff"),
@@ -353,7 +353,7 @@ fn write(space: &Keyspace, least: usize) -> Vec<u8> {
 }
 
 #[test]
-fn what_is_written_reads_the_same() {
+fn a_written_file_loads_with_the_same_contents() {
     let mut rng = Rng::new(3);
     for round in 0..8 {
         let space = filled(&mut rng, 20 * round);
@@ -368,7 +368,7 @@ fn what_is_written_reads_the_same() {
 }
 
 #[test]
-fn a_file_is_of_version_12_where_fields_expire() {
+fn a_file_has_version_12_if_fields_have_ttls() {
     let mut space = empty();
     let limits = space.limits;
     space.keys(0).put(b"plain", restore(b"\x04\x01\x01f\x01v", &limits).expect("a hash"));
@@ -404,7 +404,7 @@ fn keys_are_written_once_and_whole_while_others_write() {
 }
 
 #[test]
-fn what_eviction_goes_by_is_written_and_due_keys_are_not() {
+fn lru_and_lfu_data_is_written_and_expired_keys_are_not() {
     for (order, idle, frequency) in [
         (Some(Order::LeastRecent), Some(70), None),
         (Some(Order::LeastFrequent), None, Some(200)),
@@ -429,7 +429,7 @@ fn what_eviction_goes_by_is_written_and_due_keys_are_not() {
 }
 
 #[test]
-fn keys_are_replaced_where_that_is_asked_for_and_whoever_repeats_changes_is_told() {
+fn an_import_can_replace_keys_and_records_restore_effects() {
     let mut space = empty();
     space.changes.record_effects = true;
     space.changes.record_touched = true;
@@ -457,7 +457,7 @@ fn keys_are_replaced_where_that_is_asked_for_and_whoever_repeats_changes_is_told
 }
 
 #[test]
-fn a_value_in_many_pieces_is_not_begun_too_often() {
+fn a_value_in_many_pieces_is_parsed_in_linear_time() {
     let mut writer = Writer::new();
     writer.length(200_000);
     (0..200_000).for_each(|number| writer.number(number));

@@ -7,11 +7,11 @@ use crate::keyspace::{Cut, Database, Entry, Keyspace, Order, ValueRef, SEGMENTS}
 use crate::memory::can_reserve;
 
 /// The size of the trailer: the EOF opcode and the checksum.
-const END: u64 = 9;
+const TRAILER_BYTES: u64 = 9;
 
 /// The maximum size of a padding field, and its size without the value.
-const FILLING: u64 = 16 << 10;
-const FIELD: u64 = 10;
+const MAX_PADDING_FIELD: u64 = 16 << 10;
+const PADDING_OVERHEAD: u64 = 10;
 
 /// The oldest version that can hold a database.
 fn version_needed(database: &Database) -> u16 {
@@ -131,10 +131,10 @@ impl FileWriter {
     }
 
     /// Like [`FileWriter::next`], and releases the cut's copies for the segments that have been written.
-    pub fn next_of_cut(&mut self, space: &mut Keyspace, least: usize) -> Option<Vec<u8>> {
+    pub fn next_of_cut(&mut self, space: &mut Keyspace, min_bytes: usize) -> Option<Vec<u8>> {
         let position = |at: Option<(usize, usize)>| at.map_or(0, |(db, segment)| db * SEGMENTS + segment);
         let from = position(self.at);
-        let bytes = self.next(space, least);
+        let bytes = self.next(space, min_bytes);
         if let Some(cut) = self.cut {
             let to = position(self.at).min(space.databases() * SEGMENTS);
             (from..to).for_each(|position| space.has_read(cut, position));
@@ -142,19 +142,19 @@ impl FileWriter {
         bytes
     }
 
-    /// The next piece, of about `least` bytes, or an empty one at the end. Only a cut is split within a segment.
+    /// The next piece, of about `min_bytes` bytes, or an empty one at the end. Only a cut is split within a segment.
     /// Returns `None` if there is no memory for a piece, or if a flush removed the value that was being written.
     ///
     /// # Cost
     /// O(bytes).
-    pub fn next(&mut self, space: &Keyspace, least: usize) -> Option<Vec<u8>> {
+    pub fn next(&mut self, space: &Keyspace, min_bytes: usize) -> Option<Vec<u8>> {
         let (mut db, mut segment) = self.at.or_else(|| self.header(space).map(|()| (0, 0)))?;
         if db > space.databases() {
             return Some(Vec::new());
         }
-        while db < space.databases() && self.writer.bytes().len() < least {
+        while db < space.databases() && self.writer.bytes().len() < min_bytes {
             self.at = Some((db, segment));
-            match self.segment(space, db, segment, least)? {
+            match self.segment(space, db, segment, min_bytes)? {
                 Piece::Last => {}
                 Piece::Partial => continue,
                 Piece::NoMemory if self.writer.bytes().is_empty() => return None,
@@ -165,7 +165,7 @@ impl FileWriter {
                 (db, segment) = (db + 1, 0);
             }
         }
-        let ended = db == space.databases() && self.fill(least)?;
+        let ended = db == space.databases() && self.pad(min_bytes)?;
         if ended {
             self.writer.byte(ops::EOF);
         }
@@ -182,26 +182,31 @@ impl FileWriter {
 
     /// Pads the file with auxiliary fields that readers ignore. Returns whether only the trailer is missing, or `None`
     /// if the file has become too long.
-    fn fill(&mut self, least: usize) -> Option<bool> {
+    fn pad(&mut self, min_bytes: usize) -> Option<bool> {
         let Some(length) = self.length else { return Some(true) };
         loop {
-            let left = length.checked_sub(self.written + self.writer.bytes().len() as u64 + END)?;
-            if left == 0 || self.writer.bytes().len() >= least {
+            let left = length.checked_sub(self.written + self.writer.bytes().len() as u64 + TRAILER_BYTES)?;
+            if left == 0 || self.writer.bytes().len() >= min_bytes {
                 return Some(left == 0);
             }
             // The remainder must be zero, or large enough for another field.
-            let size = left.min(FILLING) - if (1..FIELD).contains(&left.saturating_sub(FILLING)) { FIELD } else { 0 };
-            let value = size.checked_sub(FIELD)? as u32;
+            let size = left.min(MAX_PADDING_FIELD)
+                - if (1..PADDING_OVERHEAD).contains(&left.saturating_sub(MAX_PADDING_FIELD)) {
+                    PADDING_OVERHEAD
+                } else {
+                    0
+                };
+            let value = size.checked_sub(PADDING_OVERHEAD)? as u32;
             self.writer.byte(ops::AUX);
             self.writer.string(b"pad");
             self.writer.byte(0x80);
             self.writer.raw(&value.to_be_bytes());
-            self.writer.raw(&[0; FILLING as usize][..value as usize]);
+            self.writer.raw(&[0; MAX_PADDING_FIELD as usize][..value as usize]);
         }
     }
 
     /// Writes a segment, or its next part.
-    fn segment(&mut self, space: &Keyspace, db: usize, segment: usize, least: usize) -> Option<Piece> {
+    fn segment(&mut self, space: &Keyspace, db: usize, segment: usize, min_bytes: usize) -> Option<Piece> {
         let FileWriter { writer, keys, cursor, .. } = self;
         keys.omits_access = self.head.is_some();
         if let Some(cut) = self.cut {
@@ -210,7 +215,7 @@ impl FileWriter {
                 return None;
             }
             let mut header = |writer: &mut Writer, entry: &Entry| keys.write(writer, space, db, entry);
-            return Some(cursor.write((space, cut, position), writer, least, &mut header));
+            return Some(cursor.write((space, cut, position), writer, min_bytes, &mut header));
         }
         let entries = || space.database(db).segment(segment);
         // The buffer doubles as it grows.
