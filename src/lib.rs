@@ -1,16 +1,25 @@
-//! Cachelet: a Redis-compatible keyspace that runs inside the program that needs it.
+//! The Cachelet engine: a Redis-compatible database that runs inside the application that uses it.
 //!
-//! The rooms below stand lowest first; a room imports only rooms listed before it
-//! (`tests/layers.rs` holds that). The engine owns bytes, keys and the time it is handed: clock, seed,
-//! storage and sockets are arguments or come back as requests, so the same input gives the same bytes.
+//! The engine is deterministic and does no I/O. The time and the random seed are arguments, and the engine asks its
+//! host for storage, sockets and timers, so the same input always produces the same output.
 //!
-//! A first tour: [`resp`] cuts requests out of bytes, [`engine`] passes each through its gates and to the
-//! handler that one block in [`mod@commands`] declares, the handler works on a [`keyspace`] made of
-//! [`structures`], and [`wasm`] is the one room that knows JavaScript.
+//! # The path of a request
+//!
+//! 1. [`resp`] parses the request from the client's bytes.
+//! 2. [`engine`] runs the admission checks, such as authentication, ACLs and `maxmemory`, and calls the handler.
+//! 3. The handler, declared with its command in [`mod@commands`], reads and changes the [`keyspace`], whose values are
+//!    built from [`structures`].
+//! 4. [`persist`] records the changes in the append-only log and in snapshots.
+//!
+//! # Layers
+//!
+//! The modules are declared below from the lowest layer to the highest. Each imports only from the modules before it,
+//! which `tests/layers.rs` enforces. Only `wasm`, the boundary to JavaScript, depends on the compilation target.
+//! `docs/architecture.md` describes every module and the design decisions.
 
-// The docs are built with their private items: whoever reads them works on this house.
+// The docs are for contributors, so they are built with private items included.
 #![allow(rustdoc::private_intra_doc_links)]
-// What only left-out families use is dead in a smaller build; a whole one says what is dead in truth.
+// A build without some command groups leaves their helpers unused. The full build still reports dead code.
 #![cfg_attr(not(feature = "streams"), allow(dead_code))]
 
 pub mod memory;

@@ -1,29 +1,32 @@
-//! Owners of one word that may lie at any address, so that a container is five bytes wherever it is kept: a byte for its
-//! form, and the address of a block that holds everything else, its own size included. A `Vec` or a boxed slice is two
-//! or three words, and entries and tables keep millions.
+//! Heap blocks that are owned through a single unaligned pointer.
+//!
+//! On wasm32 this makes a collection five bytes: one byte for its encoding, and the address of a block that holds
+//! everything else, including its size. A `Vec` or a boxed slice takes two or three words, which matters when tables
+//! hold millions of them.
 
 use crate::memory::{Mover, Relocate};
 use std::alloc::{handle_alloc_error, Layout};
 use std::ops::{Deref, DerefMut};
 use std::ptr::NonNull;
 
-/// The size of a block for `bytes` bytes, so that it follows from what the block holds and need not be kept: in steps
-/// of a 2^`steps`th, so that a change seldom moves all, and one that the allocator does not round, which takes a
-/// word of every chunk for itself and makes chunks multiples of eight.
+/// The size to allocate for `bytes` bytes of content. Because the size follows from the content, no capacity is stored.
+///
+/// Sizes grow in steps of about `bytes` / 2^`steps`, so that few changes reallocate. Each size is 4 more than a
+/// multiple of 8, which wastes nothing: the allocator adds a 4-byte header and rounds chunks up to a multiple of 8.
 #[inline]
 pub(super) fn roomy(bytes: usize, steps: u32) -> usize {
-    // Five below a multiple of the step all low bits are set.
+    // Rounds up to 4 more than a multiple of the step. Such a number minus 5 has all its low bits set.
     let step = 1 << (usize::BITS - (bytes >> steps).leading_zeros());
     ((bytes.max(5) - 5) | (step - 1) | 7) + 5
 }
 
-/// What a block begins with are numbers of four bytes at most.
+/// Blocks are aligned to 4 bytes, because no header field is wider than that.
 #[inline]
 fn layout(size: usize) -> Layout {
     Layout::from_size_align(size, 4).expect("a size below half the memory")
 }
 
-/// A new block of `size` bytes, which hold nothing yet.
+/// Allocates an uninitialized block of `size` bytes.
 pub(super) fn allocate(size: usize) -> NonNull<u8> {
     assert!(size > 0);
     // SAFETY: the size is not zero.
@@ -31,7 +34,7 @@ pub(super) fn allocate(size: usize) -> NonNull<u8> {
     NonNull::new(block).unwrap_or_else(|| handle_alloc_error(layout(size)))
 }
 
-/// The block with another size; what it held up to the smaller size stays.
+/// Resizes a block, preserving its contents up to the smaller of the two sizes.
 ///
 /// # Safety
 /// `block` came from this module with size `old` and was not released; `new` is not zero.
@@ -41,16 +44,16 @@ pub(super) unsafe fn resize(block: NonNull<u8>, old: usize, new: usize) -> NonNu
     NonNull::new(moved).unwrap_or_else(|| handle_alloc_error(layout(new)))
 }
 
-/// Gives a block back.
+/// Frees a block.
 ///
 /// # Safety
-/// `block` came from this module with size `size`, was not released, and is not used after.
+/// `block` came from this module with size `size`, was not released, and is not used afterwards.
 pub(super) unsafe fn release(block: NonNull<u8>, size: usize) {
     // SAFETY: the layout it was allocated with, by the contract.
     unsafe { std::alloc::dealloc(block.as_ptr(), layout(size)) }
 }
 
-/// Moves a block of `size` bytes, if that is wanted.
+/// Moves a block of `size` bytes if compaction asks for it, and returns its address.
 ///
 /// # Safety
 /// `block` came from this module with that size and was not released; nothing but `block` points at it.
@@ -62,17 +65,16 @@ pub(super) unsafe fn relocate(mut block: NonNull<u8>, size: usize, mover: &mut M
     block
 }
 
-/// A `Box` that may lie at any address.
+/// A `Box` with an alignment of 1, so that it needs no padding in an enum or struct.
 #[repr(C, packed)]
 pub struct PackedBox<T>(NonNull<T>);
 
-// SAFETY: it owns its value alone, as a box does.
+// SAFETY: it is the only owner of its value, like a `Box`.
 unsafe impl<T: Send> Send for PackedBox<T> {}
 // SAFETY: as above.
 unsafe impl<T: Sync> Sync for PackedBox<T> {}
 
 impl<T> PackedBox<T> {
-    /// Puts a value on the heap.
     pub fn new(value: T) -> Self {
         PackedBox(NonNull::from(Box::leak(Box::new(value))))
     }
@@ -82,7 +84,7 @@ impl<T: Relocate> Relocate for PackedBox<T> {
     fn relocate(&mut self, mover: &mut Mover) {
         T::relocate(self, mover);
         let mut block = { self.0 }.cast();
-        // SAFETY: it was allocated as a box of `T`, which has a size, and is this one's alone.
+        // SAFETY: it was allocated as a `Box<T>`, `T` is not zero-sized, and nothing else points to it.
         unsafe { mover.block(&mut block, Layout::new::<T>()) };
         self.0 = block.cast();
     }
@@ -101,14 +103,14 @@ impl<T> Deref for PackedBox<T> {
 impl<T> DerefMut for PackedBox<T> {
     #[inline(always)]
     fn deref_mut(&mut self) -> &mut T {
-        // SAFETY: as above, and nobody else has it.
+        // SAFETY: as above, and `&mut self` makes the access exclusive.
         unsafe { { self.0 }.as_mut() }
     }
 }
 
 impl<T> Drop for PackedBox<T> {
     fn drop(&mut self) {
-        // SAFETY: it was leaked by `new` and is taken back once.
+        // SAFETY: the box was leaked by `new` and is reclaimed only once.
         drop(unsafe { Box::from_raw({ self.0 }.as_ptr()) });
     }
 }

@@ -20,7 +20,7 @@ pub const TAG_BITS: u32 = 16;
 const RESTART_MASK: u64 = 3;
 const SEED_MASK: u64 = ((1 << TAG_BITS) - 1) & !RESTART_MASK;
 
-/// What `COUNT` is multiplied by in the call that restarts, by the number of earlier restarts.
+/// The multiplier for `COUNT` in a call that restarts the scan, indexed by the number of earlier restarts.
 const RESTART_PAGE_FACTORS: [usize; 4] = [1, 100, usize::MAX, usize::MAX];
 
 /// Runs one step of a scan in a table with this seed, and returns the next cursor. `scan` takes a position and a count,

@@ -1,18 +1,18 @@
 //! `Dict`: the hash table behind keyspace segments, sets, hashes and sorted sets.
 //!
-//! An extendible hash table: a directory, indexed by the top bits of the key's hash, points at segments of at
-//! most [`SEGMENT_ITEMS`] items, each a hashbrown table. A full segment is split in two by the next bit of the
-//! hash, so growth moves one segment's items however large the dict is; there is no rehash of the whole. Until
-//! the first split a dict is one bare table without a directory. Sparse neighbours are merged again, and the
-//! tables of emptied segments are released at once.
+//! It uses extendible hashing. A directory, indexed by the top bits of the key's hash, points at segments of at most
+//! [`SEGMENT_ITEMS`] items, each a hashbrown table. A full segment is split in two by the next bit of the hash, so
+//! growth moves only one segment's items and the whole dict is never rehashed. Until the first split, a dict is a
+//! single table without a directory. Sparse sibling segments are merged, and the tables of empty segments are freed
+//! immediately.
 //!
 //! ```text
 //! hash   63 ............... 38 ........ 31 .. 25 ............. 0
 //!        directory, cursor     cursor   tag (h2)   bucket (h1)
 //! ```
 //!
-//! The three uses take different bits, so that the items of one segment still differ in tag and bucket. A scan
-//! walks in the order of the hash: a position in that order stays true whatever is split, merged or rebuilt.
+//! The directory, the tag and the bucket use different bits, so that the items of one segment still differ in tag and
+//! bucket. A scan proceeds in hash order, so a cursor stays valid across splits, merges and rebuilds.
 
 mod directory;
 #[cfg(test)]
@@ -25,18 +25,18 @@ use crate::memory::{Mover, Relocate};
 use directory::Directory;
 use hashbrown::HashTable;
 
-/// The most items a segment takes before it is split: what 512 buckets hold.
+/// The maximum number of items in a segment before it is split: the capacity of 512 buckets.
 pub const SEGMENT_ITEMS: usize = 448;
 
-/// Scan cursors are below 2^42: a keyspace may put ten bits of its own above and still stay exact in a double.
+/// Scan cursors are below 2^42, so that the keyspace can add ten higher bits and the result is still exact as a double.
 pub const CURSOR_BITS: u32 = 42;
 
-/// Tries at hitting a full bucket by chance before a sequential look takes over.
+/// The number of random probes for an occupied bucket before falling back to a sequential search.
 const TRIES: usize = 256;
 
-/// What a [`Dict`] holds: something that carries its own key.
+/// An item of a [`Dict`], which contains its own key.
 pub trait Keyed {
-    /// The bytes the item is found by; they must not change while it is in a dict.
+    /// The key must not change while the item is in a dict.
     fn key(&self) -> &[u8];
 }
 
@@ -52,8 +52,7 @@ impl Keyed for Vec<u8> {
     }
 }
 
-/// A hash table of items with unique keys. See the module for its shape; operations are O(1) and move at most
-/// a segment's items.
+/// A hash table of items with unique keys. Operations are O(1) and move at most one segment's items.
 #[derive(Clone)]
 pub struct Dict<T> {
     seed: u64,
@@ -66,7 +65,7 @@ enum Form<T> {
     Many(Box<Directory<T>>),
 }
 
-/// The hash as hashbrown is to see it: tag and bucket from the low half, on 64-bit and 32-bit targets alike.
+/// Repeats the low half of the hash, so that hashbrown takes tag and bucket from it on both 64-bit and 32-bit targets.
 #[inline(always)]
 fn spread(hash: u64) -> u64 {
     hash << 32 | hash & 0xFFFF_FFFF
@@ -77,7 +76,7 @@ fn item_hash<T: Keyed>(seed: u64, item: &T) -> u64 {
     hash_bytes(seed, item.key())
 }
 
-/// Items that a table of `buckets` buckets holds at most (hashbrown's load factor).
+/// The maximum number of items in a table of `buckets` buckets, by hashbrown's load factor.
 fn full_capacity(buckets: usize) -> usize {
     if buckets < 8 {
         buckets - 1
@@ -86,14 +85,14 @@ fn full_capacity(buckets: usize) -> usize {
     }
 }
 
-/// What to do with a table that takes no further item.
+/// How to make space in a full table.
 enum Room {
     Rebuild(usize),
     Split,
 }
 
-/// Decides how a table without a free bucket gets one. Left to itself hashbrown would double a table that
-/// is half full of tombstones; here churn rebuilds it at its size or splits the segment.
+/// Chooses how to make space in a full table. By itself, hashbrown would double a table that is half full of
+/// tombstones. Here, churn rebuilds the table at its current size or splits the segment.
 fn room<T>(table: &HashTable<T>) -> Room {
     let (len, full) = (table.len(), full_capacity(table.num_buckets()));
     if len * 4 <= full * 3 {
@@ -110,12 +109,12 @@ fn is_full<T>(table: &HashTable<T>) -> bool {
     table.len() == table.capacity()
 }
 
-/// Puts `item` into a table that is known to have room and not to hold its key.
+/// Inserts `item` into a table that has spare capacity and does not contain its key.
 fn place<T>(table: &mut HashTable<T>, hash: u64, item: T) -> &mut T {
     table.insert_unique(spread(hash), item, |_| unreachable!("the table has room")).into_mut()
 }
 
-/// Moves all items into a table made for `capacity`.
+/// Moves all items into a new table with this capacity.
 fn rebuild<T: Keyed>(table: &mut HashTable<T>, seed: u64, capacity: usize) {
     #[cfg(test)]
     tests::moved(table.len());
@@ -127,14 +126,14 @@ fn rebuild<T: Keyed>(table: &mut HashTable<T>, seed: u64, capacity: usize) {
     *table = fresh;
 }
 
-/// Moves a table, if that is wanted: what it holds goes into a new one of the same size.
+/// Rebuilds a table at the same size, if compaction asks to move it.
 fn relocate<T: Keyed>(table: &mut HashTable<T>, seed: u64, mover: &mut Mover) {
     if mover.wants_table(table) {
         rebuild(table, seed, full_capacity(table.num_buckets()));
     }
 }
 
-/// Releases what a table no longer needs: everything when empty, most when an eighth full.
+/// Frees an empty table, and shrinks one that is less than an eighth full.
 fn shrink<T: Keyed>(table: &mut HashTable<T>, seed: u64) {
     let (len, buckets) = (table.len(), table.num_buckets());
     if len == 0 {
@@ -149,7 +148,7 @@ fn find<'a, T: Keyed>(table: &'a HashTable<T>, hash: u64, key: &[u8]) -> Option<
     table.find(spread(hash), |item| same(item.key(), key))
 }
 
-/// A full bucket by chance.
+/// The index of a random occupied bucket.
 fn random_bucket<T>(table: &HashTable<T>, rng: &mut Rng) -> Option<usize> {
     let buckets = table.num_buckets();
     for _ in 0..TRIES {
@@ -161,7 +160,7 @@ fn random_bucket<T>(table: &HashTable<T>, rng: &mut Rng) -> Option<usize> {
     table.iter_buckets().next()
 }
 
-/// Takes any one item out of a table. O(buckets / group width).
+/// Removes an arbitrary item. O(buckets / group width).
 fn take_any<T>(table: &mut HashTable<T>) -> Option<T> {
     let index = table.iter_buckets().next()?;
     let entry = table.get_bucket_entry(index).ok()?;
@@ -187,7 +186,7 @@ impl<T: Keyed> Dict<T> {
         }
     }
 
-    /// Moves its tables, not what items own.
+    /// Moves the tables for compaction, but not the memory that the items own.
     pub fn relocate_tables(&mut self, mover: &mut Mover) {
         match &mut self.form {
             Form::One(table) => relocate(table, self.seed, mover),
@@ -198,17 +197,17 @@ impl<T: Keyed> Dict<T> {
         }
     }
 
-    /// An empty dict; allocates nothing. The seed decides the order of scans and should be secret.
+    /// An empty dict, which allocates nothing. The seed determines the scan order and should be secret.
     pub fn new(seed: u64) -> Self {
         Dict { seed, form: Form::One(HashTable::new()) }
     }
 
-    /// An empty dict with room for `items` (at most a segment's worth) before its first growth.
+    /// An empty dict with capacity for `items`, up to one segment.
     pub fn with_capacity(seed: u64, items: usize) -> Self {
         Dict { seed, form: Form::One(HashTable::with_capacity(items.min(SEGMENT_ITEMS))) }
     }
 
-    /// The hash that the `_hashed` calls want for `key`.
+    /// The hash of `key`, for the `_hashed` methods.
     #[inline]
     pub fn hash_of(&self, key: &[u8]) -> u64 {
         hash_bytes(self.seed, key)
@@ -223,7 +222,7 @@ impl<T: Keyed> Dict<T> {
         }
     }
 
-    /// Whether nothing is in it. O(1).
+    /// Whether there are no items. O(1).
     #[inline]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
@@ -251,19 +250,19 @@ impl<T: Keyed> Dict<T> {
         self.get_hashed(self.hash_of(key), key)
     }
 
-    /// [`Dict::get`] with the key's hash at hand.
+    /// [`Dict::get`] with a precomputed hash.
     #[inline]
     pub fn get_hashed(&self, hash: u64, key: &[u8]) -> Option<&T> {
         find(self.table(hash), hash, key)
     }
 
-    /// The item with that key, to be changed; its key must stay the same.
+    /// The item with that key. The caller must not change the key.
     #[inline]
     pub fn get_mut(&mut self, key: &[u8]) -> Option<&mut T> {
         self.get_mut_hashed(self.hash_of(key), key)
     }
 
-    /// [`Dict::get_mut`] with the key's hash at hand.
+    /// [`Dict::get_mut`] with a precomputed hash.
     #[inline]
     pub fn get_mut_hashed(&mut self, hash: u64, key: &[u8]) -> Option<&mut T> {
         self.table_mut(hash).find_mut(spread(hash), |item| same_at_once(item.key(), key))
@@ -275,19 +274,19 @@ impl<T: Keyed> Dict<T> {
         self.get(key).is_some()
     }
 
-    /// [`Dict::contains`] with the key's hash at hand.
+    /// [`Dict::contains`] with a precomputed hash.
     #[inline]
     pub fn contains_hashed(&self, hash: u64, key: &[u8]) -> bool {
         self.get_hashed(hash, key).is_some()
     }
 
-    /// Puts `item` in and returns the one with the same key that it replaced.
+    /// Inserts `item`, and returns the item with the same key that it replaced.
     #[inline]
     pub fn insert(&mut self, item: T) -> Option<T> {
         self.insert_hashed(item_hash(self.seed, &item), item)
     }
 
-    /// [`Dict::insert`] with the hash of the item's key at hand.
+    /// [`Dict::insert`] with a precomputed hash.
     pub fn insert_hashed(&mut self, hash: u64, item: T) -> Option<T> {
         if let Some(present) = self.get_mut_hashed(hash, item.key()) {
             return Some(std::mem::replace(present, item));
@@ -296,13 +295,13 @@ impl<T: Keyed> Dict<T> {
         None
     }
 
-    /// The item with that key, and whether `make` had to make it. What `make` returns must have that key.
+    /// The item with that key, and whether it was just created by `make`, which must return an item with that key.
     #[inline]
     pub fn get_or_insert_with(&mut self, key: &[u8], make: impl FnOnce() -> T) -> (&mut T, bool) {
         self.get_or_insert_with_hashed(self.hash_of(key), key, make)
     }
 
-    /// [`Dict::get_or_insert_with`] with the key's hash at hand.
+    /// [`Dict::get_or_insert_with`] with a precomputed hash.
     #[inline(always)]
     pub fn get_or_insert_with_hashed(&mut self, hash: u64, key: &[u8], make: impl FnOnce() -> T) -> (&mut T, bool) {
         match self.table(hash).find_bucket_index(spread(hash), |item| same_at_once(item.key(), key)) {
@@ -312,7 +311,7 @@ impl<T: Keyed> Dict<T> {
     }
 
     fn insert_new(&mut self, hash: u64, item: T) -> &mut T {
-        // More than one round only when a split left all items on one side.
+        // This repeats only when a split left all items in one half.
         while is_full(self.table(hash)) {
             self.make_room(hash);
         }
@@ -342,13 +341,13 @@ impl<T: Keyed> Dict<T> {
         }
     }
 
-    /// Takes the item with that key out.
+    /// Removes and returns the item with that key.
     #[inline]
     pub fn remove(&mut self, key: &[u8]) -> Option<T> {
         self.remove_hashed(self.hash_of(key), key)
     }
 
-    /// [`Dict::remove`] with the key's hash at hand.
+    /// [`Dict::remove`] with a precomputed hash.
     pub fn remove_hashed(&mut self, hash: u64, key: &[u8]) -> Option<T> {
         let entry = self.table_mut(hash).find_entry(spread(hash), |item| same(item.key(), key)).ok()?;
         let item = entry.remove().0;
@@ -356,7 +355,7 @@ impl<T: Keyed> Dict<T> {
         Some(item)
     }
 
-    /// An item with that hash for which `is` holds: for owners who remember hashes instead of keys.
+    /// An item with that hash that satisfies `is`. For callers that store hashes instead of keys.
     pub fn find_hashed(&self, hash: u64, is: impl Fn(&T) -> bool) -> Option<&T> {
         self.table(hash).find(spread(hash), |item| is(item) && item_hash(self.seed, item) == hash)
     }
@@ -373,7 +372,7 @@ impl<T: Keyed> Dict<T> {
         self.table(hash).iter_hash(spread(hash)).filter(move |item| item_hash(self.seed, *item) == hash)
     }
 
-    /// Takes out an item with that hash for which `is` holds.
+    /// Removes and returns an item with that hash that satisfies `is`.
     pub fn take_hashed(&mut self, hash: u64, is: impl Fn(&T) -> bool) -> Option<T> {
         let seed = self.seed;
         let is = |item: &T| is(item) && item_hash(seed, item) == hash;
@@ -382,7 +381,7 @@ impl<T: Keyed> Dict<T> {
         Some(item)
     }
 
-    /// Settles the books after an item with that hash went: gives memory back, merges sparse neighbours.
+    /// Shrinks or merges tables after an item with that hash was removed.
     fn removed(&mut self, hash: u64) {
         let seed = self.seed;
         match &mut self.form {
@@ -395,7 +394,7 @@ impl<T: Keyed> Dict<T> {
         }
     }
 
-    /// Takes any one item out: the cheapest there is, for emptying a dict piecemeal.
+    /// Removes an arbitrary item as cheaply as possible, for emptying a dict incrementally.
     pub fn pop_any(&mut self) -> Option<T> {
         let item = match &mut self.form {
             Form::One(table) => take_any(table),
@@ -407,7 +406,7 @@ impl<T: Keyed> Dict<T> {
         item
     }
 
-    /// Frees about `budget` items (whole segments, so up to a segment more) and says whether the dict is empty now.
+    /// Frees about `budget` items, rounded up to whole segments. Returns whether the dict is now empty.
     pub fn free_some(&mut self, budget: usize) -> bool {
         if let Form::Many(directory) = &mut self.form {
             let mut freed = 0;
@@ -422,12 +421,12 @@ impl<T: Keyed> Dict<T> {
         true
     }
 
-    /// Drops all items and all memory at once. O(n); see [`Dict::free_some`] for large ones.
+    /// Drops all items and frees all memory. O(n); see [`Dict::free_some`] for large dicts.
     pub fn clear(&mut self) {
         self.form = Form::One(HashTable::new());
     }
 
-    /// All items, in no order that means anything.
+    /// All items, in arbitrary order.
     pub fn iter(&self) -> Iter<'_, T> {
         let (table, rest) = match &self.form {
             Form::One(table) => (table.iter(), None),
@@ -436,8 +435,7 @@ impl<T: Keyed> Dict<T> {
         Iter { table, rest, left: self.len() }
     }
 
-    /// An item by chance, all equally likely. O(1) expected: tables are never less than an eighth full for
-    /// long.
+    /// A uniformly random item. Expected O(1), because tables do not stay less than an eighth full for long.
     pub fn random(&self, rng: &mut Rng) -> Option<&T> {
         if self.is_empty() {
             return None;
@@ -451,9 +449,8 @@ impl<T: Keyed> Dict<T> {
         }
     }
 
-    /// Visits up to `n` items that lie together, starting at a place found by chance: cheaper and less even
-    /// than [`Dict::random`], for eviction's samples. Returns how many were visited; fewer than `n` only when
-    /// the dict has fewer.
+    /// Visits `n` consecutive items from a random position, or all items if there are fewer, and returns how many it
+    /// visited. This is cheaper and less uniform than [`Dict::random`], and meant for eviction sampling.
     pub fn sample<'a>(&'a self, rng: &mut Rng, n: usize, mut visit: impl FnMut(&'a T)) -> usize {
         let wanted = n.min(self.len());
         if wanted == 0 {
@@ -494,11 +491,10 @@ impl<T: Keyed> Dict<T> {
         seen
     }
 
-    /// One step of a full iteration. `cursor` is 0 to start and what the last call returned to go on; 0 comes
-    /// back at the end, other cursors are below 2^[`CURSOR_BITS`]. Visits about `count` items, at least one
-    /// unless the iteration ends. An item that is present from the first call to the last is visited exactly
-    /// once, whatever happens to others between calls. Any cursor is safe; one past the end finishes.
-    /// O(count + a segment).
+    /// Runs one step of a scan. Pass cursor 0 to start, then the cursor that the previous call returned. Returns 0 at
+    /// the end; other cursors are below 2^[`CURSOR_BITS`]. Visits about `count` items, and at least one unless the scan
+    /// ends. An item that is present from the first call to the last is visited exactly once, whatever happens to other
+    /// items between calls. Any cursor is safe: one beyond the end finishes the scan. O(count + a segment).
     ///
     /// The cursor is an exact position in hash order, valid only for this seed. Use [`Dict::scan_tagged`] for clients.
     pub fn scan<'a>(&'a self, cursor: u64, count: usize, visit: &mut dyn FnMut(&'a T)) -> u64 {
@@ -536,8 +532,8 @@ impl<T: Keyed> Dict<T> {
                     .collect();
                 if ahead.len() > left {
                     let next = nth_position(ahead.iter().map(|(position, _)| *position).collect(), left);
-                    // Items at one position go together. Those at `next` wait for the next call, unless there
-                    // is nothing before them.
+                    // Items that share a position are visited in the same call. Those at `next` are left for the next
+                    // call, unless no item precedes them.
                     let together = ahead.iter().all(|(position, _)| *position >= next);
                     let stop = if together { next + step } else { next };
                     ahead.iter().filter(|(position, _)| *position < stop).for_each(|(_, item)| visit(item));
@@ -565,7 +561,7 @@ impl<T: Keyed> Dict<T> {
         (table.iter(), start..end)
     }
 
-    /// Bytes of the tables and the directory, without what items point at. O(segments).
+    /// Heap bytes of the tables and the directory, excluding memory that the items own. O(segments).
     pub fn table_bytes(&self) -> usize {
         match &self.form {
             Form::One(table) => table.allocation_size(),
@@ -573,13 +569,13 @@ impl<T: Keyed> Dict<T> {
         }
     }
 
-    /// Bytes on the heap, with `per_item` saying what each item owns there. O(n).
+    /// Total heap bytes. `per_item` returns the heap bytes that an item owns. O(n).
     pub fn heap_bytes(&self, per_item: impl Fn(&T) -> usize) -> usize {
         self.table_bytes() + self.iter().map(per_item).sum::<usize>()
     }
 }
 
-/// The position that `nth` others come before.
+/// The `nth` smallest position, counting from 0.
 fn nth_position(positions: Vec<u64>, nth: usize) -> u64 {
     let mut order: Vec<usize> = (0..positions.len()).collect();
     sort_indices(&mut order, nth..nth + 1, &mut |&a, &b| positions[a].cmp(&positions[b]));

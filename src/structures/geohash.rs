@@ -1,13 +1,14 @@
-//! Positions on the earth as numbers: longitude and latitude, each cut in halves again and again, their bits taken
-//! in turns. Points that are close have numbers that are close, so that a sorted set finds neighbours by score.
+//! Geohashes: positions on the earth encoded as sorted set scores.
+//!
+//! The ranges of longitude and latitude are halved repeatedly, one bit per step, and their bits are interleaved. Nearby
+//! points tend to get nearby scores, so a sorted set can find neighbours by score range.
 //!
 //! ```text
 //! 52 bits, highest first:  lon lat lon lat ... lon lat      26 of each
 //! ```
 //!
-//! Latitudes reach from -85.05112878 to 85.05112878, as in web maps. Scores are decoded and distances computed in
-//! Redis' order of operations, so that the same points have the same numbers and the same distances. [`search`]
-//! chooses the cells that cover an area.
+//! Latitudes range from -85.05112878 to 85.05112878, as in Web Mercator. Scores are decoded and distances computed in
+//! Redis' order of operations, so that the results are identical. [`search`] chooses the cells that cover an area.
 
 pub mod polygon;
 pub mod search;
@@ -17,7 +18,7 @@ mod trigonometry;
 
 use trigonometry::{asin, cos, sin};
 
-/// Cuts of each coordinate in a score.
+/// The number of bits per coordinate in a score.
 pub const STEPS: u32 = 26;
 
 /// Highest longitude; the lowest is its negative.
@@ -26,7 +27,7 @@ pub const LONGITUDE: f64 = 180.0;
 /// Highest latitude; the lowest is its negative.
 pub const LATITUDE: f64 = 85.05112878;
 
-/// Radius of the earth in meters, a quadratic mean.
+/// The earth's quadratic mean radius, in meters.
 pub(crate) const EARTH: f64 = 6372797.560856;
 
 const DEGREE: f64 = std::f64::consts::PI / 180.0;
@@ -40,25 +41,25 @@ pub struct Point {
     pub latitude: f64,
 }
 
-/// What is cut: from the negative of these to them.
+/// The coordinate ranges to subdivide. Each runs from the negative of its limit to the limit.
 #[derive(Clone, Copy)]
 struct World {
     longitude: f64,
     latitude: f64,
 }
 
-/// The one that scores speak of.
+/// The ranges used by scores.
 const MERCATOR: World = World { longitude: LONGITUDE, latitude: LATITUDE };
 
-/// The one that geohashes as text speak of.
+/// The ranges used by standard geohash strings.
 const GLOBE: World = World { longitude: LONGITUDE, latitude: 90.0 };
 
-/// A rectangle that a number of cuts leaves.
+/// A rectangle of the grid that results from halving both coordinate ranges `steps` times.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Cell {
-    /// Two bits for each cut.
+    /// Two bits per step.
     pub bits: u64,
-    /// Cuts of each coordinate, from 1 to [`STEPS`].
+    /// The precision in bits per coordinate, from 1 to [`STEPS`].
     pub steps: u32,
 }
 
@@ -112,21 +113,21 @@ impl Cell {
 
     fn in_world(point: Point, steps: u32, world: World) -> Cell {
         let column = |value: f64, most: f64| ((value + most) / (most + most) * (1u64 << steps) as f64) as u32;
-        // The outermost edge belongs to a column of its own, one past the last.
+        // A coordinate at its upper limit gets an index one past the last.
         Cell::of_columns(column(point.longitude, world.longitude), column(point.latitude, world.latitude), steps)
     }
 
-    /// The cell of `steps` cuts in which `point` lies, which must be inside of the limits.
+    /// The cell of precision `steps` that contains `point`, which must be within the limits.
     pub fn of(point: Point, steps: u32) -> Cell {
         Cell::in_world(point, steps, MERCATOR)
     }
 
-    /// Longitude's and latitude's column.
+    /// The grid indexes of the longitude and the latitude.
     fn columns(self) -> (u32, u32) {
         (gather(self.bits >> 1), gather(self.bits))
     }
 
-    /// Its edges.
+    /// The cell's bounding coordinates.
     pub fn edges(self) -> Edges {
         let (longitude, latitude) = self.columns();
         let parts = (1u64 << self.steps) as f64;
@@ -139,10 +140,10 @@ impl Cell {
         }
     }
 
-    /// The cell so many columns to the east and to the north; the world is round in both ways.
+    /// The cell at this offset to the east and north. The grid wraps around in both directions.
     pub fn moved(self, east: i32, north: i32) -> Cell {
         let (longitude, latitude) = self.columns();
-        // What does not move keeps even a column past the last.
+        // An unchanged index is not wrapped, even if it is one past the last.
         let step = |column: u32, by: i32| match by {
             0 => column,
             by => column.wrapping_add_signed(by) & ((1u64 << self.steps) - 1) as u32,
@@ -150,20 +151,19 @@ impl Cell {
         Cell::of_columns(step(longitude, east), step(latitude, north), self.steps)
     }
 
-    /// The scores inside: from the first to below the second.
+    /// The range of scores in the cell: inclusive start and exclusive end.
     pub fn scores(self) -> (f64, f64) {
         let shift = 2 * (STEPS - self.steps);
         ((self.bits << shift) as f64, ((self.bits + 1) << shift) as f64)
     }
 }
 
-/// The score of a point, which must be inside of the limits.
+/// The score of a point, which must be within the limits.
 pub fn score(point: Point) -> f64 {
     Cell::of(point, STEPS).bits as f64
 }
 
-/// The point that a score stands for: the middle of its cell. Any score stands for one, as any number may have
-/// been stored.
+/// Decodes a score to the center of its cell. Every score is accepted, because `ZADD` can store any number.
 pub fn point(score: f64) -> Point {
     let Edges { west, east, south, north } = Cell { bits: bits_of(score), steps: STEPS }.edges();
     Point {
@@ -172,7 +172,7 @@ pub fn point(score: f64) -> Point {
     }
 }
 
-/// What becomes of a double that is made a 64-bit number without sign, as x86-64 does it when it does not fit.
+/// Converts a double to `u64` as C does on x86-64, including for values that are out of range.
 fn bits_of(score: f64) -> u64 {
     const HALF: f64 = (1u64 << 63) as f64;
     let signed = |number: f64| {
@@ -189,7 +189,7 @@ fn bits_of(score: f64) -> u64 {
     }
 }
 
-/// A standard geohash of 11 characters. Its last one would take more bits than there are, and is always `0`.
+/// A standard geohash string of 11 characters. 52 bits do not fill the last character, so it is always `0`.
 pub fn text(point: Point) -> [u8; 11] {
     const ALPHABET: &[u8; 32] = b"0123456789bcdefghjkmnpqrstuvwxyz";
     let bits = Cell::in_world(point, STEPS, GLOBE).bits;
@@ -199,12 +199,12 @@ pub fn text(point: Point) -> [u8; 11] {
     })
 }
 
-/// Meters along a meridian between two latitudes.
+/// The distance between two latitudes along a meridian, in meters.
 pub(crate) fn latitude_distance(a: f64, b: f64) -> f64 {
     EARTH * (b * DEGREE - a * DEGREE).abs()
 }
 
-/// Meters between two points on the great circle (haversine).
+/// The great-circle distance between two points in meters, by the haversine formula.
 pub fn distance(a: Point, b: Point) -> f64 {
     let v = sin((b.longitude * DEGREE - a.longitude * DEGREE) / 2.0);
     if v == 0.0 {

@@ -1,8 +1,8 @@
-//! HyperLogLog: how many different elements were added, within 0.81% (standard error), in at most 12 KB.
+//! HyperLogLog: estimates the number of distinct elements with a standard error of 0.81%, in at most 12 KB.
 //!
-//! An element's hash chooses one of 16384 registers, which keeps the longest run of zeros that the rest of such a
-//! hash began with. A value is a string, the very bytes that Redis has, so that it can be read with GET, kept
-//! anywhere and written back with SET:
+//! Part of an element's hash selects one of 16,384 registers, which records the longest run of zeros seen in the rest
+//! of the hash. A HyperLogLog is a string value with the same bytes as in Redis, so it can be read with `GET`, stored
+//! anywhere and restored with `SET`:
 //!
 //! ```text
 //! 0        4         5           8                    16
@@ -13,10 +13,10 @@
 //! +--------+---------+-----------+--------------------+-------------
 //! ```
 //!
-//! The highest bit of the cached cardinality says that it is out of date. Dense registers have 6 bits each, packed
-//! from the lowest bit of the first byte up: 12288 bytes. Sparse ones are runs of equal registers: see [`sparse`].
+//! The highest bit of the cached cardinality marks it as stale. The dense encoding packs 6 bits per register, starting
+//! at the lowest bit of the first byte, in 12,288 bytes. The [`sparse`] encoding is run-length encoded.
 //!
-//! Whoever can write strings can write broken ones: nothing here trusts what it reads.
+//! Any client can write a corrupt value with `SET`, so this module treats the bytes as untrusted.
 
 mod estimate;
 mod hash;
@@ -31,7 +31,7 @@ use hash::murmur64a;
 /// Number of registers.
 pub const REGISTERS: usize = 1 << INDEX_BITS;
 
-/// Bits of an element's hash that choose its register.
+/// The number of hash bits that select the register.
 const INDEX_BITS: u32 = 14;
 
 /// The other bits of the hash, whose zeros are counted.
@@ -46,14 +46,14 @@ pub const DENSE: usize = HEADER + REGISTERS * REGISTER_BITS / 8;
 
 const SEED: u64 = 0xadc8_3b19;
 
-/// The sparse runs of a value do not add up to its registers.
+/// The runs of a sparse value do not add up to the number of registers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Corrupted;
 
 /// The value of every register.
 pub type Registers = [u8; REGISTERS];
 
-/// A value to which nothing was added: sparse, its cardinality known to be 0.
+/// An empty HyperLogLog in the sparse encoding, with a cached cardinality of 0.
 pub fn new() -> Vec<u8> {
     let mut bytes = Vec::with_capacity(HEADER + 8);
     bytes.extend_from_slice(MAGIC);
@@ -63,7 +63,7 @@ pub fn new() -> Vec<u8> {
     bytes
 }
 
-/// Whether a string has the header of a value and, when dense, its length. O(1).
+/// Whether a string has a valid header and, if it is dense, the right length. O(1).
 pub fn is_valid(bytes: &[u8]) -> bool {
     match bytes.get(4) {
         Some(0) => bytes.starts_with(MAGIC) && bytes.len() == DENSE,
@@ -77,24 +77,24 @@ pub fn is_dense(bytes: &[u8]) -> bool {
     bytes[4] == 0
 }
 
-/// The cardinality as it was counted last, unless something was added since. O(1).
+/// The cached cardinality, unless it is stale. O(1).
 pub fn cached(bytes: &[u8]) -> Option<u64> {
     let cached = u64::from_le_bytes(bytes[8..HEADER].try_into().expect("eight bytes"));
     (cached >> 63 == 0).then_some(cached)
 }
 
-/// Keeps a cardinality that was counted. O(1).
+/// Stores the cardinality in the header. O(1).
 pub fn cache(bytes: &mut [u8], cardinality: u64) {
     bytes[8..HEADER].copy_from_slice(&cardinality.to_le_bytes());
 }
 
-/// Marks the cached cardinality as out of date. O(1).
+/// Marks the cached cardinality as stale. O(1).
 pub fn invalidate(bytes: &mut [u8]) {
     bytes[HEADER - 1] |= 0x80;
 }
 
-/// Adds an element to a valid value; true when a register changed. A sparse value becomes dense when it would
-/// take more than `most` bytes. O(1); in a sparse value O(its length).
+/// Adds an element to a valid value, and returns whether a register changed. A sparse value becomes dense if it would
+/// exceed `most` bytes. O(1), or O(length) for a sparse value.
 pub fn add(bytes: &mut Vec<u8>, element: &[u8], most: usize) -> Result<bool, Corrupted> {
     let (index, value) = place(element);
     if is_dense(bytes) {
@@ -104,11 +104,11 @@ pub fn add(bytes: &mut Vec<u8>, element: &[u8], most: usize) -> Result<bool, Cor
     }
 }
 
-/// The register that an element belongs to, and the value that it asks for.
+/// The index of an element's register, and the minimum value that the register must get.
 fn place(element: &[u8]) -> (usize, u8) {
     let hash = murmur64a(element, SEED);
     let index = hash as usize & (REGISTERS - 1);
-    // The bit behind the last one ends the longest run.
+    // The extra bit above the hash limits the length of the run.
     let zeros = (hash >> INDEX_BITS | 1 << ZERO_BITS).trailing_zeros();
     (index, zeros as u8 + 1)
 }
@@ -131,7 +131,7 @@ fn set_register(dense: &mut [u8], index: usize, value: u8) {
     }
 }
 
-/// Raises a dense register to `value`; false when it has that much already.
+/// Raises a dense register to `value`. Returns false if it is already at least that high.
 fn raise(dense: &mut [u8], index: usize, value: u8) -> bool {
     let raised = register(dense, index) < value;
     if raised {
@@ -140,7 +140,7 @@ fn raise(dense: &mut [u8], index: usize, value: u8) -> bool {
     raised
 }
 
-/// Four registers out of three bytes.
+/// Unpacks four registers from three bytes.
 fn four(bytes: &[u8]) -> [u8; 4] {
     let all = u32::from_le_bytes([bytes[0], bytes[1], bytes[2], 0]);
     [0, 6, 12, 18].map(|shift| (all >> shift) as u8 & 63)
@@ -157,14 +157,14 @@ pub fn count(bytes: &[u8]) -> Result<u64, Corrupted> {
     Ok(histogram.estimate())
 }
 
-/// The estimated cardinality behind registers. O(registers).
+/// The estimated cardinality of unpacked registers. O(registers).
 pub fn count_registers(registers: &Registers) -> u64 {
     let mut histogram = Histogram::default();
     registers.iter().for_each(|&value| histogram.add(value, 1));
     histogram.estimate()
 }
 
-/// Raises `registers` to those of a valid value: afterwards they are of the union. O(registers).
+/// Merges a valid value into `registers`, which then represent the union. O(registers).
 pub fn merge(bytes: &[u8], registers: &mut Registers) -> Result<(), Corrupted> {
     if is_dense(bytes) {
         for (target, source) in registers.chunks_exact_mut(4).zip(bytes[HEADER..].chunks_exact(3)) {
@@ -177,8 +177,8 @@ pub fn merge(bytes: &[u8], registers: &mut Registers) -> Result<(), Corrupted> {
     })
 }
 
-/// Raises the registers of a valid value to `registers`, lowest first: the order decides how sparse runs are cut.
-/// O(registers + length).
+/// Merges `registers` into a valid value. It proceeds in ascending index order, because the order affects how sparse
+/// runs are split. O(registers + length).
 pub fn absorb(bytes: &mut Vec<u8>, registers: &Registers, most: usize) -> Result<(), Corrupted> {
     let mut cursor = sparse::Cursor::default();
     for (index, &value) in registers.iter().enumerate().filter(|(_, &value)| value > 0) {
@@ -191,7 +191,8 @@ pub fn absorb(bytes: &mut Vec<u8>, registers: &Registers, most: usize) -> Result
     Ok(())
 }
 
-/// Makes a valid value dense; false when it is already. On an error it stays as it was. O(registers).
+/// Converts a valid value to the dense encoding. Returns false if it is already dense. On an error the value is
+/// unchanged. O(registers).
 pub fn densify(bytes: &mut Vec<u8>) -> Result<bool, Corrupted> {
     if is_dense(bytes) {
         return Ok(false);
@@ -213,8 +214,8 @@ pub fn dense_registers(bytes: &[u8]) -> impl Iterator<Item = u8> + '_ {
     bytes[HEADER..].chunks_exact(3).flat_map(four)
 }
 
-/// Checks the structure against itself: packed registers against plain ones, sparse values against dense ones, and
-/// estimates against what was added. O(10,000 elements); the error says what went wrong.
+/// Implements `PFSELFTEST`: compares packed with unpacked registers, sparse with dense values, and estimates with the
+/// true count, for 10,000 elements. The error describes the mismatch.
 pub fn self_test(rng: &mut Rng) -> Result<(), String> {
     let mut plain = [0; REGISTERS];
     let mut dense = vec![0; DENSE - HEADER];
@@ -247,7 +248,7 @@ pub fn self_test(rng: &mut Rng) -> Result<(), String> {
         if count(&small) != Ok(estimate) {
             return Err("Sparse and dense values disagree on their cardinality".into());
         }
-        // Six standard errors; in small sets a collision or two.
+        // Allow six standard errors, or one collision in the smallest sets.
         let allowed = (number as f64 * 6.0 * 1.04 / (REGISTERS as f64).sqrt()).ceil() as u64;
         let allowed = if number <= 10 { 1 } else { allowed };
         if estimate.abs_diff(number) > allowed {

@@ -1,13 +1,13 @@
-//! `Intset`: a small set of integers as one sorted array, which a word at any address names.
+//! `Intset`: a small set of integers, stored as one sorted array behind an unaligned pointer.
 //!
 //! ```text
 //! | width u32 | length u32 | value | value | ...    as Redis stores and dumps it
 //! | length << 2 | code u32 | value | value | ...    in memory; code 0, 1, 2 for widths of 2, 4, 8 bytes
 //! ```
 //!
-//! All is little-endian, values in two's complement and ascending. The width is the least that holds every value put in
-//! so far; it never goes down while there are any, as in Redis. Lookups are a binary search, changes move the tail: meant
-//! for the few hundred values that `set-max-intset-entries` allows.
+//! All numbers are little-endian. Values are in two's complement and in ascending order. The width is the smallest that
+//! fits every value added so far. As in Redis, it never decreases while the set has values. Lookups use binary search
+//! and changes shift the tail, which suits the few hundred values that `set-max-intset-entries` allows.
 
 #[cfg(test)]
 mod tests;
@@ -17,15 +17,15 @@ use crate::bytes::Rng;
 use crate::memory::{Mover, Relocate};
 use std::ptr::NonNull;
 
-/// Header of Redis' form.
+/// Size of the header in Redis' format.
 const HEADER: usize = 8;
-/// Head in memory.
+/// Size of the header in memory.
 const HEAD: usize = 4;
 
 /// See [`roomy`].
 const STEPS: u32 = 5;
 
-/// The head of a set without values, which has no block of its own.
+/// The header that all empty sets share instead of allocating a block.
 static EMPTY: [u8; HEAD] = [0; HEAD];
 
 /// A sorted set of integers in one allocation.
@@ -34,7 +34,7 @@ pub struct Intset {
     block: NonNull<u8>,
 }
 
-// SAFETY: a set owns its block alone, and the constant head is never written.
+// SAFETY: a set is the only owner of its block, and `EMPTY` is never written.
 unsafe impl Send for Intset {}
 // SAFETY: as above; nothing changes through a shared reference.
 unsafe impl Sync for Intset {}
@@ -80,7 +80,7 @@ impl Clone for Intset {
 
 impl Relocate for Intset {
     fn relocate(&mut self, mover: &mut Mover) {
-        // SAFETY: the block is this set's own and was allocated with that size, which is 0 for the constant head.
+        // SAFETY: this set owns the block, which was allocated with that size. The size is 0 for `EMPTY`.
         self.block = unsafe { relocate(self.block, self.heap_bytes(), mover) };
     }
 }
@@ -111,8 +111,8 @@ impl Intset {
         Intset { block: NonNull::from(&EMPTY).cast() }
     }
 
-    /// Takes bytes in Redis' form, as a dump has them. `None` when header and size disagree, the width is none of 2, 4
-    /// and 8, or the values do not ascend. O(n).
+    /// Parses Redis' format, as found in RDB. `None` if the header does not match the size, the width is not 2, 4 or 8,
+    /// or the values are not strictly ascending. O(n).
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         let (header, values) = bytes.split_at_checked(HEADER)?;
         let width = u32::from_le_bytes(header[..4].try_into().ok()?) as usize;
@@ -122,7 +122,7 @@ impl Intset {
         (fits && (1..len).all(|index| ascends(&index))).then(|| Self::of_values(values, len, width))
     }
 
-    /// The whole set in Redis' form.
+    /// The set in Redis' format.
     pub fn to_bytes(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(self.byte_len());
         self.visit_bytes(&mut |slice| bytes.extend_from_slice(slice));
@@ -152,11 +152,11 @@ impl Intset {
 
     #[inline(always)]
     fn head(&self) -> usize {
-        // SAFETY: the block, or the constant, begins with a head.
+        // SAFETY: both an allocated block and `EMPTY` begin with a header.
         u32::from_le_bytes(unsafe { self.block.cast::<[u8; HEAD]>().read() }) as usize
     }
 
-    /// Bytes a value takes: 2, 4 or 8.
+    /// Bytes per value: 2, 4 or 8.
     #[inline]
     pub fn width(&self) -> usize {
         2 << (self.head() & 3)
@@ -168,45 +168,47 @@ impl Intset {
         self.head() >> 2
     }
 
-    /// Whether it holds nothing.
+    /// Whether there are no values.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
     #[inline(always)]
     fn values(&self) -> &[u8] {
-        // SAFETY: a block has as many bytes behind its head as its head tells, all written.
+        // SAFETY: the header is followed by length × width initialized bytes.
         unsafe { std::slice::from_raw_parts(self.block.add(HEAD).as_ptr(), self.len() * self.width()) }
     }
 
     #[inline(always)]
     fn values_mut(&mut self) -> &mut [u8] {
-        // SAFETY: as above; the block is this set's own. The constant's slice is empty.
+        // SAFETY: as above, and this set owns the block. For `EMPTY` the slice is empty.
         unsafe { std::slice::from_raw_parts_mut(self.block.add(HEAD).as_ptr(), self.len() * self.width()) }
     }
 
-    /// Makes it a block for `len` values of `width`, at least one. Values keep their bytes; those that are added are 0.
+    /// Resizes the block for `len` values of `width` bytes. `len` must be at least 1. Existing bytes are preserved and
+    /// new ones are zeroed.
     fn reshape(&mut self, len: usize, width: usize) {
         let (old, now) = (self.values().len(), len * width);
         let (held, size) = (self.heap_bytes(), roomy(HEAD + now, STEPS));
         if held == 0 {
             self.block = allocate(size);
         } else if held != size {
-            // SAFETY: `heap_bytes` is what the block was allocated with; the address is replaced at once.
+            // SAFETY: `heap_bytes` is the size that the block was allocated with, and the old address is not used
+            // again.
             self.block = unsafe { resize(self.block, held, size) };
         }
-        // SAFETY: the block has a head and `now` bytes at least, and is this set's own.
+        // SAFETY: this set owns the block, which has space for the header and `now` bytes.
         unsafe {
             self.block.cast::<[u8; HEAD]>().write(((len as u32) << 2 | width as u32 >> 2).to_le_bytes());
             self.block.add(HEAD + old.min(now)).write_bytes(0, now.saturating_sub(old));
         }
     }
 
-    /// Gives the block back.
+    /// Frees the block.
     fn clear(&mut self) {
         let held = self.heap_bytes();
         if held > 0 {
-            // SAFETY: the block is this set's own, with the size it was allocated with, and is replaced at once.
+            // SAFETY: this set owns the block, which was allocated with this size. The address is not used again.
             unsafe { release(self.block, held) };
             self.block = NonNull::from(&EMPTY).cast();
         }
@@ -217,10 +219,10 @@ impl Intset {
         read(self.values(), self.width(), index)
     }
 
-    /// Where `value` is, or where it belongs. O(log n).
+    /// Binary search: the index of `value`, or the index at which to insert it. O(log n).
     fn search(&self, value: i64) -> Result<usize, usize> {
         let (mut low, mut high) = (0, self.len());
-        // Values often come in ascending order: the end is worth a look first.
+        // Values are often added in ascending order, so check the end first.
         if high > 0 && self.at(high - 1) < value {
             return Err(high);
         }
@@ -245,17 +247,17 @@ impl Intset {
         (index < self.len()).then(|| self.at(index))
     }
 
-    /// The least value.
+    /// The smallest value.
     pub fn first(&self) -> Option<i64> {
         self.get(0)
     }
 
-    /// The greatest value.
+    /// The largest value.
     pub fn last(&self) -> Option<i64> {
         self.get(self.len().wrapping_sub(1))
     }
 
-    /// Puts `value` in; whether it was new. O(n) for the moved tail, or for widening all.
+    /// Adds `value`, and returns whether it is new. O(n), to shift the tail or to widen all values.
     pub fn add(&mut self, value: i64) -> bool {
         if width_of(value) > self.width() {
             self.widen(width_of(value), value);
@@ -270,13 +272,13 @@ impl Intset {
         true
     }
 
-    /// Rewrites all values in a new width and adds the one that needs it: an end of the order, by its size.
+    /// Widens all values and adds `value`. Because it did not fit the old width, it is the new minimum or maximum.
     fn widen(&mut self, width: usize, value: i64) {
         let (len, old) = (self.len(), self.width());
         let shift = usize::from(value < 0);
         self.reshape(len + 1, width);
         let values = self.values_mut();
-        // From the last on: no value is written over one that is still to be read.
+        // Work backwards, so that no value is overwritten before it is read.
         for index in (0..len).rev() {
             let value = read(values, old, index);
             write(values, width, index + shift, value);
@@ -284,7 +286,7 @@ impl Intset {
         write(values, width, if value < 0 { 0 } else { len }, value);
     }
 
-    /// Takes `value` out; whether it was there. O(n).
+    /// Removes `value`, and returns whether it was present. O(n).
     pub fn remove(&mut self, value: i64) -> bool {
         if width_of(value) > self.width() {
             return false;
@@ -294,7 +296,7 @@ impl Intset {
         true
     }
 
-    /// Takes out and returns the value at `index` in ascending order. O(n).
+    /// Removes and returns the value at `index` in ascending order. O(n).
     pub fn remove_at(&mut self, index: usize) -> Option<i64> {
         let value = self.get(index)?;
         let (len, width) = (self.len(), self.width());
@@ -307,7 +309,7 @@ impl Intset {
         Some(value)
     }
 
-    /// A value by chance.
+    /// A uniformly random value.
     pub fn random(&self, rng: &mut Rng) -> Option<i64> {
         (!self.is_empty()).then(|| self.at(rng.below(self.len())))
     }

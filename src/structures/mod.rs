@@ -1,4 +1,6 @@
-//! The containers behind the values: no keys, no clock, no replies. Each states what its operations cost.
+//! The data structures behind the Redis value types, and general-purpose containers for the engine.
+//!
+//! They know nothing about the keyspace, the clock or replies. Methods document their time complexity.
 
 pub(crate) mod block;
 mod cursor;
@@ -20,12 +22,12 @@ pub mod set;
 pub mod sorted_set;
 pub mod stream;
 
-/// When a compact form gives way to its table, and the seed that the table then hashes with.
+/// The thresholds at which a listpack is converted to a table, and the hash seed for that table.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// Most entries of the compact form.
+    /// The maximum number of fields or members in the listpack.
     pub entries: usize,
-    /// Longest entry of the compact form, in bytes.
+    /// The maximum length of an entry in the listpack, in bytes.
     pub value: usize,
     /// Seed of the table's hash.
     pub seed: u64,

@@ -1,25 +1,27 @@
-//! Sorting that is compiled once. The standard library's sorts are fast and large, 6 to 9 KB for each type and order;
-//! here indices are sorted instead, with a call for each comparison, and the items follow.
+//! Sorting with little generated code.
+//!
+//! The standard library's sorts add 6 to 9 KB of code for each combination of type and comparator. These functions
+//! share one sort over indices, with a dynamic call per comparison, and then permute the items.
 
 use super::partial_sort::partial_sort;
 use std::cmp::Ordering;
 use std::ops::Range;
 
-/// Sorts indices as far as the places `wanted` go, see [`partial_sort`]. To sort them all `compare` must tell any two apart for
-/// the result to be decided by it.
+/// Sorts the positions `wanted` of `indices`; see [`partial_sort`]. When all positions are wanted, the order of indices
+/// that compare equal is unspecified.
 pub fn sort_indices(
     indices: &mut [usize],
     wanted: Range<usize>,
     mut compare: &mut dyn FnMut(&usize, &usize) -> Ordering,
 ) {
     if cfg!(feature = "fast-paths") && wanted.len() == indices.len() {
-        // A tenth faster than ours, and here it is compiled for the one time.
+        // About 10% faster than `partial_sort`, and instantiated only this once.
         return indices.sort_unstable_by(compare);
     }
     partial_sort(indices, wanted, &mut compare);
 }
 
-/// Sorts `items`; those that compare the same stay in their order. O(n log n), and a word of memory for each.
+/// A stable sort. O(n log n), with one word of extra memory per item.
 pub fn sort_by<T>(items: &mut [T], compare: impl Fn(&T, &T) -> Ordering) {
     let mut from: Vec<usize> = (0..items.len()).collect();
     let wanted = 0..from.len();
@@ -27,16 +29,16 @@ pub fn sort_by<T>(items: &mut [T], compare: impl Fn(&T, &T) -> Ordering) {
     follow(items, from);
 }
 
-/// [`partial_sort`] of items of any type, for a part of them that is not the whole.
+/// [`partial_sort`] for items of any type. `wanted` must not cover the whole slice.
 pub fn sort_part<T>(items: &mut [T], wanted: Range<usize>, compare: impl Fn(&T, &T) -> Ordering) {
     let mut from: Vec<usize> = (0..items.len()).collect();
     sort_indices(&mut from, wanted, &mut |&a, &b| compare(&items[a], &items[b]));
     follow(items, from);
 }
 
-/// Brings the item of each index in `from` to where the index stands.
+/// Permutes `items` so that position `i` gets the item that was at `from[i]`.
 fn follow<T>(items: &mut [T], mut from: Vec<usize>) {
-    // Along each cycle of the permutation an item moves to where the one before it was.
+    // Rotate the items along each cycle of the permutation.
     for start in 0..from.len() {
         let mut at = start;
         loop {
@@ -50,7 +52,7 @@ fn follow<T>(items: &mut [T], mut from: Vec<usize>) {
     }
 }
 
-/// [`sort_by`] what is computed of each item, anew for each comparison.
+/// [`sort_by`] with a key, which is recomputed for each comparison.
 pub fn sort_by_key<T, K: Ord>(items: &mut [T], key: impl Fn(&T) -> K) {
     sort_by(items, |a, b| key(a).cmp(&key(b)));
 }

@@ -1,15 +1,16 @@
-//! Maps and sets in order, as sorted vectors.
+//! Ordered maps and sets, implemented as sorted vectors.
 //!
-//! The engine keeps many small registries (channels, watched keys, deadlines, users) that it must walk in a fixed
-//! order. A B-tree's code is several kilobytes for every pair of types, and together they were a tenth of the wasm;
-//! this is a few hundred bytes each. Finding costs O(log n); adding and removing move what lies behind: O(n), but n
-//! bytes of a plain copy, some microseconds at ten thousand entries. For data, and for anything that may reach
-//! millions, there is [`super::dict`].
+//! The engine has many small registries (channels, watched keys, deadlines, users) that it must iterate in a
+//! deterministic order. `BTreeMap` adds several kilobytes of code for each pair of types, which once made up a tenth of
+//! the wasm. These add a few hundred bytes each.
+//!
+//! Lookups are O(log n). Insertions and removals are O(n), but only copy memory: a few microseconds at ten thousand
+//! entries. For user data, or anything that may reach millions of entries, use [`super::dict`].
 
 use crate::memory::{allocated, list_growth, Mover};
 use std::borrow::Borrow;
 
-/// A map in the order of its keys.
+/// A map that is sorted by key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OrderedMap<K, V> {
     entries: Vec<(K, V)>,
@@ -32,17 +33,17 @@ impl<K: Ord, V> OrderedMap<K, V> {
         OrderedMap { entries: vec![(key, value)] }
     }
 
-    /// How many entries it has.
+    /// The number of entries.
     pub fn len(&self) -> usize {
         self.entries.len()
     }
 
-    /// Whether it has none.
+    /// Whether there are no entries.
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }
 
-    /// Lets compaction move the list of entries, but not what they own.
+    /// Lets compaction move the list of entries, but not the memory that they own.
     pub fn relocate_entries(&mut self, mover: &mut Mover) {
         mover.vector(&mut self.entries);
     }
@@ -53,12 +54,12 @@ impl<K: Ord, V> OrderedMap<K, V> {
         self.entries.iter_mut().for_each(|(key, value)| each(key, value, mover));
     }
 
-    /// Bytes that its table takes, without what keys and values own.
+    /// Heap bytes of the vector, excluding memory that keys and values own.
     pub fn heap_bytes(&self) -> usize {
         allocated(self.entries.capacity() * size_of::<(K, V)>())
     }
 
-    /// The allocation that `more` further entries would cause, or 0.
+    /// The size of the allocation that `more` additional entries would cause, or 0.
     pub fn growth(&self, more: usize) -> usize {
         list_growth(&self.entries, more)
     }
@@ -78,7 +79,7 @@ impl<K: Ord, V> OrderedMap<K, V> {
         self.position(key).ok().map(|at| &self.entries[at].1)
     }
 
-    /// The value of `key`, for changing.
+    /// The value of `key`, mutably.
     pub fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
     where
         K: Borrow<Q>,
@@ -86,7 +87,7 @@ impl<K: Ord, V> OrderedMap<K, V> {
         self.position(key).ok().map(|at| &mut self.entries[at].1)
     }
 
-    /// Whether `key` is there.
+    /// Whether the map contains `key`.
     pub fn contains_key<Q: Ord + ?Sized>(&self, key: &Q) -> bool
     where
         K: Borrow<Q>,
@@ -94,7 +95,7 @@ impl<K: Ord, V> OrderedMap<K, V> {
         self.position(key).is_ok()
     }
 
-    /// Gives `key` a value; the one it had.
+    /// Sets the value of `key`, and returns the previous value.
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
         match self.position(&key) {
             Ok(at) => Some(std::mem::replace(&mut self.entries[at].1, value)),
@@ -105,7 +106,7 @@ impl<K: Ord, V> OrderedMap<K, V> {
         }
     }
 
-    /// The value of `key`, made by `make` where there is none.
+    /// The value of `key`, after inserting the result of `make` if it is missing.
     pub fn get_or_insert_with(&mut self, key: K, make: impl FnOnce() -> V) -> &mut V {
         let at = match self.position(&key) {
             Ok(at) => at,
@@ -117,7 +118,7 @@ impl<K: Ord, V> OrderedMap<K, V> {
         &mut self.entries[at].1
     }
 
-    /// The value of `key`, an empty one where there was none.
+    /// The value of `key`, after inserting the default if it is missing.
     pub fn or_default(&mut self, key: K) -> &mut V
     where
         V: Default,
@@ -125,21 +126,21 @@ impl<K: Ord, V> OrderedMap<K, V> {
         self.get_or_insert_with(key, V::default)
     }
 
-    /// Removes `key`; the value it had.
+    /// Removes `key`, and returns its value.
     pub fn remove<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<V>
     where
         K: Borrow<Q>,
     {
         let at = self.position(key).ok()?;
         let value = self.entries.remove(at).1;
-        // Registries swell and empty: what a crowd took is given back.
+        // A registry can be large briefly, so free the capacity once it is mostly empty.
         if self.entries.capacity() > 64 && self.entries.len() * 4 < self.entries.capacity() {
             self.entries.shrink_to(self.entries.len() * 2);
         }
         Some(value)
     }
 
-    /// Removes and hands out the first entry.
+    /// Removes and returns the first entry.
     pub fn pop_first(&mut self) -> Option<(K, V)> {
         (!self.entries.is_empty()).then(|| self.entries.remove(0))
     }
@@ -154,7 +155,7 @@ impl<K: Ord, V> OrderedMap<K, V> {
         self.entries.iter().map(|(key, value)| (key, value))
     }
 
-    /// The entries in order, values for changing.
+    /// The entries in order, with mutable values.
     pub fn iter_mut(&mut self) -> impl DoubleEndedIterator<Item = (&K, &mut V)> + ExactSizeIterator {
         self.entries.iter_mut().map(|(key, value)| (&*key, value))
     }
@@ -184,12 +185,12 @@ impl<K: Ord, V> OrderedMap<K, V> {
         self.entries.iter().map(|(_, value)| value)
     }
 
-    /// The values in the order of their keys, for changing.
+    /// The values in the order of their keys, mutably.
     pub fn values_mut(&mut self) -> impl DoubleEndedIterator<Item = &mut V> + ExactSizeIterator {
         self.entries.iter_mut().map(|(_, value)| value)
     }
 
-    /// Keeps the entries that `keep` says yes to.
+    /// Keeps the entries for which `keep` returns true.
     pub fn retain(&mut self, mut keep: impl FnMut(&K, &mut V) -> bool) {
         self.entries.retain_mut(|(key, value)| keep(key, value));
     }
@@ -225,7 +226,7 @@ impl<K, V> IntoIterator for OrderedMap<K, V> {
     }
 }
 
-/// A set in order.
+/// A sorted set of keys, based on [`OrderedMap`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OrderedSet<K> {
     map: OrderedMap<K, ()>,
@@ -243,12 +244,12 @@ impl<K: Ord> OrderedSet<K> {
         OrderedSet { map: OrderedMap::new() }
     }
 
-    /// How many members it has.
+    /// The number of members.
     pub fn len(&self) -> usize {
         self.map.len()
     }
 
-    /// Whether it has none.
+    /// Whether there are no members.
     pub fn is_empty(&self) -> bool {
         self.map.is_empty()
     }
@@ -271,12 +272,12 @@ impl<K: Ord> OrderedSet<K> {
         self.map.contains_key(key)
     }
 
-    /// Adds a member; false when it was one.
+    /// Adds a member, and returns whether it is new.
     pub fn insert(&mut self, key: K) -> bool {
         self.map.insert(key, ()).is_none()
     }
 
-    /// Removes a member; false when it was none.
+    /// Removes a member, and returns whether it was present.
     pub fn remove<Q: Ord + ?Sized>(&mut self, key: &Q) -> bool
     where
         K: Borrow<Q>,
@@ -299,7 +300,7 @@ impl<K: Ord> OrderedSet<K> {
         self.map.keys()
     }
 
-    /// Keeps the members that `keep` says yes to.
+    /// Keeps the members for which `keep` returns true.
     pub fn retain(&mut self, mut keep: impl FnMut(&K) -> bool) {
         self.map.retain(|key, ()| keep(key));
     }

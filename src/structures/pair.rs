@@ -1,50 +1,55 @@
-//! What the table of a large hash or set holds: a name with its value and its expiry, in one block that one word names.
-//! A set's members are names without values.
+//! `Pair`: an entry in the table of a large hash or set. It stores a name, a value and an optional expiration time in
+//! one block behind a single pointer. A set member is a name with an empty value.
 //!
 //! ```text
-//! | expiry, 6 bytes | sizes | name | value | 0 to 7 unused bytes
-//! sizes: nnnnvvvv, name and value of up to 14 bytes; 15: what is more follows in base 128, name first, low bits first
+//! | expiration time, 6 bytes | sizes | name | value | 0 to 7 unused bytes
+//! sizes: nnnnvvvv, the lengths of name and value up to 14
+//!        15: the rest of the length follows in base 128, low bits first, name before value
 //! ```
-//! The lowest bit of the word says whether there is an expiry (milliseconds since 1970, little-endian). One block where
-//! Redis makes three is most of what a large hash saves; a field that does not expire pays nothing for those that do.
-//! A long pair always has the bytes for an expiry, all ones if there is none, so that a TTL never makes a copy of it.
+//!
+//! The lowest bit of the pointer says whether the block starts with an expiration time (Unix milliseconds,
+//! little-endian), so a short field without a TTL does not pay for one. Using one allocation where Redis uses three
+//! accounts for most of the memory that a large hash saves.
+//!
+//! A long pair always has the bytes for an expiration time, all ones if there is none, so that setting a TTL never
+//! copies it.
 
 use super::block::{allocate, release, relocate, roomy};
 use super::dict::Keyed;
 use crate::memory::{note_element, Mover, Relocate};
 use std::ptr::NonNull;
 
-/// The latest instant a field can expire at, in milliseconds since 1970: Redis takes no later one either.
+/// The latest expiration time of a field, in Unix milliseconds. Redis has the same limit.
 pub const LATEST: i64 = (1 << 46) - 1;
 
-/// A pair with more bytes of name and value than this gets or loses an expiry without allocating.
+/// A pair is *long* if its name and value exceed this many bytes. Its TTL can then be changed without allocating.
 pub(super) const MAX_COPIED: usize = 256;
 
-/// The stored expiry of a long pair that has none.
+/// The stored expiration time of a long pair without a TTL.
 const NEVER: i64 = (1 << (8 * TIME)) - 1;
-/// Bytes of an expiry.
+/// The size of an expiration time in bytes.
 const TIME: usize = 6;
-/// The mark of an expiry.
+/// The pointer tag of a block that starts with an expiration time.
 const TIMED: usize = 1;
-/// The first length that does not fit its half of a byte.
+/// The smallest length that does not fit in its four bits.
 const LONG: usize = 15;
-/// Room for sizes: a byte, and five for each length.
+/// The maximum size of the lengths: one byte, plus five for each length.
 const SIZES: usize = 11;
-/// Blocks are exact: see [`roomy`].
+/// Makes [`roomy`] add no spare capacity.
 const EXACT: u32 = usize::BITS - 1;
 
-/// Name, value and expiry.
+/// A name, a value and an optional expiration time.
 #[repr(transparent)]
 pub struct Pair {
     word: NonNull<u8>,
 }
 
-// SAFETY: a pair owns its block alone.
+// SAFETY: a pair is the only owner of its block.
 unsafe impl Send for Pair {}
 // SAFETY: as above; nothing changes through a shared reference.
 unsafe impl Sync for Pair {}
 
-/// Where the parts of a block stand.
+/// The offsets of the parts of a block.
 #[derive(Clone, Copy)]
 struct Parts {
     name: usize,
@@ -52,7 +57,7 @@ struct Parts {
     end: usize,
 }
 
-/// Appends what is left of a length that does not fit its half of the first byte.
+/// Appends the remainder of a length that does not fit in its four bits.
 #[cold]
 #[inline(never)]
 fn long_size(length: usize, sizes: &mut [u8; SIZES], used: &mut usize) {
@@ -81,7 +86,8 @@ impl Pair {
         let is_timed = expiry.is_some() || name.len() + value.len() > MAX_COPIED;
         let start = if is_timed { TIME } else { 0 };
         let block = allocate(roomy(start + used + name.len() + value.len(), EXACT));
-        // SAFETY: the block has room for the expiry and the three parts, and is new: none of them is in it.
+        // SAFETY: the block has space for the expiration time, sizes, name and value. It is new, so no source overlaps
+        // it.
         unsafe {
             block.add(start).write(sizes[0]);
             if used > 1 {
@@ -103,7 +109,7 @@ impl Pair {
 
     #[inline(always)]
     fn block(&self) -> NonNull<u8> {
-        // SAFETY: blocks lie at fours, so that what remains without the mark is the block's address, which is not 0.
+        // SAFETY: blocks are aligned to 4 bytes, so clearing the tag gives the block's address, which is not null.
         unsafe { NonNull::new_unchecked(self.word.as_ptr().map_addr(|address| address & !TIMED)) }
     }
 
@@ -112,21 +118,21 @@ impl Pair {
         self.word.addr().get() & TIMED != 0
     }
 
-    /// Writes the expiry of a pair that has the bytes for one.
+    /// Writes the expiration time of a pair that has the bytes for one.
     fn stamp(&mut self, expiry: Option<i64>) {
         let bytes = expiry.map_or(NEVER, |at| at.clamp(0, LATEST)).to_le_bytes();
         debug_assert!(self.is_timed());
-        // SAFETY: the block of a pair that is marked begins with `TIME` bytes for it.
+        // SAFETY: the block of a tagged pair begins with `TIME` bytes for the expiration time.
         unsafe { self.block().copy_from_nonoverlapping(NonNull::from(&bytes).cast(), TIME) };
     }
 
     #[inline(always)]
     fn byte(&self, at: usize) -> usize {
-        // SAFETY: called for bytes of the sizes alone, which every block has.
+        // SAFETY: this is called only for bytes of the sizes, which every block has.
         unsafe { self.block().add(at).read() as usize }
     }
 
-    /// The length of which its half of the first byte says `short`; what follows it is at `at`, which moves on.
+    /// Decodes a length from its four bits `short` and, if needed, the bytes at `at`, which it advances.
     #[inline(always)]
     fn length(&self, short: usize, at: &mut usize) -> usize {
         if short < LONG {
@@ -160,7 +166,8 @@ impl Pair {
 
     #[inline(always)]
     fn slice(&self, from: usize, to: usize) -> &[u8] {
-        // SAFETY: called for name and value alone, as the sizes tell of them; they were written when the block was made.
+        // SAFETY: this is called only for the name and the value, with offsets from the sizes. Both were written when
+        // the block was created.
         unsafe { std::slice::from_raw_parts(self.block().add(from).as_ptr(), to - from) }
     }
 
@@ -170,23 +177,24 @@ impl Pair {
         self.slice(parts.value, parts.end)
     }
 
-    /// When it expires, in milliseconds since 1970.
+    /// The expiration time, in Unix milliseconds.
     #[inline]
     pub(crate) fn expiry(&self) -> Option<i64> {
         if !self.is_timed() {
             return None;
         }
         let mut bytes = [0; 8];
-        // SAFETY: the block of a pair that is marked begins with `TIME` bytes of it.
+        // SAFETY: the block of a tagged pair begins with `TIME` bytes for the expiration time.
         unsafe { self.block().copy_to_nonoverlapping(NonNull::from(&mut bytes).cast(), TIME) };
         Some(i64::from_le_bytes(bytes)).filter(|&at| at != NEVER)
     }
 
-    /// Gives it another value: in place if it is as long as the old one. The expiry stays.
+    /// Replaces the value and keeps the expiration time. It works in place if the length is unchanged.
     pub(super) fn set_value(&mut self, value: &[u8]) {
         let parts = self.parts();
         if parts.end - parts.value == value.len() {
-            // SAFETY: as many bytes as the value has; `value` is from elsewhere, since `self` is borrowed exclusively.
+            // SAFETY: the lengths are equal, and `value` cannot overlap the block because `self` is borrowed
+            // exclusively.
             unsafe {
                 self.block().add(parts.value).copy_from_nonoverlapping(NonNull::from(value).cast(), value.len());
             }
@@ -195,7 +203,7 @@ impl Pair {
         }
     }
 
-    /// Sets or takes off the expiry: in place if the pair is long, or has one before and after.
+    /// Sets or clears the expiration time. It works in place if the pair is long, or if one time replaces another.
     pub(super) fn set_expiry(&mut self, expiry: Option<i64>) {
         match expiry {
             None if !self.is_timed() => {}
@@ -205,7 +213,7 @@ impl Pair {
         }
     }
 
-    /// Bytes of its block.
+    /// The size of the block.
     #[inline]
     pub(super) fn heap_bytes(&self) -> usize {
         roomy(self.parts().end, EXACT)
@@ -227,7 +235,7 @@ impl Keyed for Pair {
 impl Relocate for Pair {
     fn relocate(&mut self, mover: &mut Mover) {
         let mark = self.word.addr().get() & TIMED;
-        // SAFETY: the block is this pair's own and was allocated with that size.
+        // SAFETY: this pair owns the block, which was allocated with that size.
         let block = unsafe { relocate(self.block(), self.heap_bytes(), mover) };
         self.word = block.map_addr(|address| address | mark);
     }
@@ -235,7 +243,7 @@ impl Relocate for Pair {
 
 impl Drop for Pair {
     fn drop(&mut self) {
-        // SAFETY: the block is this pair's own and was allocated with that size.
+        // SAFETY: this pair owns the block, which was allocated with that size.
         unsafe { release(self.block(), self.heap_bytes()) };
     }
 }

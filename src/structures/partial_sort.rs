@@ -1,6 +1,8 @@
-//! Sorting of which only a part is looked at: Bentley and McIlroy's quicksort ("Engineering a Sort Function", 1993),
-//! left alone where no wanted place is. It is not stable, and replies show how: where Redis sorts this way, equal
-//! elements come in the same order here.
+//! Partial sorting, with Bentley and McIlroy's quicksort ("Engineering a Sort Function", 1993). Partitions outside the
+//! wanted range are left unsorted.
+//!
+//! The sort is not stable, and replies reveal the order of equal elements. That order matches Redis, where Redis uses
+//! this algorithm.
 
 use std::cmp::Ordering;
 use std::ops::Range;
@@ -8,18 +10,18 @@ use std::ops::Range;
 /// Up to this many elements are sorted by insertion.
 const FEW: usize = 6;
 
-/// From this many on the pivot is the middle of nine elements, not of three.
+/// From this many elements on, the pivot is chosen from nine elements instead of three.
 const MANY: usize = 41;
 
-/// Brings the elements of the places `wanted` to where sorting all of `items` would. Expected O(n + m log m) for m
-/// wanted places, never more than O(n log n).
+/// Fills the positions `wanted` with the elements that a full sort would put there. Expected O(n + m log m) for m
+/// wanted positions, and O(n log n) at worst.
 pub fn partial_sort<T>(items: &mut [T], wanted: Range<usize>, order: &mut impl FnMut(&T, &T) -> Ordering) {
     let halvings = items.len().checked_ilog2().unwrap_or(0) as usize;
     sort(items, 0, &wanted, order, 16 + 4 * halvings);
 }
 
-/// Sorts `items`, the first of which is at place `start` of the whole. After `budget` partitions a heap takes
-/// over: only an order made up to hurt gets there.
+/// Sorts `items`, which begin at position `start` of the whole slice. After `budget` partitions it falls back to
+/// heapsort, which only adversarial input causes.
 fn sort<T>(
     mut items: &mut [T],
     mut start: usize,
@@ -58,11 +60,11 @@ fn sort<T>(
     }
 }
 
-/// Sorts by a heap: O(n log n) whatever the order is.
+/// Heapsort, which is O(n log n) for any input.
 fn heap_sort<T>(items: &mut [T], order: &mut impl FnMut(&T, &T) -> Ordering) {
     let length = items.len();
     for step in (0..length + length / 2).rev() {
-        // First the heap is built from its last parent on; then its top goes behind what is left of it, again and again.
+        // The first steps build the heap, starting at its last parent. The others move its maximum to the end.
         let (mut at, end) = if step >= length { (step - length, length) } else { (0, step) };
         if step < length {
             items.swap(0, step);
@@ -81,12 +83,12 @@ fn heap_sort<T>(items: &mut [T], order: &mut impl FnMut(&T, &T) -> Ordering) {
     }
 }
 
-/// Brings what is less than a pivot to the front and what is greater to the end; how many of each there are.
+/// Moves the elements less than a pivot to the front and the greater ones to the end. Returns the number of each.
 fn partition<T>(items: &mut [T], order: &mut impl FnMut(&T, &T) -> Ordering) -> (usize, usize) {
     let last = items.len() - 1;
     let pivot = pivot(items, order);
     items.swap(0, pivot);
-    // Elements equal to the pivot gather at both ends: before `equal_low` and behind `equal_high`.
+    // Elements equal to the pivot collect at both ends: before `equal_low` and after `equal_high`.
     let (mut equal_low, mut low) = (1, 1);
     let (mut equal_high, mut high) = (last, last);
     loop {
@@ -125,12 +127,12 @@ fn partition<T>(items: &mut [T], order: &mut impl FnMut(&T, &T) -> Ordering) -> 
     (less, greater)
 }
 
-/// Exchanges the `count` elements from `start` on with those before `end`.
+/// Swaps the `count` elements at `start` with the `count` elements before `end`.
 fn exchange<T>(items: &mut [T], start: usize, end: usize, count: usize) {
     (0..count).for_each(|offset| items.swap(start + offset, end - count + offset));
 }
 
-/// Where the pivot of more than [`FEW`] elements is.
+/// The index of the pivot, for more than [`FEW`] elements.
 fn pivot<T>(items: &[T], order: &mut impl FnMut(&T, &T) -> Ordering) -> usize {
     let (length, middle) = (items.len(), items.len() / 2);
     match length {
@@ -146,7 +148,7 @@ fn pivot<T>(items: &[T], order: &mut impl FnMut(&T, &T) -> Ordering) -> usize {
     }
 }
 
-/// Which of three places holds the element in the middle; among equal ones the choice is part of the order.
+/// The index of the median of three elements. The choice among equal ones affects the final order and must not change.
 fn median<T>(items: &[T], [a, b, c]: [usize; 3], order: &mut impl FnMut(&T, &T) -> Ordering) -> usize {
     let mut compare = |one: usize, other: usize| order(&items[one], &items[other]);
     if compare(a, b) == Ordering::Less {
@@ -189,7 +191,7 @@ mod tests {
 
     #[test]
     fn an_order_made_up_to_hurt_does_not() {
-        // McIlroy's adversary: a value is decided only when it is compared, always so that it is of least use.
+        // McIlroy's adversary: it fixes each value only when it is compared, so as to make the worst pivots.
         let length = 20_000;
         let (mut values, mut solid, mut candidate, mut compared) = (vec![usize::MAX; length], 0, 0, 0u64);
         let mut items: Vec<usize> = (0..length).collect();

@@ -12,7 +12,7 @@ pub fn distinct_below(limit: usize, count: usize, rng: &mut Rng) -> Option<Vec<u
     // Hashes already use this ordered set, whereas a `BTreeSet` would add its code to the module.
     let mut drawn = IdMap::default();
     for top in limit - count..limit {
-        // Each draw adds one number that was not there.
+        // Each draw adds exactly one new number.
         if drawn.insert(StreamId::new(rng.below(top + 1) as u64, 0), ()).is_some() {
             drawn.insert(StreamId::new(top as u64, 0), ());
         }

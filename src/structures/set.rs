@@ -1,14 +1,14 @@
-//! `Set`: distinct members in the most compact form that suits them.
+//! The set type: distinct members in the most compact encoding that fits them.
 //!
-//! | form      | while                                                              | lookup   |
-//! | --------- | ------------------------------------------------------------------ | -------- |
-//! | intset    | all members are integers, `set-max-intset-entries` at most           | O(log n) |
-//! | listpack  | `set-max-listpack-entries` of `set-max-listpack-value` bytes at most | O(n)     |
-//! | hashtable | always                                                             | O(1)     |
+//! | encoding  | used for                                                                   | lookup   |
+//! | --------- | -------------------------------------------------------------------------- | -------- |
+//! | intset    | up to `set-max-intset-entries` integers                                    | O(log n) |
+//! | listpack  | up to `set-max-listpack-entries` members of `set-max-listpack-value` bytes | O(n)     |
+//! | hashtable | any other set                                                              | O(1)     |
 //!
-//! A set only ever moves down this list, when a member or their number no longer fits; which form it takes
-//! then is what clients see in `OBJECT ENCODING`, so the rules are Redis' to the letter. Limits come with each
-//! call: they are configuration and may change under a living set.
+//! A set is converted to a later encoding in this list when a member or the number of members no longer fits. Only
+//! [`Set::shrink_encoding`] converts it back. Clients see the encoding in `OBJECT ENCODING`, so the rules match Redis
+//! exactly. The limits are passed to each call, because `CONFIG SET` can change them at any time.
 
 #[cfg(test)]
 mod tests;
@@ -24,12 +24,12 @@ use crate::memory::allocated;
 use crate::memory::{Mover, Relocate};
 use hashbrown::HashTable;
 
-/// How large the compact forms may grow.
+/// The size limits of the compact encodings.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// `set-max-listpack-entries` and `set-max-listpack-value`; the seed of the table.
+    /// `set-max-listpack-entries`, `set-max-listpack-value` and the hash seed for the table.
     pub listpack: super::Limits,
-    /// `set-max-intset-entries`: integers in an intset.
+    /// `set-max-intset-entries`.
     pub intset: usize,
 }
 
@@ -44,9 +44,9 @@ impl Default for Limits {
 pub enum Set {
     /// Integers only, sorted.
     Intset(Intset),
-    /// A few short members, in the order they came.
+    /// A few short members, in insertion order.
     Listpack(Listpack),
-    /// Anything.
+    /// Any members.
     Table(PackedBox<Dict<Pair>>),
 }
 
@@ -72,28 +72,28 @@ impl Default for Set {
     }
 }
 
-/// A member as a table holds it.
+/// The table entry for a member.
 fn entry(member: &[u8]) -> Pair {
     Pair::new(member, b"", None)
 }
 
-/// A table's member as it is read.
+/// The member of a table entry.
 fn text(member: &Pair) -> Item<'_> {
     Item::Bytes(member.key())
 }
 
-/// Length of an integer's text.
+/// The length of an integer's decimal string.
 fn digits(value: i64) -> usize {
     format_i64(value, &mut [0; I64_TEXT]).len()
 }
 
 impl Set {
-    /// An empty set, as the store commands begin one: an intset.
+    /// An empty intset, which is the initial encoding for the results of commands such as `SINTERSTORE`.
     pub fn new() -> Self {
         Set::Intset(Intset::new())
     }
 
-    /// An empty set in the form that suits `hint` members of which `first` is the first.
+    /// An empty set in the encoding that suits about `hint` members, starting with `first`.
     pub fn for_members(first: &[u8], hint: usize, limits: &Limits) -> Self {
         if hint <= limits.intset && parse_i64(first).is_some() {
             Set::new()
@@ -104,7 +104,7 @@ impl Set {
         }
     }
 
-    /// Turns a compact set into a table when `more` members alone would be too many for its form.
+    /// Converts a compact set to a table if `more` members alone would exceed the limit of its encoding.
     pub fn prepare(&mut self, more: usize, limits: &Limits) {
         let limit = match self {
             Set::Intset(_) => limits.intset,
@@ -130,7 +130,7 @@ impl Set {
         self.len() == 0
     }
 
-    /// The form's name, as `OBJECT ENCODING` tells it.
+    /// The name for `OBJECT ENCODING`.
     pub fn encoding(&self) -> &'static str {
         match self {
             Set::Intset(_) => "intset",
@@ -148,7 +148,7 @@ impl Set {
         }
     }
 
-    /// [`Set::contains`] for a member of another set, without a detour over text between two intsets.
+    /// [`Set::contains`] for a member of another set. Between two intsets, it avoids formatting and parsing.
     pub fn contains_item(&self, member: Item<'_>) -> bool {
         match (self, member) {
             (Set::Intset(set), Item::Int(value)) => set.contains(value),
@@ -156,7 +156,7 @@ impl Set {
         }
     }
 
-    /// Puts `member` in; whether it was new.
+    /// Adds `member`, and returns whether it is new.
     pub fn add(&mut self, member: &[u8], limits: &Limits) -> bool {
         match self {
             Set::Table(dict) => dict.get_or_insert_with(member, || entry(member)).1,
@@ -199,7 +199,7 @@ impl Set {
 
     fn add_text_to_intset(&mut self, member: &[u8], limits: &Limits) -> bool {
         let Set::Intset(set) = self else { return false };
-        // The ends of the order have the longest texts.
+        // The minimum or the maximum has the longest decimal string.
         let longest = set.first().map_or(0, digits).max(set.last().map_or(0, digits));
         if set.len() >= limits.listpack.entries || longest.max(member.len()) > limits.listpack.value {
             return self.add_to_table(member, limits.listpack.seed);
@@ -218,7 +218,7 @@ impl Set {
         self.make_table(self.len() + 1, seed).insert(entry(member)).is_none()
     }
 
-    /// Makes the set a table with room for `hint` members.
+    /// Converts the set to a table with capacity for `hint` members.
     fn make_table(&mut self, hint: usize, seed: u64) -> &mut Dict<Pair> {
         if !matches!(self, Set::Table(_)) {
             let mut dict = Dict::with_capacity(seed, hint.max(self.len()));
@@ -233,7 +233,7 @@ impl Set {
         }
     }
 
-    /// Takes `member` out; whether it was there.
+    /// Removes `member`, and returns whether it was present.
     pub fn remove(&mut self, member: &[u8]) -> bool {
         match self {
             Set::Intset(set) => parse_i64(member).is_some_and(|value| set.remove(value)),
@@ -248,7 +248,7 @@ impl Set {
         }
     }
 
-    /// All members. An intset's ascend, a listpack's come as they were added, a table's in no order.
+    /// All members: in ascending order for an intset, insertion order for a listpack and arbitrary order for a table.
     pub fn iter(&self) -> Iter<'_> {
         let form = match self {
             Set::Intset(set) => Form::Intset(set.iter()),
@@ -258,7 +258,7 @@ impl Set {
         Iter { form, left: self.len() }
     }
 
-    /// A member by chance, all equally likely. O(1) expected; O(n) for a listpack.
+    /// A uniformly random member. Expected O(1), or O(n) for a listpack.
     pub fn random(&self, rng: &mut Rng) -> Option<Item<'_>> {
         match self {
             Set::Intset(set) => set.random(rng).map(Item::Int),
@@ -268,11 +268,11 @@ impl Set {
         }
     }
 
-    /// Visits `count` distinct members by chance (all, when there are fewer). O(count) expected, at most O(n).
+    /// Visits `count` distinct random members, or all members if there are fewer. Expected O(count), at most O(n).
     pub fn random_distinct<'a>(&'a self, rng: &mut Rng, count: usize, visit: &mut dyn FnMut(Item<'a>)) {
         match self {
             Set::Table(dict) if count < dict.len() / 3 && super::sample::can_remember(count) => {
-                // Few of many: draw, and draw again what was drawn already. Where a member lies tells it apart.
+                // For a small sample, draw at random and reject duplicates, which are identified by address.
                 let mut drawn: HashTable<usize> = HashTable::with_capacity(count);
                 let hash = |place: &usize| (*place as u64).wrapping_mul(0x9E37_79B9_7F4A_7C15).rotate_left(32);
                 while drawn.len() < count {
@@ -285,7 +285,7 @@ impl Set {
                 }
             }
             _ => {
-                // One pass: each member is taken with the chance that leaves the rest what they need.
+                // Selection sampling: in one pass, take each member with probability `wanted / left`.
                 let (mut wanted, mut left) = (count.min(self.len()), self.len());
                 for member in self.iter() {
                     if rng.below(left) < wanted {
@@ -311,7 +311,7 @@ impl Set {
         }
     }
 
-    /// One step of a full iteration; see [`Dict::scan_tagged`]. The compact forms are visited whole in one step.
+    /// One step of a scan; see [`Dict::scan_tagged`]. A compact encoding is visited in a single step.
     pub fn scan<'a>(&'a self, cursor: u64, count: usize, visit: &mut dyn FnMut(Item<'a>)) -> u64 {
         match self {
             Set::Table(dict) => dict.scan_tagged(cursor, count, &mut |member| visit(text(member))),
@@ -322,7 +322,7 @@ impl Set {
         }
     }
 
-    /// Frees about `budget` members and says whether the set is empty now: for emptying a large one in slices.
+    /// Frees about `budget` members, for freeing a large set incrementally. Returns whether the set is now empty.
     pub fn free_some(&mut self, budget: usize) -> bool {
         match self {
             Set::Table(dict) => dict.free_some(budget),
@@ -333,7 +333,8 @@ impl Set {
         }
     }
 
-    /// Bytes on the heap; of a table with what the allocator adds to its members, which are estimated from the first `samples` (0: all of them).
+    /// Heap bytes. For a table, the size of the members includes allocator overhead and is estimated from the first
+    /// `samples` of them (0: all).
     pub fn heap_bytes(&self, samples: usize) -> usize {
         match self {
             Set::Intset(set) => set.heap_bytes(),

@@ -19,14 +19,14 @@ use crate::bytes::Rng;
 use crate::memory::Mover;
 use hashbrown::HashTable;
 
-/// A segment's prefix has at most this many bits: cursors and tags have bits of their own below.
+/// The maximum length of a segment's prefix, in bits. The lower bits of the hash are needed for cursors and tags.
 const MAX_DEPTH: u32 = 26;
 
 // A tagged cursor must have enough position bits to point at the start of any segment.
 const _: () = assert!(MAX_DEPTH + TAG_BITS <= CURSOR_BITS);
 
-/// Neighbours that together hold no more than this become one. Half a segment, so that the next few
-/// insertions do not split it again.
+/// Sibling segments are merged when their total is at most this many items. It is half a segment, so that the next few
+/// insertions do not split the result again.
 const MERGED_ITEMS: usize = SEGMENT_ITEMS / 2;
 
 /// Marks a link that holds the index of a branch. Any other link holds the index of a segment.
@@ -51,9 +51,9 @@ pub(super) struct Directory<T> {
     pub(super) len: usize,
     /// At least 1, so that shifts stay below 64.
     depth: u32,
-    /// The most buckets any segment has had: what `random` draws from.
+    /// The largest bucket count that any segment has had. `random` draws bucket indexes below it.
     widest: usize,
-    /// Where `pop_any` and `free_segment` look first.
+    /// The segment that `pop_any` and `free_segment` try first.
     hint: usize,
 }
 
@@ -152,7 +152,7 @@ impl<T: Keyed> Directory<T> {
         self.len / 32 + 64
     }
 
-    /// Makes a free bucket in the segment of `hash`, or at least a smaller segment.
+    /// Frees a bucket in the segment of `hash`, or splits that segment, which may leave one half still full.
     pub(super) fn make_room(&mut self, hash: u64, seed: u64) {
         let number = self.segment_of(hash);
         let segment = &mut self.segments[number];
@@ -196,7 +196,8 @@ impl<T: Keyed> Directory<T> {
         self.link(self.segments.len() - 1);
     }
 
-    /// Settles the books after a removal. Returns the table when only one is left: no directory is needed.
+    /// Shrinks or merges segments after a removal. Returns the table if only one is left, so that the directory can be
+    /// dropped.
     pub(super) fn removed(&mut self, hash: u64, seed: u64) -> Option<HashTable<T>> {
         self.len -= 1;
         if self.len == 0 {
@@ -235,7 +236,7 @@ impl<T: Keyed> Directory<T> {
         }
         let segment = &mut self.segments[number];
         segment.depth -= 1;
-        // Clears the bit that told the two apart.
+        // Clears the bit that distinguished the two siblings.
         segment.prefix &= !(1 << (31 - segment.depth));
         segment.table = table;
         self.link(number);
@@ -260,7 +261,7 @@ impl<T: Keyed> Directory<T> {
         mover.vector(&mut self.segments);
     }
 
-    /// The number of a segment that holds something; the dict is not empty.
+    /// The index of a non-empty segment. The dict must not be empty.
     fn occupied(&mut self) -> usize {
         let count = self.segments.len();
         self.hint = self.hint.min(count - 1);
@@ -270,7 +271,8 @@ impl<T: Keyed> Directory<T> {
         self.hint
     }
 
-    /// Takes any item out. Leaves merging to [`Directory::removed`]: who calls this empties the dict.
+    /// Removes an arbitrary item. It does not merge segments as [`Directory::removed`] does, because the caller is
+    /// emptying the dict.
     pub(super) fn pop_any(&mut self) -> Option<T> {
         if self.len == 0 {
             return None;
@@ -285,7 +287,7 @@ impl<T: Keyed> Directory<T> {
         item
     }
 
-    /// Drops all items of one segment and says how many those were.
+    /// Drops all items of one segment and returns their number.
     pub(super) fn free_segment(&mut self) -> usize {
         let number = self.occupied();
         let table = std::mem::take(&mut self.segments[number].table);
@@ -293,8 +295,8 @@ impl<T: Keyed> Directory<T> {
         table.len()
     }
 
-    /// The place (segment and bucket) of an item by chance. A segment and a bucket are drawn from as many as the widest has and drawn again when
-    /// nothing is there, so that items of sparse and dense segments are equally likely.
+    /// The segment and bucket of a uniformly random item. This uses rejection sampling: it draws a segment and a bucket
+    /// below `widest` until the bucket is occupied, so that items of sparse and dense segments are equally likely.
     pub(super) fn random(&self, rng: &mut Rng) -> Option<(usize, usize)> {
         for _ in 0..TRIES {
             let (number, index) = (rng.below(self.segments.len()), rng.below(self.widest));
@@ -313,7 +315,7 @@ impl<T: Keyed> Directory<T> {
         None
     }
 
-    /// The segment that a scan position (below 2^[`CURSOR_BITS`]) lies in, where it starts and where it ends.
+    /// The table, start and end of the segment that contains a scan position, which must be below 2^[`CURSOR_BITS`].
     pub(super) fn segment_at(&self, position: u64) -> (&HashTable<T>, u64, u64) {
         let segment = &self.segments[self.segment_of(position << (64 - CURSOR_BITS))];
         let start = (segment.prefix as u64) << 32 >> (64 - CURSOR_BITS);
@@ -329,7 +331,7 @@ impl<T: Keyed> Directory<T> {
             + self.segments.capacity() * size_of::<Segment<T>>()
     }
 
-    /// Holds the structure against what its parts promise each other.
+    /// Asserts the directory's invariants.
     #[cfg(test)]
     pub(super) fn check(&self, seed: u64) {
         assert_eq!(self.entries.len(), 1 << self.depth);

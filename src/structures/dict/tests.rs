@@ -1,3 +1,5 @@
+//! Tests of `Dict`: comparison with `HashMap`, scan guarantees, bounds on moved items and memory, and sampling.
+
 use super::*;
 use std::cell::Cell;
 use std::collections::{HashMap, HashSet};
@@ -208,7 +210,7 @@ fn churn_does_not_grow_the_tables() {
 
 #[test]
 fn equal_hashes_do_not_deepen_the_directory() {
-    // Items whose hashes agree in every bit the directory sees, as an attacker who knew the seed would send.
+    // Items whose hashes share their top bits, as an attacker who knew the seed would send.
     let mut dict: Dict<Vec<u8>> = Dict::new(0);
     let crowd: Vec<Vec<u8>> = (0..400_000).map(key).filter(|key| hash_bytes(0, key) >> 57 == 77).collect();
     assert!(crowd.len() > 2_000);
@@ -366,7 +368,7 @@ fn emptied_piecemeal() {
     while !dict.free_some(1_000) {
         slices += 1;
         check(&dict);
-        // What is left still works.
+        // A partly freed dict is still usable.
         dict.insert(key(1_000_000));
         assert!(dict.contains(&key(1_000_000)));
     }

@@ -5,7 +5,7 @@ use super::search::{cells_around, cut};
 use super::{asin, cos, distance, sin, Cell, Edges, Point, DEGREE, LATITUDE, LONGITUDE};
 use std::f64::consts::{FRAC_PI_2, PI};
 
-/// A searched polygon.
+/// A polygon to search in.
 #[derive(Clone, Debug)]
 pub struct Polygon {
     vertices: Vec<Point>,

@@ -1,17 +1,17 @@
-//! Searching around a point: the cell that the point is in and those around it, of such a size that together they
-//! cover the searched area, and the test that every candidate in them has to pass.
+//! Searches by radius or box: chooses up to nine cells that cover the area, and tests whether a candidate point from
+//! those cells is inside it.
 
 use super::{cos, distance, latitude_distance, Cell, Edges, Point, DEGREE, EARTH, STEPS};
 
-/// What is searched around a point. Lengths are in the caller's unit.
+/// The shape of a search area. Lengths are in the caller's unit.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Shape {
-    /// Everything up to this far away.
+    /// `BYRADIUS`.
     Circle {
-        /// How far.
+        /// The maximum distance from the center.
         radius: f64,
     },
-    /// Everything in a rectangle around the point, its sides along the meridians and across.
+    /// `BYBOX`: an axis-aligned rectangle around the center.
     Box {
         /// From west to east.
         width: f64,
@@ -20,21 +20,22 @@ pub enum Shape {
     },
 }
 
-/// A searched area.
+/// An area to search in.
 #[derive(Clone, Copy, Debug)]
 pub struct Area {
-    /// Its middle.
+    /// The point that distances are measured from.
     pub center: Point,
-    /// What is searched.
+    /// The extent around the center.
     pub shape: Shape,
-    /// Meters in a unit of the shape's lengths.
+    /// Meters per unit of the shape's lengths.
     pub unit: f64,
 }
 
-/// Half of the earth's circumference on a map, in meters.
+/// Half of the earth's circumference in the Mercator projection, in meters.
 const MAP: f64 = 20037726.37;
 
-/// Cuts after which a cell is about as large as a radius in meters: smaller ones near the poles.
+/// The precision at which a cell is about as large as a radius in meters. It is lower near the poles, where cells are
+/// narrower.
 fn steps(radius: f64, latitude: f64) -> u32 {
     if radius == 0.0 {
         return STEPS;
@@ -49,12 +50,12 @@ fn steps(radius: f64, latitude: f64) -> u32 {
 }
 
 impl Area {
-    /// The distance of `point` from the middle in meters, if it lies inside.
+    /// The distance of `point` from the center in meters, if it is inside the area.
     pub fn distance_inside(&self, point: Point) -> Option<f64> {
         match self.shape {
             Shape::Circle { radius } => {
                 let distance = distance(self.center, point);
-                // Written so that what is not a number stays inside.
+                // With this comparison, a NaN distance counts as inside.
                 if distance > radius * self.unit {
                     return None;
                 }
@@ -73,7 +74,7 @@ impl Area {
         }
     }
 
-    /// A rectangle around the area. Near a pole it is no number, or wider than the world.
+    /// The bounding box of the area. Near a pole its edges can be NaN or more than 360 degrees apart.
     fn edges(&self) -> Edges {
         let Point { longitude, latitude } = self.center;
         let (width, height) = match self.shape {
@@ -82,14 +83,14 @@ impl Area {
         };
         let (width, height) = (self.unit * width, self.unit * height);
         let up = height / EARTH / DEGREE;
-        // Meridians stand closest together at the edge away from the equator.
+        // Meridians are closest together at the edge that is farther from the equator.
         let outer = if latitude < 0.0 { latitude - up } else { latitude + up };
         let aside = width / EARTH / cos(outer * DEGREE) / DEGREE;
         Edges { west: longitude - aside, east: longitude + aside, south: latitude - up, north: latitude + up }
     }
 
-    /// The cells that cover the area, in the order in which they are searched: the one in the middle first. The
-    /// same cell may come twice in a row when cells are so large that they meet on the far side of the earth.
+    /// The cells that cover the area, in search order, starting with the center cell. The same cell may appear twice in
+    /// a row when cells are so large that they wrap around the earth.
     pub fn cells(&self) -> impl Iterator<Item = Cell> {
         let edges = self.edges();
         let radius = match self.shape {
@@ -100,11 +101,12 @@ impl Area {
     }
 }
 
-/// Cuts after which the cell of `center` and its neighbours cover `edges`, which are within `radius` meters of it.
+/// The precision at which the cell of `center` and its neighbours cover `edges`, which are within `radius` meters of
+/// it.
 pub(super) fn cut(center: Point, radius: f64, edges: Edges) -> u32 {
     let steps = steps(radius, center.latitude);
     let middle = Cell::of(center, steps);
-    // Where the middle lies close to the edge of its cell the neighbours may not reach far enough.
+    // If the center is near the edge of its cell, the neighbours may not reach far enough.
     let short = middle.moved(0, 1).edges().north < edges.north
         || middle.moved(0, -1).edges().south > edges.south
         || middle.moved(1, 0).edges().east < edges.east
@@ -114,7 +116,7 @@ pub(super) fn cut(center: Point, radius: f64, edges: Edges) -> u32 {
 
 /// The cell `middle`, then those of its neighbours that may overlap `edges`.
 pub(super) fn cells_around(middle: Cell, edges: Edges) -> impl Iterator<Item = Cell> {
-    // Neighbours on a side to which the cell in the middle reaches far enough are of no use.
+    // Skip the neighbours on each side where the middle cell already covers the area.
     let inner = middle.edges();
     let narrow = middle.steps >= 2;
     let west = !(narrow && inner.west < edges.west);

@@ -1,4 +1,4 @@
-//! Against what follows from the definition; the numbers themselves were compared with a redis-server's.
+//! Tests of the properties of geohashes and of the trigonometry. The literal values were compared with redis-server.
 
 use super::search::{Area, Shape};
 use super::*;
@@ -60,7 +60,7 @@ fn neighbours_touch() {
         assert_eq!(cell.moved(0, -1).edges().north, edges.south);
         assert_eq!(cell.moved(-1, 1).moved(1, -1), cell);
     }
-    // Round the world.
+    // The grid wraps around.
     let corner = Cell::of(Point { longitude: 179.0, latitude: 85.0 }, 4);
     assert_eq!(corner.moved(1, 1), Cell::of(Point { longitude: -179.0, latitude: -85.0 }, 4));
 }
@@ -70,7 +70,7 @@ fn the_cells_of_an_area_hold_all_that_is_inside() {
     let mut rng = Rng::new(3);
     for _ in 0..400 {
         let Point { longitude, latitude } = anywhere(&mut rng);
-        // Far from the poles and from the date line, where a search does not reach over.
+        // Stay away from the poles and the antimeridian, which a search does not cross.
         let center = Point { longitude: longitude * 0.5, latitude: latitude * 0.6 };
         let size = 10f64.powi(1 + rng.below(5) as i32) * (1.0 + rng.below(9) as f64);
         let shape = match rng.below(2) {
@@ -129,7 +129,7 @@ fn sine_cosine_and_arc_sine_are_right_to_the_last_place() {
             same += (ours == theirs) as u32;
         }
     }
-    // Libraries differ, but not that much.
+    // Math libraries differ in the last bit, but most results must be identical.
     assert!(same > 100_000, "{same}");
 }
 
@@ -139,7 +139,7 @@ fn round_angles_have_the_known_values() {
     assert_eq!([sin(0.0), cos(0.0), asin(0.0)], [0.0, 1.0, 0.0]);
     assert!(sin(-0.0).is_sign_negative() && sin(-1e-300) == -1e-300);
     assert_eq!([sin(FRAC_PI_2), asin(1.0), cos(PI)], [1.0, FRAC_PI_2, -1.0]);
-    // What these doubles lack to a half and a quarter turn.
+    // The nonzero results are the rounding errors of π and π/2 as doubles.
     assert_eq!(
         [sin(PI), cos(FRAC_PI_2), sin(-PI)],
         [1.2246467991473532e-16, 6.123233995736766e-17, -1.2246467991473532e-16]

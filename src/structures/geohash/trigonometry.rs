@@ -1,12 +1,13 @@
-//! Sine, cosine and arc sine, the same on every machine.
+//! Sine, cosine and arc sine with identical results on every platform.
 //!
-//! Distances can be stored, and what is stored must not depend on whose mathematical library a build came with:
-//! wasm's differs from glibc's, which Redis mostly runs on, in the last bit of one result in twenty. Here angles are
-//! taken apart into a multiple of 1/32, whose sine and cosine stand in a table, and a rest for which a few terms of
-//! a series do; sums are kept in two doubles. What comes out is the double nearest
-//! to the truth in 9995 of 10,000 cases, its neighbour in the others; glibc's result in 999 of 1000.
+//! Distances can be stored, so they must not depend on the build's math library. The wasm library differs from glibc,
+//! which Redis usually runs on, in the last bit of one result in twenty.
+//!
+//! An angle is split into a multiple of 1/32, whose sine and cosine come from a table, and a remainder that needs only
+//! a few terms of a Taylor series. Sums use double-double arithmetic. The result is correctly rounded in 9,995 of
+//! 10,000 cases and off by one unit in the last place otherwise. It equals glibc's result in 999 of 1,000 cases.
 
-/// A sum of two doubles, the second too small to show in the first.
+/// A double-double number: the sum of two doubles, where `low` is smaller than the precision of `high`.
 #[derive(Clone, Copy)]
 struct Wide {
     high: f64,
@@ -52,14 +53,14 @@ impl Wide {
     }
 }
 
-/// Angles of the table in one radian.
+/// Table entries per radian.
 const STEPS: usize = 32;
 
-/// Sine and cosine of 0, 1/32, 2/32... to past a quarter turn.
+/// Sine and cosine of 0, 1/32, 2/32 and so on, to just beyond π/2.
 static TABLE: [(Wide, Wide); 52] = {
     let one = Wide { high: 1.0, low: 0.0 };
     let step = 1.0 / STEPS as f64;
-    // The series of 1/32, from its last term that counts to its first.
+    // The Taylor series at 1/32, evaluated from the last significant term to the first.
     let square = Wide { high: step * step, low: 0.0 };
     let (mut sine, mut cosine) = (one, one);
     let mut term = 20;
@@ -89,26 +90,26 @@ const fn divided(number: Wide, by: f64) -> Wide {
     sum(high, ((number.high - back.high) - back.low + number.low) / by)
 }
 
-/// A quarter turn.
+/// π/2, a quarter turn.
 const QUARTER: Wide = Wide { high: std::f64::consts::FRAC_PI_2, low: 6.123233995736766e-17 };
 
-/// Up to here, a half turn, angles are taken apart; beyond, only what searches reach around a pole with is asked for.
+/// π, a half turn. Larger angles occur only in searches that extend past a pole, and use the standard library.
 const HALF: f64 = std::f64::consts::PI;
 
-/// The parts of an angle from 0 to [`HALF`]: quarter turns, and what is left of it, at most an eighth turn.
+/// Splits an angle from 0 to [`HALF`] into quarter turns and a remainder of at most ±π/4.
 fn reduced(angle: f64) -> (usize, Wide) {
     let quarters = (angle / QUARTER.high).round();
     let Wide { high, low } = sum(angle, -quarters * QUARTER.high);
     (quarters as usize, sum(high, low - quarters * QUARTER.low))
 }
 
-/// Place in the table, and the rest with which the series go on.
+/// The index of the nearest table entry, and the high and low parts of the remainder.
 fn rest(angle: Wide) -> (usize, f64, f64) {
     let at = (angle.high * STEPS as f64).round();
     (at as usize, angle.high - at / STEPS as f64, angle.low)
 }
 
-/// What a small `t` lacks to its sine, and 1 to its cosine.
+/// sin(`t`) - `t` and cos(`t`) - 1, for a small `t`.
 fn series(t: f64) -> (f64, f64) {
     let square = t * t;
     let sine = square * t * (-1.0 / 6.0 + square * (1.0 / 120.0 - square * (1.0 / 5040.0)));
@@ -116,7 +117,7 @@ fn series(t: f64) -> (f64, f64) {
     (sine, cosine)
 }
 
-/// The sine of an angle of up to an eighth turn.
+/// The sine of an angle of at most ±π/4.
 fn small_sine(angle: Wide) -> f64 {
     if angle.high < 0.0 {
         return -small_sine(angle.negative());
@@ -130,7 +131,7 @@ fn small_sine(angle: Wide) -> f64 {
     sum(whole.high, whole.low + low).nearest()
 }
 
-/// The cosine of an angle of up to an eighth turn.
+/// The cosine of an angle of at most ±π/4.
 fn small_cosine(angle: Wide) -> f64 {
     if angle.high < 0.0 {
         return small_cosine(angle.negative());
@@ -172,16 +173,16 @@ pub(super) fn cos(angle: f64) -> f64 {
     }
 }
 
-/// The angle from 0 to a quarter turn whose sine is `sine`, from 0 to 1; of anything else, not a number.
+/// The arc sine of a value from 0 to 1, in radians. NaN for any other value.
 pub(super) fn asin(sine: f64) -> f64 {
     if !(0.0..=1.0).contains(&sine) {
         return f64::NAN;
     }
-    // Good to four digits (Abramowitz and Stegun, 4.4.45): enough for the place in the table.
+    // Accurate to four digits (Abramowitz and Stegun, 4.4.45), which is enough to choose the table entry.
     let near = 1.5707288 + sine * (-0.2121144 + sine * (0.0742610 - sine * 0.0187293));
     let at = ((QUARTER.high - (1.0 - sine).sqrt() * near) * STEPS as f64).round().clamp(0.0, 50.0);
     let (table_sine, table_cosine) = TABLE[at as usize];
-    // The cosine: the root of 1 - sine².
+    // The cosine is the square root of 1 - sine².
     let square = product(sine, sine);
     let left = sum(1.0, -square.high);
     let left = sum(left.high, left.low - square.low);
@@ -192,7 +193,7 @@ pub(super) fn asin(sine: f64) -> f64 {
     } else {
         Wide { high: 0.0, low: 0.0 }
     };
-    // The sine of what is left when the table's angle is taken away.
+    // The sine of the difference between the result and the table's angle.
     let turned = Wide { high: sine, low: 0.0 }.times(table_cosine).plus(cosine.times(table_sine).negative());
     let t = turned.high;
     let square = t * t;

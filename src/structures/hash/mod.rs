@@ -1,14 +1,15 @@
-//! Hash: fields with values, each of which may expire.
+//! The hash type: a map from fields to values, with optional expiration per field.
 //!
-//! Small ones are a listpack of field, value, field, value: a lookup reads through it, and it takes a fraction of a
-//! table's memory. Past the limits it becomes a table for good. Limits, the table's seed among them, come with each change: they are the engine's, and a
-//! small hash shall not carry them.
+//! A small hash is a listpack of alternating fields and values. Lookups are linear, but it takes a fraction of a
+//! table's memory. A hash that exceeds the limits is converted to a hash table and never converted back. The limits and
+//! the table's seed are passed to each write, so that small hashes need not store them.
 //!
-//! A hash becomes *timed* when a field is first to expire, and stays so: its listpack then holds expiries too
-//! ([`timed`]), its table the order in which fields expire ([`table`]). The clock is the owner's: it asks for
-//! [`Hash::soonest`] and calls [`Hash::expire`] before it looks at anything else. Where more is due than that call
-//! may remove, the rest is hidden from readers, but still counted by [`Hash::len`]; who writes a field must then
-//! call [`Hash::remove_hidden`] for it first.
+//! A hash becomes *timed* when a field first gets a TTL, and stays timed. Its listpack then also holds expiration times
+//! ([`timed`]), and its table has an index by expiration time ([`table`]).
+//!
+//! The hash does not know the current time. The caller checks [`Hash::soonest`] and calls [`Hash::expire`] before any
+//! other access. If more fields have expired than that call may remove, the rest are *hidden*: readers do not see them,
+//! but [`Hash::len`] still counts them. Call [`Hash::remove_hidden`] before writing to a field of such a hash.
 
 mod table;
 #[cfg(test)]
@@ -28,7 +29,7 @@ use crate::bytes::Rng;
 use crate::memory::{Mover, Need, Relocate};
 use table::{shows, Table};
 
-/// A map from field to value. See the module for its shape and costs.
+/// A map from field to value. See the module documentation for its encodings.
 #[derive(Clone, Debug)]
 pub struct Hash {
     form: Form,
@@ -50,14 +51,14 @@ impl Relocate for Hash {
     }
 }
 
-/// What putting a value does to a field that exists.
+/// How a write treats an existing field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Put {
-    /// Replaces its value and takes off its expiry.
+    /// Replaces the value and clears the TTL.
     Clear,
-    /// Replaces its value.
+    /// Replaces the value and keeps the TTL.
     Keep,
-    /// Nothing.
+    /// Leaves the field unchanged.
     Absent,
 }
 
@@ -83,8 +84,8 @@ impl Hash {
         Hash { form: Form::Pack(Listpack::new()) }
     }
 
-    /// Takes a listpack of fields and values from outside; a table if it has more fields than the limit. `None` when
-    /// a field comes twice or has no value. O(n log n).
+    /// Builds a hash from an untrusted listpack of fields and values, converting it to a table if it has too many
+    /// fields. `None` if a field is duplicated or has no value. O(n log n).
     pub fn from_listpack(pack: Listpack, limits: Limits) -> Option<Self> {
         let (entries, fields) = (pack.len(), pack.len() / 2);
         if entries % 2 != 0 {
@@ -98,8 +99,8 @@ impl Hash {
         hash.listpack().is_some_and(|pack| pack.distinct(1)).then_some(hash)
     }
 
-    /// Takes a listpack of fields, values and expiries from outside; a table if it has more fields than the limit.
-    /// `None` when a field comes twice, or one of the three is missing or no such thing. O(n log n).
+    /// Like [`Hash::from_listpack`], for a listpack of fields, values and expiration times. Also `None` if an
+    /// expiration time is missing or invalid. O(n log n).
     pub fn from_timed_listpack(pack: Listpack, limits: Limits) -> Option<Self> {
         let fields = pack.len() / timed::WIDTH;
         if !timed::is_sound(&pack) {
@@ -114,7 +115,7 @@ impl Hash {
         distinct.then(|| Hash { form: Form::Timed(timed::in_order(pack)) })
     }
 
-    /// The compact form's fields, values and expiries, 0 for none, if it has that form and fields may expire.
+    /// The fields, values and expiration times (0 for none), if the encoding is `listpackex`.
     pub fn timed_listpack(&self) -> Option<&Listpack> {
         match &self.form {
             Form::Timed(pack) => Some(pack),
@@ -122,7 +123,7 @@ impl Hash {
         }
     }
 
-    /// The compact form's fields and values, if it has that form and no field was ever to expire.
+    /// The fields and values, if the encoding is `listpack`.
     pub fn listpack(&self) -> Option<&Listpack> {
         match &self.form {
             Form::Pack(pack) => Some(pack),
@@ -140,7 +141,7 @@ impl Hash {
         }
     }
 
-    /// Number of fields that [`iter`](Self::iter) shows. O(1), O(n) while some are hidden.
+    /// Number of fields that are not hidden. O(1), or O(n) while some are hidden.
     pub fn shown(&self) -> usize {
         match &self.form {
             Form::Table(table) => table.dict.len() - table.count_hidden(),
@@ -154,7 +155,7 @@ impl Hash {
         self.len() == 0
     }
 
-    /// What OBJECT ENCODING says: `listpack`, `listpackex` or `hashtable`.
+    /// The name for `OBJECT ENCODING`: `listpack`, `listpackex` or `hashtable`.
     pub fn encoding(&self) -> &'static str {
         match &self.form {
             Form::Pack(_) => "listpack",
@@ -163,7 +164,7 @@ impl Hash {
         }
     }
 
-    /// Bytes of heap held, slack included. O(1), for a table O(its segments).
+    /// Heap bytes, including spare capacity. O(1), or O(segments) for a table.
     pub fn heap_bytes(&self) -> usize {
         match &self.form {
             Form::Pack(pack) | Form::Timed(pack) => pack.heap_bytes(),
@@ -171,8 +172,8 @@ impl Hash {
         }
     }
 
-    /// Says that a command is about to set `fields` fields (repeated ones count): more than the limit make a table
-    /// at once, as in Redis, whatever the hash then holds.
+    /// Prepares for a command that sets `fields` fields, duplicates included. As in Redis, a number above the limit
+    /// converts the hash to a table, however many fields it ends up with.
     pub fn make_room(&mut self, fields: usize, limits: Limits) {
         if fields > limits.entries {
             self.make_table(fields, limits.seed);
@@ -188,13 +189,13 @@ impl Hash {
             table.make_timed();
         }
         for (name, value, expiry) in self.entries() {
-            // A listpack from outside may name a field twice: the last one stays.
+            // An untrusted listpack may repeat a field. The last one wins.
             table.insert(Pair::new(name.bytes(&mut [0; 20]), value.bytes(&mut [0; 20]), expiry));
         }
         self.form = Form::Table(PackedBox::new(table));
     }
 
-    /// Whether some field was ever to expire.
+    /// Whether any field has ever had a TTL.
     #[inline]
     pub fn is_timed(&self) -> bool {
         match &self.form {
@@ -204,7 +205,7 @@ impl Hash {
         }
     }
 
-    /// Makes ready for fields that expire. O(n) for a listpack, the first time.
+    /// Prepares the hash for fields with TTLs. O(n) for a listpack, the first time.
     pub fn make_timed(&mut self) {
         match &mut self.form {
             Form::Pack(plain) => self.form = Form::Timed(timed::from_plain(plain)),
@@ -215,7 +216,7 @@ impl Hash {
         }
     }
 
-    /// When the first field expires, in milliseconds since 1970. O(1), for a table O(log n).
+    /// The earliest expiration time of any field, in Unix milliseconds. O(1), or O(log n) for a table.
     #[inline]
     pub fn soonest(&self) -> Option<i64> {
         match &self.form {
@@ -225,8 +226,8 @@ impl Hash {
         }
     }
 
-    /// Removes the fields that expire by `now`, the soonest first, and shows the name of each. A table removes about
-    /// `budget` at most and hides the rest: O(budget log n). How many were removed.
+    /// Removes the fields that have expired by `now`, earliest first, passes each name to `gone`, and returns their
+    /// number. A table removes at most about `budget` fields and hides the rest, in O(budget log n).
     pub fn expire(&mut self, now: i64, budget: usize, gone: &mut dyn FnMut(&[u8])) -> usize {
         match &mut self.form {
             Form::Pack(_) => 0,
@@ -243,7 +244,8 @@ impl Hash {
         }
     }
 
-    /// Hides the fields that expire by `until` and keeps them, or shows all again. A small hash that has some becomes a table.
+    /// Hides the fields that expire by `until` without removing them. `None` makes all fields visible again. A listpack
+    /// that has such fields is converted to a table.
     pub fn hide(&mut self, until: Option<i64>, limits: Limits) {
         if until.is_some_and(|until| self.soonest().is_some_and(|soonest| soonest <= until)) {
             self.make_table(0, limits.seed);
@@ -253,13 +255,13 @@ impl Hash {
         }
     }
 
-    /// Whether there are fields that are due and hidden.
+    /// Whether expired fields are being hidden.
     #[inline]
     pub fn hides_some(&self) -> bool {
         matches!(&self.form, Form::Table(table) if table.hides_some())
     }
 
-    /// Removes `field` if it is hidden; whether it was. Costs as [`get`](Self::get).
+    /// Removes `field` if it is hidden, and returns whether it was. Same cost as [`get`](Self::get).
     pub fn remove_hidden(&mut self, field: &[u8]) -> bool {
         match &mut self.form {
             Form::Table(table) => table.remove_hidden(field),
@@ -267,8 +269,8 @@ impl Hash {
         }
     }
 
-    /// When `field` expires, in milliseconds since 1970: `None` without such a field, `Some(None)` when it does not.
-    /// Costs as [`get`](Self::get).
+    /// The expiration time of `field` in Unix milliseconds. `None` if the field does not exist, and `Some(None)` if it
+    /// has no TTL. Same cost as [`get`](Self::get).
     pub fn expiry(&self, field: &[u8]) -> Option<Option<i64>> {
         match &self.form {
             Form::Pack(pack) => pack.find(pack.first(), field, 1).map(|_| None),
@@ -277,8 +279,8 @@ impl Hash {
         }
     }
 
-    /// Sets when `field` expires (at most at [`LATEST`], at least at 1), or that it does not; false without such a
-    /// field. O(log n), for a listpack O(its bytes).
+    /// Sets or clears the expiration time of `field`, clamped between 1 and [`LATEST`]. Returns false if the field does
+    /// not exist. O(log n), or O(bytes) for a listpack.
     pub fn set_expiry(&mut self, field: &[u8], at: Option<i64>) -> bool {
         let at = at.map(|at| at.clamp(1, LATEST));
         if at.is_some() {
@@ -293,10 +295,11 @@ impl Hash {
 
     /// Adds the memory that [`Hash::set_expiry`] takes for these fields.
     pub fn add_expiry_need(&self, need: &mut Need, fields: &mut dyn Iterator<Item = &[u8]>) {
-        /// A field's entry in the order of expiries, in a node that may be half empty.
+        /// The size of a field's entry in the expiration index, whose nodes may be half empty.
         const ORDER_ENTRY: usize = 48;
         match &self.form {
-            // It is rewritten with the expiries, or becomes a table, and a value is copied when it moves.
+            // The listpack is rewritten with expiration times or converted to a table, and a value is copied when it
+            // moves.
             Form::Pack(pack) | Form::Timed(pack) => {
                 let size = pack.byte_len() + ORDER_ENTRY * pack.len();
                 need.piece(size + size / 8).piece(size + size / 8);
@@ -315,7 +318,7 @@ impl Hash {
         pack.next(pack.find(pack.first(), field, 1)?)
     }
 
-    /// The value of `field`. O(1), for a listpack O(its bytes).
+    /// The value of `field`. O(1), or O(bytes) for a listpack.
     #[inline]
     pub fn get(&self, field: &[u8]) -> Option<Item<'_>> {
         match &self.form {
@@ -325,7 +328,7 @@ impl Hash {
         }
     }
 
-    /// Whether there is such a field. Costs as [`get`](Self::get).
+    /// Whether the field exists. Same cost as [`get`](Self::get).
     #[inline]
     pub fn contains(&self, field: &[u8]) -> bool {
         match &self.form {
@@ -335,24 +338,23 @@ impl Hash {
         }
     }
 
-    /// Length of the value of `field` in bytes. Costs as [`get`](Self::get).
+    /// Length of the value of `field` in bytes. Same cost as [`get`](Self::get).
     pub fn value_len(&self, field: &[u8]) -> Option<usize> {
         self.get(field).map(|value| value.len())
     }
 
-    /// Gives `field` the value `value` and takes off its expiry; whether the field was created. Costs as
-    /// [`get`](Self::get).
+    /// Sets `field` to `value` and clears its TTL. Returns whether the field is new. Same cost as [`get`](Self::get).
     #[inline]
     pub fn set(&mut self, field: &[u8], value: &[u8], limits: Limits) -> bool {
         self.put(field, value, Put::Clear, limits)
     }
 
-    /// [`Hash::set`] that keeps the expiry.
+    /// Like [`Hash::set`], but keeps the TTL.
     pub fn set_keeping_expiry(&mut self, field: &[u8], value: &[u8], limits: Limits) -> bool {
         self.put(field, value, Put::Keep, limits)
     }
 
-    /// Creates `field` with `value`; false, and nothing done, if it exists. Costs as [`get`](Self::get).
+    /// Sets `field` only if it does not exist, and returns whether it was set. Same cost as [`get`](Self::get).
     pub fn set_if_absent(&mut self, field: &[u8], value: &[u8], limits: Limits) -> bool {
         self.put(field, value, Put::Absent, limits)
     }
@@ -391,7 +393,7 @@ impl Hash {
         created
     }
 
-    /// Removes `field`; whether it was there. Costs as [`get`](Self::get).
+    /// Removes `field`, and returns whether it existed. Same cost as [`get`](Self::get).
     pub fn remove(&mut self, field: &[u8]) -> bool {
         let (at, pack, width) = match &mut self.form {
             Form::Pack(pack) => (pack.find(pack.first(), field, 1), pack, 2),
@@ -404,12 +406,12 @@ impl Hash {
         })
     }
 
-    /// Fields with their values: in a listpack in its order, in a table in none.
+    /// Fields and values, in stored order for a listpack and in arbitrary order for a table.
     pub fn iter(&self) -> Iter<'_> {
         Iter(self.entries())
     }
 
-    /// Fields with their values and when they expire, in the order of [`iter`](Self::iter).
+    /// Fields, values and expiration times, in the order of [`iter`](Self::iter).
     pub fn entries(&self) -> Entries<'_> {
         match &self.form {
             Form::Table(table) => Entries(Walk::Table(table.dict.iter(), table.hidden())),
@@ -417,7 +419,8 @@ impl Hash {
         }
     }
 
-    /// [`Hash::entries`] with those that are hidden, [`Hash::len`] in all: for who keeps the hash elsewhere.
+    /// Like [`Hash::entries`], but includes hidden fields, so it yields [`Hash::len`] entries. For serializing the
+    /// hash.
     pub fn all_entries(&self) -> Entries<'_> {
         Entries(match &self.form {
             Form::Pack(pack) => Walk::Pack(pack.iter()),
@@ -458,7 +461,7 @@ impl Hash {
         })
     }
 
-    /// A field by chance, with its value; all are equally likely. O(1), but O(n) for a listpack or while some are hidden.
+    /// A uniformly random field and its value. O(1), or O(n) for a listpack or while fields are hidden.
     pub fn random(&self, rng: &mut Rng) -> Option<(Item<'_>, Item<'_>)> {
         let (pack, width) = match &self.form {
             Form::Pack(pack) => (pack, 2),
@@ -476,15 +479,15 @@ impl Hash {
         Some((pack.get(at), pack.get(pack.next(at)?)))
     }
 
-    /// Visits `count` different fields by chance, all if there are no more, and no hidden ones. O(n), or O(count)
-    /// where that is less than a third of a table.
+    /// Visits `count` distinct random fields, or all fields if there are fewer. Skips hidden fields. O(n), or O(count)
+    /// if `count` is less than a third of a table.
     pub fn random_distinct<'a>(&'a self, count: usize, rng: &mut Rng, visit: &mut dyn FnMut(Item<'a>, Item<'a>)) {
         let mut wanted = count.min(self.len());
         match &self.form {
             Form::Table(table)
                 if wanted < table.dict.len() / 3 && !table.hides_some() && super::sample::can_remember(wanted) =>
             {
-                // A field is known by where it lies: nothing moves while it is borrowed.
+                // A field is identified by its address, which cannot change while the table is borrowed.
                 let mut seen = IdMap::default();
                 while seen.len() < wanted {
                     let Some(field) = table.dict.random(rng) else { return };
@@ -510,7 +513,7 @@ impl Hash {
         }
     }
 
-    /// Frees about `budget` fields and says whether nothing is left: for freeing a large hash in slices.
+    /// Frees about `budget` fields, for freeing a large hash incrementally. Returns whether the hash is now empty.
     pub fn free_some(&mut self, budget: usize) -> bool {
         let done = match &mut self.form {
             Form::Pack(_) | Form::Timed(_) => true,
@@ -527,7 +530,7 @@ impl Hash {
 pub struct Iter<'a>(Entries<'a>);
 
 impl<'a> Iter<'a> {
-    /// [`Iterator::next`] for hot loops: it walks a listpack without a call.
+    /// [`Iterator::next`] for hot loops, with the listpack case inlined.
     #[inline(always)]
     pub fn take_one(&mut self) -> Option<(Item<'a>, Item<'a>)> {
         match &mut self.0 .0 {
@@ -546,7 +549,7 @@ impl<'a> Iterator for Iter<'a> {
     }
 }
 
-/// Iterator over fields, values and expiries; see [`Hash::entries`].
+/// Iterator over fields, values and expiration times; see [`Hash::entries`].
 pub struct Entries<'a>(Walk<'a>);
 
 enum Walk<'a> {

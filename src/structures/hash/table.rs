@@ -1,4 +1,4 @@
-//! The table of a large hash, and the order in which its fields expire.
+//! The `hashtable` encoding of a hash, with an index of its fields by expiration time.
 
 use super::Put;
 use crate::memory::{Mover, Relocate};
@@ -6,31 +6,31 @@ use crate::structures::dict::{Dict, Keyed};
 use crate::structures::pair::Pair;
 use crate::structures::stream::{IdMap, StreamId};
 
-/// Fields in a hash table. Operations are O(1), O(log n) for fields that expire.
+/// Fields in a hash table. Operations are O(1), or O(log n) for fields with a TTL.
 #[derive(Clone)]
 pub(super) struct Table {
     pub(super) dict: Dict<Pair>,
     /// Heap bytes of all fields.
     pub(super) bytes: usize,
-    /// Only where a field was ever to expire.
+    /// Created when a field first gets a TTL.
     timer: Option<Box<Timer>>,
 }
 
 #[derive(Clone)]
 struct Timer {
-    /// Expiry and hash of the name of every field that expires. Fields that have both in common share an entry.
+    /// The expiration time and name hash of every field with a TTL. Fields that have both in common share an entry.
     order: IdMap<()>,
-    /// Fields that expire by then are as good as gone, though they are still here: there were too many to remove at
+    /// Fields that expire at or before this time are hidden from readers, because there were too many to remove at
     /// once.
     hidden: i64,
 }
 
-/// An entry of the order: an expiry and the hash of a name.
+/// A key of the expiration index: an expiration time and the hash of a field name.
 fn mark(at: i64, hash: u64) -> StreamId {
     StreamId::new(at as u64, hash)
 }
 
-/// `hidden` when nothing is.
+/// The value of `hidden` when no field is hidden.
 pub(super) const NOTHING: i64 = i64::MIN;
 
 impl Relocate for Table {
@@ -62,12 +62,12 @@ impl Table {
         self
     }
 
-    /// When the first field expires.
+    /// The earliest expiration time.
     pub(super) fn soonest(&self) -> Option<i64> {
         self.timer.as_ref()?.order.first().map(|(mark, ())| mark.ms as i64)
     }
 
-    /// Up to when fields are hidden.
+    /// The time up to which expired fields are hidden.
     #[inline]
     pub(super) fn hidden(&self) -> i64 {
         self.timer.as_ref().map_or(NOTHING, |timer| timer.hidden)
@@ -83,7 +83,7 @@ impl Table {
         self.dict.get(name).filter(|field| shows(self.hidden(), field))
     }
 
-    /// Takes in a field, which replaces one of the same name.
+    /// Inserts a field, replacing any field of the same name.
     pub(super) fn insert(&mut self, field: Pair) {
         let hash = self.dict.hash_of(field.key());
         self.bytes += field.heap_bytes();
@@ -95,7 +95,7 @@ impl Table {
         self.schedule(at, hash);
     }
 
-    /// Puts a value; whether that created the field.
+    /// Sets a field's value, and returns whether the field is new.
     pub(super) fn put(&mut self, name: &[u8], value: &[u8], how: Put) -> bool {
         let hash = self.dict.hash_of(name);
         let (field, created) = self.dict.get_or_insert_with_hashed(hash, name, || Pair::new(name, value, None));
@@ -123,7 +123,7 @@ impl Table {
         true
     }
 
-    /// Sets or takes off the expiry of a field; false when there is no such field.
+    /// Sets or clears the expiration time of a field. Returns false if the field does not exist.
     pub(super) fn set_expiry(&mut self, name: &[u8], expiry: Option<i64>) -> bool {
         let hash = self.dict.hash_of(name);
         let Some(field) = self.dict.get_mut_hashed(hash, name) else { return false };
@@ -145,7 +145,7 @@ impl Table {
         }
     }
 
-    /// Takes an entry out of the order, unless another field needs it still.
+    /// Removes an entry from the expiration index, unless another field shares it.
     fn unschedule(&mut self, expiry: Option<i64>, hash: u64) {
         let (Some(at), Some(timer)) = (expiry, &mut self.timer) else { return };
         if self.dict.find_hashed(hash, |field| field.expiry() == Some(at)).is_none() {
@@ -153,8 +153,8 @@ impl Table {
         }
     }
 
-    /// Removes about `budget` of the fields that are due, the soonest first, and shows the name of each; hides the
-    /// rest of them. How many were removed.
+    /// Removes about `budget` expired fields, earliest first, and hides the rest. Passes each removed name to `gone`,
+    /// and returns their number.
     pub(super) fn expire(&mut self, now: i64, budget: usize, gone: &mut dyn FnMut(&[u8])) -> usize {
         let Some(timer) = &mut self.timer else { return 0 };
         let mut count = 0;
@@ -195,20 +195,20 @@ impl Table {
         Some((mark, fields.map(Pair::key).collect()))
     }
 
-    /// Hides the fields that expire by `until`, or none.
+    /// Hides the fields that expire by `until`. `None` makes all fields visible.
     pub(super) fn hide(&mut self, until: Option<i64>) {
         if let Some(timer) = &mut self.timer {
             timer.hidden = until.unwrap_or(NOTHING);
         }
     }
 
-    /// Removes a field that is hidden; whether it was.
+    /// Removes a field if it is hidden, and returns whether it was.
     pub(super) fn remove_hidden(&mut self, name: &[u8]) -> bool {
         let hidden = self.hidden();
         self.dict.get(name).is_some_and(|field| !shows(hidden, field)) && self.remove(name)
     }
 
-    /// How many fields are hidden. O(n) where some are.
+    /// The number of hidden fields. O(n) if there are any.
     pub(super) fn count_hidden(&self) -> usize {
         match self.hidden() {
             NOTHING => 0,
@@ -216,11 +216,11 @@ impl Table {
         }
     }
 
-    /// Frees about `budget` fields; whether nothing is left.
+    /// Frees about `budget` fields, and returns whether the table is now empty.
     pub(super) fn free_some(&mut self, budget: usize) -> bool {
         let (held, fields) = (self.bytes, self.dict.len().max(1));
         let emptied = self.dict.free_some(budget);
-        // What went is not weighed one by one; the rest is taken to be as heavy on average.
+        // The freed fields are not measured, so estimate the remaining size from the average.
         self.bytes = (held as u64 * self.dict.len() as u64 / fields as u64) as usize;
         let Some(timer) = &mut self.timer else { return emptied };
         let mut freed = 0;
@@ -231,7 +231,7 @@ impl Table {
     }
 }
 
-/// Whether a field is there for readers.
+/// Whether a field is visible to readers.
 #[inline]
 pub(super) fn shows(hidden: i64, field: &Pair) -> bool {
     hidden == NOTHING || field.expiry().is_none_or(|at| at > hidden)

@@ -1,3 +1,5 @@
+//! Tests of hashes without field TTLs: comparison with `HashMap`, encoding conversions and random fields.
+
 use super::*;
 use crate::structures::listpack::tests::text;
 use std::collections::{HashMap, HashSet};
@@ -106,7 +108,7 @@ fn the_encoding_follows_the_limits_and_never_goes_back() {
         hash.set(&vec![b'f'; field], &vec![b'v'; value], limits);
         assert_eq!(hash.encoding(), encoding);
     }
-    // A long value for a field that exists is no reason to change anything if it is not to be set.
+    // A long value does not convert the hash if it is not stored because the field exists.
     let mut hash = Hash::new();
     hash.set(b"f", b"v", limits);
     assert!(!hash.set_if_absent(b"f", &[b'v'; 100], limits));

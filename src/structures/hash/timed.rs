@@ -1,16 +1,16 @@
-//! The listpack of a small hash in which fields may expire: field, value, expiry, field, value, expiry.
+//! The `listpackex` encoding of a small hash with field TTLs: a listpack of field, value and expiration time triples.
 //!
-//! An expiry is an integer, 0 for none. Fields that expire stand first, the soonest in front, so that what is due is a
-//! run at the front; the others follow. This is Redis' `listpackex`, byte for byte. Everything is O(bytes).
+//! An expiration time is an integer, 0 for none. Fields with a TTL come first, earliest first, so expired fields always
+//! form a prefix. The bytes are the same as in Redis. All operations are O(bytes).
 
 use super::{Put, LATEST};
 use crate::structures::listpack::{Item, Listpack};
 use crate::structures::order::sort_by_key;
 
-/// Entries of a field.
+/// Listpack entries per field.
 pub(super) const WIDTH: usize = 3;
 
-/// The same fields as a plain pack holds, none of which expires.
+/// Converts a listpack of fields and values. No field gets a TTL.
 pub(super) fn from_plain(plain: &Listpack) -> Listpack {
     let mut pack = Listpack::new();
     let mut entries = plain.iter();
@@ -26,14 +26,14 @@ fn push(pack: &mut Listpack, name: Item, value: Item, at: i64) {
     pack.push_back(at);
 }
 
-/// Whether every field of a listpack from outside has a value and an expiry that is one.
+/// Whether every field of an untrusted listpack has a value and a valid expiration time.
 pub(super) fn is_sound(pack: &Listpack) -> bool {
     let expiries = pack.iter().skip(WIDTH - 1).step_by(WIDTH);
     pack.len() % WIDTH == 0
         && expiries.map(|item| item.as_i64()).all(|at| at.is_some_and(|at| (0..=LATEST).contains(&at)))
 }
 
-/// A sound listpack with its fields in the order of this module. O(n log n).
+/// Sorts the fields of a valid listpack by expiration time, with those without a TTL last. O(n log n).
 pub(super) fn in_order(pack: Listpack) -> Listpack {
     let mut entries = pack.iter();
     let mut fields = Vec::with_capacity(pack.len() / WIDTH);
@@ -52,24 +52,24 @@ pub(super) fn in_order(pack: Listpack) -> Listpack {
     ordered
 }
 
-/// Position of the name.
+/// The position of a field's name.
 #[inline]
 pub(super) fn find(pack: &Listpack, name: &[u8]) -> Option<usize> {
     pack.find(pack.first(), name, WIDTH - 1)
 }
 
-/// The expiry of the field whose name stands at `at`, 0 for none.
+/// The expiration time of the field whose name is at position `at`, or 0 for none.
 pub(super) fn expiry(pack: &Listpack, at: usize) -> i64 {
     let third = pack.next(at).and_then(|at| pack.next(at));
     third.and_then(|at| pack.get(at).as_i64()).unwrap_or(0)
 }
 
-/// When the first field expires, 0 for never.
+/// The earliest expiration time, or 0 for none.
 pub(super) fn soonest(pack: &Listpack) -> i64 {
     pack.first().map_or(0, |at| expiry(pack, at))
 }
 
-/// Adds a field in its place: before the first that expires no sooner, or not at all.
+/// Inserts a field in sorted position: before the first field that expires no earlier or has no TTL.
 fn add(pack: &mut Listpack, name: &[u8], value: &[u8], at: i64) {
     let mut place = if at == 0 { None } else { pack.first() };
     while let Some(here) = place {
@@ -85,7 +85,7 @@ fn add(pack: &mut Listpack, name: &[u8], value: &[u8], at: i64) {
     push(pack, Item::from(name), Item::from(value), at);
 }
 
-/// Puts a value; whether that created the field.
+/// Sets a field's value, and returns whether the field is new.
 pub(super) fn put(pack: &mut Listpack, name: &[u8], value: &[u8], how: Put) -> bool {
     let Some(here) = find(pack, name) else {
         push(pack, Item::from(name), Item::from(value), 0);
@@ -106,7 +106,7 @@ pub(super) fn put(pack: &mut Listpack, name: &[u8], value: &[u8], how: Put) -> b
     false
 }
 
-/// Sets the expiry of a field, 0 for none; false when there is no such field.
+/// Sets the expiration time of a field, 0 for none. Returns false if the field does not exist.
 pub(super) fn set_expiry(pack: &mut Listpack, name: &[u8], at: i64) -> bool {
     let Some(here) = find(pack, name) else { return false };
     let value = pack.next(here).map_or(Vec::new(), |at| pack.get(at).to_vec());
@@ -115,7 +115,7 @@ pub(super) fn set_expiry(pack: &mut Listpack, name: &[u8], at: i64) -> bool {
     true
 }
 
-/// Removes the fields that are due and shows the name of each; how many there were.
+/// Removes the expired fields, passes each name to `gone`, and returns their number.
 pub(super) fn expire(pack: &mut Listpack, now: i64, gone: &mut dyn FnMut(&[u8])) -> usize {
     let (mut count, mut here) = (0, pack.first());
     while let Some(at) = here {

@@ -1,4 +1,4 @@
-//! Fields that expire, against a model, in all forms of a hash.
+//! Tests of hash field expiration in every encoding, including a comparison with a model.
 
 use super::*;
 use crate::structures::listpack::tests::text;
@@ -44,7 +44,7 @@ fn behaves_as_a_map_of_fields_that_expire() {
                 _ => format!("{}", rng.below(many)).into_bytes(),
             };
             let value = text(&mut rng);
-            // As the owner does before a write.
+            // Callers must do this before every write.
             if hash.remove_hidden(&field) {
                 assert!(model.remove(&field).is_some_and(|(_, expiry)| expiry.is_some_and(|at| at <= now)));
             }
@@ -65,7 +65,7 @@ fn behaves_as_a_map_of_fields_that_expire() {
                 }
                 4 => assert_eq!(hash.remove(&field), model.remove(&field).is_some()),
                 5..=7 => {
-                    // Few instants, so that many fields share one.
+                    // Use few distinct times, so that many fields share one.
                     let at = (rng.below(5) > 0).then(|| now + 1 + rng.below(8) as i64 * 40);
                     let found = model.get_mut(&field).map(|held| held.1 = at).is_some();
                     assert_eq!(hash.set_expiry(&field, at), found);

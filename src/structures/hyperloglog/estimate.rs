@@ -1,13 +1,13 @@
-//! From registers to a cardinality: Otmar Ertl's estimator ("New cardinality estimation algorithms for HyperLogLog
-//! sketches", arXiv:1702.01284, algorithm 6), which needs no table and no bias correction. Additions and
-//! multiplications are in Redis' order, so that the same registers give the same number.
+//! Estimates the cardinality from the registers, with Otmar Ertl's estimator ("New cardinality estimation algorithms
+//! for HyperLogLog sketches", arXiv:1702.01284, algorithm 6), which needs no table and no bias correction. Additions
+//! and multiplications are in Redis' order, so that the same registers give the same number.
 
 use super::{REGISTERS, ZERO_BITS};
 
 /// 1 / (2 ln 2).
 const ALPHA: f64 = 0.721_347_520_444_481_7;
 
-/// How many registers have which value.
+/// The number of registers with each value.
 pub(super) struct Histogram([u32; 64]);
 
 impl Default for Histogram {
@@ -17,13 +17,14 @@ impl Default for Histogram {
 }
 
 impl Histogram {
-    /// Counts `registers` more of this value, which is below 64.
+    /// Adds `registers` to the count for `value`, which must be below 64.
     #[inline]
     pub(super) fn add(&mut self, value: u8, registers: u32) {
         self.0[value as usize & 63] += registers;
     }
 
-    /// The cardinality. Registers past what a hash can ask for, which only a made value has, count for nothing.
+    /// The estimated cardinality. Ignores register values higher than any hash can produce, which only crafted input
+    /// has.
     pub(super) fn estimate(&self) -> u64 {
         let all = REGISTERS as f64;
         let last = ZERO_BITS as usize;
@@ -33,7 +34,7 @@ impl Histogram {
         }
         z += all * sigma(self.0[0] as f64 / all);
         let estimate = (ALPHA * all * all / z).round();
-        // What C makes of a number that is out of range, as when all registers are past the last.
+        // Matches C's conversion of an out-of-range number, as occurs when all registers are too high.
         if estimate < i64::MAX as f64 {
             estimate as u64
         } else {

@@ -1,6 +1,6 @@
-//! The hash behind the registers. Which element meets which register is part of the format: it may never change.
+//! The hash function that maps elements to registers. It is part of the stored format and must never change.
 
-/// MurmurHash64A by Austin Appleby, reading words lowest byte first on every machine. O(n).
+/// MurmurHash64A by Austin Appleby, reading words as little-endian on every platform. O(n).
 pub(super) fn murmur64a(bytes: &[u8], seed: u64) -> u64 {
     const FACTOR: u64 = 0xc6a4_a793_5bd1_e995;
     const SHIFT: u32 = 47;

@@ -1,4 +1,4 @@
-//! The sparse form: runs of registers with the same value, one or two bytes each.
+//! The sparse HyperLogLog encoding: runs of registers with the same value, in one or two bytes each.
 //!
 //! ```text
 //! 00nnnnnn            n + 1 registers, up to 64, are 0
@@ -6,21 +6,21 @@
 //! 1vvvvvnn            n + 1 registers, up to 4, are v + 1, up to 32
 //! ```
 //!
-//! How runs are cut and joined when a register changes is part of the format too: two servers that were told the
-//! same must hold the same bytes. A last run of which a byte is missing is read as if that were 0.
+//! How runs are split and merged when a register changes is also part of the format: two servers that run the same
+//! commands must hold the same bytes. If the last run lacks its second byte, that byte is read as 0.
 
 use super::{densify, invalidate, raise as raise_dense, Corrupted, HEADER, REGISTERS};
 
 /// Longest run of zeros in one byte.
 const SHORT_ZEROS: usize = 64;
 
-/// Longest run of a value.
+/// Longest run of a nonzero value.
 const VALUES: usize = 4;
 
 /// Highest value of a run.
 const HIGHEST: u8 = 32;
 
-/// How many runs from the one before a change on are looked at for neighbours to join.
+/// The number of runs that are checked for merging after a change, starting with the run before it.
 const JOINED: usize = 5;
 
 /// A run of registers with the same value.
@@ -35,7 +35,7 @@ pub enum Run {
 }
 
 impl Run {
-    /// Reads the run at `at`, which must be inside.
+    /// Reads the run at offset `at`, which must be in bounds.
     #[inline]
     fn read(bytes: &[u8], at: usize) -> Run {
         let head = bytes[at];
@@ -75,7 +75,7 @@ impl Run {
     }
 }
 
-/// Bytes that take the place of one run.
+/// The encoded runs that replace one run.
 struct Pieces {
     bytes: [u8; 5],
     len: usize,
@@ -116,7 +116,7 @@ pub(super) fn push_zeros(bytes: &mut Vec<u8>, run: usize) {
     bytes.extend_from_slice(&many_zeros(run));
 }
 
-/// The runs of a valid sparse value, whatever they add up to. O(length).
+/// The runs of a sparse value with a valid header. Their total length is not checked. O(length).
 pub fn runs(bytes: &[u8]) -> impl Iterator<Item = Run> + '_ {
     let mut at = HEADER;
     std::iter::from_fn(move || {
@@ -128,8 +128,8 @@ pub fn runs(bytes: &[u8]) -> impl Iterator<Item = Run> + '_ {
     })
 }
 
-/// Visits first register, number of registers and value of every run; an error when they do not add up to all
-/// registers, before the first run that reaches past them. O(length), at most O(registers).
+/// Calls `visit` with the first register, length and value of every run. Fails if the runs do not add up to
+/// [`REGISTERS`], and never visits a run that extends beyond that. O(length), at most O(registers).
 pub(super) fn walk(bytes: &[u8], mut visit: impl FnMut(usize, usize, u8)) -> Result<(), Corrupted> {
     let mut first = 0;
     for run in runs(bytes) {
@@ -146,10 +146,10 @@ pub(super) fn walk(bytes: &[u8], mut visit: impl FnMut(usize, usize, u8)) -> Res
     }
 }
 
-/// A run that stands before what was changed last, where a search for a higher register can begin.
+/// A run before the most recent change, from which the search for a higher register can start.
 #[derive(Default)]
 pub(super) struct Cursor {
-    /// Its place behind the header.
+    /// The run's offset from the end of the header.
     at: usize,
     /// Its first register.
     first: usize,
@@ -161,7 +161,7 @@ struct Found {
     /// Its first register.
     first: usize,
     run: Run,
-    /// The run before, if there is one: its place and its first register.
+    /// The offset and first register of the previous run, if there is one.
     before: Option<(usize, usize)>,
 }
 
@@ -171,7 +171,7 @@ fn find(bytes: &[u8], index: usize, cursor: &Cursor) -> Result<Found, Corrupted>
     while at < bytes.len() {
         let run = Run::read(bytes, at);
         if index < first + run.registers() {
-            // Nobody knows what stands before the run that the search began with.
+            // The run before the cursor is unknown, so search again from the start.
             return if before.is_none() && at > HEADER {
                 find(bytes, index, &Cursor::default())
             } else {
@@ -185,9 +185,9 @@ fn find(bytes: &[u8], index: usize, cursor: &Cursor) -> Result<Found, Corrupted>
     Err(Corrupted)
 }
 
-/// Raises a register of a valid sparse value; false when it has that much already. The value becomes dense when it
-/// would take more than `most` bytes or a run cannot hold `value`. Registers must come in rising order for `cursor`
-/// to be of use; with a new one they need not. O(length behind the cursor).
+/// Raises a register of a valid sparse value. Returns false if it is already at least that high. The value becomes
+/// dense if it would exceed `most` bytes or a run cannot hold `value`. A cursor can be reused only for ascending
+/// indexes; a new cursor works for any index. O(length after the cursor).
 pub(super) fn raise(
     bytes: &mut Vec<u8>,
     index: usize,
@@ -220,7 +220,7 @@ pub(super) fn raise(
     }
     let end = (at + run.size()).min(bytes.len());
     bytes.splice(at..end, pieces.bytes[..pieces.len].iter().copied());
-    // Where the last byte of the run was missing, Redis' count of bytes is one short, and so it stays.
+    // If the run lacked its last byte, Redis computes a length that is one byte short. Match that.
     bytes.truncate(length);
     let (start, register) = before.unwrap_or((HEADER, 0));
     join(bytes, start);
@@ -229,7 +229,7 @@ pub(super) fn raise(
     Ok(true)
 }
 
-/// Joins neighbouring runs of the same value among the few from `at` on.
+/// Merges adjacent runs of the same value among the next few runs from `at`.
 fn join(bytes: &mut Vec<u8>, mut at: usize) {
     for _ in 0..JOINED {
         if at >= bytes.len() {
@@ -242,7 +242,7 @@ fn join(bytes: &mut Vec<u8>, mut at: usize) {
                     if value == other && count + more <= VALUES {
                         bytes[at + 1] = value_run(value, count + more);
                         bytes.remove(at);
-                        // The joined run may find another neighbour.
+                        // The merged run may merge with the next one too.
                         continue;
                     }
                 }

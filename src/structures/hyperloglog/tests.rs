@@ -1,9 +1,9 @@
-//! Against plain registers; broken values; what the estimates are worth. The bytes themselves were compared with a
-//! redis-server's over many random commands, of which the transcripts keep some.
+//! Tests of HyperLogLog: comparison with unpacked registers, corrupt values and accuracy. The encoded bytes were
+//! compared with redis-server over many random commands, some of which are in the transcript tests.
 
 use super::*;
 
-/// Adds to a value and to plain registers alike.
+/// Adds an element to both an encoded value and unpacked registers.
 fn add_both(bytes: &mut Vec<u8>, plain: &mut Registers, element: &[u8], most: usize) {
     let (index, value) = place(element);
     let raised = plain[index] < value;
@@ -59,7 +59,7 @@ fn absorbing_writes_what_adding_from_the_start_would() {
         let mut wanted = [0; REGISTERS];
         let spread = 1 + rng.below(6);
         for _ in 0..rng.below(900) {
-            // Neighbours with equal values, so that runs are joined and cut.
+            // Adjacent registers with equal values, so that runs are merged and split.
             let index = rng.below(REGISTERS >> spread) << (spread % 3);
             wanted[index] = 1 + rng.below(1 + round % 4) as u8;
         }

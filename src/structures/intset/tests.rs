@@ -1,3 +1,5 @@
+//! Tests of `Intset`: comparison with `BTreeSet`, the Redis byte format and malformed input.
+
 use super::*;
 use std::collections::BTreeSet;
 
@@ -42,7 +44,7 @@ fn the_bytes_are_those_of_redis() {
     assert_eq!(set.to_bytes(), [4, 0, 0, 0, 3, 0, 0, 0, 0xFF, 0x7F, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 5, 0, 0, 0]);
     assert!(set.add(i64::MAX) && set.add(i64::MIN));
     assert_eq!((set.width(), set.len()), (8, 5));
-    // The width stays when what needed it has gone.
+    // Removing the wide values does not reduce the width.
     assert!(set.remove(i64::MAX) && set.remove(i64::MIN) && !set.remove(7));
     assert_eq!(set.width(), 8);
 }

@@ -37,7 +37,7 @@ unsafe fn reallocate(block: *mut u8, old: usize, new: usize) -> Result<*mut u8> 
     let (old, new) = layout(old).zip(layout(new)).ok_or(Error::NoMemory)?;
     let mut moved = ptr::null_mut();
     attempt(false, &mut || {
-        // SAFETY: by the caller's promise.
+        // SAFETY: guaranteed by the caller.
         moved = unsafe {
             if block.is_null() {
                 alloc(new)
@@ -94,7 +94,7 @@ impl<T, H> Block<T, H> {
         self.header_mut().map(|header| &mut header.extra)
     }
 
-    /// The memory of the block itself, without what its items own.
+    /// The heap bytes of the block itself, excluding memory that its items own.
     pub fn heap_bytes(&self) -> usize {
         self.header().map_or(0, |_| allocated(Self::bytes_for(self.capacity())))
     }
@@ -119,7 +119,7 @@ impl<T, H> Block<T, H> {
         }
     }
 
-    /// Moves the block itself, if compaction wants that.
+    /// Moves the block itself, if compaction asks for it.
     pub fn relocate(&mut self, mover: &mut Mover) {
         if let Some((header, layout)) = { self.0 }.zip(layout(Self::bytes_for(self.capacity()))) {
             let mut block = header.cast();
@@ -153,7 +153,8 @@ impl<T, H: Default> Block<T, H> {
         Ok(())
     }
 
-    /// Makes room for `more` items. If it has to grow, it adds at least an eighth, and `spare` items beyond the need.
+    /// Reserves capacity for `more` items. Growing adds `more + spare` items or an eighth of the length, whichever is
+    /// larger.
     pub fn reserve(&mut self, more: usize, spare: usize) -> Result<()> {
         let len = self.len();
         if more <= self.capacity() - len {
@@ -162,7 +163,7 @@ impl<T, H: Default> Block<T, H> {
         self.set_capacity(len.saturating_add((more + spare).max(len / 8)))
     }
 
-    /// Gives up all spare capacity.
+    /// Frees all spare capacity.
     pub fn shrink(&mut self) {
         // A block that cannot shrink stays usable.
         _ = self.set_capacity(self.len());

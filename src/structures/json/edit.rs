@@ -61,7 +61,7 @@ impl<'d> Editor<'d> {
         self.document.root.at(location)
     }
 
-    /// Runs `change` on a value and accounts for its frame. `change` accounts for children and contents.
+    /// Runs `change` on a value and accounts for its [frame](Node::frame). `change` accounts for children and contents.
     fn change(&mut self, location: &[u32], change: &mut dyn FnMut(&mut Node, &mut Size) -> Result<()>) -> Result<()> {
         let Document { root, size } = self.document;
         let node = location.iter().try_fold(root, |node, &position| node.child_mut(position as usize));
@@ -72,13 +72,13 @@ impl<'d> Editor<'d> {
         result
     }
 
-    /// Makes room to record one change for each target, so that the journal does not double on the way.
+    /// Reserves journal space for one change per target, so that the journal does not reallocate during the command.
     pub fn expect(&mut self, targets: &Targets) -> Result<()> {
         grow(&mut self.journal.changes, targets.count())?;
         grow(&mut self.journal.locations, targets.total_depth())
     }
 
-    /// Makes room to record a change, so that recording it cannot fail.
+    /// Reserves journal space for one change, so that recording it cannot fail.
     fn prepare(&mut self, location: &[u32]) -> Result<()> {
         grow(&mut self.journal.changes, 1)?;
         grow(&mut self.journal.locations, location.len())

@@ -30,7 +30,7 @@ pub use split::Splitter;
 use crate::memory::{sparing, Mover, Relocate};
 use std::cell::Cell;
 
-/// The most arrays and objects that can be nested in each other. It is serde_json's limit, and therefore RedisJSON's.
+/// The maximum nesting depth of arrays and objects. It is serde_json's limit, and therefore RedisJSON's.
 pub const MAX_DEPTH: usize = 127;
 
 /// The largest document, in bytes of compact JSON.
@@ -119,12 +119,12 @@ impl Document {
         &self.root
     }
 
-    /// Its size. O(1).
+    /// The document's size. O(1).
     pub fn size(&self) -> Size {
         self.size
     }
 
-    /// About how many allocations it has.
+    /// The approximate number of allocations, as a measure of the work to free the document.
     pub fn weight(&self) -> usize {
         self.size.heap / 64
     }

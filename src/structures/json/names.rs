@@ -19,7 +19,7 @@ pub(super) const LONG: u8 = 255;
 pub(super) struct Names {
     /// The page that new names are added to.
     last: Block<u8>,
-    /// The pages before it, with the bytes of memory that they take.
+    /// The earlier pages, with their total heap bytes.
     full: Block<Block<u8>, [u8; 4]>,
 }
 
@@ -44,7 +44,7 @@ impl Names {
         self.full.is_empty().then_some(&self.last)
     }
 
-    /// Stores a name and returns its ID. If the page has to grow, it gets `spare` bytes beyond the need.
+    /// Stores a name and returns its ID. If the page has to grow, it gets `spare` extra bytes.
     pub(super) fn add(&mut self, name: &[u8], spare: usize) -> Result<u32> {
         if !self.last.is_empty() && self.last.len() + stored_size(name) > PAGE {
             self.full.reserve(1, 0)?;

@@ -1,4 +1,4 @@
-//! One JSON value, and the walks over everything inside it.
+//! `Node`: a JSON value, with the recursive operations on it, such as measuring, copying, comparing and freeing.
 
 use super::block::Block;
 use super::paged::Paged;
@@ -169,7 +169,7 @@ impl Node {
         location.iter().fold(self, |node, &position| node.child(position as usize))
     }
 
-    /// Its own allocations, and the brackets and commas of a container. O(1).
+    /// The node's *frame*: the size of its own allocations, and of the brackets and commas of a container. O(1).
     pub(super) fn frame(&self) -> Size {
         let heap = match self {
             Node::Text(text) => text.heap_bytes(),

@@ -17,7 +17,7 @@ use crate::memory::Mover;
 /// Objects with up to this many members are searched without an index.
 const MAX_UNINDEXED: usize = 64;
 
-/// A `u32` that can be at any address.
+/// An unaligned `u32`.
 type Word = [u8; 4];
 
 /// Slots, with the seed of the hash function.
@@ -226,7 +226,7 @@ impl Object {
         }
     }
 
-    /// Gives up spare capacity.
+    /// Frees spare capacity.
     pub(super) fn shrink(&mut self) {
         self.0.shrink();
         if let Some(tables) = self.0.extra_mut() {
@@ -234,7 +234,7 @@ impl Object {
         }
     }
 
-    /// Releases the memory of removed members once it is about half. Amortized O(1) for each removal.
+    /// Frees the memory of removed members once they take about half of the total. Amortized O(1) for each removal.
     pub(super) fn tidy(&mut self) {
         if self.0.is_sparse() {
             self.0.shrink();
@@ -265,7 +265,7 @@ impl Object {
         Ok(copy)
     }
 
-    /// The memory of the object itself, without what its values own. O(1).
+    /// The heap bytes of the object itself, excluding memory that its values own. O(1).
     pub(super) fn heap_bytes(&self) -> usize {
         self.0.heap_bytes() + self.0.extra().map_or(0, |tables| tables.names.heap_bytes() + tables.index.heap_bytes())
     }

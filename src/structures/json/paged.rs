@@ -59,7 +59,7 @@ impl<T, H> Paged<T, H> {
         &self.0
     }
 
-    /// The memory of the pages, without what the items own. O(1).
+    /// The heap bytes of the pages, excluding memory that the items own. O(1).
     pub(super) fn heap_bytes(&self) -> usize {
         let rest =
             |pages: &Block<Block<T>, _>| pages.heap_bytes() + pages.len() * pages.first().map_or(0, Block::heap_bytes);
@@ -126,7 +126,7 @@ impl<T, H> Paged<T, H> {
 }
 
 impl<T: Default, H: Default> Paged<T, H> {
-    /// Makes room for `more` items. If the first page has to grow, it gets room for `spare` items beyond the need.
+    /// Reserves capacity for `more` items. If the first page has to grow, it gets `spare` extra slots.
     pub(super) fn reserve(&mut self, more: usize, spare: usize) -> Result<()> {
         let (len, needed) = (self.len(), self.len() + more);
         if needed > self.0.capacity() {
@@ -141,7 +141,7 @@ impl<T: Default, H: Default> Paged<T, H> {
         Ok(())
     }
 
-    /// Gives up unused pages, and the spare capacity of an only page.
+    /// Frees unused pages, and the spare capacity of the first page if it is the only one.
     pub(super) fn shrink(&mut self) {
         let len = self.len();
         if let Some(Extra { rest, .. }) = self.0.extra_mut() {

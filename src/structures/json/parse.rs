@@ -72,7 +72,7 @@ impl Builder {
         Ok(std::mem::take(&mut self.root))
     }
 
-    /// Like [`Builder::value`], for a text of any size. It also returns how many bytes it read before an error.
+    /// Like [`Builder::value`], for input of any size. It also returns how many bytes it read before an error.
     pub fn read(&mut self, text: &[u8]) -> (Result<Node>, usize) {
         // serde_json copies strings with escapes, and long numbers, into a buffer whose growth cannot fail.
         if text.len() > MAX_TOKEN && has_long_token(text) {
@@ -111,7 +111,7 @@ impl Builder {
         }
     }
 
-    /// Makes a place for the next value. In an object, the member's name has done that.
+    /// Adds a slot for the next value of an array. In an object, reading the member's name has already added one.
     fn advance(&mut self) -> Result<()> {
         if let Some((Node::Array(items), position)) = self.open.last_mut() {
             *position = items.len();

@@ -6,7 +6,7 @@ use crate::bytes::number::format_i64;
 /// A long string is written in parts of this size, between which a piece can end.
 const PART: usize = 4 << 10;
 
-/// Room for the text of any number.
+/// A buffer that is large enough for any formatted number.
 type Digits = [u8; 24];
 
 /// The whitespace options of JSON.GET. The default is compact JSON.
@@ -138,7 +138,7 @@ impl<'p> Printer<'p> {
         if !self.may_fail || self.missing == 0 && self.has_room(bytes.len()) {
             return crate::bytes::append(self.out, bytes);
         }
-        // The rest is only measured, so that the engine can tell whether it could make room.
+        // The rest is only measured, so that the engine can decide whether it could free enough memory.
         self.missing = self.missing.saturating_add(bytes.len());
         if self.missing > super::MAX_TEXT {
             (self.missing, self.limit) = (usize::MAX, 0);

@@ -10,7 +10,7 @@ use crate::memory::is_room_for;
 /// A string is cut after about this many bytes of text.
 const PART: usize = 8 << 10;
 
-/// What the text must continue with.
+/// The next token that the grammar allows.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Expect {
     Value,

@@ -118,7 +118,7 @@ impl Node {
         Ok(None)
     }
 
-    /// Cuts a string back to a length that it had in its present form, and gives up spare capacity.
+    /// Truncates a string to a length that it had in its current representation, and frees spare capacity.
     pub(super) fn truncate(&mut self, length: usize) {
         match self {
             Node::Text(text) => {

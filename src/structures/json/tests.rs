@@ -1,3 +1,5 @@
+//! Tests of JSON documents: editing, rollback, incremental parsing and printing, and injected allocation failures.
+
 use super::path::Path;
 use super::*;
 use crate::bytes::Rng;
@@ -140,7 +142,7 @@ fn printing_in_pieces_gives_the_same_text() {
     }
 }
 
-/// Reads text in pieces, while memory runs out again and again.
+/// Parses text in pieces, with repeated allocation failures.
 fn split(text: &[u8], piece: usize) -> Option<Node> {
     let (mut splitter, mut at, mut end) = (Splitter::new(7), 0, 0);
     while end < text.len() {

@@ -1,4 +1,4 @@
-//! Walking a list, across its nodes.
+//! Iteration over a list's elements, across its nodes.
 
 use super::quick::Node;
 use super::End;
@@ -15,7 +15,7 @@ pub struct Iter<'a> {
     from: End,
 }
 
-/// The elements of one node that are still to come.
+/// The remaining elements of the current node.
 #[derive(Clone)]
 enum Inner<'a> {
     Forward(listpack::Iter<'a>),

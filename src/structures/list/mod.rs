@@ -1,12 +1,12 @@
-//! List: strings in order, quick at both ends.
+//! The list type: a sequence of strings with fast access to both ends.
 //!
-//! A list starts as one listpack. Past the node limit it becomes what Redis calls a quicklist: a deque of listpack
-//! nodes of a few kilobytes each, in which elements too large for a node stand alone as plain nodes. Ends cost
-//! O(element); an index costs a walk over node counts from the nearer end and then one node; the memory is that of
-//! the elements and some 1% for the nodes.
+//! A list starts as one listpack. When it exceeds the node limit it becomes a quicklist: a deque of listpack nodes of a
+//! few kilobytes each. An element that is too large for a listpack node gets a plain node of its own. Pushes and pops
+//! are O(element size). Access by index sums node counts from the nearer end, then searches one node. The nodes add
+//! about 1% to the memory of the elements.
 //!
-//! The limit is given with each change ([`Fill`]), because it can be configured while lists exist; nodes keep
-//! the size they have until they are touched.
+//! The node limit ([`Fill`]) is passed to each write, because `CONFIG SET` can change it at any time. Existing nodes
+//! keep their size until they are modified.
 
 mod iter;
 mod quick;
@@ -29,7 +29,7 @@ pub enum End {
     Back,
 }
 
-/// How large a node may become: `list-max-listpack-size`.
+/// The size limit of a node, from `list-max-listpack-size`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Fill {
     bytes: usize,
@@ -53,14 +53,14 @@ impl Fill {
         bytes > self.bytes || entries > self.entries
     }
 
-    /// Whether an element of so many bytes gets a node of its own.
+    /// Whether an element of this size needs a plain node.
     #[inline]
     fn large(&self, bytes: usize) -> bool {
         bytes > self.bytes
     }
 
-    /// Whether a lone node is small enough to be a listpack again: half the limit, so that a list at the border
-    /// does not go back and forth.
+    /// Whether a quicklist's only node is small enough to convert back to a listpack. The threshold is half the limit,
+    /// so that a list near the limit is not converted back and forth.
     fn half(&self, bytes: usize, entries: usize) -> bool {
         match self.entries {
             usize::MAX => bytes <= self.bytes / 2,
@@ -76,7 +76,7 @@ impl Default for Fill {
     }
 }
 
-/// A list of byte strings. See the module for its shape and costs.
+/// A list of byte strings. See the module documentation for its encodings and costs.
 #[derive(Clone, Debug)]
 pub struct List {
     form: Form,
@@ -97,7 +97,7 @@ impl Relocate for List {
     }
 }
 
-/// Entries from which on a listpack's header no longer states the count; a lone listpack stays below.
+/// The largest entry count that a listpack header can store. A list with more elements must be a quicklist.
 const PACK_ENTRIES: usize = 65_534;
 
 impl Default for List {
@@ -112,24 +112,23 @@ impl List {
         List { form: Form::Pack(Listpack::laced()) }
     }
 
-    /// An empty list in its large form: for one that is built whole, element by element or node by node, and then
-    /// [settled](Self::settle).
+    /// An empty quicklist, for building a list in bulk from elements or nodes. Call [`List::settle`] afterwards.
     pub fn unsettled() -> Self {
         List { form: Form::Quick(PackedBox::default()) }
     }
 
-    /// Adds a node of its own at the back, as it is; an empty one is passed over. O(1).
+    /// Appends a listpack as a new node, unless it is empty. O(1).
     pub fn push_pack(&mut self, pack: Listpack) {
         self.open().push_pack(pack);
     }
 
-    /// Adds one element at the back, in a node of its own. O(1).
+    /// Appends an element as a plain node. O(1).
     pub fn push_plain(&mut self, element: Box<[u8]>) {
         self.open().push_plain(element);
     }
 
-    /// Gives a list that was built whole the form it would have grown into: a listpack while one node within the
-    /// limit holds all of it.
+    /// Chooses the encoding of a list that was built in bulk: a listpack if it has a single node within the limit, and
+    /// otherwise a quicklist.
     pub fn settle(&mut self, fill: Fill) {
         match &mut self.form {
             Form::Quick(quick) => {
@@ -142,7 +141,7 @@ impl List {
         }
     }
 
-    /// The allocations that hold the elements, from the front.
+    /// The nodes, from the front. The `listpack` encoding counts as one node.
     pub fn nodes(&self) -> impl ExactSizeIterator<Item = NodeRef<'_>> + DoubleEndedIterator {
         self.nodes_from(0)
     }
@@ -174,7 +173,7 @@ impl List {
         self.len() == 0
     }
 
-    /// What OBJECT ENCODING says: `listpack` or `quicklist`.
+    /// The name for `OBJECT ENCODING`: `listpack` or `quicklist`.
     pub fn encoding(&self) -> &'static str {
         match &self.form {
             Form::Pack(_) => "listpack",
@@ -182,7 +181,7 @@ impl List {
         }
     }
 
-    /// Bytes of heap held, slack included. O(nodes).
+    /// Heap bytes, including spare capacity. O(nodes).
     pub fn heap_bytes(&self) -> usize {
         match &self.form {
             Form::Pack(pack) => pack.heap_bytes(),
@@ -190,9 +189,9 @@ impl List {
         }
     }
 
-    /// Says that `count` elements of `bytes` bytes in all are about to be added, or one is to be replaced by so many
-    /// bytes. Turns a listpack that would not take them into a quicklist. To be called once per command, before
-    /// its elements are pushed, inserted or set: Redis decides on the sum, and so does the encoding.
+    /// Converts a listpack to a quicklist if `count` more elements with `bytes` bytes in total would not fit. For a
+    /// replacement, `bytes` is the size of the new element. Call this once per command, before its pushes, inserts or
+    /// sets, because Redis chooses the encoding from the total.
     pub fn make_room(&mut self, bytes: usize, count: usize, fill: Fill) {
         if let Form::Pack(pack) = &self.form {
             if fill.exceeded(pack.byte_len().saturating_add(bytes), pack.len().saturating_add(count))
@@ -204,8 +203,8 @@ impl List {
         }
     }
 
-    /// Turns a quicklist of one node at half the limit or below into a listpack; to be called once per command
-    /// that has removed or replaced elements.
+    /// Converts a quicklist to a listpack if it has a single node of at most half the limit. Call this once after each
+    /// command that removes or replaces elements.
     #[inline]
     pub fn shrink(&mut self, fill: Fill) {
         if let Form::Quick(quick) = &mut self.form {
@@ -226,7 +225,8 @@ impl List {
         }
     }
 
-    /// The quicklist, where this is one or must become one to take an element of `bytes` bytes at all.
+    /// The quicklist, after converting a listpack that cannot hold another `bytes` bytes. `None` if the list stays a
+    /// listpack.
     #[inline]
     fn quick_for(&mut self, bytes: usize) -> Option<&mut Quick> {
         match &self.form {
@@ -258,7 +258,7 @@ impl List {
         }
     }
 
-    /// Removes the element at an end; false if there is none. Amortised O(element).
+    /// Removes the element at an end. Returns false if the list is empty. Amortised O(element).
     #[inline]
     pub fn discard(&mut self, end: End) -> bool {
         match &mut self.form {
@@ -275,7 +275,7 @@ impl List {
         Some(element)
     }
 
-    /// Element `index` from the front. A walk over nodes from the nearer end.
+    /// The element at `index`, counted from the front. Searches the nodes from the nearer end.
     pub fn get(&self, index: usize) -> Option<Item<'_>> {
         match &self.form {
             Form::Pack(pack) => Some(pack.get(pack.seek(i64::try_from(index).ok()?)?)),
@@ -283,8 +283,8 @@ impl List {
         }
     }
 
-    /// Replaces element `index`; false if there is none. Costs as [`get`](Self::get) and one node's bytes; see
-    /// [`make_room`](Self::make_room).
+    /// Replaces the element at `index`. Returns false if there is none. Costs a [`get`](Self::get) plus the bytes of
+    /// one node; see [`make_room`](Self::make_room).
     pub fn set(&mut self, index: usize, element: &[u8], fill: Fill) -> bool {
         if index >= self.len() {
             return false;
@@ -298,8 +298,8 @@ impl List {
         true
     }
 
-    /// Inserts an element so that it has index `index`; past the end it is appended. Costs as [`get`](Self::get)
-    /// and one node's bytes; see [`make_room`](Self::make_room).
+    /// Inserts an element at `index`, or appends it if `index` is past the end. Costs a [`get`](Self::get) plus the
+    /// bytes of one node; see [`make_room`](Self::make_room).
     pub fn insert(&mut self, index: usize, element: &[u8], fill: Fill) {
         if index >= self.len() {
             return self.push(End::Back, element, fill);
@@ -318,7 +318,7 @@ impl List {
         self.iter().position(|item| item.matches(&needle))
     }
 
-    /// Removes elements equal to `element`, seen from `from`, up to `limit` (0: all); returns how many. O(n).
+    /// Removes up to `limit` (0: all) elements equal to `element`, starting at end `from`. Returns their number. O(n).
     pub fn remove(&mut self, element: &[u8], limit: usize, from: End) -> usize {
         let needle = Needle::new(element);
         let limit = if limit == 0 { usize::MAX } else { limit };
@@ -328,7 +328,7 @@ impl List {
         }
     }
 
-    /// Removes up to `count` elements from `index` on. O(nodes) and two nodes' bytes.
+    /// Removes up to `count` elements, starting at `index`. O(nodes) plus the bytes of two nodes.
     pub fn remove_range(&mut self, index: usize, count: usize) {
         let count = count.min(self.len().saturating_sub(index));
         if count == 0 {
@@ -351,8 +351,8 @@ impl List {
         self.iter_from(0, End::Front)
     }
 
-    /// The elements from `index` (always counted from the front) on, walking away from end `from`. Past the last
-    /// index there is nothing.
+    /// Iterates from `index`, which always counts from the front, in the direction away from end `from`. The iterator
+    /// is empty if `index` is out of range.
     pub fn iter_from(&self, index: usize, from: End) -> Iter<'_> {
         if index >= self.len() {
             return Iter::empty();
@@ -363,8 +363,8 @@ impl List {
         }
     }
 
-    /// Frees up to `budget` nodes and says whether nothing is left: for freeing a large list in slices. What
-    /// remains is a shorter list.
+    /// Frees up to `budget` nodes, for freeing a large list incrementally. Returns whether the list is now empty. The
+    /// remainder is a valid, shorter list.
     pub fn free_some(&mut self, budget: usize) -> bool {
         match &mut self.form {
             Form::Pack(_) => {
@@ -397,7 +397,7 @@ fn discard_pack(pack: &mut Listpack, end: End) -> bool {
     true
 }
 
-/// Removes up to `limit` matches, the ones nearest to `from`, in one pass; returns how many.
+/// Removes up to `limit` matches, starting with those nearest to `from`, and returns their number.
 fn remove_from_pack(pack: &mut Listpack, needle: &Needle<'_>, limit: usize, from: End) -> usize {
     let mut spared = match from {
         End::Back if limit < pack.len() => {

@@ -1,20 +1,21 @@
-//! The large form of a list: a deque of nodes. Those at the ends are laced once they are pushed to or popped from; those
-//! between get along without backlens.
+//! The `quicklist` encoding of a list: a deque of nodes.
+//!
+//! A node at either end gets backlens when it is pushed to or popped from. Inner nodes omit them to save memory.
 
 use super::{discard_pack, peek_pack, remove_from_pack, End, Fill, Iter};
 use crate::memory::{note_element, Mover, Relocate};
 use crate::structures::listpack::{Item, Listpack, Needle};
 use std::collections::VecDeque;
 
-/// Encoding around an element that fits a node, as Redis estimates it.
+/// The encoding overhead per element, as Redis estimates it.
 const OVERHEAD: usize = 8;
 
 /// A run of elements in one allocation.
 #[derive(Clone, Debug)]
 pub(super) enum Node {
-    /// Some elements, never none.
+    /// At least one element.
     Pack(Listpack),
-    /// One element, too large for a node.
+    /// One element that is too large for a listpack node.
     Plain(Box<[u8]>),
 }
 
@@ -45,7 +46,7 @@ impl Node {
         }
     }
 
-    /// Whether an element of `bytes` bytes may join.
+    /// Whether the node has space for an element of `bytes` bytes.
     #[inline]
     fn takes(&self, bytes: usize, fill: Fill) -> bool {
         match self {
@@ -56,7 +57,7 @@ impl Node {
         }
     }
 
-    /// Takes an element at one end. Only after [`takes`](Self::takes) said so.
+    /// Adds an element at one end. Check [`takes`](Self::takes) first.
     #[inline]
     fn push(&mut self, end: End, element: &[u8]) {
         if let Node::Pack(pack) = self {
@@ -76,16 +77,17 @@ impl Node {
     }
 }
 
-/// A node to look at.
+/// A borrowed node.
 #[derive(Clone, Copy, Debug)]
 pub enum NodeRef<'a> {
-    /// Some elements, never none unless the whole list has none.
+    /// At least one element, unless the whole list is empty.
     Pack(&'a Listpack),
-    /// One element, too large for a node.
+    /// One element that is too large for a listpack node.
     Plain(&'a [u8]),
 }
 
-/// Nodes that are passed at a time on the way to an element: to add their counts up takes a third of comparing with each.
+/// The number of nodes that a search by index skips at once. Summing their counts takes a third of the time of
+/// comparing after each one.
 const TOGETHER: usize = 32;
 
 /// The sum of some nodes' counts.
@@ -93,7 +95,7 @@ const TOGETHER: usize = 32;
 fn sum(counts: &[u32]) -> usize {
     let eights = counts.chunks_exact(8);
     let rest: u32 = eights.remainder().iter().sum();
-    // Written out: the engine is compiled for size, with one addition a turn.
+    // Unrolled by hand, because the engine is optimized for size and the compiler would not unroll it.
     let add = |sum: u32, part: &[u32]| match *part {
         [a, b, c, d, e, f, g, h] => sum + (a + b + (c + d)) + (e + f + (g + h)),
         _ => sum,
@@ -101,11 +103,11 @@ fn sum(counts: &[u32]) -> usize {
     eights.fold(rest, add) as usize
 }
 
-/// A deque of nodes with what is asked of it often kept at hand.
+/// A deque of nodes, with cached element counts.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Quick {
     nodes: VecDeque<Node>,
-    /// Elements in each node: to find one by its index no node is looked at.
+    /// The number of elements in each node, so that a search by index does not read the nodes.
     counts: VecDeque<u32>,
     /// Elements in all nodes.
     len: usize,
@@ -163,7 +165,8 @@ impl Quick {
         self.nodes.iter().map(Node::heap_bytes).sum::<usize>() + nodes + counts
     }
 
-    /// The only node, if it is a listpack of whose bytes and entries `small` says so, or an empty one for none.
+    /// Removes and returns the only node, if it is a listpack whose bytes and entries satisfy `small`. Returns an empty
+    /// listpack if there are no nodes.
     pub(super) fn take_lone_pack(&mut self, small: impl Fn(usize, usize) -> bool) -> Option<Listpack> {
         match self.nodes.front() {
             Some(Node::Pack(pack)) if self.nodes.len() == 1 && small(pack.byte_len(), pack.len()) => {}
@@ -195,13 +198,13 @@ impl Quick {
         node
     }
 
-    /// Gives back what many nodes took that are gone.
+    /// Frees spare capacity after many nodes were removed.
     fn shrink(&mut self) {
         self.nodes.shrink_to(self.nodes.len() * 2);
         self.counts.shrink_to(self.counts.len() * 2);
     }
 
-    /// Changes a node and keeps the sum.
+    /// Changes a node and updates the cached counts.
     #[inline]
     fn change<R>(&mut self, at: usize, change: impl FnOnce(&mut Node) -> R) -> R {
         let node = &mut self.nodes[at];
@@ -229,7 +232,7 @@ impl Quick {
             return node.push(end, element);
         }
         if self.nodes.len() > 1 {
-            // The old end is full now: its slack and its backlens go.
+            // The old end node is full, so drop its backlens and spare capacity.
             self.change(at, |node| {
                 if let Node::Pack(pack) = node {
                     pack.lace(false);
@@ -289,7 +292,7 @@ impl Quick {
                 }
             }
         } else {
-            // How many elements stand from `index` to the end of the node looked at.
+            // `left` is the number of elements from `index` to the end of the current node.
             let (mut end, mut left) = (self.counts.len(), self.len - index);
             for counts in second.rchunks(TOGETHER).chain(first.rchunks(TOGETHER)) {
                 let sum = sum(counts);
@@ -351,7 +354,7 @@ impl Quick {
         }
     }
 
-    /// Cuts a listpack node in two; `offset` is the first element of the second.
+    /// Splits a listpack node in two. `offset` becomes the first element of the second node.
     fn split(&mut self, at: usize, offset: usize) {
         let tail = self.change(at, |node| match node {
             Node::Pack(pack) if offset > 0 && offset < pack.len() => Some(pack.split_off(offset)),
@@ -362,7 +365,7 @@ impl Quick {
         }
     }
 
-    /// Makes one node of `at` and the one after it where the result is within the limit.
+    /// Merges node `at` with the next node, if the result is within the limit.
     fn merge(&mut self, at: usize, fill: Fill) {
         let (Some(Node::Pack(first)), Some(Node::Pack(second))) = (self.nodes.get(at), self.nodes.get(at + 1)) else {
             return;
@@ -420,7 +423,7 @@ impl Quick {
             };
             let whole = matches!(&self.nodes[at], Node::Plain(bytes) if Item::Bytes(bytes).matches(needle));
             if whole {
-                // Left behind as an empty listpack, to be swept with the others in one pass.
+                // Leave an empty listpack, so that all empty nodes can be removed in one pass.
                 self.change(at, |node| *node = Node::Pack(Listpack::new()));
                 removed += 1;
             } else {

@@ -1,3 +1,5 @@
+//! Tests of `List`: comparison with `VecDeque`, encoding conversions and memory use.
+
 use super::*;
 use crate::bytes::Rng;
 use crate::structures::listpack::tests::text;
@@ -114,7 +116,7 @@ fn behaves_as_a_deque() {
 
 #[test]
 fn the_encoding_follows_the_limits() {
-    // By bytes: the listpack may reach 8 KB and comes back at half of that.
+    // By bytes: the listpack may reach 8 KB, and the list converts back at half of that.
     let fill = Fill::from_config(-2);
     let mut list = List::new();
     let mut pushed = 0;
@@ -138,14 +140,14 @@ fn the_encoding_follows_the_limits() {
         list.push(End::Front, b"x", fill);
         assert_eq!(list.encoding(), if pushed > 10 { "quicklist" } else { "listpack" });
     }
-    // Two nodes: the second must go before the first may be a listpack.
+    // With two nodes, the list stays a quicklist until one of them is empty.
     list.remove_range(1, 8);
     list.shrink(fill);
     assert_eq!((list.len(), list.encoding()), (3, "quicklist"));
     list.discard(End::Front);
     list.shrink(fill);
     assert_eq!((list.len(), list.encoding()), (2, "listpack"));
-    // A large element stands alone and keeps the list a quicklist.
+    // A large element gets a plain node, which keeps the list a quicklist.
     list.make_room(9000, 1, fill);
     list.push(End::Front, &[0; 9000], fill);
     list.trim(0, 1);

@@ -1,12 +1,13 @@
-//! The allocation behind a listpack: a head, and the entries, reached through one word that may lie at any address.
+//! The allocation behind a listpack: a header and the entries, owned through one unaligned pointer.
 //!
 //! ```text
 //! | length << 2 | flags u32 | count u16 | gap | entries | slack |        all numbers little-endian
 //! ```
-//! As in Redis' form a count of 65,535 stands for as many or more, which are then to be counted. A gap has its size in
-//! its first four bytes; the flags say whether there is one. How large the block is follows from
-//! the three sizes, see [`roomy`]: slack is what they leave of a step. A buffer without entries has no block of its own
-//! but a constant head.
+//!
+//! As in Redis' format, a count of 65,535 means that many or more, and the entries must then be counted. The gap is
+//! unused space that makes pushes and pops at the front cheap. A flag says whether there is one, and its first four
+//! bytes hold its size. The block's size is not stored: [`roomy`] computes it from the sizes of header, gap and
+//! entries, and the slack is the result of its rounding. An empty buffer has no block and points to a static header.
 
 use super::codec::step;
 use super::{COUNT_UNKNOWN, MAX_BYTES};
@@ -14,27 +15,27 @@ use crate::memory::{Mover, Relocate};
 use crate::structures::block::{allocate, release, relocate, resize, roomy};
 use std::ptr::NonNull;
 
-/// There is a gap before the entries.
+/// Flag: there is a gap before the entries.
 const GAPPED: usize = 1;
-/// Entries have backlens.
+/// Flag: the entries have backlens.
 const LACED: usize = 2;
 
 const HEAD: usize = 6;
-/// The smallest gap there can be.
+/// The minimum size of a gap.
 const GAP: usize = 4;
-/// From so many bytes on entries that are deleted at the front leave a gap where a list's are not.
+/// From this size on, a listpack without backlens also leaves a gap when entries near the front are deleted.
 const LARGE: usize = 512;
 
 static EMPTY: [u8; HEAD] = [0; HEAD];
 static EMPTY_LACED: [u8; HEAD] = [LACED as u8, 0, 0, 0, 0, 0];
 
-/// See the file's head.
+/// Owns a block with the layout in the module documentation.
 #[repr(C, packed)]
 pub(super) struct Buffer {
     block: NonNull<u8>,
 }
 
-// SAFETY: a buffer owns its block alone, and the constant heads are never written.
+// SAFETY: a buffer is the only owner of its block, and the static headers are never written.
 unsafe impl Send for Buffer {}
 // SAFETY: as above; nothing changes through a shared reference.
 unsafe impl Sync for Buffer {}
@@ -45,29 +46,29 @@ impl Buffer {
         Buffer { block: NonNull::from(head).cast() }
     }
 
-    /// Reads the number at `at`.
+    /// Reads the `u32` at offset `at`.
     ///
     /// # Safety
-    /// It is the head's first, or that of a gap.
+    /// `at` is the offset of the header's first field, or of an existing gap.
     #[inline(always)]
     unsafe fn read(&self, at: usize) -> usize {
         // SAFETY: there are four bytes at `at`, by the contract.
         u32::from_le_bytes(unsafe { self.block.add(at).cast::<[u8; 4]>().read() }) as usize
     }
 
-    /// Writes the number at `at`.
+    /// Writes the `u32` at offset `at`.
     ///
     /// # Safety
-    /// As for `read`, and the block is no constant.
+    /// As for `read`, and the block is not a static header.
     #[inline(always)]
     unsafe fn write(&mut self, at: usize, value: usize) {
-        // SAFETY: there are four bytes at `at`, by the contract, which are this buffer's own.
+        // SAFETY: by the contract, there are four bytes at `at` in a block that this buffer owns.
         unsafe { self.block.add(at).cast::<[u8; 4]>().write((value as u32).to_le_bytes()) };
     }
 
     #[inline(always)]
     fn first(&self) -> usize {
-        // SAFETY: a block, or the constant, begins with a head.
+        // SAFETY: both an allocated block and a static header begin with this field.
         unsafe { self.read(0) }
     }
 
@@ -87,7 +88,7 @@ impl Buffer {
 
     #[inline(always)]
     fn stated(&self) -> usize {
-        // SAFETY: it is the head's second number.
+        // SAFETY: this is the header's count field.
         u16::from_le_bytes(unsafe { self.block.add(4).cast::<[u8; 2]>().read() }) as usize
     }
 
@@ -102,7 +103,7 @@ impl Buffer {
         count
     }
 
-    /// Says that entries were added or removed, and are whole again.
+    /// Adjusts the count after entries were added or removed. All entries must be completely written.
     #[inline(always)]
     pub(super) fn changed(&mut self, by: isize) {
         match self.stated() {
@@ -117,7 +118,7 @@ impl Buffer {
     pub(super) fn set_count(&mut self, count: usize) {
         if self.len() > 0 {
             let count = count.min(COUNT_UNKNOWN) as u16;
-            // SAFETY: the head's second number; what has entries has a block of its own.
+            // SAFETY: this is the header's count field, and a non-empty buffer owns its block.
             unsafe { self.block.add(4).cast::<[u8; 2]>().write(count.to_le_bytes()) };
         }
     }
@@ -128,25 +129,26 @@ impl Buffer {
         self.first() >> 2
     }
 
-    /// Bytes between the head and the entries.
+    /// Bytes between the header and the entries.
     #[inline(always)]
     fn gap(&self) -> usize {
         match self.first() & GAPPED {
             0 => 0,
-            // SAFETY: the flag says that a gap follows the head.
+            // SAFETY: the flag says that a gap follows the header.
             _ => unsafe { self.read(HEAD) },
         }
     }
 
-    /// The entries.
+    /// The encoded entries.
     #[inline(always)]
     pub(super) fn entries(&self) -> &[u8] {
         let (gap, len) = (self.gap(), self.len());
-        // SAFETY: head, gap and entries follow each other in the block, all entries written; they stay for the borrow.
+        // SAFETY: header, gap and entries are consecutive in the block. The entries are initialized and cannot change
+        // during the borrow.
         unsafe { std::slice::from_raw_parts(self.block.add(HEAD + gap).as_ptr(), len) }
     }
 
-    /// Bytes of heap.
+    /// Heap bytes, including gap and slack.
     pub(super) fn heap_bytes(&self) -> usize {
         match self.len() {
             0 => 0,
@@ -154,7 +156,8 @@ impl Buffer {
         }
     }
 
-    /// Size of the block for so much. A list's ends change often, others rather stay small.
+    /// The block size for this gap and length. Listpacks with backlens, such as lists, change often and grow in larger
+    /// steps. The others use smaller steps to save memory.
     #[inline]
     fn size(&self, gap: usize, len: usize) -> usize {
         roomy(HEAD + gap + len, if self.laced() { 4 } else { 6 })
@@ -164,21 +167,21 @@ impl Buffer {
     #[inline]
     pub(super) fn move_down(&mut self, from: usize, size: usize, to: usize) {
         assert!(to <= from && from + size <= self.len());
-        // SAFETY: both ranges are within the entries, which are this buffer's own where there are any.
+        // SAFETY: both ranges are within the entries. They are either empty or in a block that this buffer owns.
         unsafe {
             let entries = self.block.add(HEAD + self.gap());
             entries.add(from).copy_to(entries.add(to), size);
         }
     }
 
-    /// Turns `remove` bytes at `at` into `bytes`.
+    /// Replaces `remove` bytes at `at` with `bytes`.
     pub(super) fn splice(&mut self, at: usize, remove: usize, bytes: &[u8]) {
         let place = self.open(at, remove, bytes.len());
-        // SAFETY: the place has as many bytes, which are borrowed from elsewhere, since `self` is borrowed exclusively.
+        // SAFETY: `place` has space for `bytes`, which cannot overlap it because `self` is borrowed exclusively.
         unsafe { place.copy_from_nonoverlapping(NonNull::from(bytes).cast(), bytes.len()) };
     }
 
-    /// Takes away all bytes from `len` on.
+    /// Truncates the entries to `len` bytes.
     #[inline]
     pub(super) fn truncate(&mut self, len: usize) {
         let (gap, held) = (self.gap(), self.len());
@@ -190,18 +193,18 @@ impl Buffer {
         }
     }
 
-    /// Turns `remove` bytes at `at` into `insert`, whose place it returns: all of them must be written before the entries
-    /// are read. Of what stands before and behind, the shorter moves where there is room.
+    /// Replaces `remove` bytes at `at` with `insert` uninitialized bytes, and returns their address. The caller must
+    /// write all of them before the entries are read. If the gap allows it, the shorter side of the entries is moved.
     #[inline]
     pub(super) fn open(&mut self, at: usize, remove: usize, insert: usize) -> NonNull<u8> {
         let (len, gap) = (self.len(), self.gap());
-        // What fits the block leaves it as large as it is: see the test of `roomy`.
+        // Growth within the block does not change its computed size: see the test of `roomy`.
         if at == len && len > 0 && HEAD + gap + len + insert <= self.size(gap, len) {
             self.state(gap, len + insert);
         } else {
             self.open_slowly(at, remove, insert);
         }
-        // SAFETY: the entries have `insert` bytes from `at` on by now.
+        // SAFETY: the entries now include `insert` bytes at `at`.
         unsafe { self.block.add(HEAD + self.gap() + at) }
     }
 
@@ -212,7 +215,7 @@ impl Buffer {
         let (rest, behind) = (len - remove, len - remove - at);
         let whole = rest + insert;
         assert!(whole < MAX_BYTES, "a listpack past its limit: fits() was not asked");
-        // By how much the gap would change if what stands before moved, and to what.
+        // If the bytes before `at` are moved, the gap becomes `moved - insert`, which must be 0 or at least `GAP`.
         let moved = gap + remove;
         let fits = moved == insert || moved >= insert + GAP;
         let pays = self.laced() || len >= LARGE;
@@ -220,7 +223,7 @@ impl Buffer {
             self.shift(at, gap, moved - insert);
             self.state(moved - insert, whole);
         } else if at == 0 && remove == 0 && behind > 0 && self.laced() {
-            // Lists are pushed to at the front; for others a gap would be waste.
+            // Lists are often pushed to at the front, so open a gap. Other types would not use it.
             let room = whole / 8 + 8;
             self.place(room + insert, len, len);
             self.state(room, whole);
@@ -229,8 +232,8 @@ impl Buffer {
                 self.fit(len, whole);
             }
             let from = HEAD + self.gap() + at;
-            // SAFETY: `behind` bytes are entries; their new place ends at `whole` bytes of entries, for which there is
-            // room by now.
+            // SAFETY: the `behind` bytes are entries. Their destination ends at `whole` bytes of entries, for which the
+            // block now has space.
             if behind > 0 {
                 unsafe { self.block.add(from + remove).copy_to(self.block.add(from + insert), behind) };
             }
@@ -240,18 +243,19 @@ impl Buffer {
         }
     }
 
-    /// Moves the first `count` bytes of the entries so that they begin behind another gap. The head is not told.
+    /// Moves the first `count` bytes of the entries from after a gap of size `from` to after one of size `to`. It does
+    /// not update the header.
     fn shift(&mut self, count: usize, from: usize, to: usize) {
-        // SAFETY: both ranges lie in the block: before entries that stay where they are.
+        // SAFETY: both ranges are in the block, and end before any entries that are not moved.
         unsafe { self.block.add(HEAD + from).copy_to(self.block.add(HEAD + to), count) };
     }
 
-    /// Writes the sizes into the head and the gap, for the block as it is.
+    /// Writes the length, flags and gap size, without resizing the block.
     #[inline]
     fn state(&mut self, gap: usize, len: usize) {
         debug_assert!(len > 0 && (gap == 0 || gap >= GAP));
         let flags = self.first() & LACED | if gap > 0 { GAPPED } else { 0 };
-        // SAFETY: who calls has entries, so the block is this buffer's own; it has room for head and gap.
+        // SAFETY: callers have entries, so this buffer owns the block, which has space for the header and the gap.
         unsafe {
             self.write(0, len << 2 | flags);
             if gap > 0 {
@@ -260,20 +264,21 @@ impl Buffer {
         }
     }
 
-    /// Makes it a block for `whole` bytes of entries, of which the first `kept` are those it has.
+    /// Resizes the block for `whole` bytes of entries, preserving the first `kept` bytes.
     #[inline]
     fn fit(&mut self, kept: usize, whole: usize) {
         let (gap, held) = (self.gap(), self.heap_bytes());
         if whole > 0 && self.size(gap, whole) == held {
             self.state(gap, whole);
         } else {
-            // A gap that pops have left pays for the move that closes it; a small one must not, again and again.
+            // Close the gap only if it is large, so that the cost of the move is amortized over the pops that created
+            // it.
             let pays = whole > kept && gap > kept / 8;
             self.place(if pays { 0 } else { gap }, kept, whole);
         }
     }
 
-    /// Makes it a block for `gap` and `whole` bytes of entries, of which the first `kept` are those it has.
+    /// Resizes the block for a gap of `gap` bytes and `whole` bytes of entries, preserving the first `kept` bytes.
     #[inline(never)]
     fn place(&mut self, gap: usize, kept: usize, whole: usize) {
         let (held, before, laced, count) = (self.heap_bytes(), self.gap(), self.laced(), self.stated());
@@ -285,7 +290,7 @@ impl Buffer {
                 self.shift(kept, before, gap);
             }
             if size != held {
-                // SAFETY: `held` is what the block was allocated with; the address is replaced at once.
+                // SAFETY: `held` is the size that the block was allocated with, and the old address is not used again.
                 self.block = unsafe { resize(old, held, size) };
             }
             if gap > before {
@@ -294,8 +299,8 @@ impl Buffer {
             return self.state(gap, whole);
         } else {
             self.block = allocate(size);
-            // SAFETY: the new block has its head and `HEAD + gap + kept` bytes at least; `kept` bytes behind the old gap
-            // are entries. The flags are written before anything reads them.
+            // SAFETY: the new block has at least `HEAD + gap + kept` bytes, and the `kept` bytes after the old gap are
+            // entries. The flags are written before anything reads them.
             unsafe {
                 self.block.add(HEAD + gap).copy_from_nonoverlapping(old.add(HEAD + before), kept);
                 self.write(0, if laced { LACED } else { 0 });
@@ -304,19 +309,19 @@ impl Buffer {
             self.set_count(count);
         }
         if held > 0 {
-            // SAFETY: the old block, with the size it was allocated with; nothing names it any more.
+            // SAFETY: the old block was allocated with this size, and nothing points to it any more.
             unsafe { release(old, held) };
         }
     }
 
-    /// The block, which nobody releases now.
+    /// Returns the block without freeing it.
     fn forget(self) -> NonNull<u8> {
         let block = self.block;
         std::mem::forget(self);
         block
     }
 
-    /// Gives the gap back once it is much: as large as the entries in a list, a quarter of them in others.
+    /// Frees the gap once it is too large: about the size of the entries with backlens, or a quarter of it without.
     #[inline]
     pub(super) fn settle(&mut self) {
         let (len, gap) = (self.len(), self.gap());
@@ -330,7 +335,7 @@ impl Drop for Buffer {
     fn drop(&mut self) {
         let held = self.heap_bytes();
         if held > 0 {
-            // SAFETY: the block is this buffer's own and was allocated with that size.
+            // SAFETY: this buffer owns the block, which was allocated with that size.
             unsafe { release(self.block, held) };
         }
     }
@@ -338,7 +343,7 @@ impl Drop for Buffer {
 
 impl Relocate for Buffer {
     fn relocate(&mut self, mover: &mut Mover) {
-        // SAFETY: the block is this buffer's own and was allocated with that size, which is 0 for the constant heads.
+        // SAFETY: this buffer owns the block, which was allocated with that size. The size is 0 for a static header.
         self.block = unsafe { relocate(self.block, self.heap_bytes(), mover) };
     }
 }

@@ -1,11 +1,11 @@
-//! The bytes of one listpack entry. Behind each stands its backlen, where the listpack is *laced*.
+//! Encodes and decodes listpack entries. In a listpack with backlens, each entry is followed by its backlen.
 //!
 //! ```text
 //! 0vvvvvvv                          unsigned 7-bit integer
-//! 10llllll  text                    text of up to 63 bytes
+//! 10llllll  bytes                   string of up to 63 bytes
 //! 110vvvvv vvvvvvvv                 signed 13-bit integer, high bits first
-//! 1110llll llllllll  text           text of up to 4095 bytes, high bits first
-//! F0 llllllll×4 LE  text            longer text
+//! 1110llll llllllll  bytes          string of up to 4095 bytes, high bits first
+//! F0 llllllll×4 LE  bytes           longer string
 //! F1, F2, F3, F4 + 2, 3, 4, 8 LE    signed integers
 //! FF                                end of the listpack
 //! ```
@@ -14,11 +14,11 @@ use super::item::Item;
 use crate::bytes::append;
 use std::ptr::NonNull;
 
-/// The mark after the last entry.
+/// The terminator after the last entry.
 pub(super) const END: u8 = 0xFF;
 
-/// Bytes the backlen of an entry of `size` bytes takes. The bounds are one below what seven bits a byte could hold
-/// from two bytes on: that is how the format came to be, and every reader relies on it.
+/// The length of the backlen for an entry of `size` bytes. From two bytes on, each bound is one less than seven bits
+/// per byte could hold. This is a quirk of Redis' format that every reader relies on.
 #[inline]
 pub(super) fn backlen_size(size: usize) -> usize {
     match size {
@@ -30,7 +30,7 @@ pub(super) fn backlen_size(size: usize) -> usize {
     }
 }
 
-/// The backlen of an entry of `size` bytes and how many bytes of it count.
+/// The encoded backlen for an entry of `size` bytes, and its length.
 #[inline]
 fn backlen(size: usize) -> ([u8; 5], usize) {
     let (mut bytes, count) = ([0; 5], backlen_size(size));
@@ -41,7 +41,8 @@ fn backlen(size: usize) -> ([u8; 5], usize) {
     (bytes, count)
 }
 
-/// Reads the backlen that ends just before `end`: its value and its size; `None` past five bytes or the start.
+/// The value and length of the backlen that ends just before `end`. `None` if it is longer than five bytes or starts
+/// before `bytes`.
 #[inline]
 fn read_backlen(bytes: &[u8], end: usize) -> Option<(usize, usize)> {
     let (mut value, mut taken) = (0u64, 0);
@@ -58,7 +59,7 @@ fn read_backlen(bytes: &[u8], end: usize) -> Option<(usize, usize)> {
     }
 }
 
-/// Size of the laced entry that ends at `end`.
+/// The size, including the backlen, of the entry that ends at `end`. The entries must have backlens.
 #[inline]
 pub(super) fn back_step(bytes: &[u8], end: usize) -> usize {
     let last = bytes[end - 1];
@@ -74,7 +75,7 @@ fn read4(bytes: &[u8], at: usize) -> u32 {
     u32::from_le_bytes(bytes[at..at + 4].try_into().expect("four bytes"))
 }
 
-/// Size of the entry at `at`, backlen included.
+/// The size of the entry at `at`, including its backlen if it has one.
 pub(super) fn step(bytes: &[u8], at: usize, laced: bool) -> usize {
     let size = match bytes[at] {
         0..=0x7F => 1,
@@ -90,7 +91,7 @@ pub(super) fn step(bytes: &[u8], at: usize, laced: bool) -> usize {
     framed(size, laced)
 }
 
-/// [`step`] without a call where the entry is short text.
+/// [`step`] with the case of a short string inlined.
 #[inline(always)]
 pub(super) fn hop(bytes: &[u8], at: usize, laced: bool) -> usize {
     match bytes[at] {
@@ -99,7 +100,7 @@ pub(super) fn hop(bytes: &[u8], at: usize, laced: bool) -> usize {
     }
 }
 
-/// What an entry of `size` bytes takes with its backlen, if it has one.
+/// The total size of an entry of `size` bytes, including its backlen if it has one.
 #[inline(always)]
 pub(super) fn framed(size: usize, laced: bool) -> usize {
     if size < 128 {
@@ -115,7 +116,7 @@ fn framed_long(size: usize, laced: bool) -> usize {
     size + if laced { backlen_size(size) } else { 0 }
 }
 
-/// The text of the entry at `at` if it is of the form for up to 63 bytes, whose size is one more without a backlen.
+/// The entry at `at`, if it has the encoding for strings of up to 63 bytes. Its header is one byte.
 #[inline(always)]
 pub(super) fn short_text(bytes: &[u8], at: usize) -> Option<&[u8]> {
     let first = bytes[at];
@@ -134,7 +135,7 @@ pub(super) fn decode(bytes: &[u8], at: usize) -> (Item<'_>, usize) {
         0..=0x7F => return (Item::Int(first as i64), 1),
         0x80..=0xBF => (1, (first & 63) as usize),
         0xC0..=0xDF => {
-            // Shifted up so that the sign of thirteen bits becomes the sign of sixteen.
+            // Shift left so that the sign bit of the 13-bit value becomes the sign bit of an `i16`.
             let raw = (first as u16) << 11 | (bytes[at + 1] as u16) << 3;
             return (Item::Int((raw as i16 >> 3) as i64), 2);
         }
@@ -154,11 +155,11 @@ pub(super) fn decode(bytes: &[u8], at: usize) -> (Item<'_>, usize) {
     (Item::Bytes(&bytes[at + head..at + head + length]), head + length)
 }
 
-/// Checks entries that came from outside, header and end mark taken off, and counts them.
+/// Validates and counts untrusted entries, given without the listpack's header and terminator.
 pub(super) fn validate(bytes: &[u8]) -> Option<usize> {
     let (mut at, mut count) = (0, 0);
     while at < bytes.len() {
-        // Most entries are short text, whose backlen is one byte.
+        // Most entries are short strings, whose backlen is one byte.
         let size = 1 + (bytes[at] & 63);
         if bytes[at] & 0xC0 == 0x80 && bytes.get(at + size as usize) == Some(&size) {
             (at, count) = (at + size as usize + 1, count + 1);
@@ -177,7 +178,7 @@ pub(super) fn validate(bytes: &[u8]) -> Option<usize> {
             0xF4 => (9, 0),
             _ => return None,
         };
-        // The length is compared with what is left before anything is added to it: it may be near u32::MAX.
+        // The length may be near u32::MAX, so check it before adding to it.
         if length > left || head + length + backlen_size(head + length) > left {
             return None;
         }
@@ -215,7 +216,7 @@ impl<'a> Encoded<'a> {
         self.head_size as usize + self.body.len()
     }
 
-    /// Size as an entry, backlen included.
+    /// The encoded size, including the backlen if there is one.
     #[inline]
     pub(super) fn size(&self, laced: bool) -> usize {
         framed(self.unframed(), laced)
@@ -224,11 +225,11 @@ impl<'a> Encoded<'a> {
     /// Writes the entry.
     ///
     /// # Safety
-    /// At `out` there is room for [`Self::size`] bytes, which are no part of the text.
+    /// `out` is valid for [`Self::size`] bytes, which do not overlap the entry's string.
     #[inline]
     pub(super) unsafe fn write_to(&self, out: NonNull<u8>, laced: bool) {
         let (head, size) = (self.head_size as usize, self.unframed());
-        // SAFETY: head, text and backlen are what the size counts.
+        // SAFETY: the size covers exactly the header, the string and the backlen.
         unsafe {
             out.write(self.head[0]);
             if head > 1 {
@@ -247,7 +248,8 @@ impl<'a> Encoded<'a> {
     }
 }
 
-/// Appends the entries of `bytes`, of a listpack that is `laced` or not, in the other form or in the same.
+/// Appends the entries of `bytes` to `out`. `laced` says whether the input has backlens, and `into` whether the output
+/// gets them.
 pub(super) fn relace(bytes: &[u8], laced: bool, into: bool, out: &mut Vec<u8>) {
     let mut at = 0;
     while at < bytes.len() {

@@ -1,18 +1,18 @@
-//! What a listpack entry is to its readers: bytes, or an integer that stands for its decimal text.
+//! `Item`: a decoded listpack entry, which is either bytes or an integer that represents its decimal string.
 
 use crate::bytes::number::{format_i64, parse_i64, push_i64, I64_TEXT};
 
-/// One entry. An integer entry *is* its decimal text; whoever reads it as bytes sees the digits.
+/// One entry. An integer entry is equivalent to its decimal string, and reads as those digits.
 #[derive(Clone, Copy, Debug)]
 pub enum Item<'a> {
-    /// Text that is not a canonical integer (or that an outside listpack chose to store as text).
+    /// A string. It can be a canonical integer if an imported listpack stored it that way.
     Bytes(&'a [u8]),
     /// A canonical integer.
     Int(i64),
 }
 
 impl<'a> Item<'a> {
-    /// The text; an integer is written into `buffer` first.
+    /// The entry as a string. An integer is formatted into `buffer`.
     #[inline]
     pub fn bytes<'b>(&self, buffer: &'b mut [u8; I64_TEXT]) -> &'b [u8]
     where
@@ -24,7 +24,7 @@ impl<'a> Item<'a> {
         }
     }
 
-    /// Length of the text in bytes.
+    /// The length of the string in bytes.
     pub fn len(&self) -> usize {
         match *self {
             Item::Bytes(bytes) => bytes.len(),
@@ -32,12 +32,12 @@ impl<'a> Item<'a> {
         }
     }
 
-    /// Whether the text is empty.
+    /// Whether the string is empty.
     pub fn is_empty(&self) -> bool {
         matches!(self, Item::Bytes([]))
     }
 
-    /// Whether the text is `other`.
+    /// Whether the string equals `other`.
     pub fn eq_bytes(&self, other: &[u8]) -> bool {
         match *self {
             Item::Bytes(bytes) => bytes == other,
@@ -45,7 +45,7 @@ impl<'a> Item<'a> {
         }
     }
 
-    /// Whether the text is the needle's: one comparison, no formatting.
+    /// Whether the entry equals the needle. Unlike [`Item::eq_bytes`], this never formats an integer.
     #[inline]
     pub fn matches(&self, needle: &Needle<'_>) -> bool {
         match *self {
@@ -54,7 +54,7 @@ impl<'a> Item<'a> {
         }
     }
 
-    /// The value if this is an integer entry, or text that reads as a canonical integer.
+    /// The value of an integer entry, or of a string that is a canonical integer.
     pub fn as_i64(&self) -> Option<i64> {
         match *self {
             Item::Bytes(bytes) => parse_i64(bytes),
@@ -62,7 +62,7 @@ impl<'a> Item<'a> {
         }
     }
 
-    /// The text as an allocation of its own.
+    /// A copy of the string.
     pub fn to_vec(&self) -> Vec<u8> {
         match *self {
             Item::Bytes(bytes) => bytes.to_vec(),
@@ -70,7 +70,7 @@ impl<'a> Item<'a> {
         }
     }
 
-    /// Appends the text to `out`.
+    /// Appends the string to `out`.
     #[inline]
     pub fn push_to(&self, out: &mut Vec<u8>) {
         match *self {
@@ -80,7 +80,7 @@ impl<'a> Item<'a> {
     }
 }
 
-/// Equal when the texts are.
+/// Items are equal if their strings are equal.
 impl PartialEq for Item<'_> {
     fn eq(&self, other: &Self) -> bool {
         match (self, other) {
@@ -93,7 +93,7 @@ impl PartialEq for Item<'_> {
 
 impl Eq for Item<'_> {}
 
-/// Text becomes an integer entry where it is a canonical integer, as Redis stores it.
+/// A string that is a canonical integer becomes an integer entry, as in Redis.
 impl<'a> From<&'a [u8]> for Item<'a> {
     #[inline]
     fn from(bytes: &'a [u8]) -> Self {
@@ -122,7 +122,7 @@ impl From<i64> for Item<'_> {
     }
 }
 
-/// Text to be compared with many entries, read as an integer once.
+/// A string to compare with many entries. It is parsed as an integer only once.
 #[derive(Clone, Copy, Debug)]
 pub struct Needle<'a> {
     text: &'a [u8],
@@ -130,10 +130,10 @@ pub struct Needle<'a> {
 }
 
 impl<'a> Needle<'a> {
-    /// Prepares `text`.
+    /// Prepares `text` for comparisons.
     #[inline]
     pub fn new(text: &'a [u8]) -> Self {
-        // What does not begin like a number need not be read as one.
+        // Skip the parser for strings that cannot be numbers.
         let value = if matches!(text, [b'-' | b'0'..=b'9', ..]) { parse_i64(text) } else { None };
         Needle { text, value }
     }

@@ -1,21 +1,22 @@
-//! Listpack: a sequence of strings and integers in one allocation, which one word names.
+//! Listpack: a sequence of strings and integers in one allocation, owned through a single pointer.
 //!
 //! ```text
-//! total bytes u32 LE | entries u16 LE (65535: not stated) | entry* | FF        as Redis stores and dumps it
-//! head (see `buffer`) | entry*                                                in memory
+//! total bytes u32 LE | entries u16 LE (65535: unknown) | entry* | FF        as Redis stores and dumps it
+//! header (see `buffer`) | entry*                                           in memory
 //! entry: encoding and data | backlen
 //! ```
 //!
-//! The backlen holds the size of what stands before it, seven bits a byte, readable from the right. It makes walking
-//! backwards possible, which only lists do often: their listpacks are *laced*. All others leave the backlens out, a byte
-//! for most entries, and find what stands before an entry by walking from the front. Every call works on both.
+//! The *backlen* stores the size of its entry in seven bits per byte, readable from right to left, which allows
+//! backward iteration. In memory, backlens are optional. Listpacks that are often read backwards, such as the ends of
+//! lists, have them. The others omit them, which saves a byte for most entries, and find a previous entry by walking
+//! from the front. Every method works with and without backlens.
 //!
-//! Small collections live in listpacks because one allocation without a pointer beats any table both in bytes and, up to
-//! a few kilobytes, in time. A block may have a gap before the entries, so that pushing to and popping from the front of
-//! a list does not move all of them.
+//! Small collections use listpacks because one allocation without pointers is smaller than any table and, up to a few
+//! kilobytes, also faster. The block may have a gap before the entries, so that pushes and pops at the front of a list
+//! do not move all of them.
 //!
-//! A *position* is an opaque offset. It is good until the next change of the listpack; every change returns the
-//! positions that a caller may go on with.
+//! A *position* is an opaque offset that is valid until the listpack changes. Methods that change it return a new
+//! position from which the caller can continue.
 
 mod buffer;
 mod codec;
@@ -30,14 +31,14 @@ use buffer::Buffer;
 use codec::{back_step, backlen_size, decode, framed, hop, short_text, step, Encoded, END};
 pub use item::{Item, Needle};
 
-/// Header of Redis' form.
+/// Size of the header in Redis' format.
 const HEADER: usize = 6;
 const COUNT_UNKNOWN: usize = 65_535;
 
-/// No listpack grows beyond this many bytes; callers ask [`Listpack::fits`] before they add.
+/// The maximum size of a listpack. Callers must check [`Listpack::fits`] before adding entries.
 pub const MAX_BYTES: usize = 1 << 30;
 
-/// A compact sequence of entries; see the module's head for the format.
+/// A compact sequence of entries. See the module documentation for the format.
 #[derive(Clone)]
 #[repr(transparent)]
 pub struct Listpack {
@@ -62,7 +63,7 @@ impl std::fmt::Debug for Listpack {
     }
 }
 
-/// Equal when the entries are.
+/// Listpacks are equal if their entries are equal.
 impl PartialEq for Listpack {
     fn eq(&self, other: &Self) -> bool {
         self.len() == other.len() && self.iter().eq(other.iter())
@@ -72,18 +73,18 @@ impl PartialEq for Listpack {
 impl Eq for Listpack {}
 
 impl Listpack {
-    /// An empty listpack; allocates nothing.
+    /// An empty listpack without backlens. It allocates nothing.
     pub fn new() -> Self {
         Listpack { buffer: Buffer::new(false) }
     }
 
-    /// An empty listpack that can be walked backwards at no cost; allocates nothing.
+    /// An empty listpack with backlens, for cheap backward iteration. It allocates nothing.
     pub fn laced() -> Self {
         Listpack { buffer: Buffer::new(true) }
     }
 
-    /// Takes in a listpack in Redis' form that came from outside. Every entry is checked; `None` for anything that is
-    /// not a sound listpack of at most [`MAX_BYTES`]. O(bytes).
+    /// Parses an untrusted listpack in Redis' format, and validates every entry. `None` if it is malformed or larger
+    /// than [`MAX_BYTES`]. O(bytes).
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         let (entries, count) = Self::validate(bytes)?;
         Some(Self::of_entries(entries, true, count, false))
@@ -99,7 +100,7 @@ impl Listpack {
         Some(pack)
     }
 
-    /// The entries of a listpack in Redis' form and their number, if it is valid.
+    /// The entries of a listpack in Redis' format and their number, if it is valid.
     fn validate(bytes: &[u8]) -> Option<(&[u8], usize)> {
         if bytes.len() > MAX_BYTES || bytes.len() < HEADER + 1 {
             return None;
@@ -117,7 +118,7 @@ impl Listpack {
         Some((entries, count))
     }
 
-    /// The entries in Redis' form, header to end mark. O(bytes).
+    /// The listpack in Redis' format, including header and terminator. O(bytes).
     pub fn to_bytes(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(self.byte_len());
         bytes.extend_from_slice(&self.header());
@@ -147,7 +148,8 @@ impl Listpack {
         [a, b, c, d, e, f]
     }
 
-    /// A listpack of the entries in `bytes`, which are in one form, in the other or in the same.
+    /// Builds a listpack from `count` encoded entries. `laced` says whether the input has backlens, and `into` whether
+    /// the result gets them.
     #[inline(never)]
     fn of_entries(bytes: &[u8], laced: bool, count: usize, into: bool) -> Self {
         let mut pack = Listpack { buffer: Buffer::new(into) };
@@ -166,8 +168,7 @@ impl Listpack {
         self.buffer.laced()
     }
 
-    /// Adds the backlens, for a listpack that is going to be walked backwards, or takes them off. O(bytes) where they
-    /// are not so already.
+    /// Adds or removes the backlens. O(bytes), unless nothing changes.
     #[inline]
     pub fn lace(&mut self, laced: bool) {
         if self.is_laced() != laced {
@@ -175,20 +176,20 @@ impl Listpack {
         }
     }
 
-    /// Size in Redis' form: what its limits in bytes speak of. O(1) if laced, else O(entries).
+    /// The size in Redis' format, to which the configured byte limits apply. O(1) with backlens, else O(entries).
     #[inline]
     pub fn byte_len(&self) -> usize {
         HEADER + 1 + self.buffer.len() + if self.is_laced() { 0 } else { self.lacing() }
     }
 
-    /// Whether [`byte_len`](Self::byte_len) is above a limit. O(1) unless it is near.
+    /// Whether [`byte_len`](Self::byte_len) is above a limit. O(1) if it is well below the limit.
     pub fn exceeds(&self, limit: usize) -> bool {
-        // A backlen takes one byte, and at most one more for each 128 of its entry.
+        // A backlen takes one byte, plus at most one for each 128 bytes of its entry.
         let most = HEADER + 1 + self.buffer.len() + self.len() + self.buffer.len() / 128;
         most > limit && self.byte_len() > limit
     }
 
-    /// Bytes of the backlens that are left out.
+    /// The total size of the omitted backlens.
     #[inline(never)]
     fn lacing(&self) -> usize {
         let (bytes, mut at, mut total) = (self.buffer.entries(), 0, 0);
@@ -200,12 +201,12 @@ impl Listpack {
         total
     }
 
-    /// Bytes of heap held, slack included.
+    /// Heap bytes, including spare capacity.
     pub fn heap_bytes(&self) -> usize {
         self.buffer.heap_bytes()
     }
 
-    /// Number of entries. O(1) below 65,535, from there on O(entries).
+    /// Number of entries. O(1) below 65,535, else O(entries).
     #[inline]
     pub fn len(&self) -> usize {
         self.buffer.count()
@@ -217,7 +218,8 @@ impl Listpack {
         self.buffer.len() == 0
     }
 
-    /// Whether `entries` more entries with `bytes` of text in all are sure to stay within [`MAX_BYTES`] in Redis' form.
+    /// Whether the size in Redis' format is guaranteed to stay within [`MAX_BYTES`] after adding `entries` strings with
+    /// `bytes` bytes in total.
     #[inline]
     pub fn fits(&self, bytes: usize, entries: usize) -> bool {
         let lacing = if self.is_laced() { 0 } else { 5 * self.len() };
@@ -231,7 +233,7 @@ impl Listpack {
         (!self.is_empty()).then_some(0)
     }
 
-    /// Position of the last entry. O(1) if laced.
+    /// Position of the last entry. O(1) with backlens, else O(bytes).
     #[inline]
     pub fn last(&self) -> Option<usize> {
         self.prev(self.buffer.len())
@@ -244,7 +246,7 @@ impl Listpack {
         (next < self.buffer.len()).then_some(next)
     }
 
-    /// Position of the entry before the one at `at`. O(1) if laced, else O(bytes).
+    /// Position of the entry before the one at `at`. O(1) with backlens, else O(bytes).
     #[inline]
     pub fn prev(&self, at: usize) -> Option<usize> {
         if at == 0 {
@@ -270,7 +272,8 @@ impl Listpack {
         decode(self.buffer.entries(), at).0
     }
 
-    /// Position of entry `index`; negative counts from the end, -1 being the last. Walks from the nearer end, if laced.
+    /// Position of the entry at `index`. A negative index counts from the end, where -1 is the last entry. With
+    /// backlens, it walks from the nearer end.
     pub fn seek(&self, index: i64) -> Option<usize> {
         let count = self.len() as i64;
         let index = if index < 0 { index + count } else { index };
@@ -293,14 +296,14 @@ impl Listpack {
         }
     }
 
-    /// Position of the first entry equal to `needle` among the one at `from` and then every entry after skipping
-    /// `skip` (1 looks at the fields of field and value pairs). O(bytes).
+    /// Position of the first entry equal to `needle`. The search starts at `from` and skips `skip` entries after each
+    /// comparison, so a `skip` of 1 compares only the fields of field-value pairs. O(bytes).
     pub fn find(&self, from: Option<usize>, needle: &[u8], skip: usize) -> Option<usize> {
         let (text, needle, laced) = (needle, Needle::new(needle), self.is_laced());
         let (mut at, bytes) = (from?, self.buffer.entries());
         while at < bytes.len() {
             at += match short_text(bytes, at) {
-                // Short text is what most entries are: told apart by length and last byte, without a call.
+                // Most entries are short strings. Length and last byte rule out most of them without a call.
                 Some(entry) => {
                     if entry.len() == text.len() && entry.last() == text.last() && same(entry, text) {
                         return Some(at);
@@ -325,24 +328,24 @@ impl Listpack {
         None
     }
 
-    /// The entries from the first on.
+    /// Iterates over all entries.
     pub fn iter(&self) -> Iter<'_> {
         self.iter_from(Some(0))
     }
 
-    /// The entries from position `at` to the end; no position gives none.
+    /// Iterates from position `at` to the end. The iterator is empty if `at` is `None`.
     pub fn iter_from(&self, at: Option<usize>) -> Iter<'_> {
         let bytes = self.buffer.entries();
         Iter { bytes, at: at.unwrap_or(bytes.len()), laced: self.is_laced() }
     }
 
-    /// The entries from the last one back.
+    /// Iterates over all entries in reverse.
     pub fn rev(&self) -> Rev<'_> {
         self.rev_to(self.buffer.len())
     }
 
-    /// The entries from position `at`, included, back to the first; no position gives none. O(bytes) to begin with
-    /// unless laced.
+    /// Iterates in reverse from position `at`, inclusive. The iterator is empty if `at` is `None`. Without backlens,
+    /// creating it is O(bytes).
     pub fn rev_from(&self, at: Option<usize>) -> Rev<'_> {
         let bytes = self.buffer.entries();
         self.rev_to(at.map_or(0, |at| at + step(bytes, at, self.is_laced())))
@@ -361,7 +364,7 @@ impl Listpack {
         Rev { bytes, end, stops: Some(stops) }
     }
 
-    /// Whether no two are equal among the first entry and every one after skipping `skip`. O(n log n).
+    /// Whether the entries are distinct, considering only the first entry of each group of `skip` + 1. O(n log n).
     pub fn distinct(&self, skip: usize) -> bool {
         let mut entries: Vec<Item<'_>> = self.iter().step_by(skip + 1).collect();
         let text = |a: &Item<'_>, b: &Item<'_>| a.bytes(&mut [0; 20]).cmp(b.bytes(&mut [0; 20]));
@@ -369,19 +372,19 @@ impl Listpack {
         entries.windows(2).all(|pair| pair[0] != pair[1])
     }
 
-    /// Adds an entry at the end. Amortised O(entry) for a list's, O(bytes) where the block must grow.
+    /// Appends an entry. O(entry), or O(bytes) when the block must grow. For a list, that is amortised O(entry).
     #[inline]
     pub fn push_back<'a>(&mut self, entry: impl Into<Item<'a>>) {
         self.put(self.buffer.len(), 0, entry.into());
     }
 
-    /// Adds two entries at the end, which changes the block once.
+    /// Appends two entries with at most one reallocation.
     pub fn push_pair<'a>(&mut self, first: impl Into<Item<'a>>, second: impl Into<Item<'a>>) {
         let (laced, at) = (self.is_laced(), self.buffer.len());
         let (first, second) = (Encoded::new(first.into()), Encoded::new(second.into()));
         let (before, behind) = (first.size(laced), second.size(laced));
         let place = self.buffer.open(at, 0, before + behind);
-        // SAFETY: the place has room for as many bytes as the two have, which fill it.
+        // SAFETY: `place` has space for exactly these two entries.
         unsafe {
             first.write_to(place, laced);
             second.write_to(place.add(before), laced);
@@ -389,7 +392,7 @@ impl Listpack {
         self.buffer.changed(2);
     }
 
-    /// Adds an entry at the front. Amortised O(entry) if laced, else O(bytes).
+    /// Adds an entry at the front. Amortised O(entry) with backlens, else O(bytes).
     #[inline]
     pub fn push_front<'a>(&mut self, entry: impl Into<Item<'a>>) {
         self.put(0, 0, entry.into());
@@ -405,7 +408,7 @@ impl Listpack {
         self.put(at + self.step(at), 0, entry.into())
     }
 
-    /// Replaces the entry at `at`; returns its position now. O(bytes) when the size changes.
+    /// Replaces the entry at `at` and returns its new position. O(bytes) if the size changes.
     pub fn replace<'a>(&mut self, at: usize, entry: impl Into<Item<'a>>) -> usize {
         self.put(at, self.step(at), entry.into())
     }
@@ -415,7 +418,7 @@ impl Listpack {
         self.delete_run(at, 1)
     }
 
-    /// Deletes the last entry, which is at `at`. O(1), at times O(bytes).
+    /// Deletes the last entry, whose position is `at`. O(1), or O(bytes) when the block shrinks.
     #[inline]
     pub fn delete_last(&mut self, at: usize) {
         self.buffer.truncate(at);
@@ -433,7 +436,8 @@ impl Listpack {
         self.cut(at, stop, deleted)
     }
 
-    /// Deletes `count` entries from `index` on (negative counts from the end); what is not there is ignored.
+    /// Deletes up to `count` entries, starting at `index`. A negative index counts from the end. Does nothing if
+    /// `index` is out of range.
     pub fn delete_range(&mut self, index: i64, count: usize) {
         let Some(at) = self.seek(index) else { return };
         let from = if index < 0 { index + self.len() as i64 } else { index };
@@ -445,7 +449,7 @@ impl Listpack {
         }
     }
 
-    /// Keeps the entries for which `keep` says so, asked in order. One pass, O(bytes).
+    /// Keeps the entries for which `keep` returns true, visiting them in order. One pass, O(bytes).
     pub fn retain(&mut self, mut keep: impl FnMut(Item<'_>) -> bool) {
         let (mut read, mut write, mut gone) = (0, 0, 0);
         while read < self.buffer.len() {
@@ -475,7 +479,7 @@ impl Listpack {
         self.buffer.changed(other.len() as isize);
     }
 
-    /// Splits at entry `index`: the entries from there on leave as a listpack of their own. O(bytes).
+    /// Moves the entries from `index` on into a new listpack. O(bytes).
     pub fn split_off(&mut self, index: usize) -> Listpack {
         let mut other = Listpack { buffer: Buffer::new(self.is_laced()) };
         if let Some(at) = self.seek(index as i64) {
@@ -496,7 +500,7 @@ impl Listpack {
     fn put(&mut self, at: usize, replaced: usize, entry: Item<'_>) -> usize {
         let (entry, laced) = (Encoded::new(entry), self.is_laced());
         let place = self.buffer.open(at, replaced, entry.size(laced));
-        // SAFETY: the place has as many bytes as the entry.
+        // SAFETY: `place` has space for exactly this entry.
         unsafe { entry.write_to(place, laced) };
         if replaced == 0 {
             self.buffer.changed(1);
@@ -525,12 +529,12 @@ pub struct Iter<'a> {
 }
 
 impl<'a> Iter<'a> {
-    /// An iterator over nothing.
+    /// An empty iterator.
     pub fn empty() -> Self {
         Iter { bytes: &[], at: 0, laced: false }
     }
 
-    /// The next entry; for loops that are hot.
+    /// [`Iterator::next`], inlined for hot loops.
     #[inline(always)]
     pub fn take_one(&mut self) -> Option<Item<'a>> {
         if self.at >= self.bytes.len() {
@@ -546,13 +550,13 @@ impl<'a> Iter<'a> {
         Some(item)
     }
 
-    /// Position of the entry that comes next; none at the end.
+    /// Position of the next entry, or `None` at the end.
     #[inline]
     pub fn place(&self) -> Option<usize> {
         (self.at < self.bytes.len()).then_some(self.at)
     }
 
-    /// Passes over an entry; its position.
+    /// Skips an entry and returns its position.
     #[inline]
     pub fn skip_one(&mut self) -> Option<usize> {
         let at = self.place()?;
@@ -574,9 +578,9 @@ impl<'a> Iterator for Iter<'a> {
 #[derive(Clone)]
 pub struct Rev<'a> {
     bytes: &'a [u8],
-    /// Where the entry that comes next ends.
+    /// The end offset of the next entry.
     end: usize,
-    /// Where entries begin that are still to come, unless backlens tell.
+    /// The start offsets of the remaining entries, if there are no backlens.
     stops: Option<Vec<u32>>,
 }
 

@@ -1,8 +1,10 @@
+//! Tests of `Listpack`: comparison with `VecDeque`, the Redis byte format, malformed input and memory use.
+
 use super::*;
 use crate::bytes::Rng;
 use std::collections::VecDeque;
 
-/// A text that is at times empty, a number of any size, binary, or large.
+/// A random string: empty, an integer of any width, binary or large.
 pub(in crate::structures) fn text(rng: &mut Rng) -> Vec<u8> {
     match rng.below(12) {
         0 => Vec::new(),
@@ -40,7 +42,7 @@ fn behaves_as_a_deque() {
         let mut rng = Rng::new(seed);
         let (mut pack, mut model) = (Listpack::new(), VecDeque::new());
         pack.lace(seed % 2 == 0);
-        // Some runs lean to one kind of use, so that gaps and slack build up.
+        // Each run favours one operation, so that gaps and slack build up.
         let lean = rng.below(4);
         for turn in 0..400 {
             let entry = text(&mut rng);
@@ -254,7 +256,7 @@ fn memory_follows_the_entries() {
             pack.delete(pack.last().unwrap());
         }
         assert_eq!((pack.len(), pack.heap_bytes() < 300), (10, true));
-        // A queue that never grows must neither leak its gap nor keep moving.
+        // In a queue of constant length, the gap must not grow without bound.
         for value in 0..100_000 {
             pack.push_back(value);
             pack.delete(pack.first().unwrap());
@@ -290,7 +292,7 @@ fn a_large_one_grows_and_shrinks_by_small_parts() {
     }
 }
 
-/// The listpack inside a DUMP of a hash, as a 7.0 server wrote it.
+/// The expected bytes are the listpack in a `DUMP` of a hash from Redis 7.0.
 #[test]
 fn the_bytes_are_those_of_a_server() {
     let mut pack = Listpack::new();

@@ -1,3 +1,5 @@
+//! Tests of `Set`: comparison with `BTreeSet`, encoding conversions, random members and scans.
+
 use super::*;
 use std::collections::{BTreeSet, HashMap};
 
@@ -75,11 +77,11 @@ fn forms_change_where_redis_changes_them() {
     let words = |count: usize| of((0..count).map(|number| format!("w{number}")));
     assert_eq!(words(128).encoding(), "listpack");
     assert_eq!(with_text(words(128), "7"), "hashtable");
-    // No way back up.
+    // Removing a member does not convert the set back.
     let mut set = of(["1".into(), "a".into()]);
     set.remove(b"a");
     assert_eq!(set.encoding(), "listpack");
-    // What an intset's own integers may not exceed in a listpack.
+    // The listpack's length limit also applies to the integers that are already in the intset.
     let mut narrow = Limits::default();
     narrow.listpack.value = 3;
     let mut set = of(["-1000".into()]);

@@ -1,8 +1,9 @@
-//! The large form: [`Members`] by name and id, [`Tree`] by (score, member). Every operation is O(log n) or better.
+//! The encoding of a large sorted set: [`Members`] finds a member by name or ID, and [`Tree`] orders them by score and
+//! member. Operations on one member are O(log n) or better.
 //!
-//! A range is removed by cutting it out of the tree. Its members stay in their slots for a while, dead: a member is there
-//! only if the tree has its entry, which is looked at while there are dead ones. They are removed in slices, by
-//! [`Large::purge`].
+//! Removing a range only detaches it from the tree. Its members stay in their slots as *dead* members until
+//! [`Large::purge`] frees them incrementally. While there are dead members, lookups also check that the tree has the
+//! member's entry.
 
 use super::members::Members;
 use super::tree::{Cursor, Entry, Part, Tree, LEAF};
@@ -10,12 +11,13 @@ use super::{Change, LexBound, ScoreBound};
 use crate::memory::{Mover, Relocate};
 use std::cmp::Ordering;
 
-/// See the file's head.
+/// A sorted set in the large encoding.
 #[derive(Clone)]
 pub struct Large {
     members: Members,
     tree: Tree,
-    /// What was cut out of the tree; and of that the entries of a leaf which are removed next.
+    /// `dead` holds the subtrees that were cut out of the tree, and `next` the entries of the leaf that is being
+    /// purged.
     dead: Vec<Part>,
     next: Vec<Entry>,
 }
@@ -38,18 +40,18 @@ impl Large {
         self.tree.len()
     }
 
-    /// Members, dead ones included.
+    /// The number of members, including dead ones.
     pub fn weight(&self) -> usize {
         self.members.len()
     }
 
-    /// The id of a member that is there.
+    /// The ID of a member, unless it is missing or dead.
     #[inline]
     fn find(&self, hash: u64, member: &[u8]) -> Option<u32> {
         self.members.find(hash, member).filter(|&id| !self.has_dead() || self.lives(id))
     }
 
-    /// Whether the tree has the entry of a member that has a slot.
+    /// Whether the member in this slot is still in the tree.
     #[cold]
     #[inline(never)]
     fn lives(&self, id: u32) -> bool {
@@ -58,7 +60,7 @@ impl Large {
         place.is_some_and(|place| self.tree.entry(&place).1 == id)
     }
 
-    /// Removes the ranks from `start` up to `end`. O(log n).
+    /// Removes the ranks from `start` up to, but excluding, `end`. O(log n).
     pub fn cut(&mut self, start: usize, end: usize) {
         let mut loose = Vec::new();
         self.tree.cut(start, end, &mut loose, &mut self.dead);
@@ -70,14 +72,15 @@ impl Large {
         !self.dead.is_empty() || !self.next.is_empty()
     }
 
-    /// Removes about `budget` dead members; whether none is left.
+    /// Frees about `budget` dead members, and returns whether none are left.
     pub fn purge(&mut self, budget: usize) -> bool {
         for _ in 0..budget {
             while self.next.is_empty() {
                 let Some(part) = self.dead.pop() else { return true };
                 self.next = self.tree.take_apart(part, &mut self.dead);
             }
-            // Since it died the slot may have got another member, or the same with a place in the tree again.
+            // Since the member was cut out, its slot may have been reused, possibly by the same member with the same
+            // score.
             let next = self.next.pop().filter(|&(score, id)| self.members.holds(id, score));
             if let Some((_, id)) = next.filter(|&(_, id)| !self.lives(id)) {
                 self.members.remove(id);
@@ -100,7 +103,7 @@ impl Large {
         })
     }
 
-    /// Before a change: works off some dead members, should nobody else come to it.
+    /// Frees a few dead members before each write, so that they are freed even if nothing calls `purge`.
     #[inline]
     fn tidy(&mut self) {
         if self.has_dead() {
@@ -117,7 +120,7 @@ impl Large {
         Some(self.members.score(id))
     }
 
-    /// Adds `member`, known to be absent.
+    /// Adds `member`, which must not be in the set.
     pub fn add(&mut self, member: &[u8], score: f64) {
         let hash = self.members.hash(member);
         self.add_hashed(hash, member, score);
@@ -129,7 +132,7 @@ impl Large {
         self.tree.insert((score, id), |s, i| order(members, (s, i), score, member) == Ordering::Less);
     }
 
-    /// Asks `decide` for the score that follows from the present one.
+    /// See [`super::SortedSet::update`].
     pub fn update(&mut self, member: &[u8], decide: impl FnOnce(Option<f64>) -> Option<f64>) -> Change {
         self.tidy();
         let hash = self.members.hash(member);
@@ -228,7 +231,7 @@ impl Large {
     }
 }
 
-/// How `entry` stands to the key (score, member).
+/// Compares `entry` with the key (score, member).
 #[inline(always)]
 fn order(members: &Members, entry: Entry, score: f64, member: &[u8]) -> Ordering {
     if entry.0 < score {

@@ -1,11 +1,12 @@
-//! The members of a large sorted set: a slab of (score, member) slots named by id, and an index from member to id.
+//! The members of a large sorted set: a slab of (score, member) slots addressed by ID, and a hash index from member to
+//! ID.
 //!
-//! Only [`Members::pack`] changes a member's id, so the id doubles as the scan position: whoever was there from the
-//! first call to the last is seen exactly once, whatever else comes and goes. Neither half ever stops the world:
-//! slots come in chunks of [`CHUNK`], and the index is a hash table per segment under an extendible directory,
-//! where a full segment splits in two (some ten microseconds).
+//! Only [`Members::pack`] changes a member's ID, so the ID also serves as the scan position: a member that is present
+//! for the whole scan is visited exactly once. Growth never causes a long pause. Slots are allocated in chunks of
+//! [`CHUNK`], and the index uses extendible hashing, in which a full segment is split in about ten microseconds.
 //!
-//! On 32-bit a slot is 24 bytes with members up to 14 bytes inside it; longer ones have an allocation.
+//! On 32-bit targets a slot takes 24 bytes and stores members of up to 14 bytes inline. Longer ones are allocated
+//! separately.
 
 use crate::bytes::hash_bytes;
 use crate::memory::{note_element, Mover, Relocate};
@@ -15,12 +16,12 @@ use std::mem::size_of;
 
 /// Slots in a chunk.
 const CHUNK: usize = 256;
-/// Members up to this length live in their slot.
+/// Members up to this length are stored inline in their slot.
 const INLINE: usize = size_of::<Box<[u8]>>() + 6;
-/// A segment of the index splits when it holds this many (what fits 256 buckets).
+/// An index segment is split when it has this many members: the capacity of 256 buckets.
 const SEGMENT: usize = 224;
-/// The directory is addressed by bits 32.. of the hash: below them lie the table's bucket bits, and its tag
-/// bits on 32-bit machines; from bit 57 on its tag bits on 64-bit ones.
+/// The directory is indexed by the hash bits from 32 up, which hashbrown does not use. It takes buckets from the low
+/// bits, and tags from below bit 32 on 32-bit targets or from bit 57 up on 64-bit targets.
 const DIRECTORY_SHIFT: u32 = 32;
 const DIRECTORY_BITS: u32 = 24;
 const END: u32 = u32::MAX;
@@ -32,7 +33,7 @@ enum Member {
         bytes: [u8; INLINE],
     },
     Heap(Box<[u8]>),
-    /// A slot without a member; the next such slot of the chunk.
+    /// A free slot, with the index of the chunk's next free slot.
     Free(u32),
 }
 
@@ -45,7 +46,7 @@ struct Slot {
 #[derive(Clone)]
 struct Chunk {
     slots: Vec<Slot>,
-    /// First of the free slots, `END` when there is none.
+    /// The head of the free list, or `END` if it is empty.
     free: u32,
     used: u32,
 }
@@ -62,23 +63,23 @@ struct Segment {
     depth: u32,
 }
 
-/// Members with their scores, by id and by name.
+/// Members with their scores, by ID and by name.
 #[derive(Clone)]
 pub struct Members {
     chunks: Vec<Chunk>,
-    /// Exactly the chunks that have room.
+    /// The indexes of all chunks that are not full.
     open: Vec<u32>,
     directory: Vec<u32>,
     segments: Vec<Segment>,
     seed: u64,
-    /// Tags scan cursors. It changes when ids do.
+    /// The seed for the tag of scan cursors. It changes whenever IDs change.
     scan_seed: u64,
     len: usize,
     /// Bytes of chunks, long members and index tables.
     bytes: usize,
 }
 
-/// What an allocation of `len` bytes takes of the heap.
+/// The heap bytes that an allocation of `len` bytes takes, including allocator overhead.
 fn allocated(len: usize) -> usize {
     ((len + 11) & !7).max(16)
 }
@@ -108,7 +109,7 @@ impl Relocate for Members {
 }
 
 impl Members {
-    /// No members; `seed` keys the hash.
+    /// An empty collection whose index hashes with `seed`.
     pub fn new(seed: u64) -> Self {
         Members {
             chunks: Vec::new(),
@@ -127,7 +128,7 @@ impl Members {
         self.len
     }
 
-    /// Bytes held on the heap. O(1).
+    /// Heap bytes. O(1).
     pub fn heap_bytes(&self) -> usize {
         self.bytes
             + self.chunks.capacity() * size_of::<Chunk>()
@@ -146,7 +147,7 @@ impl Members {
         self.member_inline(id)
     }
 
-    /// [`Members::member`], inlined for walks.
+    /// [`Members::member`], inlined for iteration.
     #[cfg_attr(feature = "fast-paths", inline(always))]
     pub fn member_inline(&self, id: u32) -> &[u8] {
         slot_member(self.slot(id))
@@ -158,7 +159,7 @@ impl Members {
         self.slot(id).score
     }
 
-    /// Gives a live `id` another score.
+    /// Sets the score of a live `id`.
     pub fn set_score(&mut self, id: u32, score: f64) {
         self.chunks[id as usize / CHUNK].slots[id as usize % CHUNK].score = score;
     }
@@ -174,14 +175,14 @@ impl Members {
         self.directory[(hash >> DIRECTORY_SHIFT) as usize & (self.directory.len() - 1)] as usize
     }
 
-    /// The id of `member`, whose hash is `hash`. O(1).
+    /// The ID of `member`, whose hash is `hash`. O(1).
     #[inline]
     pub fn find(&self, hash: u64, member: &[u8]) -> Option<u32> {
         let table = &self.segments[self.segment_of(hash)].table;
         table.find(hash, |&id| self.member(id) == member).copied()
     }
 
-    /// Adds `member`, which must not be there yet, and returns its id. O(1), at times a segment's split.
+    /// Adds `member`, which must not be present, and returns its ID. O(1), including an occasional segment split.
     pub fn insert(&mut self, hash: u64, member: &[u8], score: f64) -> u32 {
         let id = self.add_slot(member, score);
         self.len += 1;
@@ -198,7 +199,7 @@ impl Members {
         id
     }
 
-    /// Takes the member of a live `id` out. O(1).
+    /// Removes the member of a live `id`. O(1).
     pub fn remove(&mut self, id: u32) {
         let hash = self.hash(self.member(id));
         let segment = self.segment_of(hash);
@@ -319,8 +320,8 @@ impl Members {
         }
     }
 
-    /// Moves all members into the first chunks, and returns whether that has freed any. `update` gets the old and the
-    /// new id of each member that has moved. Scans start again.
+    /// Moves all members into the first chunks, and returns whether that freed any chunk. `update` is called with the
+    /// old and new ID of each moved member. Scans in progress restart.
     pub fn pack(&mut self, update: &mut dyn FnMut(&Members, u32, u32)) -> bool {
         let needed = self.len.div_ceil(CHUNK);
         if self.chunks.iter().filter(|chunk| chunk.used > 0).count() <= needed {
@@ -346,14 +347,14 @@ impl Members {
         true
     }
 
-    /// Whether `id` has a member, and with that score.
+    /// Whether slot `id` is occupied and has this score.
     pub fn holds(&self, id: u32, score: f64) -> bool {
         let slot = self.chunks.get(id as usize / CHUNK).and_then(|chunk| chunk.slots.get(id as usize % CHUNK));
         slot.is_some_and(|slot| !matches!(slot.member, Member::Free(_)) && slot.score == score)
     }
 
-    /// Visits the ids in about `count` slots and returns the next cursor, or 0 at the end. A member that stays
-    /// throughout is visited once. Ids depend on insertion order, which differs in another engine instance, so a cursor
+    /// Visits the IDs in about `count` slots and returns the next cursor, or 0 at the end. A member that is present
+    /// throughout is visited once. IDs depend on insertion order, which differs in another engine instance, so a cursor
     /// with the tag of another seed restarts the scan.
     pub fn scan(&self, cursor: u64, count: usize, visit: impl FnMut(u32)) -> u64 {
         cursor::step(self.scan_seed, cursor, count, |from, count| self.scan_slots(from, count, visit))
@@ -375,7 +376,7 @@ impl Members {
                     visit(id);
                 }
             }
-            // An empty chunk is work too.
+            // Each chunk counts as work too, so that a run of empty chunks does not make a step unbounded.
             left = left.saturating_sub(1);
             at = next;
             if left == 0 && at / CHUNK < self.chunks.len() {
@@ -385,7 +386,7 @@ impl Members {
         0
     }
 
-    /// Drops some `budget` members of a set that nobody will read again; true when none is left.
+    /// Frees about `budget` members of a set that is being discarded. Returns true when nothing is left.
     pub fn free_some(&mut self, budget: usize) -> bool {
         for _ in 0..budget.div_ceil(CHUNK) {
             if self.chunks.pop().is_none() && self.segments.pop().is_none() {

@@ -1,10 +1,10 @@
-//! A sorted set: members with a score each, in the order (score, member bytes).
+//! The sorted set type: members with scores, ordered by score and then by the member's bytes.
 //!
-//! Two forms behind one face. Small sets are a listpack, the very bytes that Redis would hold. Past the limits
-//! a set has its members in a slab with a hash index and their order in a counted B+tree: some 45 bytes an entry
-//! on 32-bit beside long members (Redis: 112), every operation O(log n), and none that grows a whole table at once.
+//! A small set is a listpack with the same bytes as in Redis. A set that exceeds the limits stores its members in a
+//! slab with a hash index, and their order in a counted B+tree. On 32-bit targets that takes about 45 bytes per entry,
+//! excluding long members (Redis takes 112). Operations are O(log n), and none rehashes the whole index.
 //!
-//! Scores are never NaN; -0 and 0 are equal. Ranks count from 0, from the low end unless a call says `reverse`.
+//! Scores are never NaN, and -0 equals 0. Ranks count from 0 at the lowest score, or at the highest with `reverse`.
 
 mod large;
 mod members;
@@ -21,14 +21,14 @@ use crate::structures::Limits;
 use large::Large;
 use small::{read_score, Small};
 
-/// What an insert did.
+/// The result of an insert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Change {
     /// The member is new.
     Added,
-    /// The member was there with another score.
+    /// The member had a different score.
     Updated,
-    /// The member was there with this score.
+    /// Nothing changed.
     Unchanged,
 }
 
@@ -37,12 +37,12 @@ pub enum Change {
 pub enum ScoreBound {
     /// The score belongs to the range.
     Inclusive(f64),
-    /// The score does not.
+    /// The score is excluded from the range.
     Exclusive(f64),
 }
 
 impl ScoreBound {
-    /// As the lower end: whether the range begins above `score`.
+    /// As a lower bound: whether `score` is below the range.
     #[inline]
     fn above(self, score: f64) -> bool {
         match self {
@@ -51,7 +51,7 @@ impl ScoreBound {
         }
     }
 
-    /// As the upper end: whether the range reaches up to `score`.
+    /// As an upper bound: whether `score` is within it.
     #[inline]
     fn reaches(self, score: f64) -> bool {
         match self {
@@ -66,16 +66,16 @@ impl ScoreBound {
 pub enum LexBound<'a> {
     /// `-`: before every member.
     Lowest,
-    /// `+`: behind every member.
+    /// `+`: after every member.
     Highest,
     /// `[member`: the member belongs to the range.
     Inclusive(&'a [u8]),
-    /// `(member`: it does not.
+    /// `(member`: the member is excluded from the range.
     Exclusive(&'a [u8]),
 }
 
 impl LexBound<'_> {
-    /// As the lower end: whether the range begins above `member`.
+    /// As a lower bound: whether `member` is below the range.
     #[inline]
     fn above(self, member: &[u8]) -> bool {
         match self {
@@ -86,7 +86,7 @@ impl LexBound<'_> {
         }
     }
 
-    /// As the upper end: whether the range reaches up to `member`.
+    /// As an upper bound: whether `member` is within it.
     #[inline]
     fn reaches(self, member: &[u8]) -> bool {
         match self {
@@ -98,7 +98,7 @@ impl LexBound<'_> {
     }
 }
 
-/// Neighbouring ranks: the first one and how many.
+/// A range of consecutive ranks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Span {
     /// Lowest rank, counted from the low end.
@@ -113,7 +113,7 @@ enum Form {
     Large(PackedBox<Large>),
 }
 
-/// A sorted set. See the module's head.
+/// A sorted set. See the module documentation for its encodings.
 #[derive(Clone)]
 pub struct SortedSet {
     form: Form,
@@ -141,13 +141,13 @@ impl Default for SortedSet {
 }
 
 impl SortedSet {
-    /// An empty set in the small form.
+    /// An empty set in the listpack encoding.
     pub fn new() -> Self {
         SortedSet { form: Form::Small(Small::new()) }
     }
 
-    /// An empty set for about `entries` members, the first of which is `member` bytes long: large at once if that
-    /// is past the limits.
+    /// An empty set for about `entries` members, the first of which is `member` bytes long. It starts in the large
+    /// encoding if either exceeds the limits.
     pub fn sized(entries: usize, member: usize, limits: &Limits) -> Self {
         if entries > limits.entries || member > limits.value {
             SortedSet { form: Form::Large(PackedBox::new(Large::new(limits.seed))) }
@@ -156,8 +156,8 @@ impl SortedSet {
         }
     }
 
-    /// Takes a listpack of members and scores from outside; large if it has more members than the limit. `None` when
-    /// it is not in order, a member comes twice or a score is no number. O(n log n).
+    /// Builds a set from an untrusted listpack of members and scores, converting it if it has too many members. `None`
+    /// if it is not sorted, a member is duplicated or a score is not a number. O(n log n).
     pub fn from_listpack(pack: Listpack, limits: &Limits) -> Option<Self> {
         let small = Small::from_listpack(pack)?;
         if small.len() <= limits.entries {
@@ -173,7 +173,7 @@ impl SortedSet {
         Some(SortedSet { form: Form::Large(PackedBox::new(large)) })
     }
 
-    /// The compact form's members and scores, if it has that form.
+    /// The members and scores, if the encoding is `listpack`.
     pub fn listpack(&self) -> Option<&Listpack> {
         match &self.form {
             Form::Small(small) => Some(small.pack()),
@@ -194,7 +194,7 @@ impl SortedSet {
         self.len() == 0
     }
 
-    /// What OBJECT ENCODING says: `listpack` or `skiplist`, which clients know as the name of the large form.
+    /// The name for `OBJECT ENCODING`: `listpack`, or `skiplist` because that is Redis' name for the large encoding.
     pub fn encoding(&self) -> &'static str {
         match self.form {
             Form::Small(_) => "listpack",
@@ -202,7 +202,7 @@ impl SortedSet {
         }
     }
 
-    /// Bytes held on the heap, allocator overhead estimated. O(1).
+    /// Heap bytes, with an estimate of allocator overhead. O(1).
     pub fn heap_bytes(&self) -> usize {
         match &self.form {
             Form::Small(small) => small.pack().heap_bytes(),
@@ -210,7 +210,7 @@ impl SortedSet {
         }
     }
 
-    /// The score of `member`. O(1), in the small form O(n).
+    /// The score of `member`. O(1), or O(n) for a listpack.
     pub fn score(&self, member: &[u8]) -> Option<f64> {
         match &self.form {
             Form::Small(small) => Some(small.find(member)?.1),
@@ -218,13 +218,14 @@ impl SortedSet {
         }
     }
 
-    /// Puts `member` at `score`, which must not be NaN. O(log n); once in a set's life the change of form.
+    /// Adds `member` or updates its score, which must not be NaN. O(log n), apart from the one-time conversion from a
+    /// listpack.
     pub fn insert(&mut self, member: &[u8], score: f64, limits: &Limits) -> Change {
         self.update(member, limits, |_| Some(score))
     }
 
-    /// Asks `decide` for the score of `member`, given the one it has, if any; no answer leaves things as they are.
-    /// The answer must not be NaN. O(log n); once in a set's life the change of form.
+    /// Calls `decide` with the current score of `member`, if any, and stores the score that it returns, which must not
+    /// be NaN. `None` leaves the set unchanged. O(log n), apart from the one-time conversion from a listpack.
     pub fn update(
         &mut self,
         member: &[u8],
@@ -249,7 +250,7 @@ impl SortedSet {
 
     fn add_small(&mut self, member: &[u8], score: f64, limits: &Limits) -> Change {
         let Form::Small(small) = &mut self.form else { return Change::Unchanged };
-        // A score takes up to 24 bytes as text.
+        // A score takes up to 24 bytes as a string.
         if small.len() < limits.entries && member.len() <= limits.value && small.pack().fits(member.len() + 24, 2) {
             small.add(member, score);
             return Change::Added;
@@ -260,7 +261,8 @@ impl SortedSet {
         Change::Added
     }
 
-    /// Makes it large if `entries` members, which are about to be given, are past the limit; to be called once per command. O(n).
+    /// Converts to the large encoding if a command is about to add more members than the limit. Call it once per
+    /// command. O(n).
     #[inline]
     pub fn prepare(&mut self, entries: usize, limits: &Limits) {
         if entries > limits.entries && matches!(self.form, Form::Small(_)) {
@@ -276,7 +278,7 @@ impl SortedSet {
         self.form = Form::Large(PackedBox::new(large));
     }
 
-    /// Takes `member` out and returns its score. O(log n).
+    /// Removes `member` and returns its score. O(log n).
     pub fn remove(&mut self, member: &[u8]) -> Option<f64> {
         match &mut self.form {
             Form::Small(small) => small.remove(member),
@@ -298,8 +300,8 @@ impl SortedSet {
         self.range(rank, 1, false).next()
     }
 
-    /// Up to `count` entries from rank `start` on. With `reverse` ranks count from the high end and the walk goes
-    /// down. O(log n) and then O(1) an entry.
+    /// Iterates over up to `count` entries, starting at rank `start`. With `reverse`, ranks count from the high end and
+    /// the order is descending. O(log n), then O(1) per entry.
     pub fn range(&self, start: usize, count: usize, reverse: bool) -> Range<'_> {
         let len = self.len();
         let count = count.min(len.saturating_sub(start));
@@ -338,7 +340,7 @@ impl SortedSet {
         Span { start, count: end.saturating_sub(start) }
     }
 
-    /// The ranks of the members from `min` to `max`; means something where all scores are equal. O(log n).
+    /// The ranks of the members from `min` to `max`. The result is meaningful only if all scores are equal. O(log n).
     pub fn by_lex(&self, min: LexBound<'_>, max: LexBound<'_>) -> Span {
         let (start, end) = match &self.form {
             Form::Small(small) => (small.lex_below(min), small.lex_upto(max)),
@@ -347,8 +349,8 @@ impl SortedSet {
         Span { start, count: end.saturating_sub(start) }
     }
 
-    /// Takes out the entry of rank `rank` (from the high end when `reverse`) and hands it to `taken`; false past
-    /// the end. O(log n).
+    /// Removes the entry at `rank`, counted from the high end if `reverse`, and passes it to `taken`. Returns false if
+    /// the rank is out of range. O(log n).
     pub fn take(&mut self, rank: usize, reverse: bool, taken: impl FnOnce(&[u8], f64)) -> bool {
         let len = self.len();
         if rank >= len {
@@ -369,7 +371,7 @@ impl SortedSet {
         }
     }
 
-    /// Takes out the entries of `span`. O(log n): many members then wait for [`purge`](Self::purge).
+    /// Removes the entries of `span` in O(log n). Most of their memory is freed later, by [`purge`](Self::purge).
     pub fn remove_span(&mut self, span: Span) {
         let start = span.start.min(self.len());
         let span = Span { start, count: span.count.min(self.len() - start) };
@@ -379,12 +381,12 @@ impl SortedSet {
         }
     }
 
-    /// Whether members that were taken out still take memory.
+    /// Whether removed members are waiting for [`purge`](Self::purge).
     pub fn has_dead(&self) -> bool {
         matches!(&self.form, Form::Large(large) if large.has_dead())
     }
 
-    /// Frees the slots of removed members, and returns whether there were any to free. Scans start again.
+    /// Frees the slots of removed members, and returns whether there were any to free. Scans in progress restart.
     pub fn pack(&mut self) -> bool {
         match &mut self.form {
             Form::Large(large) => large.pack(),
@@ -392,7 +394,7 @@ impl SortedSet {
         }
     }
 
-    /// Gives back the memory of about `budget` members that were taken out; true once that is done.
+    /// Frees about `budget` members that [`remove_span`](Self::remove_span) removed. Returns true when none are left.
     pub fn purge(&mut self, budget: usize) -> bool {
         match &mut self.form {
             Form::Small(_) => true,
@@ -400,7 +402,7 @@ impl SortedSet {
         }
     }
 
-    /// How much there is to free, in entries: members that wait to be purged included.
+    /// The work to free the set, in entries, including members that have not been purged.
     pub fn weight(&self) -> usize {
         match &self.form {
             Form::Small(small) => small.len(),
@@ -408,7 +410,7 @@ impl SortedSet {
         }
     }
 
-    /// An entry, all equally likely. O(log n).
+    /// A uniformly random entry. O(log n).
     pub fn random(&self, rng: &mut Rng) -> Option<(Item<'_>, f64)> {
         let len = self.len();
         if len == 0 {
@@ -417,8 +419,9 @@ impl SortedSet {
         self.at(rng.below(len))
     }
 
-    /// Visits about `count` entries from `cursor` on and returns the next cursor, 0 at the end. An entry that stays
-    /// from the first call to the last is visited; in the large form exactly once. The small form is visited whole.
+    /// Visits about `count` entries from `cursor` and returns the next cursor, or 0 at the end. An entry that is
+    /// present for the whole scan is visited, and in the large encoding exactly once. A listpack is visited in a single
+    /// step.
     pub fn scan(&self, cursor: u64, count: usize, mut visit: impl FnMut(&[u8], f64)) -> u64 {
         match &self.form {
             Form::Small(_) => {
@@ -431,8 +434,8 @@ impl SortedSet {
         }
     }
 
-    /// Frees about `budget` entries of a set that is given up; true once nothing is left. The set must not be
-    /// used for anything else afterwards.
+    /// Frees about `budget` entries of a set that is being discarded. Returns true when nothing is left. The set must
+    /// not be used for anything else afterwards.
     pub fn free_some(&mut self, budget: usize) -> bool {
         match &mut self.form {
             Form::Small(_) => true,
@@ -458,7 +461,7 @@ pub struct Range<'a> {
 }
 
 impl<'a> Range<'a> {
-    /// [`Iterator::next`] for hot loops: it walks a large set without a call.
+    /// [`Iterator::next`] for hot loops, with the large encoding inlined.
     #[inline(always)]
     pub fn take_one(&mut self) -> Option<(Item<'a>, f64)> {
         match &mut self.walk {

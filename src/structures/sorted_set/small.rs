@@ -1,6 +1,7 @@
-//! The small form: member and score alternate in one listpack, in order, as Redis stores and dumps it, laced because the
-//! highest scores are what is asked for most. Everything walks it, O(bytes); the limits keep that shorter than what a
-//! tree would cost.
+//! The `listpack` encoding of a sorted set: alternating members and scores in sorted order, as in Redis.
+//!
+//! The listpack has backlens, because the highest scores are requested most often. All operations are O(bytes), which
+//! within the size limits is still faster than a tree.
 
 use super::{Change, LexBound, ScoreBound};
 use crate::bytes::number::{integral, parse_f64, push_f64, I64_TEXT};
@@ -8,7 +9,7 @@ use crate::memory::{Mover, Relocate};
 use crate::structures::listpack::{Item, Listpack};
 use std::cmp::Ordering;
 
-/// See the file's head.
+/// A sorted set in the `listpack` encoding.
 #[derive(Clone)]
 pub struct Small {
     pack: Listpack,
@@ -25,7 +26,7 @@ impl Small {
         Small { pack: Listpack::laced() }
     }
 
-    /// Takes a listpack from outside, if its scores are numbers and its entries in order.
+    /// Wraps an untrusted listpack, if its scores are numbers and its entries are sorted.
     pub fn from_listpack(mut pack: Listpack) -> Option<Self> {
         if pack.len() % 2 != 0 {
             return None;
@@ -66,7 +67,7 @@ impl Small {
         self.pack.next(at).map_or(0.0, |at| read_score(self.pack.get(at)))
     }
 
-    /// Gives the member at position `at` another score.
+    /// Changes the score of the member at position `at`.
     pub fn update(&mut self, at: usize, member: &[u8], old: f64, score: f64) -> Change {
         if old == score {
             return Change::Unchanged;
@@ -76,7 +77,7 @@ impl Small {
         Change::Updated
     }
 
-    /// Adds `member`, known to be absent.
+    /// Adds `member`, which must not be in the set.
     pub fn add(&mut self, member: &[u8], score: f64) {
         let mut text = Vec::new();
         let written = write_score(score, &mut text);
@@ -91,7 +92,7 @@ impl Small {
         }
     }
 
-    /// Position of the first entry behind (score, member).
+    /// Position of the first entry that sorts after (score, member).
     fn place_of(&self, score: f64, member: &[u8]) -> Option<usize> {
         let mut entries = self.pack.iter();
         while let Some(here) = entries.skip_one() {
@@ -153,7 +154,7 @@ fn compare(item: Item<'_>, member: &[u8]) -> Ordering {
     item.bytes(&mut [0; I64_TEXT]).cmp(member)
 }
 
-/// The score an entry stands for.
+/// Decodes a score.
 #[inline]
 pub fn read_score(item: Item<'_>) -> f64 {
     match item {
@@ -162,7 +163,7 @@ pub fn read_score(item: Item<'_>) -> f64 {
     }
 }
 
-/// The entry of a score: an integer where it is one (so that -0 becomes 0, as in Redis), else its shortest text.
+/// Encodes a score as an integer if it is one, so that -0 becomes 0 as in Redis, and otherwise as its shortest string.
 fn write_score(score: f64, text: &mut Vec<u8>) -> Item<'_> {
     if let Some(whole) = integral(score) {
         return Item::Int(whole);

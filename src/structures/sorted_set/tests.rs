@@ -1,4 +1,4 @@
-//! Both forms, and the way from one to the other, against a sorted vector and a map.
+//! Tests of both sorted set encodings and the conversion between them, including a comparison with a model.
 
 use super::*;
 use std::collections::{BTreeMap, HashSet};
@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, HashSet};
 const LIMITS: Limits = Limits { entries: 128, value: 64, seed: 11 };
 const LARGE: Limits = Limits { entries: 0, value: 0, seed: 11 };
 
-/// The model: scores by member; the order is made when asked for.
+/// The model: scores by member, sorted on demand.
 #[derive(Default)]
 struct Model(BTreeMap<Vec<u8>, f64>);
 
@@ -90,7 +90,7 @@ fn random_life(seed: u64, limits: &Limits, space: usize, operations: usize) {
     let mut rng = Rng::new(seed);
     let (mut set, mut model) = (SortedSet::new(), Model::default());
     for operation in 0..operations {
-        // Long tides, so that sets grow large and empty again.
+        // Long phases of growth and decline, so that sets become large and then empty again.
         let growing = (operation / (operations / 6 + 1)) % 2 == 0;
         match rng.below(10) {
             0..=5 if growing => {
@@ -198,7 +198,7 @@ fn a_large_tree_stays_sound_in_every_order_of_arrival() {
         }
         let Form::Large(large) = &set.form else { panic!("a large set") };
         large.check();
-        // Out of the middle, so that inner nodes merge too.
+        // Remove from the middle, so that inner nodes merge too.
         while set.len() > 10 {
             let rank = set.len() / 3 + rng.below(set.len() / 3);
             set.take(rank, false, |_, _| ());
@@ -233,7 +233,7 @@ fn ranges_of_any_size_are_cut_out_of_a_sound_tree() {
             for (member, score) in &gone {
                 model.0.remove(member);
                 assert_eq!((set.score(member), set.rank(member, false), set.remove(member)), (None, None, None));
-                // Some come back, with the same score or another.
+                // Add some back, with the same or a different score.
                 if rng.below(40) == 0 {
                     let score = score + rng.below(2) as f64;
                     assert_eq!(set.insert(member, score, &LARGE), Change::Added);
@@ -273,7 +273,7 @@ fn what_was_cut_out_goes_in_slices_and_leaves_the_rest() {
     assert!((35..100).contains(&slices), "{slices}");
     assert_eq!((set.len(), set.weight(), set.iter().count()), (200, 200, 200));
     assert!(set.heap_bytes() < full / 4, "{} of {full}", set.heap_bytes());
-    // A set that is given up before that is freed like any other.
+    // A set that is discarded before it is purged is freed like any other.
     set.remove_span(Span { start: 0, count: 150 });
     while !set.free_some(500) {}
 }

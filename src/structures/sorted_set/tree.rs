@@ -1,15 +1,15 @@
-//! The order of a large sorted set: a counted B+tree of (score, id) pairs.
+//! The order of a large sorted set: a counted B+tree of (score, ID) pairs.
 //!
-//! Redis keeps a skiplist with spans; a B+tree answers the same questions (rank of a key, key of a rank, a
-//! range in either direction) with a third of the memory and far fewer cache misses, because a leaf holds
-//! [`LEAF`] neighbours side by side and an inner node counts what lies below each child. Nodes live in two
-//! arenas and name one another by index, so the directory of a million entries is some 80 KB and growing
-//! it is the longest single step there is.
+//! Redis uses a skiplist with spans. A B+tree supports the same queries (the rank of a key, the key at a rank, ranges
+//! in either direction) with a third of the memory and far fewer cache misses. A leaf stores up to [`LEAF`] adjacent
+//! entries, and an inner node counts the entries below each child. Nodes are kept in two arenas and refer to each other
+//! by index. For a million entries the arenas' pointer arrays take about 80 KB, and growing them is the longest single
+//! step.
 //!
-//! The tree knows ids, not members: whoever calls decides the order by a closure over (score, id).
+//! The tree stores IDs, not members. The caller defines the order with a closure over (score, ID).
 //!
-//! Invariant: the separator of child `i > 0` *is* the first entry of that child's subtree (it names a
-//! live id); the separator of child 0 is never looked at.
+//! Invariant: the separator of child `i > 0` *is* the first entry of that child's subtree, so it always has a live ID.
+//! The separator of child 0 is never read.
 
 mod cut;
 
@@ -17,16 +17,16 @@ use crate::memory::{Mover, Relocate};
 pub use cut::Part;
 use std::mem::size_of;
 
-/// Entries in a leaf.
+/// The maximum number of entries in a leaf.
 pub const LEAF: usize = 64;
-/// Children of an inner node.
+/// The maximum number of children of an inner node.
 pub const FAN: usize = 32;
 /// Inner nodes keep at least FAN / 4 children, so 2^32 entries need fewer levels than this.
 const DEPTH: usize = 12;
 /// No node.
 const NONE: u32 = u32::MAX;
 
-/// One entry: its score and the caller's id.
+/// One entry: its score and the caller's ID.
 pub type Entry = (f64, u32);
 
 #[derive(Clone)]
@@ -136,7 +136,7 @@ impl Inner {
         self.len -= 1;
     }
 
-    /// Moves the children from `from` on to the front of its right neighbour; both then hold true separators.
+    /// Moves the children from `from` on to the front of its right neighbour, together with their separators.
     fn give_right(&mut self, from: usize, to: &mut Inner) {
         for at in (from..self.len as usize).rev() {
             to.insert(0, self.children[at], self.counts[at], (self.scores[at], self.ids[at]));
@@ -157,9 +157,9 @@ impl Inner {
     }
 }
 
-/// Where an entry lies: the way down to it, its leaf, its place there and its rank.
+/// The location of an entry: the path to it, its leaf, its index in the leaf and its rank.
 pub struct Place {
-    /// From the leaf's parent up to the root: node, child taken.
+    /// The node and child index at each level, from the leaf's parent up to the root.
     steps: [(u32, u32); DEPTH],
     leaf: u32,
     at: u32,
@@ -167,14 +167,14 @@ pub struct Place {
     pub rank: usize,
 }
 
-/// A position for walking: leaf and place in it.
+/// An iteration position: a leaf and an index in it.
 #[derive(Clone, Copy)]
 pub struct Cursor {
     leaf: u32,
     at: u32,
 }
 
-/// The counted B+tree. See the file's head for what it costs.
+/// A counted B+tree. See the module documentation for its layout.
 #[derive(Clone)]
 pub struct Tree {
     leaves: Vec<Option<Box<Leaf>>>,
@@ -199,7 +199,7 @@ impl Relocate for Tree {
 }
 
 impl Tree {
-    /// A tree without entries; allocates one leaf.
+    /// An empty tree, which allocates one leaf.
     pub fn new() -> Self {
         let mut tree = Tree {
             leaves: Vec::new(),
@@ -219,7 +219,7 @@ impl Tree {
         self.len
     }
 
-    /// Bytes of its nodes and directories.
+    /// Heap bytes of the nodes and arenas.
     pub fn heap_bytes(&self) -> usize {
         (self.leaves.len() - self.spare_leaves.len()) * (size_of::<Leaf>() + 8)
             + (self.inners.len() - self.spare_inners.len()) * (size_of::<Inner>() + 8)
@@ -297,8 +297,8 @@ impl Tree {
         self.descend(&before).rank
     }
 
-    /// The end of the prefix for which `before` holds; `at` stands behind the last such entry's place, in the
-    /// very leaf of that entry when there is one.
+    /// The end of the prefix for which `before` holds. If the prefix is not empty, the result is in the leaf of its
+    /// last entry, and `at` is one past that entry.
     fn descend(&self, before: &impl Fn(f64, u32) -> bool) -> Place {
         let mut place = Place { steps: [(0, 0); DEPTH], leaf: self.root, at: 0, rank: 0 };
         for level in (0..self.height).rev() {
@@ -323,8 +323,8 @@ impl Tree {
         place
     }
 
-    /// The place of the last entry for which `upto` holds (it must hold for a prefix of the order): with
-    /// `upto` = "not behind this key", the place of the key itself when it is there. O(log n).
+    /// The location of the last entry for which `upto` holds. It must hold for a prefix of the order. If `upto` means
+    /// "not after this key", the result is the key itself when it is present. O(log n).
     pub fn find_last(&self, upto: impl Fn(f64, u32) -> bool) -> Option<Place> {
         let mut place = self.descend(&upto);
         place.at = place.at.checked_sub(1)?;
@@ -332,7 +332,7 @@ impl Tree {
         Some(place)
     }
 
-    /// The place of rank `rank`; `None` past the end. O(log n).
+    /// The location of the entry at `rank`, or `None` if it is out of range. O(log n).
     pub fn find_rank(&self, rank: usize) -> Option<Place> {
         let mut steps = [(0, 0); DEPTH];
         let Cursor { leaf, at } = self.descend_to_rank(rank, &mut steps)?;
@@ -360,18 +360,18 @@ impl Tree {
         Some(Cursor { leaf: node, at: rest })
     }
 
-    /// The entry at a place.
+    /// The entry at a location.
     pub fn entry(&self, place: &Place) -> Entry {
         self.leaf(place.leaf).entry(place.at as usize)
     }
 
-    /// Where a walk from `rank` starts; `None` past the end. O(log n).
+    /// A cursor at `rank`, or `None` if it is out of range. O(log n).
     pub fn cursor(&self, rank: usize) -> Option<Cursor> {
         self.descend_to_rank(rank, &mut [])
     }
 
-    /// The entry under `cursor`, which then moves one on (or one back when `reverse`). The caller counts:
-    /// a cursor must not be read past either end.
+    /// Returns the entry at `cursor` and advances it, backwards if `reverse`. The caller must count the entries and not
+    /// read past either end.
     #[cfg_attr(feature = "fast-paths", inline(always))]
     pub fn walk(&self, cursor: &mut Cursor, reverse: bool) -> Entry {
         let leaf = self.leaf(cursor.leaf);
@@ -393,7 +393,7 @@ impl Tree {
         entry
     }
 
-    /// Inserts `entry` behind every entry for which `before` holds. O(log n).
+    /// Inserts `entry` after every entry for which `before` holds. O(log n).
     pub fn insert(&mut self, entry: Entry, before: impl Fn(f64, u32) -> bool) {
         let place = self.descend(&before);
         for &(node, child) in &place.steps[..self.height] {
@@ -412,7 +412,7 @@ impl Tree {
         (to.previous, to.next) = (place.leaf, from.next);
         let follower = std::mem::replace(&mut from.next, right);
         if at == LEAF && follower == NONE {
-            // Ascending inserts (time stamps) leave full leaves behind.
+            // Appending starts a new leaf, so that ascending inserts, such as timestamps, fill leaves completely.
             to.insert(0, entry);
         } else {
             from.give_right(LEAF / 2, to);
@@ -429,8 +429,8 @@ impl Tree {
         self.insert_child(&place, right, count, separator);
     }
 
-    /// A full leaf first evens out with a neighbour that has a quarter free: random inserts then fill leaves to
-    /// four fifths instead of two thirds.
+    /// Before splitting a full leaf, tries to rebalance it with a neighbour that is at least a quarter free. Random
+    /// inserts then fill leaves to four fifths instead of two thirds.
     fn insert_into_neighbours(&mut self, place: &Place, entry: Entry) -> bool {
         if self.height == 0 {
             return false;
@@ -459,7 +459,7 @@ impl Tree {
         true
     }
 
-    /// Renews the counts and the separator of two neighbouring leaves.
+    /// Updates the parent's counts and separator for two neighbouring leaves.
     fn refresh_pair(&mut self, parent: u32, left: usize) {
         let inner = self.inner(parent);
         let (a, b) = (self.leaf(inner.children[left]), self.leaf(inner.children[left + 1]));
@@ -469,7 +469,7 @@ impl Tree {
         (inner.scores[left + 1], inner.ids[left + 1]) = separator;
     }
 
-    /// Hangs a new node in behind the one that `place` went through, whose count still includes it.
+    /// Inserts a new node after the one on the path of `place`, whose count still includes the new node's entries.
     fn insert_child(&mut self, place: &Place, mut child: u32, mut count: u32, mut separator: Entry) {
         for level in 0..self.height {
             let (node, slot) = place.steps[level];
@@ -496,12 +496,12 @@ impl Tree {
         self.height += 1;
     }
 
-    /// Replaces the score at `place` if the entry then still stands between its neighbours in the leaf by `less`;
-    /// otherwise changes nothing and returns false.
+    /// Replaces the score at `place` if the entry stays between its neighbours in the leaf, according to `less`.
+    /// Otherwise it changes nothing and returns false.
     pub fn set_score(&mut self, place: &Place, score: f64, less: impl Fn(Entry, Entry) -> bool) -> bool {
         let leaf = self.leaf_mut(place.leaf);
         let at = place.at as usize;
-        // At a leaf's edge the neighbour is elsewhere, and a first entry is also a separator.
+        // At the edge of a leaf, the neighbour is in another leaf, and a first entry is also a separator.
         if at == 0 || at + 1 >= leaf.len as usize {
             return false;
         }
@@ -513,7 +513,7 @@ impl Tree {
         fits
     }
 
-    /// Takes out the entry at `place`. O(log n).
+    /// Removes the entry at `place`. O(log n).
     pub fn remove(&mut self, place: &Place) -> Entry {
         let at = place.at as usize;
         let leaf = self.leaf_mut(place.leaf);
@@ -526,8 +526,9 @@ impl Tree {
             self.inner_mut(node).counts[child as usize] -= 1;
         }
         if at == 0 {
-            // The separator that named it names its successor. An emptied leaf merges below: with its right
-            // neighbour, whose first entry this then is, or it vanishes together with the separator.
+            // The successor replaces the entry as the separator. An emptied leaf is merged below: either it takes the
+            // entries of its right neighbour, starting with the successor, or it is removed together with the
+            // separator.
             let successor = first.or_else(|| (next != NONE).then(|| self.leaf(next).entry(0)));
             if let Some(successor) = successor {
                 self.name(place, successor);
@@ -539,7 +540,7 @@ impl Tree {
         entry
     }
 
-    /// Says that `entry` is the first one of the leaf that `place` is in: the separator that names it, if one does.
+    /// Sets the separator for the leaf of `place`, if it has one, to its new first entry.
     fn name(&mut self, place: &Place, entry: Entry) {
         if let Some(&(node, child)) = place.steps[..self.height].iter().find(|step| step.1 > 0) {
             let inner = self.inner_mut(node);
@@ -554,8 +555,8 @@ impl Tree {
         }
     }
 
-    /// Makes one of leaf `child` and a neighbour where both fit, else evens them out; whether the parent lost a child,
-    /// of which it has two at least.
+    /// Merges leaf `child` with a neighbour if both fit in one, and otherwise rebalances them. Returns whether they
+    /// were merged. The parent must have at least two children.
     fn join_leaves(&mut self, parent: u32, child: u32) -> bool {
         let inner = self.inner(parent);
         let left = if child + 1 < inner.len { child as usize } else { child as usize - 1 };
@@ -593,7 +594,7 @@ impl Tree {
         }
     }
 
-    /// Takes roots with a single child away.
+    /// Removes the root for as long as it has a single child.
     fn lower_root(&mut self) {
         while self.height > 0 && self.inner(self.root).len == 1 {
             let old = self.root;
@@ -603,7 +604,7 @@ impl Tree {
         }
     }
 
-    /// [`Self::join_leaves`] of inner nodes.
+    /// [`Self::join_leaves`] for inner nodes.
     fn join_inners(&mut self, parent: u32, child: u32) -> bool {
         let above = self.inner(parent);
         let left = if child + 1 < above.len { child as usize } else { child as usize - 1 };
@@ -634,7 +635,7 @@ impl Tree {
         true
     }
 
-    /// Drops up to `nodes` nodes of a tree that nobody will read again; true when none is left.
+    /// Frees up to `nodes` nodes of a tree that is being discarded. Returns true when none are left.
     pub fn free_some(&mut self, nodes: usize) -> bool {
         for _ in 0..nodes {
             if self.leaves.pop().is_none() && self.inners.pop().is_none() {
@@ -644,8 +645,7 @@ impl Tree {
         false
     }
 
-    /// Walks the whole tree and panics where an invariant does not hold.
-    /// `dead` leaves belong to parts that were cut off.
+    /// Asserts the invariants of the whole tree. `dead` is the number of leaves in detached subtrees.
     #[cfg(test)]
     pub fn check(&self, dead: usize, less: &impl Fn(Entry, Entry) -> bool) {
         let mut leaves = Vec::new();
@@ -699,7 +699,7 @@ fn even_leaves(first: &mut Leaf, second: &mut Leaf) {
     }
 }
 
-/// Two different nodes of an arena at once.
+/// Borrows two different nodes of an arena mutably.
 fn pair<T>(arena: &mut [Option<Box<T>>], a: usize, b: usize) -> (&mut T, &mut T) {
     let (low, high) = arena.split_at_mut(a.max(b));
     let (low, high) = (low[a.min(b)].as_deref_mut(), high[0].as_deref_mut());

@@ -1,7 +1,7 @@
-//! Consumer groups: who was given what and has not acknowledged it yet.
+//! Consumer groups and their pending entries lists (PELs): the entries that were delivered but not acknowledged.
 //!
-//! An entry that is pending stands once, in its group's list, with its consumer's number, the time and the count; the
-//! consumer's own list holds nothing but ids. An entry that XNACK released is pending without a consumer.
+//! The group's PEL stores each pending entry with its consumer, delivery time and delivery count. A consumer's PEL
+//! stores only IDs. An entry that XNACK released is pending without a consumer.
 //!
 //! XREADGROUP CLAIM takes released entries in the order of their release, then the others by their time of delivery.
 //! The queue that holds this order has only the released entries until a group first uses CLAIM. Without memory for
@@ -12,13 +12,14 @@ use super::ids::IdMap;
 use crate::memory::{note_element, room_for, Mover, Relocate};
 use std::collections::BinaryHeap;
 
-/// The fewest entries that one search through the pending entries finds. They fit in the allocator's reserve.
+/// The minimum batch size for a search through the pending entries. A batch of this size fits in the allocator's
+/// reserve.
 const MIN_BATCH: usize = 1024;
 
-/// A delivery that was not acknowledged yet.
+/// A PEL entry: a delivery that has not been acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Delivery {
-    /// When it was last delivered, in milliseconds since 1970.
+    /// The time of the last delivery, in Unix milliseconds.
     pub time: i64,
     /// How many times it was delivered.
     pub count: i64,
@@ -28,7 +29,7 @@ pub struct Delivery {
 }
 
 impl Delivery {
-    /// The consumer that has it, or `None` if it was released.
+    /// The consumer that owns it, or `None` if it was released.
     pub fn consumer(&self) -> Option<ConsumerId> {
         (self.consumer < RELEASED).then_some(ConsumerId(self.consumer))
     }
@@ -45,7 +46,7 @@ impl Delivery {
     }
 }
 
-/// The number of a consumer within its group; good until the consumer is deleted.
+/// The index of a consumer within its group. It is valid until the consumer is deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ConsumerId(u32);
 
@@ -53,9 +54,9 @@ pub struct ConsumerId(u32);
 #[derive(Clone, Debug)]
 pub struct Consumer {
     name: Box<[u8]>,
-    /// When it last asked, in milliseconds since 1970.
+    /// The time of its last attempted read or claim, in Unix milliseconds.
     pub seen: i64,
-    /// When it last got something; -1 when it never did.
+    /// The time of its last successful read or claim, or -1 if there was none.
     pub active: i64,
     pending: IdMap<()>,
 }
@@ -66,12 +67,12 @@ impl Consumer {
         &self.name
     }
 
-    /// How many deliveries it has not acknowledged. O(1).
+    /// The number of its pending entries. O(1).
     pub fn pending(&self) -> usize {
         self.pending.len()
     }
 
-    /// The ids of those from `start` on.
+    /// The IDs of its pending entries, starting at `start`.
     pub fn pending_from(&self, start: StreamId) -> impl Iterator<Item = StreamId> + Clone + '_ {
         self.pending.iter_from(start).map(|(id, ())| id)
     }
@@ -87,14 +88,14 @@ const RELEASED: u32 = u32::MAX - 1;
 #[derive(Clone, Debug, Default)]
 pub struct Group {
     name: Box<[u8]>,
-    /// The id that was last delivered.
+    /// The last delivered ID.
     pub last: StreamId,
-    /// How many entries had been added when that one was; none when it is not known.
+    /// The position of that entry among all entries ever added, or `None` if it is unknown.
     pub entries_read: Option<i64>,
     pending: IdMap<Delivery>,
-    /// Consumers by number; the numbers of deleted ones are used again.
+    /// Consumers by index. The indexes of deleted consumers are reused.
     consumers: Vec<Option<Consumer>>,
-    /// The numbers of the consumers by name.
+    /// The indexes of the consumers, sorted by name.
     order: Vec<u32>,
     /// Pending IDs by [`Delivery::position`]: the released ones, and the others too if `queues_all`.
     queue: IdMap<StreamId>,
@@ -142,7 +143,7 @@ impl Group {
         self.find(name).ok().map(|at| ConsumerId(self.order[at]))
     }
 
-    /// Adds a consumer first seen at `now`; none when there is one of that name. O(consumers) small moves.
+    /// Adds a consumer first seen at `now`. Returns `None` if the name is taken. O(consumers).
     pub fn add_consumer(&mut self, name: &[u8], now: i64) -> Option<ConsumerId> {
         let at = self.find(name).err()?;
         note_element(name.len());
@@ -162,7 +163,7 @@ impl Group {
         Some(ConsumerId(number as u32))
     }
 
-    /// Deletes a consumer and what it has not acknowledged; how much that was. O(pending · log).
+    /// Deletes a consumer and its pending entries, and returns their number. O(pending · log pending).
     pub fn delete_consumer(&mut self, name: &[u8]) -> Option<usize> {
         let at = self.find(name).ok()?;
         let consumer = self.consumers[self.order.remove(at) as usize].take()?;
@@ -174,7 +175,7 @@ impl Group {
         Some(consumer.pending.len())
     }
 
-    /// The consumers by name.
+    /// The consumers, sorted by name.
     pub fn consumers(&self) -> impl ExactSizeIterator<Item = &Consumer> {
         self.order.iter().map(|number| self.consumers[*number as usize].as_ref().expect("listed by name"))
     }
@@ -184,27 +185,27 @@ impl Group {
         self.order.get(index).map(|&number| self.consumer(ConsumerId(number)))
     }
 
-    /// A consumer. Panics when it was deleted.
+    /// A consumer by index. Panics if it was deleted.
     pub fn consumer(&self, id: ConsumerId) -> &Consumer {
         self.consumers[id.0 as usize].as_ref().expect("a consumer that was not deleted")
     }
 
-    /// A consumer, to note when it asked and got something. Panics when it was deleted.
+    /// A consumer by index, for updating its timestamps. Panics if it was deleted.
     pub fn consumer_mut(&mut self, id: ConsumerId) -> &mut Consumer {
         self.consumers[id.0 as usize].as_mut().expect("a consumer that was not deleted")
     }
 
-    /// How many deliveries were not acknowledged. O(1).
+    /// The number of pending entries. O(1).
     pub fn pending(&self) -> usize {
         self.pending.len()
     }
 
-    /// Those from `start` on.
+    /// The pending entries, starting at `start`.
     pub fn pending_from(&self, start: StreamId) -> impl Iterator<Item = (StreamId, &Delivery)> + Clone {
         self.pending.iter_from(start)
     }
 
-    /// The first and the last id that is pending.
+    /// The smallest and the largest pending ID.
     pub fn pending_ends(&self) -> Option<(StreamId, StreamId)> {
         Some((self.pending.first()?.0, self.pending.last()?.0))
     }
@@ -219,7 +220,7 @@ impl Group {
         delivery.consumer().map_or(b"", |consumer| self.consumer(consumer).name())
     }
 
-    /// Makes an entry pending at `consumer`, whoever had it before. O(log pending).
+    /// Makes an entry pending for `consumer`, taking it from any previous owner. O(log pending).
     pub fn deliver(&mut self, id: StreamId, consumer: ConsumerId, time: i64, count: i64) {
         self.put(id, consumer.0, time, count);
     }
@@ -358,17 +359,17 @@ impl Group {
         true
     }
 
-    /// Ends a delivery; false when it was not pending. O(log pending).
+    /// Removes an entry from the PEL. Returns false if it was not pending. O(log pending).
     pub fn acknowledge(&mut self, id: StreamId) -> bool {
         self.pending.remove(id).map(|delivery| self.unlink(id, delivery)).is_some()
     }
 
-    /// Items for freeing and accounting.
+    /// An estimate of the work to free the group.
     pub(super) fn weight(&self) -> usize {
         1 + self.pending.len() / 16 + self.order.len()
     }
 
-    /// Bytes of heap. O(consumers + pending / 128).
+    /// Heap bytes. O(consumers + pending / 128).
     pub(super) fn heap_bytes(&self) -> usize {
         let own = |consumer: &Consumer| consumer.name.len() + consumer.pending.heap_bytes();
         self.name.len()
@@ -379,8 +380,8 @@ impl Group {
             + self.consumers().map(own).sum::<usize>()
     }
 
-    /// Frees up to `budget` items of a group that nobody uses any more; how many are left of the budget, none when it
-    /// was not enough.
+    /// Frees up to `budget` items of a group that is being discarded. Returns the remaining budget, or `None` if the
+    /// budget ran out first.
     pub(super) fn free_some(&mut self, mut budget: usize) -> Option<usize> {
         while let Some(consumer) = self.consumers.last_mut() {
             while let Some(consumer) = consumer.as_mut().filter(|consumer| !consumer.pending.is_empty()) {

@@ -1,33 +1,33 @@
-//! The id of a stream's entry: a moment in milliseconds and a number within it.
+//! Stream entry IDs: a time in milliseconds and a sequence number, with their parsing and formatting.
 
 use crate::bytes::c_text;
 use crate::bytes::number::parse_i64;
 use std::ops::Deref;
 
-/// An id; ordered by milliseconds, then by sequence number.
+/// An entry ID, ordered by milliseconds and then by sequence number.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StreamId {
-    /// Milliseconds, as a rule since 1970.
+    /// Milliseconds, usually Unix time.
     pub ms: u64,
-    /// Number among the entries of that millisecond.
+    /// The sequence number within that millisecond.
     pub seq: u64,
 }
 
-/// Longest text of an id that is read, as in Redis.
+/// The maximum length of an ID argument, as in Redis.
 const MAX_TEXT: usize = 127;
 
 impl StreamId {
     /// `0-0`, which no entry has.
     pub const MIN: StreamId = StreamId { ms: 0, seq: 0 };
-    /// The last id there is.
+    /// The largest possible ID.
     pub const MAX: StreamId = StreamId { ms: u64::MAX, seq: u64::MAX };
 
-    /// An id of its parts.
+    /// The ID `ms-seq`.
     pub const fn new(ms: u64, seq: u64) -> Self {
         StreamId { ms, seq }
     }
 
-    /// The id after this one; none after the last.
+    /// The next ID, or `None` after [`StreamId::MAX`].
     pub fn next(self) -> Option<Self> {
         match self.seq.checked_add(1) {
             Some(seq) => Some(StreamId { seq, ..self }),
@@ -35,7 +35,7 @@ impl StreamId {
         }
     }
 
-    /// The id before this one; none before the first.
+    /// The previous ID, or `None` before [`StreamId::MIN`].
     pub fn prev(self) -> Option<Self> {
         match self.seq.checked_sub(1) {
             Some(seq) => Some(StreamId { seq, ..self }),
@@ -43,7 +43,7 @@ impl StreamId {
         }
     }
 
-    /// Reads `ms-seq`, or `ms` alone, which gets `missing_seq`.
+    /// Parses `ms-seq`, or `ms` with `missing_seq` as the sequence number.
     pub fn parse(text: &[u8], missing_seq: u64) -> Option<Self> {
         match Self::parse_open(text)? {
             (ms, Seq::Given(seq)) => Some(StreamId { ms, seq }),
@@ -52,7 +52,7 @@ impl StreamId {
         }
     }
 
-    /// Reads `ms`, `ms-seq` or `ms-*`.
+    /// Parses `ms`, `ms-seq` or `ms-*`.
     pub fn parse_open(text: &[u8]) -> Option<(u64, Seq)> {
         if text.len() > MAX_TEXT {
             return None;
@@ -72,7 +72,7 @@ impl StreamId {
         Some((ms, seq))
     }
 
-    /// The text `ms-seq`.
+    /// Formats the ID as `ms-seq`.
     pub fn text(self) -> IdText {
         let mut text = IdText { bytes: [0; 41], start: 41 };
         text.push(self.seq);
@@ -82,30 +82,30 @@ impl StreamId {
         text
     }
 
-    /// The sixteen bytes, high first, under which Redis files an id: they sort as the ids do.
+    /// The 16-byte big-endian key that Redis uses in its radix tree. Keys sort in the same order as IDs.
     pub fn to_key(self) -> [u8; 16] {
         (u128::from(self.ms) << 64 | u128::from(self.seq)).to_be_bytes()
     }
 
-    /// The id of [`StreamId::to_key`]'s bytes.
+    /// The inverse of [`StreamId::to_key`].
     pub fn from_key(key: [u8; 16]) -> Self {
         let number = u128::from_be_bytes(key);
         StreamId { ms: (number >> 64) as u64, seq: number as u64 }
     }
 }
 
-/// The second part of an id as it was written.
+/// The sequence part of a parsed ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Seq {
     /// A number.
     Given(u64),
-    /// Nothing.
+    /// Omitted.
     Missing,
-    /// `*`: to be chosen.
+    /// `*`: generated automatically.
     Auto,
 }
 
-/// The text of an id; reads as its bytes.
+/// A formatted ID, which dereferences to its bytes.
 #[derive(Clone, Copy)]
 pub struct IdText {
     bytes: [u8; 41],
@@ -133,8 +133,8 @@ impl Deref for IdText {
     }
 }
 
-/// Reads a number as Redis reads the parts of an id. It is laxer than elsewhere: what is no plain integer goes through
-/// C's strtoull, with its leading blanks, signs and zeros.
+/// Parses one part of an ID as Redis does. This is more lenient than other integer arguments: it falls back to the
+/// rules of C's `strtoull`, which accepts leading whitespace, signs and zeros.
 fn parse_u64(text: &[u8]) -> Option<u64> {
     if let Some(number) = parse_i64(text) {
         return u64::try_from(number).ok();

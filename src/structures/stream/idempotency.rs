@@ -15,14 +15,14 @@ use std::collections::VecDeque;
 pub struct Retention {
     /// In seconds.
     pub duration: u32,
-    /// For each producer.
+    /// The maximum number of records per producer.
     pub size: u32,
 }
 
 impl Retention {
     /// The defaults of `stream-idmp-duration` and `stream-idmp-maxsize`.
     pub const DEFAULT: Retention = Retention { duration: 100, size: 100 };
-    /// The greatest values. The least are 1.
+    /// The largest allowed values. The smallest are 1.
     pub const MAX: Retention = Retention { duration: 86_400, size: 10_000 };
 }
 
@@ -38,7 +38,7 @@ pub struct Producer {
     first: u64,
     /// The hash and the serial number of each record.
     index: IdMap<()>,
-    /// Bytes of heap that the idempotency IDs take.
+    /// Heap bytes of the idempotency IDs.
     text_bytes: usize,
 }
 
@@ -94,7 +94,7 @@ pub struct Idempotency {
     next_serial: u64,
     /// The longest producer or idempotency ID so far.
     pub longest_name: usize,
-    /// The number of records, and the bytes of heap that the producers hold.
+    /// The number of records, and the heap bytes of the producers.
     len: usize,
     bytes: usize,
     /// How many records were ever added. Only RDB reports it.
@@ -118,7 +118,7 @@ impl Relocate for Idempotency {
 }
 
 impl Idempotency {
-    /// No records yet.
+    /// An empty state with these settings.
     pub fn new(retention: Retention) -> Self {
         let (producers, oldest) = Default::default();
         Idempotency {
@@ -181,7 +181,8 @@ impl Idempotency {
         is_live.then_some(producer.records[at].1)
     }
 
-    /// Adds a record. An earlier one of the same name has expired, so it goes, with all that are older.
+    /// Adds a record. An earlier record of the same name must have expired, and is removed together with all older
+    /// ones.
     pub fn insert(&mut self, producer: &[u8], name: &[u8], id: StreamId) {
         let key = self.producer(producer).map(|(key, _)| key).unwrap_or_else(|| {
             let (key, (records, index)) = (StreamId::new(xxh3(producer), self.next_serial), Default::default());
@@ -236,7 +237,7 @@ impl Idempotency {
         }
     }
 
-    /// When the next record expires, in milliseconds since 1970.
+    /// The time at which the next record expires, in Unix milliseconds.
     pub fn next_expiry(&self) -> Option<i64> {
         self.oldest.first().map(|(position, _)| self.expiry(position.ms))
     }
@@ -264,7 +265,7 @@ impl Idempotency {
         queue.max(self.producers.len())
     }
 
-    /// Bytes of heap, including its own box. O(producers / 128).
+    /// Heap bytes, including its own box. O(producers / 128).
     pub(super) fn heap_bytes(&self) -> usize {
         size_of::<Self>() + self.producers.heap_bytes() + self.oldest.heap_bytes() + self.bytes
     }

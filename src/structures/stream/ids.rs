@@ -1,18 +1,18 @@
-//! A sorted map by id in chunks, made for ids that mostly grow.
+//! `IdMap`: a sorted map from stream IDs to values, optimized for mostly ascending inserts.
 //!
-//! Entries stand in order in chunks of up to [`CHUNK`]; the chunks stand in a deque. An id that is the largest goes
-//! behind the last one and opens a new chunk when that is full, so a log's chunks are full, with no pointer and no
-//! slack beside the payload: a B-tree filled in order is half empty. Finding costs two binary searches, changing in
-//! the middle moves one chunk's entries at most. Timed hashes keep their order of expiry in it too.
+//! Entries are stored in sorted chunks of up to [`CHUNK`], which are kept in a deque. Appending the largest ID fills
+//! the last chunk and then starts a new one, so a log's chunks are completely full, whereas a B-tree that is filled in
+//! order is half empty. A lookup takes two binary searches, and a change in the middle moves at most one chunk's
+//! entries. Hashes also use this map, as their index of field expiration times.
 
 use super::id::StreamId;
 use crate::memory::Mover;
 use std::collections::VecDeque;
 
-/// Entries of a full chunk.
+/// The maximum number of entries in a chunk.
 const CHUNK: usize = 128;
 
-/// A sorted map from ids to `V`.
+/// A sorted map from IDs to `V`.
 #[derive(Clone, Debug)]
 pub(in crate::structures) struct IdMap<V> {
     chunks: VecDeque<Vec<(StreamId, V)>>,
@@ -26,7 +26,7 @@ impl<V> Default for IdMap<V> {
 }
 
 impl<V> IdMap<V> {
-    /// See [`Relocate`](crate::memory::Relocate); `each` is shown the values.
+    /// See [`Relocate`](crate::memory::Relocate). `each` is called for every value.
     pub(in crate::structures) fn relocate_with(&mut self, mover: &mut Mover, each: impl Fn(&mut V, &mut Mover)) {
         for chunk in &mut self.chunks {
             chunk.iter_mut().for_each(|(_, value)| each(value, mover));
@@ -36,7 +36,7 @@ impl<V> IdMap<V> {
     }
 }
 
-/// Where an entry stands, or would.
+/// The position of an entry, or the position at which to insert one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Place {
     chunk: usize,
@@ -44,7 +44,7 @@ struct Place {
 }
 
 impl<V> IdMap<V> {
-    /// How many entries. O(1).
+    /// The number of entries. O(1).
     pub(in crate::structures) fn len(&self) -> usize {
         self.len
     }
@@ -53,13 +53,14 @@ impl<V> IdMap<V> {
         self.len == 0
     }
 
-    /// Bytes of heap, without what the values hold.
+    /// Heap bytes, excluding memory that the values own.
     pub(in crate::structures) fn heap_bytes(&self) -> usize {
         self.chunks.capacity() * size_of::<Vec<(StreamId, V)>>()
             + self.chunks.iter().map(|chunk| chunk.capacity() * size_of::<(StreamId, V)>()).sum::<usize>()
     }
 
-    /// The place of `id`, or where it belongs: within or behind the last chunk that begins before it.
+    /// The position of `id`, or else its insertion position: inside or at the end of the last chunk that starts before
+    /// it.
     fn find(&self, id: StreamId) -> Result<Place, Place> {
         let chunk = self.chunks.partition_point(|chunk| chunk[0].0 <= id);
         let Some(chunk) = chunk.checked_sub(1) else { return Err(Place { chunk: 0, at: 0 }) };
@@ -98,16 +99,16 @@ impl<V> IdMap<V> {
         self.chunks.front_mut()?.first_mut().map(|(id, value)| (*id, value))
     }
 
-    /// The greatest id that is not above `id`, with its value.
+    /// The entry with the largest ID that is at most `id`.
     pub(super) fn floor(&self, id: StreamId) -> Option<(StreamId, &V)> {
         match self.find(id) {
             Ok(place) => self.at(place),
-            // Never at 0 of a chunk: the chunk begins before the id.
+            // `at` is 0 only if `id` is smaller than all IDs, because otherwise its chunk starts before it.
             Err(place) => self.at(Place { at: place.at.checked_sub(1)?, ..place }),
         }
     }
 
-    /// Puts a value under an id; the one that was there.
+    /// Sets the value of an ID, and returns the previous value.
     pub(in crate::structures) fn insert(&mut self, id: StreamId, value: V) -> Option<V> {
         let place = match self.find(id) {
             Ok(place) => return Some(std::mem::replace(&mut self.chunks[place.chunk][place.at].1, value)),
@@ -134,7 +135,7 @@ impl<V> IdMap<V> {
         None
     }
 
-    /// Removes an id; its value.
+    /// Removes an ID, and returns its value.
     pub(in crate::structures) fn remove(&mut self, id: StreamId) -> Option<V> {
         let Place { chunk: index, at } = self.find(id).ok()?;
         let chunk = &mut self.chunks[index];
@@ -159,7 +160,7 @@ impl<V> IdMap<V> {
         Some(value)
     }
 
-    /// Removes the last entry, for freeing.
+    /// Removes the last entry, for incremental freeing.
     pub(super) fn pop(&mut self) -> Option<V> {
         let chunk = self.chunks.back_mut()?;
         let (_, value) = chunk.pop()?;
@@ -170,7 +171,7 @@ impl<V> IdMap<V> {
         Some(value)
     }
 
-    /// Drops the last chunk whole, for freeing values without heap; how many entries that were.
+    /// Drops the last chunk and returns its length, for incrementally freeing values that own no memory.
     pub(in crate::structures) fn pop_chunk(&mut self) -> usize {
         let gone = self.chunks.pop_back().map_or(0, |chunk| chunk.len());
         self.len -= gone;
@@ -191,7 +192,7 @@ impl<V> IdMap<V> {
             .map(|(id, value)| (*id, value))
     }
 
-    /// The entries up to `id`, backwards.
+    /// The entries up to and including `id`, in reverse.
     pub(super) fn iter_back(&self, id: StreamId) -> impl Iterator<Item = (StreamId, &V)> + Clone {
         let (last, end) = match self.find(id) {
             Ok(place) => (place.chunk, place.at + 1),

@@ -1,4 +1,4 @@
-//! The entries of a stream: nodes in order of their first ids, and the counters that Redis keeps beside them.
+//! The entries of a stream: listpack nodes keyed by their base ID, and the stream's counters.
 
 use super::id::StreamId;
 use super::ids::IdMap;
@@ -6,24 +6,24 @@ use super::node::{self, Entry, Mark};
 use crate::memory::{note_element, Mover, Relocate};
 use crate::structures::listpack::Listpack;
 
-/// A node above this size holds a very large entry, and is never converted between listpack forms.
+/// A node above this size holds a very large entry. It keeps its backlens, because removing them would copy it.
 pub const HUGE_NODE: usize = 64 << 10;
 
-/// When a node is full, under Redis' CONFIG names.
+/// The size limits of a node.
 #[derive(Clone, Copy, Debug)]
 pub struct NodeLimits {
-    /// `stream-node-max-bytes`; 0: as many as a listpack can hold.
+    /// `stream-node-max-bytes`, or 0 for the maximum size of a listpack.
     pub bytes: usize,
-    /// `stream-node-max-entries`, deleted ones included; 0: any number.
+    /// `stream-node-max-entries`, including deleted entries, or 0 for no limit.
     pub entries: usize,
 }
 
-/// What is trimmed away.
+/// A trimming strategy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Trim {
-    /// The oldest entries beyond this many.
+    /// `MAXLEN`: removes the oldest entries until this many are left.
     MaxLen(u64),
-    /// The entries before this id.
+    /// `MINID`: removes the entries before this ID.
     MinId(StreamId),
 }
 
@@ -32,7 +32,7 @@ impl Trim {
     fn covers(self, len: u64, base: StreamId, pack: &Listpack) -> bool {
         match self {
             Trim::MaxLen(most) => len.saturating_sub(node::counts(pack).0) >= most,
-            // A deleted entry at the node's end counts: so does Redis.
+            // As in Redis, the last ID counts even if its entry is deleted.
             Trim::MinId(least) => node::last_id(base, pack) < least,
         }
     }
@@ -46,7 +46,7 @@ impl Trim {
     }
 }
 
-/// Most bytes of fields and values in one entry, as in Redis.
+/// The maximum total size of an entry's fields and values, as in Redis.
 const MAX_ENTRY: usize = 1 << 30;
 
 /// The entries of a stream, oldest first.
@@ -54,11 +54,11 @@ const MAX_ENTRY: usize = 1 << 30;
 pub struct Log {
     nodes: IdMap<Listpack>,
     len: u64,
-    /// The id of the last entry ever added, or what XSETID said.
+    /// The ID of the last entry ever added, or the ID that XSETID set.
     pub last: StreamId,
-    /// The id of the first live entry; `0-0` without one.
+    /// The ID of the first live entry, or `0-0` if there is none.
     pub(super) first: StreamId,
-    /// The greatest id that was deleted.
+    /// The largest deleted ID.
     pub max_deleted: StreamId,
     /// How many entries were ever added.
     pub added: u64,
@@ -71,7 +71,7 @@ impl Relocate for Log {
 }
 
 impl Log {
-    /// How many live entries. O(1).
+    /// The number of live entries. O(1).
     pub fn len(&self) -> u64 {
         self.len
     }
@@ -81,12 +81,12 @@ impl Log {
         self.len == 0
     }
 
-    /// The id of the first live entry as it is kept; `0-0` without one.
+    /// The cached ID of the first live entry, or `0-0` if there is none.
     pub fn first(&self) -> StreamId {
         self.first
     }
 
-    /// The nodes with the ids they are filed under, oldest first.
+    /// The nodes with their base IDs, oldest first.
     pub fn nodes(&self) -> impl Iterator<Item = (StreamId, &Listpack)> {
         self.nodes.iter()
     }
@@ -96,17 +96,18 @@ impl Log {
         self.nodes.iter_from(start).filter(|(_, pack)| node::counts(pack).0 > 0)
     }
 
-    /// How many nodes. O(1).
+    /// The number of nodes. O(1).
     pub fn node_count(&self) -> usize {
         self.nodes.len()
     }
 
-    /// Bytes of the last node, which is the one that changes its form as it fills. O(1).
+    /// The size of the last node, which is copied when it gains or loses its backlens. O(1).
     pub fn last_node_bytes(&self) -> usize {
         self.nodes.last().map_or(0, |(_, pack)| pack.byte_len())
     }
 
-    /// Adds an entry; its id must be above [`Log::last`]. False, and nothing changed, when it is too large. O(entry).
+    /// Appends an entry, whose ID must be above [`Log::last`]. If it is too large, returns false and changes nothing.
+    /// O(entry).
     #[must_use]
     pub fn append<'f>(
         &mut self,
@@ -116,7 +117,7 @@ impl Log {
     ) -> bool {
         debug_assert!(id > self.last);
         let bytes = pairs.clone().map(|(name, value)| name.len() + value.len()).sum::<usize>();
-        // Beside the fields and values an entry and its master have at most eight numbers.
+        // Besides fields and values, an entry and the master entry need at most eight integers.
         let items = pairs.len() * 2 + 8;
         if bytes > MAX_ENTRY || !Listpack::new().fits(bytes, items) {
             return false;
@@ -153,7 +154,7 @@ impl Log {
         true
     }
 
-    /// Live entries from `start` to `end`, both included. O(log nodes + node) to the first one.
+    /// Live entries from `start` to `end`, inclusive. O(log nodes + node) to the first one.
     pub fn range(&self, start: StreamId, end: StreamId) -> impl Iterator<Item = Entry<'_>> {
         let from = self.nodes.floor(start).map_or(start, |(base, _)| base);
         self.nodes
@@ -163,7 +164,7 @@ impl Log {
             .take_while(move |entry| entry.id <= end)
     }
 
-    /// Live entries from `end` back to `start`, both included. O(log nodes + node) to the first one.
+    /// Live entries from `end` back to `start`, inclusive. O(log nodes + node) to the first one.
     pub fn range_back(&self, start: StreamId, end: StreamId) -> impl Iterator<Item = Entry<'_>> {
         self.nodes
             .iter_back(end)
@@ -172,17 +173,17 @@ impl Log {
             .take_while(move |entry| entry.id >= start)
     }
 
-    /// The live entry of this id. O(log nodes + node).
+    /// The live entry with this ID. O(log nodes + node).
     pub fn get(&self, id: StreamId) -> Option<Entry<'_>> {
         self.range(id, id).next()
     }
 
-    /// The id of the last live entry; not always [`Log::last`], which may be deleted.
+    /// The ID of the last live entry. It differs from [`Log::last`] if that entry was deleted.
     pub fn last_live(&self) -> Option<StreamId> {
         self.range_back(StreamId::MIN, StreamId::MAX).next().map(|entry| entry.id)
     }
 
-    /// Deletes an entry; false when it was not there. O(log nodes + node).
+    /// Deletes an entry, and returns whether it existed. O(log nodes + node).
     pub fn delete(&mut self, id: StreamId) -> bool {
         let Some((base, pack)) = self.nodes.floor(id) else { return false };
         let (live, _) = node::counts(pack);
@@ -218,8 +219,8 @@ impl Log {
         self.first = first.unwrap_or_default();
     }
 
-    /// Removes old entries, whole nodes only when `whole_nodes`, and no more than `limit` then unless that is 0; how
-    /// many were removed. O(removed).
+    /// Removes old entries and returns their number. With `whole_nodes` (the `~` option), it removes only entire nodes,
+    /// and at most `limit` entries unless `limit` is 0. O(removed).
     pub fn trim(&mut self, trim: Trim, whole_nodes: bool, limit: u64) -> u64 {
         let mut removed = 0;
         while let Some((base, pack)) = self.nodes.first_mut() {
@@ -259,7 +260,7 @@ impl Log {
     }
 
     /// Like [`Log::trim`], but entry by entry, and only those up to `end` that `may_remove` accepts. As in Redis, it
-    /// stops after the first node that would not have gone whole. O(entries visited).
+    /// stops after the first node that `trim` would not remove entirely. O(entries visited).
     pub fn trim_some(
         &mut self,
         trim: Trim,
@@ -296,8 +297,8 @@ impl Log {
         before - self.len
     }
 
-    /// Takes in a node from outside, behind the others; the counters are then to be set with
-    /// [`Log::restore_counters`]. False when it is not sound, or its ids are not above those before. O(bytes).
+    /// Appends an untrusted node. Call [`Log::restore_counters`] after the last one. Returns false if the node is
+    /// malformed or its IDs are not above the previous ones. O(bytes).
     #[must_use]
     pub fn push_node(&mut self, base: StreamId, pack: Listpack) -> bool {
         let Some(ends) = node::validate(base, &pack) else { return false };
@@ -312,7 +313,7 @@ impl Log {
         true
     }
 
-    /// Sets the counters of a log whose nodes came from outside; false when `last` is below an entry's id.
+    /// Sets the counters after the nodes have been loaded. Returns false if `last` is below an entry's ID.
     #[must_use]
     pub fn restore_counters(&mut self, last: StreamId, max_deleted: StreamId, added: u64) -> bool {
         if last < self.last {
@@ -323,8 +324,8 @@ impl Log {
         true
     }
 
-    /// How many entries had been added when the one of `id` was, if that can be told: only when nothing is known to be
-    /// deleted between it and the nearest end of the log. Redis' rule, case by case.
+    /// The position of `id` among all entries ever added, for computing `entries-read` and lag. It is known only if no
+    /// entry is known to be deleted between `id` and the nearest end of the log. The cases are the same as in Redis.
     pub fn position(&self, id: StreamId) -> Option<i64> {
         let added = self.added as i64;
         if self.added == 0 {
@@ -353,7 +354,7 @@ impl Log {
         self.len > 0 && self.max_deleted != StreamId::MIN && id <= self.max_deleted
     }
 
-    /// How many nodes Redis' radix tree would have over the ids of these nodes. O(nodes).
+    /// The number of nodes that Redis' radix tree would have for these base IDs, for `XINFO STREAM`. O(nodes).
     pub fn radix_nodes(&self) -> usize {
         let mut ids = self.nodes.iter().map(|(id, _)| id.to_key());
         let Some(mut before) = ids.next() else { return 1 };
@@ -383,12 +384,13 @@ impl Log {
         nodes + chain(None, below)
     }
 
-    /// Bytes of heap. O(nodes).
+    /// Heap bytes. O(nodes).
     pub(super) fn heap_bytes(&self) -> usize {
         self.nodes.heap_bytes() + self.nodes.iter().map(|(_, pack)| pack.heap_bytes()).sum::<usize>()
     }
 
-    /// Drops the last node without a trace, for freeing; false when there is none.
+    /// Drops the last node of a log that is being discarded, without maintaining the counters. Returns false if there
+    /// is none.
     pub(super) fn drop_node(&mut self) -> bool {
         self.len = 0;
         self.nodes.pop().is_some()

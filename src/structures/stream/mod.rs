@@ -1,8 +1,8 @@
-//! Streams: an append-only [`Log`] of entries by id, and [`Group`]s of consumers that share its delivery.
+//! The stream type: an append-only [`Log`] of entries, and the consumer [`Group`]s that read it.
 //!
-//! Entries stand a hundred to a node, fields that repeat written once (see `node`), the nodes in chunks that are kept
-//! full (see `ids`): a small entry costs its own bytes and about half a byte. Pending deliveries are in the same kind of
-//! chunks.
+//! Entries are packed about a hundred to a listpack node, which stores repeated field names only once (see `node`). The
+//! nodes are kept in full chunks (see `ids`), so a small entry has about half a byte of overhead beyond its encoded
+//! bytes. Pending entries use the same kind of chunks.
 
 mod group;
 mod id;
@@ -57,49 +57,49 @@ impl Groups {
         self.list.binary_search_by(|group| group.name().cmp(name))
     }
 
-    /// A group. O(log groups).
+    /// A group by name. O(log groups).
     pub fn get(&self, name: &[u8]) -> Option<&Group> {
         self.find(name).ok().map(|at| &self.list[at])
     }
 
-    /// A group, for changing. O(log groups).
+    /// A group by name, mutably. O(log groups).
     pub fn get_mut(&mut self, name: &[u8]) -> Option<&mut Group> {
         self.find(name).ok().map(|at| &mut self.list[at])
     }
 
-    /// Adds a group; none when there is one of that name. O(groups) small moves.
+    /// Adds a group. Returns `None` if the name is taken. O(groups).
     pub fn add(&mut self, name: &[u8], last: StreamId, entries_read: Option<i64>) -> Option<&mut Group> {
         let at = self.find(name).err()?;
         self.list.insert(at, Group::new(name, last, entries_read));
         Some(&mut self.list[at])
     }
 
-    /// Deletes a group; false when there is none of that name. O(pending).
+    /// Deletes a group, and returns whether it existed. O(pending).
     pub fn delete(&mut self, name: &[u8]) -> bool {
         self.find(name).map(|at| self.list.remove(at)).is_ok()
     }
 
-    /// Ends the deliveries of an entry in every group; false when none was pending. O(groups · log pending).
+    /// Removes an entry from the PEL of every group, and returns whether it was in any. O(groups · log pending).
     pub fn forget(&mut self, id: StreamId) -> bool {
         self.list.iter_mut().fold(false, |any, group| group.acknowledge(id) | any)
     }
 
-    /// Whether a group has the entry pending, or has not come that far. O(groups · log pending).
+    /// Whether any group has the entry pending or has not read it yet. O(groups · log pending).
     pub fn need(&self, id: StreamId) -> bool {
         self.list.iter().any(|group| group.last < id || group.delivery(id).is_some())
     }
 
-    /// The groups by name.
+    /// The groups, sorted by name.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = &Group> {
         self.list.iter()
     }
 
-    /// How many groups. O(1).
+    /// The number of groups. O(1).
     pub fn len(&self) -> usize {
         self.list.len()
     }
 
-    /// Whether there are none.
+    /// Whether there are no groups.
     pub fn is_empty(&self) -> bool {
         self.list.is_empty()
     }
@@ -116,12 +116,12 @@ impl Stream {
         self
     }
 
-    /// When the next idempotency record expires, in milliseconds since 1970.
+    /// The time at which the next idempotency record expires, in Unix milliseconds.
     pub fn next_expiry(&self) -> Option<i64> {
         self.idempotency.as_ref()?.next_expiry()
     }
 
-    /// How many entries a group has still to be given; none when deleted entries make that unknown. O(1).
+    /// The number of entries that have not been delivered to a group, or `None` if deletions make it unknown. O(1).
     pub fn lag(&self, group: &Group) -> Option<i64> {
         let log = &self.log;
         if log.added == 0 || log.is_empty() {
@@ -134,13 +134,13 @@ impl Stream {
         Some((log.added as i64).wrapping_sub(read))
     }
 
-    /// Nodes, pending deliveries and consumers, for freeing and accounting. O(groups).
+    /// An estimate of the work to free the stream, from its nodes, pending entries, consumers and records. O(groups).
     pub fn weight(&self) -> usize {
         let records = self.idempotency.as_deref().map_or(0, Idempotency::record_count);
         self.log.node_count() + self.groups.iter().map(Group::weight).sum::<usize>() + records
     }
 
-    /// Bytes of heap. O(nodes + pending / 128).
+    /// Heap bytes. O(nodes + pending / 128).
     pub fn heap_bytes(&self) -> usize {
         self.log.heap_bytes()
             + self.groups.list.capacity() * size_of::<Group>()
@@ -148,8 +148,8 @@ impl Stream {
             + self.idempotency.as_deref().map_or(0, Idempotency::heap_bytes)
     }
 
-    /// Frees about `budget` nodes, deliveries and consumers of a stream that nobody uses any more; true when nothing
-    /// is left.
+    /// Frees about `budget` nodes, pending entries and consumers of a stream that is being discarded. Returns true when
+    /// nothing is left.
     pub fn free_some(&mut self, budget: usize) -> bool {
         let mut left = budget - self.idempotency.as_mut().map_or(0, |records| records.expire(i64::MAX, budget));
         while left > 0 && self.log.drop_node() {

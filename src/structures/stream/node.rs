@@ -1,27 +1,30 @@
-//! One node of a log: a listpack of about a hundred entries, laid out as Redis does, so that DUMP and RESTORE carry it as
-//! it is. While it takes entries it is laced; a full one gives its backlens up, two fifths of a small entry.
+//! A stream node: a listpack of about a hundred entries in Redis' layout, so that DUMP and RESTORE need no conversion.
+//!
+//! The last node has backlens while entries are appended to it. A full node drops them, which saves two fifths of a
+//! small entry.
 //!
 //! ```text
-//! count | deleted | n | field × n | 0                    master: live entries, deleted ones, the first one's fields
+//! count | deleted | n | field × n | 0                    master entry: live and deleted counts, first entry's fields
 //! flags | ms | seq | value × n | size                    an entry with the master's fields (flags has SAME)
-//! flags | ms | seq | m | (field value) × m | size        any other
+//! flags | ms | seq | m | (field value) × m | size        any other entry
 //! ```
 //!
-//! `ms` and `seq` are differences to the id of the node's first entry, modulo 2^64; `size` counts the listpack entries
-//! before it, so that entries can be walked backwards where backlens are. A deleted entry stays, marked.
+//! `ms` and `seq` are deltas from the node's base ID, which is the ID of its first entry, modulo 2^64. `size` is the
+//! number of listpack items in the entry before it, which allows backward iteration when there are backlens. A deleted
+//! entry stays in the node, with a flag.
 
 use super::id::StreamId;
 use crate::structures::listpack::{Item, Iter, Listpack};
 
-/// The entry is deleted.
+/// Flag: the entry is deleted.
 const DELETED: i64 = 1;
-/// The entry has the fields of the master.
+/// Flag: the entry has the same fields as the master entry.
 const SAME: i64 = 2;
 
-/// A live entry: its id, its fields and values.
+/// A live stream entry.
 #[derive(Clone)]
 pub struct Entry<'a> {
-    /// The id.
+    /// The entry's ID.
     pub id: StreamId,
     /// The fields with their values, in order.
     pub fields: Fields<'a>,
@@ -30,7 +33,7 @@ pub struct Entry<'a> {
 /// Iterator over an entry's fields and values.
 #[derive(Clone)]
 pub struct Fields<'a> {
-    /// The master's fields, where the entry shares them.
+    /// The master entry's field names, if the entry shares them.
     names: Option<Iter<'a>>,
     items: Iter<'a>,
     left: usize,
@@ -62,18 +65,18 @@ fn int(item: Option<Item>) -> Option<i64> {
     }
 }
 
-/// A number of items; none when it is not one.
+/// Reads a non-negative integer.
 fn count(item: Option<Item>) -> Option<usize> {
     usize::try_from(int(item)?).ok()
 }
 
-/// What stands before the entries.
+/// The master entry, which is the header of a node.
 struct Master<'a> {
     live: i64,
     deleted: i64,
     fields: usize,
     names: Iter<'a>,
-    /// Behind the names and the zero.
+    /// Positioned after the field names and the terminating zero.
     entries: Iter<'a>,
 }
 
@@ -88,7 +91,7 @@ fn master(pack: &Listpack) -> Option<Master<'_>> {
     Some(Master { live, deleted, fields, names, entries: items })
 }
 
-/// An entry as it stands, deleted or not.
+/// An entry with its flags. It may be deleted.
 struct Raw<'a> {
     entry: Entry<'a>,
     flags: i64,
@@ -110,11 +113,11 @@ impl<'a> Master<'a> {
     }
 }
 
-/// Entries of a node from its first on, live ones only.
+/// Iterates over the live entries of a node.
 pub(super) struct Forward<'a> {
     base: StreamId,
     master: Option<Master<'a>>,
-    /// The sizes behind the entries walked over so far are right.
+    /// Whether the `size` of every entry so far was correct.
     sound: bool,
 }
 
@@ -151,14 +154,14 @@ impl<'a> Iterator for Forward<'a> {
     }
 }
 
-/// Entries of a node from its last on, live ones only.
+/// Iterates over the live entries of a node in reverse.
 pub(super) struct Backward<'a> {
     base: StreamId,
     pack: &'a Listpack,
     master: Option<Master<'a>>,
-    /// Position of the size of the entry that comes next, in a laced node.
+    /// With backlens: the position of the next entry's `size`.
     at: Option<usize>,
-    /// Positions of all entries that are still to come, in any other.
+    /// Without backlens: the positions of all remaining entries.
     stops: Vec<usize>,
 }
 
@@ -184,7 +187,7 @@ impl<'a> Backward<'a> {
         let mut at = self.at?;
         let size = count(Some(self.pack.get(at)))?;
         if size == 0 {
-            // The zero behind the master's fields.
+            // This is the zero that ends the master entry.
             return None;
         }
         for _ in 0..size {
@@ -208,7 +211,7 @@ impl<'a> Iterator for Backward<'a> {
     }
 }
 
-/// Passes over the entry at the start of `items`, in a node whose master has `shared` fields; its position.
+/// Skips the entry at the start of `items` and returns its position. `shared` is the master entry's field count.
 fn pass_entry(items: &mut Iter, shared: usize) -> Option<usize> {
     let at = items.place()?;
     let rest = match int(items.take_one())? & SAME {
@@ -224,7 +227,7 @@ fn pass_entry(items: &mut Iter, shared: usize) -> Option<usize> {
     Some(at)
 }
 
-/// How many live and deleted entries a node has.
+/// The numbers of live and deleted entries in a node.
 pub(super) fn counts(pack: &Listpack) -> (u64, u64) {
     let mut items = pack.iter();
     let mut next = || int(items.next()).and_then(|value| u64::try_from(value).ok()).unwrap_or(0);
@@ -240,12 +243,12 @@ fn set_counts(pack: &mut Listpack, live: u64, deleted: u64) {
     }
 }
 
-/// The id of the last entry, deleted or not.
+/// The ID of the last entry, even if it is deleted.
 pub(super) fn last_id(base: StreamId, pack: &Listpack) -> StreamId {
     Backward::new(base, pack).next_raw().map_or(base, |raw| raw.entry.id)
 }
 
-/// A node of one entry. The caller has seen to it that it fits.
+/// Creates a node with one entry. The caller must have checked that it fits.
 pub(super) fn create<'f>(pairs: impl ExactSizeIterator<Item = (&'f [u8], &'f [u8])> + Clone) -> Listpack {
     let mut pack = Listpack::laced();
     for number in [1, 0, pairs.len() as i64] {
@@ -261,7 +264,7 @@ pub(super) fn create<'f>(pairs: impl ExactSizeIterator<Item = (&'f [u8], &'f [u8
     pack
 }
 
-/// Adds an entry to a node. The caller has seen to it that it fits.
+/// Appends an entry to a node. The caller must have checked that it fits.
 pub(super) fn append<'f>(
     base: StreamId,
     pack: &mut Listpack,
@@ -290,8 +293,8 @@ pub(super) fn append<'f>(
     pack.push_back(size);
 }
 
-/// Marks live entries as deleted, in order, while `wanted` says so; entries that are deleted already are asked about
-/// too. Returns how many were marked.
+/// Calls `wanted` with the ID and deleted flag of each entry, in order, and marks entries as deleted as it directs.
+/// Returns the number of newly marked entries.
 pub(super) fn mark(base: StreamId, pack: &mut Listpack, mut wanted: impl FnMut(StreamId, bool) -> Mark) -> u64 {
     let (live, deleted) = counts(pack);
     let shared = master(pack).map_or(0, |master| master.fields);
@@ -319,15 +322,15 @@ pub(super) fn mark(base: StreamId, pack: &mut Listpack, mut wanted: impl FnMut(S
     marked
 }
 
-/// What becomes of an entry.
+/// The action that [`mark`] takes on an entry.
 pub(super) enum Mark {
     Delete,
     Keep,
     Stop,
 }
 
-/// Checks a listpack from outside: a sound node, whose live ids grow. Answers the first and the last of those, none of
-/// either when all are deleted. O(bytes).
+/// Validates an untrusted node, including that its live IDs ascend. Returns the first and last live ID, `Some(None)` if
+/// all entries are deleted, or `None` if it is malformed. O(bytes).
 pub(super) fn validate(base: StreamId, pack: &Listpack) -> Option<Option<(StreamId, StreamId)>> {
     let mut walk = Forward::new(base, pack);
     let (live, deleted) = walk.master.as_ref().map(|master| (master.live, master.deleted))?;
@@ -338,7 +341,7 @@ pub(super) fn validate(base: StreamId, pack: &Listpack) -> Option<Option<(Stream
             return None;
         }
         seen[(raw.flags & DELETED) as usize] += 1;
-        // Deleted ids need not grow: XSETID can go back behind one.
+        // Deleted IDs need not ascend, because XSETID can set the last ID below one.
         if raw.flags & DELETED == 0 {
             ends = match ends {
                 Some((_, last)) if id <= last => return None,

@@ -1,3 +1,6 @@
+//! Tests of stream logs and consumer groups: comparison with maps, the Redis node format, malformed input and memory
+//! use.
+
 use super::*;
 use crate::bytes::Rng;
 use crate::structures::listpack::{tests::text, Listpack};
@@ -19,7 +22,7 @@ fn owned(entry: Entry) -> (StreamId, Pairs) {
     (entry.id, entry.fields.map(|(name, value)| (name.to_vec(), value.to_vec())).collect())
 }
 
-/// A copy made of the nodes' bytes alone.
+/// A copy rebuilt from the serialized nodes.
 fn rebuilt(log: &Log) -> Log {
     let mut copy = Log::default();
     for (base, pack) in log.nodes() {
@@ -119,7 +122,7 @@ fn nodes_split_as_configured() {
     assert_eq!(log.node_count(), 6);
 }
 
-/// That node.
+/// The node that Redis writes for the entries in the next test.
 const NODE: &[u8] = b"y\x00\x00\x00(\x00\x04\x01\x01\x01\x02\x01\x84temp\x05\x84name\x05\
     \x00\x01\x02\x01\x00\x01\x00\x01\x0c\x01\x81a\x02\x05\x01\x03\x01\x01\x01\xdf\xd0\x02\xdf\xf9\
     \x02\x82bb\x03\x05\x01\x00\x01\x01\x01\xdf\xd1\x02\x02\x01\x84temp\x05\x08\x01\
@@ -127,8 +130,8 @@ const NODE: &[u8] = b"y\x00\x00\x00(\x00\x04\x01\x01\x01\x02\x01\x84temp\x05\x84
     \x01\x01\x81x\x02\x80\x01\x06\x01\x02\x01\xdc\x17\x02\xdf\xd3\x02\x01\x01\x81z\x02\x05\x01\
     \xff";
 
-/// The nodes of the DUMP of a stream, as a 7.0 server wrote it: entries with the fields of the first, with others, ids
-/// before the first one's sequence number, deleted entries.
+/// The expected bytes are from a `DUMP` by Redis 7.0. They cover entries with the master's fields and with others,
+/// sequence numbers below the base ID's, and a deleted entry.
 #[test]
 fn the_bytes_are_those_of_a_server() {
     let mut log = Log::default();
@@ -182,7 +185,7 @@ fn foreign_nodes_are_refused_or_sound() {
             assert_eq!(forward, backward);
             assert_eq!(forward.len() as u64, copy.len());
         }
-        // Even an unchecked node must not trap or walk for ever.
+        // Even a malformed node must not cause a panic or an endless loop.
         node::Forward::new(base, &pack).for_each(drop);
         node::Backward::new(base, &pack).take(1000).for_each(drop);
         node::last_id(base, &pack);
@@ -302,7 +305,7 @@ fn memory_is_counted_and_freed_in_slices() {
 
 #[test]
 fn an_entry_too_large_changes_nothing() {
-    // Never touched, so never backed by memory.
+    // The buffer is never read or written, so it takes no physical memory.
     let huge = vec![0; 1 << 30];
     let mut log = Log::default();
     assert!(!log.append(LIMITS, id(1, 0), [(&b"f"[..], &huge[..])].into_iter()));

@@ -6,14 +6,14 @@
 
 use crate::structures::json::{grow, push, Result};
 
-/// The cache starts again once it has this many states, or instructions in all of them.
+/// The cache is cleared when it reaches this many states, or `MAX_INSTRUCTIONS` instructions in total.
 const MAX_STATES: usize = 512;
 const MAX_INSTRUCTIONS: usize = 64 << 10;
 
 /// Each state has a transition for every ASCII character.
 const ALPHABET: usize = 128;
 
-/// All states share this many for other characters. A new one may displace an earlier one.
+/// The number of cached transitions for other characters, shared by all states. A new one may evict an earlier one.
 const WIDE_TRANSITIONS: usize = 4096;
 
 const BUCKETS: usize = 512;
@@ -85,7 +85,7 @@ impl Automaton {
         Ok(())
     }
 
-    /// Forgets all states if there is no room for another. Returns whether it did.
+    /// Clears the cache if it is full, and returns whether it did.
     pub(super) fn make_room(&mut self) -> bool {
         let is_full = self.states.len() >= MAX_STATES || self.instructions.len() >= MAX_INSTRUCTIONS;
         if is_full {

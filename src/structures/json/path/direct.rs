@@ -5,7 +5,7 @@ use super::syntax::is_name_byte;
 use crate::bytes::number::parse_i64;
 use crate::structures::json::Node;
 
-/// The most steps that the fast path handles.
+/// The maximum number of steps that the fast path handles.
 const MAX_STEPS: usize = 12;
 
 /// The location of a value that is not deeply nested.
@@ -21,8 +21,8 @@ impl ShortLocation {
     }
 }
 
-/// The only match of a path of unquoted names and indexes from 0 on. Returns `None` for any other path, and if there is no
-/// match. The caller must then parse the path.
+/// The only match of a path that consists of unquoted names and non-negative indexes. Returns `None` for any other
+/// path, and if there is no match. The caller must then parse the path.
 pub fn follow<'d>(text: &[u8], root: &'d Node) -> Option<(&'d Node, ShortLocation)> {
     let (mut node, mut location) = (root, ShortLocation::default());
     let mut at = (!is_legacy(text) || text == b".") as usize;

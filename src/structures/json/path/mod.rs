@@ -1,4 +1,4 @@
-//! JSONPath as RedisJSON has it, which differs from RFC 9535.
+//! JSONPath in RedisJSON's dialect, which differs from RFC 9535.
 //!
 //! ```text
 //! path       = "$" step*
@@ -26,7 +26,7 @@ use super::{Node, Result};
 use regex::Regex;
 use std::borrow::Cow;
 
-/// The most filters and parentheses that can be nested in a path, and groups in a regular expression.
+/// The maximum nesting depth of filters and parentheses in a path, and of groups in a regular expression.
 pub const MAX_NESTING: usize = 16;
 
 /// A parsed path.

@@ -9,7 +9,7 @@ use super::MAX_NESTING;
 use crate::structures::json::{grow, push, Error, Result};
 use std::cell::RefCell;
 
-/// The most instructions in a compiled pattern.
+/// The maximum number of instructions in a compiled pattern.
 const MAX_PROGRAM: usize = 10_000;
 
 const IGNORE_CASE: u8 = 1;
@@ -355,7 +355,7 @@ impl Threads {
     }
 }
 
-/// One character for all those that assertions cannot tell apart.
+/// A representative of all characters that assertions treat the same as this one.
 fn like(code: u32) -> u32 {
     match code {
         10 => code,

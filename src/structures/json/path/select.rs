@@ -1,8 +1,8 @@
-//! Evaluates paths depth first, so that memory follows the matches and not the values that were only visited.
+//! Evaluates paths depth first, so that memory use depends on the number of matches and not of visited values.
 //!
-//! Unions, `..` and nested filters can multiply the work with every step. Evaluation therefore counts its work, and stops
-//! at a limit that is linear in the size of the document. The count does not depend on memory layout, so a replica
-//! accepts every path that its master accepted.
+//! Unions, `..` and nested filters can multiply the work with every step. Evaluation therefore counts its work, and
+//! stops at a limit that is linear in the size of the document. The count does not depend on memory layout, so a
+//! replica accepts every path that its master accepted.
 
 use super::direct::{follow, ShortLocation};
 use super::{Condition, Operator, Path, Regex, Step, Term, Test};
@@ -36,7 +36,7 @@ pub struct Selection<'d> {
 
 /// The locations of the values that a write changes.
 ///
-/// They are ordered from the deepest to the shallowest, so that no change moves a value whose turn is still to come.
+/// They are ordered from the deepest to the shallowest, so that no change moves a value that has yet to be changed.
 #[derive(Default)]
 pub struct Targets {
     /// All locations in the order of the matches, and the end of each.
@@ -167,7 +167,7 @@ impl<'d> Evaluator<'d> {
             Step::Filter(tests) => self.filter(frame, node, tests),
             Step::Descendants if frame.branch == 0 => {
                 (frame.branch, self.work) = (1, self.work + node.child_count() as u64);
-                // The hit has been paid for already.
+                // The work for this hit has already been counted.
                 self.work -= 1;
                 Ok(Next::Itself)
             }
@@ -406,7 +406,8 @@ impl Targets {
         &self.positions[index.checked_sub(1).map_or(0, |previous| self.ends[previous])..self.ends[index]]
     }
 
-    /// The target to change in a turn below [`Targets::count`]: the index of its match, and its location.
+    /// The target to change at step `turn`, which is below [`Targets::count`]: the index of its match, and its
+    /// location.
     pub fn get(&self, turn: usize) -> (usize, &[u32]) {
         match &self.only {
             Some(location) => (0, location.positions()),

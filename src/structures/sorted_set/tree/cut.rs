@@ -1,9 +1,11 @@
-//! Cutting a range out of the tree in O(log n), however much is in it: what lies between its ends stays in the arenas as
-//! parts that nothing leads to any more, to be taken apart leaf by leaf when there is time.
+//! Removes a range of any size from the tree in O(log n).
+//!
+//! Subtrees that lie entirely within the range are detached. They stay in the arenas, unreachable from the root, until
+//! they are freed incrementally, one leaf at a time.
 
 use super::{Entry, Tree, FAN, LEAF, NONE};
 
-/// A subtree that was cut off: its root, and the levels of inner nodes in it.
+/// A detached subtree: its root and its number of inner levels.
 #[derive(Clone, Copy)]
 pub struct Part {
     node: u32,
@@ -11,8 +13,8 @@ pub struct Part {
 }
 
 impl Tree {
-    /// Cuts the ranks from `from` up to `to` out. Entries of leaves that stay are put in `loose`, all others are in
-    /// `parts`. O(log n).
+    /// Removes the ranks from `from` up to, but excluding, `to`. IDs removed from leaves that stay in the tree are
+    /// appended to `loose`, and detached subtrees to `parts`. O(log n).
     pub fn cut(&mut self, from: usize, to: usize, loose: &mut Vec<u32>, parts: &mut Vec<Part>) {
         if from >= to || to > self.len {
             return;
@@ -47,7 +49,7 @@ impl Tree {
         }
     }
 
-    /// Cuts a range, not all, out of the entries below `node`.
+    /// Removes a range from the subtree at `node`. The range must not cover the whole subtree.
     fn cut_below(
         &mut self,
         node: u32,
@@ -85,8 +87,8 @@ impl Tree {
         }
     }
 
-    /// Fills the nodes on the way to the entry of that rank up, from the root down: each gets more than the least, because
-    /// what is below it may take two from it.
+    /// Rebalances the underfull nodes on the path to `rank`, from the root down. An inner node gets more than the
+    /// minimum number of children, because merges below it may remove two.
     fn mend(&mut self, rank: usize) {
         self.lower_root();
         let (mut node, mut level, mut rest) = (self.root, self.height, rank as u32);
@@ -117,7 +119,8 @@ impl Tree {
         }
     }
 
-    /// Takes a piece of a part apart: the entries of a leaf, or none; what is left of the part is in `parts` again.
+    /// Frees the root of a detached subtree. For a leaf, it returns the entries. For an inner node, it appends the
+    /// children to `parts` and returns no entries.
     pub fn take_apart(&mut self, part: Part, parts: &mut Vec<Part>) -> Vec<Entry> {
         if part.height > 0 {
             let inner = self.inner(part.node);
@@ -132,7 +135,7 @@ impl Tree {
         entries
     }
 
-    /// Leaves of a part.
+    /// The number of leaves in a detached subtree.
     #[cfg(test)]
     pub fn leaves_of(&self, part: Part) -> usize {
         if part.height == 0 {
