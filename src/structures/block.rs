@@ -14,7 +14,7 @@ use std::ptr::NonNull;
 /// Sizes grow in steps of about `bytes` / 2^`steps`, so that few changes reallocate. Each size is 4 more than a
 /// multiple of 8, which wastes nothing: the allocator adds a 4-byte header and rounds chunks up to a multiple of 8.
 #[inline]
-pub(super) fn roomy(bytes: usize, steps: u32) -> usize {
+pub(super) fn block_size(bytes: usize, steps: u32) -> usize {
     // Rounds up to 4 more than a multiple of the step. Such a number minus 5 has all its low bits set.
     let step = 1 << (usize::BITS - (bytes >> steps).leading_zeros());
     ((bytes.max(5) - 5) | (step - 1) | 7) + 5
@@ -138,11 +138,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_that_fits_a_block_gives_the_same_size() {
+    fn block_size_is_stable_until_the_block_is_full() {
         for steps in [4, 5, 6, usize::BITS - 1] {
-            let mut held = roomy(0, steps);
+            let mut held = block_size(0, steps);
             for bytes in 0..200_000 {
-                let size = roomy(bytes, steps);
+                let size = block_size(bytes, steps);
                 assert!(size >= bytes && size % 8 == 4);
                 assert!(bytes <= held || size > held);
                 assert!(bytes > held || size == held, "{bytes} in {held}");

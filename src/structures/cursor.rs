@@ -1,8 +1,8 @@
 //! Scan cursors for clients.
 //!
 //! The scan order of a table depends on its seed, which differs between engine instances. A cursor therefore carries a
-//! tag derived from the seed. After a restart or a failover the tag no longer matches, and the scan of that table starts
-//! again instead of skipping items. Two seeds share a tag with a probability of 1 in 16,384.
+//! tag derived from the seed. After a restart or a failover the tag no longer matches, and the scan of that table
+//! starts again instead of skipping items. Two seeds share a tag with a probability of 1 in 16,384.
 //!
 //! A Durable Object that hibernates between pages is a new instance every time. So that such a scan still ends, the
 //! cursor counts restarts: the second returns a larger page, and the third returns the whole table.

@@ -32,7 +32,7 @@ pub const SEGMENT_ITEMS: usize = 448;
 pub const CURSOR_BITS: u32 = 42;
 
 /// The number of random probes for an occupied bucket before falling back to a sequential search.
-const TRIES: usize = 256;
+const MAX_RANDOM_PROBES: usize = 256;
 
 /// An item of a [`Dict`], which contains its own key.
 pub trait Keyed {
@@ -86,21 +86,21 @@ fn full_capacity(buckets: usize) -> usize {
 }
 
 /// How to make space in a full table.
-enum Room {
+enum Growth {
     Rebuild(usize),
     Split,
 }
 
 /// Chooses how to make space in a full table. By itself, hashbrown would double a table that is half full of
 /// tombstones. Here, churn rebuilds the table at its current size or splits the segment.
-fn room<T>(table: &HashTable<T>) -> Room {
+fn plan_growth<T>(table: &HashTable<T>) -> Growth {
     let (len, full) = (table.len(), full_capacity(table.num_buckets()));
     if len * 4 <= full * 3 {
-        Room::Rebuild(len + len / 4 + 1)
+        Growth::Rebuild(len + len / 4 + 1)
     } else if full < SEGMENT_ITEMS {
-        Room::Rebuild(full + 1)
+        Growth::Rebuild(full + 1)
     } else {
-        Room::Split
+        Growth::Split
     }
 }
 
@@ -151,7 +151,7 @@ fn find<'a, T: Keyed>(table: &'a HashTable<T>, hash: u64, key: &[u8]) -> Option<
 /// The index of a random occupied bucket.
 fn random_bucket<T>(table: &HashTable<T>, rng: &mut Rng) -> Option<usize> {
     let buckets = table.num_buckets();
-    for _ in 0..TRIES {
+    for _ in 0..MAX_RANDOM_PROBES {
         let index = rng.below(buckets);
         if table.get_bucket(index).is_some() {
             return Some(index);
@@ -330,9 +330,9 @@ impl<T: Keyed> Dict<T> {
     fn make_room(&mut self, hash: u64) {
         let seed = self.seed;
         match &mut self.form {
-            Form::One(table) => match room(table) {
-                Room::Rebuild(capacity) => rebuild(table, seed, capacity),
-                Room::Split => {
+            Form::One(table) => match plan_growth(table) {
+                Growth::Rebuild(capacity) => rebuild(table, seed, capacity),
+                Growth::Split => {
                     let table = std::mem::take(table);
                     self.form = Form::Many(Box::new(Directory::new(table, seed)));
                 }

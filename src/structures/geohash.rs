@@ -28,7 +28,7 @@ pub const LONGITUDE: f64 = 180.0;
 pub const LATITUDE: f64 = 85.05112878;
 
 /// The earth's quadratic mean radius, in meters.
-pub(crate) const EARTH: f64 = 6372797.560856;
+pub(crate) const EARTH_RADIUS: f64 = 6372797.560856;
 
 const DEGREE: f64 = std::f64::consts::PI / 180.0;
 
@@ -43,16 +43,16 @@ pub struct Point {
 
 /// The coordinate ranges to subdivide. Each runs from the negative of its limit to the limit.
 #[derive(Clone, Copy)]
-struct World {
+struct Ranges {
     longitude: f64,
     latitude: f64,
 }
 
 /// The ranges used by scores.
-const MERCATOR: World = World { longitude: LONGITUDE, latitude: LATITUDE };
+const MERCATOR: Ranges = Ranges { longitude: LONGITUDE, latitude: LATITUDE };
 
 /// The ranges used by standard geohash strings.
-const GLOBE: World = World { longitude: LONGITUDE, latitude: 90.0 };
+const GLOBE: Ranges = Ranges { longitude: LONGITUDE, latitude: 90.0 };
 
 /// A rectangle of the grid that results from halving both coordinate ranges `steps` times.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -111,15 +111,15 @@ impl Cell {
         Cell { bits: spread(latitude) | spread(longitude) << 1, steps }
     }
 
-    fn in_world(point: Point, steps: u32, world: World) -> Cell {
-        let column = |value: f64, most: f64| ((value + most) / (most + most) * (1u64 << steps) as f64) as u32;
+    fn in_ranges(point: Point, steps: u32, ranges: Ranges) -> Cell {
+        let column = |value: f64, limit: f64| ((value + limit) / (limit + limit) * (1u64 << steps) as f64) as u32;
         // A coordinate at its upper limit gets an index one past the last.
-        Cell::of_columns(column(point.longitude, world.longitude), column(point.latitude, world.latitude), steps)
+        Cell::of_columns(column(point.longitude, ranges.longitude), column(point.latitude, ranges.latitude), steps)
     }
 
     /// The cell of precision `steps` that contains `point`, which must be within the limits.
     pub fn of(point: Point, steps: u32) -> Cell {
-        Cell::in_world(point, steps, MERCATOR)
+        Cell::in_ranges(point, steps, MERCATOR)
     }
 
     /// The grid indexes of the longitude and the latitude.
@@ -131,7 +131,7 @@ impl Cell {
     pub fn edges(self) -> Edges {
         let (longitude, latitude) = self.columns();
         let parts = (1u64 << self.steps) as f64;
-        let edge = |column: u32, most: f64| -most + (column as f64 / parts) * (most + most);
+        let edge = |column: u32, limit: f64| -limit + (column as f64 / parts) * (limit + limit);
         Edges {
             west: edge(longitude, LONGITUDE),
             east: edge(longitude.wrapping_add(1), LONGITUDE),
@@ -192,7 +192,7 @@ fn bits_of(score: f64) -> u64 {
 /// A standard geohash string of 11 characters. 52 bits do not fill the last character, so it is always `0`.
 pub fn text(point: Point) -> [u8; 11] {
     const ALPHABET: &[u8; 32] = b"0123456789bcdefghjkmnpqrstuvwxyz";
-    let bits = Cell::in_world(point, STEPS, GLOBE).bits;
+    let bits = Cell::in_ranges(point, STEPS, GLOBE).bits;
     std::array::from_fn(|at| match at {
         10 => ALPHABET[0],
         at => ALPHABET[(bits >> (52 - (at + 1) * 5)) as usize & 31],
@@ -201,7 +201,7 @@ pub fn text(point: Point) -> [u8; 11] {
 
 /// The distance between two latitudes along a meridian, in meters.
 pub(crate) fn latitude_distance(a: f64, b: f64) -> f64 {
-    EARTH * (b * DEGREE - a * DEGREE).abs()
+    EARTH_RADIUS * (b * DEGREE - a * DEGREE).abs()
 }
 
 /// The great-circle distance between two points in meters, by the haversine formula.
@@ -213,5 +213,5 @@ pub fn distance(a: Point, b: Point) -> f64 {
     let (from, to) = (a.latitude * DEGREE, b.latitude * DEGREE);
     let u = sin((to - from) / 2.0);
     let square = u * u + cos(from) * cos(to) * v * v;
-    2.0 * EARTH * asin(square.sqrt())
+    2.0 * EARTH_RADIUS * asin(square.sqrt())
 }

@@ -94,13 +94,13 @@ pub fn invalidate(bytes: &mut [u8]) {
 }
 
 /// Adds an element to a valid value, and returns whether a register changed. A sparse value becomes dense if it would
-/// exceed `most` bytes. O(1), or O(length) for a sparse value.
-pub fn add(bytes: &mut Vec<u8>, element: &[u8], most: usize) -> Result<bool, Corrupted> {
+/// exceed `max_sparse_bytes` bytes. O(1), or O(length) for a sparse value.
+pub fn add(bytes: &mut Vec<u8>, element: &[u8], max_sparse_bytes: usize) -> Result<bool, Corrupted> {
     let (index, value) = place(element);
     if is_dense(bytes) {
         Ok(raise(&mut bytes[HEADER..], index, value))
     } else {
-        sparse::raise(bytes, index, value, most, &mut sparse::Cursor::default())
+        sparse::raise(bytes, index, value, max_sparse_bytes, &mut sparse::Cursor::default())
     }
 }
 
@@ -179,13 +179,13 @@ pub fn merge(bytes: &[u8], registers: &mut Registers) -> Result<(), Corrupted> {
 
 /// Merges `registers` into a valid value. It proceeds in ascending index order, because the order affects how sparse
 /// runs are split. O(registers + length).
-pub fn absorb(bytes: &mut Vec<u8>, registers: &Registers, most: usize) -> Result<(), Corrupted> {
+pub fn absorb(bytes: &mut Vec<u8>, registers: &Registers, max_sparse_bytes: usize) -> Result<(), Corrupted> {
     let mut cursor = sparse::Cursor::default();
     for (index, &value) in registers.iter().enumerate().filter(|(_, &value)| value > 0) {
         if is_dense(bytes) {
             raise(&mut bytes[HEADER..], index, value);
         } else {
-            sparse::raise(bytes, index, value, most, &mut cursor)?;
+            sparse::raise(bytes, index, value, max_sparse_bytes, &mut cursor)?;
         }
     }
     Ok(())

@@ -12,21 +12,21 @@
 #[cfg(test)]
 mod tests;
 
-use super::block::{allocate, release, relocate, resize, roomy};
+use super::block::{allocate, block_size, release, relocate, resize};
 use crate::bytes::Rng;
 use crate::memory::{Mover, Relocate};
 use std::ptr::NonNull;
 
 /// Size of the header in Redis' format.
-const HEADER: usize = 8;
+const REDIS_HEADER: usize = 8;
 /// Size of the header in memory.
-const HEAD: usize = 4;
+const HEADER: usize = 4;
 
-/// See [`roomy`].
+/// See [`block_size`].
 const STEPS: u32 = 5;
 
 /// The header that all empty sets share instead of allocating a block.
-static EMPTY: [u8; HEAD] = [0; HEAD];
+static EMPTY: [u8; HEADER] = [0; HEADER];
 
 /// A sorted set of integers in one allocation.
 #[repr(C, packed)]
@@ -114,7 +114,7 @@ impl Intset {
     /// Parses Redis' format, as found in RDB. `None` if the header does not match the size, the width is not 2, 4 or 8,
     /// or the values are not strictly ascending. O(n).
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
-        let (header, values) = bytes.split_at_checked(HEADER)?;
+        let (header, values) = bytes.split_at_checked(REDIS_HEADER)?;
         let width = u32::from_le_bytes(header[..4].try_into().ok()?) as usize;
         let len = u32::from_le_bytes(header[4..].try_into().ok()?) as usize;
         let fits = matches!(width, 2 | 4 | 8) && len < 1 << 28 && len * width == values.len();
@@ -131,7 +131,7 @@ impl Intset {
 
     /// The length of [`Intset::to_bytes`].
     pub fn byte_len(&self) -> usize {
-        HEADER + self.values().len()
+        REDIS_HEADER + self.values().len()
     }
 
     /// Visits [`Intset::to_bytes`] in slices, without copying the values.
@@ -151,21 +151,21 @@ impl Intset {
     }
 
     #[inline(always)]
-    fn head(&self) -> usize {
+    fn header(&self) -> usize {
         // SAFETY: both an allocated block and `EMPTY` begin with a header.
-        u32::from_le_bytes(unsafe { self.block.cast::<[u8; HEAD]>().read() }) as usize
+        u32::from_le_bytes(unsafe { self.block.cast::<[u8; HEADER]>().read() }) as usize
     }
 
     /// Bytes per value: 2, 4 or 8.
     #[inline]
     pub fn width(&self) -> usize {
-        2 << (self.head() & 3)
+        2 << (self.header() & 3)
     }
 
     /// Number of values. O(1).
     #[inline]
     pub fn len(&self) -> usize {
-        self.head() >> 2
+        self.header() >> 2
     }
 
     /// Whether there are no values.
@@ -176,20 +176,20 @@ impl Intset {
     #[inline(always)]
     fn values(&self) -> &[u8] {
         // SAFETY: the header is followed by length × width initialized bytes.
-        unsafe { std::slice::from_raw_parts(self.block.add(HEAD).as_ptr(), self.len() * self.width()) }
+        unsafe { std::slice::from_raw_parts(self.block.add(HEADER).as_ptr(), self.len() * self.width()) }
     }
 
     #[inline(always)]
     fn values_mut(&mut self) -> &mut [u8] {
         // SAFETY: as above, and this set owns the block. For `EMPTY` the slice is empty.
-        unsafe { std::slice::from_raw_parts_mut(self.block.add(HEAD).as_ptr(), self.len() * self.width()) }
+        unsafe { std::slice::from_raw_parts_mut(self.block.add(HEADER).as_ptr(), self.len() * self.width()) }
     }
 
     /// Resizes the block for `len` values of `width` bytes. `len` must be at least 1. Existing bytes are preserved and
     /// new ones are zeroed.
     fn reshape(&mut self, len: usize, width: usize) {
         let (old, now) = (self.values().len(), len * width);
-        let (held, size) = (self.heap_bytes(), roomy(HEAD + now, STEPS));
+        let (held, size) = (self.heap_bytes(), block_size(HEADER + now, STEPS));
         if held == 0 {
             self.block = allocate(size);
         } else if held != size {
@@ -199,8 +199,8 @@ impl Intset {
         }
         // SAFETY: this set owns the block, which has space for the header and `now` bytes.
         unsafe {
-            self.block.cast::<[u8; HEAD]>().write(((len as u32) << 2 | width as u32 >> 2).to_le_bytes());
-            self.block.add(HEAD + old.min(now)).write_bytes(0, now.saturating_sub(old));
+            self.block.cast::<[u8; HEADER]>().write(((len as u32) << 2 | width as u32 >> 2).to_le_bytes());
+            self.block.add(HEADER + old.min(now)).write_bytes(0, now.saturating_sub(old));
         }
     }
 
@@ -323,7 +323,7 @@ impl Intset {
     pub fn heap_bytes(&self) -> usize {
         match self.values().len() {
             0 => 0,
-            bytes => roomy(HEAD + bytes, STEPS),
+            bytes => block_size(HEADER + bytes, STEPS),
         }
     }
 }

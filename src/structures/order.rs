@@ -26,18 +26,18 @@ pub fn sort_by<T>(items: &mut [T], compare: impl Fn(&T, &T) -> Ordering) {
     let mut from: Vec<usize> = (0..items.len()).collect();
     let wanted = 0..from.len();
     sort_indices(&mut from, wanted, &mut |&a, &b| compare(&items[a], &items[b]).then(a.cmp(&b)));
-    follow(items, from);
+    permute(items, from);
 }
 
 /// [`partial_sort`] for items of any type. `wanted` must not cover the whole slice.
 pub fn sort_part<T>(items: &mut [T], wanted: Range<usize>, compare: impl Fn(&T, &T) -> Ordering) {
     let mut from: Vec<usize> = (0..items.len()).collect();
     sort_indices(&mut from, wanted, &mut |&a, &b| compare(&items[a], &items[b]));
-    follow(items, from);
+    permute(items, from);
 }
 
 /// Permutes `items` so that position `i` gets the item that was at `from[i]`.
-fn follow<T>(items: &mut [T], mut from: Vec<usize>) {
+fn permute<T>(items: &mut [T], mut from: Vec<usize>) {
     // Rotate the items along each cycle of the permutation.
     for start in 0..from.len() {
         let mut at = start;

@@ -343,7 +343,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     #[test]
-    fn it_behaves_as_a_tree_map_does() {
+    fn agrees_with_a_btree_map() {
         let (mut rng, mut map, mut model) = (Rng::new(5), OrderedMap::new(), BTreeMap::new());
         for step in 0..20_000 {
             let key = rng.below(300);

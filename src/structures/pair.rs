@@ -14,7 +14,7 @@
 //! A long pair always has the bytes for an expiration time, all ones if there is none, so that setting a TTL never
 //! copies it.
 
-use super::block::{allocate, release, relocate, roomy};
+use super::block::{allocate, block_size, release, relocate};
 use super::dict::Keyed;
 use crate::memory::{note_element, Mover, Relocate};
 use std::ptr::NonNull;
@@ -35,7 +35,7 @@ const TIMED: usize = 1;
 const LONG: usize = 15;
 /// The maximum size of the lengths: one byte, plus five for each length.
 const SIZES: usize = 11;
-/// Makes [`roomy`] add no spare capacity.
+/// Makes [`block_size`] add no spare capacity.
 const EXACT: u32 = usize::BITS - 1;
 
 /// A name, a value and an optional expiration time.
@@ -85,7 +85,7 @@ impl Pair {
         note_element(name.len() + value.len());
         let is_timed = expiry.is_some() || name.len() + value.len() > MAX_COPIED;
         let start = if is_timed { TIME } else { 0 };
-        let block = allocate(roomy(start + used + name.len() + value.len(), EXACT));
+        let block = allocate(block_size(start + used + name.len() + value.len(), EXACT));
         // SAFETY: the block has space for the expiration time, sizes, name and value. It is new, so no source overlaps
         // it.
         unsafe {
@@ -102,7 +102,7 @@ impl Pair {
         let mut pair = Pair { word: block };
         if is_timed {
             pair.word = pair.word.map_addr(|address| address | TIMED);
-            pair.stamp(expiry);
+            pair.write_expiry(expiry);
         }
         pair
     }
@@ -119,7 +119,7 @@ impl Pair {
     }
 
     /// Writes the expiration time of a pair that has the bytes for one.
-    fn stamp(&mut self, expiry: Option<i64>) {
+    fn write_expiry(&mut self, expiry: Option<i64>) {
         let bytes = expiry.map_or(NEVER, |at| at.clamp(0, LATEST)).to_le_bytes();
         debug_assert!(self.is_timed());
         // SAFETY: the block of a tagged pair begins with `TIME` bytes for the expiration time.
@@ -207,8 +207,8 @@ impl Pair {
     pub(super) fn set_expiry(&mut self, expiry: Option<i64>) {
         match expiry {
             None if !self.is_timed() => {}
-            Some(_) if self.is_timed() => self.stamp(expiry),
-            None if self.key().len() + self.value().len() > MAX_COPIED => self.stamp(None),
+            Some(_) if self.is_timed() => self.write_expiry(expiry),
+            None if self.key().len() + self.value().len() > MAX_COPIED => self.write_expiry(None),
             _ => *self = Pair::new(self.key(), self.value(), expiry),
         }
     }
@@ -216,7 +216,7 @@ impl Pair {
     /// The size of the block.
     #[inline]
     pub(super) fn heap_bytes(&self) -> usize {
-        roomy(self.parts().end, EXACT)
+        block_size(self.parts().end, EXACT)
     }
 }
 

@@ -8,10 +8,10 @@ use std::cmp::Ordering;
 use std::ops::Range;
 
 /// Up to this many elements are sorted by insertion.
-const FEW: usize = 6;
+const MAX_INSERTION_SORT: usize = 6;
 
 /// From this many elements on, the pivot is chosen from nine elements instead of three.
-const MANY: usize = 41;
+const MIN_NINTHER: usize = 41;
 
 /// Fills the positions `wanted` with the elements that a full sort would put there. Expected O(n + m log m) for m
 /// wanted positions, and O(n log n) at worst.
@@ -30,7 +30,7 @@ fn sort<T>(
     mut budget: usize,
 ) {
     loop {
-        if items.len() <= FEW {
+        if items.len() <= MAX_INSERTION_SORT {
             for end in 1..items.len() {
                 let mut at = end;
                 while at > 0 && order(&items[at - 1], &items[at]) == Ordering::Greater {
@@ -51,12 +51,12 @@ fn sort<T>(
         if is_wanted(start, less) {
             sort(low, start, wanted, order, budget);
         }
-        let behind = start + length - greater;
-        if !is_wanted(behind, greater) {
+        let greater_start = start + length - greater;
+        if !is_wanted(greater_start, greater) {
             return;
         }
         let equal = rest.len() - greater;
-        (items, start) = (&mut rest[equal..], behind);
+        (items, start) = (&mut rest[equal..], greater_start);
     }
 }
 
@@ -132,12 +132,12 @@ fn exchange<T>(items: &mut [T], start: usize, end: usize, count: usize) {
     (0..count).for_each(|offset| items.swap(start + offset, end - count + offset));
 }
 
-/// The index of the pivot, for more than [`FEW`] elements.
+/// The index of the pivot, for more than [`MAX_INSERTION_SORT`] elements.
 fn pivot<T>(items: &[T], order: &mut impl FnMut(&T, &T) -> Ordering) -> usize {
     let (length, middle) = (items.len(), items.len() / 2);
     match length {
         7 => middle,
-        8..MANY => median(items, [0, middle, length - 1], order),
+        8..MIN_NINTHER => median(items, [0, middle, length - 1], order),
         _ => {
             let far = length / 8;
             let low = median(items, [0, far, 2 * far], order);
@@ -172,7 +172,7 @@ mod tests {
     use crate::bytes::Rng;
 
     #[test]
-    fn wanted_places_hold_what_sorting_would_put_there() {
+    fn the_wanted_range_matches_a_full_sort() {
         let mut rng = Rng::new(4);
         for _ in 0..2000 {
             let (length, values) = (rng.below(300), 1 + rng.below(400));
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn an_order_made_up_to_hurt_does_not() {
+    fn adversarial_input_is_not_quadratic() {
         // McIlroy's adversary: it fixes each value only when it is compared, so as to make the worst pivots.
         let length = 20_000;
         let (mut values, mut solid, mut candidate, mut compared) = (vec![usize::MAX; length], 0, 0, 0u64);

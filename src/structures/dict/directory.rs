@@ -13,8 +13,8 @@
 //!         A    B
 //! ```
 
-use super::{full_capacity, item_hash, place, rebuild, relocate, room, shrink, take_any, Keyed, Room};
-use super::{CURSOR_BITS, SEGMENT_ITEMS, TAG_BITS, TRIES};
+use super::{full_capacity, item_hash, place, plan_growth, rebuild, relocate, shrink, take_any, Growth, Keyed};
+use super::{CURSOR_BITS, MAX_RANDOM_PROBES, SEGMENT_ITEMS, TAG_BITS};
 use crate::bytes::Rng;
 use crate::memory::Mover;
 use hashbrown::HashTable;
@@ -52,7 +52,7 @@ pub(super) struct Directory<T> {
     /// At least 1, so that shifts stay below 64.
     depth: u32,
     /// The largest bucket count that any segment has had. `random` draws bucket indexes below it.
-    widest: usize,
+    max_buckets: usize,
     /// The segment that `pop_any` and `free_segment` try first.
     hint: usize,
 }
@@ -66,7 +66,7 @@ impl<T: Keyed> Directory<T> {
             branches: Vec::new(),
             segments: vec![Segment { table, prefix: 0, depth: 0 }],
             depth: 1,
-            widest: 0,
+            max_buckets: 0,
             hint: 0,
         };
         directory.split(0, seed);
@@ -156,18 +156,18 @@ impl<T: Keyed> Directory<T> {
     pub(super) fn make_room(&mut self, hash: u64, seed: u64) {
         let number = self.segment_of(hash);
         let segment = &mut self.segments[number];
-        let capacity = match room(&segment.table) {
-            Room::Rebuild(capacity) => capacity,
-            Room::Split if segment.depth < MAX_DEPTH => {
+        let capacity = match plan_growth(&segment.table) {
+            Growth::Rebuild(capacity) => capacity,
+            Growth::Split if segment.depth < MAX_DEPTH => {
                 if segment.depth >= self.depth && self.entries.len() * 2 <= self.max_entries() {
                     self.reindex(self.depth + 1);
                 }
                 return self.split(number, seed);
             }
-            Room::Split => full_capacity(segment.table.num_buckets()) + 1,
+            Growth::Split => full_capacity(segment.table.num_buckets()) + 1,
         };
         rebuild(&mut segment.table, seed, capacity);
-        self.widest = self.widest.max(segment.table.num_buckets());
+        self.max_buckets = self.max_buckets.max(segment.table.num_buckets());
     }
 
     /// Splits a segment by the next bit of the hash.
@@ -188,7 +188,7 @@ impl<T: Keyed> Directory<T> {
         }
         for half in &mut halves {
             shrink(half, seed);
-            self.widest = self.widest.max(half.num_buckets());
+            self.max_buckets = self.max_buckets.max(half.num_buckets());
         }
         let [low, high] = halves;
         segment.table = low;
@@ -296,10 +296,10 @@ impl<T: Keyed> Directory<T> {
     }
 
     /// The segment and bucket of a uniformly random item. This uses rejection sampling: it draws a segment and a bucket
-    /// below `widest` until the bucket is occupied, so that items of sparse and dense segments are equally likely.
+    /// below `max_buckets` until the bucket is occupied, so that items of sparse and dense segments are equally likely.
     pub(super) fn random(&self, rng: &mut Rng) -> Option<(usize, usize)> {
-        for _ in 0..TRIES {
-            let (number, index) = (rng.below(self.segments.len()), rng.below(self.widest));
+        for _ in 0..MAX_RANDOM_PROBES {
+            let (number, index) = (rng.below(self.segments.len()), rng.below(self.max_buckets));
             if self.segments[number].table.get_bucket(index).is_some() {
                 return Some((number, index));
             }
@@ -340,7 +340,7 @@ impl<T: Keyed> Directory<T> {
         for (number, segment) in self.segments.iter().enumerate() {
             let (first, rest) = ((segment.prefix as u64) << 32, u64::MAX >> segment.depth);
             assert_eq!([first, first + rest / 2, first + rest].map(|hash| self.segment_of(hash)), [number; 3]);
-            assert!(segment.table.num_buckets() <= self.widest);
+            assert!(segment.table.num_buckets() <= self.max_buckets);
             assert!(segment.table.iter().all(|item| item_hash(seed, item) & !rest == first));
             covered += 1u64 << (32 - segment.depth);
         }

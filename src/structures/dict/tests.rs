@@ -83,7 +83,7 @@ fn agrees_with_a_std_map() {
 }
 
 #[test]
-fn a_scan_visits_all_that_stays_exactly_once() {
+fn a_scan_visits_each_retained_item_exactly_once() {
     for seed in 0..30u64 {
         let mut rng = Rng::new(seed);
         let mut dict: Dict<Vec<u8>> = Dict::new(seed);
@@ -212,13 +212,13 @@ fn churn_does_not_grow_the_tables() {
 fn equal_hashes_do_not_deepen_the_directory() {
     // Items whose hashes share their top bits, as an attacker who knew the seed would send.
     let mut dict: Dict<Vec<u8>> = Dict::new(0);
-    let crowd: Vec<Vec<u8>> = (0..400_000).map(key).filter(|key| hash_bytes(0, key) >> 57 == 77).collect();
-    assert!(crowd.len() > 2_000);
-    for item in &crowd {
+    let colliding: Vec<Vec<u8>> = (0..400_000).map(key).filter(|key| hash_bytes(0, key) >> 57 == 77).collect();
+    assert!(colliding.len() > 2_000);
+    for item in &colliding {
         dict.insert(item.clone());
     }
     check(&dict);
-    assert!(crowd.iter().all(|item| dict.contains(item)));
+    assert!(colliding.iter().all(|item| dict.contains(item)));
     let Form::Many(directory) = &dict.form else { panic!("still one table") };
     assert!(directory.bytes() < 120 * dict.len());
     let mut seen = HashSet::new();
@@ -229,7 +229,7 @@ fn equal_hashes_do_not_deepen_the_directory() {
             break;
         }
     }
-    assert_eq!(seen.len(), crowd.len());
+    assert_eq!(seen.len(), colliding.len());
 }
 
 /// The keys below `count`, in the order in which a scan with this seed returns them.
@@ -322,7 +322,7 @@ fn sampling_is_fair_in_a_narrow_slice_of_the_hash_space() {
 }
 
 #[test]
-fn chance_is_even() {
+fn random_items_are_uniform() {
     for items in [1usize, 5, 100, 1_000] {
         let mut rng = Rng::new(items as u64);
         let mut dict: Dict<Vec<u8>> = Dict::new(4);
@@ -361,7 +361,7 @@ fn samples_are_distinct_and_as_many_as_asked() {
 }
 
 #[test]
-fn emptied_piecemeal() {
+fn a_dict_can_be_emptied_incrementally() {
     let mut dict: Dict<Vec<u8>> = Dict::new(6);
     (0..10_000).for_each(|number| drop(dict.insert(key(number))));
     let mut slices = 0;

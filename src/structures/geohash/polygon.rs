@@ -1,7 +1,7 @@
 //! Searching inside a polygon. As in Valkey, its edges are straight lines in longitude and latitude, so none crosses
 //! the antimeridian, and distances are measured from the centroid of its vertices.
 
-use super::search::{cells_around, cut};
+use super::search::{cells_around, covering_steps};
 use super::{asin, cos, distance, sin, Cell, Edges, Point, DEGREE, LATITUDE, LONGITUDE};
 use std::f64::consts::{FRAC_PI_2, PI};
 
@@ -73,7 +73,8 @@ impl Polygon {
             longitude: inside(self.centroid.longitude, LONGITUDE),
             latitude: inside(self.centroid.latitude, LATITUDE),
         };
-        // The corners of a very wide polygon are close to each other across the antimeridian, so the radius is too small.
+        // The corners of a very wide polygon are close to each other across the antimeridian, so the radius is too
+        // small.
         let covers = |steps: u32| {
             let Edges { west, east, south, north } = Cell::of(center, steps).edges();
             let (width, height) = (east - west, north - south);
@@ -82,7 +83,7 @@ impl Polygon {
                 && south - height <= bounds.south
                 && north + height >= bounds.north
         };
-        let steps = (2..=cut(center, radius, bounds)).rev().find(|&steps| covers(steps)).unwrap_or(1);
+        let steps = (2..=covering_steps(center, radius, bounds)).rev().find(|&steps| covers(steps)).unwrap_or(1);
         cells_around(Cell::of(center, steps), bounds)
     }
 }

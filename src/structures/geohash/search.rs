@@ -1,7 +1,7 @@
 //! Searches by radius or box: chooses up to nine cells that cover the area, and tests whether a candidate point from
 //! those cells is inside it.
 
-use super::{cos, distance, latitude_distance, Cell, Edges, Point, DEGREE, EARTH, STEPS};
+use super::{cos, distance, latitude_distance, Cell, Edges, Point, DEGREE, EARTH_RADIUS, STEPS};
 
 /// The shape of a search area. Lengths are in the caller's unit.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -32,7 +32,7 @@ pub struct Area {
 }
 
 /// Half of the earth's circumference in the Mercator projection, in meters.
-const MAP: f64 = 20037726.37;
+const MERCATOR_MAX: f64 = 20037726.37;
 
 /// The precision at which a cell is about as large as a radius in meters. It is lower near the poles, where cells are
 /// narrower.
@@ -41,7 +41,7 @@ fn steps(radius: f64, latitude: f64) -> u32 {
         return STEPS;
     }
     let (mut reach, mut steps) = (radius, -1i32);
-    while reach < MAP {
+    while reach < MERCATOR_MAX {
         reach *= 2.0;
         steps += 1;
     }
@@ -82,10 +82,10 @@ impl Area {
             Shape::Box { width, height } => (width / 2.0, height / 2.0),
         };
         let (width, height) = (self.unit * width, self.unit * height);
-        let up = height / EARTH / DEGREE;
+        let up = height / EARTH_RADIUS / DEGREE;
         // Meridians are closest together at the edge that is farther from the equator.
         let outer = if latitude < 0.0 { latitude - up } else { latitude + up };
-        let aside = width / EARTH / cos(outer * DEGREE) / DEGREE;
+        let aside = width / EARTH_RADIUS / cos(outer * DEGREE) / DEGREE;
         Edges { west: longitude - aside, east: longitude + aside, south: latitude - up, north: latitude + up }
     }
 
@@ -97,13 +97,13 @@ impl Area {
             Shape::Circle { radius } => radius,
             Shape::Box { width, height } => ((width / 2.0) * (width / 2.0) + (height / 2.0) * (height / 2.0)).sqrt(),
         };
-        cells_around(Cell::of(self.center, cut(self.center, radius * self.unit, edges)), edges)
+        cells_around(Cell::of(self.center, covering_steps(self.center, radius * self.unit, edges)), edges)
     }
 }
 
 /// The precision at which the cell of `center` and its neighbours cover `edges`, which are within `radius` meters of
 /// it.
-pub(super) fn cut(center: Point, radius: f64, edges: Edges) -> u32 {
+pub(super) fn covering_steps(center: Point, radius: f64, edges: Edges) -> u32 {
     let steps = steps(radius, center.latitude);
     let middle = Cell::of(center, steps);
     // If the center is near the edge of its cell, the neighbours may not reach far enough.

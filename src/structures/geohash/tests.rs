@@ -10,7 +10,7 @@ fn anywhere(rng: &mut Rng) -> Point {
 }
 
 #[test]
-fn known_points_have_known_numbers() {
+fn known_points_match_redis_scores_and_distances() {
     let palermo = Point { longitude: 13.361389, latitude: 38.115556 };
     let catania = Point { longitude: 15.087269, latitude: 37.502669 };
     assert_eq!(score(palermo), 3479099956230698.0);
@@ -30,7 +30,7 @@ fn bits_are_spread_and_gathered() {
 }
 
 #[test]
-fn a_score_stands_for_a_point_nearby() {
+fn a_score_decodes_to_a_nearby_point() {
     let mut rng = Rng::new(1);
     for _ in 0..5000 {
         let there = anywhere(&mut rng);
@@ -41,7 +41,7 @@ fn a_score_stands_for_a_point_nearby() {
 }
 
 #[test]
-fn any_score_stands_for_some_point() {
+fn any_score_decodes_to_a_valid_point() {
     for score in [0.0, -1.0, 0.5, 1e300, -1e300, f64::INFINITY, f64::NEG_INFINITY, 9e18, 1.8e19, f64::MIN_POSITIVE] {
         let Point { longitude, latitude } = point(score);
         assert!(longitude.abs() <= LONGITUDE && latitude.abs() <= LATITUDE, "{score}");
@@ -66,7 +66,7 @@ fn neighbours_touch() {
 }
 
 #[test]
-fn the_cells_of_an_area_hold_all_that_is_inside() {
+fn the_cells_of_an_area_cover_every_point_inside_it() {
     let mut rng = Rng::new(3);
     for _ in 0..400 {
         let Point { longitude, latitude } = anywhere(&mut rng);
@@ -98,7 +98,7 @@ fn the_cells_of_an_area_hold_all_that_is_inside() {
 }
 
 #[test]
-fn no_length_is_too_strange() {
+fn extreme_lengths_do_not_panic() {
     let center = Point { longitude: 180.0, latitude: LATITUDE };
     for length in [0.0, f64::MIN_POSITIVE, 1e-300, 1e9, 1e300, f64::MAX, f64::INFINITY] {
         for shape in [Shape::Circle { radius: length }, Shape::Box { width: length, height: length }] {

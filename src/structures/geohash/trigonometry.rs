@@ -9,20 +9,20 @@
 
 /// A double-double number: the sum of two doubles, where `low` is smaller than the precision of `high`.
 #[derive(Clone, Copy)]
-struct Wide {
+struct DoubleDouble {
     high: f64,
     low: f64,
 }
 
 /// `a` + `b` exactly.
-const fn sum(a: f64, b: f64) -> Wide {
+const fn sum(a: f64, b: f64) -> DoubleDouble {
     let high = a + b;
     let part = high - a;
-    Wide { high, low: (a - (high - part)) + (b - part) }
+    DoubleDouble { high, low: (a - (high - part)) + (b - part) }
 }
 
 /// `a` × `b` exactly (Dekker).
-const fn product(a: f64, b: f64) -> Wide {
+const fn product(a: f64, b: f64) -> DoubleDouble {
     const fn halves(a: f64) -> (f64, f64) {
         let shifted = a * ((1 << 27) + 1) as f64;
         let high = shifted - (shifted - a);
@@ -30,22 +30,22 @@ const fn product(a: f64, b: f64) -> Wide {
     }
     let high = a * b;
     let ((a1, a2), (b1, b2)) = (halves(a), halves(b));
-    Wide { high, low: ((a1 * b1 - high) + a1 * b2 + a2 * b1) + a2 * b2 }
+    DoubleDouble { high, low: ((a1 * b1 - high) + a1 * b2 + a2 * b1) + a2 * b2 }
 }
 
-impl Wide {
-    const fn plus(self, other: Wide) -> Wide {
-        let Wide { high, low } = sum(self.high, other.high);
+impl DoubleDouble {
+    const fn plus(self, other: DoubleDouble) -> DoubleDouble {
+        let DoubleDouble { high, low } = sum(self.high, other.high);
         sum(high, low + (self.low + other.low))
     }
 
-    const fn times(self, other: Wide) -> Wide {
-        let Wide { high, low } = product(self.high, other.high);
+    const fn times(self, other: DoubleDouble) -> DoubleDouble {
+        let DoubleDouble { high, low } = product(self.high, other.high);
         sum(high, low + (self.high * other.low + self.low * other.high))
     }
 
-    const fn negative(self) -> Wide {
-        Wide { high: -self.high, low: -self.low }
+    const fn negative(self) -> DoubleDouble {
+        DoubleDouble { high: -self.high, low: -self.low }
     }
 
     const fn nearest(self) -> f64 {
@@ -57,11 +57,11 @@ impl Wide {
 const STEPS: usize = 32;
 
 /// Sine and cosine of 0, 1/32, 2/32 and so on, to just beyond π/2.
-static TABLE: [(Wide, Wide); 52] = {
-    let one = Wide { high: 1.0, low: 0.0 };
+static TABLE: [(DoubleDouble, DoubleDouble); 52] = {
+    let one = DoubleDouble { high: 1.0, low: 0.0 };
     let step = 1.0 / STEPS as f64;
     // The Taylor series at 1/32, evaluated from the last significant term to the first.
-    let square = Wide { high: step * step, low: 0.0 };
+    let square = DoubleDouble { high: step * step, low: 0.0 };
     let (mut sine, mut cosine) = (one, one);
     let mut term = 20;
     while term > 0 {
@@ -70,8 +70,8 @@ static TABLE: [(Wide, Wide); 52] = {
         cosine = one.plus(divided(square.times(cosine), ((term - 1) * term) as f64).negative());
         term -= 2;
     }
-    let sine = sine.times(Wide { high: step, low: 0.0 });
-    let mut table = [(Wide { high: 0.0, low: 0.0 }, one); 52];
+    let sine = sine.times(DoubleDouble { high: step, low: 0.0 });
+    let mut table = [(DoubleDouble { high: 0.0, low: 0.0 }, one); 52];
     let mut at = 1;
     while at < table.len() {
         let (before_sine, before_cosine) = table[at - 1];
@@ -84,27 +84,27 @@ static TABLE: [(Wide, Wide); 52] = {
     table
 };
 
-const fn divided(number: Wide, by: f64) -> Wide {
+const fn divided(number: DoubleDouble, by: f64) -> DoubleDouble {
     let high = number.high / by;
     let back = product(high, by);
     sum(high, ((number.high - back.high) - back.low + number.low) / by)
 }
 
 /// π/2, a quarter turn.
-const QUARTER: Wide = Wide { high: std::f64::consts::FRAC_PI_2, low: 6.123233995736766e-17 };
+const QUARTER: DoubleDouble = DoubleDouble { high: std::f64::consts::FRAC_PI_2, low: 6.123233995736766e-17 };
 
 /// π, a half turn. Larger angles occur only in searches that extend past a pole, and use the standard library.
 const HALF: f64 = std::f64::consts::PI;
 
 /// Splits an angle from 0 to [`HALF`] into quarter turns and a remainder of at most ±π/4.
-fn reduced(angle: f64) -> (usize, Wide) {
+fn reduced(angle: f64) -> (usize, DoubleDouble) {
     let quarters = (angle / QUARTER.high).round();
-    let Wide { high, low } = sum(angle, -quarters * QUARTER.high);
+    let DoubleDouble { high, low } = sum(angle, -quarters * QUARTER.high);
     (quarters as usize, sum(high, low - quarters * QUARTER.low))
 }
 
 /// The index of the nearest table entry, and the high and low parts of the remainder.
-fn rest(angle: Wide) -> (usize, f64, f64) {
+fn rest(angle: DoubleDouble) -> (usize, f64, f64) {
     let at = (angle.high * STEPS as f64).round();
     (at as usize, angle.high - at / STEPS as f64, angle.low)
 }
@@ -118,7 +118,7 @@ fn series(t: f64) -> (f64, f64) {
 }
 
 /// The sine of an angle of at most ±π/4.
-fn small_sine(angle: Wide) -> f64 {
+fn small_sine(angle: DoubleDouble) -> f64 {
     if angle.high < 0.0 {
         return -small_sine(angle.negative());
     }
@@ -132,7 +132,7 @@ fn small_sine(angle: Wide) -> f64 {
 }
 
 /// The cosine of an angle of at most ±π/4.
-fn small_cosine(angle: Wide) -> f64 {
+fn small_cosine(angle: DoubleDouble) -> f64 {
     if angle.high < 0.0 {
         return small_cosine(angle.negative());
     }
@@ -189,12 +189,12 @@ pub(super) fn asin(sine: f64) -> f64 {
     let root = left.high.sqrt();
     let cosine = if root > 0.0 {
         let back = product(root, root);
-        Wide { high: root, low: ((left.high - back.high) - back.low + left.low) / (2.0 * root) }
+        DoubleDouble { high: root, low: ((left.high - back.high) - back.low + left.low) / (2.0 * root) }
     } else {
-        Wide { high: 0.0, low: 0.0 }
+        DoubleDouble { high: 0.0, low: 0.0 }
     };
     // The sine of the difference between the result and the table's angle.
-    let turned = Wide { high: sine, low: 0.0 }.times(table_cosine).plus(cosine.times(table_sine).negative());
+    let turned = DoubleDouble { high: sine, low: 0.0 }.times(table_cosine).plus(cosine.times(table_sine).negative());
     let t = turned.high;
     let square = t * t;
     let more = square

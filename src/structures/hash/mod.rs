@@ -27,7 +27,7 @@ use super::stream::{IdMap, StreamId};
 use super::Limits;
 use crate::bytes::Rng;
 use crate::memory::{Mover, Need, Relocate};
-use table::{shows, Table};
+use table::{is_visible, Table};
 
 /// A map from field to value. See the module documentation for its encodings.
 #[derive(Clone, Debug)]
@@ -103,7 +103,7 @@ impl Hash {
     /// expiration time is missing or invalid. O(n log n).
     pub fn from_timed_listpack(pack: Listpack, limits: Limits) -> Option<Self> {
         let fields = pack.len() / timed::WIDTH;
-        if !timed::is_sound(&pack) {
+        if !timed::is_valid(&pack) {
             return None;
         }
         if fields > limits.entries {
@@ -226,13 +226,13 @@ impl Hash {
         }
     }
 
-    /// Removes the fields that have expired by `now`, earliest first, passes each name to `gone`, and returns their
-    /// number. A table removes at most about `budget` fields and hides the rest, in O(budget log n).
-    pub fn expire(&mut self, now: i64, budget: usize, gone: &mut dyn FnMut(&[u8])) -> usize {
+    /// Removes the fields that have expired by `now`, earliest first, passes each name to `on_expired`, and returns
+    /// their number. A table removes at most about `budget` fields and hides the rest, in O(budget log n).
+    pub fn expire(&mut self, now: i64, budget: usize, on_expired: &mut dyn FnMut(&[u8])) -> usize {
         match &mut self.form {
             Form::Pack(_) => 0,
-            Form::Timed(pack) => timed::expire(pack, now, gone),
-            Form::Table(table) => table.expire(now, budget, gone),
+            Form::Timed(pack) => timed::expire(pack, now, on_expired),
+            Form::Table(table) => table.expire(now, budget, on_expired),
         }
     }
 
@@ -425,7 +425,7 @@ impl Hash {
         Entries(match &self.form {
             Form::Pack(pack) => Walk::Pack(pack.iter()),
             Form::Timed(pack) => Walk::Timed(pack.iter()),
-            Form::Table(table) => Walk::Table(table.dict.iter(), table::NOTHING),
+            Form::Table(table) => Walk::Table(table.dict.iter(), table::NONE_HIDDEN),
         })
     }
 
@@ -455,7 +455,7 @@ impl Hash {
         };
         let hidden = table.hidden();
         table.dict.scan_tagged(cursor, count, &mut |field| {
-            if shows(hidden, field) {
+            if is_visible(hidden, field) {
                 visit(Item::Bytes(field.key()), Item::Bytes(field.value()));
             }
         })
@@ -569,7 +569,7 @@ impl<'a> Iterator for Entries<'a> {
                 Some((pack.next()?, pack.next()?, pack.next()?.as_i64().filter(|&expiry| expiry != 0)))
             }
             Walk::Table(table, hidden) => {
-                let field = table.find(|field| shows(*hidden, field))?;
+                let field = table.find(|field| is_visible(*hidden, field))?;
                 Some((Item::Bytes(field.key()), Item::Bytes(field.value()), field.expiry()))
             }
         }

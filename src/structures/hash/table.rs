@@ -13,11 +13,11 @@ pub(super) struct Table {
     /// Heap bytes of all fields.
     pub(super) bytes: usize,
     /// Created when a field first gets a TTL.
-    timer: Option<Box<Timer>>,
+    timer: Option<Box<ExpiryIndex>>,
 }
 
 #[derive(Clone)]
-struct Timer {
+struct ExpiryIndex {
     /// The expiration time and name hash of every field with a TTL. Fields that have both in common share an entry.
     order: IdMap<()>,
     /// Fields that expire at or before this time are hidden from readers, because there were too many to remove at
@@ -26,12 +26,12 @@ struct Timer {
 }
 
 /// A key of the expiration index: an expiration time and the hash of a field name.
-fn mark(at: i64, hash: u64) -> StreamId {
+fn index_key(at: i64, hash: u64) -> StreamId {
     StreamId::new(at as u64, hash)
 }
 
 /// The value of `hidden` when no field is hidden.
-pub(super) const NOTHING: i64 = i64::MIN;
+pub(super) const NONE_HIDDEN: i64 = i64::MIN;
 
 impl Relocate for Table {
     fn relocate(&mut self, mover: &mut Mover) {
@@ -49,7 +49,7 @@ impl Table {
     }
 
     pub(super) fn heap_bytes(&self) -> usize {
-        let timer = self.timer.as_ref().map_or(0, |timer| size_of::<Timer>() + timer.order.heap_bytes());
+        let timer = self.timer.as_ref().map_or(0, |timer| size_of::<ExpiryIndex>() + timer.order.heap_bytes());
         size_of::<Table>() + self.bytes + self.dict.table_bytes() + timer
     }
 
@@ -58,29 +58,29 @@ impl Table {
     }
 
     pub(super) fn make_timed(&mut self) -> &mut Self {
-        self.timer.get_or_insert_with(|| Box::new(Timer { order: IdMap::default(), hidden: NOTHING }));
+        self.timer.get_or_insert_with(|| Box::new(ExpiryIndex { order: IdMap::default(), hidden: NONE_HIDDEN }));
         self
     }
 
     /// The earliest expiration time.
     pub(super) fn soonest(&self) -> Option<i64> {
-        self.timer.as_ref()?.order.first().map(|(mark, ())| mark.ms as i64)
+        self.timer.as_ref()?.order.first().map(|(index_key, ())| index_key.ms as i64)
     }
 
     /// The time up to which expired fields are hidden.
     #[inline]
     pub(super) fn hidden(&self) -> i64 {
-        self.timer.as_ref().map_or(NOTHING, |timer| timer.hidden)
+        self.timer.as_ref().map_or(NONE_HIDDEN, |timer| timer.hidden)
     }
 
     #[inline]
     pub(super) fn hides_some(&self) -> bool {
-        self.hidden() != NOTHING
+        self.hidden() != NONE_HIDDEN
     }
 
     #[inline]
     pub(super) fn get(&self, name: &[u8]) -> Option<&Pair> {
-        self.dict.get(name).filter(|field| shows(self.hidden(), field))
+        self.dict.get(name).filter(|field| is_visible(self.hidden(), field))
     }
 
     /// Inserts a field, replacing any field of the same name.
@@ -141,7 +141,7 @@ impl Table {
 
     fn schedule(&mut self, expiry: Option<i64>, hash: u64) {
         if let Some(at) = expiry {
-            self.make_timed().timer.as_mut().expect("just made").order.insert(mark(at, hash), ());
+            self.make_timed().timer.as_mut().expect("just made").order.insert(index_key(at, hash), ());
         }
     }
 
@@ -149,16 +149,16 @@ impl Table {
     fn unschedule(&mut self, expiry: Option<i64>, hash: u64) {
         let (Some(at), Some(timer)) = (expiry, &mut self.timer) else { return };
         if self.dict.find_hashed(hash, |field| field.expiry() == Some(at)).is_none() {
-            timer.order.remove(mark(at, hash));
+            timer.order.remove(index_key(at, hash));
         }
     }
 
-    /// Removes about `budget` expired fields, earliest first, and hides the rest. Passes each removed name to `gone`,
-    /// and returns their number.
-    pub(super) fn expire(&mut self, now: i64, budget: usize, gone: &mut dyn FnMut(&[u8])) -> usize {
+    /// Removes about `budget` expired fields, earliest first, and hides the rest. Passes each removed name to
+    /// `on_expired`, and returns their number.
+    pub(super) fn expire(&mut self, now: i64, budget: usize, on_expired: &mut dyn FnMut(&[u8])) -> usize {
         let Some(timer) = &mut self.timer else { return 0 };
         let mut count = 0;
-        timer.hidden = NOTHING;
+        timer.hidden = NONE_HIDDEN;
         while let Some((first, ())) = timer.order.first().filter(|(first, ())| first.ms as i64 <= now) {
             if count >= budget {
                 timer.hidden = now;
@@ -167,7 +167,7 @@ impl Table {
             timer.order.remove(first);
             while let Some(field) = self.dict.take_hashed(first.seq, |field| field.expiry() == Some(first.ms as i64)) {
                 self.bytes -= field.heap_bytes();
-                gone(field.key());
+                on_expired(field.key());
                 count += 1;
             }
         }
@@ -178,9 +178,10 @@ impl Table {
     pub(super) fn limit_expiry(&self, now: i64, budget: usize, admits: &mut dyn FnMut(&[u8]) -> bool) -> usize {
         let Some(timer) = &self.timer else { return budget };
         let mut count = 0;
-        for (mark, ()) in timer.order.iter_from(StreamId::MIN) {
-            let mut fields = self.dict.all_hashed(mark.seq).filter(|field| field.expiry() == Some(mark.ms as i64));
-            if mark.ms as i64 > now || count >= budget || !fields.all(|field| admits(field.key())) {
+        for (index_key, ()) in timer.order.iter_from(StreamId::MIN) {
+            let mut fields =
+                self.dict.all_hashed(index_key.seq).filter(|field| field.expiry() == Some(index_key.ms as i64));
+            if index_key.ms as i64 > now || count >= budget || !fields.all(|field| admits(field.key())) {
                 break;
             }
             count += 1;
@@ -190,29 +191,29 @@ impl Table {
 
     /// See [`super::Hash::expiring_from`].
     pub(super) fn expiring_from(&self, from: StreamId) -> Option<(StreamId, Vec<&[u8]>)> {
-        let (mark, ()) = self.timer.as_ref()?.order.iter_from(from).next()?;
-        let fields = self.dict.all_hashed(mark.seq).filter(|field| field.expiry() == Some(mark.ms as i64));
-        Some((mark, fields.map(Pair::key).collect()))
+        let (index_key, ()) = self.timer.as_ref()?.order.iter_from(from).next()?;
+        let fields = self.dict.all_hashed(index_key.seq).filter(|field| field.expiry() == Some(index_key.ms as i64));
+        Some((index_key, fields.map(Pair::key).collect()))
     }
 
     /// Hides the fields that expire by `until`. `None` makes all fields visible.
     pub(super) fn hide(&mut self, until: Option<i64>) {
         if let Some(timer) = &mut self.timer {
-            timer.hidden = until.unwrap_or(NOTHING);
+            timer.hidden = until.unwrap_or(NONE_HIDDEN);
         }
     }
 
     /// Removes a field if it is hidden, and returns whether it was.
     pub(super) fn remove_hidden(&mut self, name: &[u8]) -> bool {
         let hidden = self.hidden();
-        self.dict.get(name).is_some_and(|field| !shows(hidden, field)) && self.remove(name)
+        self.dict.get(name).is_some_and(|field| !is_visible(hidden, field)) && self.remove(name)
     }
 
     /// The number of hidden fields. O(n) if there are any.
     pub(super) fn count_hidden(&self) -> usize {
         match self.hidden() {
-            NOTHING => 0,
-            hidden => self.dict.iter().filter(|field| !shows(hidden, field)).count(),
+            NONE_HIDDEN => 0,
+            hidden => self.dict.iter().filter(|field| !is_visible(hidden, field)).count(),
         }
     }
 
@@ -233,6 +234,6 @@ impl Table {
 
 /// Whether a field is visible to readers.
 #[inline]
-pub(super) fn shows(hidden: i64, field: &Pair) -> bool {
-    hidden == NOTHING || field.expiry().is_none_or(|at| at > hidden)
+pub(super) fn is_visible(hidden: i64, field: &Pair) -> bool {
+    hidden == NONE_HIDDEN || field.expiry().is_none_or(|at| at > hidden)
 }

@@ -120,7 +120,7 @@ fn the_encoding_follows_the_limits_and_never_goes_back() {
 }
 
 #[test]
-fn every_field_has_its_chance() {
+fn random_fields_are_uniform() {
     let mut rng = Rng::new(1);
     for limits in [SMALL, Limits { entries: 0, value: 0, seed: 7 }] {
         let mut hash = Hash::new();
@@ -140,7 +140,7 @@ fn every_field_has_its_chance() {
 }
 
 #[test]
-fn long_names_keep_apart_from_their_values() {
+fn replacing_a_value_preserves_a_name_of_any_length() {
     for length in [0, 1, 127, 128, 129, 255, 256, 70_000] {
         let name = vec![b'n'; length];
         let mut field = Pair::new(&name, b"value", None);

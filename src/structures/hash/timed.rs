@@ -27,7 +27,7 @@ fn push(pack: &mut Listpack, name: Item, value: Item, at: i64) {
 }
 
 /// Whether every field of an untrusted listpack has a value and a valid expiration time.
-pub(super) fn is_sound(pack: &Listpack) -> bool {
+pub(super) fn is_valid(pack: &Listpack) -> bool {
     let expiries = pack.iter().skip(WIDTH - 1).step_by(WIDTH);
     pack.len() % WIDTH == 0
         && expiries.map(|item| item.as_i64()).all(|at| at.is_some_and(|at| (0..=LATEST).contains(&at)))
@@ -115,15 +115,15 @@ pub(super) fn set_expiry(pack: &mut Listpack, name: &[u8], at: i64) -> bool {
     true
 }
 
-/// Removes the expired fields, passes each name to `gone`, and returns their number.
-pub(super) fn expire(pack: &mut Listpack, now: i64, gone: &mut dyn FnMut(&[u8])) -> usize {
+/// Removes the expired fields, passes each name to `on_expired`, and returns their number.
+pub(super) fn expire(pack: &mut Listpack, now: i64, on_expired: &mut dyn FnMut(&[u8])) -> usize {
     let (mut count, mut here) = (0, pack.first());
     while let Some(at) = here {
         let due = expiry(pack, at);
         if due == 0 || due > now {
             break;
         }
-        gone(pack.get(at).bytes(&mut [0; 20]));
+        on_expired(pack.get(at).bytes(&mut [0; 20]));
         count += 1;
         here = pack.next(at).and_then(|at| pack.next(at)).and_then(|at| pack.next(at));
     }

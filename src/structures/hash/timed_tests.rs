@@ -101,7 +101,7 @@ fn behaves_as_a_map_of_fields_that_expire() {
 }
 
 #[test]
-fn the_encoding_says_that_fields_may_expire_and_never_goes_back() {
+fn a_field_ttl_converts_to_listpackex_permanently() {
     let limits = Limits { entries: 3, value: 64, seed: 7 };
     let mut hash = Hash::new();
     hash.set(b"f", b"1", limits);
@@ -117,14 +117,14 @@ fn the_encoding_says_that_fields_may_expire_and_never_goes_back() {
 }
 
 #[test]
-fn a_plain_hash_is_no_larger_for_the_timed_ones() {
+fn field_ttls_add_no_size_to_a_hash_without_them() {
     assert_eq!(size_of::<Hash>(), size_of::<Listpack>() + 1);
     let field = |expiry| Pair::new(b"name", b"value", expiry).heap_bytes();
     assert_eq!((field(None), field(Some(1))), (12, 20));
 }
 
 #[test]
-fn a_field_keeps_its_expiry_apart_from_name_and_value() {
+fn name_value_and_expiry_of_a_field_change_independently() {
     for length in [0, 1, 14, 15, 16, 142, 143, 144, 255, 256, 70_000] {
         let name = vec![b'\xFF'; length];
         for at in [1, 5, LATEST] {
@@ -147,7 +147,7 @@ fn a_field_keeps_its_expiry_apart_from_name_and_value() {
 }
 
 #[test]
-fn what_is_due_at_once_goes_in_slices_and_is_hidden_meanwhile() {
+fn expired_fields_are_hidden_and_removed_incrementally() {
     let limits = Limits { entries: 0, value: 0, seed: 7 };
     let mut hash = Hash::new();
     for i in 0..3000 {
@@ -174,7 +174,7 @@ fn what_is_due_at_once_goes_in_slices_and_is_hidden_meanwhile() {
 }
 
 #[test]
-fn a_listpack_from_outside_is_checked_and_put_in_order() {
+fn an_imported_listpack_is_validated_and_sorted() {
     let limits = Limits { entries: 3, value: 64, seed: 7 };
     let hash = |entries: &[&str]| {
         let mut pack = Listpack::new();

@@ -12,16 +12,16 @@
 use super::{densify, invalidate, raise as raise_dense, Corrupted, HEADER, REGISTERS};
 
 /// Longest run of zeros in one byte.
-const SHORT_ZEROS: usize = 64;
+const MAX_SHORT_ZERO_RUN: usize = 64;
 
 /// Longest run of a nonzero value.
-const VALUES: usize = 4;
+const MAX_VALUE_RUN: usize = 4;
 
 /// Highest value of a run.
-const HIGHEST: u8 = 32;
+const MAX_VALUE: u8 = 32;
 
 /// The number of runs that are checked for merging after a change, starting with the run before it.
-const JOINED: usize = 5;
+const MERGE_WINDOW: usize = 5;
 
 /// A run of registers with the same value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -90,7 +90,7 @@ impl Pieces {
     fn zeros(&mut self, run: usize) {
         match run {
             0 => {}
-            1..=SHORT_ZEROS => self.push(run as u8 - 1),
+            1..=MAX_SHORT_ZERO_RUN => self.push(run as u8 - 1),
             _ => many_zeros(run).into_iter().for_each(|byte| self.push(byte)),
         }
     }
@@ -186,16 +186,16 @@ fn find(bytes: &[u8], index: usize, cursor: &Cursor) -> Result<Found, Corrupted>
 }
 
 /// Raises a register of a valid sparse value. Returns false if it is already at least that high. The value becomes
-/// dense if it would exceed `most` bytes or a run cannot hold `value`. A cursor can be reused only for ascending
-/// indexes; a new cursor works for any index. O(length after the cursor).
+/// dense if it would exceed `max_sparse_bytes` bytes or a run cannot hold `value`. A cursor can be reused only for
+/// ascending indexes; a new cursor works for any index. O(length after the cursor).
 pub(super) fn raise(
     bytes: &mut Vec<u8>,
     index: usize,
     value: u8,
-    most: usize,
+    max_sparse_bytes: usize,
     cursor: &mut Cursor,
 ) -> Result<bool, Corrupted> {
-    if value > HIGHEST {
+    if value > MAX_VALUE {
         return promote(bytes, index, value);
     }
     let Found { at, first, run, before } = find(bytes, index, cursor)?;
@@ -215,7 +215,7 @@ pub(super) fn raise(
         }
     }
     let length = bytes.len() + pieces.len - run.size();
-    if length > bytes.len() && length > most {
+    if length > bytes.len() && length > max_sparse_bytes {
         return promote(bytes, index, value);
     }
     let end = (at + run.size()).min(bytes.len());
@@ -231,7 +231,7 @@ pub(super) fn raise(
 
 /// Merges adjacent runs of the same value among the next few runs from `at`.
 fn join(bytes: &mut Vec<u8>, mut at: usize) {
-    for _ in 0..JOINED {
+    for _ in 0..MERGE_WINDOW {
         if at >= bytes.len() {
             return;
         }
@@ -239,7 +239,7 @@ fn join(bytes: &mut Vec<u8>, mut at: usize) {
         if let (Run::Value(value, count), Some(next)) = (run, bytes.get(at + 1)) {
             if next & 0x80 != 0 {
                 if let Run::Value(other, more) = Run::read(bytes, at + 1) {
-                    if value == other && count + more <= VALUES {
+                    if value == other && count + more <= MAX_VALUE_RUN {
                         bytes[at + 1] = value_run(value, count + more);
                         bytes.remove(at);
                         // The merged run may merge with the next one too.

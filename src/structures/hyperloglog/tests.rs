@@ -18,7 +18,7 @@ fn registers(bytes: &[u8]) -> Registers {
 }
 
 #[test]
-fn the_hash_is_the_one_that_others_use() {
+fn murmur64a_matches_known_values() {
     assert_eq!(murmur64a(b"", 0), 0);
     assert_eq!(murmur64a(b"a", 0), 0x0717_17d2_d36b_6b11);
 }
@@ -32,7 +32,7 @@ fn an_empty_value_is_one_run_of_zeros() {
 }
 
 #[test]
-fn both_forms_hold_what_plain_registers_hold() {
+fn both_encodings_match_unpacked_registers() {
     let mut rng = Rng::new(5);
     for most in [0, 100, 3000, 20_000] {
         let (mut bytes, mut plain) = (new(), [0; REGISTERS]);
@@ -53,7 +53,7 @@ fn both_forms_hold_what_plain_registers_hold() {
 }
 
 #[test]
-fn absorbing_writes_what_adding_from_the_start_would() {
+fn absorbing_with_a_cursor_writes_the_same_bytes_as_without() {
     let mut rng = Rng::new(9);
     for round in 0..60 {
         let mut wanted = [0; REGISTERS];
@@ -116,7 +116,7 @@ fn the_cache_is_kept_until_something_changes() {
 }
 
 #[test]
-fn whatever_the_bytes_nothing_panics() {
+fn corrupt_values_do_not_panic() {
     let mut rng = Rng::new(21);
     for _ in 0..20_000 {
         let mut bytes = b"HYLL\x01\0\0\0\0\0\0\0\0\0\0\x80".to_vec();

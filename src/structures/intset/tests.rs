@@ -25,7 +25,7 @@ fn agrees_with_a_btree_set() {
             }
             assert_eq!(set.len(), model.len());
             assert_eq!((set.first(), set.last()), (model.first().copied(), model.last().copied()));
-            let exact = HEAD + set.len() * set.width();
+            let exact = HEADER + set.len() * set.width();
             assert!(set.heap_bytes() <= exact + exact / 16 + 8);
         }
         assert!(set.iter().eq(model.iter().copied()));
@@ -36,7 +36,7 @@ fn agrees_with_a_btree_set() {
 }
 
 #[test]
-fn the_bytes_are_those_of_redis() {
+fn the_bytes_match_redis() {
     let mut set = Intset::new();
     assert!(set.add(5) && set.add(-1) && !set.add(5));
     assert_eq!(set.to_bytes(), [2, 0, 0, 0, 2, 0, 0, 0, 0xFF, 0xFF, 5, 0]);

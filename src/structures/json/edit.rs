@@ -1,7 +1,7 @@
 //! Changes a document, keeps its size up to date, and undoes the changes of a command that fails.
 //!
-//! A location is the list of child positions that leads from the root to a value. Changes that can fail are recorded in a
-//! [`Journal`]. No memory is released until the command commits, so undoing them never allocates. The removals of
+//! A location is the list of child positions that leads from the root to a value. Changes that can fail are recorded in
+//! a [`Journal`]. No memory is released until the command commits, so undoing them never allocates. The removals of
 //! `JSON.DEL` and its relatives cannot fail and are not recorded, so a command must not use both kinds.
 
 use super::node::name_size;

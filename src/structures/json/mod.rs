@@ -56,7 +56,8 @@ pub enum Error {
 /// The result of an operation on a document.
 pub type Result<T> = std::result::Result<T, Error>;
 
-/// Temporary buffers up to this size may use the allocator's reserve, so that reads and deletions work when memory is full.
+/// Temporary buffers up to this size may use the allocator's reserve, so that reads and deletions work when memory is
+/// full.
 const SMALL_BUFFER: usize = 4 << 10;
 
 /// Makes room for `more` items in a temporary buffer.

@@ -241,8 +241,8 @@ impl Node {
         Ok(())
     }
 
-    /// Replaces `target` with a container of the exact size for its children, and moves them there. It keeps its capacity.
-    /// On failure nothing changes.
+    /// Replaces `target` with a container of the exact size for its children, and moves them there. It keeps its
+    /// capacity. On failure nothing changes.
     pub(super) fn move_children(&mut self, target: &mut Node) -> Result<()> {
         self.copy_frame(target)?;
         for position in 0..self.child_count() {

@@ -1,5 +1,5 @@
-//! A vector in pages of bounded size. A large array, object or string therefore never needs contiguous memory or a copy of
-//! itself, neither when it grows nor when it is loaded.
+//! A vector in pages of bounded size. A large array, object or string therefore never needs contiguous memory or a copy
+//! of itself, neither when it grows nor when it is loaded.
 
 use super::block::Block;
 use super::Result;
@@ -170,7 +170,8 @@ impl<T: Default, H: Default> Paged<T, H> {
     pub(super) fn insert_all(&mut self, at: usize, mut other: Self) {
         let (after, count) = (self.len().checked_sub(at).expect("a position within the items"), other.len());
         (0..count).for_each(|_| self.push(T::default()));
-        // SAFETY: both ranges end at the new length or before. The originals that remain are in the gap, which is filled.
+        // SAFETY: both ranges end at the new length or before. The originals that remain are in the gap, which is
+        // filled.
         unsafe {
             self.shift(at, at + count, after);
             (0..count).for_each(|index| self.slot(at + index).write(std::mem::take(&mut other[index])));
@@ -182,7 +183,8 @@ impl<T: Default, H: Default> Paged<T, H> {
         let after = self.len().checked_sub(end).expect("a range within the items");
         if start < end {
             (start..end).for_each(|index| self[index] = T::default());
-            // SAFETY: both ranges are within the items. The originals that remain are the last items, which are forgotten.
+            // SAFETY: both ranges are within the items. The originals that remain are the last items, which are
+            // forgotten.
             unsafe { self.shift(end, start, after) };
             (start..end).for_each(|_| std::mem::forget(self.pop()));
         }

@@ -111,8 +111,8 @@ impl<'p> Printer<'p> {
         Printer { out, style, depth: 0, limit: usize::MAX, may_fail: true, missing: 0, cursor: Cursor::default() }
     }
 
-    /// Continues the compact JSON of a value until `out` has about `limit` bytes. Returns true when the value is complete.
-    /// Until then the value must not change.
+    /// Continues the compact JSON of a value until `out` has about `limit` bytes. Returns true when the value is
+    /// complete. Until then the value must not change.
     pub fn piece(node: &Node, cursor: &mut Cursor, out: &mut Vec<u8>, limit: usize) -> bool {
         let mut printer = Printer { limit, may_fail: false, ..Printer::new(out, Style::default()) };
         std::mem::swap(&mut printer.cursor, cursor);

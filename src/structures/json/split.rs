@@ -1,7 +1,7 @@
 //! Builds a value from JSON text that arrives in pieces, without holding all of the text.
 //!
-//! serde_json cannot pause, so this file follows the brackets, commas and colons itself and gives it one name, number or
-//! string at a time. A long string is cut into parts that are valid strings of their own.
+//! serde_json cannot pause, so this file follows the brackets, commas and colons itself and gives it one name, number
+//! or string at a time. A long string is cut into parts that are valid strings of their own.
 
 use super::parse::{parse, Builder};
 use super::{grow, Error, Node, Result};
@@ -41,8 +41,8 @@ impl Splitter {
         Splitter { builder: Builder::new(seed), expect: Expect::Value, scanned: 0 }
     }
 
-    /// Reads the complete tokens from `text[*at..]`, and moves `at` past them. The next call must start with the bytes that
-    /// are left. After [`Error::NoMemory`] it can be called again.
+    /// Reads the complete tokens from `text[*at..]`, and moves `at` past them. The next call must start with the bytes
+    /// that are left. After [`Error::NoMemory`] it can be called again.
     pub fn feed(&mut self, text: &[u8], at: &mut usize, is_last: bool) -> Result<()> {
         while *at < text.len() {
             match self.token(&text[*at..], is_last)? {

@@ -49,8 +49,8 @@ impl Node {
         }
     }
 
-    /// The bytes of a string from `offset` on, as far as they are contiguous. They may end inside a character. The result
-    /// is empty only at the end of the string, and for other values.
+    /// The bytes of a string from `offset` on, as far as they are contiguous. They may end inside a character. The
+    /// result is empty only at the end of the string, and for other values.
     pub fn run_at(&self, offset: usize) -> &[u8] {
         match self {
             Node::Short(bytes, length) => &bytes[offset..*length as usize],

@@ -83,7 +83,7 @@ fn a_change_that_runs_out_of_memory_at_any_point_is_undone() {
 }
 
 #[test]
-fn an_object_keeps_its_order_and_releases_memory_as_members_come_and_go() {
+fn an_object_keeps_its_order_and_frees_the_memory_of_removed_members() {
     let (mut document, mut model, mut rng) = (Document::new(node("{}")).unwrap(), Vec::<String>::new(), Rng::new(1));
     let mut most = 0;
     for step in 0..6000 {

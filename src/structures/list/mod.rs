@@ -55,13 +55,13 @@ impl Fill {
 
     /// Whether an element of this size needs a plain node.
     #[inline]
-    fn large(&self, bytes: usize) -> bool {
+    fn needs_plain_node(&self, bytes: usize) -> bool {
         bytes > self.bytes
     }
 
     /// Whether a quicklist's only node is small enough to convert back to a listpack. The threshold is half the limit,
     /// so that a list near the limit is not converted back and forth.
-    fn half(&self, bytes: usize, entries: usize) -> bool {
+    fn is_within_half(&self, bytes: usize, entries: usize) -> bool {
         match self.entries {
             usize::MAX => bytes <= self.bytes / 2,
             limit => entries <= limit / 2,
@@ -109,7 +109,7 @@ impl Default for List {
 impl List {
     /// An empty list.
     pub fn new() -> Self {
-        List { form: Form::Pack(Listpack::laced()) }
+        List { form: Form::Pack(Listpack::with_backlens()) }
     }
 
     /// An empty quicklist, for building a list in bulk from elements or nodes. Call [`List::settle`] afterwards.
@@ -119,12 +119,12 @@ impl List {
 
     /// Appends a listpack as a new node, unless it is empty. O(1).
     pub fn push_pack(&mut self, pack: Listpack) {
-        self.open().push_pack(pack);
+        self.make_quicklist().push_pack(pack);
     }
 
     /// Appends an element as a plain node. O(1).
     pub fn push_plain(&mut self, element: Box<[u8]>) {
-        self.open().push_plain(element);
+        self.make_quicklist().push_plain(element);
     }
 
     /// Chooses the encoding of a list that was built in bulk: a listpack if it has a single node within the limit, and
@@ -136,7 +136,7 @@ impl List {
                     self.form = Form::Pack(pack);
                 }
             }
-            Form::Pack(pack) if fill.exceeded(pack.byte_len(), pack.len()) => drop(self.open()),
+            Form::Pack(pack) if fill.exceeded(pack.byte_len(), pack.len()) => drop(self.make_quicklist()),
             Form::Pack(_) => {}
         }
     }
@@ -198,7 +198,7 @@ impl List {
                 || pack.len().saturating_add(count) > PACK_ENTRIES
                 || !pack.fits(bytes, count)
             {
-                self.open();
+                self.make_quicklist();
             }
         }
     }
@@ -208,13 +208,13 @@ impl List {
     #[inline]
     pub fn shrink(&mut self, fill: Fill) {
         if let Form::Quick(quick) = &mut self.form {
-            if let Some(pack) = quick.take_lone_pack(|bytes, entries| fill.half(bytes, entries)) {
+            if let Some(pack) = quick.take_lone_pack(|bytes, entries| fill.is_within_half(bytes, entries)) {
                 self.form = Form::Pack(pack);
             }
         }
     }
 
-    fn open(&mut self) -> &mut Quick {
+    fn make_quicklist(&mut self) -> &mut Quick {
         if let Form::Pack(pack) = &mut self.form {
             let pack = std::mem::take(pack);
             self.form = Form::Quick(PackedBox::new(Quick::from_pack(pack)));
@@ -231,7 +231,7 @@ impl List {
     fn quick_for(&mut self, bytes: usize) -> Option<&mut Quick> {
         match &self.form {
             Form::Pack(pack) if pack.fits(bytes, 1) => None,
-            _ => Some(self.open()),
+            _ => Some(self.make_quicklist()),
         }
     }
 

@@ -21,11 +21,11 @@ pub(super) enum Node {
 
 impl Node {
     fn of(element: &[u8], fill: Fill) -> Node {
-        if fill.large(element.len()) {
+        if fill.needs_plain_node(element.len()) {
             note_element(element.len());
             return Node::Plain(element.into());
         }
-        let mut pack = Listpack::laced();
+        let mut pack = Listpack::with_backlens();
         pack.push_back(element);
         Node::Pack(pack)
     }
@@ -48,20 +48,20 @@ impl Node {
 
     /// Whether the node has space for an element of `bytes` bytes.
     #[inline]
-    fn takes(&self, bytes: usize, fill: Fill) -> bool {
+    fn has_space_for(&self, bytes: usize, fill: Fill) -> bool {
         match self {
             Node::Pack(pack) => {
-                !fill.large(bytes) && !fill.exceeded(pack.byte_len() + bytes + OVERHEAD, pack.len() + 1)
+                !fill.needs_plain_node(bytes) && !fill.exceeded(pack.byte_len() + bytes + OVERHEAD, pack.len() + 1)
             }
             Node::Plain(_) => false,
         }
     }
 
-    /// Adds an element at one end. Check [`takes`](Self::takes) first.
+    /// Adds an element at one end. Check [`has_space_for`](Self::takes) first.
     #[inline]
     fn push(&mut self, end: End, element: &[u8]) {
         if let Node::Pack(pack) = self {
-            pack.lace(true);
+            pack.set_backlens(true);
             match end {
                 End::Front => pack.push_front(element),
                 End::Back => pack.push_back(element),
@@ -88,7 +88,7 @@ pub enum NodeRef<'a> {
 
 /// The number of nodes that a search by index skips at once. Summing their counts takes a third of the time of
 /// comparing after each one.
-const TOGETHER: usize = 32;
+const SKIP_BATCH: usize = 32;
 
 /// The sum of some nodes' counts.
 #[inline]
@@ -170,12 +170,12 @@ impl Quick {
     pub(super) fn take_lone_pack(&mut self, small: impl Fn(usize, usize) -> bool) -> Option<Listpack> {
         match self.nodes.front() {
             Some(Node::Pack(pack)) if self.nodes.len() == 1 && small(pack.byte_len(), pack.len()) => {}
-            None => return Some(Listpack::laced()),
+            None => return Some(Listpack::with_backlens()),
             _ => return None,
         }
         match self.drop_node(0) {
             Node::Pack(mut pack) => {
-                pack.lace(true);
+                pack.set_backlens(true);
                 Some(pack)
             }
             Node::Plain(_) => None,
@@ -226,7 +226,7 @@ impl Quick {
     #[inline]
     pub(super) fn push(&mut self, end: End, element: &[u8], fill: Fill) {
         let at = self.end(end);
-        if let Some(node) = self.nodes.get_mut(at).filter(|node| node.takes(element.len(), fill)) {
+        if let Some(node) = self.nodes.get_mut(at).filter(|node| node.has_space_for(element.len(), fill)) {
             self.len += 1;
             self.counts[at] += 1;
             return node.push(end, element);
@@ -235,7 +235,7 @@ impl Quick {
             // The old end node is full, so drop its backlens and spare capacity.
             self.change(at, |node| {
                 if let Node::Pack(pack) = node {
-                    pack.lace(false);
+                    pack.set_backlens(false);
                 }
             });
         }
@@ -262,7 +262,7 @@ impl Quick {
             Some(Node::Pack(pack)) if pack.len() > 1 => {
                 self.len -= 1;
                 self.counts[at] -= 1;
-                pack.lace(true);
+                pack.set_backlens(true);
                 discard_pack(pack, end);
             }
             Some(_) => drop(self.drop_node(at)),
@@ -278,7 +278,7 @@ impl Quick {
         let (first, second) = self.counts.as_slices();
         if index <= self.len / 2 {
             let (mut at, mut offset) = (0, index);
-            for counts in first.chunks(TOGETHER).chain(second.chunks(TOGETHER)) {
+            for counts in first.chunks(SKIP_BATCH).chain(second.chunks(SKIP_BATCH)) {
                 let sum = sum(counts);
                 if offset >= sum {
                     (at, offset) = (at + counts.len(), offset - sum);
@@ -294,7 +294,7 @@ impl Quick {
         } else {
             // `left` is the number of elements from `index` to the end of the current node.
             let (mut end, mut left) = (self.counts.len(), self.len - index);
-            for counts in second.rchunks(TOGETHER).chain(first.rchunks(TOGETHER)) {
+            for counts in second.rchunks(SKIP_BATCH).chain(first.rchunks(SKIP_BATCH)) {
                 let sum = sum(counts);
                 if left > sum {
                     (end, left) = (end - counts.len(), left - sum);
@@ -330,7 +330,7 @@ impl Quick {
             self.drop_node(at);
             return self.add_node(at, Node::of(element, fill));
         }
-        if fill.large(element.len()) {
+        if fill.needs_plain_node(element.len()) {
             self.remove_range(index, 1);
             return self.insert(index, element, fill);
         }
@@ -383,7 +383,7 @@ impl Quick {
 
     pub(super) fn insert(&mut self, index: usize, element: &[u8], fill: Fill) {
         let Some((at, offset)) = self.locate(index) else { return self.push(End::Back, element, fill) };
-        if self.nodes[at].takes(element.len(), fill) {
+        if self.nodes[at].has_space_for(element.len(), fill) {
             return self.change(at, |node| {
                 if let Node::Pack(pack) = node {
                     let here = pack.seek(offset as i64).expect("an offset in the node");
@@ -392,14 +392,14 @@ impl Quick {
             });
         }
         if offset == 0 {
-            match at.checked_sub(1).filter(|&before| self.nodes[before].takes(element.len(), fill)) {
+            match at.checked_sub(1).filter(|&before| self.nodes[before].has_space_for(element.len(), fill)) {
                 Some(before) => self.change(before, |node| node.push(End::Back, element)),
                 None => self.add_node(at, Node::of(element, fill)),
             }
             return;
         }
         self.split(at, offset);
-        if self.nodes[at].takes(element.len(), fill) {
+        if self.nodes[at].has_space_for(element.len(), fill) {
             self.change(at, |node| node.push(End::Back, element));
             self.merge(at + 1, fill);
         } else {

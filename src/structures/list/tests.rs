@@ -159,7 +159,7 @@ fn the_encoding_follows_the_limits() {
 }
 
 #[test]
-fn memory_stays_near_the_elements() {
+fn memory_overhead_is_small() {
     let (fill, mut list) = (Fill::default(), List::new());
     let mut held = 0;
     for value in 0..100_000 {
@@ -174,7 +174,7 @@ fn memory_stays_near_the_elements() {
 }
 
 #[test]
-fn replacing_does_not_swell_a_node() {
+fn replacing_elements_keeps_nodes_bounded() {
     let (fill, mut list) = (Fill::from_config(-1), List::new());
     for _ in 0..3000 {
         list.make_room(1, 1, fill);

@@ -76,7 +76,7 @@ fn read4(bytes: &[u8], at: usize) -> u32 {
 }
 
 /// The size of the entry at `at`, including its backlen if it has one.
-pub(super) fn step(bytes: &[u8], at: usize, laced: bool) -> usize {
+pub(super) fn step(bytes: &[u8], at: usize, has_backlens: bool) -> usize {
     let size = match bytes[at] {
         0..=0x7F => 1,
         first @ 0x80..=0xBF => 1 + (first & 63) as usize,
@@ -88,32 +88,32 @@ pub(super) fn step(bytes: &[u8], at: usize, laced: bool) -> usize {
         0xF3 => 5,
         _ => 9,
     };
-    framed(size, laced)
+    framed(size, has_backlens)
 }
 
 /// [`step`] with the case of a short string inlined.
 #[inline(always)]
-pub(super) fn hop(bytes: &[u8], at: usize, laced: bool) -> usize {
+pub(super) fn hop(bytes: &[u8], at: usize, has_backlens: bool) -> usize {
     match bytes[at] {
-        first @ 0x80..=0xBF => 1 + (first & 63) as usize + laced as usize,
-        _ => step(bytes, at, laced),
+        first @ 0x80..=0xBF => 1 + (first & 63) as usize + has_backlens as usize,
+        _ => step(bytes, at, has_backlens),
     }
 }
 
 /// The total size of an entry of `size` bytes, including its backlen if it has one.
 #[inline(always)]
-pub(super) fn framed(size: usize, laced: bool) -> usize {
+pub(super) fn framed(size: usize, has_backlens: bool) -> usize {
     if size < 128 {
-        size + laced as usize
+        size + has_backlens as usize
     } else {
-        framed_long(size, laced)
+        framed_long(size, has_backlens)
     }
 }
 
 #[cold]
 #[inline(never)]
-fn framed_long(size: usize, laced: bool) -> usize {
-    size + if laced { backlen_size(size) } else { 0 }
+fn framed_long(size: usize, has_backlens: bool) -> usize {
+    size + if has_backlens { backlen_size(size) } else { 0 }
 }
 
 /// The entry at `at`, if it has the encoding for strings of up to 63 bytes. Its header is one byte.
@@ -218,8 +218,8 @@ impl<'a> Encoded<'a> {
 
     /// The encoded size, including the backlen if there is one.
     #[inline]
-    pub(super) fn size(&self, laced: bool) -> usize {
-        framed(self.unframed(), laced)
+    pub(super) fn size(&self, has_backlens: bool) -> usize {
+        framed(self.unframed(), has_backlens)
     }
 
     /// Writes the entry.
@@ -227,7 +227,7 @@ impl<'a> Encoded<'a> {
     /// # Safety
     /// `out` is valid for [`Self::size`] bytes, which do not overlap the entry's string.
     #[inline]
-    pub(super) unsafe fn write_to(&self, out: NonNull<u8>, laced: bool) {
+    pub(super) unsafe fn write_to(&self, out: NonNull<u8>, has_backlens: bool) {
         let (head, size) = (self.head_size as usize, self.unframed());
         // SAFETY: the size covers exactly the header, the string and the backlen.
         unsafe {
@@ -238,9 +238,9 @@ impl<'a> Encoded<'a> {
             if !self.body.is_empty() {
                 out.add(head).copy_from_nonoverlapping(NonNull::from(self.body).cast(), self.body.len());
             }
-            if laced && size < 128 {
+            if has_backlens && size < 128 {
                 out.add(size).write(size as u8);
-            } else if laced {
+            } else if has_backlens {
                 let (bytes, count) = backlen(size);
                 out.add(size).copy_from_nonoverlapping(NonNull::from(&bytes).cast(), count);
             }
@@ -248,31 +248,31 @@ impl<'a> Encoded<'a> {
     }
 }
 
-/// Appends the entries of `bytes` to `out`. `laced` says whether the input has backlens, and `into` whether the output
-/// gets them.
-pub(super) fn relace(bytes: &[u8], laced: bool, into: bool, out: &mut Vec<u8>) {
+/// Appends the entries of `bytes` to `out`. `has_backlens` says whether the input has backlens, and `add_backlens`
+/// whether the output gets them.
+pub(super) fn copy_entries(bytes: &[u8], has_backlens: bool, add_backlens: bool, out: &mut Vec<u8>) {
     let mut at = 0;
     while at < bytes.len() {
         let size = hop(bytes, at, false);
         append(out, &bytes[at..at + size]);
-        if into && size < 128 {
+        if add_backlens && size < 128 {
             out.push(size as u8);
-        } else if into {
-            let (foot, count) = backlen(size);
-            foot[..count].iter().for_each(|&byte| out.push(byte));
+        } else if add_backlens {
+            let (encoded, count) = backlen(size);
+            encoded[..count].iter().for_each(|&byte| out.push(byte));
         }
-        at += framed(size, laced);
+        at += framed(size, has_backlens);
     }
 }
 
 /// Visits entries that have no backlens, each followed by its backlen.
-pub(super) fn visit_laced(bytes: &[u8], visit: &mut dyn FnMut(&[u8])) {
+pub(super) fn visit_with_backlens(bytes: &[u8], visit: &mut dyn FnMut(&[u8])) {
     let mut at = 0;
     while at < bytes.len() {
         let size = hop(bytes, at, false);
-        let (foot, count) = backlen(size);
+        let (encoded, count) = backlen(size);
         visit(&bytes[at..at + size]);
-        visit(&foot[..count]);
+        visit(&encoded[..count]);
         at += size;
     }
 }

@@ -79,7 +79,7 @@ impl Listpack {
     }
 
     /// An empty listpack with backlens, for cheap backward iteration. It allocates nothing.
-    pub fn laced() -> Self {
+    pub fn with_backlens() -> Self {
         Listpack { buffer: Buffer::new(true) }
     }
 
@@ -92,7 +92,7 @@ impl Listpack {
 
     /// Like [`Listpack::from_bytes`], but keeps the backlens, which avoids a temporary copy.
     pub fn laced_from_bytes(bytes: &[u8]) -> Option<Self> {
-        let ((entries, count), mut pack) = (Self::validate(bytes)?, Listpack::laced());
+        let ((entries, count), mut pack) = (Self::validate(bytes)?, Listpack::with_backlens());
         if count > 0 {
             pack.buffer.splice(0, 0, entries);
             pack.buffer.set_count(count);
@@ -106,13 +106,13 @@ impl Listpack {
             return None;
         }
         let total = u32::from_le_bytes(bytes[..4].try_into().ok()?) as usize;
-        let stated = u16::from_le_bytes(bytes[4..6].try_into().ok()?) as usize;
+        let header_count = u16::from_le_bytes(bytes[4..6].try_into().ok()?) as usize;
         if total != bytes.len() || bytes[total - 1] != END {
             return None;
         }
         let entries = &bytes[HEADER..total - 1];
         let count = codec::validate(entries)?;
-        if stated != COUNT_UNKNOWN && stated != count {
+        if header_count != COUNT_UNKNOWN && header_count != count {
             return None;
         }
         Some((entries, count))
@@ -122,10 +122,10 @@ impl Listpack {
     pub fn to_bytes(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(self.byte_len());
         bytes.extend_from_slice(&self.header());
-        if self.is_laced() {
+        if self.has_backlens() {
             bytes.extend_from_slice(self.buffer.entries());
         } else {
-            codec::relace(self.buffer.entries(), false, true, &mut bytes);
+            codec::copy_entries(self.buffer.entries(), false, true, &mut bytes);
         }
         bytes.push(END);
         bytes
@@ -134,10 +134,10 @@ impl Listpack {
     /// Visits [`Listpack::to_bytes`] in slices, without copying the entries. O(entries).
     pub fn visit_bytes(&self, visit: &mut dyn FnMut(&[u8])) {
         visit(&self.header());
-        if self.is_laced() {
+        if self.has_backlens() {
             visit(self.buffer.entries());
         } else {
-            codec::visit_laced(self.buffer.entries(), visit);
+            codec::visit_with_backlens(self.buffer.entries(), visit);
         }
         visit(&[END]);
     }
@@ -148,14 +148,14 @@ impl Listpack {
         [a, b, c, d, e, f]
     }
 
-    /// Builds a listpack from `count` encoded entries. `laced` says whether the input has backlens, and `into` whether
-    /// the result gets them.
+    /// Builds a listpack from `count` encoded entries. `has_backlens` says whether the input has backlens, and
+    /// `add_backlens` whether the result gets them.
     #[inline(never)]
-    fn of_entries(bytes: &[u8], laced: bool, count: usize, into: bool) -> Self {
-        let mut pack = Listpack { buffer: Buffer::new(into) };
+    fn of_entries(bytes: &[u8], has_backlens: bool, count: usize, add_backlens: bool) -> Self {
+        let mut pack = Listpack { buffer: Buffer::new(add_backlens) };
         if count > 0 {
-            let mut entries = Vec::with_capacity(bytes.len() + if into { count } else { 0 });
-            codec::relace(bytes, laced, into, &mut entries);
+            let mut entries = Vec::with_capacity(bytes.len() + if add_backlens { count } else { 0 });
+            codec::copy_entries(bytes, has_backlens, add_backlens, &mut entries);
             pack.buffer.splice(0, 0, &entries);
             pack.buffer.set_count(count);
         }
@@ -164,34 +164,34 @@ impl Listpack {
 
     /// Whether entries have backlens.
     #[inline]
-    pub fn is_laced(&self) -> bool {
-        self.buffer.laced()
+    pub fn has_backlens(&self) -> bool {
+        self.buffer.has_backlens()
     }
 
     /// Adds or removes the backlens. O(bytes), unless nothing changes.
     #[inline]
-    pub fn lace(&mut self, laced: bool) {
-        if self.is_laced() != laced {
-            *self = Self::of_entries(self.buffer.entries(), !laced, self.len(), laced);
+    pub fn set_backlens(&mut self, has_backlens: bool) {
+        if self.has_backlens() != has_backlens {
+            *self = Self::of_entries(self.buffer.entries(), !has_backlens, self.len(), has_backlens);
         }
     }
 
     /// The size in Redis' format, to which the configured byte limits apply. O(1) with backlens, else O(entries).
     #[inline]
     pub fn byte_len(&self) -> usize {
-        HEADER + 1 + self.buffer.len() + if self.is_laced() { 0 } else { self.lacing() }
+        HEADER + 1 + self.buffer.len() + if self.has_backlens() { 0 } else { self.omitted_backlen_bytes() }
     }
 
     /// Whether [`byte_len`](Self::byte_len) is above a limit. O(1) if it is well below the limit.
     pub fn exceeds(&self, limit: usize) -> bool {
         // A backlen takes one byte, plus at most one for each 128 bytes of its entry.
-        let most = HEADER + 1 + self.buffer.len() + self.len() + self.buffer.len() / 128;
-        most > limit && self.byte_len() > limit
+        let upper_bound = HEADER + 1 + self.buffer.len() + self.len() + self.buffer.len() / 128;
+        upper_bound > limit && self.byte_len() > limit
     }
 
     /// The total size of the omitted backlens.
     #[inline(never)]
-    fn lacing(&self) -> usize {
+    fn omitted_backlen_bytes(&self) -> usize {
         let (bytes, mut at, mut total) = (self.buffer.entries(), 0, 0);
         while at < bytes.len() {
             let size = step(bytes, at, false);
@@ -222,9 +222,9 @@ impl Listpack {
     /// `bytes` bytes in total.
     #[inline]
     pub fn fits(&self, bytes: usize, entries: usize) -> bool {
-        let lacing = if self.is_laced() { 0 } else { 5 * self.len() };
+        let omitted_backlen_bytes = if self.has_backlens() { 0 } else { 5 * self.len() };
         let added = bytes as u64 + entries as u64 * 10;
-        (HEADER + 1 + self.buffer.len() + lacing) as u64 + added <= MAX_BYTES as u64
+        (HEADER + 1 + self.buffer.len() + omitted_backlen_bytes) as u64 + added <= MAX_BYTES as u64
     }
 
     /// Position of the first entry.
@@ -242,7 +242,7 @@ impl Listpack {
     /// Position of the entry after the one at `at`.
     #[inline]
     pub fn next(&self, at: usize) -> Option<usize> {
-        let next = at + step(self.buffer.entries(), at, self.is_laced());
+        let next = at + step(self.buffer.entries(), at, self.has_backlens());
         (next < self.buffer.len()).then_some(next)
     }
 
@@ -253,7 +253,7 @@ impl Listpack {
             return None;
         }
         let bytes = self.buffer.entries();
-        if self.is_laced() {
+        if self.has_backlens() {
             return Some(at - back_step(bytes, at));
         }
         let mut before = 0;
@@ -280,11 +280,11 @@ impl Listpack {
         if index < 0 || index >= count {
             return None;
         }
-        let (bytes, laced) = (self.buffer.entries(), self.is_laced());
-        if index <= count / 2 || !laced {
+        let (bytes, has_backlens) = (self.buffer.entries(), self.has_backlens());
+        if index <= count / 2 || !has_backlens {
             let mut at = 0;
             for _ in 0..index as usize {
-                at += hop(bytes, at, laced);
+                at += hop(bytes, at, has_backlens);
             }
             Some(at)
         } else {
@@ -299,7 +299,7 @@ impl Listpack {
     /// Position of the first entry equal to `needle`. The search starts at `from` and skips `skip` entries after each
     /// comparison, so a `skip` of 1 compares only the fields of field-value pairs. O(bytes).
     pub fn find(&self, from: Option<usize>, needle: &[u8], skip: usize) -> Option<usize> {
-        let (text, needle, laced) = (needle, Needle::new(needle), self.is_laced());
+        let (text, needle, has_backlens) = (needle, Needle::new(needle), self.has_backlens());
         let (mut at, bytes) = (from?, self.buffer.entries());
         while at < bytes.len() {
             at += match short_text(bytes, at) {
@@ -308,21 +308,21 @@ impl Listpack {
                     if entry.len() == text.len() && entry.last() == text.last() && same(entry, text) {
                         return Some(at);
                     }
-                    entry.len() + 1 + laced as usize
+                    entry.len() + 1 + has_backlens as usize
                 }
                 None => {
                     let (item, size) = decode(bytes, at);
                     if item.matches(&needle) {
                         return Some(at);
                     }
-                    framed(size, laced)
+                    framed(size, has_backlens)
                 }
             };
             for _ in 0..skip {
                 if at >= bytes.len() {
                     return None;
                 }
-                at += hop(bytes, at, laced);
+                at += hop(bytes, at, has_backlens);
             }
         }
         None
@@ -336,7 +336,7 @@ impl Listpack {
     /// Iterates from position `at` to the end. The iterator is empty if `at` is `None`.
     pub fn iter_from(&self, at: Option<usize>) -> Iter<'_> {
         let bytes = self.buffer.entries();
-        Iter { bytes, at: at.unwrap_or(bytes.len()), laced: self.is_laced() }
+        Iter { bytes, at: at.unwrap_or(bytes.len()), has_backlens: self.has_backlens() }
     }
 
     /// Iterates over all entries in reverse.
@@ -348,20 +348,20 @@ impl Listpack {
     /// creating it is O(bytes).
     pub fn rev_from(&self, at: Option<usize>) -> Rev<'_> {
         let bytes = self.buffer.entries();
-        self.rev_to(at.map_or(0, |at| at + step(bytes, at, self.is_laced())))
+        self.rev_to(at.map_or(0, |at| at + step(bytes, at, self.has_backlens())))
     }
 
     fn rev_to(&self, end: usize) -> Rev<'_> {
         let bytes = self.buffer.entries();
-        if self.is_laced() {
-            return Rev { bytes, end, stops: None };
+        if self.has_backlens() {
+            return Rev { bytes, end, offsets: None };
         }
-        let (mut stops, mut at) = (Vec::with_capacity(self.len()), 0);
+        let (mut offsets, mut at) = (Vec::with_capacity(self.len()), 0);
         while at < end {
-            stops.push(at as u32);
+            offsets.push(at as u32);
             at += step(bytes, at, false);
         }
-        Rev { bytes, end, stops: Some(stops) }
+        Rev { bytes, end, offsets: Some(offsets) }
     }
 
     /// Whether the entries are distinct, considering only the first entry of each group of `skip` + 1. O(n log n).
@@ -380,16 +380,16 @@ impl Listpack {
 
     /// Appends two entries with at most one reallocation.
     pub fn push_pair<'a>(&mut self, first: impl Into<Item<'a>>, second: impl Into<Item<'a>>) {
-        let (laced, at) = (self.is_laced(), self.buffer.len());
+        let (has_backlens, at) = (self.has_backlens(), self.buffer.len());
         let (first, second) = (Encoded::new(first.into()), Encoded::new(second.into()));
-        let (before, behind) = (first.size(laced), second.size(laced));
-        let place = self.buffer.open(at, 0, before + behind);
+        let (first_size, second_size) = (first.size(has_backlens), second.size(has_backlens));
+        let place = self.buffer.open(at, 0, first_size + second_size);
         // SAFETY: `place` has space for exactly these two entries.
         unsafe {
-            first.write_to(place, laced);
-            second.write_to(place.add(before), laced);
+            first.write_to(place, has_backlens);
+            second.write_to(place.add(first_size), has_backlens);
         }
-        self.buffer.changed(2);
+        self.buffer.adjust_count(2);
     }
 
     /// Adds an entry at the front. Amortised O(entry) with backlens, else O(bytes).
@@ -422,8 +422,8 @@ impl Listpack {
     #[inline]
     pub fn delete_last(&mut self, at: usize) {
         self.buffer.truncate(at);
-        self.buffer.changed(-1);
-        self.buffer.settle();
+        self.buffer.adjust_count(-1);
+        self.buffer.trim_gap();
     }
 
     /// Deletes up to `count` entries from position `at` on; returns the position of the one that followed. O(bytes).
@@ -451,37 +451,37 @@ impl Listpack {
 
     /// Keeps the entries for which `keep` returns true, visiting them in order. One pass, O(bytes).
     pub fn retain(&mut self, mut keep: impl FnMut(Item<'_>) -> bool) {
-        let (mut read, mut write, mut gone) = (0, 0, 0);
+        let (mut read, mut write, mut removed) = (0, 0, 0);
         while read < self.buffer.len() {
             let (item, size) = decode(self.buffer.entries(), read);
-            let size = framed(size, self.is_laced());
+            let size = framed(size, self.has_backlens());
             if keep(item) {
                 if read != write {
                     self.buffer.move_down(read, size, write);
                 }
                 write += size;
             } else {
-                gone += 1;
+                removed += 1;
             }
             read += size;
         }
-        if gone > 0 {
+        if removed > 0 {
             self.buffer.splice(write, read - write, &[]);
-            self.buffer.changed(-gone);
-            self.buffer.settle();
+            self.buffer.adjust_count(-removed);
+            self.buffer.trim_gap();
         }
     }
 
     /// Adds all entries of `other` at the end. O(bytes of both).
     pub fn append(&mut self, mut other: Listpack) {
-        other.lace(self.is_laced());
+        other.set_backlens(self.has_backlens());
         self.buffer.splice(self.buffer.len(), 0, other.buffer.entries());
-        self.buffer.changed(other.len() as isize);
+        self.buffer.adjust_count(other.len() as isize);
     }
 
     /// Moves the entries from `index` on into a new listpack. O(bytes).
     pub fn split_off(&mut self, index: usize) -> Listpack {
-        let mut other = Listpack { buffer: Buffer::new(self.is_laced()) };
+        let mut other = Listpack { buffer: Buffer::new(self.has_backlens()) };
         if let Some(at) = self.seek(index as i64) {
             let moved = self.len() - index;
             let tail = &self.buffer.entries()[at..];
@@ -494,18 +494,18 @@ impl Listpack {
 
     #[inline]
     fn step(&self, at: usize) -> usize {
-        step(self.buffer.entries(), at, self.is_laced())
+        step(self.buffer.entries(), at, self.has_backlens())
     }
 
     fn put(&mut self, at: usize, replaced: usize, entry: Item<'_>) -> usize {
-        let (entry, laced) = (Encoded::new(entry), self.is_laced());
-        let place = self.buffer.open(at, replaced, entry.size(laced));
+        let (entry, has_backlens) = (Encoded::new(entry), self.has_backlens());
+        let place = self.buffer.open(at, replaced, entry.size(has_backlens));
         // SAFETY: `place` has space for exactly this entry.
-        unsafe { entry.write_to(place, laced) };
+        unsafe { entry.write_to(place, has_backlens) };
         if replaced == 0 {
-            self.buffer.changed(1);
+            self.buffer.adjust_count(1);
         } else {
-            self.buffer.settle();
+            self.buffer.trim_gap();
         }
         at
     }
@@ -513,8 +513,8 @@ impl Listpack {
     fn cut(&mut self, from: usize, to: usize, entries: usize) -> Option<usize> {
         if entries > 0 {
             self.buffer.splice(from, to - from, &[]);
-            self.buffer.changed(-(entries as isize));
-            self.buffer.settle();
+            self.buffer.adjust_count(-(entries as isize));
+            self.buffer.trim_gap();
         }
         (from < self.buffer.len()).then_some(from)
     }
@@ -525,13 +525,13 @@ impl Listpack {
 pub struct Iter<'a> {
     bytes: &'a [u8],
     at: usize,
-    laced: bool,
+    has_backlens: bool,
 }
 
 impl<'a> Iter<'a> {
     /// An empty iterator.
     pub fn empty() -> Self {
-        Iter { bytes: &[], at: 0, laced: false }
+        Iter { bytes: &[], at: 0, has_backlens: false }
     }
 
     /// [`Iterator::next`], inlined for hot loops.
@@ -542,25 +542,25 @@ impl<'a> Iter<'a> {
         }
         #[cfg(feature = "fast-paths")]
         if let Some(text) = short_text(self.bytes, self.at) {
-            self.at += 1 + text.len() + self.laced as usize;
+            self.at += 1 + text.len() + self.has_backlens as usize;
             return Some(Item::Bytes(text));
         }
         let (item, size) = decode(self.bytes, self.at);
-        self.at += framed(size, self.laced);
+        self.at += framed(size, self.has_backlens);
         Some(item)
     }
 
     /// Position of the next entry, or `None` at the end.
     #[inline]
-    pub fn place(&self) -> Option<usize> {
+    pub fn next_position(&self) -> Option<usize> {
         (self.at < self.bytes.len()).then_some(self.at)
     }
 
     /// Skips an entry and returns its position.
     #[inline]
     pub fn skip_one(&mut self) -> Option<usize> {
-        let at = self.place()?;
-        self.at += step(self.bytes, at, self.laced);
+        let at = self.next_position()?;
+        self.at += step(self.bytes, at, self.has_backlens);
         Some(at)
     }
 }
@@ -581,7 +581,7 @@ pub struct Rev<'a> {
     /// The end offset of the next entry.
     end: usize,
     /// The start offsets of the remaining entries, if there are no backlens.
-    stops: Option<Vec<u32>>,
+    offsets: Option<Vec<u32>>,
 }
 
 impl<'a> Iterator for Rev<'a> {
@@ -589,8 +589,8 @@ impl<'a> Iterator for Rev<'a> {
 
     #[inline]
     fn next(&mut self) -> Option<Item<'a>> {
-        let at = match &mut self.stops {
-            Some(stops) => stops.pop()? as usize,
+        let at = match &mut self.offsets {
+            Some(offsets) => offsets.pop()? as usize,
             None if self.end == 0 => return None,
             None => self.end - back_step(self.bytes, self.end),
         };

@@ -32,7 +32,7 @@ fn check(pack: &Listpack, model: &VecDeque<Vec<u8>>) {
     assert_eq!(&copy, pack);
     assert_eq!((copy.len(), copy.to_bytes()), (model.len(), bytes));
     let mut other = pack.clone();
-    other.lace(!pack.is_laced());
+    other.set_backlens(!pack.has_backlens());
     assert_eq!((&other, other.byte_len()), (pack, pack.byte_len()));
 }
 
@@ -41,7 +41,7 @@ fn behaves_as_a_deque() {
     for seed in 0..60 {
         let mut rng = Rng::new(seed);
         let (mut pack, mut model) = (Listpack::new(), VecDeque::new());
-        pack.lace(seed % 2 == 0);
+        pack.set_backlens(seed % 2 == 0);
         // Each run favours one operation, so that gaps and slack build up.
         let lean = rng.below(4);
         for turn in 0..400 {
@@ -98,7 +98,7 @@ fn behaves_as_a_deque() {
                 10 => {
                     let mut other = pack.split_off(index);
                     assert_eq!(pack.len(), index);
-                    other.lace(turn % 3 == 0);
+                    other.set_backlens(turn % 3 == 0);
                     pack.append(other);
                 }
                 11 => {
@@ -110,7 +110,7 @@ fn behaves_as_a_deque() {
             }
             assert!(pack.heap_bytes() <= 2 * pack.byte_len() + pack.byte_len() / 4 + 300);
             if turn % 50 == 49 {
-                pack.lace(!pack.is_laced());
+                pack.set_backlens(!pack.has_backlens());
             }
             if turn % 8 == 0 {
                 check(&pack, &model);
@@ -137,8 +137,8 @@ fn behaves_as_a_deque() {
 }
 
 #[test]
-fn walks_step_by_step() {
-    for mut pack in [Listpack::new(), Listpack::laced()] {
+fn next_and_prev_visit_every_entry() {
+    for mut pack in [Listpack::new(), Listpack::with_backlens()] {
         assert_eq!((pack.first(), pack.last(), pack.seek(0), pack.seek(-1)), (None, None, None, None));
         for value in [5i64, -1, 4096, 40_000, 9_000_000, 1 << 40] {
             pack.push_back(value);
@@ -160,7 +160,7 @@ fn walks_step_by_step() {
 }
 
 #[test]
-fn integers_at_every_border_keep_their_encoding() {
+fn integers_at_width_boundaries_use_the_smallest_encoding() {
     let mut pack = Listpack::new();
     for (value, size) in [
         (0i64, 2),
@@ -194,7 +194,7 @@ fn integers_at_every_border_keep_their_encoding() {
 }
 
 #[test]
-fn counts_past_what_the_header_can_state() {
+fn counts_more_entries_than_the_header_can_store() {
     let mut pack = Listpack::new();
     for _ in 0..70_000 {
         pack.push_back(1);
@@ -206,7 +206,7 @@ fn counts_past_what_the_header_can_state() {
 }
 
 #[test]
-fn foreign_bytes_are_refused_or_sound() {
+fn mutated_bytes_are_rejected_or_valid() {
     let mut refused = 0;
     for seed in 0..20_000 {
         let mut rng = Rng::new(seed);
@@ -247,8 +247,8 @@ fn foreign_bytes_are_refused_or_sound() {
 }
 
 #[test]
-fn memory_follows_the_entries() {
-    for mut pack in [Listpack::new(), Listpack::laced()] {
+fn memory_shrinks_when_entries_are_deleted() {
+    for mut pack in [Listpack::new(), Listpack::with_backlens()] {
         for value in 0..3000 {
             pack.push_front(value);
         }
@@ -266,7 +266,7 @@ fn memory_follows_the_entries() {
 }
 
 #[test]
-fn a_small_one_has_no_slack_beyond_what_the_allocator_rounds() {
+fn a_small_listpack_has_no_spare_capacity() {
     assert_eq!((size_of::<Listpack>(), Listpack::new().heap_bytes()), (size_of::<usize>(), 0));
     let mut pack = Listpack::new();
     for entry in ["name", "ada", "born", "1815", "city", "London"] {
@@ -277,8 +277,8 @@ fn a_small_one_has_no_slack_beyond_what_the_allocator_rounds() {
 }
 
 #[test]
-fn a_large_one_grows_and_shrinks_by_small_parts() {
-    for mut pack in [Listpack::new(), Listpack::laced()] {
+fn a_large_listpack_grows_and_shrinks_entry_by_entry() {
+    for mut pack in [Listpack::new(), Listpack::with_backlens()] {
         let entry = [b'x'; 1000];
         for count in 1..=200 {
             pack.push_back(&entry[..]);
@@ -294,7 +294,7 @@ fn a_large_one_grows_and_shrinks_by_small_parts() {
 
 /// The expected bytes are the listpack in a `DUMP` of a hash from Redis 7.0.
 #[test]
-fn the_bytes_are_those_of_a_server() {
+fn the_bytes_match_redis() {
     let mut pack = Listpack::new();
     for entry in ["0", "127", "128", "-1", "4095", "-4096", "4096", "-32768", "32768", "-8388608", "8388608"] {
         pack.push_back(entry.as_bytes());
@@ -320,6 +320,6 @@ fn the_bytes_are_those_of_a_server() {
     // 16,383 bytes would fit two bytes of backlen; the format spends three.
     expected.extend_from_slice(&[b"\xf0\xfa\x3f\x00\x00", &long[2][..], b"\x00\xff\xff"].concat());
     assert_eq!(&pack.to_bytes()[HEADER..pack.byte_len() - 1], expected);
-    pack.lace(true);
+    pack.set_backlens(true);
     assert_eq!(&pack.to_bytes()[HEADER..pack.byte_len() - 1], expected);
 }

@@ -16,7 +16,7 @@ fn of(members: impl IntoIterator<Item = String>) -> Set {
 }
 
 #[test]
-fn agrees_with_a_btree_set_in_every_form() {
+fn agrees_with_a_btree_set_in_every_encoding() {
     for round in 0..40u64 {
         let mut rng = Rng::new(round);
         let limits = Limits { intset: [0, 5, 60, 512][rng.below(4)], ..Limits::default() };
@@ -61,7 +61,7 @@ fn agrees_with_a_btree_set_in_every_form() {
 }
 
 #[test]
-fn forms_change_where_redis_changes_them() {
+fn encodings_change_at_the_same_limits_as_in_redis() {
     let numbers = |count: usize| of((0..count).map(|number| number.to_string()));
     assert_eq!(numbers(512).encoding(), "intset");
     assert_eq!(numbers(513).encoding(), "hashtable");
@@ -105,7 +105,7 @@ fn forms_change_where_redis_changes_them() {
 }
 
 #[test]
-fn drawing_is_even_and_distinct() {
+fn random_samples_are_uniform_and_distinct() {
     for set in [
         of((0..20).map(|n| n.to_string())),
         of((0..20).map(|n| format!("w{n}"))),
@@ -143,7 +143,7 @@ fn a_table_shrinks_to_a_listpack_only_if_its_members_fit() {
 }
 
 #[test]
-fn scanned_and_freed_piecemeal() {
+fn a_set_can_be_scanned_and_freed_incrementally() {
     let mut set = of((0..3_000).map(|n| format!("w{n}")));
     let (mut cursor, mut seen) = (0, BTreeSet::new());
     loop {

@@ -6,7 +6,7 @@
 //! member's entry.
 
 use super::members::Members;
-use super::tree::{Cursor, Entry, Part, Tree, LEAF};
+use super::tree::{Cursor, Entry, Subtree, Tree, LEAF};
 use super::{Change, LexBound, ScoreBound};
 use crate::memory::{Mover, Relocate};
 use std::cmp::Ordering;
@@ -18,7 +18,7 @@ pub struct Large {
     tree: Tree,
     /// `dead` holds the subtrees that were cut out of the tree, and `next` the entries of the leaf that is being
     /// purged.
-    dead: Vec<Part>,
+    dead: Vec<Subtree>,
     next: Vec<Entry>,
 }
 
@@ -48,13 +48,13 @@ impl Large {
     /// The ID of a member, unless it is missing or dead.
     #[inline]
     fn find(&self, hash: u64, member: &[u8]) -> Option<u32> {
-        self.members.find(hash, member).filter(|&id| !self.has_dead() || self.lives(id))
+        self.members.find(hash, member).filter(|&id| !self.has_dead() || self.is_live(id))
     }
 
     /// Whether the member in this slot is still in the tree.
     #[cold]
     #[inline(never)]
-    fn lives(&self, id: u32) -> bool {
+    fn is_live(&self, id: u32) -> bool {
         let (members, score, member) = (&self.members, self.members.score(id), self.members.member(id));
         let place = self.tree.find_last(|s, i| order(members, (s, i), score, member) != Ordering::Greater);
         place.is_some_and(|place| self.tree.entry(&place).1 == id)
@@ -77,12 +77,12 @@ impl Large {
         for _ in 0..budget {
             while self.next.is_empty() {
                 let Some(part) = self.dead.pop() else { return true };
-                self.next = self.tree.take_apart(part, &mut self.dead);
+                self.next = self.tree.free_subtree_root(part, &mut self.dead);
             }
             // Since the member was cut out, its slot may have been reused, possibly by the same member with the same
             // score.
             let next = self.next.pop().filter(|&(score, id)| self.members.holds(id, score));
-            if let Some((_, id)) = next.filter(|&(_, id)| !self.lives(id)) {
+            if let Some((_, id)) = next.filter(|&(_, id)| !self.is_live(id)) {
                 self.members.remove(id);
             }
         }
@@ -112,7 +112,7 @@ impl Large {
     }
 
     pub fn heap_bytes(&self) -> usize {
-        self.members.heap_bytes() + self.tree.heap_bytes() + self.dead.capacity() * size_of::<Part>()
+        self.members.heap_bytes() + self.tree.heap_bytes() + self.dead.capacity() * size_of::<Subtree>()
     }
 
     pub fn score(&self, member: &[u8]) -> Option<f64> {
@@ -212,7 +212,7 @@ impl Large {
 
     pub fn scan(&self, cursor: u64, count: usize, mut visit: impl FnMut(&[u8], f64)) -> u64 {
         self.members.scan(cursor, count, |id| {
-            if !self.has_dead() || self.lives(id) {
+            if !self.has_dead() || self.is_live(id) {
                 visit(self.members.member(id), self.members.score(id));
             }
         })

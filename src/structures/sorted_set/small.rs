@@ -23,7 +23,7 @@ impl Relocate for Small {
 
 impl Small {
     pub fn new() -> Self {
-        Small { pack: Listpack::laced() }
+        Small { pack: Listpack::with_backlens() }
     }
 
     /// Wraps an untrusted listpack, if its scores are numbers and its entries are sorted.
@@ -45,7 +45,7 @@ impl Small {
             }
             before = Some((member, score));
         }
-        pack.lace(true);
+        pack.set_backlens(true);
         Some(Small { pack })
     }
 

@@ -86,7 +86,7 @@ fn check(set: &SortedSet, model: &Model, rng: &mut Rng) {
     }
 }
 
-fn random_life(seed: u64, limits: &Limits, space: usize, operations: usize) {
+fn run_random_operations(seed: u64, limits: &Limits, space: usize, operations: usize) {
     let mut rng = Rng::new(seed);
     let (mut set, mut model) = (SortedSet::new(), Model::default());
     for operation in 0..operations {
@@ -162,27 +162,27 @@ fn random_life(seed: u64, limits: &Limits, space: usize, operations: usize) {
 }
 
 #[test]
-fn small_sets_live_like_the_model() {
+fn small_sets_match_the_model() {
     for seed in 0..4 {
-        random_life(seed, &LIMITS, 100, 3000);
+        run_random_operations(seed, &LIMITS, 100, 3000);
     }
 }
 
 #[test]
-fn sets_that_change_form_live_like_the_model() {
+fn sets_that_change_encoding_match_the_model() {
     for seed in 0..3 {
-        random_life(seed, &LIMITS, 1000, 4000);
+        run_random_operations(seed, &LIMITS, 1000, 4000);
     }
 }
 
 #[test]
-fn large_sets_live_like_the_model() {
-    random_life(1, &LARGE, 200, 6000);
-    random_life(2, &LARGE, 5000, 12000);
+fn large_sets_match_the_model() {
+    run_random_operations(1, &LARGE, 200, 6000);
+    run_random_operations(2, &LARGE, 5000, 12000);
 }
 
 #[test]
-fn a_large_tree_stays_sound_in_every_order_of_arrival() {
+fn the_tree_keeps_its_invariants_in_any_insertion_order() {
     for pattern in 0..4u64 {
         let mut rng = Rng::new(pattern);
         let mut set = SortedSet::new();
@@ -212,7 +212,7 @@ fn a_large_tree_stays_sound_in_every_order_of_arrival() {
 }
 
 #[test]
-fn ranges_of_any_size_are_cut_out_of_a_sound_tree() {
+fn removing_a_range_of_any_size_keeps_the_tree_valid() {
     for seed in 0..60 {
         let mut rng = Rng::new(seed);
         let (mut set, mut model) = (SortedSet::new(), Model::default());
@@ -257,7 +257,7 @@ fn ranges_of_any_size_are_cut_out_of_a_sound_tree() {
 }
 
 #[test]
-fn what_was_cut_out_goes_in_slices_and_leaves_the_rest() {
+fn a_removed_range_is_purged_incrementally() {
     let mut set = SortedSet::new();
     for number in 0..20_000 {
         set.insert(format!("member:{number}").as_bytes(), number as f64, &LARGE);
@@ -279,7 +279,7 @@ fn what_was_cut_out_goes_in_slices_and_leaves_the_rest() {
 }
 
 #[test]
-fn the_form_changes_at_the_limits() {
+fn the_encoding_changes_at_the_limits() {
     let mut set = SortedSet::new();
     for number in 0..128 {
         set.insert(format!("{number}").as_bytes(), 1.0, &LIMITS);
@@ -328,7 +328,7 @@ fn lexical_ranges() {
 }
 
 #[test]
-fn a_scan_meets_everyone_who_stays_exactly_once() {
+fn a_scan_visits_each_retained_member_exactly_once() {
     for seed in 0..20 {
         let mut rng = Rng::new(seed);
         let mut set = SortedSet::new();
@@ -364,7 +364,7 @@ fn a_scan_meets_everyone_who_stays_exactly_once() {
 }
 
 #[test]
-fn what_is_emptied_gives_its_memory_back() {
+fn removing_members_frees_memory() {
     let mut set = SortedSet::new();
     for number in 0..20_000 {
         set.insert(format!("member:{number}").as_bytes(), number as f64, &LARGE);
@@ -386,7 +386,7 @@ fn what_is_emptied_gives_its_memory_back() {
 }
 
 #[test]
-fn random_picks_reach_everyone() {
+fn random_picks_reach_every_member() {
     for limits in [LIMITS, LARGE] {
         let mut set = SortedSet::new();
         assert!(set.random(&mut Rng::new(1)).is_none());

@@ -14,14 +14,14 @@
 mod cut;
 
 use crate::memory::{Mover, Relocate};
-pub use cut::Part;
+pub use cut::Subtree;
 use std::mem::size_of;
 
 /// The maximum number of entries in a leaf.
 pub const LEAF: usize = 64;
 /// The maximum number of children of an inner node.
-pub const FAN: usize = 32;
-/// Inner nodes keep at least FAN / 4 children, so 2^32 entries need fewer levels than this.
+pub const FANOUT: usize = 32;
+/// Inner nodes keep at least FANOUT / 4 children, so 2^32 entries need fewer levels than this.
 const DEPTH: usize = 12;
 /// No node.
 const NONE: u32 = u32::MAX;
@@ -41,11 +41,11 @@ struct Leaf {
 #[derive(Clone)]
 struct Inner {
     len: u32,
-    children: [u32; FAN],
+    children: [u32; FANOUT],
     /// Entries below each child.
-    counts: [u32; FAN],
-    ids: [u32; FAN],
-    scores: [f64; FAN],
+    counts: [u32; FANOUT],
+    ids: [u32; FANOUT],
+    scores: [f64; FANOUT],
 }
 
 impl Leaf {
@@ -96,7 +96,13 @@ impl Leaf {
 
 impl Inner {
     fn empty() -> Box<Inner> {
-        Box::new(Inner { len: 0, children: [NONE; FAN], counts: [0; FAN], ids: [NONE; FAN], scores: [0.0; FAN] })
+        Box::new(Inner {
+            len: 0,
+            children: [NONE; FANOUT],
+            counts: [0; FANOUT],
+            ids: [NONE; FANOUT],
+            scores: [0.0; FANOUT],
+        })
     }
 
     /// The last child whose separator satisfies `before`; child 0 when none does.
@@ -476,15 +482,15 @@ impl Tree {
             let inner = self.inner_mut(node);
             let at = slot as usize + 1;
             inner.counts[slot as usize] -= count;
-            if (inner.len as usize) < FAN {
+            if (inner.len as usize) < FANOUT {
                 return inner.insert(at, child, count, separator);
             }
             let mut right = Inner::empty();
-            inner.give_right(FAN / 2, &mut right);
-            if at <= FAN / 2 {
+            inner.give_right(FANOUT / 2, &mut right);
+            if at <= FANOUT / 2 {
                 inner.insert(at, child, count, separator);
             } else {
-                right.insert(at - FAN / 2, child, count, separator);
+                right.insert(at - FANOUT / 2, child, count, separator);
             }
             (count, separator) = (right.total(), (right.scores[0], right.ids[0]));
             child = self.add_inner(right);
@@ -531,7 +537,7 @@ impl Tree {
             // separator.
             let successor = first.or_else(|| (next != NONE).then(|| self.leaf(next).entry(0)));
             if let Some(successor) = successor {
-                self.name(place, successor);
+                self.set_separator(place, successor);
             }
         }
         if len < LEAF / 4 && self.height > 0 {
@@ -541,7 +547,7 @@ impl Tree {
     }
 
     /// Sets the separator for the leaf of `place`, if it has one, to its new first entry.
-    fn name(&mut self, place: &Place, entry: Entry) {
+    fn set_separator(&mut self, place: &Place, entry: Entry) {
         if let Some(&(node, child)) = place.steps[..self.height].iter().find(|step| step.1 > 0) {
             let inner = self.inner_mut(node);
             (inner.scores[child as usize], inner.ids[child as usize]) = entry;
@@ -588,7 +594,7 @@ impl Tree {
                 return self.lower_root();
             }
             let (parent, child) = place.steps[level + 1];
-            if self.inner(node).len as usize >= FAN / 4 || !self.join_inners(parent, child) {
+            if self.inner(node).len as usize >= FANOUT / 4 || !self.join_inners(parent, child) {
                 return;
             }
         }
@@ -613,7 +619,7 @@ impl Tree {
         let (first, second) = self.inner_pair(a, b);
         (second.scores[0], second.ids[0]) = between;
         let total = (first.len + second.len) as usize;
-        if total > FAN * 3 / 4 {
+        if total > FANOUT * 3 / 4 {
             let half = total / 2;
             if first.len as usize > half {
                 first.give_right(half, second);
@@ -674,7 +680,7 @@ impl Tree {
             return (leaf.len as usize, (leaf.len > 0).then(|| leaf.entry(0)));
         }
         let inner = self.inner(node);
-        assert!(inner.len as usize >= if root { 2 } else { FAN / 4 });
+        assert!(inner.len as usize >= if root { 2 } else { FANOUT / 4 });
         let (mut total, mut first) = (0, None);
         for child in 0..inner.len as usize {
             let (count, entry) = self.check_node(inner.children[child], height - 1, false, leaves);

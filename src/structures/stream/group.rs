@@ -338,8 +338,8 @@ impl Group {
         self.released
     }
 
-    /// Adds a delivery whose consumer is not known yet, as RDB lists them. Returns false for a duplicate. The group must
-    /// not be used until [`Group::assign`] has been called for each such delivery.
+    /// Adds a delivery whose consumer is not known yet, as RDB lists them. Returns false for a duplicate. The group
+    /// must not be used until [`Group::assign`] has been called for each such delivery.
     pub fn add_unassigned(&mut self, id: StreamId, time: i64, count: i64) -> bool {
         self.put(id, UNASSIGNED, time, count)
     }

@@ -160,7 +160,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_both_ways() {
+    fn ids_round_trip_through_formatting_and_parsing() {
         for id in [StreamId::MIN, StreamId::MAX, StreamId::new(1_700_000_000_000, 7), StreamId::new(10, 100)] {
             assert_eq!(&id.text()[..], format!("{}-{}", id.ms, id.seq).as_bytes());
             assert_eq!(StreamId::parse(&id.text(), 9), Some(id));
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn neighbours() {
+    fn next_and_prev_carry_between_milliseconds() {
         assert_eq!(StreamId::new(1, u64::MAX).next(), Some(StreamId::new(2, 0)));
         assert_eq!(StreamId::new(2, 0).prev(), Some(StreamId::new(1, u64::MAX)));
         assert_eq!((StreamId::MAX.next(), StreamId::MIN.prev()), (None, None));

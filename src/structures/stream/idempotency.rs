@@ -1,8 +1,8 @@
 //! The idempotency IDs of a stream, with which XADD recognizes a message that a producer sends again.
 //!
-//! Each producer has a queue of records, oldest first. A record leaves it when the queue is full, or `duration` after the
-//! time in its entry's ID. Producers and records are found by a hash of their name, paired with a serial number that
-//! keeps equal hashes apart.
+//! Each producer has a queue of records, oldest first. A record leaves it when the queue is full, or `duration` after
+//! the time in its entry's ID. Producers and records are found by a hash of their name, paired with a serial number
+//! that keeps equal hashes apart.
 
 use super::id::StreamId;
 use super::ids::IdMap;

@@ -269,7 +269,7 @@ mod tests {
     }
 
     #[test]
-    fn a_log_wastes_nothing() {
+    fn ascending_inserts_fill_chunks_completely() {
         let mut map = IdMap::default();
         for ms in 0..CHUNK as u64 * 40 {
             map.insert(StreamId::new(ms, 0), ());

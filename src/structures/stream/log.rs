@@ -31,17 +31,17 @@ impl Trim {
     /// Whether it removes a whole node from a log of `len` entries.
     fn covers(self, len: u64, base: StreamId, pack: &Listpack) -> bool {
         match self {
-            Trim::MaxLen(most) => len.saturating_sub(node::counts(pack).0) >= most,
+            Trim::MaxLen(max) => len.saturating_sub(node::counts(pack).0) >= max,
             // As in Redis, the last ID counts even if its entry is deleted.
-            Trim::MinId(least) => node::last_id(base, pack) < least,
+            Trim::MinId(min) => node::last_id(base, pack) < min,
         }
     }
 
     /// Whether it stops at this entry, with `len` entries left.
     fn is_done(self, len: u64, id: StreamId) -> bool {
         match self {
-            Trim::MaxLen(most) => len <= most,
-            Trim::MinId(least) => id >= least,
+            Trim::MaxLen(max) => len <= max,
+            Trim::MinId(min) => id >= min,
         }
     }
 }
@@ -123,24 +123,24 @@ impl Log {
             return false;
         }
         note_element(bytes);
-        let most = match limits.bytes {
+        let max = match limits.bytes {
             0 => MAX_ENTRY,
-            most => most.min(MAX_ENTRY),
+            max => max.min(MAX_ENTRY),
         };
         let open = self.nodes.last_mut().filter(|(_, pack)| {
             let (live, deleted) = node::counts(pack);
             let full = limits.entries > 0 && live + deleted >= limits.entries as u64;
-            !full && pack.byte_len() + bytes < most && pack.fits(bytes, items)
+            !full && pack.byte_len() + bytes < max && pack.fits(bytes, items)
         });
         match open {
             Some((base, pack)) => {
-                pack.lace(true);
+                pack.set_backlens(true);
                 node::append(base, pack, id, pairs);
             }
             None => {
                 // Copying a huge node would cost more memory than its few backlens do.
                 if let Some((_, full)) = self.nodes.last_mut().filter(|(_, full)| !full.exceeds(HUGE_NODE)) {
-                    full.lace(false);
+                    full.set_backlens(false);
                 }
                 self.nodes.insert(id, node::create(pairs));
             }
@@ -224,7 +224,7 @@ impl Log {
     pub fn trim(&mut self, trim: Trim, whole_nodes: bool, limit: u64) -> u64 {
         let mut removed = 0;
         while let Some((base, pack)) = self.nodes.first_mut() {
-            if matches!(trim, Trim::MaxLen(most) if self.len <= most) {
+            if matches!(trim, Trim::MaxLen(max) if self.len <= max) {
                 break;
             }
             let (live, _) = node::counts(pack);

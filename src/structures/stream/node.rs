@@ -118,12 +118,12 @@ pub(super) struct Forward<'a> {
     base: StreamId,
     master: Option<Master<'a>>,
     /// Whether the `size` of every entry so far was correct.
-    sound: bool,
+    sizes_are_valid: bool,
 }
 
 impl<'a> Forward<'a> {
     pub(super) fn new(base: StreamId, pack: &'a Listpack) -> Self {
-        Forward { base, master: master(pack), sound: true }
+        Forward { base, master: master(pack), sizes_are_valid: true }
     }
 
     fn next_raw(&mut self) -> Option<Raw<'a>> {
@@ -134,7 +134,7 @@ impl<'a> Forward<'a> {
         for _ in 0..skipped {
             rest.skip_one()?;
         }
-        self.sound &= count(rest.next()) == Some(skipped + if raw.flags & SAME == 0 { 4 } else { 3 });
+        self.sizes_are_valid &= count(rest.next()) == Some(skipped + if raw.flags & SAME == 0 { 4 } else { 3 });
         master.entries = rest;
         Some(raw)
     }
@@ -162,26 +162,26 @@ pub(super) struct Backward<'a> {
     /// With backlens: the position of the next entry's `size`.
     at: Option<usize>,
     /// Without backlens: the positions of all remaining entries.
-    stops: Vec<usize>,
+    offsets: Vec<usize>,
 }
 
 impl<'a> Backward<'a> {
     pub(super) fn new(base: StreamId, pack: &'a Listpack) -> Self {
-        let (mut stops, mut at) = (Vec::with_capacity(if pack.is_laced() { 0 } else { 128 }), None);
-        if pack.is_laced() {
+        let (mut offsets, mut at) = (Vec::with_capacity(if pack.has_backlens() { 0 } else { 128 }), None);
+        if pack.has_backlens() {
             at = pack.last();
         } else {
             if let Some(Master { fields, mut entries, .. }) = master(pack) {
-                while let Some(at) = pass_entry(&mut entries, fields) {
-                    stops.push(at);
+                while let Some(at) = skip_entry(&mut entries, fields) {
+                    offsets.push(at);
                 }
             }
         }
-        Backward { base, pack, master: master(pack), at, stops }
+        Backward { base, pack, master: master(pack), at, offsets }
     }
 
     fn next_raw(&mut self) -> Option<Raw<'a>> {
-        if let Some(at) = self.stops.pop() {
+        if let Some(at) = self.offsets.pop() {
             return self.master.as_ref()?.read(self.base, self.pack.iter_from(Some(at)));
         }
         let mut at = self.at?;
@@ -212,8 +212,8 @@ impl<'a> Iterator for Backward<'a> {
 }
 
 /// Skips the entry at the start of `items` and returns its position. `shared` is the master entry's field count.
-fn pass_entry(items: &mut Iter, shared: usize) -> Option<usize> {
-    let at = items.place()?;
+fn skip_entry(items: &mut Iter, shared: usize) -> Option<usize> {
+    let at = items.next_position()?;
     let rest = match int(items.take_one())? & SAME {
         0 => {
             let fields = (0..3).map_while(|_| items.take_one()).last();
@@ -250,7 +250,7 @@ pub(super) fn last_id(base: StreamId, pack: &Listpack) -> StreamId {
 
 /// Creates a node with one entry. The caller must have checked that it fits.
 pub(super) fn create<'f>(pairs: impl ExactSizeIterator<Item = (&'f [u8], &'f [u8])> + Clone) -> Listpack {
-    let mut pack = Listpack::laced();
+    let mut pack = Listpack::with_backlens();
     for number in [1, 0, pairs.len() as i64] {
         pack.push_back(number);
     }
@@ -314,7 +314,7 @@ pub(super) fn mark(base: StreamId, pack: &mut Listpack, mut wanted: impl FnMut(S
             Mark::Delete | Mark::Keep => {}
         }
         let mut items = pack.iter_from(Some(here));
-        at = pass_entry(&mut items, shared).and_then(|_| items.place());
+        at = skip_entry(&mut items, shared).and_then(|_| items.next_position());
     }
     if marked > 0 {
         set_counts(pack, live.saturating_sub(marked), deleted + marked);
@@ -350,6 +350,7 @@ pub(super) fn validate(base: StreamId, pack: &Listpack) -> Option<Option<(Stream
             };
         }
     }
-    let whole = seen == [live, deleted] && seen != [0, 0] && walk.sound && walk.master?.entries.next().is_none();
-    whole.then_some(ends)
+    let is_valid =
+        seen == [live, deleted] && seen != [0, 0] && walk.sizes_are_valid && walk.master?.entries.next().is_none();
+    is_valid.then_some(ends)
 }

@@ -133,7 +133,7 @@ const NODE: &[u8] = b"y\x00\x00\x00(\x00\x04\x01\x01\x01\x02\x01\x84temp\x05\x84
 /// The expected bytes are from a `DUMP` by Redis 7.0. They cover entries with the master's fields and with others,
 /// sequence numbers below the base ID's, and a deleted entry.
 #[test]
-fn the_bytes_are_those_of_a_server() {
+fn the_bytes_match_redis() {
     let mut log = Log::default();
     let pairs = |words: &[&str]| -> Pairs {
         words.chunks(2).map(|pair| (pair[0].as_bytes().to_vec(), pair[1].as_bytes().to_vec())).collect()
@@ -150,7 +150,7 @@ fn the_bytes_are_those_of_a_server() {
 }
 
 #[test]
-fn foreign_nodes_are_refused_or_sound() {
+fn mutated_nodes_are_rejected_or_valid() {
     let mut accepted = 0;
     for seed in 0..12_000 {
         let mut rng = Rng::new(seed);
@@ -195,7 +195,7 @@ fn foreign_nodes_are_refused_or_sound() {
 }
 
 #[test]
-fn the_radix_tree_that_redis_would_have() {
+fn radix_node_count_matches_a_compressed_trie() {
     /// Nodes of the compressed trie over keys that share the bytes before `depth`.
     fn count(keys: &[[u8; 16]], depth: usize) -> usize {
         if depth == 16 {

@@ -307,7 +307,8 @@ impl Regex {
 }
 
 impl Threads {
-    /// Runs the waiting instructions, and the program from its start. Returns whether the end of the program was reached.
+    /// Runs the waiting instructions, and the program from its start. Returns whether the end of the program was
+    /// reached.
     fn step(
         &mut self,
         program: &[Op],

@@ -349,8 +349,9 @@ impl<'d> Selection<'d> {
         Ok(targets)
     }
 
-    /// The locations to delete: each match once, unless it is inside another match. Siblings are adjacent, with elements
-    /// in ascending order and members in the order in which RedisJSON deletes them, which decides the order of the rest.
+    /// The locations to delete: each match once, unless it is inside another match. Siblings are adjacent, with
+    /// elements in ascending order and members in the order in which RedisJSON deletes them, which decides the order of
+    /// the rest.
     pub fn targets_to_delete(&self) -> Result<Targets> {
         let address = |hit: &Hit| std::ptr::from_ref(hit.node) as usize;
         let by_address = sorted(self.count(), &|a, b| address(self.hit(a)).cmp(&address(self.hit(b))))?;

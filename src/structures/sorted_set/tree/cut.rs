@@ -3,11 +3,11 @@
 //! Subtrees that lie entirely within the range are detached. They stay in the arenas, unreachable from the root, until
 //! they are freed incrementally, one leaf at a time.
 
-use super::{Entry, Tree, FAN, LEAF, NONE};
+use super::{Entry, Tree, FANOUT, LEAF, NONE};
 
 /// A detached subtree: its root and its number of inner levels.
 #[derive(Clone, Copy)]
-pub struct Part {
+pub struct Subtree {
     node: u32,
     height: u32,
 }
@@ -15,37 +15,37 @@ pub struct Part {
 impl Tree {
     /// Removes the ranks from `from` up to, but excluding, `to`. IDs removed from leaves that stay in the tree are
     /// appended to `loose`, and detached subtrees to `parts`. O(log n).
-    pub fn cut(&mut self, from: usize, to: usize, loose: &mut Vec<u32>, parts: &mut Vec<Part>) {
+    pub fn cut(&mut self, from: usize, to: usize, loose: &mut Vec<u32>, parts: &mut Vec<Subtree>) {
         if from >= to || to > self.len {
             return;
         }
         if to - from == self.len {
-            parts.push(Part { node: self.root, height: self.height as u32 });
+            parts.push(Subtree { node: self.root, height: self.height as u32 });
             (self.height, self.len) = (0, 0);
             self.root = self.add_leaf();
             return;
         }
         let leaf = |rank: Option<usize>| rank.and_then(|rank| self.find_rank(rank)).map_or(NONE, |place| place.leaf);
-        let (before, behind) = (leaf(from.checked_sub(1)), leaf(Some(to)));
+        let (before, after) = (leaf(from.checked_sub(1)), leaf(Some(to)));
         self.cut_below(self.root, self.height, from, to, loose, parts);
         self.len -= to - from;
-        if before != behind {
+        if before != after {
             if before != NONE {
-                self.leaf_mut(before).next = behind;
+                self.leaf_mut(before).next = after;
             }
-            if behind != NONE {
-                self.leaf_mut(behind).previous = before;
+            if after != NONE {
+                self.leaf_mut(after).previous = before;
                 if let Some(place) = self.find_rank(from) {
-                    let first = self.leaf(behind).entry(0);
-                    self.name(&place, first);
+                    let first = self.leaf(after).entry(0);
+                    self.set_separator(&place, first);
                 }
             }
         }
         if from > 0 {
-            self.mend(from - 1);
+            self.rebalance_path(from - 1);
         }
         if from < self.len {
-            self.mend(from);
+            self.rebalance_path(from);
         }
     }
 
@@ -57,7 +57,7 @@ impl Tree {
         from: usize,
         to: usize,
         loose: &mut Vec<u32>,
-        parts: &mut Vec<Part>,
+        parts: &mut Vec<Subtree>,
     ) {
         if height == 0 {
             let leaf = self.leaf_mut(node);
@@ -73,7 +73,7 @@ impl Tree {
             let inner = self.inner(node);
             let (child, end) = (inner.children[at], begin + inner.counts[at] as usize);
             if from <= begin && end <= to {
-                parts.push(Part { node: child, height: height as u32 - 1 });
+                parts.push(Subtree { node: child, height: height as u32 - 1 });
                 self.inner_mut(node).remove(at);
             } else {
                 if from < end {
@@ -89,7 +89,7 @@ impl Tree {
 
     /// Rebalances the underfull nodes on the path to `rank`, from the root down. An inner node gets more than the
     /// minimum number of children, because merges below it may remove two.
-    fn mend(&mut self, rank: usize) {
+    fn rebalance_path(&mut self, rank: usize) {
         self.lower_root();
         let (mut node, mut level, mut rest) = (self.root, self.height, rank as u32);
         while level > 0 {
@@ -100,11 +100,11 @@ impl Tree {
                 child += 1;
             }
             let below = inner.children[child];
-            let thin = match level {
+            let is_underfull = match level {
                 1 => (self.leaf(below).len as usize) < LEAF / 4,
-                _ => self.inner(below).len as usize <= FAN / 4 + 1,
+                _ => self.inner(below).len as usize <= FANOUT / 4 + 1,
             };
-            if !thin {
+            if !is_underfull {
                 (node, level, rest) = (below, level - 1, rest - before);
                 continue;
             }
@@ -121,11 +121,11 @@ impl Tree {
 
     /// Frees the root of a detached subtree. For a leaf, it returns the entries. For an inner node, it appends the
     /// children to `parts` and returns no entries.
-    pub fn take_apart(&mut self, part: Part, parts: &mut Vec<Part>) -> Vec<Entry> {
+    pub fn free_subtree_root(&mut self, part: Subtree, parts: &mut Vec<Subtree>) -> Vec<Entry> {
         if part.height > 0 {
             let inner = self.inner(part.node);
             let children = inner.children[..inner.len as usize].iter();
-            parts.extend(children.map(|&node| Part { node, height: part.height - 1 }));
+            parts.extend(children.map(|&node| Subtree { node, height: part.height - 1 }));
             self.drop_inner(part.node);
             return Vec::new();
         }
@@ -137,12 +137,12 @@ impl Tree {
 
     /// The number of leaves in a detached subtree.
     #[cfg(test)]
-    pub fn leaves_of(&self, part: Part) -> usize {
+    pub fn leaves_of(&self, part: Subtree) -> usize {
         if part.height == 0 {
             return 1;
         }
         let inner = self.inner(part.node);
-        let below = |&node: &u32| self.leaves_of(Part { node, height: part.height - 1 });
+        let below = |&node: &u32| self.leaves_of(Subtree { node, height: part.height - 1 });
         inner.children[..inner.len as usize].iter().map(below).sum()
     }
 }
