@@ -97,7 +97,7 @@ fn large_arguments_get_room_and_figures_are_true() {
     assert_eq!(js_sys::Reflect::get(&owner.figures(), &"keys".into()).unwrap(), 1);
 }
 
-/// The words that both sides write: see src/wasm/lane.rs.
+/// The words that both sides write: see src/wasm/fast_path.rs.
 fn mail(door: *mut u8, word: usize) -> u32 {
     // SAFETY: `door` comes from a living Door.
     unsafe { *door_words(door).cast::<u32>().add(word) }
