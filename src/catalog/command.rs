@@ -1,4 +1,4 @@
-//! COMMAND and its subcommands, rendered from the table.
+//! COMMAND and its subcommands. Their replies are generated from the command table.
 
 use super::facts;
 use super::tree::{self, Argument};
@@ -97,7 +97,7 @@ fn is_subcommand(spec: &Spec) -> bool {
     spec.name.contains('|')
 }
 
-/// Commands that are no subcommands.
+/// All commands except subcommands.
 fn top_level(table: &Table) -> impl Iterator<Item = Command> + '_ {
     table.commands().iter().copied().filter(|command| !is_subcommand(command.spec))
 }
@@ -182,7 +182,7 @@ fn explain(engine: &mut Engine, mut call: Call) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// The keys of the whole command that stands behind COMMAND GETKEYS, with what is done to each.
+/// The keys of the command line passed to COMMAND GETKEYS, each with its access flags.
 fn keys_of<'a>(table: &Table, args: Args<'a>) -> Result<Vec<(&'a [u8], &'static str)>, Fault> {
     let unknown = Fault::Text("ERR Invalid command specified");
     let mut command =
@@ -212,7 +212,8 @@ fn keys_of<'a>(table: &Table, args: Args<'a>) -> Result<Vec<(&'a [u8], &'static 
     Ok(keys)
 }
 
-/// What a command with options does to its key: only the options say it.
+/// The access flags of a key. For SET and BITFIELD they depend on the options, and are narrower than the `declared`
+/// ones.
 fn actual_flags(spec: &Spec, args: Args, declared: &'static str) -> &'static str {
     match spec.name {
         "set" if (3..args.len()).any(|at| args.is(at, "get")) => "RW.access.update",
@@ -223,7 +224,7 @@ fn actual_flags(spec: &Spec, args: Args, declared: &'static str) -> &'static str
     }
 }
 
-/// Whether a BITFIELD has nothing but reads; what makes no sense counts as a write.
+/// Whether a BITFIELD command only reads. Invalid arguments count as a write.
 fn only_reads(args: Args) -> bool {
     let mut at = 2;
     while at < args.len() {

@@ -1,3 +1,5 @@
+//! Tests of COMMAND and its subcommands.
+
 use crate::engine::{Engine, SessionId, Setup};
 
 fn engine() -> Engine {
@@ -102,7 +104,7 @@ fn every_container_explains_itself() {
         .iter()
         .filter(|command| engine.table().subcommands(command.spec).next().is_some())
         .map(|command| command.spec.name)
-        // Says that there is none, as redis-server does.
+        // CLUSTER HELP replies that cluster support is disabled, as in redis-server.
         .filter(|&name| name != "cluster")
         .collect();
     assert!(containers.len() >= 5);

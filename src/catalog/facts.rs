@@ -1,4 +1,4 @@
-//! What follows from a declaration: the positions, flags and categories that COMMAND INFO shows.
+//! Properties derived from a command's declaration: the key positions, flags and categories that COMMAND INFO shows.
 
 use crate::commands::grammar::{Begin, Find};
 use crate::commands::spec::{flags, Spec, CATEGORIES};
@@ -12,18 +12,18 @@ pub fn categories(spec: &Spec) -> Vec<&'static str> {
     all
 }
 
-/// Whether `name` is a category, in any case; its own form when it is.
+/// Looks up an ACL category, ignoring case, and returns its canonical name.
 pub fn category(name: &[u8]) -> Option<&'static str> {
     CATEGORIES.iter().copied().find(|known| known.as_bytes().eq_ignore_ascii_case(name))
 }
 
-/// Flags as COMMAND INFO shows them. `may_replicate` is one that Redis keeps to itself.
+/// The flags that COMMAND INFO shows. Like Redis, it omits `may_replicate`.
 pub fn flag_names(spec: &Spec) -> Vec<&'static str> {
     let shown = flags::NAMES.iter().filter(|(flag, _)| spec.has(*flag) && *flag != flags::MAY_REPLICATE);
     shown.map(|(_, name)| *name).collect()
 }
 
-/// The arity that COMMAND INFO shows: a container takes a subcommand at least, unless it does something itself.
+/// The arity that COMMAND INFO shows. A command with subcommands requires one, unless it also runs alone, like COMMAND.
 pub fn arity(table: &Table, spec: &Spec) -> i64 {
     match table.subcommands(spec).next() {
         Some(_) if spec.is_container() => -2,
@@ -32,8 +32,8 @@ pub fn arity(table: &Table, spec: &Spec) -> i64 {
     }
 }
 
-/// First key, last key and step, as clients older than key specifications want them: exact for one plain range, for
-/// several ranges that follow each other their union, else what is known.
+/// The first key, last key and step, for clients that predate key specifications. They are exact for a single range.
+/// Adjacent ranges are merged, and any other specifications are ignored.
 pub fn legacy_range(spec: &Spec) -> (i64, i64, i64) {
     let specs = spec.keys.as_slice();
     if let [one] = specs {
@@ -50,7 +50,7 @@ pub fn legacy_range(spec: &Spec) -> (i64, i64, i64) {
         }
         first_key = Some(first_key.unwrap_or(first as i64).min(first as i64));
         let absolute = if last >= 0 { first as i64 + last as i64 } else { last as i64 };
-        // One that is counted from the end goes further than any other.
+        // A negative position counts from the end, and so lies after any positive one.
         last_key = if last_key < 0 || absolute < 0 { last_key.min(absolute) } else { last_key.max(absolute) };
     }
     match first_key {
@@ -59,17 +59,18 @@ pub fn legacy_range(spec: &Spec) -> (i64, i64, i64) {
     }
 }
 
-/// Whether some of its arguments are keys.
+/// Whether the command has key arguments.
 pub fn has_keys(spec: &Spec) -> bool {
     spec.keys.as_slice().iter().any(|one| !is_no_key(one.flags))
 }
 
-/// Whether a specification finds what is no key: a shard channel, which only decides the slot.
+/// Whether a key specification has the `not_key` flag. It then matches a shard channel, which only determines the hash
+/// slot.
 pub fn is_no_key(flags: &str) -> bool {
     flags.split('.').any(|flag| flag == "not_key")
 }
 
-/// The syntax line of a command: its name and its arguments as documentation writes them.
+/// The syntax line of a command: its name and arguments in the notation of the Redis documentation.
 pub fn syntax(spec: &Spec) -> String {
     let name = spec.name.to_ascii_uppercase().replace('|', " ");
     let arguments = super::tree::syntax(&super::tree::parse(spec.grammar));

@@ -1,9 +1,15 @@
-//! Every command as JSON, for everything that is generated outside of Rust: types, pages, completion.
+//! Exports the command table as JSON, for the generators of TypeScript types, documentation and completion.
 //!
-//! One object to a line, in the order of names:
-//! `{"name","summary","syntax","arity","flags":[],"group","feature","since","cost","reply","categories":[],"tips":[],"marks":[],"secret",
-//! "keys":[{"flags":[],"at"}],"range":[first,last,step],"arguments":[...]}`. Arguments are trees of `{"name","type","token"?,
-//! "optional"?,"multiple"?,"multiple_token"?,"key_spec"?,"arguments"?}`. A container has `"container":true`. `place` writes `at`.
+//! There is one object per line, sorted by name:
+//!
+//! ```text
+//! {"name","summary","syntax","arity","flags":[],"group","feature","since","cost","reply","categories":[],"tips":[],
+//!  "marks":[],"secret","keys":[{"flags":[],"at"}],"range":[first,last,step],"arguments":[...]}
+//! ```
+//!
+//! Arguments are trees of
+//! `{"name","type","token"?,"optional"?,"multiple"?,"multiple_token"?,"key_spec"?,"arguments"?}`. A command with
+//! subcommands has `"container":true`. `key_positions` describes the format of `at`.
 
 use super::facts;
 use super::tree::{self, Argument};
@@ -12,7 +18,7 @@ use crate::commands::spec::{marks, Declared};
 use crate::engine::Table;
 use std::fmt::Write;
 
-/// A JSON object that is being written.
+/// Builds a JSON object.
 struct Object(String);
 
 impl Object {
@@ -36,7 +42,7 @@ impl Object {
         self.raw(name, &value.to_string())
     }
 
-    /// True, or not there.
+    /// Adds a member that is `true`, or omits it.
     fn flag(self, name: &str, value: bool) -> Self {
         if value {
             self.raw(name, "true")
@@ -72,7 +78,7 @@ fn quoted(text: &str) -> String {
     quoted
 }
 
-/// The cargo feature without which a build lacks a command; nothing where every build has it.
+/// The cargo feature that a command requires, or an empty string if every build has the command.
 fn feature(name: &str) -> &'static str {
     let data = crate::commands::OPTIONAL.iter().map(|(feature, family)| (feature, has(family, name)));
     let power = crate::engine::OPTIONAL.iter().map(|(feature, family)| (feature, has(family, name)));
@@ -83,7 +89,7 @@ fn has<H>(family: &[Declared<H>], name: &str) -> bool {
     family.iter().any(|declared| declared.spec.name == name)
 }
 
-/// The text of `commands.json`: what is declared of every command of `table`, and what follows from it.
+/// The contents of `commands.json`: the declared and derived properties of every command in `table`.
 pub fn json(table: &Table) -> String {
     let mut lines = Vec::new();
     for command in table.commands() {
@@ -121,9 +127,13 @@ pub fn json(table: &Table) -> String {
     format!("[\n{}\n]\n", lines.join(",\n"))
 }
 
-/// Where a key specification's keys are: `first,last,step`, the last counted from the first, or below 0 from the end; a
-/// fourth number says which part of the rest are keys. `first#step` is behind a count. For the first may stand
-/// `WORD>from`: behind that word. Nothing for keys that only the command finds.
+/// Encodes the positions of a key specification's keys:
+///
+/// - `first,last,step` is a range. `last` is relative to `first`, or to the end of the arguments if it is negative.
+/// - `first,last,step,n` is a range in which only the first 1/n of the remaining arguments are keys.
+/// - `first#step` means that the argument at `first` is the number of keys, and the keys follow it.
+/// - `WORD>from` in place of `first` is the position after that keyword, which is searched from argument `from` on.
+/// - An empty string means that only the command's `keys_by` function can find the keys.
 fn place(key: &KeySpec) -> String {
     let first = match key.begin {
         Begin::Index(index) => index.to_string(),

@@ -1,4 +1,5 @@
-//! Joins the families into the command table, and renders what is declared: COMMAND, syntax lines, JSON.
+//! Builds the command table from the command families, and generates COMMAND replies, syntax lines and JSON from their
+//! declarations.
 
 mod command;
 pub mod facts;
@@ -18,7 +19,7 @@ const SERVER: CommandList = {
     list
 };
 
-/// A Sentinel has its own commands, and a few of a server's.
+/// A Sentinel has its own commands, and a few of the regular ones.
 const SENTINEL: CommandList = {
     let mut list = CommandList::EMPTY;
     list.add_power(crate::engine::FAMILIES);
@@ -42,7 +43,7 @@ pub fn table() -> Table {
     table_of(false)
 }
 
-/// The same for a server or a sentinel; for a server alone in a build without sentinels.
+/// The command table of a server or of a Sentinel. A build without Sentinel support always returns the server's table.
 pub fn table_of(is_sentinel: bool) -> Table {
     Table::new(if is_sentinel && cfg!(feature = "sentinel") { &SENTINEL_COMMANDS } else { &SERVER_COMMANDS })
 }

@@ -1,9 +1,9 @@
-//! Numbers that cross the boundary to JavaScript, under one name on both sides: `npm run generate` writes them to
-//! `js/generated/numbers.ts`, as `GROUP_NAME`.
+//! Numeric constants that the engine shares with JavaScript. `npm run generate` writes them, with their comments, to
+//! `js/generated/numbers.ts` as `GROUP_NAME`.
 
 use std::fmt::Write;
 
-/// A group for JavaScript: its name, what it is, and each number with its name and meaning.
+/// A group of constants: its name, its description, and the name, description and value of each constant.
 type Group = (&'static str, &'static str, &'static [(&'static str, &'static str, i64)]);
 
 macro_rules! numbers {
@@ -154,7 +154,7 @@ numbers! {
     }
 }
 
-/// The text of `js/generated/numbers.ts`.
+/// The contents of `js/generated/numbers.ts`.
 pub fn typescript() -> String {
     let mut text = "// Written by tests/catalog.rs from src/catalog/numbers.rs. Never edited.\n".to_owned();
     for (group, about, numbers) in GROUPS {

@@ -1,22 +1,22 @@
-//! The arguments of a command as a tree, read from its grammar ([`crate::commands::grammar`]): for COMMAND DOCS, for
-//! hints, and for everything that is generated. Reading costs O(length of the grammar) and happens when it is asked for.
+//! Parses a command's grammar ([`crate::commands::grammar`]) into a tree of arguments, for COMMAND DOCS, syntax hints
+//! and code generation. Parsing happens on demand, and is O(length of the grammar).
 
-/// What an argument is.
+/// The type of an argument.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ArgumentKind {
     /// A key.
     Key,
     /// Any bytes.
     String,
-    /// A whole number.
+    /// An integer.
     Integer,
-    /// A number.
+    /// A floating point number.
     Double,
     /// A glob pattern.
     Pattern,
-    /// Seconds or milliseconds since 1970.
+    /// A Unix time in seconds or milliseconds.
     UnixTime,
-    /// A word that stands for itself.
+    /// A keyword without a value, such as `NX`.
     PureToken,
     /// One of [`Argument::arguments`].
     OneOf,
@@ -25,7 +25,7 @@ pub enum ArgumentKind {
 }
 
 impl ArgumentKind {
-    /// Redis' name for it.
+    /// The name of the type in COMMAND DOCS.
     pub fn name(self) -> &'static str {
         match self {
             ArgumentKind::Key => "key",
@@ -44,21 +44,21 @@ impl ArgumentKind {
 /// One argument, or a group of them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Argument {
-    /// Its name; a word that stands for itself is named by its lower case.
+    /// The name. For a keyword without a value, this is the keyword in lower case.
     pub name: String,
-    /// What it is.
+    /// The type.
     pub kind: ArgumentKind,
-    /// The word that goes before it, or that it is.
+    /// The keyword that precedes the value, or that makes up the whole argument.
     pub token: Option<&'static str>,
-    /// It may be left out.
+    /// Whether the argument may be omitted.
     pub optional: bool,
-    /// It may be given several times.
+    /// Whether the argument may be repeated.
     pub multiple: bool,
-    /// Each time with its token.
+    /// Whether the token is repeated with each value.
     pub multiple_token: bool,
-    /// Which of the command's key specifications finds it.
+    /// The index of the key specification that matches this argument.
     pub key_spec: Option<usize>,
-    /// What it consists of.
+    /// The nested arguments of a group.
     pub arguments: Vec<Argument>,
 }
 
@@ -76,19 +76,19 @@ impl Argument {
         }
     }
 
-    /// Redis' words for how often it is given.
+    /// The argument's flags in COMMAND DOCS.
     pub fn flags(&self) -> Vec<&'static str> {
         let all = [(self.optional, "optional"), (self.multiple, "multiple"), (self.multiple_token, "multiple_token")];
         all.into_iter().filter(|(set, _)| *set).map(|(_, name)| name).collect()
     }
 
-    /// As documentation writes it: `key`, `[EX seconds]`, `<LEFT | RIGHT>`, `member [member ...]`.
+    /// Formats the argument for documentation: `key`, `[EX seconds]`, `<LEFT | RIGHT>`, `member [member ...]`.
     pub fn syntax(&self) -> String {
         let value = match self.kind {
             ArgumentKind::PureToken => String::new(),
             ArgumentKind::OneOf => {
                 let all: Vec<String> = self.arguments.iter().map(Argument::syntax).collect();
-                // Brackets around it are enough when it may be left out.
+                // An optional choice gets square brackets below, and needs no angle brackets.
                 if self.optional && self.token.is_none() {
                     all.join(" | ")
                 } else {
@@ -115,12 +115,12 @@ impl Argument {
     }
 }
 
-/// Arguments in a line, as documentation writes them.
+/// Formats a list of arguments for documentation.
 pub fn syntax(arguments: &[Argument]) -> String {
     arguments.iter().map(Argument::syntax).collect::<Vec<_>>().join(" ")
 }
 
-/// Reads a grammar. One that the declarations' own check at compile time let pass is read whole.
+/// Parses a grammar. This cannot fail, because declarations are validated at compile time.
 pub fn parse(grammar: &'static str) -> Vec<Argument> {
     let mut reader = Reader { rest: grammar, key_specs: 0, unknown: None };
     let mut alternatives = reader.alternatives();
@@ -131,33 +131,34 @@ pub fn parse(grammar: &'static str) -> Vec<Argument> {
     }
 }
 
-/// How a piece was written, which decides what a word before it means.
+/// The kind of a grammar element, which decides whether a preceding keyword belongs to it.
 #[derive(PartialEq, Eq)]
 enum Shape {
-    /// A word that stands for itself.
+    /// A keyword.
     Token,
-    /// A value or a group: a token before it belongs to it.
+    /// A value or a group. A preceding keyword becomes its token.
     Value,
-    /// In brackets: complete in itself.
+    /// An element in square brackets. A preceding keyword stays a separate argument.
     Optional,
 }
 
 struct Reader {
     rest: &'static str,
-    /// Words with key flags that were passed: each has a specification of its own, save neighbours without positions.
+    /// The number of key specifications so far. Each key has its own, except that consecutive `@?` keys with the same
+    /// flags share one.
     key_specs: usize,
-    /// Flags of the last specification if it has no positions.
+    /// The flags of the last key specification, if it was an `@?` one.
     unknown: Option<&'static str>,
 }
 
-/// A group in which one of several sequences is chosen.
+/// Builds a choice among several sequences.
 fn one_of(name: &str, alternatives: Vec<Vec<Argument>>) -> Argument {
     let mut group = Argument::new(name, ArgumentKind::OneOf);
     group.arguments = alternatives.into_iter().map(single).collect();
     group
 }
 
-/// A sequence as one argument.
+/// Turns a sequence into one argument: its only element, or a block.
 fn single(mut sequence: Vec<Argument>) -> Argument {
     if sequence.len() == 1 {
         return sequence.remove(0);
@@ -181,7 +182,7 @@ impl Reader {
         }
     }
 
-    /// Sequences parted by bars, up to a closing bracket or the end.
+    /// Parses sequences separated by `|`, up to a closing bracket or the end.
     fn alternatives(&mut self) -> Vec<Vec<Argument>> {
         let mut all = vec![self.sequence()];
         while self.take("|") {
@@ -217,7 +218,7 @@ impl Reader {
         }
     }
 
-    /// A word, a group or something in brackets, with its dots.
+    /// Parses a word, a group or an optional element, and a `...` after it.
     fn piece(&mut self) -> (Shape, Argument) {
         let (shape, mut piece) = if self.take("[") {
             let mut inside = self.inside();
@@ -240,7 +241,7 @@ impl Reader {
         (shape, piece)
     }
 
-    /// What is inside a bracket that was just opened, and past its end.
+    /// Parses the contents of a bracket that was just opened, and consumes the closing bracket.
     fn inside(&mut self) -> Vec<Vec<Argument>> {
         let inside = self.alternatives();
         if !self.take("]") {

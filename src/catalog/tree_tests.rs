@@ -1,3 +1,5 @@
+//! Tests of the grammar parser and of syntax lines.
+
 use super::*;
 
 fn line(grammar: &'static str) -> String {

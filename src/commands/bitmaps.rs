@@ -1,7 +1,7 @@
-//! Bitmaps: strings whose bits are addressed one by one, the highest bit of the first byte being bit 0.
+//! Bitmap commands, which address single bits of a string. Bit 0 is the most significant bit of the first byte.
 //!
-//! This file declares the family and holds what works on single bits; [`combine`] has BITOP, [`scan`] counts and finds
-//! bits a word at a time, [`ranges`] reads the ranges to do so in, [`fields`] has BITFIELD.
+//! This file declares the commands and implements SETBIT and GETBIT. [`combine`] has BITOP, [`fields`] has BITFIELD,
+//! and [`ranges`] has BITCOUNT and BITPOS, which use the loops in [`scan`].
 
 mod combine;
 mod fields;
@@ -78,7 +78,7 @@ crate::commands! {
 const BAD_OFFSET: Fault = Fault::Text("ERR bit offset is not an integer or out of range");
 const BAD_BIT: Fault = Fault::Text("ERR bit is not an integer or out of range");
 
-/// Reads a bit offset: no string reaches further than `proto-max-bulk-len`, `limit` bytes.
+/// Parses a bit offset, which must lie within `limit` bytes (`proto-max-bulk-len`).
 fn offset(text: &[u8], limit: usize) -> Result<u64, Fault> {
     checked_offset(parse_i64(text).ok_or(BAD_OFFSET)?, limit)
 }
@@ -87,8 +87,8 @@ fn checked_offset(offset: i64, limit: usize) -> Result<u64, Fault> {
     u64::try_from(offset).ok().filter(|offset| offset >> 3 < limit as u64).ok_or(BAD_OFFSET)
 }
 
-/// Has `work` done on the bytes of a string that reaches at least as far as bit `last`; what it lacks of that, all
-/// of it where there is no key, is added as zeros. `work` is told whether something was.
+/// Calls `work` on the bytes of a string, after creating it or padding it with zeros so that it includes bit `last`.
+/// The second argument of `work` is true if the string grew.
 fn with_room<T>(
     keys: &mut Keys,
     room: &mut dyn Room,

@@ -1,19 +1,19 @@
-//! What a data command works with, and what it may ask for.
+//! The interface between the engine and the handlers of data commands: context, outcomes and argument parsing.
 
 use super::size::Size;
 use crate::keyspace::Keys;
 use crate::memory::{note_shortage, Need};
 use crate::resp::{Args, Fault, Reply};
 
-/// The surroundings of one run of a data command.
+/// Everything that a data command can access while it runs.
 pub struct Context<'e> {
     /// The keys of the session's database.
     pub keys: Keys<'e>,
-    /// Where the reply goes.
+    /// The writer for the reply.
     pub reply: Reply<'e>,
-    /// The declared name of the running command, for error texts.
+    /// The declared name of the running command, for error messages.
     pub name: &'static str,
-    /// How many databases there are.
+    /// The number of databases.
     pub databases: usize,
     /// Whether a script called the command.
     pub in_script: bool,
@@ -44,7 +44,8 @@ pub trait Room {
     /// changed anything. The engine then makes room and runs it again, if that is possible.
     fn reserve(&mut self, need: &Need) -> Result<(), Fault>;
 
-    /// States what a command that has just run out of memory would have reserved later, so that room is made for both.
+    /// After running out of memory, reports what the command would have reserved later, so that the engine frees enough
+    /// for both.
     fn expect(&self, _need: &Need) {}
 
     /// The bytes that the engine uses, or 0 if that is not known.
@@ -57,7 +58,7 @@ pub trait Room {
         usize::MAX
     }
 
-    /// Adds the memory for effects with this many words and bytes, which the command makes with [`Keys::effect`].
+    /// Adds to a [`Need`] the memory for effects of this size, which the command records with [`Keys::effect`].
     fn add_effects(&self, _need: &mut Need, _size: Size) {}
 }
 
@@ -74,49 +75,49 @@ impl Room for PlainRoom {
     }
 }
 
-/// What a handler leaves for the engine to do.
+/// The result of a handler that succeeded.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// Nothing: the reply is written.
+    /// The command is complete, and its reply has been written.
     Done,
-    /// To wait: nothing was written or changed. The engine runs the command again when one of the keys was
-    /// written, and answers for it when the time is up or waiting is not allowed (MULTI, scripts).
+    /// The command blocks, and has not written a reply or changed data. The engine runs it again when one of the keys
+    /// is written. The engine itself replies on a timeout, and where blocking is not allowed (MULTI, scripts).
     Wait(Box<Wait>),
 }
 
-/// A wait for keys.
+/// The conditions under which a blocked command resumes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wait {
-    /// The type that ends the wait, as TYPE names it: `list`, `zset`, `stream`.
+    /// The type that a key must have to unblock the command, as TYPE names it: `list`, `zset`, `stream`.
     pub kind: &'static str,
-    /// Whether it ends, with what the command then answers, when a key is deleted or becomes of another type too.
+    /// Whether the command also runs again when a key is deleted or changes its type.
     pub any_change: bool,
-    /// The keys that are waited for, in order of preference.
+    /// The keys to block on, in order of preference.
     pub keys: Vec<Box<[u8]>>,
-    /// When to give up, in milliseconds since 1970; `None` for never.
+    /// When the command times out, in Unix milliseconds. `None` means never.
     pub deadline: Option<i64>,
     /// When to run the command again even though no key was written.
     pub retry_at: Option<i64>,
-    /// The reply when the time is up.
+    /// The reply on a timeout.
     pub on_timeout: TimeoutReply,
-    /// The arguments to run again with, when they are not those that the client sent: what stood for the moment of the
-    /// first run is written out in them.
+    /// Arguments that replace the client's when the command runs again. They fix values that depend on the time of the
+    /// first run, such as `$` in XREAD.
     pub again: Option<Vec<Box<[u8]>>>,
 }
 
 impl Wait {
-    /// A wait until one of `keys` is written and is of `kind`.
+    /// Blocks until one of `keys` is written and has the type `kind`.
     pub fn new(kind: &'static str, keys: Vec<Box<[u8]>>, deadline: Option<i64>, on_timeout: TimeoutReply) -> Box<Self> {
         Box::new(Wait { kind, any_change: false, keys, deadline, retry_at: None, on_timeout, again: None })
     }
 
-    /// When the engine must next look at it.
+    /// The time of the timeout or of the next retry, whichever comes first.
     pub fn due(&self) -> Option<i64> {
         self.deadline.into_iter().chain(self.retry_at.filter(|_| cfg!(feature = "streams"))).min()
     }
 }
 
-/// What a wait answers when its time is up.
+/// The reply of a blocking command that times out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TimeoutReply {
     /// The null array.
@@ -129,23 +130,23 @@ pub enum TimeoutReply {
     Unreachable,
     /// Two zeros: WAITAOF.
     ZeroZero,
-    /// The null array, but the null bulk string where waiting is not allowed: BLMOVE and BRPOPLPUSH.
+    /// The null array, or the null bulk string where blocking is not allowed: BLMOVE and BRPOPLPUSH.
     NullArrayOrNull,
 }
 
-/// What every handler returns. An error undoes whatever part of the reply was written.
+/// The return type of every handler. On an error, the engine discards any partial reply.
 pub type Handled = Result<Outcome, Fault>;
 
-/// A handler of a command that works on data alone.
+/// The handler of a command that needs only the keyspace.
 pub type DataHandler = fn(&mut Context, Args) -> Handled;
 
-/// Reads a blocking timeout in seconds: the deadline, `None` for 0 = for ever.
+/// Parses a blocking timeout in seconds and returns the deadline. A timeout of 0 gives `None`, which blocks forever.
 pub fn deadline(timeout: &[u8], now: i64) -> Result<Option<i64>, Fault> {
     let seconds = crate::bytes::number::parse_f64(timeout).ok_or(Fault::BadTimeout)?;
     if seconds < 0.0 {
         return Err(Fault::NegativeTimeout);
     }
-    // Redis rounds up: a wait must not end early.
+    // Round up as Redis does, so that the command never times out early.
     let millis = (seconds * 1000.0).ceil();
     if millis > (i64::MAX - now) as f64 {
         return Err(Fault::Text("ERR timeout is out of range"));
@@ -153,13 +154,13 @@ pub fn deadline(timeout: &[u8], now: i64) -> Result<Option<i64>, Fault> {
     Ok((millis > 0.0).then_some(now + millis as i64))
 }
 
-/// Reads one argument as an integer.
+/// Parses an argument as an integer.
 #[inline]
 pub fn int(text: &[u8]) -> Result<i64, Fault> {
     crate::bytes::number::parse_i64(text).ok_or(Fault::NotInteger)
 }
 
-/// Reads one argument as an integer in `range`; `fault` when it is none or outside.
+/// Parses an argument as an integer in `range`. Fails with `fault` if it is invalid or out of range.
 pub fn int_in(text: &[u8], range: std::ops::RangeInclusive<i64>, fault: Fault) -> Result<i64, Fault> {
     match crate::bytes::number::parse_i64(text) {
         Some(number) if range.contains(&number) => Ok(number),
@@ -167,32 +168,32 @@ pub fn int_in(text: &[u8], range: std::ops::RangeInclusive<i64>, fault: Fault) -
     }
 }
 
-/// Reads one argument as a double; never NaN.
+/// Parses an argument as a double. NaN is an error.
 #[inline]
 pub fn double(text: &[u8]) -> Result<f64, Fault> {
     crate::bytes::number::parse_f64(text).ok_or(Fault::NotFloat)
 }
 
-/// Reads a database number of `databases`.
+/// Parses a database index, which must be less than `databases`.
 pub fn database(text: &[u8], databases: usize) -> Result<usize, Fault> {
     let index = int(text)?;
     usize::try_from(index).ok().filter(|&index| index < databases).ok_or(Fault::DbIndex)
 }
 
-/// Walks through options behind the fixed arguments.
+/// A cursor over the options that follow a command's fixed arguments.
 pub struct Options<'a> {
     args: Args<'a>,
     at: usize,
 }
 
 impl<'a> Options<'a> {
-    /// Options from argument `from` on.
+    /// Starts at argument `from`.
     #[inline]
     pub fn new(args: Args<'a>, from: usize) -> Self {
         Options { args, at: from }
     }
 
-    /// The next word, if any; the walk moves behind it.
+    /// Consumes and returns the next argument, if any.
     #[inline]
     #[allow(clippy::should_implement_trait)]
     pub fn next(&mut self) -> Option<&'a [u8]> {
@@ -201,7 +202,7 @@ impl<'a> Options<'a> {
         Some(word)
     }
 
-    /// Whether the next word is `token` (in any case); moves behind it when it is.
+    /// Consumes the next argument if it equals `token`, ignoring case. Returns whether it did.
     #[inline]
     pub fn take(&mut self, token: &str) -> bool {
         let found = self.args.is(self.at, token);
@@ -209,19 +210,19 @@ impl<'a> Options<'a> {
         found
     }
 
-    /// The value of the option just taken; a syntax error when it is missing.
+    /// Consumes the value of an option. A missing value is a syntax error.
     #[inline]
     pub fn value(&mut self) -> Result<&'a [u8], Fault> {
         self.next().ok_or(Fault::Syntax)
     }
 
-    /// How many words are left.
+    /// The number of remaining arguments.
     #[inline]
     pub fn left(&self) -> usize {
         self.args.len() - self.at.min(self.args.len())
     }
 
-    /// The index of the next word among the arguments.
+    /// The index of the next argument.
     pub fn at(&self) -> usize {
         self.at
     }

@@ -1,5 +1,5 @@
-//! Values as bytes: DUMP hands one out, RESTORE takes one in. The bytes are Redis' own ([`crate::rdb`]), so that
-//! keys move between Cachelet and a server either way.
+//! DUMP and RESTORE. Payloads use Redis' serialization format ([`crate::rdb`]), so keys can move between Cachelet and
+//! Redis in both directions.
 
 use super::{int, Context, DataHandler, Handled, Options, Outcome, Room, Size};
 use crate::keyspace::{Class, ValueRef};
@@ -41,8 +41,8 @@ crate::commands! {
     }
 }
 
-/// The free memory with which the compressor can be allocated. It becomes two blocks, so a hole of exactly their size
-/// would lack the room for a header.
+/// The free memory needed to allocate the compressor. It takes two blocks, so a gap of exactly their size would have no
+/// space for the second header.
 const COMPRESSOR: usize = 3 * RESERVE + UNCHECKED / 16;
 
 fn dump(ctx: &mut Context, args: Args) -> Handled {
@@ -53,13 +53,13 @@ fn dump(ctx: &mut Context, args: Args) -> Handled {
             rdb::dump_in_pieces(value, &mut |piece| ctx.reply.raw(piece)).ok_or(Fault::NO_MEMORY)?;
             ctx.reply.fill_bulk(mark);
             if is_lost() && lacks_table && ctx.reply.written().saturating_add(lost_bytes()) > COMPRESSOR {
-                // Memory for the compressor may be all that it takes for a longer reply to fit.
+                // With memory for the compressor, the reply may become small enough to fit.
                 lost();
                 note_shortage(Need::default().piece(COMPRESSOR).clone(), 0);
                 return Err(Fault::NO_MEMORY);
             }
             if is_lost() {
-                // These pieces are contiguous, and the reply's buffer must not take their place.
+                // The serializer needs contiguous blocks, and the reply buffer must leave space for them.
                 note_shortage(rdb::need_for_pieces(), 0);
             }
         }
@@ -115,10 +115,11 @@ fn restore(ctx: &mut Context, args: Args) -> Handled {
     }
     let body = rdb::open(payload).ok_or(Fault::Text("ERR DUMP payload version or checksum are wrong"))?;
     let (version, before) = (rdb::version_of(payload), ctx.room.used());
-    // Replicas and earlier releases may not know a later version, which most values do not need.
+    // Replicas and earlier releases may not know a newer RDB version. Most values do not need it, so serialize them
+    // again.
     let is_rewritten = version > rdb::WRITTEN_FIELDS && ctx.keys.space().changes.record_effects;
     let is_copied = is_rewritten || ttl > 0 && !options.absolute;
-    // The value is allocated first. This is for the check that it leaves enough memory, also for its effect.
+    // The value is allocated first. This computes the memory that must remain afterwards, including for the effect.
     let need_after = |room: &dyn Room, cost: usize, length: usize| {
         let mut need = Need::storing(cost);
         if is_copied {
@@ -135,7 +136,7 @@ fn restore(ctx: &mut Context, args: Args) -> Handled {
         }
         need
     };
-    // As in Redis a sum past 64 bits comes round to the distant past.
+    // As in Redis, a sum that overflows 64 bits wraps around to the distant past.
     let expire_at = (ttl > 0).then(|| if options.absolute { ttl } else { ttl.wrapping_add(ctx.keys.now()) });
     let value = rdb::restore_version(body, version, &ctx.keys.space().limits);
     // Validating the rest of an expired value is not worth an eviction.

@@ -1,4 +1,4 @@
-//! What transcripts do not see of DUMP and RESTORE: effects, events, expiry by the clock.
+//! Tests of DUMP and RESTORE that `tests/transcripts` cannot express: effects, events and expiration.
 
 use crate::commands::testing::Bench;
 use crate::rdb;
@@ -26,7 +26,7 @@ fn a_relative_ttl_is_repeated_as_an_instant() {
     assert_eq!(bench.events(), "restore b");
     assert_eq!(bench.run("PTTL b"), ":500\r\n");
     assert_eq!(bench.run("PEXPIRETIME b"), ":1500\r\n");
-    // An instant, or no expiry, is repeated as it came.
+    // With an absolute TTL or none, the command is replicated unchanged.
     assert_eq!(text(bench.run_args(&[b"RESTORE", b"b", b"9000", &payload, b"ABSTTL", b"REPLACE"])), "+OK\r\n");
     assert!(bench.effects().is_empty());
     assert_eq!(bench.run("PEXPIRETIME b"), ":9000\r\n");
@@ -48,7 +48,7 @@ fn what_would_expire_at_once_deletes_what_it_replaces() {
     }
     let restored = bench.run_args(&[b"RESTORE", b"b", b"1", &payload, b"ABSTTL"]);
     assert_eq!((text(restored), bench.changes.dirty), ("+OK\r\n".to_owned(), 0));
-    // A sum past the end of time is an instant long ago.
+    // An expiration time that overflows wraps around to the past.
     let restored = bench.run_args(&[b"RESTORE", b"b", b"9223372036854775807", &payload]);
     assert_eq!((text(restored), bench.run("EXISTS b")), ("+OK\r\n".to_owned(), ":0\r\n".to_owned()));
 }
@@ -92,7 +92,7 @@ fn bad_data_is_told_apart_from_what_is_not_supported() {
     assert_eq!(restore(b"\0\x05hell"), "-ERR Bad data format\r\n");
     assert_eq!(restore(b"\x18\x01"), "-ERR Bad data format\r\n");
     assert!(restore(b"\x07\x81\0\0\0\0\0\0\0\0").contains("module type 'AAAAAAAAA'"));
-    // Redis does not mind bytes behind the value.
+    // Redis ignores bytes after the value.
     assert_eq!(restore(b"\0\x02hi there"), "+OK\r\n");
 }
 
@@ -104,7 +104,7 @@ fn fields_keep_their_expiries_and_expire_as_ever() {
         bench.run("HSETEX h PX 500 FIELDS 2 a 1 b 2");
         bench.run("HSET h plain 3");
         let payload = dumped(&mut bench, b"h");
-        // What 7.0 cannot read says so.
+        // The payload has a newer RDB version, because Redis 7.0 cannot read field TTLs.
         assert_eq!(payload[payload.len() - 10..][..2], rdb::WRITTEN_FIELDS.to_le_bytes());
         assert_eq!(text(bench.run_args(&[b"RESTORE", b"g", b"0", &payload])), "+OK\r\n");
         assert_eq!(dumped(&mut bench, b"g").len(), payload.len());
@@ -112,7 +112,7 @@ fn fields_keep_their_expiries_and_expire_as_ever() {
         assert_eq!(bench.space.database(0).timed(), 2);
         bench.space.set_clock(1_500_000);
         assert_eq!(bench.run("HLEN g"), ":1\r\n");
-        // A payload may be older than what it holds: then it holds less.
+        // Fields that have expired since the DUMP are not restored.
         assert_eq!(text(bench.run_args(&[b"RESTORE", b"g", b"0", &payload, b"REPLACE"])), "+OK\r\n");
         assert_eq!(bench.run("HGETALL g"), "*2\r\n$5\r\nplain\r\n$1\r\n3\r\n");
         bench.run("FLUSHALL");

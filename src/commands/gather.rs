@@ -1,7 +1,7 @@
 //! Working memory for commands that collect, deduplicate or sort elements. Every allocation here can fail.
 //!
-//! Items refer to elements where they lie, so this memory follows the number of results, not their length. When it does
-//! not fit, the failure states the memory for the whole command, including what the items will become.
+//! Items borrow their elements, so memory use depends on the number of results and not on their length. A failed
+//! allocation reports the memory that the whole command needs, including its reply or stored value.
 
 use super::Size;
 use crate::memory::{note_list, note_shortage, room_for, sparing, Need, UNCHECKED};
@@ -11,7 +11,7 @@ use hashbrown::HashTable;
 use std::cmp::Ordering;
 use std::ops::Range;
 
-/// Tells what a result of some size will need, as a reply or as a stored value.
+/// Computes the memory that a result of a given size needs, as a reply or as a stored value.
 pub(super) type Destination<'d> = &'d dyn Fn(Size) -> Need;
 
 /// Takes an item, and the length of its element.
@@ -24,14 +24,14 @@ pub(super) fn reply_need(size: Size, extra: usize) -> Need {
     need
 }
 
-/// States that `count` items did not fit, nor the indexes that sort them, nor `rest`.
+/// Reports a shortage of memory for `count` items, the indexes that sort them, and `rest`.
 fn lacks<T>(count: usize, mut rest: Need) -> Fault {
     rest.piece(count.saturating_mul(size_of::<T>())).piece(count.saturating_mul(size_of::<usize>()));
     note_shortage(rest, 0);
     Fault::NO_MEMORY
 }
 
-/// Returns a list if there is memory to sort `count` of its items, and records it for a later shortage.
+/// Returns `items` if there is memory to sort `count` of them, and records their size in case of a later shortage.
 fn checked<T>(items: Vec<T>, count: usize) -> Option<Vec<T>> {
     let indexes = count * size_of::<usize>();
     Need::default().piece(indexes).fits().then(|| {
@@ -87,7 +87,7 @@ pub(super) fn gather_distinct<T>(
     };
     let again = |size: Size| Some(Distinct::new(size.count, size.count)).filter(|exact| !exact.is_counting).ok_or(size);
     collect(Distinct::new(min, max)).or_else(|size| again(size).and_then(collect)).map_err(|size| {
-        // A table has a power of two of buckets, and fills seven in eight. Each has a control byte.
+        // The number of buckets is a power of two, the load factor is 7/8, and each bucket has a control byte.
         let buckets = size.count.saturating_add(size.count / 7 + 1).checked_next_power_of_two().unwrap_or(usize::MAX);
         let mut rest = destination(size);
         rest.piece(buckets.saturating_mul(size_of::<u32>() + 1).saturating_add(64));
@@ -102,7 +102,7 @@ pub(super) struct Distinct<T> {
     size: Size,
     /// Memory ran out, so further items are only counted, even if they are duplicates.
     is_counting: bool,
-    /// The most items that there can be.
+    /// The maximum number of items.
     max: usize,
 }
 
@@ -167,12 +167,13 @@ impl<T> Distinct<T> {
     }
 }
 
-/// Keeps the first items in some order, out of any number, in memory that follows how many are wanted.
+/// Selects the first `wanted` items in a sort order (top-k). Memory use is proportional to `wanted`, not to the input.
 pub(super) struct Top<'o, T> {
     items: Vec<T>,
     wanted: usize,
     order: &'o dyn Fn(&T, &T) -> Ordering,
-    /// Some items were dropped. Those that are not before the last wanted one can then be dropped at once.
+    /// Whether items have been dropped. From then on, an item that does not sort before the last wanted one is dropped
+    /// at once.
     is_pruned: bool,
 }
 
@@ -191,12 +192,11 @@ impl<'o, T> Top<'o, T> {
         Ok(Top { items: sortable(capacity, rest)?, wanted, order, is_pruned: false })
     }
 
-    /// The memory that it holds.
     pub(super) fn heap_bytes(&self) -> usize {
         self.items.capacity() * size_of::<T>()
     }
 
-    /// Adds an item, which must not be more than the `max`th.
+    /// Adds an item. At most `max` items may be added.
     pub(super) fn push(&mut self, item: T) {
         if self.wanted == 0 {
             return;
@@ -211,7 +211,7 @@ impl<'o, T> Top<'o, T> {
         }
     }
 
-    /// The items at the places in `range`, in order. The range must not end after the wanted items.
+    /// The items at the positions in `range`, sorted. The range must end within the wanted items.
     pub(super) fn finish(mut self, range: Range<usize>) -> Vec<T> {
         let range = range.start.min(self.items.len())..range.end.min(self.items.len());
         sort_part(&mut self.items, range.clone(), self.order);
@@ -221,7 +221,8 @@ impl<'o, T> Top<'o, T> {
     }
 }
 
-/// An empty list for `count` parsed arguments. One that grew by doubling would take more than admission has secured.
+/// An empty vector for `count` parsed arguments. Growing one by doubling would take more memory than admission
+/// reserved.
 pub fn argument_list<T>(count: usize) -> Result<Vec<T>, Fault> {
     match count * size_of::<T>() <= UNCHECKED / 4 {
         true => Ok(Vec::with_capacity(count)),

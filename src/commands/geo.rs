@@ -1,7 +1,6 @@
-//! Geo: members at positions on the earth, kept in a sorted set whose scores are [`crate::structures::geohash`]es.
+//! Geospatial commands. An index is a sorted set whose scores are geohashes ([`crate::structures::geohash`]).
 //!
-//! This file declares the family and holds what works on single members; [`search`] has the six commands that
-//! search around a point.
+//! This file declares the commands and implements those on single members. [`search`] has the six search commands.
 
 mod search;
 #[cfg(test)]
@@ -95,8 +94,8 @@ crate::commands! {
     }
 }
 
-/// The keys of a command whose options begin at `options`. The last STORE or STOREDIST counts, whereas a key
-/// specification only finds the first of each.
+/// Visits the keys of GEORADIUS or GEORADIUSBYMEMBER, whose options start at `options`. The last STORE or STOREDIST
+/// takes effect, but a key specification would find only the first of each.
 fn radius_keys(args: Args, options: usize, visit: &mut dyn FnMut(usize, &'static str)) {
     visit(1, "RO.access");
     for option in ["store", "storedist"] {
@@ -110,7 +109,7 @@ fn radius_keys(args: Args, options: usize, visit: &mut dyn FnMut(usize, &'static
     }
 }
 
-/// Reads longitude and latitude from argument `at` on.
+/// Parses the longitude and latitude at argument `at`.
 fn position(args: Args, at: usize) -> Result<Point, Fault> {
     let (longitude, latitude) = (double(args.at(at))?, double(args.at(at + 1))?);
     if longitude.abs() > geohash::LONGITUDE || latitude.abs() > geohash::LATITUDE {
@@ -120,7 +119,7 @@ fn position(args: Args, at: usize) -> Result<Point, Fault> {
     Ok(Point { longitude, latitude })
 }
 
-/// Reads a unit of length: how many meters it has.
+/// Parses a unit of length, and returns its size in meters.
 fn unit(args: Args, at: usize) -> Result<f64, Fault> {
     match () {
         () if args.is(at, "M") => Ok(1.0),
@@ -131,16 +130,16 @@ fn unit(args: Args, at: usize) -> Result<f64, Fault> {
     }
 }
 
-/// Writes a distance with four digits behind the point, of the scaled number the nearest, the even one of two.
+/// Writes a distance with four decimal places, rounding half to even.
 fn write_distance(reply: &mut Reply, distance: f64) {
     let scaled = (distance * 10_000.0).round_ties_even();
-    // What C makes of a number that is none.
+    // Matches the result of casting NaN or an out-of-range double in C.
     let scaled = if scaled.abs() < i64::MAX as f64 { scaled as i64 } else { i64::MIN };
     let (sign, whole) = (if scaled < 0 { "-" } else { "" }, scaled.unsigned_abs());
     reply.bulk(format!("{sign}{}.{:04}", whole / 10_000, whole % 10_000).as_bytes());
 }
 
-/// Writes a coordinate in full: 17 digits behind the point, less the zeros at the end.
+/// Writes a coordinate with 17 decimal places, without trailing zeros.
 fn write_coordinate(reply: &mut Reply, degrees: f64) {
     let text = format!("{degrees:.17}");
     let text = text.trim_end_matches('0').trim_end_matches('.');

@@ -1,63 +1,63 @@
-//! The argument grammar of a command, and what follows from it at compile time: arity and key positions.
+//! The argument grammar of a command, from which its arity and key positions are derived at compile time.
 //!
-//! A grammar is written as documentation writes it, with a little more precision:
+//! The notation is that of the Redis documentation, with added types and key flags:
 //!
-//! | written | means |
+//! | Notation | Meaning |
 //! | --- | --- |
-//! | `WORD` | a literal word, in any case |
-//! | `name`, `name:int` | a value; after the colon its type: `int`, `double`, `time`, `pattern`, else a string |
-//! | `key@RO.access` | a key, with the flags of its key specification |
-//! | `name@?RO.access`, `name:pattern@?…` | what names keys that only the command itself finds (`keys_by`); neighbours with the same flags share a specification |
-//! | `[…]` | may be left out |
-//! | `what=(a \| b)` | one of; the name is for documentation and may be missing |
-//! | `what=(a b)` | a group |
-//! | `…...` | one or more of the element before, e.g. `key@RO...`, `data=(score:double member)...` |
+//! | `WORD` | A keyword, case-insensitive |
+//! | `name`, `name:int` | A value, with an optional type: `int`, `double`, `time` or `pattern`. The default is a string |
+//! | `key@RO.access` | A key, with the flags of its key specification |
+//! | `name@?RO.access`, `name:pattern@?…` | Keys that only the command's `keys_by` function can find. Consecutive ones with the same flags share a specification |
+//! | `[…]` | An optional element |
+//! | `name=(a \| b)` | A choice. The name is optional, and only used in documentation |
+//! | `name=(a b)` | A group |
+//! | `…...` | One or more of the preceding element, as in `key@RO...` or `data=(score:double member)...` |
 //!
-//! Everything here runs in constant evaluation: a declaration costs nothing at start-up.
+//! All functions here are `const`, so declarations cost nothing at startup.
 
 use crate::bytes::constant::compare;
 
 /// How one key specification finds its first key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Begin {
-    /// At this argument; 0 is the command's name.
+    /// At this argument index. The command's name has index 0.
     Index(u8),
-    /// Behind this word, searched from the given argument on.
+    /// After this keyword, which is searched from the given argument index on.
     Keyword(&'static str, u8),
-    /// Known only to the command's own hatch.
+    /// Only the command's `keys_by` function can find it.
     Unknown,
 }
 
-/// How a key specification goes on from its first key.
+/// How a key specification finds the remaining keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Find {
-    /// Up to `last` (counted from the first key; negative: from the end of the arguments, -1 being the last), every
-    /// `step`th argument. With a `limit` of n above 1, only the first nth part of the rest are keys.
+    /// Every `step`th argument up to `last`.
     Range {
-        /// Last key.
+        /// The position of the last key relative to the first. If negative, it counts from the end, and -1 is the last
+        /// argument.
         last: i8,
         /// Distance between keys.
         step: u8,
-        /// Share of the arguments that are keys; 0 and 1: all.
+        /// If above 1, only the first `1 / limit` of the remaining arguments are keys.
         limit: u8,
     },
-    /// As many as the number in the argument where the specification begins says, behind it, every `step`th argument.
+    /// The first argument is the number of keys. They follow it, one in every `step` arguments.
     Count {
         /// Distance between keys.
         step: u8,
     },
-    /// Known only to the command's own hatch.
+    /// Only the command's `keys_by` function can find them.
     Unknown,
 }
 
 /// One key specification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KeySpec {
-    /// Flags as written behind the `@`, parted by dots: `RW.access.update`.
+    /// The flags after the `@`, separated by dots: `RW.access.update`.
     pub flags: &'static str,
     /// Where the keys begin.
     pub begin: Begin,
-    /// Where they are.
+    /// How to find the remaining keys.
     pub find: Find,
 }
 
@@ -79,7 +79,7 @@ pub struct ParsedKeys {
 }
 
 impl ParsedKeys {
-    /// Those in use.
+    /// The specifications in use.
     pub const fn as_slice(&self) -> &[KeySpec] {
         self.list.split_at(self.len).0
     }
@@ -101,7 +101,7 @@ const fn skip_blanks(text: &[u8], mut at: usize) -> usize {
     at
 }
 
-/// End of a plain word: it stops at blanks, brackets, bars and dots-of-repetition.
+/// The end of the word at `at`: the next whitespace, bracket, `|` or `...`.
 const fn word_end(text: &[u8], mut at: usize) -> usize {
     while at < text.len() {
         let byte = text[at];
@@ -124,14 +124,14 @@ const fn repeats(text: &[u8], at: usize) -> bool {
     at + 2 < text.len() && text[at] == b'.' && text[at + 1] == b'.' && text[at + 2] == b'.'
 }
 
-/// Fewest arguments an element takes, whether it may take more, and where it ends.
+/// The minimum number of arguments that an element takes, whether it can take more, and its end in the grammar.
 struct Extent {
     fewest: usize,
     open: bool,
     end: usize,
 }
 
-/// Alternatives up to the closing bracket or the end.
+/// Measures alternatives up to the closing bracket or the end.
 const fn alternatives(text: &[u8], at: usize) -> Extent {
     let mut best = sequence(text, at);
     loop {
@@ -181,7 +181,7 @@ const fn element(text: &[u8], at: usize) -> Extent {
     one
 }
 
-/// How many words a command's name has: one for the bar of a subcommand.
+/// The number of words in a command's name: two for `container|subcommand`, otherwise one.
 const fn name_words(name: &str) -> usize {
     let name = name.as_bytes();
     let (mut words, mut at) = (1, 0);
@@ -194,7 +194,7 @@ const fn name_words(name: &str) -> usize {
     words
 }
 
-/// The arity of a command: exact when positive, the fewest arguments when negative; the name counts.
+/// The arity of a command, including its name. A positive value is exact, and a negative one is a minimum.
 pub const fn arity(name: &str, grammar: &str) -> i8 {
     let whole = alternatives(grammar.as_bytes(), 0);
     assert!(whole.end >= grammar.len(), "a grammar closes a bracket that it did not open");
@@ -221,7 +221,7 @@ const fn at_sign(text: &[u8], at: usize, end: usize) -> usize {
     i
 }
 
-/// Where the word begins that ends before `at`.
+/// The start of the word that ends just before `at`.
 const fn word_start(text: &[u8], mut at: usize) -> usize {
     while at > 0 && !matches!(text[at - 1], b' ' | b'\n' | b'[' | b'(' | b'|') {
         at -= 1;
@@ -240,21 +240,21 @@ const fn equals(text: &[u8], from: usize, to: usize, word: &[u8]) -> bool {
     compare(text.split_at(to).0.split_at(from).1, word).is_eq()
 }
 
-/// Whether `spec` is one without positions that has these flags.
+/// Whether `spec` has unknown key positions and these flags.
 const fn same(spec: KeySpec, flags: &str) -> bool {
     matches!(spec.find, Find::Unknown) && equals(spec.flags.as_bytes(), 0, spec.flags.len(), flags.as_bytes())
 }
 
-/// The key specifications that follow from a grammar.
+/// Derives the key specifications from a grammar.
 pub const fn keys(name: &str, grammar: &'static str) -> ParsedKeys {
     let text = grammar.as_bytes();
     let none = KeySpec { flags: "", begin: Begin::Unknown, find: Find::Unknown };
     let mut specs = ParsedKeys { list: [none; 4], len: 0 };
     let mut position = name_words(name);
-    // Where the first element stands that may be missing or repeated; 0 before there is one.
+    // The position of the first optional or repeated element, or 0 if there has been none.
     let mut open_from = 0;
     let mut at = skip_blanks(text, 0);
-    // The word before: `numkeys` and keywords say where keys begin.
+    // The previous word. `numkeys` or a keyword determines where the keys begin.
     let (mut before, mut before_end) = (0, 0);
     while at < text.len() {
         let one = element(text, at);
@@ -272,7 +272,7 @@ pub const fn keys(name: &str, grammar: &'static str) -> ParsedKeys {
             let rest = alternatives(text, one.end);
             let last = -1 - rest.fewest as i8;
             if text[at] == b'[' && !repeated {
-                // [WORD key@…], [what=(WORD key@… | OTHER key@…)]
+                // [WORD key@…], [name=(WORD key@… | OTHER key@…)]
                 let mut sign = sign;
                 while sign < one.end {
                     let end = skip_blanks_back(text, word_start(text, sign));

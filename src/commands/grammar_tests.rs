@@ -1,3 +1,5 @@
+//! Tests of the arity and key specifications that are derived from a grammar.
+
 use super::*;
 
 const fn range(last: i8, step: u8) -> Find {

@@ -1,14 +1,14 @@
-//! The HELP of a family of subcommands, written from its declarations.
+//! Generates the reply of a HELP subcommand from the command declarations.
 
 use super::spec::{Declared, Spec};
 use crate::resp::Reply;
 
-/// Answers the subcommands of `container` among `table`: a line with the arguments of each, one with its summary.
+/// Writes the help for the subcommands of `container` in `table`: a syntax line and a summary line for each.
 pub fn write<H>(reply: &mut Reply, table: &[Declared<H>], container: &str) {
     write_specs(reply, table.iter().map(|declared| &declared.spec), container);
 }
 
-/// The same for declarations that come from anywhere.
+/// Like [`write()`], for any iterator of declarations.
 pub fn write_specs<'s>(reply: &mut Reply, specs: impl Iterator<Item = &'s Spec> + Clone, container: &str) {
     let subcommands = || {
         specs.clone().filter_map(|spec| {
@@ -28,7 +28,7 @@ pub fn write_specs<'s>(reply: &mut Reply, specs: impl Iterator<Item = &'s Spec> 
     }
 }
 
-/// A grammar as people read it: names in angle brackets, without types, key flags and labels.
+/// Formats a grammar for HELP: names in angle brackets, without types, key flags or group labels.
 pub fn arguments(grammar: &str) -> String {
     let mut text = String::new();
     let mut rest = grammar;

@@ -1,4 +1,4 @@
-//! HyperLogLog: counting different elements without keeping them. The values are strings, byte for byte Redis'.
+//! HyperLogLog commands, which estimate the number of distinct elements. Values are strings, byte for byte as in Redis.
 
 #[cfg(test)]
 mod tests;
@@ -62,12 +62,12 @@ impl From<Corrupted> for Fault {
     }
 }
 
-/// The bytes of a string that is a HyperLogLog.
+/// The bytes of a string, or an error if it is not a valid HyperLogLog.
 fn checked<'s>(value: StrRef<'s>, buffer: &'s mut [u8; I64_TEXT]) -> Result<&'s [u8], Fault> {
     Some(value.bytes(buffer)).filter(|bytes| hll::is_valid(bytes)).ok_or(NOT_ONE)
 }
 
-/// Opens a HyperLogLog for writing, if the key is there.
+/// Opens a HyperLogLog for writing, if the key exists.
 fn open<'k>(keys: &'k mut Keys, key: &[u8]) -> Result<Option<&'k mut Vec<u8>>, Fault> {
     let Some(value) = keys.string_mut(key)? else { return Ok(None) };
     checked(value.get(), &mut [0; I64_TEXT])?;
@@ -76,7 +76,7 @@ fn open<'k>(keys: &'k mut Keys, key: &[u8]) -> Result<Option<&'k mut Vec<u8>>, F
 
 fn pfadd(ctx: &mut Context, args: Args) -> Handled {
     let (key, most) = (args.at(1), ctx.keys.space().limits.sparse);
-    // Elements are only hashed, but admission may be waiting for the command's need.
+    // Elements are only hashed, but a command marked `BUILDS` must call `reserve` before it changes anything.
     ctx.room.reserve(&crate::memory::Need::default())?;
     let (mut updated, mut broken) = (0, false);
     let mut add = |bytes: &mut Vec<u8>| {
@@ -101,13 +101,13 @@ fn pfadd(ctx: &mut Context, args: Args) -> Handled {
             let mut bytes = hll::new();
             add(&mut bytes);
             hll::invalidate(&mut bytes);
-            // To be created is a change too.
+            // Creating the key counts as a change.
             updated += 1;
             ctx.keys.put(key, Value::Str(Str::Growing(bytes)));
         }
     }
     if broken {
-        // Elements before the one that met the damage were added all the same.
+        // Elements that were added before the corruption was found remain added.
         ctx.keys.dirty(updated);
         return Err(CORRUPTED);
     }
@@ -119,7 +119,7 @@ fn pfadd(ctx: &mut Context, args: Args) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// Merges the HyperLogLogs of `keys` into `registers`; true when one of them is dense.
+/// Merges the HyperLogLogs at the keys `names` into `registers`. Returns whether any of them is dense.
 fn union<'a>(keys: &mut Keys, names: impl Iterator<Item = &'a [u8]>, registers: &mut Registers) -> Result<bool, Fault> {
     let mut dense = false;
     for name in names {
@@ -141,7 +141,7 @@ fn pfcount(ctx: &mut Context, args: Args) -> Handled {
         ctx.reply.int(hll::count_registers(&registers) as i64);
         return Ok(Outcome::Done);
     }
-    // Counted as a read; what it may write is only what a read found out.
+    // This counts as a read, although it may update the cached cardinality.
     let exists = ctx.keys.read(key).is_some();
     let found = if exists { open(&mut ctx.keys, key)? } else { None };
     let Some(bytes) = found else {
@@ -158,7 +158,7 @@ fn pfcount(ctx: &mut Context, args: Args) -> Handled {
         }
     };
     if cached.is_none() {
-        // No event tells of it, as in Redis.
+        // As in Redis, there is no keyspace notification.
         ctx.keys.modified(key, 0, "");
         ctx.keys.effect(&[b"PFCOUNT", key]);
     }
@@ -219,10 +219,11 @@ fn pfdebug(ctx: &mut Context, args: Args) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// Most runs that DECODE shows: each covers a register, and a value that has more runs is damaged.
+/// The maximum number of runs that DECODE shows. Each run covers at least one register, so a value with more is
+/// corrupt.
 const MOST_RUNS: usize = 2 * REGISTERS;
 
-/// The runs of a sparse value, as `z:64 Z:1000 v:3,1`: zeros in one byte, in two, and values.
+/// Formats the runs of a sparse value as `z:64 Z:1000 v:3,1`, for the ZERO, XZERO and VAL opcodes.
 fn decoded(bytes: &[u8]) -> Result<String, Fault> {
     let mut text = String::new();
     for (number, run) in hll::sparse::runs(bytes).enumerate() {

@@ -1,4 +1,4 @@
-//! Keys of any type: existence, names, databases, expiry, iteration.
+//! Commands on keys of any type: deletion, existence, renaming, copying, databases, expiration and iteration.
 
 mod expiry;
 mod object;
@@ -281,14 +281,14 @@ crate::commands! {
 
 const SAME: Fault = Fault::Text("ERR source and destination objects are the same");
 
-/// Tells watchers, waiters and listeners of a second key that the same change wrote.
+/// Notifies WATCH, blocked clients and subscribers about a second key, without counting another change.
 fn also_written(keys: &mut Keys, key: &[u8], event: &'static str) {
     let db = keys.db();
     keys.space().changes.touch(db, key);
     keys.notify(key, Class::GENERIC, event);
 }
 
-/// Reads a database number as Redis' `int`: what does not fit 32 bits is told apart from what is no number.
+/// Parses a database index. As in Redis, an integer that does not fit in 32 bits has its own error message.
 fn database_number(text: &[u8], databases: usize) -> Result<usize, Fault> {
     match parse_i64(text) {
         Some(number) if i32::try_from(number).is_err() => {
@@ -335,7 +335,7 @@ fn renamenx(ctx: &mut Context, args: Args) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// Whether the key has its new name now.
+/// Returns false if the new name exists and `replace` is not set.
 fn rename_key(ctx: &mut Context, args: Args, replace: bool) -> Result<bool, Fault> {
     let (key, new) = (args.at(1), args.at(2));
     if !ctx.keys.exists(key) {
@@ -442,7 +442,7 @@ fn dbsize(ctx: &mut Context, _args: Args) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// Whether a flush is to free memory later.
+/// Whether FLUSHDB or FLUSHALL should free memory in the background.
 fn flush_lazily(ctx: &mut Context, args: Args) -> Result<bool, Fault> {
     match args.len() {
         1 => Ok(ctx.keys.space().limits.lazy_flush),

@@ -1,41 +1,57 @@
-//! The data commands: a file per family, and in it one block per command that declares everything about it.
+//! The data commands. Each family (strings, lists and so on) has a module, which declares each command in one block.
 //!
-//! # How a family is written
-//! `commands! { static TABLE: DataHandler, group "…"; … }` holds a block per command:
+//! # Declaring a command
+//! `commands! { static TABLE: DataHandler, group "…"; … }` contains a block for each command:
 //!
 //! ```text
-//! /// Returns the value of a string key.          <- summary, in our own words, one sentence
+//! /// Returns the value of a string key.    <- the summary: one sentence, in our own words
 //! "get" {
 //!     since "1.0.0", cost "O(1)", flags [READONLY FAST],
-//!     args "key@RO.access",                        <- grammar: see `grammar`
-//!     reply "bytes?",                              <- for typed clients: see below
-//!     tips "…", also "…",                          <- optional; `also` = ACL categories beyond the derived ones
-//!     marks [REPEATS], secret "1 AUTH 2",            <- optional: how it behaves elsewhere, see `spec::marks`; what is never shown
-//!     run get,                                     <- `fn get(ctx: &mut Context, args: Args) -> Handled`
+//!     args "key@RO.access",                 <- the argument syntax: see `grammar`
+//!     reply "bytes?",                       <- the reply shape for typed clients: see below
+//!     tips "…", also "…",                   <- optional: command tips, and additional ACL categories
+//!     marks [REPEATS], secret "1 AUTH 2",   <- optional: see `spec::marks` and `Spec::secret`
+//!     run get,                              <- `fn get(ctx: &mut Context, args: Args) -> Handled`
 //! }
 //! ```
-//! Arity, key positions, COMMAND, HELP, TypeScript signatures and pages follow from the block. The engine has
-//! checked the arity before a handler runs. A handler reads `args.at(1)…`, works on `ctx.keys`
+//!
+//! Arity, key positions, COMMAND and HELP replies, TypeScript signatures and documentation are generated from the
+//! block.
+//!
+//! # Writing a handler
+//! The engine checks the arity before it calls a handler. The handler reads `args.at(1)` and so on, works on `ctx.keys`
 //! ([`crate::keyspace::Keys`]), writes its reply to `ctx.reply` ([`crate::resp::Reply`]) and returns
-//! `Ok(Outcome::Done)`, or an `Err(Fault)` that undoes what it wrote to the reply (it must not have changed data by
-//! then). For each change it calls `ctx.keys.modified(key, Class::…, "event")` once (dirty + watch + wait + event in
-//! one), `ctx.keys.dirty(n)` for further ones; a command that changed nothing calls neither. When repeating the
-//! command elsewhere would not give the same data (relative time, chance, floats, partial pops), it calls
-//! `ctx.keys.effect(&[b"SREM", key, member])` with what would. A blocking command first tries; if there is nothing,
-//! it returns `Ok(Outcome::Wait(…))` and is run again, from the start, once one of its keys was written.
+//! `Ok(Outcome::Done)`.
+//!
+//! - To fail, return an `Err(Fault)` before changing any data. The engine discards the partial reply.
+//! - After changing a key, call `ctx.keys.modified(key, Class::…, "event")` once. This counts the change, invalidates
+//!   WATCH, wakes blocked clients and sends the keyspace notification. Count further changes with `ctx.keys.dirty(n)`.
+//!   A command that changed nothing calls neither.
+//! - If replaying the command could give different data (relative times, randomness, floats, partial pops), record a
+//!   deterministic equivalent, such as `ctx.keys.effect(&[b"SREM", key, member])`. This *effect* is logged and
+//!   replicated in place of the command.
+//! - A blocking command that finds no data returns `Ok(Outcome::Wait(…))`. It runs again from the start when one of its
+//!   keys is written.
 //!
 //! # Memory
-//! The engine checks beforehand that the arguments can be stored. Any other memory must follow the size of the result,
-//! not of the input keys, and the handler checks for it before it changes anything:
+//! The engine checks beforehand that the arguments can be stored. Any other memory must be proportional to the result,
+//! not to the input keys, and the handler checks for it before it changes anything:
 //!
 //! - Write the reply directly. A write that returns data calls `ctx.reply.check()` or `ctx.reply.reserve()` first.
 //! - Collect references to elements with the `gather` module, whose allocations can fail.
 //! - Call `ctx.room.reserve()` for a new value, and for effects that are larger than the arguments.
 //!
 //! # Reply shapes
-//! `ok`, `int`, `big` (an integer beyond 2^53), `bytes`, `raw` (bytes that are no text), `double`, `bool`, `simple`, `any`; `?` behind one
-//! allows null; `[x]` an array, `[x y]` a tuple, `{x}` a map from bytes to x, `<x>` a set; `a | b` either; `a | word: b` the
-//! latter with this option, or with a `count`; `container` for the parent of subcommands.
+//! | Shape | Meaning |
+//! | --- | --- |
+//! | `ok`, `int`, `bytes`, `double`, `bool`, `simple`, `any` | A single value |
+//! | `big` | An integer that may exceed 2^53 |
+//! | `raw` | Binary data that must not be decoded as text |
+//! | `x?` | `x` or null |
+//! | `[x]`, `[x y]`, `{x}`, `<x>` | An array, a tuple, a map from bytes to `x`, a set |
+//! | `a \| b` | Either shape |
+//! | `a \| word: b` | `b` if the option `word` is given (or a count, for `count`), and otherwise `a` |
+//! | `container` | No reply of its own: the parent of subcommands |
 
 #[macro_use]
 pub mod spec;
@@ -75,8 +91,8 @@ pub use context::{
 };
 pub use size::Size;
 
-/// The families that a build may leave out: how their commands begin that a log can have, what a person calls them, whether this build
-/// has them.
+/// The optional command families. Each row has a name prefix of the commands that can appear in a log, a description
+/// for error messages, and whether this build includes the family.
 const NAMES: &[(&str, &str, bool)] = &[
     ("bit", "bitmaps", cfg!(feature = "bitmaps")),
     ("function", "functions", cfg!(feature = "scripts")),
@@ -89,7 +105,7 @@ const NAMES: &[(&str, &str, bool)] = &[
     ("x", "streams", cfg!(feature = "streams")),
 ];
 
-/// What a command of a family that this build leaves out works on.
+/// If the command belongs to a family that this build omits, returns the description of that family.
 pub fn left_out(name: &[u8]) -> Option<&'static str> {
     let begins = |start: &str| name.get(..start.len()).is_some_and(|head| head.eq_ignore_ascii_case(start.as_bytes()));
     NAMES.iter().find(|(start, _, is_here)| !is_here && begins(start)).map(|&(_, family, _)| family)

@@ -1,4 +1,4 @@
-//! What the SCAN family shares: cursors and options.
+//! Cursors, options and replies shared by SCAN, HSCAN, SSCAN and ZSCAN.
 
 use super::{int, Handled, Options, Outcome};
 use crate::bytes::number::parse_i64;
@@ -14,12 +14,12 @@ pub enum Scanned {
     SortedSet,
 }
 
-/// The options of SCAN and its like.
+/// The options of the SCAN family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ScanOptions<'a> {
     /// COUNT: about how many elements to visit; at least 1.
     pub count: usize,
-    /// MATCH: only elements whose name matches. `None` also for `*`, which all do.
+    /// MATCH: a glob pattern for names. `None` if it is absent or `*`.
     pub pattern: Option<&'a [u8]>,
     /// TYPE: only keys of this type.
     pub kind: Option<&'a [u8]>,
@@ -61,7 +61,7 @@ impl<'a> ScanOptions<'a> {
         Ok(found)
     }
 
-    /// Whether an element of that name is wanted.
+    /// Whether `name` passes the MATCH filter.
     #[inline]
     pub fn wants(&self, name: &[u8]) -> bool {
         self.pattern.is_none_or(|pattern| glob::matches(pattern, name, false))
@@ -78,7 +78,7 @@ pub fn answer(reply: &mut Reply, mark: Mark, next: u64, count: usize) -> Handled
     Ok(Outcome::Done)
 }
 
-/// Reads a cursor: an unsigned integer as `strtoull` reads it, except that a plain negative one is refused.
+/// Parses a cursor as `strtoull` does, except that a plain negative integer is an error.
 pub fn cursor(text: &[u8]) -> Result<u64, Fault> {
     const INVALID: Fault = Fault::Text("ERR invalid cursor");
     let text = c_text(text);

@@ -1,4 +1,4 @@
-//! Sets.
+//! Set commands. [`algebra`] has intersections, unions and differences.
 
 mod algebra;
 #[cfg(test)]
@@ -148,21 +148,22 @@ crate::commands! {
     }
 }
 
-/// A draw with repetition may answer this many bytes: its count is the caller's whim, not bounded by any data.
+/// The maximum reply size of SRANDMEMBER with a negative count, in bytes. The size of the set does not bound that
+/// reply.
 const MOST_DRAWN: usize = 64 << 20;
 
-/// Members in one SREM that stands for a SPOP.
+/// The maximum number of members in each SREM that replicates SPOP.
 const EFFECT_MEMBERS: usize = 1024;
 
 const NOT_POSITIVE: Fault = Fault::Text("ERR value is out of range, must be positive");
 
-/// The configured limits of the compact forms.
+/// The configured size limits of the listpack and intset encodings.
 fn limits(ctx: &mut Context) -> Limits {
     let limits = &ctx.keys.space().limits;
     Limits { listpack: limits.set, intset: limits.intset }
 }
 
-/// Answers a member.
+/// Writes a member to the reply.
 #[inline]
 fn bulk(reply: &mut Reply, member: Item) {
     match member {
@@ -307,7 +308,7 @@ fn spop(ctx: &mut Context, args: Args) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// The set at `key`, without counting this as a use.
+/// The set at `key`, without counting as an access.
 fn peek<'k>(keys: &'k mut Keys, key: &[u8]) -> Result<Option<&'k Set>, Fault> {
     match keys.peek(key).map(Entry::value) {
         Some(ValueRef::Set(set)) => Ok(Some(set)),
@@ -412,13 +413,13 @@ fn srandmember(ctx: &mut Context, args: Args) -> Handled {
         }
         (Some(set), Some(count)) => {
             let count = usize::try_from(count.unsigned_abs()).unwrap_or(usize::MAX);
-            // The smallest member takes six bytes; what the others take shows as they are written.
+            // Each member takes at least six bytes. The actual size is checked while the reply is written.
             if count > MOST_DRAWN / 6 {
                 return Err(Fault::OutOfRange);
             }
             let start = ctx.reply.written();
             ctx.reply.array(count);
-            // A compact form has no quick way to its nth member: lay them out once.
+            // The compact encodings have no fast random access, so collect their members once.
             let members: Vec<Item> = match set {
                 Set::Table(_) => Vec::new(),
                 compact => {

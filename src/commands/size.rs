@@ -3,13 +3,13 @@
 use crate::memory::Need;
 use crate::resp::{bulk_size, Args};
 
-/// Bytes that an element takes in a hash table beyond its own, including the allocator's overhead and a table's growth.
+/// The overhead of a member in a hash table, in bytes, including the allocator's overhead and the table's growth.
 const SET_MEMBER: usize = 32;
 
-/// The same in a sorted set, which also has a slot and a place in a tree for each member.
+/// The overhead of a member in a sorted set, which also has a slot and a tree entry for each member.
 const SORTED_SET_MEMBER: usize = 72;
 
-/// The same in a list, whose nodes are packed.
+/// The overhead of an element in a list, whose nodes are packed.
 const LIST_ELEMENT: usize = 8;
 
 /// The number and the lengths of some strings.
@@ -33,7 +33,7 @@ impl FromIterator<usize> for Size {
 }
 
 impl Size {
-    /// Repeated elements can make a result larger than the address space. Sums stop here, so that none overflows.
+    /// Sums saturate at this value, because repeated elements can make a result larger than the address space.
     const MAX: usize = i32::MAX as usize;
 
     /// The size of a command, including its name.

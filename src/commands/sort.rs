@@ -1,8 +1,8 @@
-//! SORT and SORT_RO: the elements of a list, set or sorted set in another order, by themselves or by what other keys
-//! say about them.
+//! SORT and SORT_RO, which sort the elements of a list, set or sorted set by their own value or by the values of other
+//! keys.
 //!
-//! Elements and the values of other keys are borrowed where they lie. Only the elements within or near LIMIT are
-//! kept while sorting, so memory follows the result. The size of what GET returns is bounded.
+//! Elements and values are borrowed, not copied. Only the elements within or near LIMIT are held while sorting, so
+//! memory use is proportional to the result. The total size of the values that GET returns is bounded.
 
 use super::gather::{argument_list, reply_need, sortable, Top};
 use super::sort_offset::skip;
@@ -45,8 +45,8 @@ crate::commands! {
     }
 }
 
-/// The keys that stand in the arguments: what is sorted and the last STORE. Those that patterns make of elements are
-/// not in there.
+/// Visits the keys in the arguments: the source and the last STORE destination. Keys formed from patterns are not
+/// included.
 fn keys_by(args: Args, visit: &mut dyn FnMut(usize, &'static str)) {
     visit(1, "RO.access");
     let (mut at, mut store) = (2, None);
@@ -65,13 +65,13 @@ fn keys_by(args: Args, visit: &mut dyn FnMut(usize, &'static str)) {
     }
 }
 
-/// What BY and GET name. Redis reads patterns as C strings: their stars and arrows count only before a zero byte.
+/// A pattern of BY or GET. Redis treats patterns as C strings, so `*` and `->` count only before the first zero byte.
 enum Pattern<'a> {
     /// `#`: the element itself.
     Element,
-    /// No star: nothing is ever found.
+    /// A pattern without `*`, which never finds a value.
     Nothing,
-    /// The element between two texts names a string, or a hash in which a field is meant.
+    /// A key name in which the element replaces `*`. It names a string, or a hash if there is a `field`.
     Key { before: &'a [u8], behind: &'a [u8], field: Option<&'a [u8]> },
 }
 
@@ -91,7 +91,7 @@ impl<'a> Pattern<'a> {
         }
     }
 
-    /// Writes the key that is meant for `element` into `key`.
+    /// Substitutes `element` into the pattern, and writes the resulting name to `key`.
     fn key(&self, element: Item, key: &mut Vec<u8>) -> Result<(), Fault> {
         let Pattern::Key { before, behind, .. } = self else { return Ok(()) };
         key.clear();
@@ -105,7 +105,7 @@ impl<'a> Pattern<'a> {
         Ok(())
     }
 
-    /// What is meant of the value that the key was found to hold.
+    /// Extracts the string or hash field that the pattern refers to from a key's value.
     fn pick<'v>(&self, value: ValueRef<'v>) -> Option<Item<'v>> {
         let Pattern::Key { field, .. } = self else { return None };
         match (value, field) {
@@ -117,7 +117,7 @@ impl<'a> Pattern<'a> {
     }
 }
 
-/// A text as C sees it.
+/// Truncates a string at its first zero byte, as C does.
 fn until_zero(text: &[u8]) -> &[u8] {
     text.split(|&byte| byte == 0).next().unwrap_or_default()
 }
@@ -125,7 +125,7 @@ fn until_zero(text: &[u8]) -> &[u8] {
 #[derive(Default)]
 struct Plan<'a> {
     by: Option<Pattern<'a>>,
-    /// BY named no key: the order is left as it is.
+    /// BY has a pattern without `*`, so the elements keep their order.
     unsorted: bool,
     gets: Vec<Pattern<'a>>,
     descending: bool,
@@ -151,7 +151,7 @@ impl<'a> Plan<'a> {
                 plan.store = Some(options.value()?);
             } else if options.left() >= 2 && options.take("by") {
                 let pattern = Pattern::new(options.value()?);
-                // As in Redis one BY without a star switches sorting off for good.
+                // As in Redis, one BY without `*` disables sorting, even if another BY follows.
                 plan.unsorted |= !matches!(pattern, Pattern::Key { .. });
                 plan.by = Some(pattern);
             } else if options.left() >= 2 && options.take("get") {
@@ -166,7 +166,7 @@ impl<'a> Plan<'a> {
         Ok(plan)
     }
 
-    /// Which of `len` sorted elements are answered.
+    /// The range that LIMIT selects from `len` sorted elements.
     fn range(&self, len: usize) -> std::ops::Range<usize> {
         let (offset, count) = self.limit.unwrap_or((0, -1));
         let start = usize::try_from(offset).unwrap_or(if offset < 0 { 0 } else { len }).min(len);
@@ -175,7 +175,7 @@ impl<'a> Plan<'a> {
     }
 }
 
-/// What an element is sorted by.
+/// The sort key of an element.
 #[derive(Clone, Copy)]
 enum Weight<'v> {
     Number(f64),
@@ -191,8 +191,8 @@ struct Weighed<'e, 'v> {
     position: usize,
 }
 
-/// Reads a number to sort by as strtod does: blanks before it do not matter, no text at all is 0, and a decimal too
-/// small to be precise is none.
+/// Parses a numeric sort key as `strtod` does. Leading whitespace is ignored, an empty string is 0, and a decimal that
+/// underflows to a subnormal number is invalid.
 fn number(text: &[u8]) -> Option<f64> {
     let text = until_zero(text);
     if text.is_empty() {
@@ -299,8 +299,8 @@ fn check_records(
     Err(Fault::NO_MEMORY)
 }
 
-/// The elements within LIMIT, in their order. Elements that compare the same stay in the order of their key. In a set,
-/// where that has no meaning, they go by their bytes.
+/// Returns the elements within LIMIT, sorted. Equal elements keep their original order, except in a set, which has no
+/// order and breaks ties by comparing bytes.
 fn choose<'e>(keys: &mut Keys, plan: &Plan, value: ValueRef<'e>) -> Result<Vec<Item<'e>>, Fault> {
     let range = plan.range(value.len());
     // Which elements are chosen is not known yet, so the first ones stand in for them. GET can replace them all.
@@ -325,7 +325,8 @@ fn choose<'e>(keys: &mut Keys, plan: &Plan, value: ValueRef<'e>) -> Result<Vec<I
     let rest = || result().piece(range.len() * size_of::<Item>()).clone();
     if let Some(by) = &plan.by {
         let sorting = || rest().piece(range.len().saturating_mul(size_of::<Weighed>())).clone();
-        // First all keys are read, which counts and may remove some; then their values can be borrowed together.
+        // Look up all keys first, which updates statistics and removes expired ones. Then their values can be borrowed
+        // together.
         let mut unread = elements(value, 0, false).map(|element| (element, std::slice::from_ref(by)));
         let mut later = elements(value, 0, false).take(range.len()).map(|element| (element, &plan.gets[..]));
         while let Some((element, _)) = unread.next() {
@@ -384,7 +385,7 @@ fn compare(plan: &Plan, a: &Weighed, b: &Weighed, is_set: bool) -> Ordering {
             direction(x.partial_cmp(&y).unwrap_or(Ordering::Equal).then_with(by_bytes))
         }
         (Weight::Text(x), Weight::Text(y)) => {
-            // What is answered is collated as C strings in the C locale, what is stored by all its bytes.
+            // As in Redis, a reply is collated as C strings in the C locale, and a stored result by all of its bytes.
             let shown = |text| if plan.store.is_some() { text } else { until_zero(text) };
             let (mut first, mut second) = ([0; I64_TEXT], [0; I64_TEXT]);
             let (x, y) = (x.map(|x| shown(x.bytes(&mut first))), y.map(|y| shown(y.bytes(&mut second))));
@@ -395,11 +396,12 @@ fn compare(plan: &Plan, a: &Weighed, b: &Weighed, is_set: bool) -> Ordering {
     ordering.then(a.position.cmp(&b.position))
 }
 
-/// What GET may still answer: a few keys, asked for again and again, would else make a reply of any size.
+/// The remaining bytes that GET patterns may return. Without a limit, repeating a few keys could make a reply of any
+/// size.
 struct Allowance(usize);
 
 impl Allowance {
-    /// An allowance of `bytes` for `count` values, each of which takes some bytes even when it is not there.
+    /// A budget of `bytes` for `count` values. Each value takes a few bytes even if it is missing.
     fn new(bytes: usize, count: usize) -> Result<Self, Fault> {
         let mut allowance = Allowance(bytes);
         allowance.take(count.saturating_mul(5))?;

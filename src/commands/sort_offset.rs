@@ -17,8 +17,8 @@ const SAMPLES: usize = 1024;
 /// Reports every item, in the same order at each call.
 pub(super) type Visit<'v, T> = &'v mut dyn FnMut(&mut dyn FnMut(T)) -> Result<(), Fault>;
 
-/// Finds an item shortly before the place `offset` among `count` items, of which no two are equal in `order`.
-/// Returns that item, if any, and the number of items up to and including it.
+/// Finds an item shortly before position `offset` among `count` items, of which no two are equal in `order`. Returns
+/// that item, if any, and the number of items up to and including it.
 pub(super) fn skip<T: Copy>(
     offset: usize,
     count: usize,

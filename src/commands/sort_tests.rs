@@ -1,5 +1,4 @@
-//! What transcripts do not see of SORT: its bounds, what it leaves for those who repeat it, and order against a
-//! plain sort.
+//! Tests the limits and effects of SORT, and compares its order with a plain sort.
 
 use crate::bytes::Rng;
 use crate::commands::testing::Bench;
@@ -27,7 +26,7 @@ fn every_part_of_a_sorted_list_is_where_a_whole_sort_puts_it() {
             expected.push((weight, element));
         }
         if round % 2 == 1 {
-            // No element twice: weights are unambiguous.
+            // Remove duplicates, so that each element has one weight.
             bench.run("DEL l");
             for (_, element) in &expected {
                 bench.run(&format!("RPUSH l {element}"));

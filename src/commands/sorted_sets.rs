@@ -1,7 +1,7 @@
-//! Sorted sets.
+//! Sorted set commands.
 //!
-//! This file declares the family and holds what works on single members; [`ranges`] has what speaks of ranks, scores
-//! and members in between, [`combine`] unions, intersections and differences, [`pops`] what takes or picks entries.
+//! This file declares the commands and implements those on single members. [`ranges`] has ranges by rank, score and
+//! member, [`combine`] has unions, intersections and differences, and [`pops`] has pops, ZRANDMEMBER and ZSCAN.
 
 mod combine;
 mod pops;
@@ -282,7 +282,6 @@ commands! {
     }
 }
 
-/// Writes a member.
 #[cfg_attr(feature = "fast-paths", inline(always))]
 fn write_member(reply: &mut Reply, member: Item) {
     match member {
@@ -291,7 +290,8 @@ fn write_member(reply: &mut Reply, member: Item) {
     }
 }
 
-/// Opens an array for `count` entries: members, or members with scores, which RESP3 pairs and RESP2 does not.
+/// Starts an array of `count` members, optionally with scores. RESP3 nests each member with its score, and RESP2 is
+/// flat.
 fn open_entries(reply: &mut Reply, count: usize, scores: bool) {
     reply.array(if scores && !reply.resp3() { count * 2 } else { count });
 }
@@ -308,7 +308,7 @@ fn write_entry(reply: &mut Reply, member: Item, score: f64, scores: bool) {
     }
 }
 
-/// Writes a whole walk.
+/// Writes all entries of a range as an array.
 fn write_range(reply: &mut Reply, mut range: Range, scores: bool) {
     open_entries(reply, range.len(), scores);
     while let Some((member, score)) = range.take_one() {
@@ -316,7 +316,7 @@ fn write_range(reply: &mut Reply, mut range: Range, scores: bool) {
     }
 }
 
-/// Puts `set` in the place of whatever `key` holds and answers how many entries it has; an empty one removes the key.
+/// Replaces the value of `key` with `set`, or deletes the key if `set` is empty. Replies with the number of members.
 fn store(ctx: &mut Context, key: &[u8], set: SortedSet, event: &'static str) -> Handled {
     let len = set.len();
     if len == 0 {
@@ -378,7 +378,7 @@ fn add(ctx: &mut Context, args: Args, mut options: AddOptions) -> Handled {
     if incr && words > 2 {
         return Err(Fault::Text("ERR INCR option supports a single increment-element pair"));
     }
-    // Every score is checked before anything changes; a single one, the usual case, is read once.
+    // Validate every score before changing anything. The first, usually the only one, is parsed just once.
     let first = double(args.at(at))?;
     for score in (at + 2..args.len()).step_by(2) {
         double(args.at(score))?;
@@ -452,7 +452,7 @@ fn zrem(ctx: &mut Context, args: Args) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// Notes that `count` members left the sorted set at `key`, and removes the key with the last one.
+/// Records the removal of `count` members, and deletes the key if the sorted set is now empty.
 fn note_removed(ctx: &mut Context, key: &[u8], count: usize, event: &'static str) {
     if count > 0 {
         ctx.keys.modified(key, Class::SORTED_SET, event);

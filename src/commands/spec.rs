@@ -1,9 +1,9 @@
-//! What is declared of a command, and the macro that declares it.
+//! The declaration of a command ([`Spec`]), and the `commands!` macro that creates it.
 
 use super::grammar::{Begin, Find, KeySpecs};
 use crate::resp::Args;
 
-/// What a command does to data and may do to the engine; gates read these, never a handler's identity.
+/// Redis' command flags. Admission checks use these, and never test for a particular handler.
 pub mod flags {
     #![allow(missing_docs)]
     pub const WRITE: u32 = 1 << 0;
@@ -52,53 +52,54 @@ pub mod flags {
     ];
 }
 
-/// How a command behaves elsewhere, where its flags do not say: what other parts ask of it, in one place.
+/// Cachelet's own command flags. Other modules and the clients test these instead of keeping lists of command names.
 pub mod marks {
-    /// It does not store its arguments as they are, and checks for the memory of what it builds from them.
-    /// It must call `Room::reserve` before every change, because it may run without having been admitted.
+    /// The command builds a value from its arguments instead of storing them, and checks for that memory itself. It
+    /// must call `Room::reserve` before every change, because it may run without having been admitted.
     pub const BUILDS: u32 = 1 << 0;
-    /// It keeps some memory though it is not declared to grow data.
+    /// The command stores no new values but may allocate lasting memory, such as a TTL. Admission accounts for this
+    /// even without `DENYOOM`.
     pub const KEEPS: u32 = 1 << 1;
-    /// It is run at once while a transaction is open.
+    /// The command runs immediately inside MULTI, instead of being queued.
     pub const UNQUEUED: u32 = 1 << 2;
-    /// A subscriber that speaks RESP2 may call it.
+    /// The command is allowed on a RESP2 connection in subscriber mode.
     pub const LISTENS: u32 = 1 << 3;
-    /// Clients have no method for it: they do it in a way of their own, or it is none of their business.
+    /// Clients get no generated method for the command, because they have their own API for it or it is internal.
     pub const NO_METHOD: u32 = 1 << 4;
-    /// After it the connection speaks otherwise than a client expects.
+    /// The command changes the connection's protocol or its sequence of replies in a way that clients do not expect.
     pub const TAKES_OVER: u32 = 1 << 5;
-    /// It concerns the connection's state, and means nothing where every request has a session of its own.
+    /// The command manages connection state, so it is useless where each request has its own session.
     pub const SESSION: u32 = 1 << 6;
-    /// Clients may resend it after a lost connection, as they do a `READONLY` command: it only reports something, changes
-    /// only its own session, or is idempotent and harmless to repeat. The engine ignores this mark.
+    /// Clients may resend the command after a lost connection, as they do a `READONLY` one. It only reports something,
+    /// changes only its own session, or is idempotent and harmless to repeat.
     pub const REPEATS: u32 = 1 << 7;
-    /// It reads no key and changes nothing, or delimits a transaction. Read-only sessions may run it.
+    /// The command reads no key and changes nothing, or delimits a transaction. Read-only sessions may run it.
     pub const HARMLESS: u32 = 1 << 8;
-    /// It reveals keys that the caller did not name. Read-only sessions may not run it.
+    /// The command reveals keys that the caller did not name. Read-only sessions may not run it.
     pub const ALL_KEYS: u32 = 1 << 9;
 
-    /// It reads or changes what its connection keeps for the commands to come.
+    /// The command reads or changes connection state that affects later commands.
     pub const STATE: u32 = 1 << 10;
 
-    /// It runs the script whose source is its first argument.
+    /// The command runs the script whose source is its first argument.
     pub const RUNS_SOURCE: u32 = 1 << 11;
-    /// It runs the cached script whose SHA-1 hash is its first argument.
+    /// The command runs the cached script whose SHA-1 hash is its first argument.
     pub const RUNS_SHA: u32 = 1 << 12;
-    /// It runs the function whose name is its first argument.
+    /// The command runs the function whose name is its first argument.
     pub const RUNS_FUNCTION: u32 = 1 << 13;
 
-    /// It may use keys that its arguments do not name, so a database that loads on demand loads everything first.
-    /// [`ALL_KEYS`] implies this.
+    /// The command may use keys that its arguments do not name, so a database that loads on demand loads everything
+    /// first. [`ALL_KEYS`] implies this.
     pub const WHOLE_KEYSPACE: u32 = 1 << 14;
-    /// It may use its keys in a database other than the selected one.
+    /// The command may use its keys in a database other than the selected one.
     pub const OTHER_DATABASE: u32 = 1 << 15;
-    /// It gives a TTL to each pair of name and value, so its effects have more words than its arguments.
+    /// The command gives a TTL to each pair of name and value, so its effects have more words than its arguments.
     pub const TIMED_PAIRS: u32 = 1 << 16;
-    /// It sets its key to one of its arguments, and is logged without a copy of that value.
+    /// The command sets its key to one of its arguments, and is logged without a copy of that value.
     pub const SETS_STRING: u32 = 1 << 17;
-    /// It only deletes whole keys, whatever their values, so a full browser store accepts it.
+    /// The command only deletes whole keys, whatever their values, so a full browser store accepts it.
     pub const DELETES_KEYS: u32 = 1 << 18;
-    /// Its reply counts keys, so keys whose expiration was deferred are removed first.
+    /// The reply counts keys, so keys whose expiration was deferred are removed first.
     pub const COUNTS_KEYS: u32 = 1 << 19;
 
     /// The names of the marks that code generation reads.
@@ -143,39 +144,40 @@ pub const CATEGORIES: &[&str] = &[
     "json",
 ];
 
-/// Calls back with the index of every key among the arguments and the flags of its use.
+/// A function that calls its callback with the argument index and access flags of every key.
 pub type KeysBy = fn(Args, &mut dyn FnMut(usize, &'static str));
 
-/// The declared facts of one command or subcommand.
+/// The declaration of one command or subcommand.
 #[derive(Debug)]
 pub struct Spec {
-    /// Lower case; a subcommand is `container|sub`.
+    /// The name in lower case. A subcommand is named `container|sub`.
     pub name: &'static str,
-    /// What it does, in a sentence.
+    /// A one-sentence description.
     pub summary: &'static str,
-    /// The Redis version it appeared in.
+    /// The Redis version that introduced the command.
     pub since: &'static str,
     /// Redis' group: `string`, `sorted-set`, `generic`...
     pub group: &'static str,
-    /// Complexity.
+    /// The time complexity.
     pub cost: &'static str,
-    /// Of [`flags`].
+    /// A bit set of [`flags`].
     pub flags: u32,
     /// Arguments, as [`super::grammar`] describes.
     pub grammar: &'static str,
-    /// From the grammar: exact when positive, the fewest when negative; the name counts.
+    /// Derived from the grammar. A positive value is exact, and a negative one is a minimum. It includes the name.
     pub arity: i8,
-    /// From the grammar: where the keys are.
+    /// The key specifications, derived from the grammar.
     pub keys: KeySpecs,
-    /// Finds the keys of the few commands whose grammar cannot say where they are.
+    /// Finds the keys of the few commands whose key positions the grammar cannot express.
     pub keys_by: Option<KeysBy>,
     /// The reply's shape for typed clients, as [`super`] describes.
     pub reply: &'static str,
-    /// COMMAND INFO's tips, parted by blanks.
+    /// The tips in COMMAND INFO, separated by spaces.
     pub tips: &'static str,
-    /// ACL categories beyond those that follow from group and flags, parted by blanks.
+    /// ACL categories in addition to those of the group and flags, separated by spaces. With a leading `=`, they
+    /// replace the category of the group.
     pub also: &'static str,
-    /// Of [`marks`].
+    /// A bit set of [`marks`].
     pub marks: u32,
     /// The arguments that must never be shown or stored: `*` for all. Otherwise the number of arguments before the options,
     /// and then each option whose values are secret, with the number of values. Other options are assumed to take one value.
@@ -184,24 +186,25 @@ pub struct Spec {
 }
 
 impl Spec {
-    /// Whether it has all of `flags`.
+    /// Whether the command has all of `flags`.
     #[inline]
     pub const fn has(&self, flags: u32) -> bool {
         self.flags & flags == flags
     }
 
-    /// Whether it has one of `marks`.
+    /// Whether the command has any of `marks`.
     #[inline]
     pub const fn is_marked(&self, marks: u32) -> bool {
         self.marks & marks != 0
     }
 
-    /// Whether it runs a script or a function.
+    /// Whether the command runs a script or a function.
     pub fn runs_script(&self) -> bool {
         self.marks & (marks::RUNS_SOURCE | marks::RUNS_SHA | marks::RUNS_FUNCTION) != 0
     }
 
-    /// Whether the argument at `at` must never be shown or kept. js/client/marks.ts reads the same declaration.
+    /// Whether the argument at `at` is a secret that must never be shown or stored. js/client/marks.ts reads the same
+    /// declaration.
     pub fn hides(&self, args: Args, at: usize) -> bool {
         let first = 1 + self.name.contains('|') as usize;
         if self.secret == "*" {
@@ -225,7 +228,7 @@ impl Spec {
         false
     }
 
-    /// Whether this many arguments, the name included, fit.
+    /// Whether the arity allows this many arguments, including the name.
     #[inline]
     pub fn takes(&self, arguments: usize) -> bool {
         if self.arity >= 0 {
@@ -235,12 +238,12 @@ impl Spec {
         }
     }
 
-    /// Whether this is the name of a family of subcommands and does nothing itself.
+    /// Whether the command only groups subcommands, and has no handler of its own.
     pub fn is_container(&self) -> bool {
         self.reply == "container"
     }
 
-    /// Its ACL categories, without the `@`.
+    /// The command's ACL categories, without the `@`.
     pub fn categories(&self) -> Vec<&'static str> {
         let mut all = Vec::new();
         let mut add = |name| {
@@ -258,13 +261,13 @@ impl Spec {
             (flags::PUBSUB, &["pubsub"]),
             (flags::BLOCKING, &["blocking"]),
         ] {
-            // What a script reads is its commands' business.
+            // Read-only script commands are not in `@read`. The commands that the script calls are checked instead.
             if self.has(flag) && (flag != flags::READONLY || self.group != "scripting") {
                 names.iter().for_each(|&name| add(name));
             }
         }
         add(if self.has(flags::FAST) { "fast" } else { "slow" });
-        // Where `also` names another home, Redis files the command there instead of under its group.
+        // With a leading `=`, `also` replaces the group's category, for commands that Redis categorizes differently.
         let (also, instead) = match self.also.strip_prefix('=') {
             Some(also) => (also, true),
             None => (self.also, false),
@@ -282,13 +285,13 @@ impl Spec {
         all
     }
 
-    /// Whether some of its arguments may be keys.
+    /// Whether the command may have key arguments.
     pub fn visits_keys(&self) -> bool {
         self.keys_by.is_some() || !self.keys.as_slice().is_empty()
     }
 
-    /// Calls `visit` with the index of every key among `args` and the flags of its specification; false when
-    /// the arguments do not say (a count that is none, a keyword that is missing from where it must be).
+    /// Calls `visit` with the index and access flags of every key in `args`. Returns false if the keys cannot be
+    /// determined, because `numkeys` is invalid or exceeds the arguments.
     pub fn visit_keys(&self, args: Args, visit: &mut dyn FnMut(usize, &'static str)) -> bool {
         if let Some(keys_by) = self.keys_by {
             keys_by(args, visit);
@@ -324,7 +327,7 @@ impl Spec {
                     let step = step as usize;
                     let count = args.get(first).and_then(crate::bytes::number::parse_i64);
                     let count = count.and_then(|count| usize::try_from(count).ok());
-                    // The last key must be there, what belongs to it need not.
+                    // The last key must be present, but its value need not be.
                     match count.filter(|&count| count == 0 || (count - 1) < (args.len() - first - 1).div_ceil(step)) {
                         Some(count) => (0..count).for_each(|key| visit(first + 1 + key * step, spec.flags)),
                         None => sound = false,
@@ -337,24 +340,24 @@ impl Spec {
     }
 }
 
-/// A command's facts with what runs it.
+/// A command's declaration and its handler.
 #[derive(Debug)]
 pub struct Declared<H> {
-    /// The facts.
+    /// The declaration.
     pub spec: Spec,
-    /// The handler; none for a container, whose subcommands have theirs.
+    /// The handler, or `None` for a container of subcommands.
     pub run: Option<H>,
 }
 
-/// Joins the families of a room. A name before one is the cargo feature without which a build leaves it out.
+/// Lists the command families of a module. A string before a family is the cargo feature that it requires.
 #[macro_export]
 macro_rules! families {
     ($handler:ty; $($($feature:literal)? $table:path,)*) => {
-        /// Every family of this room that this build has.
+        /// The command families of this module that are included in this build.
         pub static FAMILIES: &[&[$crate::commands::spec::Declared<$handler>]] =
             &[$($(#[cfg(feature = $feature)])? $table,)*];
 
-        /// The families that a build may leave out, under the cargo feature that has them.
+        /// The optional command families, each with the cargo feature that enables it.
         pub static OPTIONAL: &[(&str, &[$crate::commands::spec::Declared<$handler>])] = &[$($(($feature, $table),)?)*];
     };
 }

@@ -1,8 +1,13 @@
-//! Streams.
+//! Stream commands. This file declares them, and implements XLEN, XDEL and XSETID.
 //!
-//! This file declares the family and holds what works on the entries alone; [`read`] has ranges and what waits for
-//! entries, [`groups`] the consumer groups, [`pending`] what was delivered and not acknowledged, [`references`] deletion
-//! that minds it, [`claim`] redelivery, [`add`] XADD and XTRIM, [`idempotency`] duplicate detection, [`info`] XINFO.
+//! - [`add`]: XADD and XTRIM.
+//! - [`read`]: XRANGE, XREAD and XREADGROUP.
+//! - [`groups`]: XGROUP and XACK.
+//! - [`pending`]: XPENDING, XCLAIM and XAUTOCLAIM.
+//! - [`claim`]: XNACK and the CLAIM option of XREADGROUP.
+//! - [`references`]: XDELEX and XACKDEL.
+//! - [`idempotency`]: duplicate detection.
+//! - [`info`]: XINFO.
 
 mod add;
 mod claim;
@@ -263,12 +268,12 @@ commands! {
 
 const BAD_ID: Fault = Fault::Text("ERR Invalid stream ID specified as stream command argument");
 
-/// Reads an id where `-` and `+` are none.
+/// Parses a stream ID. `-` and `+` are not allowed.
 fn strict_id(text: &[u8], missing_seq: u64) -> Result<StreamId, Fault> {
     StreamId::parse(text, missing_seq).ok_or(BAD_ID)
 }
 
-/// Reads an id, `-` being the first and `+` the last.
+/// Parses a stream ID, where `-` is the minimum and `+` the maximum.
 fn any_id(text: &[u8], missing_seq: u64) -> Result<StreamId, Fault> {
     match c_text(text) {
         b"-" if text.len() < 128 => Ok(StreamId::MIN),
@@ -277,7 +282,7 @@ fn any_id(text: &[u8], missing_seq: u64) -> Result<StreamId, Fault> {
     }
 }
 
-/// Reads the start of an interval; with `(` in front it is not part of it.
+/// Parses the start of an interval. A leading `(` makes it exclusive.
 fn interval_start(text: &[u8]) -> Result<StreamId, Fault> {
     match text {
         [b'(', id @ ..] if !id.is_empty() => {
@@ -287,7 +292,7 @@ fn interval_start(text: &[u8]) -> Result<StreamId, Fault> {
     }
 }
 
-/// Reads the end of an interval; with `(` in front it is not part of it.
+/// Parses the end of an interval. A leading `(` makes it exclusive.
 fn interval_end(text: &[u8]) -> Result<StreamId, Fault> {
     match text {
         [b'(', id @ ..] if !id.is_empty() => {
@@ -301,7 +306,7 @@ fn write_id(reply: &mut Reply, id: StreamId) {
     reply.bulk(&id.text());
 }
 
-/// Writes an entry as a pair of its id and its fields and values.
+/// Writes an entry as a pair of its ID and an array of its fields and values.
 fn write_entry(reply: &mut Reply, entry: Entry) {
     reply.array(2);
     write_fields(reply, entry);
@@ -324,7 +329,7 @@ fn xlen(ctx: &mut Context, args: Args) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// Reads the ids from argument `from` on, before anything is done with one.
+/// Parses all IDs from argument `from` on, so that an invalid one fails the command before anything changes.
 fn read_ids(args: Args, from: usize) -> Result<Vec<StreamId>, Fault> {
     list_arguments(args.iter_from(from).map(|text| strict_id(text, 0)))
 }
@@ -388,17 +393,17 @@ fn xsetid(ctx: &mut Context, args: Args) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// An error text that names two of the arguments: `parts` stand before, between and behind them.
+/// An error that quotes two arguments. `parts` are the strings before, between and after them.
 fn naming(parts: [&str; 3], first: &[u8], second: &[u8]) -> Fault {
     Fault::made([parts[0].as_bytes(), c_text(first), parts[1].as_bytes(), c_text(second), parts[2].as_bytes()].concat())
 }
 
-/// The error of commands that need a group.
+/// The error for a missing key or consumer group.
 fn no_group(key: &[u8], group: &[u8]) -> Fault {
     naming(["NOGROUP No such key '", "' or consumer group '", "'"], key, group)
 }
 
-/// The same, where the key is known to be there.
+/// The error for a missing consumer group in a key that exists.
 fn no_group_in(key: &[u8], group: &[u8]) -> Fault {
     naming(["NOGROUP No such consumer group '", "' for key name '", "'"], group, key)
 }

@@ -1,6 +1,10 @@
-//! Strings and counters: the declarations. Setting and getting whole values is in [`values`], counting in
-//! [`counters`] and [`mod@increx`], work on parts of a string in [`ranges`], comparing two in [`mod@lcs`], what depends on the value held in
-//! [`conditions`].
+//! Declares the string commands. They are implemented in submodules:
+//!
+//! - [`values`]: the SET and GET families.
+//! - [`counters`] and [`mod@increx`]: increments.
+//! - [`ranges`]: APPEND, SETRANGE, GETRANGE and STRLEN.
+//! - [`conditions`]: comparisons with the current value.
+//! - [`mod@lcs`]: the longest common subsequence.
 
 mod conditions;
 mod counters;

@@ -1,4 +1,4 @@
-//! A keyspace to run single commands on, for the families' unit tests: no session, no gates.
+//! A test harness that runs data commands directly on a keyspace, without a session or admission checks.
 
 use super::{Context, Outcome, FAMILIES};
 use crate::keyspace::{Changes, Keyspace};
@@ -13,7 +13,7 @@ pub(super) struct Bench {
 }
 
 impl Bench {
-    /// Sixteen empty databases at one second past 1970; everything that changes is recorded.
+    /// Creates 16 empty databases, with the clock at Unix time 1 s. All changes are recorded.
     pub(super) fn new(seed: u64) -> Self {
         let mut space = Keyspace::new(16, seed);
         space.set_clock(1_000_000);
@@ -28,13 +28,14 @@ impl Bench {
         (changes.record_touched, changes.record_whole) = (true, true);
     }
 
-    /// Runs a command of words parted by single blanks; the raw reply. A wait answers `waits`.
+    /// Runs a command whose arguments are separated by single spaces. Returns the raw reply, or `waits` if it would
+    /// block.
     pub(super) fn run(&mut self, line: &str) -> String {
         let words: Vec<&[u8]> = line.split(' ').map(str::as_bytes).collect();
         String::from_utf8_lossy(&self.run_args(&words)).into_owned()
     }
 
-    /// [`Bench::run`] for arguments of any bytes.
+    /// Like [`Bench::run`], with binary arguments.
     pub(super) fn run_args(&mut self, words: &[&[u8]]) -> Vec<u8> {
         let (mut bytes, mut spans) = (Vec::new(), Vec::new());
         for word in words {
@@ -88,7 +89,7 @@ impl Bench {
         events.join(", ")
     }
 
-    /// The effects of the last command, a line each; empty when the command stands for itself.
+    /// The effects of the last command, as command lines. Empty if the command is replicated unchanged.
     pub(super) fn effects(&self) -> Vec<String> {
         let line = |argv: &Vec<Box<[u8]>>| -> String {
             argv.iter().map(|arg| String::from_utf8_lossy(arg).into_owned()).collect::<Vec<_>>().join(" ")

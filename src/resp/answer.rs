@@ -1,43 +1,44 @@
-//! Replies read: RESP2 and RESP3 as other servers write them to a link, and as commands do for a script. A reply is read
-//! piece by piece, so that nothing that is nested needs a stack here.
+//! Parses RESP2 and RESP3 replies, from remote servers and from commands that a script calls. A reply is read as a flat
+//! sequence of tokens ([`Piece`]), so nesting needs no stack here.
 
 use crate::bytes::number::parse_i64;
 
-/// A piece of a reply. Behind those that hold others come so many replies; a map has two for each of its pairs.
+/// One token of a reply: a scalar, or the header of an aggregate. A header is followed by its elements, two for each
+/// pair of a map.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Piece<'a> {
-    /// `+`.
+    /// A simple string (`+`).
     Simple(&'a [u8]),
-    /// `-` and `!`.
+    /// A simple error (`-`) or a bulk error (`!`).
     Error(&'a [u8]),
-    /// `:`.
+    /// An integer (`:`).
     Int(i64),
-    /// `$`.
+    /// A bulk string (`$`).
     Bulk(&'a [u8]),
-    /// `=`: three letters for the format, and the text.
+    /// A verbatim string (`=`): its three-letter format and its contents.
     Verbatim(&'a [u8], &'a [u8]),
-    /// `,` as it was written.
+    /// A double (`,`), unparsed.
     Double(&'a [u8]),
-    /// `(`.
+    /// A big number (`(`).
     Big(&'a [u8]),
-    /// `#`.
+    /// A boolean (`#`).
     Boolean(bool),
-    /// `_`, and what RESP2 has for it.
+    /// Null (`_`), or RESP2's null bulk string or null array.
     Null,
-    /// `*`.
+    /// An array (`*`), with its length.
     Array(usize),
-    /// `~`.
+    /// A set (`~`), with its length.
     Set(usize),
-    /// `%`, its pairs counted.
+    /// A map (`%`), with its number of pairs.
     Map(usize),
-    /// `>`.
+    /// A push message (`>`), with its length.
     Push(usize),
-    /// `|`, its pairs counted: they tell something of the reply that follows them.
+    /// An attribute (`|`), with its number of pairs. They describe the reply that follows them.
     Attribute(usize),
 }
 
 impl Piece<'_> {
-    /// How many replies belong to it.
+    /// The number of nested replies that follow this token.
     pub fn holds(&self) -> usize {
         match *self {
             Piece::Array(count) | Piece::Set(count) | Piece::Push(count) => count,
@@ -48,15 +49,15 @@ impl Piece<'_> {
     }
 }
 
-/// Bytes that are no reply.
+/// The error for input that is not valid RESP.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NoReply;
 
-/// Longest line, and longest string, that a reply may have.
+/// The maximum lengths of a line and of a bulk string in a reply.
 const LINE: usize = 64 << 10;
 const STRING: i64 = 512 << 20;
 
-/// The piece at the start of `bytes`, and how many bytes it takes; none while it is not whole.
+/// Parses the token at the start of `bytes`, and returns it with its length. Returns `None` if it is incomplete.
 pub fn piece(bytes: &[u8]) -> Result<Option<(Piece<'_>, usize)>, NoReply> {
     piece_within(bytes, LINE, STRING)
 }
@@ -106,7 +107,7 @@ fn piece_within(bytes: &[u8], max_line: usize, max_string: i64) -> Result<Option
     Ok(Some((piece, end)))
 }
 
-/// Finds the end of a reply that arrives bit by bit. What was looked at once is not looked at again.
+/// Finds the end of a reply that arrives in parts, without parsing any complete token twice.
 #[derive(Debug)]
 pub struct Ending {
     at: usize,
@@ -120,7 +121,8 @@ impl Default for Ending {
 }
 
 impl Ending {
-    /// The length of the reply at the start of `bytes`, which have all that was there before; none while it is not whole.
+    /// The length of the reply at the start of `bytes`, or `None` if it is incomplete. Each call must pass the bytes of
+    /// the previous call, followed by any new ones.
     pub fn find(&mut self, bytes: &[u8]) -> Result<Option<usize>, NoReply> {
         while self.open > 0 {
             let Some((piece, length)) = piece(&bytes[self.at..])? else { return Ok(None) };

@@ -1,4 +1,4 @@
-//! Every error a command can answer with. The first word of a text is a contract: clients match on it.
+//! Error replies. The first word of a message is its error code, which clients match on and which must not change.
 
 use super::Args;
 use crate::bytes::c_text;
@@ -21,48 +21,48 @@ pub enum Fault {
     NoSuchKey,
     /// An index outside the list.
     IndexOutOfRange,
-    /// An offset or a length outside what is allowed.
+    /// The string would exceed `proto-max-bulk-len`.
     StringTooLong,
-    /// A counter would leave 64 bits.
+    /// An increment would overflow 64 bits.
     Overflow,
     /// A float operation gave NaN or infinity.
     NotFinite,
     /// A blocking timeout that is negative.
     NegativeTimeout,
-    /// A blocking timeout that is no number.
+    /// A blocking timeout that is not a number.
     BadTimeout,
-    /// A database number outside the configured ones.
+    /// A database index that is out of range.
     DbIndex,
     /// Wrong number of arguments for the named command.
     Arity(&'static str),
     /// `invalid expire time in '<command>' command`.
     BadExpire(&'static str),
-    /// A whole text, first word included, written where it belongs to one command alone.
+    /// A fixed message, including its error code, for errors that are defined next to their command.
     Text(&'static str),
-    /// A text made on the spot, which may repeat a client's bytes; control characters are replaced when it is written.
+    /// A message built at run time, which may quote client input. CR and LF are replaced when it is written.
     Made(Box<[u8]>),
 }
 
-/// The part of a client's word that an error text repeats where Redis sets a limit: 128 bytes, up to the first zero byte.
+/// Truncates an argument for an error message as Redis does: at the first zero byte, and to at most 128 bytes.
 pub fn quoted(word: &[u8]) -> &[u8] {
     let word = c_text(word);
     &word[..word.len().min(QUOTED)]
 }
 
-/// See [`quoted`].
+/// The maximum length that [`quoted`] returns.
 pub const QUOTED: usize = 128;
 
 impl Fault {
-    /// What a command that would grow answers where memory is short.
+    /// The error for a command that needs more memory than is available.
     pub const NO_MEMORY: Fault = Fault::Text("OOM command not allowed when used memory > 'maxmemory'.");
 
     /// The reply to a command that needs data which is not loaded yet.
     pub const LOADING: Fault = Fault::Text("LOADING Redis is loading the dataset in memory");
 
-    /// What stands for a reply that is larger than the memory that is left.
+    /// The error that replaces a reply which does not fit in the remaining memory.
     pub const REPLY_LOST: Fault = Fault::Text("OOM the reply does not fit in memory");
 
-    /// Whether it sends a client of a cluster to another node, or has it try again.
+    /// Whether this is a cluster routing error, which sends the client to another node or makes it retry.
     pub fn is_redirection(&self) -> bool {
         let text = self.bytes();
         ["MOVED ", "ASK ", "CROSSSLOT ", "TRYAGAIN ", "CLUSTERDOWN "]
@@ -70,32 +70,32 @@ impl Fault {
             .any(|word| text.starts_with(word.as_bytes()))
     }
 
-    /// Whether it says that memory was short.
+    /// Whether this is an out-of-memory error.
     pub fn is_for_memory(&self) -> bool {
         matches!(self, Fault::Text(text) if text.starts_with("OOM") || text.starts_with("ERR Insufficient memory"))
     }
 
-    /// A fault with a text made on the spot, first word included.
+    /// An error with a message built at run time. `text` must start with the error code.
     pub fn made(text: impl Into<Vec<u8>>) -> Self {
         Fault::Made(text.into().into())
     }
 
-    /// A fault that repeats a client's word as Redis does: as a C string, so up to its first zero byte, whatever the
-    /// other bytes are.
+    /// An error that quotes an argument. As in Redis, the argument ends at its first zero byte, and may contain any
+    /// other.
     pub fn naming(before: &str, word: &[u8], after: &str) -> Self {
-        // If memory is short, the start of a long word has to do.
+        // Truncate a long argument if memory is short.
         let word = if crate::memory::is_room_for(word.len().saturating_mul(4)) { c_text(word) } else { quoted(word) };
         Fault::made([before.as_bytes(), word, after.as_bytes()].concat())
     }
 
-    /// What Redis answers to the arguments of a known subcommand that fit none of its forms.
+    /// Redis' error for a known subcommand with invalid arguments.
     pub fn bad_subcommand(args: Args) -> Self {
         let container = String::from_utf8_lossy(args.at(0)).to_ascii_uppercase();
         let before = "ERR unknown subcommand or wrong number of arguments for '";
         Fault::naming(before, quoted(args.at(1)), &format!("'. Try {container} HELP."))
     }
 
-    /// The text for people: bytes that are no UTF-8 are replaced.
+    /// The message as a string. Invalid UTF-8 is replaced.
     pub fn text(&self) -> Cow<'_, str> {
         match self.bytes() {
             Cow::Borrowed(bytes) => String::from_utf8_lossy(bytes),
@@ -103,7 +103,7 @@ impl Fault {
         }
     }
 
-    /// What stands behind the `-` of the reply.
+    /// The message as it follows the `-` in the reply.
     pub fn bytes(&self) -> Cow<'_, [u8]> {
         let text: &str = match self {
             Fault::WrongType => "WRONGTYPE Operation against a key holding the wrong kind of value",
@@ -131,7 +131,7 @@ impl Fault {
         Cow::Borrowed(text.as_bytes())
     }
 
-    /// The first word: `ERR`, `WRONGTYPE`, `NOAUTH`...
+    /// The error code, such as `ERR`, `WRONGTYPE` or `NOAUTH`.
     pub fn code(&self) -> String {
         self.text().split([' ', '\r', '\n']).next().unwrap_or_default().to_owned()
     }

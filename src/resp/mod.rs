@@ -1,5 +1,5 @@
-//! RESP2 and RESP3 on both sides: requests cut out of bytes as they arrive, replies written straight into a
-//! session's output, and the one list of error texts.
+//! The Redis protocol, RESP2 and RESP3: incremental parsers for requests and replies, a writer that appends replies
+//! directly to a session's output, and the common error messages.
 
 mod answer;
 mod fault;

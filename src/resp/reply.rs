@@ -1,9 +1,9 @@
-//! Replies, written in the session's protocol straight into its output. RESP3's types are what handlers name;
-//! RESP2 gets the older shape of each (a map as a flat array, a double as a bulk string...).
+//! Writes replies directly into a session's output buffer. Handlers use RESP3's types, and a RESP2 session gets the
+//! closest equivalent, such as a flat array for a map and a bulk string for a double.
 //!
-//! A reply may be larger than the free memory. Bytes that do not fit are counted instead of written, and [`lost`] reports
-//! that. The engine then makes room and runs the command again, or replies with an error. Handlers therefore need no
-//! checks, except that a write must call [`Reply::check`] or [`Reply::reserve`] before it changes data.
+//! A reply may be larger than the free memory. Bytes that do not fit are counted instead of written, and [`lost`]
+//! reports that. The engine then frees memory and runs the command again, or replies with an error. Handlers therefore
+//! need no checks, except that a write must call [`Reply::check`] or [`Reply::reserve`] before it changes data.
 
 use super::Fault;
 use crate::bytes::number::{format_i64, integral, push_f64, push_i64, I64_TEXT};
@@ -12,22 +12,22 @@ use crate::memory::{leaving, Probe, UNCHECKED};
 use std::cell::Cell;
 
 thread_local! {
-    /// Bytes that were left out.
+    /// The number of reply bytes that were dropped for lack of memory.
     static LOST: Cell<usize> = const { Cell::new(0) };
 }
 
-/// Whether something that was written since the last call is missing for lack of memory.
+/// Whether any bytes were dropped for lack of memory since the last call. Resets the count.
 #[inline]
 pub fn lost() -> bool {
     LOST.take() > 0
 }
 
-/// What [`lost`] would answer.
+/// Like [`lost`], without resetting the count.
 pub fn is_lost() -> bool {
     lost_bytes() > 0
 }
 
-/// How many bytes were left out since the last call of [`lost`].
+/// The number of bytes dropped since the last call of [`lost`].
 pub fn lost_bytes() -> usize {
     LOST.get()
 }
@@ -40,13 +40,13 @@ pub fn bulk_size(length: usize) -> usize {
 /// The most bytes that a one-digit status code takes in a reply.
 pub const CODE_SIZE: usize = ":-1\r\n".len();
 
-/// The least that an output grows by where memory is too short to double it.
+/// The preferred minimum growth of an output buffer when there is not enough memory to double it.
 const STEP: usize = 64 << 10;
 
-/// The room that a long output keeps for the short replies that follow.
+/// The spare capacity that a long output keeps for the short replies that follow.
 pub const REPLY_SLACK: usize = 4 << 10;
 
-/// Makes room for `more` bytes, if a piece of `spared` bytes stays free.
+/// Reserves `more` bytes, provided that a contiguous block of `spared` bytes stays free.
 fn make_room(out: &mut Vec<u8>, more: usize, spared: usize) -> bool {
     let whole = out.len().saturating_add(more);
     let grow = || {
@@ -66,7 +66,7 @@ fn make_room(out: &mut Vec<u8>, more: usize, spared: usize) -> bool {
         })
 }
 
-/// Moves what is in `more` behind what is in `out`; what does not fit is lost.
+/// Moves the contents of `more` to the end of `out`. If they do not fit, they are dropped and [`lost`] reports it.
 pub fn join(out: &mut Vec<u8>, more: &mut Vec<u8>) {
     if out.is_empty() {
         std::mem::swap(out, more);
@@ -82,11 +82,11 @@ pub struct Reply<'a> {
     resp3: bool,
     /// Nobody reads the reply, so a write goes ahead even if it is lost.
     is_unread: bool,
-    /// Bytes that must stay free if the reply is long, and the length of the output from which it is.
+    /// The bytes that must stay free once the output is longer than `long_from`.
     spared: usize,
     long_from: usize,
     is_for_write: bool,
-    /// The length for which the output of a write has taken those bytes, or 0.
+    /// The output length for which a write's reply had to use the `spared` bytes, or 0.
     excessive_length: usize,
 }
 
@@ -96,16 +96,17 @@ pub struct ReplyBounds {
     pub spared: usize,
     /// The length up to which the output may grow regardless.
     pub admitted: usize,
-    /// A write may have changed data already, so its reply goes on, and only [`Reply::check`] fails.
+    /// Whether the command is a write. It may have changed data already, so its reply continues, and only
+    /// [`Reply::check`] fails.
     pub is_for_write: bool,
 }
 
-/// A place where a length will be filled in: see [`Reply::defer`].
+/// The position of a header whose length is filled in later. See [`Reply::defer`].
 #[must_use = "a deferred length has to be filled in"]
 pub struct Mark(usize);
 
 impl<'a> Reply<'a> {
-    /// A writer at the end of `out`.
+    /// A writer that appends to `out`.
     #[inline]
     pub fn new(out: &'a mut Vec<u8>, resp3: bool) -> Self {
         Reply { out, resp3, is_unread: false, spared: 0, long_from: 0, is_for_write: false, excessive_length: 0 }
@@ -133,9 +134,9 @@ impl<'a> Reply<'a> {
         Ok(())
     }
 
-    /// Makes room for `bytes` more, for a write that changes data while it replies.
+    /// Reserves `bytes` more, for a write that changes data while it replies.
     pub fn reserve(&mut self, bytes: usize) -> Result<(), Fault> {
-        // A header that is filled in later needs room for any number.
+        // A deferred header needs space for any number.
         let bytes = bytes.saturating_add(2 * I64_TEXT);
         if !self.is_unread {
             self.has_room(bytes);
@@ -143,7 +144,7 @@ impl<'a> Reply<'a> {
         self.check()
     }
 
-    /// Gives up the room that [`Reply::reserve`] has made.
+    /// Frees the capacity that [`Reply::reserve`] added.
     pub fn release(&mut self) {
         self.out.shrink_to(self.out.len() + 256);
     }
@@ -162,7 +163,7 @@ impl<'a> Reply<'a> {
         LOST.set(lost_bytes().saturating_add(missing));
     }
 
-    /// Whether the session speaks RESP3.
+    /// Whether the session uses RESP3.
     #[inline]
     pub fn resp3(&self) -> bool {
         self.resp3
@@ -174,13 +175,13 @@ impl<'a> Reply<'a> {
         self.out.len()
     }
 
-    /// Takes back everything written after `length` bytes.
+    /// Discards everything after the first `length` bytes.
     #[inline]
     pub fn rewind(&mut self, length: usize) {
         self.out.truncate(length);
     }
 
-    /// Whether there is room for `more` bytes, now at the latest.
+    /// Whether `more` bytes fit, after growing the buffer if necessary.
     #[inline(always)]
     fn has_room(&mut self, more: usize) -> bool {
         self.has_room_for(more, || more)
@@ -201,7 +202,7 @@ impl<'a> Reply<'a> {
         }
     }
 
-    /// Makes room for `more` bytes, of which about `exact` will be written. After a failure, it only counts them.
+    /// Reserves `more` bytes, of which about `exact` will be written. After a failure, it only counts them.
     #[cold]
     #[inline(never)]
     fn grow(&mut self, more: usize, exact: usize) -> bool {
@@ -228,7 +229,7 @@ impl<'a> Reply<'a> {
         }
     }
 
-    /// [`Reply::raw`] of a few bytes.
+    /// [`Reply::raw`] for a short array.
     #[inline(always)]
     fn put<const N: usize>(&mut self, bytes: &[u8; N]) {
         if self.has_room(N) {
@@ -247,7 +248,7 @@ impl<'a> Reply<'a> {
         match number {
             0..10 => self.put(&[kind, b'0' + number as u8, b'\r', b'\n']),
             10..100 => {
-                // A product and a shift instead of a division.
+                // Divides by 10 with a multiplication and a shift.
                 let tens = (number as u32 * 205) >> 11;
                 let ones = number as u32 - tens * 10;
                 self.put(&[kind, b'0' + tens as u8, b'0' + ones as u8, b'\r', b'\n']);
@@ -271,7 +272,7 @@ impl<'a> Reply<'a> {
         self.put(b"+OK\r\n");
     }
 
-    /// A simple string; `text` must hold neither CR nor LF.
+    /// A simple string. `text` must not contain CR or LF.
     pub fn simple(&mut self, text: &str) {
         self.line(b'+', text.as_bytes());
     }
@@ -284,7 +285,7 @@ impl<'a> Reply<'a> {
         }
     }
 
-    /// An error. CR and LF in a made text become blanks, so that a reply cannot be forged through it.
+    /// An error. CR and LF in the message become spaces, so that client input cannot inject another reply.
     pub fn error(&mut self, fault: &Fault) {
         let start = self.out.len() + 1;
         let was_lost = is_lost();
@@ -310,7 +311,7 @@ impl<'a> Reply<'a> {
         self.header(b':', number as i64);
     }
 
-    /// 1 or 0: what commands answered before RESP3 had booleans, and still do.
+    /// The integer 1 or 0 in both protocols. Redis commands use this instead of RESP3's boolean.
     #[inline]
     pub fn flag(&mut self, yes: bool) {
         self.put(&[b':', b'0' + yes as u8, b'\r', b'\n']);
@@ -405,7 +406,7 @@ impl<'a> Reply<'a> {
         self.header(if self.resp3 { b'>' } else { b'*' }, length as i64);
     }
 
-    /// Remembers this place for a header whose length is known only later.
+    /// Marks the current position for a header whose length is not known yet.
     pub fn defer(&mut self) -> Mark {
         Mark(self.out.len())
     }
@@ -437,7 +438,7 @@ impl<'a> Reply<'a> {
         self.insert(mark, &mut |reply| reply.header(kind, number));
     }
 
-    /// Puts what `write` writes at the mark. Moves what was written since: O(bytes since the mark).
+    /// Inserts the output of `write` at the mark. Moves what was written since: O(bytes since the mark).
     pub fn insert(&mut self, mark: Mark, write: &mut dyn FnMut(&mut Reply)) {
         let end = self.out.len();
         write(self);

@@ -1,16 +1,18 @@
-//! Requests, cut out of bytes as they arrive. Arguments are spans of the input, never copies. A request that
-//! is not whole yet keeps its progress, so a client that sends byte by byte costs no more than its bytes; no
-//! announced length reserves memory.
+//! An incremental parser for RESP and inline requests.
+//!
+//! The arguments of a RESP request are spans of the input, not copies. The parser keeps its progress in an incomplete
+//! request, so parsing takes linear time even if a client sends one byte at a time. It never allocates memory based on
+//! a length that the client announces.
 
 use crate::memory::sparing;
 
-/// A piece of the request's bytes.
+/// The position of an argument in the request's bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(C)]
 pub struct Span {
     /// Offset of the first byte.
     pub start: u32,
-    /// Bytes.
+    /// Length in bytes.
     pub len: u32,
 }
 
@@ -22,33 +24,34 @@ pub struct Args<'a> {
 }
 
 impl<'a> Args<'a> {
-    /// Arguments that lie in `bytes` at `spans`; a span outside reads as empty.
+    /// The arguments at `spans` in `bytes`. A span that is out of bounds reads as empty.
     #[inline]
     pub fn new(bytes: &'a [u8], spans: &'a [Span]) -> Self {
         Args { bytes, spans }
     }
 
-    /// How many there are, the name included.
+    /// The number of arguments, including the command's name.
     #[inline]
     #[allow(clippy::len_without_is_empty)]
     pub fn len(&self) -> usize {
         self.spans.len()
     }
 
-    /// Bytes from the first argument to the last, with what stands between them. O(1).
+    /// The bytes from the start of the first argument to the end of the last, including the framing between them. O(1).
     #[inline]
     pub fn size(&self) -> usize {
         let end = |span: &Span| span.start as usize + span.len as usize;
         self.spans.last().map_or(0, end).saturating_sub(self.spans.first().map_or(0, |span| span.start as usize))
     }
 
-    /// The argument at `index`; 0 is the command's name. Panics behind the end, as slices do: arity was checked.
+    /// The argument at `index`, where 0 is the command's name. Panics if `index` is out of bounds, which the arity
+    /// check prevents for required arguments.
     #[inline(never)]
     pub fn at(&self, index: usize) -> &'a [u8] {
         self.at_once(index)
     }
 
-    /// [`Args::at`] where a call counts.
+    /// [`Args::at`], inlined for hot paths.
     #[inline(always)]
     pub fn at_once(&self, index: usize) -> &'a [u8] {
         let span = self.spans[index];
@@ -72,10 +75,10 @@ impl<'a> Args<'a> {
         Args { bytes: self.bytes, spans: self.spans.get(from..).unwrap_or_default() }
     }
 
-    /// Whether the argument at `index` is the word `token`, in any case.
+    /// Whether the argument at `index` exists and equals `token`, ignoring case.
     #[inline(never)]
     pub fn is(&self, index: usize, token: &str) -> bool {
-        // Most comparisons fail, and the length shows it.
+        // Most comparisons fail, and comparing the lengths is the fastest way to find out.
         self.spans.get(index).is_some_and(|span| span.len as usize == token.len())
             && self.at(index).eq_ignore_ascii_case(token.as_bytes())
     }
@@ -90,51 +93,51 @@ impl<'a> Args<'a> {
     }
 }
 
-/// A breach of the protocol: the text is sent and the connection closed.
+/// A protocol error. The message is sent to the client, and the connection is closed.
 pub type ProtocolFault = String;
 
-/// What [`Parser::next`] found.
+/// The result of [`Parser::next`].
 #[derive(Debug, PartialEq, Eq)]
 pub enum Parsed {
-    /// Not a whole request yet.
+    /// More input is needed.
     Incomplete,
-    /// A whole request of this many bytes; its arguments are in the parser.
+    /// A complete request of this many bytes. [`Parser::args`] returns its arguments.
     Request(usize),
-    /// This many bytes that hold no command (an empty line, an empty array).
+    /// This many bytes without a command to run: an empty line, an empty array, or part of a refused request.
     Nothing(usize),
 }
 
-/// Longest inline request and longest length line, in bytes, as in Redis.
+/// The maximum length of an inline request or of a length line, in bytes, as in Redis.
 const MAX_LINE: usize = 64 * 1024;
 
-/// Progress through one session's input.
+/// The parser state for one session's input.
 #[derive(Default)]
 pub struct Parser {
     spans: Vec<Span>,
-    /// Arguments of an inline request, unquoted; spans point here when `inline`.
+    /// The unquoted arguments of an inline request. The spans point into this buffer if `inline` is set.
     unquoted: Vec<u8>,
     inline: bool,
-    /// Arguments still to come; `None` between requests.
+    /// The number of arguments still to come, or `None` between requests.
     missing: Option<usize>,
-    /// Where to go on, counted from the start of the request.
+    /// The offset at which to resume, from the start of the request.
     at: usize,
-    /// Bytes from `at` that hold no line end, so that they are not searched twice.
+    /// The number of bytes after `at` that are known to contain no line end, so that they are not searched twice.
     searched: usize,
-    /// Bytes that the request has with the argument that is coming, where its length is known; else 0.
+    /// The size of the request up to the end of the current argument, or 0 if that argument's length is not known yet.
     needed: usize,
-    /// The request is passed over; so many bytes of the argument that is coming are left.
+    /// While a refused request is being discarded, the remaining bytes of the current argument.
     refused: Option<usize>,
-    /// A request was passed over since [`Parser::has_refused`] was last asked.
+    /// Whether a refused request has been fully discarded since the last call of [`Parser::has_refused`].
     has_refused: bool,
-    /// Whether the caller asks for [`Parser::take_shortage`]. Otherwise running out of memory is fatal.
+    /// Whether the caller checks [`Parser::take_shortage`]. Otherwise running out of memory is fatal.
     pub may_run_short: bool,
     /// The size of the list of arguments that did not fit in memory, or 0.
     shortage: usize,
 }
 
 impl Parser {
-    /// Looks for one whole request at the start of `input`. When it is incomplete, call again with the same
-    /// bytes and more behind them. `trusted` is false before AUTH, where Redis allows only small requests.
+    /// Parses one request at the start of `input`. If it is incomplete, call again with the same bytes followed by
+    /// more. `trusted` is false before AUTH, when Redis allows only small requests.
     #[inline]
     pub fn next(&mut self, input: &[u8], max_bulk: usize, trusted: bool) -> Result<Parsed, ProtocolFault> {
         if self.refused.is_some() {
@@ -202,14 +205,15 @@ impl Parser {
         Ok(Parsed::Request(at))
     }
 
-    /// Bytes of the request that belong to whole arguments, and how many it has with the one that is coming; 0 where that is not
-    /// known.
+    /// Returns the size of the request up to its last complete argument, and up to the end of the current argument. The
+    /// latter is 0 if it is not known yet.
     pub fn progress(&self) -> (usize, usize) {
         (self.at, self.needed)
     }
 
-    /// Has the request passed over of which `held` bytes have come, which need not be kept: there is no room for it. False where
-    /// it is not far enough to be known as one.
+    /// Refuses the current request because it does not fit in memory. The caller drops the `held` bytes that have
+    /// arrived, and the parser discards the rest. Returns false unless the input ends within an argument of known
+    /// length.
     pub fn refuse(&mut self, held: usize) -> bool {
         let can = self.missing.is_some() && self.needed > held;
         if can {
@@ -220,7 +224,7 @@ impl Parser {
         can
     }
 
-    /// Makes room for more arguments, of which `missing` are still to come.
+    /// Grows the list of arguments, of which `missing` are still to come.
     #[cold]
     fn grow_spans(&mut self, missing: usize) -> bool {
         let more = missing.min(self.spans.len());
@@ -244,12 +248,12 @@ impl Parser {
         Some(std::mem::take(&mut self.at))
     }
 
-    /// Whether a request was passed over that is to be answered now.
+    /// Whether a refused request has been fully discarded, and now needs its error reply. Resets the flag.
     pub fn has_refused(&mut self) -> bool {
         std::mem::take(&mut self.has_refused)
     }
 
-    /// Passes over what there is of a refused request.
+    /// Discards the available input of a refused request.
     #[cold]
     fn pass_over(&mut self, input: &[u8], max_bulk: usize) -> Result<Parsed, ProtocolFault> {
         let mut at = 0;
@@ -277,15 +281,15 @@ impl Parser {
         }
     }
 
-    /// Remembers where to go on when more has come.
+    /// Saves the position at which to resume when more input arrives.
     #[cold]
     fn pause(&mut self, at: usize, missing: usize) -> Parsed {
         (self.at, self.missing) = (at, Some(missing));
         Parsed::Incomplete
     }
 
-    /// The number on the line whose type byte is at `at`: `None` until the line is whole, else the number
-    /// (`None` when it is none) and the position behind the line.
+    /// Parses the length line whose type byte is at `at`. Returns `None` if the line is incomplete. Otherwise returns
+    /// the number (`None` if it is invalid) and the position after the line.
     #[inline(always)]
     #[allow(clippy::type_complexity)]
     fn number_line(
@@ -294,8 +298,8 @@ impl Parser {
         at: usize,
         too_big: &str,
     ) -> Result<Option<(Option<i64>, usize)>, ProtocolFault> {
-        // Nearly every length has one or two digits: read them without a search. The line may have come in two parts, the
-        // first of which was searched already.
+        // Nearly every length has one or two digits, which need no search. `searched` must still be reset, because the
+        // line may have arrived in two parts.
         if let Some(&[_, first, second, third, fourth]) = input.get(at..).and_then(|line| line.first_chunk::<5>()) {
             let (tens, ones) = (first.wrapping_sub(b'0'), second.wrapping_sub(b'0'));
             if tens <= 9 && (second, third) == (b'\r', b'\n') {
@@ -361,8 +365,8 @@ impl Parser {
         Args::new(if self.inline { &self.unquoted } else { input }, &self.spans)
     }
 
-    /// Gives back memory that an unusually large request took; between requests only, progress is kept.
-    /// No buffer stays larger than `max_bytes`.
+    /// Frees buffers that an unusually large request has grown, including any larger than `max_bytes`. Does nothing in
+    /// the middle of a request.
     pub fn trim(&mut self, max_bytes: usize) {
         if self.missing.is_some() {
             return;
@@ -375,15 +379,17 @@ impl Parser {
         }
     }
 
-    /// The memory of its buffers.
+    /// The memory allocated for the parser's buffers.
     pub fn heap_bytes(&self) -> usize {
         self.spans.capacity() * size_of::<Span>() + self.unquoted.capacity()
     }
 }
 
-/// Splits a line into arguments as redis-cli and inline requests do: blanks part them, `"..."` knows the escapes
-/// `\n \r \t \b \a \xHH`, `'...'` knows `\'`. Bytes go to `bytes`, their places to `spans`; false when a quote
-/// is left open or is followed by anything but a blank.
+/// Splits a line into arguments at whitespace, as redis-cli and inline requests do. Double quotes allow the escapes `\n
+/// \r \t \b \a \xHH`, and single quotes allow `\'`.
+///
+/// Appends the unquoted arguments to `bytes`, and their positions to `spans`. Returns false if a quote is not closed,
+/// or if a closing quote is followed by anything but whitespace.
 pub fn split_inline(line: &[u8], bytes: &mut Vec<u8>, spans: &mut Vec<Span>) -> bool {
     let is_blank = |byte: u8| matches!(byte, b' ' | b'\n' | b'\r' | b'\t' | 0x0b | 0x0c | 0);
     let mut at = 0;

@@ -1,3 +1,5 @@
+//! Tests of the request parser: split input, protocol errors and random bytes.
+
 use super::*;
 
 const MAX: usize = 512 << 20;

@@ -1,4 +1,4 @@
-//! BITOP: combining whole strings bit by bit. A shorter string continues with zeros.
+//! BITOP: bitwise operations on whole strings. Shorter strings are padded with zeros.
 
 use super::{Context, Handled, Outcome};
 use crate::bytes::number::I64_TEXT;
@@ -14,13 +14,13 @@ enum Operator {
     Or,
     Xor,
     Not,
-    /// Those of the first source that no other has.
+    /// Bits set in the first source and in no other.
     Diff,
-    /// Those of any other source that the first lacks.
+    /// Bits set in any other source but not in the first.
     Diff1,
-    /// Those of the first source that any other has.
+    /// Bits set in the first source and in any other.
     AndOr,
-    /// Those that exactly one source has.
+    /// Bits set in exactly one source.
     One,
 }
 
@@ -41,7 +41,7 @@ impl Operator {
         matches!(self, Operator::Diff | Operator::Diff1 | Operator::AndOr)
     }
 
-    /// Combines `bytes` with `other`, which is no longer. The loops are over bytes: the compiler vectorizes them.
+    /// Combines `other` into `bytes`, which must be at least as long. The compiler vectorizes these loops.
     fn combine(self, bytes: &mut [u8], other: &[u8]) {
         let (shared, rest) = bytes.split_at_mut(other.len());
         let pairs = shared.iter_mut().zip(other);

@@ -1,4 +1,4 @@
-//! BITFIELD: integers of 1 to 64 bits that begin at any bit, the highest bit first.
+//! BITFIELD and BITFIELD_RO: big-endian integers of 1 to 64 bits at any bit offset of a string.
 
 use super::{checked_offset, with_room, BAD_OFFSET};
 use crate::bytes::number::{parse_i64, I64_TEXT};
@@ -7,14 +7,14 @@ use crate::commands::{int, Context, Handled, Outcome};
 use crate::keyspace::Class;
 use crate::resp::{Args, Fault};
 
-/// What happens to a value that its field cannot hold.
+/// The OVERFLOW option: how to handle a value that does not fit in its field.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Overflow {
-    /// The lowest bits stay.
+    /// Keep the low bits.
     Wrap,
-    /// The nearest that the field can hold is taken.
+    /// Clamp to the field's minimum or maximum.
     Saturate,
-    /// Nothing is written.
+    /// Write nothing.
     Fail,
 }
 
@@ -25,7 +25,7 @@ enum Verb {
     Add,
 }
 
-/// Where a field is and how it is read.
+/// The position and type of a field.
 #[derive(Clone, Copy)]
 struct Field {
     offset: u64,
@@ -33,7 +33,7 @@ struct Field {
     signed: bool,
 }
 
-/// One operation.
+/// One GET, SET or INCRBY operation.
 struct Operation {
     verb: Verb,
     field: Field,
@@ -41,11 +41,11 @@ struct Operation {
     overflow: Overflow,
 }
 
-/// Bytes that a field of 64 bits can touch.
+/// The most bytes that a 64-bit field can span.
 const WINDOW: usize = 9;
 
 impl Field {
-    /// The bytes around the field as a number, and how many bits of it lie below the field.
+    /// Returns the bytes around the field as one integer, and the number of bits below the field in that integer.
     fn window(&self, bytes: &[u8]) -> (u128, u32) {
         let mut window = [0; WINDOW];
         let tail = usize::try_from(self.offset >> 3).ok().and_then(|start| bytes.get(start..)).unwrap_or_default();
@@ -59,7 +59,7 @@ impl Field {
         u64::MAX >> (64 - self.bits)
     }
 
-    /// The field's bits, with its sign spread over the higher ones when it has one; bits past the end are 0.
+    /// Reads the field, and sign-extends it if it is signed. Bits past the end of the string are 0.
     fn read(&self, bytes: &[u8]) -> u64 {
         let (window, below) = self.window(bytes);
         let unused = 64 - self.bits;
@@ -71,7 +71,7 @@ impl Field {
         }
     }
 
-    /// Writes the lowest bits of `value`. The field must lie inside of `bytes`.
+    /// Writes the low bits of `value`. The field must lie within `bytes`.
     fn write(&self, bytes: &mut [u8], value: u64) {
         let (window, below) = self.window(bytes);
         let window = window & !((self.mask() as u128) << below) | ((value & self.mask()) as u128) << below;
@@ -80,7 +80,7 @@ impl Field {
         tail.iter_mut().zip(written).for_each(|(byte, new)| *byte = *new);
     }
 
-    /// `value` plus `more` as the field can hold it, and whether it had to be changed for that.
+    /// Adds `more` to `value`, and wraps or saturates the sum to fit the field. Also returns whether it overflowed.
     fn fit(&self, value: u64, more: i64, overflow: Overflow) -> (u64, bool) {
         let past = if self.signed { self.past_signed(value as i64, more) } else { self.past_unsigned(value, more) };
         let sum = value.wrapping_add_signed(more);
@@ -95,7 +95,7 @@ impl Field {
         }
     }
 
-    /// The limit that `value` plus `more` passes, if it does.
+    /// The bound that `value + more` exceeds, if any.
     fn past_unsigned(&self, value: u64, more: i64) -> Option<u64> {
         let max = self.mask();
         let (room, below) = (max.wrapping_sub(value) as i64, value.wrapping_neg() as i64);
@@ -106,8 +106,8 @@ impl Field {
         }
     }
 
-    /// The limit that `value` plus `more` passes, if it does. The distances wrap around on purpose: Redis' do, which
-    /// shows where a value far below the field's least is set, and taken for one above its greatest.
+    /// The bound that `value + more` exceeds, if any. The subtractions wrap around on purpose, to match Redis: it
+    /// treats setting a value far below the field's minimum as exceeding the maximum.
     fn past_signed(&self, value: i64, more: i64) -> Option<u64> {
         let max = (self.mask() >> 1) as i64;
         let min = -max - 1;
@@ -124,12 +124,12 @@ impl Field {
 }
 
 impl Operation {
-    /// What it answers to a string that it only reads.
+    /// The result of a GET operation.
     fn get(&self, bytes: &[u8]) -> i64 {
         self.field.read(bytes) as i64
     }
 
-    /// Does it: the reply, and whether the field has changed.
+    /// Performs the operation. Returns its reply, and whether the field changed.
     fn perform(&self, bytes: &mut [u8]) -> (Option<i64>, bool) {
         let old = self.field.read(bytes);
         let (new, overflown) = match self.verb {
@@ -148,7 +148,7 @@ impl Operation {
 const BAD_TYPE: Fault =
     Fault::Text("ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.");
 
-/// Reads a type, as `i5` or `u63`: whether it is signed, and its bits. It ends at a zero byte.
+/// Parses a type such as `i5` or `u63` into signedness and width. As in C, a zero byte ends the string.
 fn encoding(text: &[u8]) -> Result<(bool, u32), Fault> {
     let (&kind, width) = text.split_first().ok_or(BAD_TYPE)?;
     let signed = match kind {
@@ -163,16 +163,15 @@ fn encoding(text: &[u8]) -> Result<(bool, u32), Fault> {
     }
 }
 
-/// Reads an offset in bits or, behind a `#`, in fields of that many bits.
+/// Parses an offset in bits or, with a `#` prefix, in multiples of the field's width.
 fn field_offset(text: &[u8], bits: u32, limit: usize) -> Result<u64, Fault> {
     match text.strip_prefix(b"#") {
-        // The product may wrap around, and does so in Redis.
+        // The product may wrap around, as in Redis.
         Some(index) => checked_offset(parse_i64(index).ok_or(BAD_OFFSET)?.wrapping_mul(bits as i64), limit),
         None => super::offset(text, limit),
     }
 }
 
-/// Reads all operations.
 fn operations(args: Args, limit: usize) -> Result<Vec<Operation>, Fault> {
     let mut operations = argument_list(args.len() / 3)?;
     let mut overflow = Overflow::Wrap;
@@ -233,7 +232,7 @@ fn run(ctx: &mut Context, args: Args, readonly: bool) -> Handled {
         reply.array(operations.len());
         for operation in &operations {
             let (answer, changed) = operation.perform(bytes);
-            // In a string that became longer every write counts.
+            // If the string grew, every successful write counts as a change.
             changes += (changed || longer && operation.verb != Verb::Get && answer.is_some()) as u64;
             match answer {
                 Some(answer) => reply.int(answer),
@@ -246,7 +245,7 @@ fn run(ctx: &mut Context, args: Args, readonly: bool) -> Handled {
         ctx.keys.modified(key, Class::STRING, "setbit");
         ctx.keys.dirty(changes - 1);
     } else if longer {
-        // All writes failed, but the string has grown for them, which those who repeat this must see too.
+        // All writes failed, but the string grew, so the command must still be logged and replicated.
         ctx.keys.dirty(1);
     }
     Ok(Outcome::Done)

@@ -1,11 +1,11 @@
-//! BITCOUNT and BITPOS: ranges of bytes or bits, counted from either end.
+//! BITCOUNT and BITPOS, which work on a range of bytes or bits.
 
 use super::scan;
 use crate::bytes::number::I64_TEXT;
 use crate::commands::{int, Context, Handled, Outcome};
 use crate::resp::{Args, Fault};
 
-/// A range as given: both ends included, negative ones counted from the end.
+/// An inclusive range from the arguments. Negative positions count from the end.
 #[derive(Clone, Copy)]
 struct Range {
     start: i64,
@@ -16,7 +16,7 @@ struct Range {
 const WHOLE: Range = Range { start: 0, end: -1, bits: false };
 
 impl Range {
-    /// The first and last bit inside of a string of `length` bytes; nothing when there is none.
+    /// The first and last bit of the range in a string of `length` bytes, or `None` if the range is empty.
     fn within(&self, length: usize) -> Option<(u64, u64)> {
         let length = length as i64;
         let units = if self.bits { length << 3 } else { length };
@@ -30,7 +30,7 @@ impl Range {
     }
 }
 
-/// Whether the word at `index`, if any, says that a range is one of bits.
+/// Parses the optional BYTE or BIT at `index`. Returns true for BIT.
 fn unit(args: Args, index: usize) -> Result<bool, Fault> {
     match args.get(index) {
         None => Ok(false),
@@ -48,7 +48,7 @@ pub(super) fn bitcount(ctx: &mut Context, args: Args) -> Handled {
     };
     let mut buffer = [0; I64_TEXT];
     let bytes = ctx.keys.read_string(args.at(1))?.map_or(&[][..], |value| value.bytes(&mut buffer));
-    // Two ends in the wrong order hold nothing, even where both lie in front of the string.
+    // A reversed range is empty, even if both ends would be clamped to the start of the string.
     let reversed = range.start < 0 && range.end < 0 && range.start > range.end;
     let count = match range.within(bytes.len()).filter(|_| !reversed) {
         Some((first, last)) => scan::count_between(bytes, first, last),
@@ -68,7 +68,7 @@ pub(super) fn bitpos(ctx: &mut Context, args: Args) -> Handled {
         3 => WHOLE,
         4 => Range { start: int(args.at(3))?, ..WHOLE },
         5 | 6 => {
-            // The unit is looked at between the two ends.
+            // Errors are reported in this order: start, unit, end.
             let start = int(args.at(3))?;
             let bits = unit(args, 5)?;
             Range { start, end: int(args.at(4))?, bits }
@@ -80,7 +80,7 @@ pub(super) fn bitpos(ctx: &mut Context, args: Args) -> Handled {
         None => (!bit).then_some(0),
         Some(bytes) => range.within(bytes.len()).and_then(|(first, last)| {
             let found = scan::find(bytes, first, last, bit);
-            // A string without a clear bit is followed by clear ones, unless the range has an end.
+            // Unless the range has an explicit end, the string counts as padded with clear bits.
             found.or_else(|| (!bit && args.len() < 5).then_some((bytes.len() as u64) << 3))
         }),
     };

@@ -1,14 +1,13 @@
-//! Counting and finding bits, a word at a time.
+//! Counts and finds bits, 64 at a time.
 
-/// How many bits are set. O(n), a word at a time.
+/// Counts the set bits. O(n).
 pub(super) fn count(bytes: &[u8]) -> u64 {
     let mut words = bytes.chunks_exact(8);
-    // Counts of up to 2^32 bits at once stay in range: no string is that long.
     let whole: u64 = words.by_ref().map(|word| u64::from_le_bytes(eight(word)).count_ones() as u64).sum();
     whole + words.remainder().iter().map(|byte| byte.count_ones() as u64).sum::<u64>()
 }
 
-/// How many of the bits from `first` to `last`, both inside, are set.
+/// Counts the set bits from `first` to `last`, inclusive.
 pub(super) fn count_between(bytes: &[u8], first: u64, last: u64) -> u64 {
     let whole = &bytes[(first >> 3) as usize..=(last >> 3) as usize];
     let before = bytes[(first >> 3) as usize] & !from(first);
@@ -16,9 +15,9 @@ pub(super) fn count_between(bytes: &[u8], first: u64, last: u64) -> u64 {
     count(whole) - (before.count_ones() + behind.count_ones()) as u64
 }
 
-/// Position of the first bit from `first` to `last`, both inside, that is `bit`. O(n), a word at a time.
+/// Finds the first bit equal to `bit` from `first` to `last`, inclusive. O(n).
 pub(super) fn find(bytes: &[u8], first: u64, last: u64, bit: bool) -> Option<u64> {
-    // Looks for a one: where a zero is wanted, in the complement.
+    // To find a 0, search the complement for a 1.
     let turned = if bit { 0 } else { !0u8 };
     let (start, end) = ((first >> 3) as usize, (last >> 3) as usize);
     let at = |index: usize, byte: u8| (byte != 0).then(|| ((index as u64) << 3) + byte.leading_zeros() as u64);
@@ -44,12 +43,12 @@ pub(super) fn find(bytes: &[u8], first: u64, last: u64, bit: bool) -> Option<u64
     }
 }
 
-/// The bits of a byte from that of `position` on.
+/// A mask for the bit at `position` and all later bits of its byte.
 fn from(position: u64) -> u8 {
     0xff >> (position & 7)
 }
 
-/// The bits of a byte up to that of `position`.
+/// A mask for the bit at `position` and all earlier bits of its byte.
 fn upto(position: u64) -> u8 {
     !(0x7f >> (position & 7))
 }

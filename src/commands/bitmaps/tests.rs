@@ -1,10 +1,11 @@
-//! Against a model of single bits; what transcripts do not see: effects, limits, long strings.
+//! Compares the bitmap commands with a bit-by-bit model. Also tests what `tests/transcripts` cannot: effects, limits
+//! and long strings.
 
 use super::scan;
 use crate::bytes::Rng;
 use crate::commands::testing::Bench;
 
-/// Bytes that are mostly plain, so that searches run far.
+/// Mostly identical bytes, so that searches cover long distances.
 fn plain(rng: &mut Rng, length: usize) -> Vec<u8> {
     let base = [0, 0xff, 0x55][rng.below(3)];
     (0..length).map(|_| if rng.below(20) == 0 { rng.next_u64() as u8 } else { base }).collect()
@@ -69,7 +70,7 @@ fn a_command_that_changes_nothing_has_no_effect() {
     assert_eq!(dirty(&mut bench, "BITFIELD k SET u8 0 1"), (0, String::new()));
     assert_eq!(dirty(&mut bench, "BITFIELD k SET u8 0 2 SET u8 0 2 SET u8 0 3"), (2, setbit()));
     assert_eq!(dirty(&mut bench, "BITFIELD k OVERFLOW FAIL SET u8 0 256"), (0, String::new()));
-    // The string grows all the same: whoever repeats the command must see that.
+    // The write fails but the string grows, so the command must be replicated.
     assert_eq!(dirty(&mut bench, "BITFIELD k OVERFLOW FAIL SET u8 40 256"), (1, String::new()));
     assert_eq!(dirty(&mut bench, "BITOP NOT d k"), (1, "set d".to_owned()));
     assert_eq!(dirty(&mut bench, "BITOP NOT d missing"), (1, "del d".to_owned()));
@@ -85,7 +86,7 @@ fn no_bit_lies_past_the_longest_string() {
     for line in ["SETBIT k 80 1", "GETBIT k 80", "BITFIELD k GET u8 80", "BITFIELD k SET u8 #10 1"] {
         assert_eq!(bench.run(line), far, "{line}");
     }
-    // A field may begin at the last bit and reach over it.
+    // A field may start at the last allowed bit and extend past it.
     assert_eq!(bench.run("BITFIELD k SET i64 79 -1 GET i64 79"), "*2\r\n:-9223372036854775808\r\n:-1\r\n");
 }
 

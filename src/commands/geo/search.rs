@@ -1,5 +1,5 @@
-//! Searching around a point: GEOSEARCH and its older forms, which differ in where the arguments stand and in
-//! whether and where the members found are stored.
+//! GEOSEARCH, GEOSEARCHSTORE and the older GEORADIUS commands. They share one implementation, and differ in the order
+//! of their arguments and in whether they store the result.
 
 use super::{position, unit, write_distance, write_point};
 use crate::bytes::number::parse_f64;
@@ -16,24 +16,24 @@ use crate::structures::listpack::Item;
 use crate::structures::order::{sort_by, sort_part};
 use crate::structures::sorted_set::{ScoreBound, SortedSet, Span};
 
-/// Where a form has the middle of the search.
+/// How a command specifies the center of the search.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Origin {
-    /// A position, then the radius.
+    /// Coordinates, followed by the radius.
     Position,
-    /// A member, then the radius.
+    /// A member, followed by the radius.
     Member,
-    /// Options say it all.
+    /// Options such as FROMMEMBER and BYRADIUS.
     Options,
 }
 
-/// Whether a form stores what it finds.
+/// Whether a command stores its result.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Storing {
     Never,
-    /// Where an option says.
+    /// In the key given by STORE or STOREDIST, if any.
     Option,
-    /// Where the first argument says.
+    /// In the key given as the first argument.
     Always,
 }
 
@@ -46,7 +46,7 @@ struct Form {
 /// With up to this many candidates, all matches are gathered even if only a few are wanted.
 const ALWAYS_GATHERED: usize = 1024;
 
-/// A member found.
+/// A member inside the search area.
 #[derive(Clone, Copy)]
 struct Found<'s> {
     member: Item<'s>,
@@ -55,7 +55,7 @@ struct Found<'s> {
     distance: f64,
 }
 
-/// What a search asks for.
+/// The parsed arguments of a search.
 #[derive(Default)]
 struct Wanted<'a> {
     center: Option<Point>,
@@ -66,7 +66,7 @@ struct Wanted<'a> {
     with_hash: bool,
     with_point: bool,
     descending: Option<bool>,
-    /// 0 for all.
+    /// The COUNT option, or 0 for no limit.
     count: usize,
     any: bool,
     store: Option<&'a [u8]>,
@@ -114,11 +114,11 @@ fn place(set: &SortedSet, member: &[u8]) -> Result<Point, Fault> {
     set.score(member).map(geohash::point).ok_or(NO_MEMBER)
 }
 
-/// The nowhere from which a search in a missing key starts: only its other arguments are checked.
+/// A placeholder center for a search in a missing key, which only validates its other arguments.
 const NOWHERE: Point = Point { longitude: 0.0, latitude: 0.0 };
 
 impl<'a> Wanted<'a> {
-    /// Reads the arguments of a search in `set`, which may be missing.
+    /// Parses the arguments of a search in `set`, which is `None` if the key is missing.
     fn read(args: Args<'a>, form: Form, set: Option<&SortedSet>) -> Result<Self, Fault> {
         let mut wanted = Wanted::default();
         let options = match form.origin {
@@ -209,7 +209,7 @@ impl<'a> Wanted<'a> {
         Ok(())
     }
 
-    /// Options that are missing or do not go together.
+    /// Rejects missing and incompatible options.
     fn check(&self, args: Args, form: Form) -> Result<(), Fault> {
         if self.store.is_some() && (self.with_distance || self.with_hash || self.with_point) {
             let who = if form.storing == Storing::Always { "GEOSEARCHSTORE" } else { "STORE option in GEORADIUS" };
@@ -233,7 +233,7 @@ impl<'a> Wanted<'a> {
         Ok(())
     }
 
-    /// Searches `set`: what is answered or stored, in order. `distance_inside` selects among the members in `cells`.
+    /// Returns the matches in `set`, in their final order. `distance_inside` filters the members in `cells`.
     fn search<'s>(
         &self,
         set: &'s SortedSet,
@@ -248,7 +248,7 @@ impl<'a> Wanted<'a> {
             });
             inside.take(enough).for_each(|found| push(found, found.member.len()));
         };
-        // The nearest are meant where a count, and nothing else, was given.
+        // COUNT without an order and without ANY selects the nearest members.
         let descending = self.descending.or((self.count > 0 && !self.any).then_some(false));
         let order = |a: &Found, b: &Found| match descending {
             Some(true) => b.distance.total_cmp(&a.distance),
@@ -287,7 +287,7 @@ impl<'a> Wanted<'a> {
         Ok(found)
     }
 
-    /// Answers the members found.
+    /// Writes the matches to the reply.
     fn reply(&self, reply: &mut Reply, found: &[Found], unit: f64) {
         let extras = self.with_distance as usize + self.with_hash as usize + self.with_point as usize;
         reply.array(found.len());
@@ -311,7 +311,7 @@ impl<'a> Wanted<'a> {
 
 /// The ranks of the members in each cell.
 fn spans<'a>(set: &'a SortedSet, cells: &'a [Cell]) -> impl Iterator<Item = Span> + 'a {
-    // The cell in the middle is none that others are compared with, as in Redis.
+    // Skip a cell that equals the previous one. As in Redis, no cell is compared with the center cell.
     let distinct = cells.iter().enumerate().filter(|&(number, cell)| number < 2 || cells[number - 1] != *cell);
     distinct.map(|(_, cell)| {
         let (min, max) = cell.scores();
@@ -327,7 +327,7 @@ fn candidate_count(set: &SortedSet, cells: &[Cell]) -> usize {
     spans(set, cells).map(|span| span.count).sum()
 }
 
-/// A score as an integer, as x86-64 makes it one.
+/// Converts a score to an integer as a C cast does on x86-64.
 fn hash_shown(score: f64) -> i64 {
     if score.abs() < i64::MAX as f64 {
         score as i64
@@ -370,7 +370,7 @@ fn run(ctx: &mut Context, args: Args, form: Form) -> Handled {
     let mut stored = SortedSet::sized(size.count, size.longest, &limits);
     for Found { member, score, distance } in &found {
         let score = if wanted.store_distance { distance / unit } else { *score };
-        // A distance that is no number, as rounding may make one of points that are opposite to each other.
+        // Rounding can make the distance between antipodal points NaN.
         let score = if score.is_nan() { 0.0 } else { score };
         stored.insert(member.bytes(&mut [0; 20]), score, &limits);
     }
@@ -379,7 +379,7 @@ fn run(ctx: &mut Context, args: Args, form: Form) -> Handled {
     store(ctx, destination, stored, event)
 }
 
-/// Puts `set` in the place of whatever `key` holds, and says it so that whoever repeats it needs no trigonometry.
+/// Replaces the value of `key` with `set`. The result is replicated as ZADD, so that a replay needs no trigonometry.
 fn store(ctx: &mut Context, key: &[u8], set: SortedSet, event: &'static str) -> Handled {
     let count = set.len();
     ctx.reply.count(count);

@@ -1,4 +1,4 @@
-//! What transcripts do not see: effects, and results against a search of everything.
+//! Tests the effects of the geo commands, and compares searches with a brute-force search.
 
 use crate::bytes::Rng;
 use crate::commands::testing::{sorted, Bench};
@@ -60,7 +60,7 @@ fn a_search_finds_what_looking_at_everything_finds() {
             points.iter().filter(|(_, at)| inside(at)).map(|(name, _)| name.clone()).collect();
         wanted.sort();
         assert_eq!(sorted(&bench.run(&format!("GEOSEARCH s {from} BYRADIUS {radius} km"))), wanted);
-        // The nearest first, some of them or all.
+        // With COUNT, the nearest members come first.
         let mut near: Vec<&(String, Point)> = points.iter().filter(|(_, at)| inside(at)).collect();
         near.sort_by(|(_, a), (_, b)| distance(center, *a).total_cmp(&distance(center, *b)));
         let count = 1 + rng.below(40);

@@ -1,4 +1,4 @@
-//! Reading and setting fields together with their expiry: HGETDEL, HGETEX, HSETEX.
+//! HGETDEL, HGETEX and HSETEX, which read or set fields and delete them or change their TTL in one command.
 
 use super::expiry::{fields, reserve_copy, tell_deadline, Changed};
 use super::options::{flag, FieldOptions, Syntax};
@@ -9,7 +9,7 @@ use crate::keyspace::Class;
 use crate::resp::{bulk_size, Args, Fault, Reply};
 use crate::structures::hash::Hash;
 
-/// Writes the value of a field, or null, to the reply; whether there is one.
+/// Writes the value of a field to the reply, or null. Returns whether the field exists.
 fn answer(reply: &mut Reply, hash: Option<&Hash>, field: &[u8]) -> bool {
     match hash.and_then(|hash| hash.get(field)) {
         Some(item) => reply.bulk(item.bytes(&mut [0; 20])),
@@ -78,7 +78,7 @@ pub(super) fn hgetex(ctx: &mut Context, args: Args) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// About the bytes that each argument of HSETEX takes in a hash beyond its own.
+/// The approximate overhead in a hash of each argument of HSETEX, in bytes.
 const TIMED_FIELD: usize = 32;
 
 /// Whether the conditions of HSETEX hold for the hash, which may be missing.
@@ -104,7 +104,7 @@ pub(super) fn hsetex(ctx: &mut Context, args: Args) -> Handled {
     }
     let limits = limits(ctx);
     ctx.keys.hash_fields_or_new(key, names())?.make_room(count, limits);
-    // A field that is to expire in the past is set and gone, whatever it was before.
+    // With an expiration time in the past, each field is set and then deleted.
     let past = at.is_some_and(|at| ctx.keys.is_past(at));
     let hash = if at.is_some() { ctx.keys.timed_hash(key, names())? } else { ctx.keys.hash_mut(key)? };
     let Some(hash) = hash else { return Err(Fault::WrongType) };
@@ -141,7 +141,7 @@ pub(super) fn hsetex(ctx: &mut Context, args: Args) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// What repeats an HSETEX on servers that do not have it: the values, and behind them when each expires.
+/// Records the effects of HSETEX as HSET followed by HPEXPIREAT, for servers that lack the command.
 fn tell_values(ctx: &mut Context, key: &[u8], options: &FieldOptions) -> Result<(), Fault> {
     if !ctx.keys.space().changes.record_effects {
         return Ok(());

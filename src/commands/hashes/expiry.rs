@@ -1,4 +1,4 @@
-//! Expiry of single fields: setting it, reading it, taking it off.
+//! The commands that set, read and remove the TTL of hash fields: the HEXPIRE and HTTL families, and HPERSIST.
 
 use super::options::{deadline, flag, FieldOptions, Syntax};
 use super::{Context, Handled, Outcome};
@@ -12,13 +12,13 @@ use crate::resp::{Args, Fault, CODE_SIZE};
 const NO_FIELDS: Fault = Fault::Text("ERR Mandatory argument FIELDS is missing or not at the right position");
 const FEW_FIELDS: Fault = Fault::Text("ERR The `numfields` parameter must match the number of arguments");
 
-/// What answers for a field that is not there.
+/// The reply for a field that does not exist.
 const NO_FIELD: i64 = -2;
-/// What answers for a field without expiry.
+/// The reply for a field without a TTL.
 const NO_EXPIRY: i64 = -1;
 
-/// Checks `FIELDS numfields field…`, which begins at argument `at` and goes to the end; where the first field is.
-/// Valkey accepts any word in place of FIELDS and passes it on, so it is not required of a master's command.
+/// Validates `FIELDS numfields field…` from argument `at` to the end, and returns the index of the first field. Valkey
+/// accepts and replicates any word in place of FIELDS, so the keyword is not checked in a master's command.
 pub(super) fn fields(args: Args, at: usize, is_from_master: bool) -> Result<usize, Fault> {
     counted(args, at, is_from_master, Fault::Text("ERR Number of fields must be a positive integer"))
 }
@@ -34,17 +34,18 @@ fn counted(args: Args, at: usize, is_from_master: bool, not_positive: Fault) -> 
     Ok(at + 2)
 }
 
-/// Fields that a command changed, as effects name them.
+/// The fields that a command changed, for its events and effects.
 #[derive(Default)]
 pub(super) struct Changed<'a> {
-    /// Got another expiry, or lost theirs.
+    /// Fields whose TTL was set or removed.
     pub(super) updated: Vec<&'a [u8]>,
-    /// Were given an expiry in the past, or read and removed.
+    /// Fields deleted by HGETDEL or by an expiration time in the past.
     pub(super) deleted: Vec<&'a [u8]>,
 }
 
 impl Changed<'_> {
-    /// Tells everybody what became of the fields; `at` is the expiry that those updated now have.
+    /// Records the events and effects of the changes, and deletes the key if it is empty. `at` is the new expiration
+    /// time of the updated fields.
     pub(super) fn tell(&self, ctx: &mut Context, key: &[u8], at: Option<i64>) {
         let count = self.updated.len() + self.deleted.len();
         if count == 0 {
@@ -74,20 +75,20 @@ impl Changed<'_> {
     }
 }
 
-/// Adds the effect by which fields lose their expiration.
+/// Records the effect that removes the TTL of `fields`.
 fn tell_persisted(ctx: &mut Context, key: &[u8], fields: &[&[u8]]) {
     let number = fields.len().to_string();
     ctx.keys.effect(&[&[b"HPERSIST", key, b"FIELDS", number.as_bytes()], fields].concat());
 }
 
-/// Adds the effect by which fields expire at `at`.
+/// Records the effect that makes `fields` expire at `at`.
 pub(super) fn tell_deadline(ctx: &mut Context, key: &[u8], at: i64, fields: &[&[u8]]) {
     let (mut number, mut time) = ([0; I64_TEXT], [0; I64_TEXT]);
     let (number, at) = (format_i64(fields.len() as i64, &mut number), format_i64(at, &mut time));
     ctx.keys.effect(&[&[b"HPEXPIREAT", key, at, b"FIELDS", number], fields].concat());
 }
 
-/// Whether the conditions allow replacing the expiration `present` with `at`. No expiration is later than any other.
+/// Whether the conditions allow replacing the expiration time `present` with `at`. A missing one counts as infinite.
 fn allows(options: &FieldOptions, present: Option<i64>, at: i64) -> bool {
     let violated = match present {
         None => flag::XX | flag::GT,
@@ -105,10 +106,10 @@ fn positional_error(args: Args) -> Fault {
     counted(args, 3 + has_condition as usize, false, not_positive).err().unwrap_or(Fault::Syntax)
 }
 
-/// Sets an expiry given in units of `unit` milliseconds after `base`.
+/// Sets the expiration time of fields. The time argument is in units of `unit` milliseconds after `base`.
 fn expire_fields(ctx: &mut Context, args: Args, base: i64, unit: i64) -> Handled {
     let key = args.at(1);
-    // What the key holds comes before everything that may be wrong with the arguments.
+    // WRONGTYPE takes precedence over errors in the arguments.
     ctx.keys.hash_mut(key)?;
     let at = deadline(ctx, args.at(2), unit, base)?;
     let options = FieldOptions::parse(ctx, args, Syntax::Expire).map_err(|_| positional_error(args))?;
@@ -169,7 +170,7 @@ pub(super) fn hpexpireat(ctx: &mut Context, args: Args) -> Handled {
     expire_fields(ctx, args, 0, 1)
 }
 
-/// Answers when fields expire, as `show` turns the instant and now into a number.
+/// Replies with the expiration of each field. `show` converts the expiration time and the current time to the reply.
 fn answer_expiries(ctx: &mut Context, args: Args, show: fn(i64, i64) -> i64) -> Handled {
     let now = ctx.keys.now();
     let hash = ctx.keys.read_hash(args.at(1))?;
@@ -185,7 +186,7 @@ fn answer_expiries(ctx: &mut Context, args: Args, show: fn(i64, i64) -> i64) -> 
     Ok(Outcome::Done)
 }
 
-/// Milliseconds in whole seconds; unlike a key's, a field's are rounded up.
+/// Converts milliseconds to seconds. Field TTLs round up, whereas key TTLs round to the nearest second.
 fn seconds(millis: i64) -> i64 {
     (millis + 999) / 1000
 }

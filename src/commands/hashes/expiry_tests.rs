@@ -1,18 +1,18 @@
-//! Fields that expire: effects, events, slices, and random commands against a model with the clock moved by hand. The
-//! replies are in the transcripts.
+//! Tests of hash field expiration: effects, events, incremental removal, and random commands against a model with a
+//! manual clock. `tests/transcripts` covers the replies.
 
 use crate::bytes::Rng;
 use crate::commands::testing::Bench;
 use std::collections::BTreeMap;
 
-/// Milliseconds since 1970 of a fresh [`Bench`].
+/// The initial time of a [`Bench`], in Unix milliseconds.
 const START: i64 = 1000;
 
 fn at(bench: &mut Bench, millis: i64) {
     bench.space.set_clock(millis * 1000);
 }
 
-/// The argument vectors of removals, a line each.
+/// The effects that removed expired fields, as command lines.
 fn removals(bench: &Bench) -> Vec<String> {
     let lines = bench.changes.removals.iter().map(|effect| effect.argv.join(&b' '));
     lines.map(|line| String::from_utf8_lossy(&line).into_owned()).collect()
@@ -64,7 +64,7 @@ fn due_fields_are_removed_by_whatever_looks_at_the_key() {
         assert!(removals(&bench).is_empty());
         at(&mut bench, START + 50);
         bench.run(line);
-        // Fields of one instant expire in the order that the listpack has them in.
+        // Fields with the same expiration time are removed in listpack order.
         assert_eq!(removals(&bench), ["HDEL h b a"], "{line}");
         assert!(bench.events().starts_with("hexpired h"), "{line}");
         assert_eq!(bench.space.stats.expired_fields, 2);
@@ -80,7 +80,7 @@ fn the_last_field_takes_the_key_along() {
     assert_eq!(bench.run("HLEN h"), ":0\r\n");
     assert_eq!((bench.events().as_str(), removals(&bench)), ("hexpired h, del h", vec!["HDEL h b a".to_owned()]));
     assert_eq!((bench.space.database(0).len(), bench.space.database(0).timed()), (0, 0));
-    // A hash made anew is a plain one.
+    // The recreated hash has the encoding without TTLs.
     bench.run("HSET h a 1");
     assert_eq!(bench.run("OBJECT ENCODING h"), "$8\r\nlistpack\r\n");
 }
@@ -154,7 +154,7 @@ fn active_expiry_finds_fields_in_slices_and_nothing_else() {
     assert_eq!(bench.run("HLEN hash:1"), ":20\r\n");
 }
 
-/// A hash of 5,000 fields, half of which are due.
+/// A hash of 5,000 fields, half of which have expired but have not been removed.
 fn crowded() -> Bench {
     let mut bench = Bench::new(1);
     let mut set: Vec<Vec<u8>> = vec![b"HSET".to_vec(), b"h".to_vec()];
@@ -172,7 +172,7 @@ fn crowded() -> Bench {
 fn many_due_fields_go_in_slices_and_nobody_sees_them_meanwhile() {
     let gone = |bench: &Bench| bench.space.stats.expired_fields;
     let mut bench = crowded();
-    // Of hidden fields only their number shows, as it does in Redis.
+    // As in Redis, expired fields that have not been removed are visible only in HLEN.
     assert_eq!((bench.run("HLEN h"), gone(&bench)), (":4900\r\n".into(), 100));
     for field in [0, 1000, 2499] {
         let mut bench = crowded();
@@ -224,7 +224,7 @@ fn many_due_fields_go_in_slices_and_nobody_sees_them_meanwhile() {
 
 type Model = BTreeMap<String, BTreeMap<String, (String, Option<i64>)>>;
 
-/// What a keyspace holds, with all expiries.
+/// All hashes in database 0, with the expiration times of their fields.
 fn contents(bench: &mut Bench) -> Model {
     let mut found = Model::new();
     for entry in bench.space.database(0).iter() {
@@ -236,7 +236,7 @@ fn contents(bench: &mut Bench) -> Model {
     found
 }
 
-/// Repeats on `replica`, whose clock stands still, what the last command of `bench` changed.
+/// Replays the last command of `bench` on `replica`, whose clock is stopped.
 fn repeat(bench: &Bench, line: &str, replica: &mut Bench) {
     let changes = &bench.changes;
     let told = changes.removals.iter().chain(&changes.effects);
@@ -270,7 +270,7 @@ fn random_commands_against_a_model_and_their_effects_on_a_replica() {
                 Some((value, _)) => format!("${}\r\n{value}\r\n", value.len()),
                 None => "$-1\r\n".to_owned(),
             };
-            // Sets an expiry, or removes the field where it is past.
+            // Sets the expiration time, or removes the field if that time has passed.
             let expire = |fields: &mut BTreeMap<String, (String, Option<i64>)>| match deadline {
                 Some(_) => fields.get_mut(&name).expect("a field").1 = deadline,
                 None => drop(fields.remove(&name)),

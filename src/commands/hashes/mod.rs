@@ -1,5 +1,4 @@
-//! Hashes: fields and their values under one key. What deals with the expiry of fields is in [`expiry`], and in
-//! [`combined`] what reads or sets them at the same time.
+//! Hash commands. [`expiry`] has the commands for field TTLs, and [`combined`] has HGETDEL, HGETEX and HSETEX.
 
 mod combined;
 mod expiry;
@@ -240,7 +239,7 @@ fn limits(ctx: &mut Context) -> Limits {
     ctx.keys.space().limits.hash
 }
 
-/// Sets the pairs behind the key; how many fields that created.
+/// Sets the field-value pairs that follow the key, and returns the number of new fields.
 fn set_pairs(ctx: &mut Context, args: Args) -> Result<usize, Fault> {
     if args.len() % 2 == 1 {
         return Err(Fault::Arity(ctx.name));
@@ -384,7 +383,7 @@ fn hincrby(ctx: &mut Context, args: Args) -> Handled {
     let (key, field) = (args.at(1), args.at(2));
     let increment = int(args.at(3))?;
     let limits = limits(ctx);
-    // A missing hash is made only when nothing can go wrong any more.
+    // Create a missing hash only after all checks have passed.
     let present = match ctx.keys.hash_fields(key, std::iter::once(field))?.and_then(|hash| hash.get(field)) {
         Some(value) => value.as_i64().ok_or(Fault::Text("ERR hash value is not an integer"))?,
         None => 0,
@@ -418,7 +417,7 @@ fn hincrbyfloat(ctx: &mut Context, args: Args) -> Handled {
     let expire_at = hash.expiry(field).flatten();
     ctx.keys.modified(key, Class::HASH, "hincrbyfloat");
     ctx.keys.event_fields([field]);
-    // The digits are carried on, not the addition: it must not depend on who repeats it.
+    // Replicate the result instead of the addition, whose rounding could differ between servers.
     ctx.keys.effect(&[b"HSET", key, field, &text]);
     if let Some(at) = expire_at {
         expiry::tell_deadline(ctx, key, at, &[field]);
@@ -445,7 +444,7 @@ fn hrandfield(ctx: &mut Context, args: Args) -> Handled {
         return Err(Fault::OutOfRange);
     }
     let many = usize::try_from(count.unsigned_abs()).unwrap_or(usize::MAX);
-    // Chance is taken out for as long as the hash is borrowed, and put back as it then is.
+    // Use a copy of the random generator while the hash is borrowed, and store its new state afterwards.
     ctx.keys.settle_hash(args.at(1));
     let mut rng = ctx.keys.space().rng.clone();
     let most = ctx.keys.space().limits.bulk;
@@ -469,7 +468,7 @@ fn hrandfield(ctx: &mut Context, args: Args) -> Handled {
         reply.written() - start
     };
     if count < 0 {
-        // Redis would go on until the process dies; nothing here may take unbounded memory.
+        // Redis would grow the reply until it runs out of memory. Here its size is bounded.
         if many > most / SMALLEST_BULK {
             return Err(Fault::OutOfRange);
         }

@@ -1,4 +1,4 @@
-//! The arguments of the HEXPIRE family, HGETEX and HSETEX: `FIELDS numfields …` with options before or after it.
+//! Parses the arguments of the HEXPIRE family, HGETEX and HSETEX: `FIELDS numfields …` with options before or after it.
 //!
 //! Valkey also accepts repeated options, several conditions and later timestamps, and passes them on to its replicas.
 //! Clients get Redis' errors for these, but a master's command or an imported log is always applied.
@@ -31,7 +31,7 @@ pub(super) mod flag {
     pub const KEEPTTL: u8 = 1 << 7;
 }
 
-/// The words of the bits in [`flag`], lowest first.
+/// The keywords of the bits in [`flag`], lowest bit first.
 const FLAG_NAMES: [&str; 8] = ["NX", "XX", "GT", "LT", "FNX", "FXX", "PERSIST", "KEEPTTL"];
 const CONDITIONS: u8 = flag::NX | flag::XX | flag::GT | flag::LT;
 const FIELD_CONDITIONS: u8 = flag::FNX | flag::FXX;
@@ -61,7 +61,7 @@ pub(super) struct FieldOptions<'a> {
     /// Arguments per field.
     width: usize,
     flags: u8,
-    /// EX, PX, EXAT or PXAT, in milliseconds since 1970.
+    /// The time given by EX, PX, EXAT or PXAT, in Unix milliseconds.
     pub(super) deadline: Option<i64>,
 }
 
@@ -138,13 +138,12 @@ impl<'a> FieldOptions<'a> {
         self.words().step_by(self.width)
     }
 
-    /// The number of fields.
     pub(super) fn count(&self) -> usize {
         (self.end - self.first) / self.width
     }
 }
 
-/// Reads a time in units of `unit` milliseconds after `base`, as milliseconds since 1970.
+/// Parses a time in units of `unit` milliseconds after `base`, and returns it in Unix milliseconds.
 pub(super) fn deadline(ctx: &mut Context, text: &[u8], unit: i64, base: i64) -> Result<i64, Fault> {
     let number = int(text)?;
     if number < 0 {

@@ -1,4 +1,4 @@
-//! What transcripts do not see: effects, encodings, counted changes, bounds.
+//! Tests of the hash commands that `tests/transcripts` cannot express: effects, encodings, change counts and limits.
 
 use crate::engine::{Engine, SessionId, Setup};
 use crate::resp::{split_inline, Args};
@@ -90,7 +90,7 @@ fn the_encoding_follows_the_configured_limits() {
     engine.keyspace.limits.hash.entries = 2;
     ask(&mut engine, id, "HSET a f 1 g 2");
     assert_eq!(encoding(&mut engine, "a"), "listpack");
-    // Three pairs are announced, although they are one field.
+    // The encoding is chosen for three pairs, although all set the same field.
     ask(&mut engine, id, "HSET b f 1 f 2 f 3");
     assert_eq!(encoding(&mut engine, "b"), "hashtable");
     assert_eq!(ask(&mut engine, id, "HGETALL b"), "*2\r\n$1\r\nf\r\n$1\r\n3\r\n");

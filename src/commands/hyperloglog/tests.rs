@@ -1,4 +1,4 @@
-//! What transcripts do not see: effects, and damage met halfway.
+//! Tests of the HyperLogLog commands that `tests/transcripts` cannot express: effects and partly corrupt values.
 
 use crate::commands::testing::Bench;
 
@@ -24,7 +24,7 @@ fn counting_is_an_effect_only_when_it_writes_down_what_it_found() {
 fn what_was_added_before_the_damage_counts_as_a_change() {
     let mut bench = Bench::new(1);
     let damaged = |bench: &mut Bench| {
-        // Half of the registers: some elements find theirs, others do not.
+        // This value covers only half of the registers, so adding some elements succeeds and adding others fails.
         bench.run_args(&[b"SET", b"k", b"HYLL\x01\0\0\0\0\0\0\0\0\0\0\0\x5f\xff"]);
     };
     let corrupted = "-INVALIDOBJ Corrupted HLL object detected\r\n";

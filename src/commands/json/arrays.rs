@@ -1,4 +1,4 @@
-//! The commands on arrays.
+//! The `JSON.ARR*` commands that search and change arrays.
 
 use super::read::Query;
 use super::scalars::write_text;

@@ -282,7 +282,7 @@ impl<'a> PathArg<'a> {
         PathArg(&[prefix, rest].concat()).missing_as_given(suffix)
     }
 
-    /// As much of it as an error message repeats.
+    /// The path, truncated for an error message.
     fn shown(self) -> &'a [u8] {
         &self.0[..self.0.len().min(1024)]
     }

@@ -1,4 +1,4 @@
-//! The commands that read documents.
+//! The JSON commands that read documents.
 
 use super::{matches_to_read, read_document, reply_text, wrong_value, PathArg, NO_FORMAT, NO_KEY};
 use crate::commands::{Context, Handled, Options, Outcome};

@@ -1,4 +1,4 @@
-//! The commands that change booleans, numbers and strings.
+//! The JSON commands that change booleans, numbers and strings.
 
 use super::update::{reply_results, update, write_number};
 use super::{parse_value, reply_text, seed, wrong_value, PathArg};

@@ -178,8 +178,8 @@ fn prepare(ctx: &mut Context, args: Args, at: usize, grown: &mut usize) -> Resul
     stored.map(|_| Pending::Unchanged)
 }
 
-/// What JSON.MSET needs beyond its documents, which have grown by `grown` bytes: the new keys, and a record and an effect
-/// for each change.
+/// The memory that JSON.MSET needs beyond its documents, which have grown by `grown` bytes: the new keys, and a record
+/// and an effect for each change.
 fn need_to_commit(ctx: &mut Context, args: Args, grown: usize) -> Need {
     /// Bytes of a key beyond its name, in its entry and in the table.
     const KEY: usize = 64;

@@ -26,7 +26,7 @@ pub(super) fn check_growth(room: &mut dyn Room, bytes: usize, total: usize) -> R
     room.reserve(&Need::storing(if bytes > UNCHECKED { total } else { 0 }))
 }
 
-/// Tells the engine how far a change of many matches has come, if it fails for lack of memory.
+/// Reports the progress of a change to many matches to the engine, if it fails for lack of memory.
 pub(super) fn at_match<T>(turn: usize, count: usize, result: Result<T, Fault>) -> Result<T, Fault> {
     if count > 1 && result.as_ref().is_err_and(Fault::is_for_memory) {
         note_progress(turn + 1, count);

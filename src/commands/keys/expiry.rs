@@ -1,10 +1,10 @@
-//! Setting, reading and removing the expiry of keys.
+//! The commands that set, read and remove the TTL of a key: the EXPIRE and TTL families, and PERSIST.
 
 use crate::commands::{int, Context, Handled, Outcome};
 use crate::keyspace::Class;
 use crate::resp::{Args, Fault};
 
-/// The conditions of the EXPIRE family.
+/// The NX, XX, GT and LT options of the EXPIRE family.
 #[derive(Default)]
 struct Conditions {
     none_set: bool,
@@ -39,7 +39,7 @@ impl Conditions {
         Ok(found)
     }
 
-    /// Whether an expiry `at` may take the place of the `present` one; none is later than any.
+    /// Whether the expiration time `at` may replace the `present` one. A missing one counts as infinite.
     fn allow(&self, present: Option<i64>, at: i64) -> bool {
         !(self.none_set && present.is_some()
             || self.some_set && present.is_none()
@@ -48,7 +48,7 @@ impl Conditions {
     }
 }
 
-/// Sets an expiry given in units of `unit` milliseconds after `base`.
+/// Sets the expiration time of a key. The time argument is in units of `unit` milliseconds after `base`.
 fn expire_after(ctx: &mut Context, args: Args, base: i64, unit: i64) -> Handled {
     let key = args.at(1);
     let conditions = Conditions::read(args)?;
@@ -56,7 +56,7 @@ fn expire_after(ctx: &mut Context, args: Args, base: i64, unit: i64) -> Handled 
         .checked_mul(unit)
         .and_then(|after| after.checked_add(base))
         .ok_or(Fault::BadExpire(ctx.name))?;
-    // Setting an expiry is a use of the key.
+    // Setting a TTL counts as an access for LRU and LFU.
     let there = ctx.keys.write(key).is_some();
     let allowed = there && conditions.allow(ctx.keys.expiry(key).flatten(), at);
     if allowed && ctx.keys.is_past(at) {
@@ -87,7 +87,7 @@ pub(super) fn pexpireat(ctx: &mut Context, args: Args) -> Handled {
     expire_after(ctx, args, 0, 1)
 }
 
-/// Answers when a key expires, as `show` turns the instant and now into a number.
+/// Replies with the expiration of a key. `show` converts the expiration time and the current time to the reply.
 fn answer_expiry(ctx: &mut Context, args: Args, show: fn(i64, i64) -> i64) -> Handled {
     let now = ctx.keys.now();
     let number = match ctx.keys.look(args.at(1)).map(|entry| entry.expire_at()) {
@@ -99,7 +99,7 @@ fn answer_expiry(ctx: &mut Context, args: Args, show: fn(i64, i64) -> i64) -> Ha
     Ok(Outcome::Done)
 }
 
-/// Milliseconds to the nearest second.
+/// Rounds milliseconds to the nearest second.
 fn seconds(millis: i64) -> i64 {
     millis / 1000 + i64::from(millis % 1000 >= 500)
 }

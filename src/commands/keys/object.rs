@@ -1,15 +1,15 @@
-//! OBJECT: how values are held.
+//! The OBJECT subcommands, which report a key's encoding and access statistics.
 
 use crate::commands::{help, Context, Handled, Outcome};
 use crate::keyspace::{Entry, StrRef, ValueRef};
 use crate::resp::{Args, Fault};
 
-/// What Redis answers for the integers that all keys share one object for.
+/// The reference count that Redis reports for its shared integers.
 const SHARED: i64 = i32::MAX as i64;
 
-/// Answers about the entry of a key without marking it as used; null when it is missing.
+/// Replies with a property of a key, without counting as an access for LRU and LFU. Replies null if the key is missing.
 fn about(ctx: &mut Context, args: Args, answer: impl FnOnce(&mut crate::resp::Reply, &Entry) -> Handled) -> Handled {
-    // Counted as a read, but no miss is announced.
+    // This counts as a hit or a miss, but sends no `keymiss` notification.
     let found = ctx.keys.exists(args.at(2));
     let stats = &mut ctx.keys.space().stats;
     if found {
@@ -51,7 +51,7 @@ pub(super) fn object_freq(ctx: &mut Context, args: Args) -> Handled {
     about_use(ctx, args, frequency, "is not selected, access frequency")
 }
 
-/// Answers what is remembered of a key's use, or that the policy does not remember that.
+/// Replies with a key's idle time or access frequency, or with an error if the eviction policy does not track it.
 fn about_use(ctx: &mut Context, args: Args, known: Option<u32>, refusal: &str) -> Handled {
     about(ctx, args, |reply, _| {
         let known = known.ok_or_else(|| {

@@ -1,3 +1,5 @@
+//! Tests of the commands on keys of any type.
+
 use crate::commands::testing::{sorted, Bench};
 
 fn bench(lines: &[&str]) -> Bench {
@@ -8,7 +10,7 @@ fn bench(lines: &[&str]) -> Bench {
 
 #[test]
 fn conditions_of_an_expiry() {
-    // Seconds already set (0: none), the options, whether 100 seconds may be set.
+    // Each row has the current TTL in seconds (0 for none), the options, and whether a TTL of 100 may be set.
     for (present, options, allowed) in [
         (0, "", true),
         (50, "", true),

@@ -1,4 +1,4 @@
-//! Walking over the keys of a database.
+//! KEYS, SCAN and RANDOMKEY.
 
 use crate::bytes::glob;
 use crate::commands::scan::{answer, cursor, ScanOptions, Scanned};
@@ -30,7 +30,7 @@ pub(super) fn scan(ctx: &mut Context, args: Args) -> Handled {
     let mut copier = ctx.keys.space().changes.key_copier();
     let next = ctx.keys.space().database(db).scan_tagged(from, options.count, &mut |entry| {
         if entry.expire_at().is_some_and(|at| at <= now) {
-            // The rest expires in its time.
+            // Expired keys whose names cannot be copied are removed later.
             if copier.add(entry.key()) {
                 due.push(entry.key().into());
             }
@@ -46,7 +46,7 @@ pub(super) fn scan(ctx: &mut Context, args: Args) -> Handled {
             }
         }
     });
-    // Looking a due key up removes it.
+    // Looking up an expired key removes it.
     for key in due {
         ctx.keys.exists(&key);
     }

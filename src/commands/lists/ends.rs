@@ -1,4 +1,4 @@
-//! What happens at the ends of lists: push, pop, move, and waiting for something to pop.
+//! The commands that push, pop and move elements at the ends of lists, and their blocking variants.
 
 use super::{end, fill, removed, written};
 use crate::commands::{deadline, int_in, Context, Handled, Options, Outcome, TimeoutReply, Wait};
@@ -79,7 +79,7 @@ pub(super) fn rpushx(ctx: &mut Context, args: Args) -> Handled {
     push(ctx, args, End::Back, true)
 }
 
-/// Moves up to `count` elements from an end of a list into an array reply; returns how many.
+/// Pops up to `count` elements from one end of a list into an array reply, and returns their number.
 fn pop_into(reply: &mut Reply, list: &mut List, end: End, count: usize) -> Result<usize, Fault> {
     let length = list.len();
     let count = count.min(length);
@@ -134,7 +134,7 @@ fn pop(ctx: &mut Context, args: Args, end: End) -> Handled {
         }
     };
     if left {
-        // All that is to be done for what is left was done while it was at hand.
+        // The list is not empty and has already been shrunk, so skip the lookups in `removed`.
         ctx.keys.modified(key, Class::LIST, pop_event(end));
     } else if popped > 0 {
         removed(ctx, key, pop_event(end), popped);
@@ -150,7 +150,7 @@ pub(super) fn rpop(ctx: &mut Context, args: Args) -> Handled {
     pop(ctx, args, End::Back)
 }
 
-/// Moves one element; false, and nothing written, when the source is empty.
+/// Moves one element. Returns false, without writing a reply, if the source is empty.
 fn move_one(ctx: &mut Context, source: &[u8], target: &[u8], from: End, to: End) -> Result<bool, Fault> {
     let Some(length) = ctx.keys.list_mut(source)?.and_then(|list| list.peek(from)).map(|item| item.len()) else {
         return Ok(false);
@@ -185,7 +185,7 @@ pub(super) fn rpoplpush(ctx: &mut Context, args: Args) -> Handled {
     move_or_null(ctx, args, End::Back, End::Front)
 }
 
-/// What a command that pops from the first list with elements was asked for.
+/// The parsed arguments of LMPOP and BLMPOP.
 struct MultiPop {
     keys: std::ops::Range<usize>,
     end: End,
@@ -210,7 +210,7 @@ fn multi_pop(args: Args, at: usize) -> Result<MultiPop, Fault> {
     Ok(MultiPop { keys: at + 1..behind, end, count })
 }
 
-/// Pops from the first of the lists that has elements; false, and nothing written, when none has.
+/// Pops from the first non-empty list. Returns false, without writing a reply, if all are empty.
 fn pop_first(ctx: &mut Context, args: Args, pop: &MultiPop) -> Result<bool, Fault> {
     for key in pop.keys.clone().map(|at| args.at(at)) {
         let Some(list) = ctx.keys.list_mut(key)? else { continue };

@@ -1,4 +1,4 @@
-//! What happens inside of lists: access by index and range, search, insertion, removal.
+//! The commands that access lists by index or range, search them, and insert or remove elements in the middle.
 
 use super::{fill, index_in, removed, span, written};
 use crate::commands::{int, int_in, Context, Handled, Options, Outcome};
@@ -7,7 +7,7 @@ use crate::resp::{Args, Fault};
 use crate::structures::list::End;
 use crate::structures::listpack::Needle;
 
-/// Integers whose sign can be turned around, and what Redis says to others.
+/// Parses an integer that can be negated. `i64::MIN` gets Redis' range error.
 fn turnable(text: &[u8]) -> Result<i64, Fault> {
     match int(text)? {
         i64::MIN => Err(Fault::Text(
@@ -38,12 +38,12 @@ pub(super) fn lindex(ctx: &mut Context, args: Args) -> Handled {
 pub(super) fn lset(ctx: &mut Context, args: Args) -> Handled {
     let (key, element) = (args.at(1), args.at(3));
     let fill = fill(ctx);
-    // redis-server cuts an index to 32 bits: what a master did so is done again.
+    // redis-server truncates the index to 32 bits, so a replayed command must do the same.
     let is_repeated = ctx.keys.space().is_repeated();
     let list = ctx.keys.list_mut(key)?.ok_or(Fault::NoSuchKey)?;
     let index = int(args.at(2))?;
     let index = if is_repeated { index as i32 as i64 } else { index };
-    // Redis makes room before it looks for the place, and the encoding shows it.
+    // Redis converts the encoding before it checks the index, which is visible in OBJECT ENCODING.
     list.make_room(element.len(), 1, fill);
     let index = index_in(list, index).ok_or(Fault::IndexOutOfRange)?;
     list.set(index, element, fill);
@@ -75,7 +75,7 @@ pub(super) fn ltrim(ctx: &mut Context, args: Args) -> Handled {
         let (index, count) = span(before, start, stop);
         list.trim(index, count);
         match before - count {
-            // As in Redis, a key that was only looked over counts as written to those who watch it.
+            // As in Redis, a trim that removes nothing still counts as a write for WATCH.
             0 => written(ctx, key, "ltrim"),
             trimmed => removed(ctx, key, "ltrim", trimmed),
         }
@@ -109,7 +109,7 @@ pub(super) fn linsert(ctx: &mut Context, args: Args) -> Handled {
         ctx.reply.count(0);
         return Ok(Outcome::Done);
     };
-    // Redis makes room before it looks for the pivot, and the encoding shows it.
+    // Redis converts the encoding before it searches for the pivot, which is visible in OBJECT ENCODING.
     list.make_room(element.len(), 1, fill);
     match list.position(args.at(3)) {
         Some(pivot) => {
@@ -145,7 +145,7 @@ pub(super) fn lpos(ctx: &mut Context, args: Args) -> Handled {
             return Err(Fault::Syntax);
         }
     }
-    // One by one: of all places of a large list there could be more than memory has room for.
+    // Write each position directly, because a vector of all positions in a large list might not fit in memory.
     let (mark, mut found) = (ctx.reply.defer(), 0);
     if let Some(list) = ctx.keys.read_list(args.at(1))? {
         let needle = Needle::new(args.at(2));

@@ -1,4 +1,4 @@
-//! Lists: pushing and popping at both ends, access by index, moving between lists, waiting for elements.
+//! List commands. This file declares them, [`ends`] implements pushes, pops and moves, and [`inside`] the rest.
 
 mod ends;
 mod inside;
@@ -176,7 +176,7 @@ fn fill(ctx: &mut Context) -> Fill {
     Fill::from_config(ctx.keys.space().limits.list)
 }
 
-/// LEFT or RIGHT.
+/// Parses LEFT or RIGHT.
 fn end(word: &[u8]) -> Result<End, Fault> {
     if word.eq_ignore_ascii_case(b"left") {
         Ok(End::Front)
@@ -187,8 +187,8 @@ fn end(word: &[u8]) -> Result<End, Fault> {
     }
 }
 
-/// Notes that `count` elements left a list: the event, the changes, the key's end when it is empty, and otherwise
-/// the list's way back to its small form.
+/// Records the removal of `count` elements from a list. Deletes the key if the list is empty, and otherwise converts
+/// the list back to a listpack if it is small enough.
 fn removed(ctx: &mut Context, key: &[u8], event: &'static str, count: usize) {
     ctx.keys.modified(key, Class::LIST, event);
     ctx.keys.dirty(count as u64 - 1);
@@ -200,20 +200,20 @@ fn removed(ctx: &mut Context, key: &[u8], event: &'static str, count: usize) {
     }
 }
 
-/// Notes that a key was written by a command whose change is counted elsewhere.
+/// Sends the event and signals a write to the key, without counting a change.
 fn written(ctx: &mut Context, key: &[u8], event: &'static str) {
     let db = ctx.keys.db();
     ctx.keys.notify(key, Class::LIST, event);
     ctx.keys.space().changes.touch(db, key);
 }
 
-/// Where an index that may count from the end lies; `None` when outside.
+/// Resolves an index, which counts from the end if negative. Returns `None` if it is out of range.
 fn index_in(list: &List, index: i64) -> Option<usize> {
     let index = if index < 0 { index + list.len() as i64 } else { index };
     usize::try_from(index).ok().filter(|&index| index < list.len())
 }
 
-/// The first index and the count of what `start` and `stop` name, both included and both perhaps from the end.
+/// Resolves an inclusive range to its first index and its length. Negative indexes count from the end.
 fn span(length: usize, start: i64, stop: i64) -> (usize, usize) {
     let length = length as i64;
     let from_front = |index: i64| if index < 0 { index + length } else { index };

@@ -1,4 +1,5 @@
-//! What transcripts do not see: effects, encodings, who is served when, the marks that a command leaves.
+//! Tests of the list commands that `tests/transcripts` cannot express: effects, encodings, the order in which blocked
+//! clients are served, and change counts.
 
 use crate::engine::{Engine, SessionId, Setup};
 
@@ -145,7 +146,7 @@ fn the_encoding_follows_the_configured_limit() {
     let id = engine.open(false);
     ask(&mut engine, id, "RPUSH l 1 2 3 4");
     assert_eq!(encoding(&mut engine, "l"), "listpack");
-    // The pivot is not there, but room was made.
+    // The pivot is missing, but the list was converted before the search.
     assert_eq!(ask(&mut engine, id, "LINSERT l BEFORE 9 x"), ":-1\r\n");
     assert_eq!(encoding(&mut engine, "l"), "quicklist");
     ask(&mut engine, id, "RPOP l");

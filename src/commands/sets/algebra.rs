@@ -19,12 +19,13 @@ enum Operation {
     Diff,
 }
 
-/// Reads the keys at `at` once, so that hits, misses and other types come out in order before any set is used.
+/// Looks up each key in the argument range `at` once, to count hits and misses and to check types before any set is
+/// used.
 fn read_all(ctx: &mut Context, args: Args, at: Range<usize>) -> Result<(), Fault> {
     at.into_iter().try_for_each(|index| ctx.keys.read_set(args.at(index)).map(drop))
 }
 
-/// The sets of keys that were read.
+/// Borrows the sets that [`read_all`] has looked up.
 fn sets<'k>(keys: &'k Keys, args: Args, at: Range<usize>) -> Vec<Option<&'k Set>> {
     at.map(|index| match keys.held(args.at(index)) {
         Some(ValueRef::Set(set)) => Some(set),
@@ -33,10 +34,10 @@ fn sets<'k>(keys: &'k Keys, args: Args, at: Range<usize>) -> Vec<Option<&'k Set>
     .collect()
 }
 
-/// Visits the members common to all sets until `visit` says that it has enough. O(smallest * sets).
+/// Visits the members common to all sets, until `visit` returns false. O(smallest * sets).
 fn visit_common<'k>(sets: &[Option<&'k Set>], mut visit: impl FnMut(Item<'k>) -> bool) {
     let Some(mut sets) = sets.iter().copied().collect::<Option<Vec<&Set>>>() else { return };
-    // The smallest is walked; the others are asked in the order in which they are likely to say no.
+    // Iterate over the smallest set. Check the smaller of the others first, since they are likelier to lack a member.
     sort_by_key(&mut sets, |set| set.len());
     let Some((smallest, others)) = sets.split_first() else { return };
     for member in smallest.iter() {
@@ -47,11 +48,11 @@ fn visit_common<'k>(sets: &[Option<&'k Set>], mut visit: impl FnMut(Item<'k>) ->
     }
 }
 
-/// Visits the members of the first set that no other has. O(first * sets).
+/// Visits the members of the first set that are in no other. O(first * sets).
 fn visit_difference<'k>(sets: &[Option<&'k Set>], visit: &mut dyn FnMut(Item<'k>)) {
     let Some((Some(first), others)) = sets.split_first() else { return };
     let mut others: Vec<&Set> = others.iter().flatten().copied().collect();
-    // A large set is the likeliest to have a member.
+    // Check large sets first, since they are likelier to contain a member.
     sort_by_key(&mut others, |set| std::cmp::Reverse(set.len()));
     first.iter().filter(|member| !others.iter().any(|other| other.contains_item(*member))).for_each(visit);
 }
@@ -98,7 +99,7 @@ impl<'k> Union<'k> {
     }
 }
 
-/// Answers members as a set.
+/// Replies with the result of the operation.
 fn answer(ctx: &mut Context, args: Args, operation: Operation) -> Handled {
     read_all(ctx, args, 1..args.len())?;
     let seed = limits(ctx).listpack.seed;
@@ -118,7 +119,7 @@ fn answer(ctx: &mut Context, args: Args, operation: Operation) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// Stores members under the first key, or deletes that when there are none.
+/// Stores the result of the operation in the first key, or deletes that key if the result is empty.
 fn store(ctx: &mut Context, args: Args, operation: Operation, event: &'static str) -> Handled {
     read_all(ctx, args, 2..args.len())?;
     let (destination, limits) = (args.at(1), limits(ctx));

@@ -1,3 +1,5 @@
+//! Tests of the set commands: random commands against a model, effects, events, encodings and limits.
+
 use crate::bytes::Rng;
 use crate::commands::testing::{sorted, Bench};
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,7 +24,7 @@ fn put(model: &mut Model, key: &str, set: BTreeSet<String>) {
     }
 }
 
-/// The result of an operation over keys, and its reply in an implementation that is nothing but sets.
+/// The model's result for an intersection, union or difference of `keys`.
 fn combine(model: &Model, operation: &str, keys: &[String]) -> BTreeSet<String> {
     keys[1..].iter().fold(of(model, &keys[0]), |sum, key| match operation {
         "INTER" => &sum & &of(model, key),
@@ -37,7 +39,7 @@ fn random_commands_agree_with_std_sets() {
         let mut rng = Rng::new(seed);
         let mut bench = Bench::new(seed);
         let mut model = Model::new();
-        // Some runs stay in one form, others cross all borders.
+        // Some runs stay in one encoding, and others exceed every encoding limit.
         let span = [6, 40, 200, 900][rng.below(4)];
         let texts = rng.below(3) == 0;
         for _ in 0..1_000 {
@@ -195,7 +197,7 @@ fn results_take_the_most_compact_form() {
         bench.run(line);
         assert!(bench.run("OBJECT ENCODING d").contains(form), "{line}");
     }
-    // Popping nearly all leaves a set made anew.
+    // Popping most members rebuilds the set in a compact encoding.
     bench.run("SPOP many 590");
     assert!(bench.run("OBJECT ENCODING many").contains("listpack"));
 }

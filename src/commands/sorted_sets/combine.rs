@@ -1,7 +1,8 @@
-//! Unions, intersections and differences. Plain sets are inputs too: each of their members has the score 1.
+//! Unions, intersections and differences of sorted sets. Plain sets are valid inputs, with a score of 1 for each
+//! member.
 //!
-//! Nothing is copied out of the inputs: the result is made of references until it is answered or stored. Scores are
-//! put together in the order of the inputs' sizes, as Redis does: sums of doubles depend on it.
+//! The result borrows its members from the inputs until it is written to the reply or stored. As in Redis, scores are
+//! aggregated from the smallest input to the largest, because floating point sums depend on the order.
 
 use super::{open_entries, store, write_entry};
 use crate::bytes::hash_bytes;
@@ -22,7 +23,7 @@ use std::cmp::Ordering;
 /// Members in each ZADD that replicates a stored result.
 const EFFECT_MEMBERS: usize = 512;
 
-/// The longest text of a score.
+/// The maximum length of a formatted score.
 pub(in crate::commands) const SCORE_TEXT: usize = 24;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -120,10 +121,10 @@ struct Input<'a> {
     len: usize,
 }
 
-/// Members that still lie in their inputs, each with its score so far.
+/// Members borrowed from the inputs, each with its score so far.
 type Entries<'k> = Vec<(Item<'k>, f64)>;
 
-/// A command of this kind, parsed.
+/// The parsed arguments of a union, intersection or difference.
 struct Combination<'a> {
     inputs: Vec<Input<'a>>,
     aggregate: Aggregate,
@@ -132,11 +133,11 @@ struct Combination<'a> {
     scores: bool,
     /// ZINTERCARD's LIMIT.
     enough: usize,
-    /// For the table that a union needs.
+    /// The seed of the hash table that deduplicates a union.
     seed: u64,
 }
 
-/// What a command may have besides its inputs.
+/// Whether a command returns, stores or counts its result. This determines which options it accepts.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Purpose {
     Answer,
@@ -144,7 +145,7 @@ enum Purpose {
     Count,
 }
 
-/// Reads `numkeys key...` from argument `at` on and the options behind.
+/// Parses `numkeys key...` at argument `at`, and the options that follow.
 fn read<'a>(
     ctx: &mut Context,
     args: Args<'a>,
@@ -206,7 +207,7 @@ fn read<'a>(
 impl Combination<'_> {
     /// The inputs' values with their weights.
     fn sources<'k>(&self, keys: &'k Keys) -> Result<Vec<(Source<'k>, f64)>, Fault> {
-        // All inputs were read, which removed what had expired; an empty one stands in for one that went meanwhile.
+        // The earlier lookup removed expired keys. A key that has been removed since then counts as empty.
         list_arguments(self.inputs.iter().map(|input| Ok((Source::of(keys.held(input.key))?, input.weight))))
     }
 
@@ -295,7 +296,7 @@ fn diff<'k>(sources: &[(Source<'k>, f64)], visit: &mut dyn FnMut(Item<'k>, f64) 
     });
 }
 
-/// Brings entries into the order of a sorted set.
+/// Sorts entries by score, and then by member.
 fn sort(entries: &mut Entries) {
     // Scores are never NaN; -0 and 0 are equal, so total_cmp would not do.
     sort_by(entries, |a, b| {
@@ -323,7 +324,7 @@ fn store_result(ctx: &mut Context, args: Args, operation: Operation, event: &'st
     let (entries, size) = parsed.perform(&ctx.keys, operation, &destination)?;
     let need = destination(size);
     ctx.room.reserve(&need)?;
-    // Its form at the end decides from the start: a small set on the way would turn minus zero into zero.
+    // Choose the final encoding from the start, because an intermediate listpack would turn -0 into 0.
     let mut set = SortedSet::sized(size.count, size.longest, &limits);
     for (member, score) in entries {
         set.insert(member.bytes(&mut [0; 20]), score, &limits);

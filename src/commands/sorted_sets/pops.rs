@@ -1,4 +1,4 @@
-//! Entries taken from an end, chosen at random, or walked through.
+//! The commands that pop from sorted sets, including the blocking ones. Also ZRANDMEMBER and ZSCAN.
 
 use super::{note_removed, open_entries, write_entry, write_member};
 use crate::bytes::decimal::Decimal;
@@ -24,10 +24,10 @@ impl End {
     }
 }
 
-/// What an answer holds beside the entries, and how.
+/// The layout of a pop command's reply.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Shape {
-    /// Entries one after the other.
+    /// A flat array of members and scores.
     Flat,
     /// An array of pairs.
     Pairs,
@@ -37,7 +37,7 @@ enum Shape {
     KeyPairs,
 }
 
-/// Takes up to `count` entries out of `key`; false, and nothing written, when there is no sorted set.
+/// Pops up to `count` entries. Returns false, without writing a reply, if the key is missing.
 fn pop(ctx: &mut Context, key: &[u8], end: End, count: usize, shape: Shape) -> Result<bool, Fault> {
     let Some(set) = ctx.keys.sorted_set_mut(key)? else { return Ok(false) };
     let count = count.min(set.len());
@@ -95,7 +95,7 @@ pub(super) fn zpopmax(ctx: &mut Context, args: Args) -> Handled {
     pop_one(ctx, args, End::Max)
 }
 
-/// Pops from the first of `keys` that holds a sorted set; false when none does.
+/// Pops from the first of `keys` that holds a sorted set. Returns false if there is none.
 fn pop_first<'a>(
     ctx: &mut Context,
     keys: impl Iterator<Item = &'a [u8]>,
@@ -105,7 +105,7 @@ fn pop_first<'a>(
 ) -> Result<bool, Fault> {
     for key in keys {
         if pop(ctx, key, end, count, shape)? {
-            // What reproduces it names the key, so that whoever repeats it need not look for it.
+            // Replicate as a plain pop from this key, so that a replay does not search the keys or block.
             match shape {
                 Shape::KeyPairs => {
                     ctx.keys.effect(&[end.command().as_bytes(), key, count.to_string().as_bytes()]);
@@ -141,7 +141,7 @@ pub(super) fn bzpopmax(ctx: &mut Context, args: Args) -> Handled {
     pop_waiting(ctx, args, End::Max)
 }
 
-/// Reads `numkeys key... MIN|MAX [COUNT count]` from argument `at` on: how many keys, the end, how many entries.
+/// Parses `numkeys key... MIN|MAX [COUNT count]` at argument `at`. Returns the number of keys, the end and the count.
 fn read_pop_many(args: Args, at: usize) -> Result<(usize, End, usize), Fault> {
     let keys = int_in(args.at(at), 1..=i64::MAX, Fault::Text("ERR numkeys should be greater than 0"))?;
     let keys = usize::try_from(keys).unwrap_or(usize::MAX);
@@ -212,7 +212,7 @@ pub(super) fn zrandmember(ctx: &mut Context, args: Args) -> Handled {
         return Ok(Outcome::Done);
     };
     if wanted < 0 {
-        // Redis would write such a reply until its memory ends; here it is refused before it outgrows a bulk string.
+        // Redis would grow the reply until it runs out of memory. Here it is limited to `proto-max-bulk-len`.
         let (count, start) = (wanted.unsigned_abs(), reply.written());
         if count.saturating_mul(7) > bulk as u64 {
             return Err(Fault::OutOfRange);
@@ -236,7 +236,7 @@ pub(super) fn zrandmember(ctx: &mut Context, args: Args) -> Handled {
                 write_entry(reply, member, score, scores);
             }
         } else {
-            // Selection sampling: each entry is taken with the chance that leaves the right number for the rest.
+            // Selection sampling: take each entry with probability (entries still wanted) / (entries remaining).
             let mut left = count;
             for (seen, (member, score)) in set.iter().enumerate() {
                 if left > 0 && rng.below(len - seen) < left {
@@ -255,7 +255,7 @@ pub(super) fn zscan(ctx: &mut Context, args: Args) -> Handled {
     let mark = ctx.reply.defer();
     let Some(set) = ctx.keys.read_sorted_set(args.at(1))? else { return answer(&mut ctx.reply, mark, 0, 0) };
     let options = ScanOptions::read(args, Scanned::SortedSet)?;
-    // Small sets show a score as it is stored, large ones with seventeen digits: so does Redis.
+    // As in Redis, a listpack reports scores as they are stored, and a skiplist reports them with 17 digits.
     let stored = set.encoding() == "listpack";
     let (found, mut digits, mut count) = (&mut ctx.reply, Vec::new(), 0);
     let next = set.scan(from, options.count, |member, score| {

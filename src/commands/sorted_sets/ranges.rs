@@ -1,4 +1,4 @@
-//! Ranges: by rank, by score, by member; answered, counted, stored or taken out.
+//! The commands that return, count, store or remove a range of a sorted set, by rank, by score or lexicographically.
 
 use super::{note_removed, store, write_range};
 use crate::bytes::decimal::parse_decimal;
@@ -7,7 +7,7 @@ use crate::commands::{int, Context, Handled, Options, Outcome, Size};
 use crate::resp::{Args, Fault};
 use crate::structures::sorted_set::{LexBound, ScoreBound, SortedSet, Span};
 
-/// What a range speaks of.
+/// The kind of a range.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum By {
     Rank,
@@ -15,7 +15,7 @@ enum By {
     Lex,
 }
 
-/// A range as given.
+/// The parsed bounds of a range.
 enum Bounds<'a> {
     Rank(i64, i64),
     Score(ScoreBound, ScoreBound),
@@ -31,7 +31,8 @@ impl<'a> Bounds<'a> {
         })
     }
 
-    /// The entries inside; ranks count from the high end when `reverse`, and so does the answer's start.
+    /// The ranks within the bounds. With `reverse`, both rank bounds and the returned start count from the highest
+    /// score.
     fn span(&self, set: &SortedSet, reverse: bool) -> Span {
         let len = set.len();
         let span = match *self {
@@ -60,8 +61,8 @@ fn score_bound(text: &[u8]) -> Result<ScoreBound, Fault> {
     }
 }
 
-/// Range scores are laxer than other doubles, as C reads them: leading blanks, nothing at all for 0, infinity or 0
-/// for what is too large or too small, the end at a zero byte.
+/// Parses a score bound as leniently as `strtod`. Leading whitespace is ignored, an empty string is 0, overflow gives
+/// infinity, underflow gives 0, and a zero byte ends the string.
 fn range_score(text: &[u8]) -> Result<f64, Fault> {
     if let Some(score) = parse_f64(text) {
         return Ok(score);
@@ -85,11 +86,11 @@ fn lex_bound(text: &[u8]) -> Result<LexBound<'_>, Fault> {
     }
 }
 
-/// What a command of the ZRANGE family leaves open or fixes.
+/// The syntax of one command of the ZRANGE family. If `by` or `reverse` is `None`, an option may set it.
 struct Form {
     /// Index of the source key.
     source: usize,
-    /// The destination key, for ZRANGESTORE.
+    /// Whether the first argument is a destination key, as in ZRANGESTORE.
     store: bool,
     by: Option<By>,
     reverse: Option<bool>,

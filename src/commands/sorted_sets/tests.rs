@@ -1,5 +1,5 @@
-//! The family through the engine: replies in both protocols, errors and their order, effects, events, waits. The
-//! replies were compared with a redis-server's; the transcripts hold many more.
+//! Tests the sorted set commands through the engine: replies in RESP2 and RESP3, error precedence, effects, events and
+//! blocking. The replies were compared with redis-server's, and `tests/transcripts` has many more.
 
 use crate::commands;
 use crate::engine::{Engine, SessionId, Setup};
@@ -19,7 +19,7 @@ impl Room {
         Room { engine, id }
     }
 
-    /// What an inline command answers, CRLF shown as blanks.
+    /// Runs an inline command, and returns its reply with each CRLF replaced by a space.
     fn ask(&mut self, line: &str) -> String {
         let id = self.id;
         self.ask_as(id, line)
@@ -311,7 +311,8 @@ fn a_large_range_is_gone_at_once_and_its_memory_comes_back_in_slices() {
     };
     assert!(free(&mut room) > 5);
     room.all(&[("ZCARD z", ":201"), ("ZSCORE z m5000", "$1 1"), ("ZRANK z m5000", ":2")]);
-    // One that is removed while its members wait, and one that loses all of them, are garbage as a whole.
+    // Memory must also be freed for a set that is emptied, or is deleted or renamed while removed members are being
+    // freed.
     for (number, command) in ["ZREMRANGEBYRANK z 0 -1", "DEL z", "RENAME z y"].into_iter().enumerate() {
         for start in (0..2000).step_by(100) {
             let pairs: String = (start..start + 100).map(|number| format!(" {number} m{number}")).collect();

@@ -9,11 +9,11 @@ use crate::keyspace::Class;
 use crate::resp::{Args, Fault};
 use crate::structures::stream::{Seq, Stream, StreamId, Trim};
 
-/// How XADD and XTRIM are to trim.
+/// The trimming options of XADD and XTRIM.
 #[derive(Default)]
 struct Trimming {
     what: Option<Trim>,
-    /// Whole nodes only, as `~` asks for.
+    /// The `~` option: remove only whole nodes.
     roughly: bool,
     limit: u64,
     policy: Option<Policy>,
@@ -26,7 +26,7 @@ struct Trimmed {
     len: u64,
     /// Whether pending entries were dropped.
     has_dropped: bool,
-    /// If entries that a group needs were passed over: the last entry that was removed.
+    /// The last removed entry, if trimming skipped earlier entries that a group still needs.
     gaps_until: Option<StreamId>,
 }
 
@@ -53,14 +53,16 @@ impl Trimming {
         Trimmed { count, len: log.len(), has_dropped, gaps_until }
     }
 
-    /// Whether the arguments would not have the same result everywhere, or older servers would reject them.
+    /// Whether the effect needs other options, because a replay could trim differently or older servers would reject
+    /// them.
     fn is_rewritten(&self) -> bool {
         self.roughly || self.policy.is_some()
     }
 }
 
 impl Trimmed {
-    /// Options that repeat it exactly, whatever the size of the nodes. They have a policy only if it made a difference.
+    /// Options that replay this trim exactly, whatever the node size. They include a policy only if it affected the
+    /// result.
     fn words(&self) -> Vec<Vec<u8>> {
         let len = self.len.to_string();
         let until = self.gaps_until.map(|last| last.next().map(StreamId::text));
@@ -75,20 +77,20 @@ impl Trimmed {
     }
 }
 
-/// The id that XADD is given.
+/// The ID argument of XADD.
 enum NewId {
     Auto,
     Given(u64, Seq),
 }
 
-/// The options of XADD, up to its id, and of XTRIM.
+/// The options of XTRIM, or those of XADD up to and including the ID.
 #[derive(Default)]
 struct AddOptions<'a> {
     producing: Option<Producing<'a>>,
     trimming: Trimming,
     no_create: bool,
     id: Option<NewId>,
-    /// Index of the id among the arguments, or how many there are.
+    /// The index of the ID argument, or the number of arguments if there is none.
     id_at: usize,
 }
 
@@ -148,12 +150,12 @@ fn read_options<'a>(ctx: &mut Context, args: Args<'a>, adding: bool) -> Result<A
     if !adding && trimming.what.is_none() {
         return Err(Fault::Text("ERR syntax error, XTRIM must be called with a trimming strategy"));
     }
-    // A server that trimmed roughly repeats exactly what it did, and leaves the limit where it was.
+    // Redis replicates an approximate trim as an exact one, but leaves LIMIT in the command.
     if limit.is_some() && !trimming.roughly && !ctx.keys.space().is_repeated() {
         return Err(Fault::Text("ERR syntax error, LIMIT cannot be used without the special ~ option"));
     }
     if trimming.roughly {
-        // A hundred nodes by default, within reason.
+        // The default limit is 100 nodes, and at most a million entries.
         trimming.limit = limit.unwrap_or_else(|| match ctx.keys.space().limits.stream.entries as u64 {
             0 => 10_000,
             entries => entries.saturating_mul(100).min(1_000_000),

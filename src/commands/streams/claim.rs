@@ -30,18 +30,18 @@ pub(super) fn build_queue(group: &mut Group) {
     }
 }
 
-/// The pending entries that still exist, longest idle first.
+/// The pending entries that still exist in the stream, longest idle first.
 pub(super) fn queued<'a>(log: &'a Log, group: &'a Group) -> impl Iterator<Item = (Entry<'a>, &'a Delivery)> {
     group.longest_idle().filter_map(|(id, delivery)| Some((log.get(id)?, delivery)))
 }
 
-/// Whether an entry has been idle for `least` milliseconds.
+/// Whether an entry has been idle for at least `least` milliseconds.
 pub(super) fn is_due(delivery: &Delivery, least: i64, now: i64) -> bool {
     least <= 0 || now.saturating_sub(delivery.time) >= least
 }
 
-/// Up to `most` entries that have been idle for `least` milliseconds, longest first, and when the next one will have been.
-/// Entries that were deleted stay pending, as in Redis.
+/// Returns up to `most` entries that have been idle for `least` milliseconds, longest first, and the time when the next
+/// entry will qualify. Deleted entries stay pending, as in Redis.
 pub(super) fn find_idle(log: &Log, group: &Group, least: i64, now: i64, most: usize) -> (Vec<StreamId>, Option<i64>) {
     let mut ids = Vec::new();
     for (entry, delivery) in queued(log, group).take(most) {

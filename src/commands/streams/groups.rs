@@ -1,4 +1,4 @@
-//! XGROUP and XACK, and what commands that give entries to consumers leave for those who repeat their changes.
+//! XGROUP and XACK. Also records the effects of the commands that deliver entries to consumers.
 
 use super::{any_id, explain, no_group_in, read_ids, strict_id};
 use crate::bytes::c_text;
@@ -12,7 +12,7 @@ const NO_KEY: Fault = Fault::Text(
      to create an empty stream automatically.",
 );
 
-/// The consumer of this name, made where there was none: then true.
+/// Finds or creates the consumer with this name. Also returns whether it was created.
 pub(super) fn member(group: &mut Group, name: &[u8], now: i64) -> (ConsumerId, bool) {
     match group.find_consumer(name) {
         Some(consumer) => (consumer, false),
@@ -20,7 +20,7 @@ pub(super) fn member(group: &mut Group, name: &[u8], now: i64) -> (ConsumerId, b
     }
 }
 
-/// What changed in a group for one consumer, in the order in which it is to be repeated.
+/// The changes that a command made to a group's pending entries for one consumer, in replay order.
 #[derive(Default)]
 pub(super) struct GroupEffects {
     recording: bool,
@@ -29,7 +29,7 @@ pub(super) struct GroupEffects {
     dropped: Vec<StreamId>,
 }
 
-/// IDs that were given to the consumer, with one time and one count for all.
+/// IDs that were delivered to the consumer with the same delivery time and delivery count.
 struct Claimed {
     time: i64,
     count: i64,
@@ -62,7 +62,7 @@ impl GroupEffects {
     }
 }
 
-/// Notes what a command did in a group: a consumer it made, and deliveries.
+/// Records the effects of a command on a group: the creation of the consumer, acknowledgements and deliveries.
 pub(super) fn note(ctx: &mut Context, key: &[u8], group: &[u8], consumer: &[u8], created: bool, effects: GroupEffects) {
     if created {
         ctx.keys.modified_unseen(key, Class::STREAM, "xgroup-createconsumer");
@@ -85,7 +85,7 @@ pub(super) fn note(ctx: &mut Context, key: &[u8], group: &[u8], consumer: &[u8],
     }
 }
 
-/// Notes how far a group has come.
+/// Records the effect that sets a group's last delivered ID and its count of entries read.
 pub(super) fn note_position(ctx: &mut Context, key: &[u8], group: &[u8], position: (StreamId, Option<i64>)) {
     if ctx.keys.space().changes.record_effects {
         // A counter that has wrapped around becomes unknown, because SETID rejects other negative values.
@@ -94,7 +94,7 @@ pub(super) fn note_position(ctx: &mut Context, key: &[u8], group: &[u8], positio
     }
 }
 
-/// The options of CREATE and SETID behind their id.
+/// The options that follow the ID in XGROUP CREATE and XGROUP SETID.
 struct Options {
     make_stream: bool,
     entries_read: Option<i64>,
@@ -147,7 +147,7 @@ pub(super) fn xgroup_create(ctx: &mut Context, args: Args) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// Opens the stream of a subcommand that needs it, and its group's name.
+/// Opens the stream of an XGROUP subcommand that requires the key to exist.
 fn open<'c>(ctx: &'c mut Context, args: Args) -> Result<&'c mut Stream, Fault> {
     ctx.keys.stream_mut(args.at(2))?.ok_or(NO_KEY)
 }
@@ -175,7 +175,7 @@ pub(super) fn xgroup_destroy(ctx: &mut Context, args: Args) -> Handled {
     let destroyed = open(ctx, args)?.groups.delete(args.at(3));
     if destroyed {
         ctx.keys.modified_unseen(key, Class::STREAM, "xgroup-destroy");
-        // Consumers that wait for entries of the group are to learn that it is gone.
+        // Wake the group's blocked consumers, so that they get an error.
         ctx.keys.wake(key);
     }
     ctx.reply.flag(destroyed);
@@ -211,7 +211,7 @@ pub(super) fn xgroup_help(ctx: &mut Context, _args: Args) -> Handled {
 pub(super) fn xack(ctx: &mut Context, args: Args) -> Handled {
     let (key, name) = (args.at(1), args.at(2));
     let mut done = 0;
-    // A reader for Redis' counters, a writer for us.
+    // Redis counts this as a read in its hit and miss statistics.
     ctx.keys.read_stream(key)?;
     let stream = ctx.keys.stream_mut(key)?;
     if let Some(group) = stream.and_then(|stream| stream.groups.get_mut(name)) {

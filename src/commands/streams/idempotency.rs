@@ -7,7 +7,7 @@ use crate::memory::room_for;
 use crate::resp::{Args, Fault};
 use crate::structures::stream::{Idempotency, Retention, StreamId};
 
-/// Expired records that each new one removes. A replica has no active expiration, so this bounds its memory.
+/// How many expired records each new record removes. A replica has no active expiration, so this bounds its memory.
 const EXPIRED_PER_RECORD: usize = 4;
 
 /// The IDMP or IDMPAUTO option of XADD.
@@ -143,7 +143,7 @@ pub(super) fn xidmprecord(ctx: &mut Context, args: Args) -> Handled {
     }
     let (now, is_repeated) = (ctx.keys.now(), ctx.keys.space().is_repeated());
     let stream = ctx.keys.stream_mut(key)?.ok_or(Fault::NoSuchKey)?;
-    // The XADD that a repeated record belongs to may have trimmed its own entry.
+    // In a replay, the XADD that this record belongs to may have trimmed its own entry.
     if stream.log.get(id).is_none() && (!is_repeated || id == StreamId::MIN) {
         return Err(Fault::Text("ERR No such message in stream"));
     }

@@ -1,4 +1,4 @@
-//! XINFO.
+//! The XINFO subcommands, which describe streams, groups and consumers.
 
 use super::read::write_entries;
 use super::{explain, no_group_in, write_entry, write_id};
@@ -62,7 +62,7 @@ pub(super) fn xinfo_groups(ctx: &mut Context, args: Args) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// How many entries and deliveries a full account holds without COUNT.
+/// The default COUNT of XINFO STREAM FULL.
 const FULL: usize = 10;
 
 pub(super) fn xinfo_stream(ctx: &mut Context, args: Args) -> Handled {

@@ -1,4 +1,5 @@
-//! What was delivered and not acknowledged: XPENDING tells, XCLAIM and XAUTOCLAIM hand it to another consumer.
+//! Commands on pending entries, which were delivered but not acknowledged. XPENDING lists them, and XCLAIM and
+//! XAUTOCLAIM transfer them to another consumer.
 
 use super::groups::{member, note, note_position, GroupEffects};
 use super::plan::{Change, Plan};
@@ -9,7 +10,7 @@ use crate::keyspace::ValueRef;
 use crate::resp::{Args, Fault, Reply};
 use crate::structures::stream::{Group, Log, Stream, StreamId};
 
-/// The part of XPENDING's pending entries that is wanted.
+/// The filters of the extended form of XPENDING.
 struct Window<'a> {
     min_idle: i64,
     start: StreamId,
@@ -72,7 +73,7 @@ fn write_summary(reply: &mut Reply, group: &Group) {
 
 fn write_window(reply: &mut Reply, group: &Group, window: &Window, now: i64) {
     let (mark, mut count) = (reply.defer(), 0);
-    // Answers whether more are wanted: what lies behind the last one is not looked at.
+    // Returns whether more entries are wanted, so that the scan stops after the last one.
     let mut write = |id: StreamId| {
         let Some(delivery) = group.delivery(id) else { return true };
         if delivery.is_idle(window.min_idle, now) {
@@ -100,16 +101,16 @@ fn write_window(reply: &mut Reply, group: &Group, window: &Window, now: i64) {
     reply.fill_array(mark, count);
 }
 
-/// Reads a least idle time; a negative one is none.
+/// Parses a minimum idle time. A negative one counts as 0.
 fn min_idle(text: &[u8], fault: &'static str) -> Result<i64, Fault> {
     int_in(text, i64::MIN..=i64::MAX, Fault::Text(fault)).map(|idle| idle.max(0))
 }
 
 /// The options of XCLAIM.
 struct Claim {
-    /// Ids as they were given, from argument 5 on.
+    /// The IDs from argument 5 on, in their given order.
     ids: Vec<StreamId>,
-    /// When the entries count as delivered.
+    /// The delivery time to record.
     time: i64,
     count: Option<i64>,
     force: bool,
@@ -144,8 +145,8 @@ impl Claim {
                 return Err(naming(["ERR Unrecognized XCLAIM option '", "'", ""], option, b""));
             }
         }
-        // A clock that is ahead, or nonsense, is no reason to refuse: it counts as now.
-        // A replayed effect keeps its time, so that copies of the data agree even if their clocks do not.
+        // A negative or future time is not an error, and counts as now. A replayed effect keeps its time, so that
+        // replicas agree with their master even if their clocks do not.
         if claim.time < 0 || claim.time > now && !is_repeated {
             claim.time = now;
         }
@@ -153,7 +154,7 @@ impl Claim {
     }
 }
 
-/// Reports each ID that a command looks at, and whether it would claim it. Returns how that changes the group.
+/// Reports each ID that a command examines, and whether it would claim it. Returns how that changes the group.
 type Claims<'c> = &'c dyn Fn(&Log, &Group, &mut dyn FnMut(StreamId, bool)) -> Change;
 
 /// Checks that there is memory for XCLAIM or XAUTOCLAIM.
@@ -189,7 +190,7 @@ pub(super) fn xclaim(ctx: &mut Context, args: Args) -> Handled {
             |id: &&StreamId| group.delivery(**id).map_or(claim.force, |delivery| delivery.is_idle(least, now));
         // An entry that was deleted is acknowledged however long it has been idle.
         claim.ids.iter().for_each(|id| visit(*id, claimed(&id)));
-        // FORCE is how the log repeats XREADGROUP.
+        // XREADGROUP is replayed as XCLAIM with FORCE, which usually appends.
         let last = group.pending_ends().map_or(StreamId::MIN, |(_, last)| last);
         match claim.ids.iter().all(|&id| group.delivery(id).is_some()) || !claim.force {
             true => Change::Claimed,
@@ -211,7 +212,7 @@ pub(super) fn xclaim(ctx: &mut Context, args: Args) -> Handled {
     let (mark, mut count, mut changes) = (reply.defer(), 0, 0);
     for &id in &claim.ids {
         let Some(entry) = log.get(id) else {
-            // An entry that was deleted is nobody's any more.
+            // A deleted entry is removed from the pending entries.
             if group.acknowledge(id) {
                 effects.dropped(id);
                 changes += 1;
@@ -246,12 +247,12 @@ pub(super) fn xclaim(ctx: &mut Context, args: Args) -> Handled {
     if advanced {
         note_position(ctx, key, name, position);
     }
-    // Redis counts the new position only when nothing else tells of it.
+    // Redis counts a new last ID as a change only if nothing else changed.
     ctx.keys.dirty(if changes == 0 { u64::from(advanced) } else { changes });
     Ok(Outcome::Done)
 }
 
-/// How many pending entries XAUTOCLAIM looks at for each that it may claim.
+/// How many pending entries XAUTOCLAIM scans for each one that COUNT lets it claim.
 const LOOKS: usize = 10;
 
 pub(super) fn xautoclaim(ctx: &mut Context, args: Args) -> Handled {
@@ -271,7 +272,7 @@ pub(super) fn xautoclaim(ctx: &mut Context, args: Args) -> Handled {
             return Err(Fault::Syntax);
         }
     }
-    // A reader for Redis' counters, a writer for us.
+    // Redis counts this as a read in its hit and miss statistics.
     ctx.keys.read_stream(key)?;
     plan_claims(ctx, args, just_id, &|log, group, visit| {
         let seen = group.pending_from(start).take(most.saturating_mul(LOOKS));
@@ -289,7 +290,7 @@ pub(super) fn xautoclaim(ctx: &mut Context, args: Args) -> Handled {
     let mut looks = most.saturating_mul(LOOKS);
     let (mut claimed, mut deleted) = (Vec::new(), Vec::new());
     let mut effects = GroupEffects::new(recording);
-    // Where to go on: none at the end.
+    // The cursor: the next pending entry to scan, or `None` at the end.
     let mut next = group.pending_from(start).next().map(|(id, _)| id);
     while let Some(id) = next.filter(|_| looks > 0 && claimed.len() + deleted.len() < most) {
         looks -= 1;

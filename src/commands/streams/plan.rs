@@ -132,7 +132,7 @@ impl Plan {
         self.need.piece(2 * size_of::<crate::structures::stream::Consumer>() * group.consumers().len());
     }
 
-    /// Checks that there is memory for all of it.
+    /// Checks that there is memory for the pending entries, the effects and the reply.
     pub(super) fn reserve(mut self, ctx: &mut Context) -> Result<(), Fault> {
         if ctx.keys.records_effects() {
             self.need

@@ -1,4 +1,4 @@
-//! Ranges, and reading what comes after an id: XREAD, and XREADGROUP for consumers of a group.
+//! The commands that read stream entries: XRANGE, XREVRANGE, XREAD and XREADGROUP.
 
 use super::claim;
 use super::groups::{member, GroupEffects};
@@ -21,7 +21,7 @@ fn range(ctx: &mut Context, args: Args, reverse: bool) -> Handled {
         if options.left() < 2 || !options.take("COUNT") {
             return Err(Fault::Syntax);
         }
-        // A negative count is one of 0, that is of none.
+        // A negative count is treated as 0, which returns no entries.
         most = usize::try_from(int(options.value()?)?.max(0)).unwrap_or(usize::MAX);
     }
     let reply = &mut ctx.reply;
@@ -75,9 +75,9 @@ pub(super) fn xreadgroup_keys(args: Args, visit: &mut dyn FnMut(usize, &'static 
 /// The options of XREAD and XREADGROUP.
 struct Reading<'a> {
     group: Option<(&'a [u8], &'a [u8])>,
-    /// Most entries of each stream.
+    /// The maximum number of entries from each stream.
     most: usize,
-    /// When waiting ends: `Some(None)` for never, `None` when there is no waiting.
+    /// The deadline of BLOCK. `Some(None)` blocks forever, and `None` does not block.
     deadline: Option<Option<i64>>,
     no_ack: bool,
     /// The idle time after which pending entries are delivered again.
@@ -153,7 +153,7 @@ impl<'a> Reading<'a> {
     }
 }
 
-/// Reads a timeout in milliseconds: the deadline, none for 0.
+/// Parses a timeout in milliseconds and returns the deadline. A timeout of 0 gives `None`, which blocks forever.
 fn deadline(text: &[u8], now: i64) -> Result<Option<i64>, Fault> {
     let millis =
         crate::bytes::number::parse_i64(text).ok_or(Fault::Text("ERR timeout is not an integer or out of range"))?;
@@ -164,7 +164,7 @@ fn deadline(text: &[u8], now: i64) -> Result<Option<i64>, Fault> {
     }
 }
 
-/// What one key of the reply begins with.
+/// Starts the part of the reply for one stream.
 fn write_key(reply: &mut Reply, key: &[u8]) {
     if !reply.resp3() {
         reply.array(2);
@@ -172,7 +172,7 @@ fn write_key(reply: &mut Reply, key: &[u8]) {
     reply.bulk(key);
 }
 
-/// Puts the length in front of the streams that were written.
+/// Inserts the header of the reply before the streams that were written.
 fn close(reply: &mut Reply, mark: crate::resp::Mark, streams: usize) {
     if reply.resp3() {
         reply.fill_map(mark, streams);
@@ -221,7 +221,7 @@ pub(super) fn xread(ctx: &mut Context, args: Args) -> Handled {
     };
     let mut wait = reading.wait(args, deadline);
     if resolved {
-        // What `$` stood for now is what it stands for when the wait is over.
+        // Replace `$` with the current last ID, so that the next run returns the entries added while blocked.
         let mut again: Vec<Box<[u8]>> = args.iter_from(0).map(Box::from).collect();
         for (id, after) in again[reading.keys_at + reading.keys..].iter_mut().zip(after) {
             if c_text(id) == b"$" {
@@ -233,11 +233,11 @@ pub(super) fn xread(ctx: &mut Context, args: Args) -> Handled {
     Ok(Outcome::Wait(wait))
 }
 
-/// What a consumer wants of one stream.
+/// The entries that XREADGROUP requests from one stream.
 enum Wanted {
-    /// What nobody in the group was given yet.
+    /// Entries that have not been delivered to any consumer of the group.
     New,
-    /// What it has pending itself, after an id.
+    /// The consumer's own pending entries after an ID.
     History(StreamId),
 }
 
@@ -259,7 +259,7 @@ pub(super) fn xreadgroup(ctx: &mut Context, args: Args) -> Handled {
             b"+" => return Err(meaningless('+')),
             b">" => Wanted::New,
             _ => match strict_id(id, 0)? {
-                // Spelled out, the last id of all means what `>` means.
+                // The maximum ID is equivalent to `>`.
                 StreamId::MAX => Wanted::New,
                 id => Wanted::History(id),
             },
@@ -270,7 +270,7 @@ pub(super) fn xreadgroup(ctx: &mut Context, args: Args) -> Handled {
     let mut retry_at = None;
     for (index, wanted) in wanted.iter().enumerate() {
         let key = args.at(reading.keys_at + index);
-        // Redis looks each key up a second time, as a reader does.
+        // Redis looks up each key a second time, which counts as another hit.
         ctx.keys.read_stream(key)?;
         let recording = ctx.keys.space().changes.record_effects;
         let reply = &mut ctx.reply;
@@ -397,7 +397,7 @@ fn deliver(
     let start = group.last.next().unwrap_or(StreamId::MAX);
     for entry in log.range(start, StreamId::MAX).take(most) {
         let id = entry.id;
-        // The count of entries read goes on while nothing is missing on the way, and is else found anew.
+        // Increment the count of entries read if no entry in between was deleted. Otherwise compute it again.
         let counts = group.last >= log.first() && !log.has_gap_from(group.last);
         group.entries_read = match group.entries_read.filter(|_| counts) {
             Some(read) => Some(read.wrapping_add(1)),
@@ -418,8 +418,8 @@ fn deliver(
     count
 }
 
-/// Answers what a consumer has pending after an id, as delivered once more; entries deleted meanwhile without fields.
-/// Returns whether any delivery was counted.
+/// Redelivers a consumer's pending entries after an ID. Deleted entries are returned without fields. Returns whether
+/// any delivery was counted.
 fn repeat(
     reply: &mut Reply,
     (log, group, consumer): (&Log, &mut Group, ConsumerId),

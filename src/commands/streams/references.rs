@@ -1,4 +1,4 @@
-//! XDELEX and XACKDEL: deletion that minds what the groups of a stream still hold of an entry.
+//! XDELEX and XACKDEL, which delete entries and take account of references from consumer groups.
 
 use super::plan::EFFECT_IDS;
 use super::strict_id;
@@ -9,32 +9,32 @@ use crate::memory::Need;
 use crate::resp::{Args, Fault, CODE_SIZE};
 use crate::structures::stream::{Stream, StreamId};
 
-/// What becomes of the groups' pending deliveries of an entry that is to go.
+/// How deleting an entry treats the groups in which it is pending.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Policy {
-    /// They stay.
+    /// KEEPREF: the entry stays pending.
     Keep,
-    /// They go too.
+    /// DELREF: the entry is removed from the pending entries of all groups.
     Drop,
-    /// While there are some, or a group has not come that far, the entry stays.
+    /// ACKED: the entry is deleted only if every group has read and acknowledged it.
     Respect,
 }
 
 impl Policy {
-    /// The policy that the argument at `at` names.
+    /// Parses the argument at `at`, if it names a policy.
     pub(super) fn named(args: Args, at: usize) -> Option<Policy> {
         let named = [("KEEPREF", Policy::Keep), ("DELREF", Policy::Drop), ("ACKED", Policy::Respect)];
         named.into_iter().find_map(|(word, policy)| args.is(at, word).then_some(policy))
     }
 }
 
-/// There is no such entry, or nothing of it is pending.
+/// The reply for an entry that does not exist or, in XACKDEL, is not pending.
 const ABSENT: i64 = -1;
 const DELETED: i64 = 1;
-/// A group needs it yet.
+/// The reply for an entry that was not deleted because a group still needs it.
 const REFERENCED: i64 = 2;
 
-/// Reads the policy and the ids, in whichever order they stand from argument `at` on; the ids as they are written.
+/// Parses the policy and the IDS option, in either order, from argument `at` on. The IDs are returned unparsed.
 fn read(args: Args<'_>, mut at: usize) -> Result<(Policy, Vec<&[u8]>), Fault> {
     let (mut policy, mut ids) = (None, None);
     while at < args.len() {
@@ -57,10 +57,10 @@ fn read(args: Args<'_>, mut at: usize) -> Result<(Policy, Vec<&[u8]>), Fault> {
     Ok((policy.unwrap_or(Policy::Keep), ids.ok_or(Fault::Text("ERR IDS option is required"))?))
 }
 
-/// Both commands: of XACKDEL the entries are first acknowledged in `group`, and only what was pending there is touched.
+/// Runs XDELEX, or XACKDEL if there is a `group`. XACKDEL acknowledges each entry first, and skips those not pending.
 fn delete(ctx: &mut Context, args: Args, group: Option<&[u8]>) -> Handled {
     let key = args.at(1);
-    // A reader for Redis' counters of hits where it is one; a wrong type comes before wrong options.
+    // Redis counts XACKDEL as a read in its hit and miss statistics. WRONGTYPE takes precedence over invalid options.
     if group.is_some() {
         ctx.keys.read_stream(key)?;
     } else {

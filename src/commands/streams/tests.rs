@@ -1,4 +1,4 @@
-//! What transcripts do not see: effects, events, and that the effects alone lead to the same streams.
+//! Tests the effects and events of the stream commands, and that replaying the effects reproduces the streams.
 
 use crate::bytes::Rng;
 use crate::commands::testing::Bench;
@@ -136,7 +136,7 @@ impl Server {
         self.run(&line.split(' ').map(str::as_bytes).collect::<Vec<_>>())
     }
 
-    /// Everything about a stream but when its consumers were there.
+    /// The full state of a stream, except for the activity times of its consumers.
     fn account(&mut self, key: &str) -> String {
         let full = self.line(&format!("XINFO STREAM {key} FULL COUNT 0"));
         let mut lines = full.split("\r\n");

@@ -1,4 +1,4 @@
-//! Changes on the condition of what a string holds: the tests of SET and DELEX, and the digest that some go by.
+//! Conditional writes: the IFEQ, IFNE, IFDEQ and IFDNE options of SET and DELEX. Also DELIFEQ and DIGEST.
 
 use super::{Context, Handled, Outcome};
 use crate::bytes::number::I64_TEXT;
@@ -6,21 +6,21 @@ use crate::bytes::xxh3::xxh3;
 use crate::keyspace::{StrRef, ValueRef};
 use crate::resp::{Args, Fault};
 
-/// A test of the string that a key holds.
+/// A comparison with the string that a key holds.
 #[derive(Clone, Copy)]
 pub(super) enum Test<'a> {
-    /// IFEQ: it is this one.
+    /// IFEQ: the value equals this one.
     Is(&'a [u8]),
-    /// IFNE
+    /// IFNE: the value differs from this one.
     IsNot(&'a [u8]),
-    /// IFDEQ: its digest is this one.
+    /// IFDEQ: the value's digest equals this one.
     Digests(&'a [u8]),
-    /// IFDNE
+    /// IFDNE: the value's digest differs from this one.
     DigestsNot(&'a [u8]),
 }
 
 impl<'a> Test<'a> {
-    /// The test that `word` and the argument behind it ask for.
+    /// Parses an option and its operand, if `word` names a comparison.
     pub(super) fn named(word: &[u8], with: &'a [u8]) -> Option<Self> {
         let is = |name: &str| word.eq_ignore_ascii_case(name.as_bytes());
         match () {
@@ -32,7 +32,7 @@ impl<'a> Test<'a> {
         }
     }
 
-    /// Whether `string` passes; a digest must have the length of one.
+    /// Whether `string` satisfies the comparison. A digest operand of the wrong length is an error.
     pub(super) fn passes(self, string: StrRef) -> Result<bool, Fault> {
         let mut text = [0; I64_TEXT];
         let bytes = string.bytes(&mut text);
@@ -49,13 +49,13 @@ impl<'a> Test<'a> {
         }
     }
 
-    /// Whether a missing key passes.
+    /// Whether a missing key satisfies the comparison.
     pub(super) fn passes_nothing(self) -> bool {
         matches!(self, Test::IsNot(_) | Test::DigestsNot(_))
     }
 }
 
-/// The digest as clients see it: sixteen hexadecimal digits.
+/// The XXH3 digest as 16 hexadecimal digits.
 fn digest_of(bytes: &[u8]) -> [u8; 16] {
     let digest = xxh3(bytes);
     std::array::from_fn(|at| b"0123456789abcdef"[(digest >> (60 - 4 * at)) as usize & 15])

@@ -1,4 +1,5 @@
-//! What the transcripts do not see of SET's conditions, DELEX, DIGEST and MSETEX: effects, events, hostile counts.
+//! Tests of conditional SET, DELEX, DIGEST and MSETEX that `tests/transcripts` cannot express: effects, events and
+//! extreme counts.
 
 use crate::commands::testing::Bench;
 
@@ -47,7 +48,7 @@ fn a_digest_is_that_of_the_text_and_may_be_written_either_way() {
         assert_eq!(bench.run(&format!("SET k {value} IFDEQ {}", shown.to_uppercase())), "+OK\r\n");
         assert_eq!(bench.run(&format!("DELEX k IFDNE {shown}")), ":0\r\n");
     }
-    // Its leading zeros belong to it.
+    // A digest keeps its leading zeros.
     bench.run("SET k v8lf0c11xh8ymlqztfd3eeq16kfn4sspw7fqmnuuq3k3t75em5wdizgcdw7uc26nnf961u2jkfzkjytls2kwlj7626sd");
     assert_eq!(bench.run("DIGEST k"), "$16\r\n00006c38adf31777\r\n");
 }

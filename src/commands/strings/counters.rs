@@ -1,4 +1,4 @@
-//! Counters: integers are changed in place, floats are counted in [`crate::bytes::extended`].
+//! The INCR and DECR family. Integers are updated in place, and floats are added with [`crate::bytes::extended`].
 
 use super::{Context, Handled, Outcome};
 use crate::bytes::extended::{add_decimal, DecimalError};
@@ -58,7 +58,7 @@ pub(super) fn incrbyfloat(ctx: &mut Context, args: Args) -> Handled {
     match ctx.keys.string_mut(key)? {
         Some(held) => {
             text = sum(held.get().bytes(&mut [0; I64_TEXT]))?;
-            // Text even when it is an integer: OBJECT ENCODING shows it.
+            // Store a string even if the sum is an integer, so that OBJECT ENCODING matches Redis.
             held.set_text(&text);
         }
         None => {

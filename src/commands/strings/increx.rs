@@ -88,7 +88,7 @@ struct Request {
     lower: Number,
     upper: Number,
     saturates: bool,
-    /// The expiration to set, in milliseconds since 1970.
+    /// The expiration time to set, in Unix milliseconds.
     deadline: Option<i64>,
     persists: bool,
     /// ENX: an existing expiration is not replaced.

@@ -1,10 +1,11 @@
 //! LCS: the longest common subsequence of two strings.
 //!
-//! Redis fills a table with the length for every pair of prefixes. Along a row these lengths grow by 0 or 1, so a
-//! row here is one bit per column, and a row follows from the one above it by an addition over whole words
-//! (Hyyrö's variant of the bit-parallel method): a 64th of the steps, a 32nd of the memory, the same answer.
-//! Redis' limit on the table stays, so that the same strings are refused; what is allocated is at most an eighth
-//! of it, and for the length alone one row.
+//! Redis fills a table with the LCS length of every pair of prefixes. Along a row, the length grows by 0 or 1, so a row
+//! here has one bit per column, and is computed from the previous row by word-wide addition (Hyyrö's bit-parallel
+//! algorithm). This gives the same result in 1/64 of the steps and 1/32 of the memory.
+//!
+//! Redis' limit on the table size still applies, so that the same inputs are rejected. At most an eighth of that limit
+//! is allocated, and LEN stores only one row.
 
 use super::{Context, Handled, Outcome};
 use crate::bytes::number::I64_TEXT;
@@ -58,7 +59,7 @@ pub(super) fn lcs(ctx: &mut Context, args: Args) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// The bytes of a key that was read; none where it is missing.
+/// The value of a key that has already been looked up, or an empty string if it is missing.
 fn held<'a>(keys: &'a Keys, key: &[u8], buffer: &'a mut [u8; I64_TEXT]) -> &'a [u8] {
     match keys.held(key) {
         Some(ValueRef::Str(value)) => value.bytes(buffer),
@@ -66,7 +67,7 @@ fn held<'a>(keys: &'a Keys, key: &[u8], buffer: &'a mut [u8; I64_TEXT]) -> &'a [
     }
 }
 
-/// Writes the runs that both strings have in common, from the last to the first, and the length of all.
+/// Writes the reply for IDX: the matching ranges from last to first, and the total length.
 fn write_ranges(reply: &mut Reply, table: &Table, least: u64, lengths: bool) {
     reply.map(2);
     reply.bulk(b"matches");
@@ -87,7 +88,7 @@ fn write_ranges(reply: &mut Reply, table: &Table, least: u64, lengths: bool) {
             reply.count(length);
         }
     };
-    // Where the run begins in either string, and its length so far.
+    // The start of the current range in each string, and its length so far.
     let mut run: Option<(usize, usize, usize)> = None;
     table.matches(|i, j| {
         run = match run {
@@ -104,18 +105,19 @@ fn write_ranges(reply: &mut Reply, table: &Table, least: u64, lengths: bool) {
     reply.count(table.length);
 }
 
-/// What two strings have in common.
+/// The dynamic programming table for two strings.
 struct Table<'a> {
     a: &'a [u8],
     b: &'a [u8],
-    /// A row for each byte of `a`, a bit for each of `b`: clear where the common length grows from the column before.
+    /// One row for each byte of `a`, with one bit for each byte of `b`. A clear bit means that the length grows in that
+    /// column.
     rows: Vec<u8>,
     /// Length of the longest common subsequence.
     length: usize,
 }
 
 impl<'a> Table<'a> {
-    /// Compares `a` and `b`: O(a × b / 64). The rows are kept only when `traced`.
+    /// Compares `a` and `b` in O(a × b / 64). The rows are stored only if `traced` is set.
     fn new(a: &'a [u8], b: &'a [u8], traced: bool) -> Result<Self, Fault> {
         let words = b.len().div_ceil(64);
         let mut slots = [usize::MAX; 256];
@@ -126,7 +128,7 @@ impl<'a> Table<'a> {
                 distinct += 1;
             }
         }
-        // For each byte of `a`, where `b` has it.
+        // For each distinct byte of `a`, a bit mask of its positions in `b`.
         let mut masks = zeros::<u64>(distinct * words)?;
         for (at, &byte) in b.iter().enumerate() {
             if slots[byte as usize] != usize::MAX {
@@ -158,13 +160,13 @@ impl<'a> Table<'a> {
                 });
             }
         }
-        // Bits behind the last column stay set, so they do not count.
+        // Bits after the last column stay set, so they do not count.
         let length = row.iter().map(|word| word.count_zeros() as usize).sum();
         Ok(Table { a, b, rows, length })
     }
 
-    /// Visits the positions of the common bytes in `a` and `b`, from the last to the first, on the way that Redis
-    /// takes where several are as good: back in `b`, unless the length is lost there and not in `a`.
+    /// Visits the positions of the common bytes in `a` and `b`, from last to first. Ties are broken as in Redis: step
+    /// back in `b`, unless only a step back in `a` preserves the length.
     fn matches(&self, mut visit: impl FnMut(usize, usize)) {
         let stride = self.b.len().div_ceil(8);
         let (mut i, mut j) = (self.a.len(), self.b.len());

@@ -1,4 +1,4 @@
-//! Parts of strings: appending, writing into, reading from. A string that is written into keeps room to grow.
+//! Commands on parts of a string: APPEND, SETRANGE, GETRANGE and STRLEN. A string that grows gets spare capacity.
 
 use super::{Context, Handled, Outcome};
 use crate::bytes::number::I64_TEXT;
@@ -7,7 +7,7 @@ use crate::keyspace::{Class, Expiry, Str, StrRef, Value};
 use crate::memory::{bytes_in_blocks_from, missed, note_shortage, sparing, Need, RESERVE};
 use crate::resp::{Args, Fault};
 
-/// Room that a growing string gets beyond its need: as much again, up to this many bytes.
+/// A growing string gets spare capacity equal to its length, up to this many bytes.
 const SPARE: usize = 1 << 20;
 
 /// Strings up to this size can always be copied within the memory that writes leave free.
@@ -16,11 +16,12 @@ const ALWAYS_GROWS: usize = RESERVE / 2;
 /// Memory that a replay cannot use for a string: the engine's own, and the buffers for reading the log.
 const REPLAY_OVERHEAD: usize = 8 * RESERVE;
 
-/// The free memory that a log or a replica needs to repeat the growth of a string with this `capacity` to `length`.
+/// The free memory needed to replay the growth of a string from this `capacity` to `length`, from a log or on a
+/// replica.
 ///
-/// It has a different memory layout, where the string may be unable to grow in place. Wherever it lies there, one side has
-/// room for a copy if twice its size is free. Little more than the copy is enough if the string takes less than a third
-/// of the heap, and compaction can move all other blocks.
+/// The heap layout differs during a replay, so the string may be unable to grow in place. If twice its size is free, a
+/// copy fits before or after it, wherever it is. Little more than the copy is enough if the string takes less than a
+/// third of the heap, and compaction can move all other blocks.
 fn room_for_replay(length: usize, capacity: usize, limit: usize) -> usize {
     let twice = length.saturating_mul(2);
     if length > (limit - limit / 32).saturating_sub(REPLAY_OVERHEAD) / 3 {
@@ -30,7 +31,7 @@ fn room_for_replay(length: usize, capacity: usize, limit: usize) -> usize {
     twice.min((length + length / 8 + RESERVE).saturating_add(unwieldy.saturating_mul(2)))
 }
 
-/// Makes room for `length` bytes in all. `is_logged` says that a log or a replica will repeat the write.
+/// Reserves capacity for a total of `length` bytes. `is_logged` means that the write is logged or replicated.
 pub(in crate::commands) fn grow(
     bytes: &mut Vec<u8>,
     length: usize,
@@ -56,7 +57,8 @@ pub(in crate::commands) fn grow(
         || length > capacity
             && sparing(|| bytes.try_reserve_exact(ample).or_else(|_| bytes.try_reserve_exact(more))).is_err()
     {
-        // The string may have to move. That is part of its need from the start, so that no eviction is in vain.
+        // The string may have to move. Include the copy in the need now, so that keys are not evicted for a write that
+        // still fails.
         let moved = if length > capacity { length } else { 0 };
         need.spare = need.spare.saturating_sub(moved);
         note_shortage(need.piece(moved).clone(), 0);
@@ -71,7 +73,7 @@ pub(in crate::commands) fn grow(
     Ok(())
 }
 
-/// Where `more` bytes behind `start` end, unless a string may not be that long.
+/// Returns `start + more`, or an error if that exceeds the maximum length of a string.
 fn end(start: u64, more: usize, limit: usize) -> Result<usize, Fault> {
     match start.checked_add(more as u64) {
         Some(end) if end <= limit as u64 => Ok(end as usize),
@@ -108,7 +110,7 @@ pub(super) fn setrange(ctx: &mut Context, args: Args) -> Handled {
     let limit = ctx.keys.space().limits.bulk;
     let is_logged = ctx.keys.records_effects();
     let held = ctx.keys.growing_string(key)?;
-    // To write nothing neither makes a key nor asks how far away it would be written.
+    // An empty write does not create the key, and its offset is not checked against the maximum length.
     if part.is_empty() {
         ctx.reply.count(held.map_or(0, |held| held.get().len()));
         return Ok(Outcome::Done);
@@ -148,8 +150,8 @@ pub(super) fn getrange(ctx: &mut Context, args: Args) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// The bytes from `start` to `end`, both included, negative ones counted from the end. A position in front of the
-/// string is its first byte, for the end too, unless both are negative and in the wrong order.
+/// The bytes from `start` to `end`, inclusive. Negative positions count from the end. Either position is clamped to the
+/// first byte if it lies before the string, but two negative positions in reverse order give an empty result.
 fn range(bytes: &[u8], start: i64, end: i64) -> &[u8] {
     if bytes.is_empty() || start < 0 && end < 0 && start > end {
         return &[];

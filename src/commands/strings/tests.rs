@@ -1,4 +1,5 @@
-//! The family through the engine. Replies that depend on neither clock nor limits were compared with a redis-server's.
+//! Tests the string commands through the engine. Replies that depend on neither the clock nor limits were compared with
+//! redis-server's.
 
 use crate::bytes::Rng;
 use crate::commands::testing::Bench;
@@ -16,7 +17,7 @@ impl Room {
         Room(engine, id)
     }
 
-    /// The reply to a line, its line ends shown as blanks; errors in one piece.
+    /// Runs an inline command, and returns its reply with each CRLF replaced by a space.
     fn ask(&mut self, line: &str) -> String {
         self.0.receive(self.1, format!("{line}\r\n").as_bytes());
         self.reply()
@@ -34,7 +35,7 @@ impl Room {
         }
     }
 
-    /// The effects since the last call, an effect a line.
+    /// The effects since the last call, as command lines.
     fn effects(&mut self) -> Vec<String> {
         let units = self.0.effects.take();
         let effects = units.into_iter().flat_map(|unit| unit.effects);
@@ -90,7 +91,7 @@ fn the_options_of_set_exclude_each_other_and_their_errors_have_an_order() {
         ("SETEX k 0 v", "-ERR invalid expire time in 'setex' command"),
         ("PSETEX k x v", NOT_INTEGER),
         ("PSETEX k -1 v", "-ERR invalid expire time in 'psetex' command"),
-        // Repeating is allowed, and the last one counts.
+        // An option may be repeated, and the last one takes effect.
         ("SET k v EX 5 EX 7 KEEPTTL KEEPTTL", SYNTAX),
         ("SET k v EX 5 ex 7", "+OK"),
         ("TTL k", ":7"),
@@ -242,10 +243,10 @@ fn counters_count_in_64_bits_or_not_at_all() {
         ("INCR n", NOT_INTEGER),
         ("SADD s m", ":1"),
         ("INCR s", WRONG_TYPE),
-        // The argument is looked at before the key.
+        // The argument is validated before the key's type.
         ("INCRBY s x", NOT_INTEGER),
         ("INCRBYFLOAT s x", WRONG_TYPE),
-        // What was appended counts as well.
+        // A string built by APPEND can be incremented too.
         ("SET n 1", "+OK"),
         ("APPEND n 2", ":2"),
         ("OBJECT ENCODING n", "$3 raw"),
@@ -379,7 +380,7 @@ fn lcs_in_all_its_forms() {
     ]);
 }
 
-/// Redis' way: the whole table, and the walk back through it.
+/// Redis' algorithm: fill the whole table, and then backtrack through it.
 fn lcs_by_table(a: &[u8], b: &[u8]) -> (usize, Vec<u8>) {
     let mut table = vec![vec![0; b.len() + 1]; a.len() + 1];
     for i in 1..=a.len() {
@@ -422,7 +423,7 @@ fn lcs_agrees_with_the_whole_table() {
     }
 }
 
-/// A random command of the family, errors and all.
+/// A random string command, which may be invalid.
 fn any_line(rng: &mut Rng) -> String {
     let key = |rng: &mut Rng| ["a", "b", "c", "d"][rng.below(4)];
     let value = |rng: &mut Rng| ["1", "-7", "2.5", "text", "\"\"", "9223372036854775807", "longer text"][rng.below(7)];
@@ -467,7 +468,7 @@ fn repeating_the_effects_later_gives_the_same_data() {
     for step in 0..3000 {
         room.0.set_clock(1_000_000_000 + step * 7_000);
         room.ask(&any_line(&mut rng));
-        // The replica's clock stands still: only what it is told may make a key go.
+        // The replica's clock is stopped, so only effects can remove its keys.
         for unit in room.0.effects.take() {
             for effect in unit.effects {
                 let mut request = format!("*{}\r\n", effect.argv.len()).into_bytes();

@@ -1,4 +1,4 @@
-//! Whole values: SET and GET in their many forms.
+//! The commands that read and write whole strings: SET, GET and their variants.
 
 use super::conditions::Test;
 use super::{Context, Handled, Outcome};
@@ -9,7 +9,7 @@ use crate::keyspace::{Class, Expiry, ValueRef};
 use crate::memory::{note_shortage, Need, UNCHECKED};
 use crate::resp::{Args, Fault};
 
-/// What SET and GETEX can say about the expiry, with the number as it was written.
+/// An expiration option of SET or GETEX, with its unparsed number.
 #[derive(Clone, Copy)]
 pub(super) enum Lifetime<'a> {
     Seconds(&'a [u8]),
@@ -32,7 +32,7 @@ impl<'a> Lifetime<'a> {
         }
     }
 
-    /// The instant it names, in milliseconds since 1970; `None` when it names none.
+    /// The expiration time in Unix milliseconds, or `None` for KEEPTTL and PERSIST.
     pub(super) fn deadline(self, ctx: &Context) -> Result<Option<i64>, Fault> {
         let (text, unit, base) = match self {
             Lifetime::Seconds(text) => (text, 1000, ctx.keys.now()),
@@ -55,7 +55,7 @@ impl<'a> Lifetime<'a> {
     }
 }
 
-/// When SET may write.
+/// The conditions under which SET writes.
 #[derive(Clone, Copy, Default)]
 struct Condition<'a> {
     /// Whether the key must exist (XX) or must not (NX).
@@ -80,7 +80,7 @@ impl Condition<'_> {
     }
 }
 
-/// Which options there are.
+/// The command whose options are parsed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Of {
     Set,
@@ -95,8 +95,8 @@ struct Wishes<'a> {
     lifetime: Option<Lifetime<'a>>,
 }
 
-/// Reads the options behind argument `from`. As in Redis an option may be repeated, the last one counts; it may not
-/// meet another of its kind, except that NX or XX may follow a test such as IFEQ.
+/// Parses the options from argument `from` on. As in Redis, an option may be repeated, and the last one takes effect.
+/// Conflicting options are a syntax error, except that NX or XX may follow a comparison such as IFEQ.
 fn wishes(args: Args, from: usize, of: Of) -> Result<Wishes, Fault> {
     let mut options = Options::new(args, from);
     let mut wishes = Wishes { condition: Condition::default(), get: false, lifetime: None };
@@ -137,7 +137,7 @@ fn wishes(args: Args, from: usize, of: Of) -> Result<Wishes, Fault> {
     Ok(wishes)
 }
 
-/// Writes the value of a string key, or null, to the reply; whether there was one.
+/// Writes the value of a string key to the reply, or null. Returns whether the key exists.
 #[inline]
 fn answer(ctx: &mut Context, key: &[u8]) -> Result<bool, Fault> {
     match ctx.keys.read_string(key)? {
@@ -152,18 +152,18 @@ fn answer(ctx: &mut Context, key: &[u8]) -> Result<bool, Fault> {
     }
 }
 
-/// What a command that sets a string does with the key's old value.
+/// How a command that sets a string uses the key's old value.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum OldValue {
-    /// It only overwrites it.
+    /// The old value is only overwritten.
     Ignored,
-    /// Its result depends on the value, on its existence or on its TTL.
+    /// The result depends on the old value, its existence or its TTL.
     Examined,
-    /// It replies with it.
+    /// The old value is returned.
     Returned,
 }
 
-/// What a command with [`marks::SETS_STRING`] does with the old value. `None` for any other command.
+/// How a command with [`marks::SETS_STRING`] uses the old value. `None` for any other command.
 pub fn use_of_old_value(spec: &Spec, args: Args) -> Option<OldValue> {
     spec.is_marked(marks::SETS_STRING).then(|| match spec.name {
         "getset" => OldValue::Returned,
@@ -197,14 +197,14 @@ fn answer_before_storing(ctx: &mut Context, key: &[u8], value: &[u8]) -> Result<
     ctx.room.reserve(&need).inspect_err(|_| note_shortage(Need::default(), 0))
 }
 
-/// Puts a string that does not expire.
+/// Stores a string without a TTL.
 #[inline]
 fn put(ctx: &mut Context, key: &[u8], value: &[u8]) {
     ctx.keys.put_string(key, value, Expiry::Never);
     ctx.keys.modified(key, Class::STRING, "set");
 }
 
-/// Puts a string that expires at `at`; the effect says when, not in how long.
+/// Stores a string that expires at `at`. The effect has the absolute time.
 fn put_until(ctx: &mut Context, args: Args, value_index: usize, at: i64) {
     let key = args.at_once(1);
     ctx.keys.put_string(key, args.at_once(value_index), Expiry::At(at));
@@ -225,7 +225,7 @@ pub(super) fn set(ctx: &mut Context, args: Args) -> Handled {
         ctx.reply.ok();
         return Ok(Outcome::Done);
     }
-    // The most common write of a cache skips the parser of options.
+    // The most common write of a cache, SET with EX or PX, skips the option parser.
     if cfg!(feature = "fast-paths") && args.len() == 5 {
         let lifetime = match args.at_once(3) {
             [b'E' | b'e', b'X' | b'x'] => Lifetime::Seconds(args.at_once(4)),
@@ -352,7 +352,7 @@ pub(super) fn mget(ctx: &mut Context, args: Args) -> Handled {
     Ok(Outcome::Done)
 }
 
-/// Keys and values in turns; an error when a value is missing.
+/// Iterates over the key-value pairs. Fails if the last value is missing.
 fn pairs<'a>(ctx: &Context, args: Args<'a>) -> Result<impl Iterator<Item = (&'a [u8], &'a [u8])>, Fault> {
     if args.len() % 2 == 0 {
         return Err(Fault::Arity(ctx.name));
