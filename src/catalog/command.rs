@@ -69,7 +69,7 @@ crate::commands! {
         reply "[simple]",
         also "connection",
         marks [REPEATS],
-        run explain,
+        run command_help,
     }
     /// Describes the given commands: arity, flags, keys.
     "command|info" {
@@ -176,7 +176,7 @@ fn list(engine: &mut Engine, mut call: Call) -> Handled {
     Ok(Outcome::Done)
 }
 
-fn explain(engine: &mut Engine, mut call: Call) -> Handled {
+fn command_help(engine: &mut Engine, mut call: Call) -> Handled {
     let specs = engine.table().commands().iter().map(|command| command.spec);
     help::write_specs(&mut call.reply(), specs, "command");
     Ok(Outcome::Done)
@@ -201,12 +201,12 @@ fn keys_of<'a>(table: &Table, args: Args<'a>) -> Result<Vec<(&'a [u8], &'static 
     }
     let whole = args.skip(2);
     let mut keys = Vec::new();
-    let sound = spec.visit_keys(whole, &mut |at, flags| {
+    let is_valid = spec.visit_keys(whole, &mut |at, flags| {
         if !facts::is_no_key(flags) {
             keys.push((whole.at(at), actual_flags(spec, whole, flags)));
         }
     });
-    if !sound || (keys.is_empty() && !spec.has(crate::commands::spec::flags::NO_MANDATORY_KEYS)) {
+    if !is_valid || (keys.is_empty() && !spec.has(crate::commands::spec::flags::NO_MANDATORY_KEYS)) {
         return Err(Fault::Text("ERR Invalid arguments specified for command"));
     }
     Ok(keys)
@@ -366,7 +366,7 @@ fn write_arguments(reply: &mut Reply, arguments: &[Argument]) {
         let flags = argument.flags();
         let is_group = !argument.arguments.is_empty();
         let optional = [!is_group, argument.key_spec.is_some(), argument.token.is_some(), !flags.is_empty(), is_group];
-        reply.map(2 + optional.into_iter().filter(|there| *there).count());
+        reply.map(2 + optional.into_iter().filter(|is_present| *is_present).count());
         let mut text = |name: &str, value: &str| {
             reply.bulk(name.as_bytes());
             reply.bulk(value.as_bytes());

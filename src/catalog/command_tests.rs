@@ -14,7 +14,7 @@ fn ask(engine: &mut Engine, id: SessionId, line: &str) -> String {
 }
 
 #[test]
-fn info_is_what_a_server_answers() {
+fn info_matches_redis() {
     let mut engine = engine();
     let id = engine.open(false);
     assert_eq!(
@@ -34,7 +34,7 @@ fn info_is_what_a_server_answers() {
 }
 
 #[test]
-fn docs_hold_the_tree_of_arguments() {
+fn docs_include_the_argument_tree() {
     let mut engine = engine();
     let id = engine.open(false);
     let docs = ask(&mut engine, id, "COMMAND DOCS client|reply");
@@ -53,7 +53,7 @@ fn docs_hold_the_tree_of_arguments() {
 }
 
 #[test]
-fn keys_are_found_as_a_server_finds_them() {
+fn getkeys_matches_redis() {
     let mut engine = engine();
     let id = engine.open(false);
     for (line, reply) in [
@@ -95,7 +95,7 @@ fn lists_filter_by_category_and_pattern() {
 }
 
 #[test]
-fn every_container_explains_itself() {
+fn every_container_has_a_help_subcommand() {
     let mut engine = engine();
     let id = engine.open(false);
     let containers: Vec<&str> = engine

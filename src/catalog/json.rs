@@ -51,7 +51,7 @@ impl Object {
         }
     }
 
-    fn texts<'t>(self, name: &str, values: impl IntoIterator<Item = &'t str>) -> Self {
+    fn strings<'t>(self, name: &str, values: impl IntoIterator<Item = &'t str>) -> Self {
         let values: Vec<String> = values.into_iter().map(quoted).collect();
         self.raw(name, &format!("[{}]", values.join(",")))
     }
@@ -101,23 +101,23 @@ pub fn json(table: &Table) -> String {
             .keys
             .as_slice()
             .iter()
-            .map(|key| Object::new().texts("flags", key.flags.split('.')).text("at", &place(key)).end())
+            .map(|key| Object::new().strings("flags", key.flags.split('.')).text("at", &key_positions(key)).end())
             .collect();
         let object = Object::new()
             .text("name", spec.name)
             .text("summary", spec.summary.trim())
             .text("syntax", &facts::syntax(spec))
             .number("arity", facts::arity(table, spec))
-            .texts("flags", facts::flag_names(spec))
+            .strings("flags", facts::flag_names(spec))
             .text("group", spec.group)
             .text("feature", feature(spec.name))
             .text("since", spec.since)
             .text("cost", spec.cost)
             .text("reply", spec.reply)
             .flag("container", has_subcommands)
-            .texts("categories", facts::categories(spec))
-            .texts("tips", spec.tips.split_whitespace())
-            .texts("marks", marks::NAMES.iter().filter(|(mark, _)| spec.is_marked(*mark)).map(|(_, name)| *name))
+            .strings("categories", facts::categories(spec))
+            .strings("tips", spec.tips.split_whitespace())
+            .strings("marks", marks::NAMES.iter().filter(|(mark, _)| spec.is_marked(*mark)).map(|(_, name)| *name))
             .text("secret", spec.secret)
             .raw("keys", &format!("[{}]", keys.join(",")))
             .raw("range", &format!("[{first},{last},{step}]"))
@@ -134,7 +134,7 @@ pub fn json(table: &Table) -> String {
 /// - `first#step` means that the argument at `first` is the number of keys, and the keys follow it.
 /// - `WORD>from` in place of `first` is the position after that keyword, which is searched from argument `from` on.
 /// - An empty string means that only the command's `keys_by` function can find the keys.
-fn place(key: &KeySpec) -> String {
+fn key_positions(key: &KeySpec) -> String {
     let first = match key.begin {
         Begin::Index(index) => index.to_string(),
         Begin::Keyword(word, from) => format!("{word}>{from}"),
@@ -176,7 +176,7 @@ mod tests {
     use super::quoted;
 
     #[test]
-    fn texts_are_escaped() {
+    fn strings_are_escaped() {
         assert_eq!(quoted("a\"b\\c\nd"), r#""a\"b\\c\u000ad""#);
     }
 }

@@ -105,8 +105,8 @@ impl Argument {
         };
         let mut text = with_token(&value);
         if self.multiple {
-            let again = if self.multiple_token { text.clone() } else { value };
-            text = format!("{text} [{again} ...]");
+            let repetition = if self.multiple_token { text.clone() } else { value };
+            text = format!("{text} [{repetition} ...]");
         }
         if self.optional {
             text = format!("[{text}]");
@@ -122,8 +122,8 @@ pub fn syntax(arguments: &[Argument]) -> String {
 
 /// Parses a grammar. This cannot fail, because declarations are validated at compile time.
 pub fn parse(grammar: &'static str) -> Vec<Argument> {
-    let mut reader = Reader { rest: grammar, key_specs: 0, unknown: None };
-    let mut alternatives = reader.alternatives();
+    let mut parser = Parser { rest: grammar, key_specs: 0, unknown: None };
+    let mut alternatives = parser.alternatives();
     if alternatives.len() == 1 {
         alternatives.remove(0)
     } else {
@@ -142,7 +142,7 @@ enum Shape {
     Optional,
 }
 
-struct Reader {
+struct Parser {
     rest: &'static str,
     /// The number of key specifications so far. Each key has its own, except that consecutive `@?` keys with the same
     /// flags share one.
@@ -167,7 +167,7 @@ fn single(mut sequence: Vec<Argument>) -> Argument {
     Argument { arguments: sequence, ..Argument::new(&name, ArgumentKind::Block) }
 }
 
-impl Reader {
+impl Parser {
     fn skip_blanks(&mut self) {
         self.rest = self.rest.trim_start_matches([' ', '\n']);
     }
@@ -200,31 +200,31 @@ impl Reader {
                 all.extend(token);
                 return all;
             }
-            let (shape, mut piece) = self.piece();
+            let (shape, mut element) = self.element();
             match (shape, token.take()) {
                 (Shape::Value, Some(word)) => {
-                    piece.token = word.token;
-                    all.push(piece);
+                    element.token = word.token;
+                    all.push(element);
                 }
                 (Shape::Token, word) => {
                     all.extend(word);
-                    token = Some(piece);
+                    token = Some(element);
                 }
                 (_, word) => {
                     all.extend(word);
-                    all.push(piece);
+                    all.push(element);
                 }
             }
         }
     }
 
     /// Parses a word, a group or an optional element, and a `...` after it.
-    fn piece(&mut self) -> (Shape, Argument) {
-        let (shape, mut piece) = if self.take("[") {
+    fn element(&mut self) -> (Shape, Argument) {
+        let (shape, mut element) = if self.take("[") {
             let mut inside = self.inside();
-            let mut piece = if inside.len() == 1 { single(inside.remove(0)) } else { one_of("", inside) };
-            piece.optional = true;
-            (Shape::Optional, piece)
+            let mut element = if inside.len() == 1 { single(inside.remove(0)) } else { one_of("", inside) };
+            element.optional = true;
+            (Shape::Optional, element)
         } else {
             let end = self.word_end();
             let (word, rest) = self.rest.split_at(end);
@@ -235,10 +235,10 @@ impl Reader {
             }
         };
         if self.take("...") {
-            piece.multiple = true;
-            piece.multiple_token = shape == Shape::Value && piece.token.is_some();
+            element.multiple = true;
+            element.multiple_token = shape == Shape::Value && element.token.is_some();
         }
-        (shape, piece)
+        (shape, element)
     }
 
     /// Parses the contents of a bracket that was just opened, and consumes the closing bracket.

@@ -7,7 +7,7 @@ fn line(grammar: &'static str) -> String {
 }
 
 #[test]
-fn syntax_reads_as_documentation_does() {
+fn syntax_lines_use_the_notation_of_the_redis_docs() {
     for (grammar, expected) in [
         ("", ""),
         ("key@RO.access", "key"),
@@ -27,7 +27,7 @@ fn syntax_reads_as_documentation_does() {
 }
 
 #[test]
-fn a_token_belongs_to_the_value_behind_it() {
+fn a_token_belongs_to_the_value_after_it() {
     let tree = parse("key@RO [MATCH pattern:pattern] [COUNT count:int] [NOVALUES]");
     assert_eq!((tree[1].token, tree[1].kind, tree[1].optional), (Some("MATCH"), ArgumentKind::Pattern, true));
     assert_eq!((tree[3].token, tree[3].kind), (Some("NOVALUES"), ArgumentKind::PureToken));
@@ -35,7 +35,7 @@ fn a_token_belongs_to_the_value_behind_it() {
 }
 
 #[test]
-fn keys_know_their_specification() {
+fn key_arguments_have_the_index_of_their_specification() {
     let tree = parse("destination@OW numkeys:int key@RO... [STORE key@OW]");
     let specs: Vec<_> = tree.iter().map(|argument| argument.key_spec).collect();
     assert_eq!(specs, [Some(0), None, Some(1), Some(2)]);

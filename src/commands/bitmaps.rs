@@ -89,7 +89,7 @@ fn checked_offset(offset: i64, limit: usize) -> Result<u64, Fault> {
 
 /// Calls `work` on the bytes of a string, after creating it or padding it with zeros so that it includes bit `last`.
 /// The second argument of `work` is true if the string grew.
-fn with_room<T>(
+fn with_padded_string<T>(
     keys: &mut Keys,
     room: &mut dyn Room,
     key: &[u8],
@@ -124,11 +124,11 @@ fn setbit(ctx: &mut Context, args: Args) -> Handled {
         _ => return Err(BAD_BIT),
     };
     let mask = 0x80 >> (offset & 7);
-    let (was, changed) = with_room(&mut ctx.keys, ctx.room, key, offset, |bytes, longer| {
+    let (was, changed) = with_padded_string(&mut ctx.keys, ctx.room, key, offset, |bytes, has_grown| {
         let byte = &mut bytes[(offset >> 3) as usize];
         let was = *byte & mask != 0;
         *byte = if on { *byte | mask } else { *byte & !mask };
-        (was, longer || was != on)
+        (was, has_grown || was != on)
     })?;
     if changed {
         ctx.keys.modified(key, Class::STRING, "setbit");

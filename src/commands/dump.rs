@@ -140,7 +140,7 @@ fn restore(ctx: &mut Context, args: Args) -> Handled {
     let expire_at = (ttl > 0).then(|| if options.absolute { ttl } else { ttl.wrapping_add(ctx.keys.now()) });
     let value = rdb::restore_version(body, version, &ctx.keys.space().limits);
     // Validating the rest of an expired value is not worth an eviction.
-    let is_corrupt = value.as_ref().is_err_and(|damage| damage.kind != rdb::Kind::NoMemory);
+    let is_corrupt = value.as_ref().is_err_and(|error| error.kind != rdb::Kind::NoMemory);
     if !is_corrupt && expire_at.is_some_and(|at| ctx.keys.is_past(at)) {
         drop(value);
         if ctx.keys.delete(key) {
@@ -149,10 +149,10 @@ fn restore(ctx: &mut Context, args: Args) -> Handled {
         ctx.reply.ok();
         return Ok(Outcome::Done);
     }
-    let value = value.map_err(|damage| match &damage.kind {
+    let value = value.map_err(|error| match &error.kind {
         kind if kind.is_unsupported() => Fault::made(format!("ERR Bad data format: {kind}")),
         rdb::Kind::NoMemory => {
-            note_progress(damage.offset as usize, body.len());
+            note_progress(error.offset as usize, body.len());
             ctx.room.expect(&need_with_rewrite(ctx.room, 1));
             Fault::NO_MEMORY
         }

@@ -14,7 +14,7 @@ fn text(reply: Vec<u8>) -> String {
 }
 
 #[test]
-fn a_relative_ttl_is_repeated_as_an_instant() {
+fn a_relative_ttl_is_replicated_as_an_absolute_time() {
     let mut bench = Bench::new(1);
     bench.run("SET a 1");
     let payload = dumped(&mut bench, b"a");
@@ -35,7 +35,7 @@ fn a_relative_ttl_is_repeated_as_an_instant() {
 }
 
 #[test]
-fn what_would_expire_at_once_deletes_what_it_replaces() {
+fn restoring_with_a_past_expiration_deletes_the_replaced_key() {
     let mut bench = Bench::new(1);
     bench.run("SET a 1");
     let payload = dumped(&mut bench, b"a");
@@ -54,7 +54,7 @@ fn what_would_expire_at_once_deletes_what_it_replaces() {
 }
 
 #[test]
-fn idle_time_is_taken_over() {
+fn restore_sets_the_idle_time() {
     let mut bench = Bench::new(1);
     bench.space.set_clock(1_700_000_000_000_000);
     bench.run("SET a 1");
@@ -66,7 +66,7 @@ fn idle_time_is_taken_over() {
 }
 
 #[test]
-fn idle_time_outlives_the_wrap_of_its_clock_of_24_bits() {
+fn idle_time_survives_a_wraparound_of_the_24_bit_clock() {
     let wrap = 1_700_000_000_i64 >> 24 << 24;
     let mut bench = Bench::new(1);
     bench.space.set_clock((wrap - 10) * 1_000_000);
@@ -81,7 +81,7 @@ fn idle_time_outlives_the_wrap_of_its_clock_of_24_bits() {
 }
 
 #[test]
-fn bad_data_is_told_apart_from_what_is_not_supported() {
+fn corrupt_and_unsupported_payloads_have_different_errors() {
     let mut bench = Bench::new(1);
     let mut restore = |body: &[u8]| {
         let mut payload = body.to_vec();
@@ -97,7 +97,7 @@ fn bad_data_is_told_apart_from_what_is_not_supported() {
 }
 
 #[test]
-fn fields_keep_their_expiries_and_expire_as_ever() {
+fn restored_hash_fields_keep_their_ttls_and_expire() {
     let mut bench = Bench::new(1);
     for entries in [512, 1] {
         bench.space.limits.hash.entries = entries;

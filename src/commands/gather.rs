@@ -25,7 +25,7 @@ pub(super) fn reply_need(size: Size, extra: usize) -> Need {
 }
 
 /// Reports a shortage of memory for `count` items, the indexes that sort them, and `rest`.
-fn lacks<T>(count: usize, mut rest: Need) -> Fault {
+fn report_shortage<T>(count: usize, mut rest: Need) -> Fault {
     rest.piece(count.saturating_mul(size_of::<T>())).piece(count.saturating_mul(size_of::<usize>()));
     note_shortage(rest, 0);
     Fault::NO_MEMORY
@@ -46,7 +46,7 @@ pub(super) fn sortable<T>(count: usize, rest: &dyn Fn() -> Need) -> Result<Vec<T
         return Ok(Vec::with_capacity(count));
     }
     let items = room_for(count).and_then(|items| checked(items, count));
-    items.ok_or_else(|| lacks::<T>(count, rest()))
+    items.ok_or_else(|| report_shortage::<T>(count, rest()))
 }
 
 /// Collects the items that `visit` reports, each with the length of its element. They can then be sorted.
@@ -85,20 +85,20 @@ pub(super) fn gather_distinct<T>(
         visit(&mut distinct);
         distinct.finish()
     };
-    let again = |size: Size| Some(Distinct::new(size.count, size.count)).filter(|exact| !exact.is_counting).ok_or(size);
-    collect(Distinct::new(min, max)).or_else(|size| again(size).and_then(collect)).map_err(|size| {
+    let retry = |size: Size| Some(Distinct::new(size.count, size.count)).filter(|exact| !exact.is_counting).ok_or(size);
+    collect(Distinct::new(min, max)).or_else(|size| retry(size).and_then(collect)).map_err(|size| {
         // The number of buckets is a power of two, the load factor is 7/8, and each bucket has a control byte.
         let buckets = size.count.saturating_add(size.count / 7 + 1).checked_next_power_of_two().unwrap_or(usize::MAX);
         let mut rest = destination(size);
         rest.piece(buckets.saturating_mul(size_of::<u32>() + 1).saturating_add(64));
-        lacks::<T>(size.count, rest)
+        report_shortage::<T>(size.count, rest)
     })
 }
 
 /// Items without duplicates, in the order in which they were first added.
 pub(super) struct Distinct<T> {
     items: Vec<T>,
-    places: HashTable<u32>,
+    positions: HashTable<u32>,
     size: Size,
     /// Memory ran out, so further items are only counted, even if they are duplicates.
     is_counting: bool,
@@ -109,16 +109,17 @@ pub(super) struct Distinct<T> {
 impl<T> Distinct<T> {
     /// For at least `min` and at most `max` items.
     fn new(min: usize, max: usize) -> Self {
-        let (items, places) = (Vec::new(), HashTable::new());
-        let mut distinct = Distinct { items, places, size: Size::default(), is_counting: false, max };
+        let (items, positions) = (Vec::new(), HashTable::new());
+        let mut distinct = Distinct { items, positions, size: Size::default(), is_counting: false, max };
         distinct.is_counting = !distinct.grow(min, &|_| 0);
         distinct
     }
 
     fn grow(&mut self, more: usize, hash: &dyn Fn(&T) -> u64) -> bool {
-        let Distinct { items, places, .. } = self;
+        let Distinct { items, positions, .. } = self;
         let mut grow = || {
-            items.try_reserve_exact(more).is_ok() && places.try_reserve(more, |&at| hash(&items[at as usize])).is_ok()
+            items.try_reserve_exact(more).is_ok()
+                && positions.try_reserve(more, |&at| hash(&items[at as usize])).is_ok()
         };
         if self.max <= 256 {
             return grow();
@@ -141,7 +142,7 @@ impl<T> Distinct<T> {
         is_same: &dyn Fn(&T, &T) -> bool,
     ) -> Option<&mut T> {
         let (hashed, count) = (hash(&item), self.items.len());
-        if let Some(&at) = self.places.find(hashed, |&at| is_same(&self.items[at as usize], &item)) {
+        if let Some(&at) = self.positions.find(hashed, |&at| is_same(&self.items[at as usize], &item)) {
             return Some(&mut self.items[at as usize]);
         }
         self.size.add(length);
@@ -150,18 +151,18 @@ impl<T> Distinct<T> {
         }
         if !self.is_counting {
             self.items.push(item);
-            self.places.insert_unique(hashed, count as u32, |&at| hash(&self.items[at as usize]));
+            self.positions.insert_unique(hashed, count as u32, |&at| hash(&self.items[at as usize]));
         }
         None
     }
 
     /// The items, or only their size if they do not fit together with the indexes that sort them.
     fn finish(self) -> Result<(Vec<T>, Size), Size> {
-        let Distinct { mut items, places, size, is_counting, .. } = self;
+        let Distinct { mut items, positions, size, is_counting, .. } = self;
         if is_counting {
             return Err(size);
         }
-        drop(places);
+        drop(positions);
         items.shrink_to_fit();
         checked(items, size.count).map(|items| (items, size)).ok_or(size)
     }

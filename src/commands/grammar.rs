@@ -126,8 +126,8 @@ const fn repeats(text: &[u8], at: usize) -> bool {
 
 /// The minimum number of arguments that an element takes, whether it can take more, and its end in the grammar.
 struct Extent {
-    fewest: usize,
-    open: bool,
+    min_args: usize,
+    is_variadic: bool,
     end: usize,
 }
 
@@ -141,14 +141,14 @@ const fn alternatives(text: &[u8], at: usize) -> Extent {
             return best;
         }
         let other = sequence(text, next + 1);
-        let open = best.open || other.open || best.fewest != other.fewest;
-        let fewest = if other.fewest < best.fewest { other.fewest } else { best.fewest };
-        best = Extent { fewest, open, end: other.end };
+        let is_variadic = best.is_variadic || other.is_variadic || best.min_args != other.min_args;
+        let min_args = if other.min_args < best.min_args { other.min_args } else { best.min_args };
+        best = Extent { min_args, is_variadic, end: other.end };
     }
 }
 
 const fn sequence(text: &[u8], at: usize) -> Extent {
-    let mut whole = Extent { fewest: 0, open: false, end: at };
+    let mut whole = Extent { min_args: 0, is_variadic: false, end: at };
     loop {
         let next = skip_blanks(text, whole.end);
         if next >= text.len() || text[next] == b']' || text[next] == b')' || text[next] == b'|' {
@@ -156,26 +156,30 @@ const fn sequence(text: &[u8], at: usize) -> Extent {
             return whole;
         }
         let one = element(text, next);
-        whole = Extent { fewest: whole.fewest + one.fewest, open: whole.open || one.open, end: one.end };
+        whole = Extent {
+            min_args: whole.min_args + one.min_args,
+            is_variadic: whole.is_variadic || one.is_variadic,
+            end: one.end,
+        };
     }
 }
 
 const fn element(text: &[u8], at: usize) -> Extent {
     let mut one = if text[at] == b'[' {
         let inside = alternatives(text, at + 1);
-        Extent { fewest: 0, open: true, end: inside.end + 1 }
+        Extent { min_args: 0, is_variadic: true, end: inside.end + 1 }
     } else {
         let end = word_end(text, at);
         if end < text.len() && text[end] == b'(' {
             let inside = alternatives(text, end + 1);
-            Extent { fewest: inside.fewest, open: inside.open, end: inside.end + 1 }
+            Extent { min_args: inside.min_args, is_variadic: inside.is_variadic, end: inside.end + 1 }
         } else {
             assert!(end > at, "a grammar holds a stray bracket");
-            Extent { fewest: 1, open: false, end }
+            Extent { min_args: 1, is_variadic: false, end }
         }
     };
     if repeats(text, one.end) {
-        one.open = true;
+        one.is_variadic = true;
         one.end += 3;
     }
     one
@@ -198,11 +202,11 @@ const fn name_words(name: &str) -> usize {
 pub const fn arity(name: &str, grammar: &str) -> i8 {
     let whole = alternatives(grammar.as_bytes(), 0);
     assert!(whole.end >= grammar.len(), "a grammar closes a bracket that it did not open");
-    let fewest = (whole.fewest + name_words(name)) as i8;
-    if whole.open {
-        -fewest
+    let min_args = (whole.min_args + name_words(name)) as i8;
+    if whole.is_variadic {
+        -min_args
     } else {
-        fewest
+        min_args
     }
 }
 
@@ -252,7 +256,7 @@ pub const fn keys(name: &str, grammar: &'static str) -> ParsedKeys {
     let mut specs = ParsedKeys { list: [none; 4], len: 0 };
     let mut position = name_words(name);
     // The position of the first optional or repeated element, or 0 if there has been none.
-    let mut open_from = 0;
+    let mut variadic_from = 0;
     let mut at = skip_blanks(text, 0);
     // The previous word. `numkeys` or a keyword determines where the keys begin.
     let (mut before, mut before_end) = (0, 0);
@@ -270,7 +274,7 @@ pub const fn keys(name: &str, grammar: &'static str) -> ParsedKeys {
             let flags = slice(grammar, sign + 1, flags_end);
             let repeated = repeats(text, one.end - 3) || repeats(text, flags_end);
             let rest = alternatives(text, one.end);
-            let last = -1 - rest.fewest as i8;
+            let last = -1 - rest.min_args as i8;
             if text[at] == b'[' && !repeated {
                 // [WORD key@…], [name=(WORD key@… | OTHER key@…)]
                 let mut sign = sign;
@@ -288,18 +292,18 @@ pub const fn keys(name: &str, grammar: &'static str) -> ParsedKeys {
             } else {
                 let (begin, find) = if equals(text, before, before_end, b"numkeys:int") {
                     let word = word_end(text, at);
-                    let step = if word < one.end && text[word] == b'(' { one.fewest } else { 1 };
+                    let step = if word < one.end && text[word] == b'(' { one.min_args } else { 1 };
                     (Begin::Index(position as u8 - 1), Find::Count { step: step as u8 })
-                } else if open_from > 0 {
+                } else if variadic_from > 0 {
                     (
-                        Begin::Keyword(slice(grammar, before, before_end), open_from as u8),
+                        Begin::Keyword(slice(grammar, before, before_end), variadic_from as u8),
                         Find::Range { last: -1, step: 1, limit: 2 },
                     )
                 } else if !repeated {
                     (Begin::Index(position as u8), Find::Range { last: 0, step: 1, limit: 0 })
                 } else {
                     let step =
-                        if word_end(text, at) < one.end && text[word_end(text, at)] == b'(' { one.fewest } else { 1 };
+                        if word_end(text, at) < one.end && text[word_end(text, at)] == b'(' { one.min_args } else { 1 };
                     (Begin::Index(position as u8), Find::Range { last, step: step as u8, limit: 0 })
                 };
                 specs.list[specs.len] = KeySpec { flags, begin, find };
@@ -308,10 +312,10 @@ pub const fn keys(name: &str, grammar: &'static str) -> ParsedKeys {
         }
         before = at;
         before_end = word_end(text, at);
-        if one.open && open_from == 0 {
-            open_from = position;
+        if one.is_variadic && variadic_from == 0 {
+            variadic_from = position;
         }
-        position += one.fewest;
+        position += one.min_args;
         at = skip_blanks(text, one.end);
     }
     specs

@@ -56,7 +56,7 @@ fn key_positions_follow_from_the_grammar() {
 }
 
 #[test]
-fn keys_that_only_the_command_finds() {
+fn keys_marked_with_a_question_mark_have_unknown_positions() {
     const GRAMMAR: &str =
         "key@RO.access [BY by:pattern@?RO.access] [(GET get:pattern@?RO.access)...] [STORE to@?OW.update]";
     let specs = keys("sort", GRAMMAR);

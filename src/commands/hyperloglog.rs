@@ -53,7 +53,7 @@ crate::commands! {
     }
 }
 
-const NOT_ONE: Fault = Fault::Text("WRONGTYPE Key is not a valid HyperLogLog string value.");
+const NOT_A_HYPERLOGLOG: Fault = Fault::Text("WRONGTYPE Key is not a valid HyperLogLog string value.");
 const CORRUPTED: Fault = Fault::Text("INVALIDOBJ Corrupted HLL object detected");
 
 impl From<Corrupted> for Fault {
@@ -64,7 +64,7 @@ impl From<Corrupted> for Fault {
 
 /// The bytes of a string, or an error if it is not a valid HyperLogLog.
 fn checked<'s>(value: StrRef<'s>, buffer: &'s mut [u8; I64_TEXT]) -> Result<&'s [u8], Fault> {
-    Some(value.bytes(buffer)).filter(|bytes| hll::is_valid(bytes)).ok_or(NOT_ONE)
+    Some(value.bytes(buffer)).filter(|bytes| hll::is_valid(bytes)).ok_or(NOT_A_HYPERLOGLOG)
 }
 
 /// Opens a HyperLogLog for writing, if the key exists.
@@ -75,16 +75,16 @@ fn open<'k>(keys: &'k mut Keys, key: &[u8]) -> Result<Option<&'k mut Vec<u8>>, F
 }
 
 fn pfadd(ctx: &mut Context, args: Args) -> Handled {
-    let (key, most) = (args.at(1), ctx.keys.space().limits.sparse);
+    let (key, max_sparse_bytes) = (args.at(1), ctx.keys.space().limits.sparse);
     // Elements are only hashed, but a command marked `BUILDS` must call `reserve` before it changes anything.
     ctx.room.reserve(&crate::memory::Need::default())?;
-    let (mut updated, mut broken) = (0, false);
+    let (mut updated, mut is_corrupt) = (0, false);
     let mut add = |bytes: &mut Vec<u8>| {
         for element in args.iter_from(2) {
-            match hll::add(bytes, element, most) {
+            match hll::add(bytes, element, max_sparse_bytes) {
                 Ok(changed) => updated += changed as u64,
                 Err(Corrupted) => {
-                    broken = true;
+                    is_corrupt = true;
                     return;
                 }
             }
@@ -106,7 +106,7 @@ fn pfadd(ctx: &mut Context, args: Args) -> Handled {
             ctx.keys.put(key, Value::Str(Str::Growing(bytes)));
         }
     }
-    if broken {
+    if is_corrupt {
         // Elements that were added before the corruption was found remain added.
         ctx.keys.dirty(updated);
         return Err(CORRUPTED);
@@ -167,14 +167,14 @@ fn pfcount(ctx: &mut Context, args: Args) -> Handled {
 }
 
 fn pfmerge(ctx: &mut Context, args: Args) -> Handled {
-    let (key, most) = (args.at(1), ctx.keys.space().limits.sparse);
+    let (key, max_sparse_bytes) = (args.at(1), ctx.keys.space().limits.sparse);
     let mut registers = [0; REGISTERS];
     let dense = union(&mut ctx.keys, args.iter_from(1), &mut registers)?;
     let merge = |bytes: &mut Vec<u8>| {
         if dense {
             hll::densify(bytes)?;
         }
-        hll::absorb(bytes, &registers, most)?;
+        hll::absorb(bytes, &registers, max_sparse_bytes)?;
         hll::invalidate(bytes);
         Ok::<(), Fault>(())
     };
@@ -221,13 +221,13 @@ fn pfdebug(ctx: &mut Context, args: Args) -> Handled {
 
 /// The maximum number of runs that DECODE shows. Each run covers at least one register, so a value with more is
 /// corrupt.
-const MOST_RUNS: usize = 2 * REGISTERS;
+const MAX_RUNS: usize = 2 * REGISTERS;
 
 /// Formats the runs of a sparse value as `z:64 Z:1000 v:3,1`, for the ZERO, XZERO and VAL opcodes.
 fn decoded(bytes: &[u8]) -> Result<String, Fault> {
     let mut text = String::new();
     for (number, run) in hll::sparse::runs(bytes).enumerate() {
-        if number == MOST_RUNS {
+        if number == MAX_RUNS {
             return Err(CORRUPTED);
         }
         if number > 0 {

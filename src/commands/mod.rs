@@ -108,7 +108,7 @@ const NAMES: &[(&str, &str, bool)] = &[
 /// If the command belongs to a family that this build omits, returns the description of that family.
 pub fn left_out(name: &[u8]) -> Option<&'static str> {
     let begins = |start: &str| name.get(..start.len()).is_some_and(|head| head.eq_ignore_ascii_case(start.as_bytes()));
-    NAMES.iter().find(|(start, _, is_here)| !is_here && begins(start)).map(|&(_, family, _)| family)
+    NAMES.iter().find(|(start, _, is_included)| !is_included && begins(start)).map(|&(_, family, _)| family)
 }
 
 crate::families! { DataHandler;
@@ -133,7 +133,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_log_names_the_family_that_a_build_leaves_out() {
+    fn every_optional_write_command_maps_to_a_family_name() {
         for (_, table) in OPTIONAL {
             for spec in table.iter().map(|declared| &declared.spec).filter(|spec| spec.has(flags::WRITE)) {
                 assert!(NAMES.iter().any(|(start, ..)| spec.name.starts_with(start)), "{}", spec.name);

@@ -69,7 +69,7 @@ impl<'a> ScanOptions<'a> {
 }
 
 /// Completes a reply whose `count` elements were written since the mark, by putting the cursor before them.
-pub fn answer(reply: &mut Reply, mark: Mark, next: u64, count: usize) -> Handled {
+pub fn finish_reply(reply: &mut Reply, mark: Mark, next: u64, count: usize) -> Handled {
     reply.insert(mark, &mut |reply| {
         reply.array(2);
         reply.bulk(next.to_string().as_bytes());
@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn cursors_as_the_c_library_reads_them() {
+    fn cursors_are_parsed_like_strtoull() {
         for (text, number) in
             [("0", 0), ("007", 7), ("+5", 5), ("-0", 0), (" \t1", 1), ("1\0x", 1), ("18446744073709551615", u64::MAX)]
         {

@@ -5,7 +5,7 @@ mod algebra;
 mod tests;
 
 use super::gather::{gather, reply_need};
-use super::scan::{answer, cursor, ScanOptions, Scanned};
+use super::scan::{cursor, finish_reply, ScanOptions, Scanned};
 use super::{int, Context, DataHandler, Handled, Outcome, Room, Size};
 use crate::bytes::number::I64_TEXT;
 use crate::keyspace::{Class, Entry, Keys, Value, ValueRef};
@@ -150,7 +150,7 @@ crate::commands! {
 
 /// The maximum reply size of SRANDMEMBER with a negative count, in bytes. The size of the set does not bound that
 /// reply.
-const MOST_DRAWN: usize = 64 << 20;
+const MAX_RANDOM_REPLY_BYTES: usize = 64 << 20;
 
 /// The maximum number of members in each SREM that replicates SPOP.
 const EFFECT_MEMBERS: usize = 1024;
@@ -414,7 +414,7 @@ fn srandmember(ctx: &mut Context, args: Args) -> Handled {
         (Some(set), Some(count)) => {
             let count = usize::try_from(count.unsigned_abs()).unwrap_or(usize::MAX);
             // Each member takes at least six bytes. The actual size is checked while the reply is written.
-            if count > MOST_DRAWN / 6 {
+            if count > MAX_RANDOM_REPLY_BYTES / 6 {
                 return Err(Fault::OutOfRange);
             }
             let start = ctx.reply.written();
@@ -432,7 +432,7 @@ fn srandmember(ctx: &mut Context, args: Args) -> Handled {
                     some => members[rng.below(some)],
                 };
                 bulk(&mut ctx.reply, member);
-                if ctx.reply.written() - start > MOST_DRAWN {
+                if ctx.reply.written() - start > MAX_RANDOM_REPLY_BYTES {
                     return Err(Fault::OutOfRange);
                 }
             }
@@ -445,7 +445,7 @@ fn srandmember(ctx: &mut Context, args: Args) -> Handled {
 fn sscan(ctx: &mut Context, args: Args) -> Handled {
     let from = cursor(args.at(2))?;
     let mark = ctx.reply.defer();
-    let Some(set) = ctx.keys.read_set(args.at(1))? else { return answer(&mut ctx.reply, mark, 0, 0) };
+    let Some(set) = ctx.keys.read_set(args.at(1))? else { return finish_reply(&mut ctx.reply, mark, 0, 0) };
     let options = ScanOptions::read(args, Scanned::Set)?;
     let (found, mut count) = (&mut ctx.reply, 0);
     let next = set.scan(from, options.count, &mut |member| {
@@ -454,5 +454,5 @@ fn sscan(ctx: &mut Context, args: Args) -> Handled {
             count += 1;
         }
     });
-    answer(&mut ctx.reply, mark, next, count)
+    finish_reply(&mut ctx.reply, mark, next, count)
 }

@@ -72,7 +72,7 @@ enum Pattern<'a> {
     /// A pattern without `*`, which never finds a value.
     Nothing,
     /// A key name in which the element replaces `*`. It names a string, or a hash if there is a `field`.
-    Key { before: &'a [u8], behind: &'a [u8], field: Option<&'a [u8]> },
+    Key { before: &'a [u8], after: &'a [u8], field: Option<&'a [u8]> },
 }
 
 impl<'a> Pattern<'a> {
@@ -85,23 +85,23 @@ impl<'a> Pattern<'a> {
         let arrow = visible[star + 1..].windows(2).position(|pair| pair == b"->").map(|at| star + 1 + at);
         match arrow.filter(|at| at + 2 < visible.len()) {
             Some(at) => {
-                Pattern::Key { before: &text[..star], behind: &text[star + 1..at], field: Some(&text[at + 2..]) }
+                Pattern::Key { before: &text[..star], after: &text[star + 1..at], field: Some(&text[at + 2..]) }
             }
-            None => Pattern::Key { before: &text[..star], behind: &text[star + 1..], field: None },
+            None => Pattern::Key { before: &text[..star], after: &text[star + 1..], field: None },
         }
     }
 
     /// Substitutes `element` into the pattern, and writes the resulting name to `key`.
     fn key(&self, element: Item, key: &mut Vec<u8>) -> Result<(), Fault> {
-        let Pattern::Key { before, behind, .. } = self else { return Ok(()) };
+        let Pattern::Key { before, after, .. } = self else { return Ok(()) };
         key.clear();
-        let length = before.len() + element.len() + behind.len();
+        let length = before.len() + element.len() + after.len();
         if length > UNCHECKED {
             sparing(|| key.try_reserve_exact(length)).map_err(|_| Fault::NO_MEMORY)?;
         }
         key.extend_from_slice(before);
         element.push_to(key);
-        key.extend_from_slice(behind);
+        key.extend_from_slice(after);
         Ok(())
     }
 
@@ -227,7 +227,7 @@ fn sort_key(ctx: &mut Context, args: Args, stores: bool) -> Handled {
     let list = keys.lend(args.at(1), |keys, value| {
         let chosen = value.map_or(Ok(Vec::new()), |value| choose(keys, &plan, value.view()))?;
         match plan.store {
-            None => answer(keys, reply, &plan.gets, &chosen).map(|()| None),
+            None => write_result(keys, reply, &plan.gets, &chosen).map(|()| None),
             Some(_) => build_list(keys, *room, &plan.gets, &chosen).map(Some),
         }
     })?;
@@ -398,14 +398,14 @@ fn compare(plan: &Plan, a: &Weighed, b: &Weighed, is_set: bool) -> Ordering {
 
 /// The remaining bytes that GET patterns may return. Without a limit, repeating a few keys could make a reply of any
 /// size.
-struct Allowance(usize);
+struct Budget(usize);
 
-impl Allowance {
+impl Budget {
     /// A budget of `bytes` for `count` values. Each value takes a few bytes even if it is missing.
     fn new(bytes: usize, count: usize) -> Result<Self, Fault> {
-        let mut allowance = Allowance(bytes);
-        allowance.take(count.saturating_mul(5))?;
-        Ok(allowance)
+        let mut budget = Budget(bytes);
+        budget.take(count.saturating_mul(5))?;
+        Ok(budget)
     }
 
     fn take(&mut self, bytes: usize) -> Result<(), Fault> {
@@ -431,7 +431,7 @@ fn visit_result(
         chosen.iter().for_each(|&element| visit(Some(element)));
         return Ok(());
     }
-    let mut allowance = Allowance::new(keys.space().limits.bulk, chosen.len().saturating_mul(gets.len()))?;
+    let mut budget = Budget::new(keys.space().limits.bulk, chosen.len().saturating_mul(gets.len()))?;
     let mut name = Vec::new();
     let rest = || Need::default().piece(size_of_val(chosen)).clone();
     for (at, get) in (0..chosen.len()).flat_map(|at| gets.iter().map(move |get| (at, get))) {
@@ -447,13 +447,13 @@ fn visit_result(
                 if reads { keys.read(&name) } else { keys.held(&name) }.and_then(|value| get.pick(value))
             }
         };
-        allowance.take(found.map_or(0, |item| item.len()))?;
+        budget.take(found.map_or(0, |item| item.len()))?;
         visit(found);
     }
     Ok(())
 }
 
-fn answer(keys: &mut Keys, reply: &mut Reply, gets: &[Pattern], chosen: &[Item]) -> Result<(), Fault> {
+fn write_result(keys: &mut Keys, reply: &mut Reply, gets: &[Pattern], chosen: &[Item]) -> Result<(), Fault> {
     reply.array(chosen.len().saturating_mul(gets.len().max(1)));
     visit_result(keys, (gets, chosen), true, &mut |found| match found {
         Some(Item::Bytes(bytes)) => reply.bulk(bytes),

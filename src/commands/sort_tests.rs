@@ -11,7 +11,7 @@ fn elements(reply: &str) -> Vec<String> {
 }
 
 #[test]
-fn every_part_of_a_sorted_list_is_where_a_whole_sort_puts_it() {
+fn limit_agrees_with_a_full_sort() {
     let mut rng = Rng::new(3);
     for round in 0..60 {
         let mut bench = Bench::new(round);
@@ -46,7 +46,7 @@ fn every_part_of_a_sorted_list_is_where_a_whole_sort_puts_it() {
 }
 
 #[test]
-fn equal_weights_keep_a_list_in_its_order_and_a_set_in_that_of_its_bytes() {
+fn ties_keep_list_order_and_sort_set_members_by_bytes() {
     let mut bench = Bench::new(1);
     bench.run("RPUSH l d b c a");
     assert_eq!(elements(&bench.run("SORT l BY w_* ALPHA")), ["d", "b", "c", "a"]);
@@ -58,7 +58,7 @@ fn equal_weights_keep_a_list_in_its_order_and_a_set_in_that_of_its_bytes() {
 }
 
 #[test]
-fn storing_notes_every_element_and_stands_for_itself() {
+fn store_counts_every_element_and_is_replicated_unchanged() {
     let mut bench = Bench::new(1);
     bench.run("RPUSH l 3 1 2");
     bench.run("SORT l STORE t");
@@ -72,7 +72,7 @@ fn storing_notes_every_element_and_stands_for_itself() {
 }
 
 #[test]
-fn reading_by_patterns_counts_and_removes_what_has_expired() {
+fn pattern_lookups_update_statistics_and_remove_expired_keys() {
     let mut bench = Bench::new(1);
     bench.run("RPUSH l 1 2");
     bench.run("SET w_1 5");
@@ -87,7 +87,7 @@ fn reading_by_patterns_counts_and_removes_what_has_expired() {
 }
 
 #[test]
-fn a_few_large_values_cannot_be_asked_for_without_end() {
+fn the_size_of_get_results_is_limited() {
     let mut bench = Bench::new(1);
     bench.space.limits.bulk = 1 << 20;
     let (large, many) = (vec![b'x'; 10_000], vec![b"a".as_slice(); 200]);

@@ -297,7 +297,7 @@ impl Spec {
             keys_by(args, visit);
             return true;
         }
-        let mut sound = true;
+        let mut is_valid = true;
         for spec in self.keys.as_slice() {
             let first = match spec.begin {
                 Begin::Index(index) => index as usize,
@@ -330,13 +330,13 @@ impl Spec {
                     // The last key must be present, but its value need not be.
                     match count.filter(|&count| count == 0 || (count - 1) < (args.len() - first - 1).div_ceil(step)) {
                         Some(count) => (0..count).for_each(|key| visit(first + 1 + key * step, spec.flags)),
-                        None => sound = false,
+                        None => is_valid = false,
                     }
                 }
                 Find::Unknown => {}
             }
         }
-        sound
+        is_valid
     }
 }
 

@@ -394,21 +394,21 @@ fn xsetid(ctx: &mut Context, args: Args) -> Handled {
 }
 
 /// An error that quotes two arguments. `parts` are the strings before, between and after them.
-fn naming(parts: [&str; 3], first: &[u8], second: &[u8]) -> Fault {
+fn quoting_error(parts: [&str; 3], first: &[u8], second: &[u8]) -> Fault {
     Fault::made([parts[0].as_bytes(), c_text(first), parts[1].as_bytes(), c_text(second), parts[2].as_bytes()].concat())
 }
 
 /// The error for a missing key or consumer group.
 fn no_group(key: &[u8], group: &[u8]) -> Fault {
-    naming(["NOGROUP No such key '", "' or consumer group '", "'"], key, group)
+    quoting_error(["NOGROUP No such key '", "' or consumer group '", "'"], key, group)
 }
 
 /// The error for a missing consumer group in a key that exists.
 fn no_group_in(key: &[u8], group: &[u8]) -> Fault {
-    naming(["NOGROUP No such consumer group '", "' for key name '", "'"], group, key)
+    quoting_error(["NOGROUP No such consumer group '", "' for key name '", "'"], group, key)
 }
 
-fn explain(ctx: &mut Context, container: &str) -> Handled {
+fn reply_help(ctx: &mut Context, container: &str) -> Handled {
     help::write(&mut ctx.reply, TABLE, container);
     Ok(Outcome::Done)
 }

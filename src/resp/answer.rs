@@ -51,31 +51,32 @@ impl Piece<'_> {
 
 /// The error for input that is not valid RESP.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct NoReply;
+pub struct InvalidReply;
 
 /// The maximum lengths of a line and of a bulk string in a reply.
-const LINE: usize = 64 << 10;
-const STRING: i64 = 512 << 20;
+const MAX_LINE: usize = 64 << 10;
+const MAX_STRING: i64 = 512 << 20;
 
 /// Parses the token at the start of `bytes`, and returns it with its length. Returns `None` if it is incomplete.
-pub fn piece(bytes: &[u8]) -> Result<Option<(Piece<'_>, usize)>, NoReply> {
-    piece_within(bytes, LINE, STRING)
+pub fn piece(bytes: &[u8]) -> Result<Option<(Piece<'_>, usize)>, InvalidReply> {
+    piece_within(bytes, MAX_LINE, MAX_STRING)
 }
 
 /// Like [`piece`], without limits on length. For replies of this engine, whose errors may quote a long argument.
-pub fn own_piece(bytes: &[u8]) -> Result<Option<(Piece<'_>, usize)>, NoReply> {
+pub fn own_piece(bytes: &[u8]) -> Result<Option<(Piece<'_>, usize)>, InvalidReply> {
     piece_within(bytes, usize::MAX, i64::MAX)
 }
 
-fn piece_within(bytes: &[u8], max_line: usize, max_string: i64) -> Result<Option<(Piece<'_>, usize)>, NoReply> {
+fn piece_within(bytes: &[u8], max_line: usize, max_string: i64) -> Result<Option<(Piece<'_>, usize)>, InvalidReply> {
     let Some(&kind) = bytes.first() else { return Ok(None) };
     let Some(end) = bytes.iter().take(max_line).position(|&byte| byte == b'\n') else {
-        return if bytes.len() < max_line { Ok(None) } else { Err(NoReply) };
+        return if bytes.len() < max_line { Ok(None) } else { Err(InvalidReply) };
     };
-    let line = bytes[1..end.max(1)].strip_suffix(b"\r").ok_or(NoReply)?;
+    let line = bytes[1..end.max(1)].strip_suffix(b"\r").ok_or(InvalidReply)?;
     let end = end + 1;
-    let number = || parse_i64(line).ok_or(NoReply);
-    let count = || number().and_then(|count| u32::try_from(count).map_err(|_| NoReply)).map(|count| count as usize);
+    let number = || parse_i64(line).ok_or(InvalidReply);
+    let count =
+        || number().and_then(|count| u32::try_from(count).map_err(|_| InvalidReply)).map(|count| count as usize);
     let piece = match kind {
         b'+' => Piece::Simple(line),
         b'-' => Piece::Error(line),
@@ -91,18 +92,18 @@ fn piece_within(bytes: &[u8], max_line: usize, max_string: i64) -> Result<Option
         b'>' => Piece::Push(count()?),
         b'|' => Piece::Attribute(count()?),
         b'$' | b'!' | b'=' => {
-            let length = number().ok().filter(|length| (0..=max_string).contains(length)).ok_or(NoReply)? as usize;
+            let length = number().ok().filter(|length| (0..=max_string).contains(length)).ok_or(InvalidReply)? as usize;
             let Some(text) = bytes.get(end..end + length + 2) else { return Ok(None) };
-            let text = text.strip_suffix(b"\r\n").ok_or(NoReply)?;
+            let text = text.strip_suffix(b"\r\n").ok_or(InvalidReply)?;
             let piece = match kind {
                 b'$' => Piece::Bulk(text),
                 b'!' => Piece::Error(text),
                 _ if text.get(3) == Some(&b':') => Piece::Verbatim(&text[..3], &text[4..]),
-                _ => return Err(NoReply),
+                _ => return Err(InvalidReply),
             };
             return Ok(Some((piece, end + length + 2)));
         }
-        _ => return Err(NoReply),
+        _ => return Err(InvalidReply),
     };
     Ok(Some((piece, end)))
 }
@@ -123,11 +124,11 @@ impl Default for Ending {
 impl Ending {
     /// The length of the reply at the start of `bytes`, or `None` if it is incomplete. Each call must pass the bytes of
     /// the previous call, followed by any new ones.
-    pub fn find(&mut self, bytes: &[u8]) -> Result<Option<usize>, NoReply> {
+    pub fn find(&mut self, bytes: &[u8]) -> Result<Option<usize>, InvalidReply> {
         while self.open > 0 {
             let Some((piece, length)) = piece(&bytes[self.at..])? else { return Ok(None) };
             self.at += length;
-            self.open = (self.open - 1).checked_add(piece.holds()).ok_or(NoReply)?;
+            self.open = (self.open - 1).checked_add(piece.holds()).ok_or(InvalidReply)?;
         }
         Ok(Some(self.at))
     }
@@ -140,7 +141,7 @@ mod tests {
     use crate::resp::Reply;
 
     #[test]
-    fn what_a_reply_was_written_with_is_read() {
+    fn written_replies_parse_back() {
         let mut out = Vec::new();
         let mut reply = Reply::new(&mut out, true);
         reply.map(1);
@@ -167,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn the_end_is_found_wherever_the_bytes_are_cut() {
+    fn the_end_is_found_wherever_the_input_is_split() {
         let bytes = b"*3\r\n$5\r\nhel\r\n\r\n*2\r\n:1\r\n%1\r\n+a\r\n*-1\r\n|1\r\n+k\r\n+v\r\n-ERR x\r\n:7\r\n";
         for cut in 0..bytes.len() {
             let mut ending = Ending::default();
@@ -178,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_that_are_no_reply_are_refused_and_never_trap() {
+    fn invalid_replies_are_rejected_without_panicking() {
         for bad in [
             "x\r\n",
             "\n",
@@ -190,7 +191,7 @@ mod tests {
             "*99999999999\r\n",
             "+a\n",
         ] {
-            assert_eq!(Ending::default().find(bad.as_bytes()), Err(NoReply), "{bad:?}");
+            assert_eq!(Ending::default().find(bad.as_bytes()), Err(InvalidReply), "{bad:?}");
         }
         let mut rng = Rng::new(7);
         for _ in 0..20_000 {

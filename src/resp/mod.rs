@@ -8,7 +8,7 @@ mod lookahead;
 mod reply;
 mod request;
 
-pub use answer::{own_piece, piece, Ending, NoReply, Piece};
+pub use answer::{own_piece, piece, Ending, InvalidReply, Piece};
 pub use fault::{quoted, Fault, QUOTED};
 #[cfg(feature = "fast-paths")]
 pub use lookahead::upcoming_keys;

@@ -41,7 +41,7 @@ pub fn bulk_size(length: usize) -> usize {
 pub const CODE_SIZE: usize = ":-1\r\n".len();
 
 /// The preferred minimum growth of an output buffer when there is not enough memory to double it.
-const STEP: usize = 64 << 10;
+const GROWTH_STEP: usize = 64 << 10;
 
 /// The spare capacity that a long output keeps for the short replies that follow.
 pub const REPLY_SLACK: usize = 4 << 10;
@@ -51,9 +51,9 @@ fn make_room(out: &mut Vec<u8>, more: usize, spared: usize) -> bool {
     let whole = out.len().saturating_add(more);
     let grow = || {
         // Without some slack, the next few bytes would make a long output move.
-        let slack = if more > STEP { REPLY_SLACK } else { 0 };
+        let slack = if more > GROWTH_STEP { REPLY_SLACK } else { 0 };
         let done = out.try_reserve(more.saturating_add(slack)).is_ok()
-            || out.try_reserve_exact(more.max(STEP).saturating_add(slack)).is_ok()
+            || out.try_reserve_exact(more.max(GROWTH_STEP).saturating_add(slack)).is_ok()
             || out.try_reserve_exact(more).is_ok();
         done.then_some(())
     };
@@ -239,12 +239,12 @@ impl<'a> Reply<'a> {
 
     #[inline]
     fn header(&mut self, kind: u8, number: i64) {
-        self.header_at_once(kind, number);
+        self.header_inlined(kind, number);
     }
 
     /// [`Reply::header`], inlined for [`Reply::bulk`].
     #[cfg_attr(feature = "fast-paths", inline(always))]
-    fn header_at_once(&mut self, kind: u8, number: i64) {
+    fn header_inlined(&mut self, kind: u8, number: i64) {
         match number {
             0..10 => self.put(&[kind, b'0' + number as u8, b'\r', b'\n']),
             10..100 => {
@@ -330,7 +330,7 @@ impl<'a> Reply<'a> {
     #[inline(never)]
     pub fn bulk(&mut self, bytes: &[u8]) {
         if self.has_room_for(bytes.len() + 24, || bulk_size(bytes.len())) {
-            self.header_at_once(b'$', bytes.len() as i64);
+            self.header_inlined(b'$', bytes.len() as i64);
             append_at_once(self.out, bytes);
             append_array(self.out, b"\r\n");
         }
@@ -475,7 +475,7 @@ mod tests {
     }
 
     #[test]
-    fn a_deferred_length_goes_before_what_follows_it() {
+    fn a_deferred_header_is_inserted_at_its_mark() {
         let text = written(false, |reply| {
             let mark = reply.defer();
             reply.bulk(b"abc");

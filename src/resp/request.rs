@@ -141,7 +141,7 @@ impl Parser {
     #[inline]
     pub fn next(&mut self, input: &[u8], max_bulk: usize, trusted: bool) -> Result<Parsed, ProtocolFault> {
         if self.refused.is_some() {
-            return self.pass_over(input, max_bulk);
+            return self.discard_refused(input, max_bulk);
         }
         if self.missing.is_none() {
             match input.first() {
@@ -255,7 +255,7 @@ impl Parser {
 
     /// Discards the available input of a refused request.
     #[cold]
-    fn pass_over(&mut self, input: &[u8], max_bulk: usize) -> Result<Parsed, ProtocolFault> {
+    fn discard_refused(&mut self, input: &[u8], max_bulk: usize) -> Result<Parsed, ProtocolFault> {
         let mut at = 0;
         loop {
             let left = self.refused.unwrap_or_default();

@@ -24,7 +24,7 @@ fn all(input: &[u8], step: usize) -> Result<Vec<Vec<Vec<u8>>>, String> {
 }
 
 #[test]
-fn the_same_requests_however_the_bytes_are_cut() {
+fn requests_parse_the_same_however_the_input_is_split() {
     let input =
         b"*2\r\n$3\r\nGET\r\n$1\r\na\r\n*0\r\n\r\nset \"a\\x41\\n\" 'b\\'c' \r\n*-1\r\n*1\r\n$12\r\nabc\r\ndefghij\r\n";
     let whole = all(input, input.len()).unwrap();
@@ -37,7 +37,7 @@ fn the_same_requests_however_the_bytes_are_cut() {
 }
 
 #[test]
-fn breaches_are_named_as_redis_names_them() {
+fn protocol_errors_match_redis() {
     for (input, text) in [
         ("*1\r\n:1\r\n", "expected '$', got ':'"),
         ("*x\r\n", "invalid multibulk length"),
@@ -56,7 +56,7 @@ fn breaches_are_named_as_redis_names_them() {
 }
 
 #[test]
-fn before_auth_only_small_requests() {
+fn only_small_requests_are_allowed_before_auth() {
     let mut parser = Parser::default();
     assert!(parser.next(b"*11\r\n", MAX, false).unwrap_err().contains("unauthenticated multibulk length"));
     assert!(Parser::default()
@@ -66,7 +66,7 @@ fn before_auth_only_small_requests() {
 }
 
 #[test]
-fn random_bytes_never_trap() {
+fn random_bytes_never_panic() {
     let mut rng = crate::bytes::Rng::new(11);
     let alphabet = b"*$0123456789\r\n\r\n\"' \\xab-";
     for _ in 0..20000 {
@@ -79,7 +79,7 @@ fn random_bytes_never_trap() {
 }
 
 #[test]
-fn an_empty_line_counts_behind_a_length_that_came_in_two_parts() {
+fn an_empty_line_is_parsed_after_a_split_length_line() {
     let mut parser = Parser::default();
     let request = b"*1\r\n$1\r\na\r\n";
     assert_eq!(parser.next(&request[..7], 100, true), Ok(Parsed::Incomplete));

@@ -1,6 +1,6 @@
 //! BITFIELD and BITFIELD_RO: big-endian integers of 1 to 64 bits at any bit offset of a string.
 
-use super::{checked_offset, with_room, BAD_OFFSET};
+use super::{checked_offset, with_padded_string, BAD_OFFSET};
 use crate::bytes::number::{parse_i64, I64_TEXT};
 use crate::commands::gather::argument_list;
 use crate::commands::{int, Context, Handled, Outcome};
@@ -82,9 +82,13 @@ impl Field {
 
     /// Adds `more` to `value`, and wraps or saturates the sum to fit the field. Also returns whether it overflowed.
     fn fit(&self, value: u64, more: i64, overflow: Overflow) -> (u64, bool) {
-        let past = if self.signed { self.past_signed(value as i64, more) } else { self.past_unsigned(value, more) };
+        let exceeded = if self.signed {
+            self.exceeded_signed_bound(value as i64, more)
+        } else {
+            self.exceeded_unsigned_bound(value, more)
+        };
         let sum = value.wrapping_add_signed(more);
-        let Some(limit) = past else { return (sum, false) };
+        let Some(limit) = exceeded else { return (sum, false) };
         match overflow {
             Overflow::Saturate => (limit, true),
             _ => {
@@ -96,11 +100,11 @@ impl Field {
     }
 
     /// The bound that `value + more` exceeds, if any.
-    fn past_unsigned(&self, value: u64, more: i64) -> Option<u64> {
+    fn exceeded_unsigned_bound(&self, value: u64, more: i64) -> Option<u64> {
         let max = self.mask();
-        let (room, below) = (max.wrapping_sub(value) as i64, value.wrapping_neg() as i64);
+        let (headroom, below) = (max.wrapping_sub(value) as i64, value.wrapping_neg() as i64);
         match () {
-            () if value > max || (more > 0 && more > room) => Some(max),
+            () if value > max || (more > 0 && more > headroom) => Some(max),
             () if more < 0 && more < below => Some(0),
             () => None,
         }
@@ -108,12 +112,12 @@ impl Field {
 
     /// The bound that `value + more` exceeds, if any. The subtractions wrap around on purpose, to match Redis: it
     /// treats setting a value far below the field's minimum as exceeding the maximum.
-    fn past_signed(&self, value: i64, more: i64) -> Option<u64> {
+    fn exceeded_signed_bound(&self, value: i64, more: i64) -> Option<u64> {
         let max = (self.mask() >> 1) as i64;
         let min = -max - 1;
         let narrow = self.bits < 64;
-        let (room, below) = (max.wrapping_sub(value), min.wrapping_sub(value));
-        let above = value > max || (narrow && more > room) || (value >= 0 && more > 0 && more > room);
+        let (headroom, below) = (max.wrapping_sub(value), min.wrapping_sub(value));
+        let above = value > max || (narrow && more > headroom) || (value >= 0 && more > 0 && more > headroom);
         let beneath = value < min || (narrow && more < below) || (value < 0 && more < 0 && more < below);
         match () {
             () if above => Some(max as u64),
@@ -132,12 +136,12 @@ impl Operation {
     /// Performs the operation. Returns its reply, and whether the field changed.
     fn perform(&self, bytes: &mut [u8]) -> (Option<i64>, bool) {
         let old = self.field.read(bytes);
-        let (new, overflown) = match self.verb {
+        let (new, overflowed) = match self.verb {
             Verb::Get => return (Some(old as i64), false),
             Verb::Set => self.field.fit(self.value as u64, 0, self.overflow),
             Verb::Add => self.field.fit(old, self.value, self.overflow),
         };
-        if overflown && self.overflow == Overflow::Fail {
+        if overflowed && self.overflow == Overflow::Fail {
             return (None, false);
         }
         self.field.write(bytes, new);
@@ -227,24 +231,24 @@ fn run(ctx: &mut Context, args: Args, readonly: bool) -> Handled {
     }
     let reply = &mut ctx.reply;
     reply.reserve(24 * operations.len())?;
-    let (changes, longer) = with_room(&mut ctx.keys, ctx.room, key, last, |bytes, longer| {
+    let (changes, has_grown) = with_padded_string(&mut ctx.keys, ctx.room, key, last, |bytes, has_grown| {
         let mut changes = 0;
         reply.array(operations.len());
         for operation in &operations {
             let (answer, changed) = operation.perform(bytes);
             // If the string grew, every successful write counts as a change.
-            changes += (changed || longer && operation.verb != Verb::Get && answer.is_some()) as u64;
+            changes += (changed || has_grown && operation.verb != Verb::Get && answer.is_some()) as u64;
             match answer {
                 Some(answer) => reply.int(answer),
                 None => reply.null(),
             }
         }
-        (changes, longer)
+        (changes, has_grown)
     })?;
     if changes > 0 {
         ctx.keys.modified(key, Class::STRING, "setbit");
         ctx.keys.dirty(changes - 1);
-    } else if longer {
+    } else if has_grown {
         // All writes failed, but the string grew, so the command must still be logged and replicated.
         ctx.keys.dirty(1);
     }

@@ -11,33 +11,33 @@ pub(super) fn count(bytes: &[u8]) -> u64 {
 pub(super) fn count_between(bytes: &[u8], first: u64, last: u64) -> u64 {
     let whole = &bytes[(first >> 3) as usize..=(last >> 3) as usize];
     let before = bytes[(first >> 3) as usize] & !from(first);
-    let behind = bytes[(last >> 3) as usize] & !upto(last);
-    count(whole) - (before.count_ones() + behind.count_ones()) as u64
+    let after = bytes[(last >> 3) as usize] & !upto(last);
+    count(whole) - (before.count_ones() + after.count_ones()) as u64
 }
 
 /// Finds the first bit equal to `bit` from `first` to `last`, inclusive. O(n).
 pub(super) fn find(bytes: &[u8], first: u64, last: u64, bit: bool) -> Option<u64> {
     // To find a 0, search the complement for a 1.
-    let turned = if bit { 0 } else { !0u8 };
+    let flip = if bit { 0 } else { !0u8 };
     let (start, end) = ((first >> 3) as usize, (last >> 3) as usize);
     let at = |index: usize, byte: u8| (byte != 0).then(|| ((index as u64) << 3) + byte.leading_zeros() as u64);
-    let head = (bytes[start] ^ turned) & from(first);
+    let head = (bytes[start] ^ flip) & from(first);
     if start == end {
         return at(start, head & upto(last));
     }
     if head != 0 {
         return at(start, head);
     }
-    let tail = at(end, (bytes[end] ^ turned) & upto(last));
+    let tail = at(end, (bytes[end] ^ flip) & upto(last));
     let inside = &bytes[start + 1..end];
     let none = if bit { 0 } else { !0u64 };
     let mut words = inside.chunks_exact(8);
     let skipped = words.position(|word| u64::from_ne_bytes(eight(word)) != none).unwrap_or(inside.len() / 8) * 8;
-    let rest = inside[skipped..].iter().position(|byte| byte ^ turned != 0);
+    let rest = inside[skipped..].iter().position(|byte| byte ^ flip != 0);
     match rest {
         Some(further) => {
             let index = start + 1 + skipped + further;
-            at(index, bytes[index] ^ turned)
+            at(index, bytes[index] ^ flip)
         }
         None => tail,
     }

@@ -6,7 +6,7 @@ use crate::bytes::Rng;
 use crate::commands::testing::Bench;
 
 /// Mostly identical bytes, so that searches cover long distances.
-fn plain(rng: &mut Rng, length: usize) -> Vec<u8> {
+fn mostly_uniform(rng: &mut Rng, length: usize) -> Vec<u8> {
     let base = [0, 0xff, 0x55][rng.below(3)];
     (0..length).map(|_| if rng.below(20) == 0 { rng.next_u64() as u8 } else { base }).collect()
 }
@@ -22,7 +22,7 @@ fn counting_and_finding_agree_with_single_bits() {
     let mut rng = Rng::new(7);
     for _ in 0..3000 {
         let length = 1 + rng.below(70);
-        let bytes = plain(&mut rng, length);
+        let bytes = mostly_uniform(&mut rng, length);
         let first = rng.below(length * 8) as u64;
         let last = first + rng.below(length * 8 - first as usize) as u64;
         let inside = || first..=last;
@@ -78,7 +78,7 @@ fn a_command_that_changes_nothing_has_no_effect() {
 }
 
 #[test]
-fn no_bit_lies_past_the_longest_string() {
+fn bit_offsets_are_limited_by_the_maximum_string_length() {
     let mut bench = Bench::new(1);
     bench.space.limits.bulk = 10;
     let far = "-ERR bit offset is not an integer or out of range\r\n";
@@ -98,7 +98,7 @@ fn operators_on_long_strings_agree_with_single_bytes() {
         let strings: Vec<Vec<u8>> = (0..1 + rng.below(4))
             .map(|_| {
                 let length = rng.below(200);
-                plain(&mut rng, length)
+                mostly_uniform(&mut rng, length)
             })
             .collect();
         let names: Vec<String> = (0..strings.len()).map(|index| format!("s{index}")).collect();

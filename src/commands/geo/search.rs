@@ -48,7 +48,7 @@ const ALWAYS_GATHERED: usize = 1024;
 
 /// A member inside the search area.
 #[derive(Clone, Copy)]
-struct Found<'s> {
+struct Match<'s> {
     member: Item<'s>,
     score: f64,
     /// In meters.
@@ -57,7 +57,7 @@ struct Found<'s> {
 
 /// The parsed arguments of a search.
 #[derive(Default)]
-struct Wanted<'a> {
+struct Search<'a> {
     center: Option<Point>,
     shape: Option<(Shape, f64)>,
     /// Replaces the center and the shape.
@@ -110,39 +110,39 @@ fn polygon(args: Args, at: usize) -> Result<(Polygon, usize), Fault> {
     Ok((Polygon::new(vertices), 1 + 2 * count))
 }
 
-fn place(set: &SortedSet, member: &[u8]) -> Result<Point, Fault> {
+fn member_position(set: &SortedSet, member: &[u8]) -> Result<Point, Fault> {
     set.score(member).map(geohash::point).ok_or(NO_MEMBER)
 }
 
 /// A placeholder center for a search in a missing key, which only validates its other arguments.
-const NOWHERE: Point = Point { longitude: 0.0, latitude: 0.0 };
+const PLACEHOLDER_CENTER: Point = Point { longitude: 0.0, latitude: 0.0 };
 
-impl<'a> Wanted<'a> {
+impl<'a> Search<'a> {
     /// Parses the arguments of a search in `set`, which is `None` if the key is missing.
     fn read(args: Args<'a>, form: Form, set: Option<&SortedSet>) -> Result<Self, Fault> {
-        let mut wanted = Wanted::default();
+        let mut search = Search::default();
         let options = match form.origin {
             Origin::Position => {
-                wanted.center = Some(position(args, 2)?);
-                wanted.shape = Some(circle(args, 4)?);
+                search.center = Some(position(args, 2)?);
+                search.shape = Some(circle(args, 4)?);
                 6
             }
             Origin::Member => {
                 if let Some(set) = set {
-                    wanted.center = Some(place(set, args.at(2))?);
-                    wanted.shape = Some(circle(args, 3)?);
+                    search.center = Some(member_position(set, args.at(2))?);
+                    search.shape = Some(circle(args, 3)?);
                 }
                 5
             }
             Origin::Options if form.storing == Storing::Always => {
-                wanted.store = Some(args.at(1));
+                search.store = Some(args.at(1));
                 3
             }
             Origin::Options => 2,
         };
-        wanted.read_options(args, options, form, set)?;
-        wanted.check(args, form)?;
-        Ok(wanted)
+        search.read_options(args, options, form, set)?;
+        search.check(args, form)?;
+        Ok(search)
     }
 
     fn read_options(
@@ -180,7 +180,8 @@ impl<'a> Wanted<'a> {
                 }
                 () if options && left >= 1 && !from_position && is("FROMMEMBER") => {
                     from_member = true;
-                    self.center = Some(set.map_or(Ok(NOWHERE), |set| place(set, args.at(at + 1)))?);
+                    self.center =
+                        Some(set.map_or(Ok(PLACEHOLDER_CENTER), |set| member_position(set, args.at(at + 1)))?);
                     at += 1;
                 }
                 () if options && left >= 2 && !from_member && is("FROMLONLAT") => {
@@ -212,8 +213,8 @@ impl<'a> Wanted<'a> {
     /// Rejects missing and incompatible options.
     fn check(&self, args: Args, form: Form) -> Result<(), Fault> {
         if self.store.is_some() && (self.with_distance || self.with_hash || self.with_point) {
-            let who = if form.storing == Storing::Always { "GEOSEARCHSTORE" } else { "STORE option in GEORADIUS" };
-            let text = format!("ERR {who} is not compatible with WITHDIST, WITHHASH and WITHCOORD options");
+            let subject = if form.storing == Storing::Always { "GEOSEARCHSTORE" } else { "STORE option in GEORADIUS" };
+            let text = format!("ERR {subject} is not compatible with WITHDIST, WITHHASH and WITHCOORD options");
             return Err(Fault::made(text));
         }
         let one_of = |what: &str| {
@@ -234,31 +235,31 @@ impl<'a> Wanted<'a> {
     }
 
     /// Returns the matches in `set`, in their final order. `distance_inside` filters the members in `cells`.
-    fn search<'s>(
+    fn find_matches<'s>(
         &self,
         set: &'s SortedSet,
         cells: &[Cell],
         distance_inside: &dyn Fn(Point) -> Option<f64>,
         destination: Destination,
-    ) -> Result<Vec<Found<'s>>, Fault> {
-        let enough = if self.any { self.count } else { usize::MAX };
-        let visit = &mut |push: &mut dyn FnMut(Found<'s>, usize)| {
+    ) -> Result<Vec<Match<'s>>, Fault> {
+        let limit = if self.any { self.count } else { usize::MAX };
+        let visit = &mut |push: &mut dyn FnMut(Match<'s>, usize)| {
             let inside = candidates(set, cells).filter_map(|(member, score)| {
-                Some(Found { member, score, distance: distance_inside(geohash::point(score))? })
+                Some(Match { member, score, distance: distance_inside(geohash::point(score))? })
             });
-            inside.take(enough).for_each(|found| push(found, found.member.len()));
+            inside.take(limit).for_each(|found| push(found, found.member.len()));
         };
         // COUNT without an order and without ANY selects the nearest members.
         let descending = self.descending.or((self.count > 0 && !self.any).then_some(false));
-        let order = |a: &Found, b: &Found| match descending {
+        let order = |a: &Match, b: &Match| match descending {
             Some(true) => b.distance.total_cmp(&a.distance),
             _ => a.distance.total_cmp(&b.distance),
         };
-        let most = candidate_count(set, cells);
+        let candidate_total = candidate_count(set, cells);
         let mut nearest = None;
-        if !self.any && (1..most / 2).contains(&self.count) && most > ALWAYS_GATHERED {
+        if !self.any && (1..candidate_total / 2).contains(&self.count) && candidate_total > ALWAYS_GATHERED {
             let rest = || destination(Size { count: self.count, bytes: self.count.saturating_mul(16), longest: 16 });
-            let mut top = Top::new(self.count + 1, most, &order, &rest)?;
+            let mut top = Top::new(self.count + 1, candidate_total, &order, &rest)?;
             visit(&mut |found, _| top.push(found));
             let mut found = top.finish(0..self.count + 1);
             let has_ties = found.windows(2).any(|pair| order(&pair[0], &pair[1]).is_eq());
@@ -288,10 +289,10 @@ impl<'a> Wanted<'a> {
     }
 
     /// Writes the matches to the reply.
-    fn reply(&self, reply: &mut Reply, found: &[Found], unit: f64) {
+    fn reply(&self, reply: &mut Reply, found: &[Match], unit: f64) {
         let extras = self.with_distance as usize + self.with_hash as usize + self.with_point as usize;
         reply.array(found.len());
-        for Found { member, score, distance } in found {
+        for Match { member, score, distance } in found {
             if extras > 0 {
                 reply.array(1 + extras);
             }
@@ -300,7 +301,7 @@ impl<'a> Wanted<'a> {
                 write_distance(reply, distance / unit);
             }
             if self.with_hash {
-                reply.int(hash_shown(*score));
+                reply.int(score_as_integer(*score));
             }
             if self.with_point {
                 write_point(reply, geohash::point(*score));
@@ -328,7 +329,7 @@ fn candidate_count(set: &SortedSet, cells: &[Cell]) -> usize {
 }
 
 /// Converts a score to an integer as a C cast does on x86-64.
-fn hash_shown(score: f64) -> i64 {
+fn score_as_integer(score: f64) -> i64 {
     if score.abs() < i64::MAX as f64 {
         score as i64
     } else {
@@ -340,36 +341,36 @@ fn run(ctx: &mut Context, args: Args, form: Form) -> Handled {
     let limits = ctx.keys.space().limits.sorted_set;
     let source = if form.storing == Storing::Always { 2 } else { 1 };
     let set = ctx.keys.read_sorted_set(args.at(source))?;
-    let wanted = Wanted::read(args, form, set)?;
-    let extra = 16 * usize::from(wanted.with_distance)
-        + 20 * usize::from(wanted.with_hash)
-        + 60 * usize::from(wanted.with_point);
-    let need = |size| match wanted.store {
+    let search = Search::read(args, form, set)?;
+    let extra = 16 * usize::from(search.with_distance)
+        + 20 * usize::from(search.with_hash)
+        + 60 * usize::from(search.with_point);
+    let need = |size| match search.store {
         Some(key) => need_to_store(&*ctx.room, key, size, Some(SCORE_TEXT)),
         None => reply_need(size, extra),
     };
-    let (found, unit) = match (set, &wanted.polygon, wanted.center.zip(wanted.shape)) {
+    let (found, unit) = match (set, &search.polygon, search.center.zip(search.shape)) {
         (Some(set), Some(polygon), _) => {
             let cells: Vec<Cell> = polygon.cells().collect();
-            (wanted.search(set, &cells, &|point| polygon.distance_inside(point), &need)?, 1.0)
+            (search.find_matches(set, &cells, &|point| polygon.distance_inside(point), &need)?, 1.0)
         }
         (Some(set), None, Some((center, (shape, unit)))) => {
             let area = Area { center, shape, unit };
             let cells: Vec<Cell> = area.cells().collect();
-            (wanted.search(set, &cells, &|point| area.distance_inside(point), &need)?, unit)
+            (search.find_matches(set, &cells, &|point| area.distance_inside(point), &need)?, unit)
         }
         _ => (Vec::new(), 1.0),
     };
-    let Some(destination) = wanted.store else {
-        wanted.reply(&mut ctx.reply, &found, unit);
+    let Some(destination) = search.store else {
+        search.reply(&mut ctx.reply, &found, unit);
         return Ok(Outcome::Done);
     };
     let size: Size = found.iter().map(|found| found.member.len()).collect();
     let need = need(size);
     ctx.room.reserve(&need)?;
     let mut stored = SortedSet::sized(size.count, size.longest, &limits);
-    for Found { member, score, distance } in &found {
-        let score = if wanted.store_distance { distance / unit } else { *score };
+    for Match { member, score, distance } in &found {
+        let score = if search.store_distance { distance / unit } else { *score };
         // Rounding can make the distance between antipodal points NaN.
         let score = if score.is_nan() { 0.0 } else { score };
         stored.insert(member.bytes(&mut [0; 20]), score, &limits);

@@ -7,7 +7,7 @@ use crate::structures::geohash::{distance, point, score, Point};
 const SICILY: &str = "GEOADD s 13.361389 38.115556 Palermo 15.087269 37.502669 Catania";
 
 #[test]
-fn a_stored_search_is_told_without_trigonometry() {
+fn a_stored_search_is_replicated_as_del_and_zadd() {
     let mut bench = Bench::new(1);
     bench.run(SICILY);
     assert_eq!((bench.changes.dirty, bench.events()), (2, "zadd s".to_owned()));
@@ -30,7 +30,7 @@ fn a_stored_search_is_told_without_trigonometry() {
 }
 
 #[test]
-fn a_large_stored_search_is_told_in_parts() {
+fn a_large_stored_search_is_replicated_in_batches() {
     let mut bench = Bench::new(1);
     for number in 0..1200 {
         bench.run(&format!("GEOADD s {}.5 {}.5 m{number}", number % 60, number % 50));
@@ -42,7 +42,7 @@ fn a_large_stored_search_is_told_in_parts() {
 }
 
 #[test]
-fn a_search_finds_what_looking_at_everything_finds() {
+fn searches_agree_with_brute_force() {
     let mut rng = Rng::new(8);
     let mut bench = Bench::new(1);
     let mut points = Vec::new();

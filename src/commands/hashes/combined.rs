@@ -1,6 +1,6 @@
 //! HGETDEL, HGETEX and HSETEX, which read or set fields and delete them or change their TTL in one command.
 
-use super::expiry::{fields, reserve_copy, tell_deadline, Changed};
+use super::expiry::{fields, record_deadline, reserve_copy, Changed};
 use super::options::{flag, FieldOptions, Syntax};
 use super::{limits, Context, Handled, Outcome};
 use crate::bytes::number::I64_TEXT;
@@ -10,7 +10,7 @@ use crate::resp::{bulk_size, Args, Fault, Reply};
 use crate::structures::hash::Hash;
 
 /// Writes the value of a field to the reply, or null. Returns whether the field exists.
-fn answer(reply: &mut Reply, hash: Option<&Hash>, field: &[u8]) -> bool {
+fn reply_field(reply: &mut Reply, hash: Option<&Hash>, field: &[u8]) -> bool {
     match hash.and_then(|hash| hash.get(field)) {
         Some(item) => reply.bulk(item.bytes(&mut [0; 20])),
         None => {
@@ -36,12 +36,12 @@ pub(super) fn hgetdel(ctx: &mut Context, args: Args) -> Handled {
     ctx.reply.reserve(reply_size(hash.as_deref(), args.iter_from(first)))?;
     ctx.reply.array(args.len() - first);
     for field in args.iter_from(first) {
-        if answer(&mut ctx.reply, hash.as_deref(), field) {
+        if reply_field(&mut ctx.reply, hash.as_deref(), field) {
             hash.as_mut().map(|hash| hash.remove(field));
             changed.deleted.push(field);
         }
     }
-    changed.tell(ctx, key, None);
+    changed.record(ctx, key, None);
     Ok(Outcome::Done)
 }
 
@@ -61,7 +61,7 @@ pub(super) fn hgetex(ctx: &mut Context, args: Args) -> Handled {
     let mut changed = Changed::default();
     ctx.reply.array(options.count());
     for field in options.fields() {
-        if !answer(&mut ctx.reply, hash.as_deref(), field) {
+        if !reply_field(&mut ctx.reply, hash.as_deref(), field) {
             continue;
         }
         let Some(hash) = hash.as_mut() else { continue };
@@ -74,7 +74,7 @@ pub(super) fn hgetex(ctx: &mut Context, args: Args) -> Handled {
         }
     }
     ctx.keys.space().stats.expired_fields += changed.deleted.len() as u64;
-    changed.tell(ctx, key, at);
+    changed.record(ctx, key, at);
     Ok(Outcome::Done)
 }
 
@@ -134,7 +134,7 @@ pub(super) fn hsetex(ctx: &mut Context, args: Args) -> Handled {
         let fields: Vec<&[u8]> = names().collect();
         ctx.keys.effect(&[&[b"HDEL", key], &fields[..]].concat());
     } else {
-        tell_values(ctx, key, &options)?;
+        record_values(ctx, key, &options)?;
     }
     ctx.keys.remove_if_empty(key);
     ctx.reply.int(1);
@@ -142,7 +142,7 @@ pub(super) fn hsetex(ctx: &mut Context, args: Args) -> Handled {
 }
 
 /// Records the effects of HSETEX as HSET followed by HPEXPIREAT, for servers that lack the command.
-fn tell_values(ctx: &mut Context, key: &[u8], options: &FieldOptions) -> Result<(), Fault> {
+fn record_values(ctx: &mut Context, key: &[u8], options: &FieldOptions) -> Result<(), Fault> {
     if !ctx.keys.space().changes.record_effects {
         return Ok(());
     }
@@ -152,18 +152,18 @@ fn tell_values(ctx: &mut Context, key: &[u8], options: &FieldOptions) -> Result<
     argv.clear();
     if let Some(at) = options.deadline {
         argv.extend(options.fields());
-        tell_deadline(ctx, key, at, &argv);
+        record_deadline(ctx, key, at, &argv);
         return Ok(());
     }
     for field in options.fields() {
         if let Some(at) = ctx.keys.hash_mut(key)?.and_then(|hash| hash.expiry(field)).flatten() {
-            tell_deadline(ctx, key, at, &[field]);
+            record_deadline(ctx, key, at, &[field]);
         }
     }
     Ok(())
 }
 
-/// Checks for the memory of [`tell_values`] with KEEPTTL, which has an effect for each field that expires.
+/// Checks for the memory of [`record_values`] with KEEPTTL, which has an effect for each field that expires.
 fn reserve_deadline_effects(ctx: &mut Context, args: Args, options: &FieldOptions) -> Result<(), Fault> {
     let (key, mut words, mut count) = (args.at(1), Size::default(), 0);
     if let Some(hash) = ctx.keys.hash_mut(key)? {

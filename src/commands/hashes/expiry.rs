@@ -46,7 +46,7 @@ pub(super) struct Changed<'a> {
 impl Changed<'_> {
     /// Records the events and effects of the changes, and deletes the key if it is empty. `at` is the new expiration
     /// time of the updated fields.
-    pub(super) fn tell(&self, ctx: &mut Context, key: &[u8], at: Option<i64>) {
+    pub(super) fn record(&self, ctx: &mut Context, key: &[u8], at: Option<i64>) {
         let count = self.updated.len() + self.deleted.len();
         if count == 0 {
             return;
@@ -66,9 +66,9 @@ impl Changed<'_> {
             match at {
                 Some(at) => {
                     ctx.keys.fields_expire(key, at);
-                    tell_deadline(ctx, key, at, &self.updated);
+                    record_deadline(ctx, key, at, &self.updated);
                 }
-                None => tell_persisted(ctx, key, &self.updated),
+                None => record_persisted(ctx, key, &self.updated),
             }
         }
         ctx.keys.remove_if_empty(key);
@@ -76,13 +76,13 @@ impl Changed<'_> {
 }
 
 /// Records the effect that removes the TTL of `fields`.
-fn tell_persisted(ctx: &mut Context, key: &[u8], fields: &[&[u8]]) {
+fn record_persisted(ctx: &mut Context, key: &[u8], fields: &[&[u8]]) {
     let number = fields.len().to_string();
     ctx.keys.effect(&[&[b"HPERSIST", key, b"FIELDS", number.as_bytes()], fields].concat());
 }
 
 /// Records the effect that makes `fields` expire at `at`.
-pub(super) fn tell_deadline(ctx: &mut Context, key: &[u8], at: i64, fields: &[&[u8]]) {
+pub(super) fn record_deadline(ctx: &mut Context, key: &[u8], at: i64, fields: &[&[u8]]) {
     let (mut number, mut time) = ([0; I64_TEXT], [0; I64_TEXT]);
     let (number, at) = (format_i64(fields.len() as i64, &mut number), format_i64(at, &mut time));
     ctx.keys.effect(&[&[b"HPEXPIREAT", key, at, b"FIELDS", number], fields].concat());
@@ -136,7 +136,7 @@ fn expire_fields(ctx: &mut Context, args: Args, base: i64, unit: i64) -> Handled
         ctx.reply.int(answer);
     }
     ctx.keys.space().stats.expired_fields += changed.deleted.len() as u64;
-    changed.tell(ctx, key, Some(at));
+    changed.record(ctx, key, Some(at));
     Ok(Outcome::Done)
 }
 
@@ -171,7 +171,7 @@ pub(super) fn hpexpireat(ctx: &mut Context, args: Args) -> Handled {
 }
 
 /// Replies with the expiration of each field. `show` converts the expiration time and the current time to the reply.
-fn answer_expiries(ctx: &mut Context, args: Args, show: fn(i64, i64) -> i64) -> Handled {
+fn reply_expiries(ctx: &mut Context, args: Args, show: fn(i64, i64) -> i64) -> Handled {
     let now = ctx.keys.now();
     let hash = ctx.keys.read_hash(args.at(1))?;
     let first = fields(args, 2, false)?;
@@ -192,19 +192,19 @@ fn seconds(millis: i64) -> i64 {
 }
 
 pub(super) fn httl(ctx: &mut Context, args: Args) -> Handled {
-    answer_expiries(ctx, args, |at, now| seconds(at - now))
+    reply_expiries(ctx, args, |at, now| seconds(at - now))
 }
 
 pub(super) fn hpttl(ctx: &mut Context, args: Args) -> Handled {
-    answer_expiries(ctx, args, |at, now| at - now)
+    reply_expiries(ctx, args, |at, now| at - now)
 }
 
 pub(super) fn hexpiretime(ctx: &mut Context, args: Args) -> Handled {
-    answer_expiries(ctx, args, |at, _| seconds(at))
+    reply_expiries(ctx, args, |at, _| seconds(at))
 }
 
 pub(super) fn hpexpiretime(ctx: &mut Context, args: Args) -> Handled {
-    answer_expiries(ctx, args, |at, _| at)
+    reply_expiries(ctx, args, |at, _| at)
 }
 
 pub(super) fn hpersist(ctx: &mut Context, args: Args) -> Handled {
@@ -229,7 +229,7 @@ pub(super) fn hpersist(ctx: &mut Context, args: Args) -> Handled {
     }
     if !changed.is_empty() {
         ctx.keys.modified(key, Class::HASH, "hpersist");
-        tell_persisted(ctx, key, &changed);
+        record_persisted(ctx, key, &changed);
         ctx.keys.event_fields(changed);
     }
     Ok(Outcome::Done)

@@ -19,7 +19,7 @@ fn removals(bench: &Bench) -> Vec<String> {
 }
 
 #[test]
-fn an_expiry_is_told_as_an_instant_and_of_the_fields_that_got_it() {
+fn effects_have_absolute_times_and_list_only_changed_fields() {
     let mut bench = Bench::new(1);
     bench.run("HSET h a 1 b 2 c 3");
     for (line, events, effects) in [
@@ -52,7 +52,7 @@ fn an_expiry_is_told_as_an_instant_and_of_the_fields_that_got_it() {
 }
 
 #[test]
-fn due_fields_are_removed_by_whatever_looks_at_the_key() {
+fn any_access_to_the_key_removes_expired_fields() {
     for line in
         ["HGET h keep", "HLEN h", "EXISTS h", "TYPE h", "HSET h z 1", "OBJECT ENCODING h", "RENAME h g", "HDEL h a"]
     {
@@ -72,7 +72,7 @@ fn due_fields_are_removed_by_whatever_looks_at_the_key() {
 }
 
 #[test]
-fn the_last_field_takes_the_key_along() {
+fn expiring_the_last_field_deletes_the_key() {
     let mut bench = Bench::new(1);
     bench.run("HSET h a 1 b 2");
     bench.run("HPEXPIRE h 50 FIELDS 2 a b");
@@ -86,7 +86,7 @@ fn the_last_field_takes_the_key_along() {
 }
 
 #[test]
-fn hashes_with_expiring_fields_are_counted_wherever_they_go() {
+fn the_count_of_hashes_with_field_ttls_tracks_every_key_operation() {
     let mut bench = Bench::new(1);
     let timed = |bench: &Bench| (bench.space.database(0).timed(), bench.space.database(1).timed());
     for (line, count) in [
@@ -115,7 +115,7 @@ fn hashes_with_expiring_fields_are_counted_wherever_they_go() {
 }
 
 #[test]
-fn expiries_go_along_with_copies_and_names() {
+fn copy_and_rename_preserve_field_ttls() {
     let mut bench = Bench::new(1);
     bench.run("HSETEX h PX 100 FIELDS 1 a 1");
     bench.run("HSET h b 1");
@@ -131,7 +131,7 @@ fn expiries_go_along_with_copies_and_names() {
 }
 
 #[test]
-fn active_expiry_finds_fields_in_slices_and_nothing_else() {
+fn active_expiry_incrementally_removes_only_expired_fields() {
     let mut bench = Bench::new(1);
     for key in 0..300 {
         for field in 0..20 {
@@ -155,7 +155,7 @@ fn active_expiry_finds_fields_in_slices_and_nothing_else() {
 }
 
 /// A hash of 5,000 fields, half of which have expired but have not been removed.
-fn crowded() -> Bench {
+fn half_expired_hash() -> Bench {
     let mut bench = Bench::new(1);
     let mut set: Vec<Vec<u8>> = vec![b"HSET".to_vec(), b"h".to_vec()];
     (0..5000).for_each(|i| set.extend([format!("{i}").into_bytes(), b"1".to_vec()]));
@@ -169,13 +169,13 @@ fn crowded() -> Bench {
 }
 
 #[test]
-fn many_due_fields_go_in_slices_and_nobody_sees_them_meanwhile() {
-    let gone = |bench: &Bench| bench.space.stats.expired_fields;
-    let mut bench = crowded();
+fn many_expired_fields_are_hidden_while_they_are_removed_incrementally() {
+    let expired = |bench: &Bench| bench.space.stats.expired_fields;
+    let mut bench = half_expired_hash();
     // As in Redis, expired fields that have not been removed are visible only in HLEN.
-    assert_eq!((bench.run("HLEN h"), gone(&bench)), (":4900\r\n".into(), 100));
+    assert_eq!((bench.run("HLEN h"), expired(&bench)), (":4900\r\n".into(), 100));
     for field in [0, 1000, 2499] {
-        let mut bench = crowded();
+        let mut bench = half_expired_hash();
         for (line, reply) in [
             (format!("HGET h {field}"), "$-1\r\n"),
             (format!("HEXISTS h {field}"), ":0\r\n"),
@@ -185,7 +185,7 @@ fn many_due_fields_go_in_slices_and_nobody_sees_them_meanwhile() {
         ] {
             assert_eq!(bench.run(&line), reply, "{line}");
         }
-        assert_eq!(gone(&bench), 500);
+        assert_eq!(expired(&bench), 500);
         for (line, reply) in [
             (format!("HSETNX h {field} 5"), ":1\r\n"),
             (format!("HSET h {field} 5"), ":1\r\n"),
@@ -199,27 +199,27 @@ fn many_due_fields_go_in_slices_and_nobody_sees_them_meanwhile() {
             (format!("HSETEX h FXX FIELDS 1 {field} x"), ":0\r\n"),
             (format!("HSETEX h KEEPTTL FIELDS 1 {field} x"), ":1\r\n"),
         ] {
-            let mut bench = crowded();
+            let mut bench = half_expired_hash();
             assert_eq!(bench.run(&line), reply, "{line}");
-            let told: usize = removals(&bench).iter().map(|line| line.split(' ').count() - 2).sum();
-            assert_eq!(told as u64, gone(&bench), "{line}");
-            assert!((100..2500).contains(&told), "{line}: {told}");
+            let recorded: usize = removals(&bench).iter().map(|line| line.split(' ').count() - 2).sum();
+            assert_eq!(recorded as u64, expired(&bench), "{line}");
+            assert!((100..2500).contains(&recorded), "{line}: {recorded}");
             assert!(removals(&bench).iter().any(|line| line.split(' ').any(|name| name == field.to_string())));
         }
     }
     for line in ["HGETALL h", "HKEYS h", "HVALS h", "HSCAN h 0 COUNT 100000", "HRANDFIELD h 5000"] {
-        let mut bench = crowded();
+        let mut bench = half_expired_hash();
         let elements = bench.run(line).matches('$').count();
         assert_eq!(elements, if line == "HGETALL h" { 5000 } else { 2500 + line.contains("SCAN") as usize * 2501 });
-        assert_eq!(gone(&bench), if line.starts_with("HR") { 2500 } else { 100 }, "{line}");
+        assert_eq!(expired(&bench), if line.starts_with("HR") { 2500 } else { 100 }, "{line}");
     }
-    let mut bench = crowded();
+    let mut bench = half_expired_hash();
     let mut slices = 1;
     while bench.space.expire_some(100) {
         slices += 1;
     }
     assert!((8..30).contains(&slices), "{slices}");
-    assert_eq!((gone(&bench), bench.space.backlog, bench.run("HLEN h").as_str()), (2500, false, ":2500\r\n"));
+    assert_eq!((expired(&bench), bench.space.backlog, bench.run("HLEN h").as_str()), (2500, false, ":2500\r\n"));
 }
 
 type Model = BTreeMap<String, BTreeMap<String, (String, Option<i64>)>>;
@@ -239,8 +239,8 @@ fn contents(bench: &mut Bench) -> Model {
 /// Replays the last command of `bench` on `replica`, whose clock is stopped.
 fn repeat(bench: &Bench, line: &str, replica: &mut Bench) {
     let changes = &bench.changes;
-    let told = changes.removals.iter().chain(&changes.effects);
-    for effect in told {
+    let recorded = changes.removals.iter().chain(&changes.effects);
+    for effect in recorded {
         let argv: Vec<&[u8]> = effect.argv.iter().map(|arg| &arg[..]).collect();
         replica.run_args(&argv);
     }

@@ -8,7 +8,7 @@ mod options;
 #[cfg(test)]
 mod tests;
 
-use super::scan::{answer, cursor, ScanOptions, Scanned};
+use super::scan::{cursor, finish_reply, ScanOptions, Scanned};
 use super::{int, Context, DataHandler, Handled, Outcome};
 use crate::bytes::extended::Extended;
 use crate::bytes::number::format_i64;
@@ -360,22 +360,22 @@ fn hexists(ctx: &mut Context, args: Args) -> Handled {
 fn hdel(ctx: &mut Context, args: Args) -> Handled {
     let key = args.at(1);
     let lists_fields = ctx.keys.space().changes.records_fields();
-    let (mut gone, mut deleted) = (0, Vec::new());
+    let (mut removed, mut deleted) = (0, Vec::new());
     if let Some(hash) = ctx.keys.hash_fields(key, args.iter_from(2))? {
         for field in args.iter_from(2).filter(|field| hash.remove(field)) {
-            gone += 1;
+            removed += 1;
             if lists_fields {
                 deleted.push(field);
             }
         }
     }
-    if gone > 0 {
+    if removed > 0 {
         ctx.keys.modified(key, Class::HASH, "hdel");
         ctx.keys.event_fields(deleted);
-        ctx.keys.dirty(gone as u64 - 1);
+        ctx.keys.dirty(removed as u64 - 1);
         ctx.keys.remove_if_empty(key);
     }
-    ctx.reply.count(gone);
+    ctx.reply.count(removed);
     Ok(Outcome::Done)
 }
 
@@ -420,14 +420,14 @@ fn hincrbyfloat(ctx: &mut Context, args: Args) -> Handled {
     // Replicate the result instead of the addition, whose rounding could differ between servers.
     ctx.keys.effect(&[b"HSET", key, field, &text]);
     if let Some(at) = expire_at {
-        expiry::tell_deadline(ctx, key, at, &[field]);
+        expiry::record_deadline(ctx, key, at, &[field]);
     }
     ctx.reply.bulk(&text);
     Ok(Outcome::Done)
 }
 
 fn hrandfield(ctx: &mut Context, args: Args) -> Handled {
-    let Some(count) = args.get(2) else { return one_at_random(ctx, args) };
+    let Some(count) = args.get(2) else { return random_field(ctx, args) };
     let count = match int(count)? {
         i64::MIN => {
             return Err(Fault::Text(
@@ -443,11 +443,11 @@ fn hrandfield(ctx: &mut Context, args: Args) -> Handled {
     if with_values && !(-i64::MAX / 2..=i64::MAX / 2).contains(&count) {
         return Err(Fault::OutOfRange);
     }
-    let many = usize::try_from(count.unsigned_abs()).unwrap_or(usize::MAX);
+    let requested = usize::try_from(count.unsigned_abs()).unwrap_or(usize::MAX);
     // Use a copy of the random generator while the hash is borrowed, and store its new state afterwards.
     ctx.keys.settle_hash(args.at(1));
     let mut rng = ctx.keys.space().rng.clone();
-    let most = ctx.keys.space().limits.bulk;
+    let max_reply_bytes = ctx.keys.space().limits.bulk;
     let Some(hash) = ctx.keys.read_hash(args.at(1))? else {
         ctx.reply.array(0);
         return Ok(Outcome::Done);
@@ -455,8 +455,8 @@ fn hrandfield(ctx: &mut Context, args: Args) -> Handled {
     let reply = &mut ctx.reply;
     let (nested, start) = (with_values && reply.resp3(), reply.written());
     let available = hash.shown();
-    let answered = if count < 0 && available > 0 { many } else { many.min(available) };
-    reply.array(if with_values && !nested { answered.saturating_mul(2) } else { answered });
+    let returned = if count < 0 && available > 0 { requested } else { requested.min(available) };
+    reply.array(if with_values && !nested { returned.saturating_mul(2) } else { returned });
     let mut add = |field: Item, value: Item| {
         if nested {
             reply.array(2);
@@ -469,7 +469,7 @@ fn hrandfield(ctx: &mut Context, args: Args) -> Handled {
     };
     if count < 0 {
         // Redis would grow the reply until it runs out of memory. Here its size is bounded.
-        if many > most / SMALLEST_BULK {
+        if requested > max_reply_bytes / SMALLEST_BULK {
             return Err(Fault::OutOfRange);
         }
         // While expired fields are hidden, each draw would scan the hash. Scan it once instead.
@@ -478,15 +478,15 @@ fn hrandfield(ctx: &mut Context, args: Args) -> Handled {
             visible.try_reserve_exact(available).map_err(|_| Fault::NO_MEMORY)?;
             visible.extend(hash.iter());
         }
-        for _ in 0..answered {
+        for _ in 0..returned {
             let drawn = if visible.is_empty() { hash.random(&mut rng) } else { Some(visible[rng.below(available)]) };
             let Some((field, value)) = drawn else { break };
-            if add(field, value) > most {
+            if add(field, value) > max_reply_bytes {
                 return Err(Fault::OutOfRange);
             }
         }
     } else {
-        hash.random_distinct(many, &mut rng, &mut |field, value| {
+        hash.random_distinct(requested, &mut rng, &mut |field, value| {
             add(field, value);
         });
     }
@@ -494,7 +494,7 @@ fn hrandfield(ctx: &mut Context, args: Args) -> Handled {
     Ok(Outcome::Done)
 }
 
-fn one_at_random(ctx: &mut Context, args: Args) -> Handled {
+fn random_field(ctx: &mut Context, args: Args) -> Handled {
     ctx.keys.settle_hash(args.at(1));
     let mut rng = ctx.keys.space().rng.clone();
     match ctx.keys.read_hash(args.at(1))?.and_then(|hash| hash.random(&mut rng)) {
@@ -508,7 +508,7 @@ fn one_at_random(ctx: &mut Context, args: Args) -> Handled {
 fn hscan(ctx: &mut Context, args: Args) -> Handled {
     let from = cursor(args.at(2))?;
     let mark = ctx.reply.defer();
-    let Some(hash) = ctx.keys.read_hash(args.at(1))? else { return answer(&mut ctx.reply, mark, 0, 0) };
+    let Some(hash) = ctx.keys.read_hash(args.at(1))? else { return finish_reply(&mut ctx.reply, mark, 0, 0) };
     let options = ScanOptions::read(args, Scanned::Hash)?;
     let (found, mut count) = (&mut ctx.reply, 0);
     let next = hash.scan(from, options.count, &mut |field, value| {
@@ -519,5 +519,5 @@ fn hscan(ctx: &mut Context, args: Args) -> Handled {
             }
         }
     });
-    answer(&mut ctx.reply, mark, next, count)
+    finish_reply(&mut ctx.reply, mark, next, count)
 }

@@ -22,7 +22,7 @@ fn encoding(engine: &mut Engine, key: &str) -> &'static str {
 }
 
 #[test]
-fn a_float_sum_is_recorded_as_its_digits() {
+fn hincrbyfloat_is_replicated_as_hset() {
     let (mut engine, id) = engine();
     engine.record_effects(true);
     assert_eq!(ask(&mut engine, id, "HINCRBYFLOAT h f 0.1"), "$3\r\n0.1\r\n");
@@ -34,7 +34,7 @@ fn a_float_sum_is_recorded_as_its_digits() {
 }
 
 #[test]
-fn a_failed_addition_makes_no_key() {
+fn a_failed_write_creates_no_key() {
     let (mut engine, id) = engine();
     for line in ["HINCRBY h f x", "HINCRBYFLOAT h f x", "HINCRBYFLOAT h f inf", "HSET h f", "HSET h a b c"] {
         assert!(ask(&mut engine, id, line).starts_with("-ERR"), "{line}");
@@ -43,7 +43,7 @@ fn a_failed_addition_makes_no_key() {
 }
 
 #[test]
-fn the_last_field_takes_the_key_along() {
+fn deleting_the_last_field_deletes_the_key() {
     let (mut engine, id) = engine();
     ask(&mut engine, id, "HSET h a 1 b 2");
     assert_eq!(ask(&mut engine, id, "HDEL h a b c"), ":2\r\n");
@@ -100,7 +100,7 @@ fn the_encoding_follows_the_configured_limits() {
 }
 
 #[test]
-fn scans_meet_every_field_of_a_table() {
+fn hscan_returns_every_field_of_a_hash_table() {
     let (mut engine, id) = engine();
     for field in 0..2000 {
         ask(&mut engine, id, &format!("HSET h field:{field} {field}"));

@@ -3,7 +3,7 @@
 use crate::commands::testing::Bench;
 
 #[test]
-fn counting_is_an_effect_only_when_it_writes_down_what_it_found() {
+fn pfcount_is_replicated_only_when_it_updates_the_cached_count() {
     let mut bench = Bench::new(1);
     assert_eq!(bench.run("PFADD k a b c"), ":1\r\n");
     assert_eq!((bench.changes.dirty, bench.events()), (4, "pfadd k".to_owned()));
@@ -21,22 +21,22 @@ fn counting_is_an_effect_only_when_it_writes_down_what_it_found() {
 }
 
 #[test]
-fn what_was_added_before_the_damage_counts_as_a_change() {
+fn elements_added_before_corruption_is_found_count_as_changes() {
     let mut bench = Bench::new(1);
-    let damaged = |bench: &mut Bench| {
+    let store_corrupt = |bench: &mut Bench| {
         // This value covers only half of the registers, so adding some elements succeeds and adding others fails.
         bench.run_args(&[b"SET", b"k", b"HYLL\x01\0\0\0\0\0\0\0\0\0\0\0\x5f\xff"]);
     };
     let corrupted = "-INVALIDOBJ Corrupted HLL object detected\r\n";
     let (mut inside, mut outside) = (String::new(), String::new());
     for number in 0..20 {
-        damaged(&mut bench);
+        store_corrupt(&mut bench);
         match bench.run(&format!("PFADD k {number}")) {
             reply if reply == corrupted => outside = number.to_string(),
             _ => inside = number.to_string(),
         }
     }
-    damaged(&mut bench);
+    store_corrupt(&mut bench);
     assert_eq!(bench.run(&format!("PFADD k {inside} {outside}")), corrupted);
     assert_eq!((bench.changes.dirty, bench.events()), (1, String::new()));
     assert_eq!(bench.run(&format!("PFADD k {inside} {outside}")), corrupted);
@@ -44,7 +44,7 @@ fn what_was_added_before_the_damage_counts_as_a_change() {
 }
 
 #[test]
-fn the_longest_sparse_value_is_configured() {
+fn the_sparse_encoding_follows_the_configured_limit() {
     let mut bench = Bench::new(1);
     bench.space.limits.sparse = 24;
     bench.run("PFADD k a");

@@ -7,33 +7,29 @@ use crate::resp::{Args, Fault};
 /// The NX, XX, GT and LT options of the EXPIRE family.
 #[derive(Default)]
 struct Conditions {
-    none_set: bool,
-    some_set: bool,
-    later: bool,
-    sooner: bool,
+    nx: bool,
+    xx: bool,
+    gt: bool,
+    lt: bool,
 }
 
 impl Conditions {
     fn read(args: Args) -> Result<Self, Fault> {
         let mut found = Conditions::default();
         for at in 3..args.len() {
-            let condition = [
-                ("nx", &mut found.none_set),
-                ("xx", &mut found.some_set),
-                ("gt", &mut found.later),
-                ("lt", &mut found.sooner),
-            ]
-            .into_iter()
-            .find(|(word, _)| args.is(at, word));
+            let condition =
+                [("nx", &mut found.nx), ("xx", &mut found.xx), ("gt", &mut found.gt), ("lt", &mut found.lt)]
+                    .into_iter()
+                    .find(|(word, _)| args.is(at, word));
             match condition {
                 Some((_, flag)) => *flag = true,
                 None => return Err(Fault::naming("ERR Unsupported option ", args.at(at), "")),
             }
         }
-        if found.none_set && (found.some_set || found.later || found.sooner) {
+        if found.nx && (found.xx || found.gt || found.lt) {
             return Err(Fault::Text("ERR NX and XX, GT or LT options at the same time are not compatible"));
         }
-        if found.later && found.sooner {
+        if found.gt && found.lt {
             return Err(Fault::Text("ERR GT and LT options at the same time are not compatible"));
         }
         Ok(found)
@@ -41,10 +37,10 @@ impl Conditions {
 
     /// Whether the expiration time `at` may replace the `present` one. A missing one counts as infinite.
     fn allow(&self, present: Option<i64>, at: i64) -> bool {
-        !(self.none_set && present.is_some()
-            || self.some_set && present.is_none()
-            || self.later && present.is_none_or(|present| at <= present)
-            || self.sooner && present.is_some_and(|present| at >= present))
+        !(self.nx && present.is_some()
+            || self.xx && present.is_none()
+            || self.gt && present.is_none_or(|present| at <= present)
+            || self.lt && present.is_some_and(|present| at >= present))
     }
 }
 
@@ -57,8 +53,8 @@ fn expire_after(ctx: &mut Context, args: Args, base: i64, unit: i64) -> Handled 
         .and_then(|after| after.checked_add(base))
         .ok_or(Fault::BadExpire(ctx.name))?;
     // Setting a TTL counts as an access for LRU and LFU.
-    let there = ctx.keys.write(key).is_some();
-    let allowed = there && conditions.allow(ctx.keys.expiry(key).flatten(), at);
+    let exists = ctx.keys.write(key).is_some();
+    let allowed = exists && conditions.allow(ctx.keys.expiry(key).flatten(), at);
     if allowed && ctx.keys.is_past(at) {
         ctx.keys.delete(key);
         ctx.keys.effect(&[b"DEL", key]);
@@ -88,7 +84,7 @@ pub(super) fn pexpireat(ctx: &mut Context, args: Args) -> Handled {
 }
 
 /// Replies with the expiration of a key. `show` converts the expiration time and the current time to the reply.
-fn answer_expiry(ctx: &mut Context, args: Args, show: fn(i64, i64) -> i64) -> Handled {
+fn reply_expiry(ctx: &mut Context, args: Args, show: fn(i64, i64) -> i64) -> Handled {
     let now = ctx.keys.now();
     let number = match ctx.keys.look(args.at(1)).map(|entry| entry.expire_at()) {
         None => -2,
@@ -105,19 +101,19 @@ fn seconds(millis: i64) -> i64 {
 }
 
 pub(super) fn ttl(ctx: &mut Context, args: Args) -> Handled {
-    answer_expiry(ctx, args, |at, now| seconds((at - now).max(0)))
+    reply_expiry(ctx, args, |at, now| seconds((at - now).max(0)))
 }
 
 pub(super) fn pttl(ctx: &mut Context, args: Args) -> Handled {
-    answer_expiry(ctx, args, |at, now| (at - now).max(0))
+    reply_expiry(ctx, args, |at, now| (at - now).max(0))
 }
 
 pub(super) fn expiretime(ctx: &mut Context, args: Args) -> Handled {
-    answer_expiry(ctx, args, |at, _| seconds(at))
+    reply_expiry(ctx, args, |at, _| seconds(at))
 }
 
 pub(super) fn pexpiretime(ctx: &mut Context, args: Args) -> Handled {
-    answer_expiry(ctx, args, |at, _| at)
+    reply_expiry(ctx, args, |at, _| at)
 }
 
 pub(super) fn persist(ctx: &mut Context, args: Args) -> Handled {

@@ -5,10 +5,10 @@ use crate::keyspace::{Entry, StrRef, ValueRef};
 use crate::resp::{Args, Fault};
 
 /// The reference count that Redis reports for its shared integers.
-const SHARED: i64 = i32::MAX as i64;
+const SHARED_REFCOUNT: i64 = i32::MAX as i64;
 
 /// Replies with a property of a key, without counting as an access for LRU and LFU. Replies null if the key is missing.
-fn about(ctx: &mut Context, args: Args, answer: impl FnOnce(&mut crate::resp::Reply, &Entry) -> Handled) -> Handled {
+fn inspect(ctx: &mut Context, args: Args, answer: impl FnOnce(&mut crate::resp::Reply, &Entry) -> Handled) -> Handled {
     // This counts as a hit or a miss, but sends no `keymiss` notification.
     let found = ctx.keys.exists(args.at(2));
     let stats = &mut ctx.keys.space().stats;
@@ -27,33 +27,33 @@ fn about(ctx: &mut Context, args: Args, answer: impl FnOnce(&mut crate::resp::Re
 }
 
 pub(super) fn object_encoding(ctx: &mut Context, args: Args) -> Handled {
-    about(ctx, args, |reply, entry| {
+    inspect(ctx, args, |reply, entry| {
         reply.bulk(entry.encoding().as_bytes());
         Ok(Outcome::Done)
     })
 }
 
 pub(super) fn object_refcount(ctx: &mut Context, args: Args) -> Handled {
-    about(ctx, args, |reply, entry| {
+    inspect(ctx, args, |reply, entry| {
         let shared = matches!(entry.value(), ValueRef::Str(StrRef::Int(0..=9999)));
-        reply.int(if shared { SHARED } else { 1 });
+        reply.int(if shared { SHARED_REFCOUNT } else { 1 });
         Ok(Outcome::Done)
     })
 }
 
 pub(super) fn object_idletime(ctx: &mut Context, args: Args) -> Handled {
     let idle = ctx.keys.used(args.at(2)).idle;
-    about_use(ctx, args, idle, "is selected, idle time")
+    inspect_access(ctx, args, idle, "is selected, idle time")
 }
 
 pub(super) fn object_freq(ctx: &mut Context, args: Args) -> Handled {
     let frequency = ctx.keys.used(args.at(2)).frequency;
-    about_use(ctx, args, frequency, "is not selected, access frequency")
+    inspect_access(ctx, args, frequency, "is not selected, access frequency")
 }
 
 /// Replies with a key's idle time or access frequency, or with an error if the eviction policy does not track it.
-fn about_use(ctx: &mut Context, args: Args, known: Option<u32>, refusal: &str) -> Handled {
-    about(ctx, args, |reply, _| {
+fn inspect_access(ctx: &mut Context, args: Args, known: Option<u32>, refusal: &str) -> Handled {
+    inspect(ctx, args, |reply, _| {
         let known = known.ok_or_else(|| {
             Fault::made(format!(
                 "ERR An LFU maxmemory policy {refusal} not tracked. Please note that when switching between policies at runtime \

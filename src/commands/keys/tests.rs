@@ -9,7 +9,7 @@ fn bench(lines: &[&str]) -> Bench {
 }
 
 #[test]
-fn conditions_of_an_expiry() {
+fn expire_respects_nx_xx_gt_and_lt() {
     // Each row has the current TTL in seconds (0 for none), the options, and whether a TTL of 100 may be set.
     for (present, options, allowed) in [
         (0, "", true),
@@ -72,7 +72,7 @@ fn expiries_become_absolute_effects() {
 }
 
 #[test]
-fn far_ends_of_time() {
+fn extreme_expiration_times_do_not_overflow() {
     let mut bench = bench(&["SET k v"]);
     for line in ["EXPIRE k 9223372036854775807", "EXPIRE k 9223372036854775", "EXPIREAT k 9223372036854776"] {
         let name = line.split(' ').next().unwrap().to_lowercase();
@@ -101,7 +101,7 @@ fn remaining_time_is_rounded_to_the_nearest_second() {
 }
 
 #[test]
-fn renaming_carries_the_expiry_along() {
+fn rename_preserves_the_ttl() {
     let mut bench = bench(&["SET a 1", "EXPIRE a 100", "SET b 2", "EXPIRE b 5", "SET c 3"]);
     assert_eq!(bench.run("RENAME a b"), "+OK\r\n");
     assert_eq!((bench.events().as_str(), bench.changes.dirty), ("rename_from a, rename_to b", 1));
@@ -149,7 +149,7 @@ fn moving_between_databases() {
 }
 
 #[test]
-fn what_has_expired_is_not_seen_and_scanning_removes_it() {
+fn expired_keys_are_hidden_and_scan_removes_them() {
     let mut bench = bench(&["SET a 1", "SET b 1", "PEXPIRE b 5", "SADD c 1"]);
     bench.space.set_clock(1_005_000);
     assert_eq!(bench.run("DBSIZE"), ":3\r\n");
@@ -161,7 +161,7 @@ fn what_has_expired_is_not_seen_and_scanning_removes_it() {
 }
 
 #[test]
-fn reading_about_a_key_does_not_use_it() {
+fn reading_metadata_does_not_reset_the_idle_time() {
     let mut bench = bench(&["SET k v"]);
     bench.space.set_clock(31_000_000);
     for line in ["TYPE k", "TTL k", "EXISTS k", "OBJECT ENCODING k", "SCAN 0", "KEYS *"] {

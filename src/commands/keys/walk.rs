@@ -1,7 +1,7 @@
 //! KEYS, SCAN and RANDOMKEY.
 
 use crate::bytes::glob;
-use crate::commands::scan::{answer, cursor, ScanOptions, Scanned};
+use crate::commands::scan::{cursor, finish_reply, ScanOptions, Scanned};
 use crate::commands::{Context, Handled, Outcome};
 use crate::resp::Args;
 
@@ -50,7 +50,7 @@ pub(super) fn scan(ctx: &mut Context, args: Args) -> Handled {
     for key in due {
         ctx.keys.exists(&key);
     }
-    answer(&mut ctx.reply, mark, next, count)
+    finish_reply(&mut ctx.reply, mark, next, count)
 }
 
 pub(super) fn randomkey(ctx: &mut Context, _args: Args) -> Handled {

@@ -195,9 +195,9 @@ struct MultiPop {
 /// Reads `numkeys key... LEFT|RIGHT [COUNT count]` from argument `at` on.
 fn multi_pop(args: Args, at: usize) -> Result<MultiPop, Fault> {
     let keys = int_in(args.at(at), 1..=i64::MAX, Fault::Text("ERR numkeys should be greater than 0"))?;
-    let behind = usize::try_from(keys).ok().and_then(|keys| keys.checked_add(at + 1)).ok_or(Fault::Syntax)?;
-    let end = end(args.get(behind).ok_or(Fault::Syntax)?)?;
-    let mut options = Options::new(args, behind + 1);
+    let keys_end = usize::try_from(keys).ok().and_then(|keys| keys.checked_add(at + 1)).ok_or(Fault::Syntax)?;
+    let end = end(args.get(keys_end).ok_or(Fault::Syntax)?)?;
+    let mut options = Options::new(args, keys_end + 1);
     let mut count = None;
     while options.left() > 0 {
         if count.is_some() || options.left() < 2 || !options.take("count") {
@@ -207,7 +207,7 @@ fn multi_pop(args: Args, at: usize) -> Result<MultiPop, Fault> {
         count = Some(int_in(options.value()?, 1..=i64::MAX, fault)?);
     }
     let count = usize::try_from(count.unwrap_or(1)).unwrap_or(usize::MAX);
-    Ok(MultiPop { keys: at + 1..behind, end, count })
+    Ok(MultiPop { keys: at + 1..keys_end, end, count })
 }
 
 /// Pops from the first non-empty list. Returns false, without writing a reply, if all are empty.

@@ -8,7 +8,7 @@ use crate::structures::list::End;
 use crate::structures::listpack::Needle;
 
 /// Parses an integer that can be negated. `i64::MIN` gets Redis' range error.
-fn turnable(text: &[u8]) -> Result<i64, Fault> {
+fn negatable_int(text: &[u8]) -> Result<i64, Fault> {
     match int(text)? {
         i64::MIN => Err(Fault::Text(
             "ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807",
@@ -86,20 +86,20 @@ pub(super) fn ltrim(ctx: &mut Context, args: Args) -> Handled {
 
 pub(super) fn lrem(ctx: &mut Context, args: Args) -> Handled {
     let key = args.at(1);
-    let count = turnable(args.at(2))?;
+    let count = negatable_int(args.at(2))?;
     let from = if count < 0 { End::Back } else { End::Front };
     let limit = usize::try_from(count.unsigned_abs()).unwrap_or(usize::MAX);
-    let gone = ctx.keys.list_mut(key)?.map_or(0, |list| list.remove(args.at(3), limit, from));
-    if gone > 0 {
-        removed(ctx, key, "lrem", gone);
+    let removed_count = ctx.keys.list_mut(key)?.map_or(0, |list| list.remove(args.at(3), limit, from));
+    if removed_count > 0 {
+        removed(ctx, key, "lrem", removed_count);
     }
-    ctx.reply.count(gone);
+    ctx.reply.count(removed_count);
     Ok(Outcome::Done)
 }
 
 pub(super) fn linsert(ctx: &mut Context, args: Args) -> Handled {
     let (key, element) = (args.at(1), args.at(4));
-    let behind = match () {
+    let offset = match () {
         () if args.is(2, "after") => 1,
         () if args.is(2, "before") => 0,
         () => return Err(Fault::Syntax),
@@ -113,7 +113,7 @@ pub(super) fn linsert(ctx: &mut Context, args: Args) -> Handled {
     list.make_room(element.len(), 1, fill);
     match list.position(args.at(3)) {
         Some(pivot) => {
-            list.insert(pivot + behind, element, fill);
+            list.insert(pivot + offset, element, fill);
             ctx.reply.count(list.len());
             ctx.keys.modified(key, Class::LIST, "linsert");
         }
@@ -123,14 +123,14 @@ pub(super) fn linsert(ctx: &mut Context, args: Args) -> Handled {
 }
 
 pub(super) fn lpos(ctx: &mut Context, args: Args) -> Handled {
-    let (mut rank, mut count, mut longest) = (1, None, 0);
+    let (mut rank, mut count, mut max_len) = (1, None, 0);
     let mut options = Options::new(args, 3);
     while options.left() > 0 {
         if options.left() < 2 {
             return Err(Fault::Syntax);
         }
         if options.take("rank") {
-            rank = turnable(options.value()?)?;
+            rank = negatable_int(options.value()?)?;
             if rank == 0 {
                 return Err(Fault::Text(
                     "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... \
@@ -140,7 +140,7 @@ pub(super) fn lpos(ctx: &mut Context, args: Args) -> Handled {
         } else if options.take("count") {
             count = Some(int_in(options.value()?, 0..=i64::MAX, Fault::Text("ERR COUNT can't be negative"))?);
         } else if options.take("maxlen") {
-            longest = int_in(options.value()?, 0..=i64::MAX, Fault::Text("ERR MAXLEN can't be negative"))?;
+            max_len = int_in(options.value()?, 0..=i64::MAX, Fault::Text("ERR MAXLEN can't be negative"))?;
         } else {
             return Err(Fault::Syntax);
         }
@@ -151,14 +151,14 @@ pub(super) fn lpos(ctx: &mut Context, args: Args) -> Handled {
         let needle = Needle::new(args.at(2));
         let length = list.len();
         let (from, first) = if rank < 0 { (End::Back, length - 1) } else { (End::Front, 0) };
-        let looked_at = if longest == 0 { usize::MAX } else { usize::try_from(longest).unwrap_or(usize::MAX) };
+        let max_compared = if max_len == 0 { usize::MAX } else { usize::try_from(max_len).unwrap_or(usize::MAX) };
         let wanted = match count {
             None => 1,
             Some(0) => usize::MAX,
             Some(count) => usize::try_from(count).unwrap_or(usize::MAX),
         };
         let skipped = usize::try_from(rank.unsigned_abs() - 1).unwrap_or(usize::MAX);
-        let matches = list.iter_from(first, from).take(looked_at).enumerate();
+        let matches = list.iter_from(first, from).take(max_compared).enumerate();
         let matches = matches.filter(|(_, item)| item.matches(&needle)).skip(skipped).take(wanted);
         for (at, _) in matches {
             ctx.reply.count(if rank < 0 { length - 1 - at } else { at });

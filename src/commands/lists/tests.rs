@@ -37,7 +37,7 @@ fn elements(engine: &mut Engine, id: SessionId, key: &str) -> Vec<String> {
 }
 
 #[test]
-fn waiting_clients_are_served_in_the_order_in_which_they_began() {
+fn blocked_clients_are_served_in_fifo_order() {
     let mut engine = engine();
     let [a, b, c, pusher] = [(); 4].map(|()| engine.open(false));
     assert_eq!(ask(&mut engine, a, "BLPOP q other 0"), "");
@@ -51,7 +51,7 @@ fn waiting_clients_are_served_in_the_order_in_which_they_began() {
 }
 
 #[test]
-fn a_move_may_serve_the_next_one() {
+fn a_blocking_move_can_unblock_another_client() {
     let mut engine = engine();
     engine.record_effects(true);
     let [a, b, pusher] = [(); 3].map(|()| engine.open(false));
@@ -65,7 +65,7 @@ fn a_move_may_serve_the_next_one() {
 }
 
 #[test]
-fn a_wait_ends_with_its_time() {
+fn blocking_commands_time_out() {
     let mut engine = engine();
     let ids: Vec<_> = (0..4).map(|_| engine.open(false)).collect();
     for (&id, line) in ids.iter().zip(["BLPOP q 0.5", "BLMOVE q r LEFT LEFT .5", "BLMPOP 0.5 1 q LEFT", "BRPOP q 0.6"])
@@ -85,7 +85,7 @@ fn a_wait_ends_with_its_time() {
 }
 
 #[test]
-fn nothing_waits_inside_a_transaction() {
+fn commands_do_not_block_inside_a_transaction() {
     let mut engine = engine();
     let id = engine.open(false);
     ask(&mut engine, id, "MULTI");
@@ -96,7 +96,7 @@ fn nothing_waits_inside_a_transaction() {
 }
 
 #[test]
-fn a_key_of_another_type_does_not_end_a_wait() {
+fn a_key_of_another_type_does_not_unblock_a_client() {
     let mut engine = engine();
     let [a, b] = [(); 2].map(|()| engine.open(false));
     assert_eq!(ask(&mut engine, a, "BLPOP q 0"), "");
@@ -109,7 +109,7 @@ fn a_key_of_another_type_does_not_end_a_wait() {
 }
 
 #[test]
-fn pops_are_recorded_as_what_they_took() {
+fn blocking_and_multi_key_pops_are_replicated_as_plain_pops() {
     let mut engine = engine();
     engine.record_effects(true);
     let id = engine.open(false);

@@ -100,7 +100,7 @@ impl<'k> Union<'k> {
 }
 
 /// Replies with the result of the operation.
-fn answer(ctx: &mut Context, args: Args, operation: Operation) -> Handled {
+fn reply_result(ctx: &mut Context, args: Args, operation: Operation) -> Handled {
     read_all(ctx, args, 1..args.len())?;
     let seed = limits(ctx).listpack.seed;
     let (sets, reply) = (sets(&ctx.keys, args, 1..args.len()), &mut ctx.reply);
@@ -149,15 +149,15 @@ fn store(ctx: &mut Context, args: Args, operation: Operation, event: &'static st
 }
 
 pub(super) fn sinter(ctx: &mut Context, args: Args) -> Handled {
-    answer(ctx, args, Operation::Inter)
+    reply_result(ctx, args, Operation::Inter)
 }
 
 pub(super) fn sunion(ctx: &mut Context, args: Args) -> Handled {
-    answer(ctx, args, Operation::Union)
+    reply_result(ctx, args, Operation::Union)
 }
 
 pub(super) fn sdiff(ctx: &mut Context, args: Args) -> Handled {
-    answer(ctx, args, Operation::Diff)
+    reply_result(ctx, args, Operation::Diff)
 }
 
 pub(super) fn sinterstore(ctx: &mut Context, args: Args) -> Handled {
@@ -184,8 +184,8 @@ pub(super) fn sintercard(ctx: &mut Context, args: Args) -> Handled {
         if options.left() < 2 || !options.take("limit") {
             return Err(Fault::Syntax);
         }
-        let most = int_in(options.value()?, 0..=i64::MAX, Fault::Text("ERR LIMIT can't be negative"))?;
-        limit = usize::try_from(most).ok().filter(|&most| most > 0).unwrap_or(usize::MAX);
+        let given = int_in(options.value()?, 0..=i64::MAX, Fault::Text("ERR LIMIT can't be negative"))?;
+        limit = usize::try_from(given).ok().filter(|&given| given > 0).unwrap_or(usize::MAX);
     }
     read_all(ctx, args, 2..2 + count)?;
     let mut common = 0;

@@ -173,7 +173,7 @@ fn events_and_counts_of_changes() {
 }
 
 #[test]
-fn storing_replaces_other_types_and_forgets_the_expiry() {
+fn storing_replaces_other_types_and_clears_the_ttl() {
     let mut bench = bench(&["SET d x", "EXPIRE d 100", "SADD a 1 2"]);
     assert_eq!(bench.run("SUNIONSTORE d a"), ":2\r\n");
     assert_eq!((bench.run("TTL d"), bench.run("TYPE d")), (":-1\r\n".into(), "+set\r\n".into()));
@@ -183,7 +183,7 @@ fn storing_replaces_other_types_and_forgets_the_expiry() {
 }
 
 #[test]
-fn results_take_the_most_compact_form() {
+fn results_use_the_most_compact_encoding() {
     let mut bench = bench(&["SADD ints 1 2 3", "SADD mixed 1 2 a"]);
     let many: Vec<String> = (0..600).map(|n| n.to_string()).collect();
     bench.run(&format!("SADD many {}", many.join(" ")));
@@ -203,7 +203,7 @@ fn results_take_the_most_compact_form() {
 }
 
 #[test]
-fn resp3_answers_sets_where_redis_does() {
+fn resp3_replies_use_the_set_type_where_redis_does() {
     let mut bench = bench(&["SADD s a"]);
     bench.resp3 = true;
     for (line, reply) in [

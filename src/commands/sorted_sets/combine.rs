@@ -132,7 +132,7 @@ struct Combination<'a> {
     has_count: bool,
     scores: bool,
     /// ZINTERCARD's LIMIT.
-    enough: usize,
+    limit: usize,
     /// The seed of the hash table that deduplicates a union.
     seed: u64,
 }
@@ -140,7 +140,7 @@ struct Combination<'a> {
 /// Whether a command returns, stores or counts its result. This determines which options it accepts.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Purpose {
-    Answer,
+    Reply,
     Store,
     Count,
 }
@@ -167,7 +167,7 @@ fn read<'a>(
     }
     let seed = ctx.keys.space().limits.sorted_set.seed;
     let mut parsed =
-        Combination { inputs, aggregate: Aggregate::Sum, has_count: false, scores: false, enough: usize::MAX, seed };
+        Combination { inputs, aggregate: Aggregate::Sum, has_count: false, scores: false, limit: usize::MAX, seed };
     let weighs = operation != Operation::Diff && purpose != Purpose::Count;
     let mut options = Options::new(args, at + 1 + count);
     while options.left() > 0 {
@@ -189,11 +189,11 @@ fn read<'a>(
             } else {
                 return Err(Fault::Syntax);
             };
-        } else if purpose == Purpose::Answer && options.take("WITHSCORES") {
+        } else if purpose == Purpose::Reply && options.take("WITHSCORES") {
             parsed.scores = true;
         } else if purpose == Purpose::Count && options.left() >= 2 && options.take("LIMIT") {
             let limit = int_in(options.value()?, 0..=i64::MAX, Fault::Text("ERR LIMIT can't be negative"))?;
-            parsed.enough = usize::try_from(limit).ok().filter(|&limit| limit > 0).unwrap_or(usize::MAX);
+            parsed.limit = usize::try_from(limit).ok().filter(|&limit| limit > 0).unwrap_or(usize::MAX);
         } else {
             return Err(Fault::Syntax);
         }
@@ -215,10 +215,10 @@ impl Combination<'_> {
     fn score_length(&self) -> usize {
         let is_whole =
             self.aggregate == Aggregate::Count && self.inputs.iter().all(|input| input.weight.fract() == 0.0);
-        let most: f64 = self.inputs.iter().map(|input| input.weight.abs()).sum();
-        match is_whole && most < 1e9 {
+        let max_score: f64 = self.inputs.iter().map(|input| input.weight.abs()).sum();
+        match is_whole && max_score < 1e9 {
             // One more for the sign.
-            true => (most as u32).max(1).ilog10() as usize + 2,
+            true => (max_score as u32).max(1).ilog10() as usize + 2,
             false => SCORE_TEXT,
         }
     }
@@ -305,8 +305,8 @@ fn sort(entries: &mut Entries) {
     });
 }
 
-fn answer(ctx: &mut Context, args: Args, operation: Operation) -> Handled {
-    let parsed = read(ctx, args, 1, operation, Purpose::Answer)?;
+fn reply_result(ctx: &mut Context, args: Args, operation: Operation) -> Handled {
+    let parsed = read(ctx, args, 1, operation, Purpose::Reply)?;
     let destination = &|size| reply_need(size, if parsed.scores { SCORE_TEXT + 12 } else { 0 });
     let (entries, _) = parsed.perform(&ctx.keys, operation, destination)?;
     open_entries(&mut ctx.reply, entries.len(), parsed.scores);
@@ -371,15 +371,15 @@ pub(in crate::commands) fn record_stored(keys: &mut Keys, key: &[u8], set: &Sort
 }
 
 pub(super) fn zunion(ctx: &mut Context, args: Args) -> Handled {
-    answer(ctx, args, Operation::Union)
+    reply_result(ctx, args, Operation::Union)
 }
 
 pub(super) fn zinter(ctx: &mut Context, args: Args) -> Handled {
-    answer(ctx, args, Operation::Inter)
+    reply_result(ctx, args, Operation::Inter)
 }
 
 pub(super) fn zdiff(ctx: &mut Context, args: Args) -> Handled {
-    answer(ctx, args, Operation::Diff)
+    reply_result(ctx, args, Operation::Diff)
 }
 
 pub(super) fn zunionstore(ctx: &mut Context, args: Args) -> Handled {
@@ -399,7 +399,7 @@ pub(super) fn zintercard(ctx: &mut Context, args: Args) -> Handled {
     let mut count = 0;
     parsed.inter(&parsed.sources(&ctx.keys)?, &mut |_, _| {
         count += 1;
-        count < parsed.enough
+        count < parsed.limit
     });
     ctx.reply.count(count);
     Ok(Outcome::Done)

@@ -3,7 +3,7 @@
 use super::{note_removed, open_entries, write_entry, write_member};
 use crate::bytes::decimal::Decimal;
 use crate::bytes::number::push_f64;
-use crate::commands::scan::{answer, cursor, ScanOptions, Scanned};
+use crate::commands::scan::{cursor, finish_reply, ScanOptions, Scanned};
 use crate::commands::{deadline, int, int_in, Context, Handled, Options, Outcome, TimeoutReply, Wait};
 use crate::resp::{Args, Fault};
 use crate::structures::sample::distinct_below;
@@ -123,7 +123,7 @@ fn wait<'a>(keys: impl Iterator<Item = &'a [u8]>, deadline: Option<i64>) -> Outc
     Outcome::Wait(Wait::new("zset", keys, deadline, TimeoutReply::NullArray))
 }
 
-fn pop_waiting(ctx: &mut Context, args: Args, end: End) -> Handled {
+fn blocking_pop(ctx: &mut Context, args: Args, end: End) -> Handled {
     let last = args.len() - 1;
     let deadline = deadline(args.at(last), ctx.keys.now())?;
     let keys = args.iter_from(1).take(last - 1);
@@ -134,11 +134,11 @@ fn pop_waiting(ctx: &mut Context, args: Args, end: End) -> Handled {
 }
 
 pub(super) fn bzpopmin(ctx: &mut Context, args: Args) -> Handled {
-    pop_waiting(ctx, args, End::Min)
+    blocking_pop(ctx, args, End::Min)
 }
 
 pub(super) fn bzpopmax(ctx: &mut Context, args: Args) -> Handled {
-    pop_waiting(ctx, args, End::Max)
+    blocking_pop(ctx, args, End::Max)
 }
 
 /// Parses `numkeys key... MIN|MAX [COUNT count]` at argument `at`. Returns the number of keys, the end and the count.
@@ -253,7 +253,7 @@ pub(super) fn zrandmember(ctx: &mut Context, args: Args) -> Handled {
 pub(super) fn zscan(ctx: &mut Context, args: Args) -> Handled {
     let from = cursor(args.at(2))?;
     let mark = ctx.reply.defer();
-    let Some(set) = ctx.keys.read_sorted_set(args.at(1))? else { return answer(&mut ctx.reply, mark, 0, 0) };
+    let Some(set) = ctx.keys.read_sorted_set(args.at(1))? else { return finish_reply(&mut ctx.reply, mark, 0, 0) };
     let options = ScanOptions::read(args, Scanned::SortedSet)?;
     // As in Redis, a listpack reports scores as they are stored, and a skiplist reports them with 17 digits.
     let stored = set.encoding() == "listpack";
@@ -275,7 +275,7 @@ pub(super) fn zscan(ctx: &mut Context, args: Args) -> Handled {
             count += 1;
         }
     });
-    answer(&mut ctx.reply, mark, next, count)
+    finish_reply(&mut ctx.reply, mark, next, count)
 }
 
 /// Appends a double with up to seventeen significant digits, as C's `%.17g` writes it.
@@ -304,7 +304,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn seventeen_digits() {
+    fn scores_are_formatted_with_17_significant_digits() {
         for (value, text) in [
             (0.1, "0.10000000000000001"),
             (3.0, "3"),

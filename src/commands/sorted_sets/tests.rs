@@ -5,18 +5,18 @@ use crate::commands;
 use crate::engine::{Engine, SessionId, Setup};
 use crate::keyspace::Class;
 
-struct Room {
+struct Server {
     engine: Engine,
     id: SessionId,
 }
 
-impl Room {
+impl Server {
     fn new(resp3: bool) -> Self {
         let table = crate::catalog::table();
         let mut engine = Engine::new(table, Setup { seed: 1, now_us: 1_000_000, databases: 16 });
         let id = engine.open(true);
         engine.session_mut(id).unwrap().resp3 = resp3;
-        Room { engine, id }
+        Server { engine, id }
     }
 
     /// Runs an inline command, and returns its reply with each CRLF replaced by a space.
@@ -27,10 +27,10 @@ impl Room {
 
     fn ask_as(&mut self, id: SessionId, line: &str) -> String {
         self.engine.receive(id, format!("{line}\r\n").as_bytes());
-        self.answer(id)
+        self.take_reply(id)
     }
 
-    fn answer(&mut self, id: SessionId) -> String {
+    fn take_reply(&mut self, id: SessionId) -> String {
         let text = String::from_utf8_lossy(self.engine.output(id)).into_owned();
         self.engine.sent(id, text.len());
         text.replace("\r\n", " ").trim_end().to_owned()
@@ -44,8 +44,8 @@ impl Room {
 }
 
 #[test]
-fn adding_under_conditions() {
-    Room::new(false).all(&[
+fn zadd_respects_its_conditions() {
+    Server::new(false).all(&[
         ("ZADD z 1 a 2 b 2 a", ":2"),
         ("ZSCORE z a", "$1 2"),
         ("ZADD z NX 5 a 3 c", ":1"),
@@ -81,7 +81,7 @@ fn adding_under_conditions() {
 #[test]
 fn ranks_and_scores_in_both_protocols() {
     let build = ("ZADD z 1 a 2 b 2.5 c", ":3");
-    Room::new(false).all(&[
+    Server::new(false).all(&[
         build,
         ("ZRANK z c", ":2"),
         ("ZREVRANK z c WITHSCORE", "*2 :0 $3 2.5"),
@@ -95,7 +95,7 @@ fn ranks_and_scores_in_both_protocols() {
         ("ZPOPMAX z 5", "*4 $1 c $3 2.5 $1 b $1 2"),
         ("ZPOPMIN z", "*0"),
     ]);
-    Room::new(true).all(&[
+    Server::new(true).all(&[
         build,
         ("ZREVRANK z c WITHSCORE", "*2 :0 ,2.5"),
         ("ZRANK z x WITHSCORE", "_"),
@@ -116,7 +116,7 @@ fn ranks_and_scores_in_both_protocols() {
 
 #[test]
 fn ranges_of_every_kind() {
-    Room::new(false).all(&[
+    Server::new(false).all(&[
         ("ZADD z 1 a 2 b 3 c 4 d", ":4"),
         ("ZRANGE z -2 9223372036854775807", "*2 $1 c $1 d"),
         ("ZREMRANGEBYRANK z 9223372036854775807 -9223372036854775808", ":0"),
@@ -153,7 +153,7 @@ fn ranges_of_every_kind() {
 
 #[test]
 fn combinations() {
-    Room::new(false).all(&[
+    Server::new(false).all(&[
         ("ZADD a 1 x 2 y", ":2"),
         ("ZADD b 10 y 20 z", ":2"),
         ("SADD s y", ":1"),
@@ -185,17 +185,18 @@ fn combinations() {
 
 #[test]
 fn random_members_are_bounded_and_distinct() {
-    let mut room = Room::new(false);
+    let mut server = Server::new(false);
     for number in 0..100 {
-        room.ask(&format!("ZADD z {number} m{number}"));
+        server.ask(&format!("ZADD z {number} m{number}"));
     }
     for count in [1, 5, 12, 13, 60, 100, 1000] {
-        let answer = room.ask(&format!("ZRANDMEMBER z {count}"));
-        let members: std::collections::HashSet<&str> = answer.split(' ').filter(|word| word.starts_with('m')).collect();
+        let take_reply = server.ask(&format!("ZRANDMEMBER z {count}"));
+        let members: std::collections::HashSet<&str> =
+            take_reply.split(' ').filter(|word| word.starts_with('m')).collect();
         assert_eq!(members.len(), count.min(100));
     }
-    assert!(room.ask("ZRANDMEMBER z -300 WITHSCORES").starts_with("*600 "));
-    room.all(&[
+    assert!(server.ask("ZRANDMEMBER z -300 WITHSCORES").starts_with("*600 "));
+    server.all(&[
         ("ZRANDMEMBER z 0", "*0"),
         ("ZRANDMEMBER none", "$-1"),
         ("ZRANDMEMBER none 5", "*0"),
@@ -207,8 +208,8 @@ fn random_members_are_bounded_and_distinct() {
 
 #[test]
 fn scanning_shows_scores_as_redis_stores_them() {
-    let mut room = Room::new(true);
-    room.all(&[
+    let mut server = Server::new(true);
+    server.all(&[
         ("ZADD z 0.1 a 3 b", ":2"),
         ("ZSCAN z 0", "*2 $1 0 *4 $1 a $3 0.1 $1 b $1 3"),
         ("ZSCAN z 0 MATCH b COUNT 1", "*2 $1 0 *2 $1 b $1 3"),
@@ -216,26 +217,26 @@ fn scanning_shows_scores_as_redis_stores_them() {
         ("ZSCAN none 0 COUNT", "*2 $1 0 *0"),
         ("ZSCAN z 0 COUNT 0", "-ERR syntax error"),
     ]);
-    room.engine.keyspace.limits.sorted_set.entries = 0;
-    room.all(&[("ZADD l 0.1 a", ":1"), ("ZSCAN l 0", "*2 $1 0 *2 $1 a $19 0.10000000000000001")]);
+    server.engine.keyspace.limits.sorted_set.entries = 0;
+    server.all(&[("ZADD l 0.1 a", ":1"), ("ZSCAN l 0", "*2 $1 0 *2 $1 a $19 0.10000000000000001")]);
 }
 
 #[test]
-fn waiting_clients_are_served_in_turn_and_effects_name_what_was_taken() {
-    let mut room = Room::new(false);
-    room.engine.record_effects(true);
-    let (first, second) = (room.engine.open(true), room.engine.open(true));
+fn blocked_clients_are_served_in_order_and_replicated_as_plain_pops() {
+    let mut server = Server::new(false);
+    server.engine.record_effects(true);
+    let (first, second) = (server.engine.open(true), server.engine.open(true));
     for id in [first, second] {
-        room.engine.session_mut(id).unwrap().resp3 = false;
+        server.engine.session_mut(id).unwrap().resp3 = false;
     }
-    assert_eq!(room.ask_as(first, "BZPOPMAX other z 0"), "");
-    assert_eq!(room.ask_as(second, "BZMPOP 1 1 z MIN COUNT 5"), "");
-    room.ask("SET other x");
-    room.ask("DEL other");
-    assert_eq!(room.ask("ZADD z 1 a 2 b 3 c"), ":3");
-    assert_eq!(room.answer(first), "*3 $1 z $1 c $1 3");
-    assert_eq!(room.answer(second), "*2 $1 z *2 *2 $1 a $1 1 *2 $1 b $1 2");
-    let effects: Vec<String> = room
+    assert_eq!(server.ask_as(first, "BZPOPMAX other z 0"), "");
+    assert_eq!(server.ask_as(second, "BZMPOP 1 1 z MIN COUNT 5"), "");
+    server.ask("SET other x");
+    server.ask("DEL other");
+    assert_eq!(server.ask("ZADD z 1 a 2 b 3 c"), ":3");
+    assert_eq!(server.take_reply(first), "*3 $1 z $1 c $1 3");
+    assert_eq!(server.take_reply(second), "*2 $1 z *2 *2 $1 a $1 1 *2 $1 b $1 2");
+    let effects: Vec<String> = server
         .engine
         .effects
         .take()
@@ -244,19 +245,19 @@ fn waiting_clients_are_served_in_turn_and_effects_name_what_was_taken() {
         .map(|effect| effect.argv.iter().map(|arg| String::from_utf8_lossy(arg)).collect::<Vec<_>>().join(" "))
         .collect();
     assert_eq!(effects[2..], ["ZADD z 1 a 2 b 3 c", "zpopmax z", "zpopmin z 5"]);
-    assert_eq!(room.ask_as(second, "BZPOPMIN z 0.5"), "");
-    room.engine.set_clock(2_000_000);
-    room.engine.tick();
-    assert_eq!(room.answer(second), "*-1");
-    assert_eq!(room.ask("BZPOPMIN z -1"), "-ERR timeout is negative");
+    assert_eq!(server.ask_as(second, "BZPOPMIN z 0.5"), "");
+    server.engine.set_clock(2_000_000);
+    server.engine.tick();
+    assert_eq!(server.take_reply(second), "*-1");
+    assert_eq!(server.ask("BZPOPMIN z -1"), "-ERR timeout is negative");
 }
 
 #[test]
 fn events_and_the_count_of_changes() {
-    let mut room = Room::new(false);
-    room.ask("ZADD z 1 a");
-    let changes = |room: &mut Room, line: &str| {
-        let space = &mut room.engine.keyspace;
+    let mut server = Server::new(false);
+    server.ask("ZADD z 1 a");
+    let changes = |server: &mut Server, line: &str| {
+        let space = &mut server.engine.keyspace;
         space.changes.record_events = u32::MAX;
         let (before, mut out) = (space.changes.dirty, Vec::new());
         let mut ctx = commands::Context {
@@ -277,53 +278,53 @@ fn events_and_the_count_of_changes() {
             space.changes.events.drain(..).filter(|e| e.class != Class::NEW).map(|e| e.name).collect();
         (space.changes.dirty - before, events)
     };
-    assert_eq!(changes(&mut room, "ZADD z 1 a"), (0, vec![]));
-    assert_eq!(changes(&mut room, "ZADD z 2 a 3 b"), (2, vec!["zadd"]));
-    assert_eq!(changes(&mut room, "ZINCRBY z 1 a"), (1, vec!["zincr"]));
-    assert_eq!(changes(&mut room, "ZINCRBY z 0 a"), (0, vec![]));
-    assert_eq!(changes(&mut room, "ZUNIONSTORE d 1 z"), (1, vec!["zunionstore"]));
-    assert_eq!(changes(&mut room, "ZPOPMIN z 5"), (2, vec!["zpopmin", "del"]));
-    assert_eq!(changes(&mut room, "ZREMRANGEBYRANK d 0 0"), (1, vec!["zremrangebyrank"]));
-    assert_eq!(changes(&mut room, "ZREM d a b c"), (1, vec!["zrem", "del"]));
-    assert_eq!(changes(&mut room, "ZPOPMIN d").0, 0);
+    assert_eq!(changes(&mut server, "ZADD z 1 a"), (0, vec![]));
+    assert_eq!(changes(&mut server, "ZADD z 2 a 3 b"), (2, vec!["zadd"]));
+    assert_eq!(changes(&mut server, "ZINCRBY z 1 a"), (1, vec!["zincr"]));
+    assert_eq!(changes(&mut server, "ZINCRBY z 0 a"), (0, vec![]));
+    assert_eq!(changes(&mut server, "ZUNIONSTORE d 1 z"), (1, vec!["zunionstore"]));
+    assert_eq!(changes(&mut server, "ZPOPMIN z 5"), (2, vec!["zpopmin", "del"]));
+    assert_eq!(changes(&mut server, "ZREMRANGEBYRANK d 0 0"), (1, vec!["zremrangebyrank"]));
+    assert_eq!(changes(&mut server, "ZREM d a b c"), (1, vec!["zrem", "del"]));
+    assert_eq!(changes(&mut server, "ZPOPMIN d").0, 0);
 }
 
 #[test]
-fn a_large_range_is_gone_at_once_and_its_memory_comes_back_in_slices() {
-    let mut room = Room::new(false);
+fn a_large_range_is_removed_at_once_and_freed_incrementally() {
+    let mut server = Server::new(false);
     for start in (0..10_000).step_by(100) {
         let pairs: String = (start..start + 100).map(|number| format!(" {number} m{number}")).collect();
-        room.ask(&format!("ZADD z{pairs}"));
+        server.ask(&format!("ZADD z{pairs}"));
     }
-    room.all(&[
+    server.all(&[
         ("ZREMRANGEBYSCORE z 100 9899", ":9800"),
         ("ZCARD z", ":200"),
         ("ZSCORE z m5000", "$-1"),
         ("ZADD z 1 m5000", ":1"),
     ]);
-    let free = |room: &mut Room| {
+    let free = |server: &mut Server| {
         let mut slices = 0;
-        assert!(room.engine.keyspace.has_garbage());
-        while room.engine.keyspace.free_some(2000) {
+        assert!(server.engine.keyspace.has_garbage());
+        while server.engine.keyspace.free_some(2000) {
             slices += 1;
         }
         slices
     };
-    assert!(free(&mut room) > 5);
-    room.all(&[("ZCARD z", ":201"), ("ZSCORE z m5000", "$1 1"), ("ZRANK z m5000", ":2")]);
+    assert!(free(&mut server) > 5);
+    server.all(&[("ZCARD z", ":201"), ("ZSCORE z m5000", "$1 1"), ("ZRANK z m5000", ":2")]);
     // Memory must also be freed for a set that is emptied, or is deleted or renamed while removed members are being
     // freed.
     for (number, command) in ["ZREMRANGEBYRANK z 0 -1", "DEL z", "RENAME z y"].into_iter().enumerate() {
         for start in (0..2000).step_by(100) {
             let pairs: String = (start..start + 100).map(|number| format!(" {number} m{number}")).collect();
-            room.ask(&format!("ZADD z{pairs}"));
+            server.ask(&format!("ZADD z{pairs}"));
         }
         if number > 0 {
-            room.ask("ZREMRANGEBYRANK z 10 -10");
+            server.ask("ZREMRANGEBYRANK z 10 -10");
         }
-        room.ask(command);
-        free(&mut room);
-        assert_eq!(room.ask("EXISTS z"), ":0");
+        server.ask(command);
+        free(&mut server);
+        assert_eq!(server.ask("EXISTS z"), ":0");
     }
-    assert_eq!(room.ask("ZCARD y"), ":19");
+    assert_eq!(server.ask("ZCARD y"), ":19");
 }

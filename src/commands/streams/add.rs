@@ -12,9 +12,9 @@ use crate::structures::stream::{Seq, Stream, StreamId, Trim};
 /// The trimming options of XADD and XTRIM.
 #[derive(Default)]
 struct Trimming {
-    what: Option<Trim>,
+    strategy: Option<Trim>,
     /// The `~` option: remove only whole nodes.
-    roughly: bool,
+    is_approximate: bool,
     limit: u64,
     policy: Option<Policy>,
 }
@@ -33,16 +33,16 @@ struct Trimmed {
 impl Trimming {
     fn apply(&self, Stream { log, groups, .. }: &mut Stream) -> Trimmed {
         let (mut has_dropped, mut last) = (false, None);
-        let count = match (self.what, self.policy) {
+        let count = match (self.strategy, self.policy) {
             (None, _) => 0,
-            (Some(what), None | Some(Policy::Keep)) => log.trim(what, self.roughly, self.limit),
-            (Some(what), Some(Policy::Drop)) => log.trim_some(what, self.limit, StreamId::MAX, &mut |id| {
+            (Some(strategy), None | Some(Policy::KeepRef)) => log.trim(strategy, self.is_approximate, self.limit),
+            (Some(strategy), Some(Policy::DelRef)) => log.trim_some(strategy, self.limit, StreamId::MAX, &mut |id| {
                 has_dropped |= groups.forget(id);
                 true
             }),
-            (Some(what), Some(Policy::Respect)) => {
+            (Some(strategy), Some(Policy::Acked)) => {
                 let delivered = groups.iter().map(|group| group.last).min().unwrap_or(StreamId::MAX);
-                log.trim_some(what, self.limit, delivered, &mut |id| {
+                log.trim_some(strategy, self.limit, delivered, &mut |id| {
                     let is_free = !groups.need(id);
                     last = is_free.then_some(id).or(last);
                     is_free
@@ -56,7 +56,7 @@ impl Trimming {
     /// Whether the effect needs other options, because a replay could trim differently or older servers would reject
     /// them.
     fn is_rewritten(&self) -> bool {
-        self.roughly || self.policy.is_some()
+        self.is_approximate || self.policy.is_some()
     }
 }
 
@@ -106,24 +106,24 @@ fn read_options<'a>(ctx: &mut Context, args: Args<'a>, adding: bool) -> Result<A
             options.id = Some(NewId::Auto);
             break;
         } else if more > 0 && (by_len || args.is(at, "MINID")) {
-            if trimming.what.is_some() {
+            if trimming.strategy.is_some() {
                 let text = "ERR syntax error, MAXLEN and MINID options at the same time are not compatible";
                 return Err(Fault::Text(text));
             }
             let operator = if more >= 2 { c_text(args.at(at + 1)) } else { b"" };
-            trimming.roughly = operator == b"~";
+            trimming.is_approximate = operator == b"~";
             at += usize::from(matches!(operator, b"~" | b"="));
             at += 1;
-            trimming.what = Some(if by_len {
-                let most = int(args.at(at))?;
-                Trim::MaxLen(u64::try_from(most).map_err(|_| Fault::Text("ERR The MAXLEN argument must be >= 0."))?)
+            trimming.strategy = Some(if by_len {
+                let number = int(args.at(at))?;
+                Trim::MaxLen(u64::try_from(number).map_err(|_| Fault::Text("ERR The MAXLEN argument must be >= 0."))?)
             } else {
                 Trim::MinId(strict_id(args.at(at), 0)?)
             });
         } else if more > 0 && args.is(at, "LIMIT") {
             at += 1;
-            let most = int(args.at(at))?;
-            limit = Some(u64::try_from(most).map_err(|_| Fault::Text("ERR The LIMIT argument must be >= 0."))?);
+            let number = int(args.at(at))?;
+            limit = Some(u64::try_from(number).map_err(|_| Fault::Text("ERR The LIMIT argument must be >= 0."))?);
         } else if let Some(policy) = Policy::named(args, at).filter(|_| trimming.policy.is_none()) {
             trimming.policy = Some(policy);
         } else if !adding {
@@ -144,17 +144,17 @@ fn read_options<'a>(ctx: &mut Context, args: Args<'a>, adding: bool) -> Result<A
         at += 1;
     }
     options.id_at = at;
-    if trimming.what.is_none() && limit.is_some_and(|limit| limit > 0) {
+    if trimming.strategy.is_none() && limit.is_some_and(|limit| limit > 0) {
         return Err(Fault::Text("ERR syntax error, LIMIT cannot be used without specifying a trimming strategy"));
     }
-    if !adding && trimming.what.is_none() {
+    if !adding && trimming.strategy.is_none() {
         return Err(Fault::Text("ERR syntax error, XTRIM must be called with a trimming strategy"));
     }
     // Redis replicates an approximate trim as an exact one, but leaves LIMIT in the command.
-    if limit.is_some() && !trimming.roughly && !ctx.keys.space().is_repeated() {
+    if limit.is_some() && !trimming.is_approximate && !ctx.keys.space().is_repeated() {
         return Err(Fault::Text("ERR syntax error, LIMIT cannot be used without the special ~ option"));
     }
-    if trimming.roughly {
+    if trimming.is_approximate {
         // The default limit is 100 nodes, and at most a million entries.
         trimming.limit = limit.unwrap_or_else(|| match ctx.keys.space().limits.stream.entries as u64 {
             0 => 10_000,

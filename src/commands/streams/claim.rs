@@ -2,7 +2,7 @@
 
 use super::groups::GroupEffects;
 use super::plan::{Change, Plan};
-use super::{naming, no_group, strict_id, write_fields};
+use super::{no_group, quoting_error, strict_id, write_fields};
 use crate::commands::gather::list_arguments;
 use crate::commands::{int, int_in, Context, Handled, Options, Outcome};
 use crate::memory::Need;
@@ -16,7 +16,7 @@ const QUEUED_BYTES: usize = 4 * size_of::<StreamId>();
 pub(super) fn read_min_idle(text: &[u8]) -> Result<i64, Fault> {
     match int_in(text, i64::MIN..=i64::MAX, Fault::Text("ERR min-idle-time is not an integer or out of range"))? {
         ..0 => Err(Fault::Text("ERR min-idle-time must be a positive integer")),
-        least => Ok(least),
+        min_idle => Ok(min_idle),
     }
 }
 
@@ -35,18 +35,24 @@ pub(super) fn queued<'a>(log: &'a Log, group: &'a Group) -> impl Iterator<Item =
     group.longest_idle().filter_map(|(id, delivery)| Some((log.get(id)?, delivery)))
 }
 
-/// Whether an entry has been idle for at least `least` milliseconds.
-pub(super) fn is_due(delivery: &Delivery, least: i64, now: i64) -> bool {
-    least <= 0 || now.saturating_sub(delivery.time) >= least
+/// Whether an entry has been idle for at least `min_idle` milliseconds.
+pub(super) fn is_due(delivery: &Delivery, min_idle: i64, now: i64) -> bool {
+    min_idle <= 0 || now.saturating_sub(delivery.time) >= min_idle
 }
 
-/// Returns up to `most` entries that have been idle for `least` milliseconds, longest first, and the time when the next
+/// Returns up to `max_count` entries that have been idle for `min_idle` milliseconds, longest first, and the time when the next
 /// entry will qualify. Deleted entries stay pending, as in Redis.
-pub(super) fn find_idle(log: &Log, group: &Group, least: i64, now: i64, most: usize) -> (Vec<StreamId>, Option<i64>) {
+pub(super) fn find_idle(
+    log: &Log,
+    group: &Group,
+    min_idle: i64,
+    now: i64,
+    max_count: usize,
+) -> (Vec<StreamId>, Option<i64>) {
     let mut ids = Vec::new();
-    for (entry, delivery) in queued(log, group).take(most) {
-        if !is_due(delivery, least, now) {
-            return (ids, delivery.time.checked_add(least));
+    for (entry, delivery) in queued(log, group).take(max_count) {
+        if !is_due(delivery, min_idle, now) {
+            return (ids, delivery.time.checked_add(min_idle));
         }
         ids.push(entry.id);
     }
@@ -117,7 +123,7 @@ impl Release {
                     return Err(Fault::Text("ERR Invalid RETRYCOUNT value, must be >= 0"));
                 }
             } else {
-                return Err(naming(["ERR Unrecognized XNACK option '", "'", ""], args.at(options.at()), b""));
+                return Err(quoting_error(["ERR Unrecognized XNACK option '", "'", ""], args.at(options.at()), b""));
             }
         }
         if texts.is_empty() {

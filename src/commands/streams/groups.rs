@@ -1,6 +1,6 @@
 //! XGROUP and XACK. Also records the effects of the commands that deliver entries to consumers.
 
-use super::{any_id, explain, no_group_in, read_ids, strict_id};
+use super::{any_id, no_group_in, read_ids, reply_help, strict_id};
 use crate::bytes::c_text;
 use crate::commands::{int, Context, Handled, Outcome};
 use crate::keyspace::Class;
@@ -13,7 +13,7 @@ const NO_KEY: Fault = Fault::Text(
 );
 
 /// Finds or creates the consumer with this name. Also returns whether it was created.
-pub(super) fn member(group: &mut Group, name: &[u8], now: i64) -> (ConsumerId, bool) {
+pub(super) fn find_or_create_consumer(group: &mut Group, name: &[u8], now: i64) -> (ConsumerId, bool) {
     match group.find_consumer(name) {
         Some(consumer) => (consumer, false),
         None => (group.add_consumer(name, now).expect("there was none of that name"), true),
@@ -63,7 +63,14 @@ impl GroupEffects {
 }
 
 /// Records the effects of a command on a group: the creation of the consumer, acknowledgements and deliveries.
-pub(super) fn note(ctx: &mut Context, key: &[u8], group: &[u8], consumer: &[u8], created: bool, effects: GroupEffects) {
+pub(super) fn record_group_effects(
+    ctx: &mut Context,
+    key: &[u8],
+    group: &[u8],
+    consumer: &[u8],
+    created: bool,
+    effects: GroupEffects,
+) {
     if created {
         ctx.keys.modified_unseen(key, Class::STREAM, "xgroup-createconsumer");
         ctx.keys.effect(&[b"XGROUP", b"CREATECONSUMER", key, group, consumer]);
@@ -86,7 +93,7 @@ pub(super) fn note(ctx: &mut Context, key: &[u8], group: &[u8], consumer: &[u8],
 }
 
 /// Records the effect that sets a group's last delivered ID and its count of entries read.
-pub(super) fn note_position(ctx: &mut Context, key: &[u8], group: &[u8], position: (StreamId, Option<i64>)) {
+pub(super) fn record_position(ctx: &mut Context, key: &[u8], group: &[u8], position: (StreamId, Option<i64>)) {
     if ctx.keys.space().changes.record_effects {
         // A counter that has wrapped around becomes unknown, because SETID rejects other negative values.
         let (last, read) = (position.0.text(), position.1.unwrap_or(-1).max(-1).to_string());
@@ -205,7 +212,7 @@ pub(super) fn xgroup_delconsumer(ctx: &mut Context, args: Args) -> Handled {
 }
 
 pub(super) fn xgroup_help(ctx: &mut Context, _args: Args) -> Handled {
-    explain(ctx, "xgroup")
+    reply_help(ctx, "xgroup")
 }
 
 pub(super) fn xack(ctx: &mut Context, args: Args) -> Handled {

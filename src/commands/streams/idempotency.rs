@@ -103,7 +103,7 @@ pub(super) fn xcfgset(ctx: &mut Context, args: Args) -> Handled {
     let (mut duration, mut size) = (None, None);
     let mut options = Options::new(args, 2);
     while options.left() > 0 {
-        let (setting, name, most, unit) = if options.left() > 1 && options.take("IDMP-DURATION") {
+        let (setting, name, max, unit) = if options.left() > 1 && options.take("IDMP-DURATION") {
             (&mut duration, "DURATION", Retention::MAX.duration, "seconds")
         } else if options.left() > 1 && options.take("IDMP-MAXSIZE") {
             (&mut size, "MAXSIZE", Retention::MAX.size, "entries")
@@ -113,9 +113,9 @@ pub(super) fn xcfgset(ctx: &mut Context, args: Args) -> Handled {
         if setting.is_some() {
             return Err(Fault::made(format!("ERR IDMP-{name} specified multiple times")));
         }
-        *setting = u32::try_from(int(options.value()?)?).ok().filter(|value| (1..=most).contains(value));
+        *setting = u32::try_from(int(options.value()?)?).ok().filter(|value| (1..=max).contains(value));
         if setting.is_none() {
-            return Err(Fault::made(format!("ERR IDMP-{name} must be between 1 and {most} {unit}")));
+            return Err(Fault::made(format!("ERR IDMP-{name} must be between 1 and {max} {unit}")));
         }
     }
     if duration.or(size).is_none() {

@@ -1,7 +1,7 @@
 //! The XINFO subcommands, which describe streams, groups and consumers.
 
 use super::read::write_entries;
-use super::{explain, no_group_in, write_entry, write_id};
+use super::{no_group_in, reply_help, write_entry, write_id};
 use crate::commands::{int, Context, Handled, Outcome};
 use crate::resp::{Args, Fault, Reply};
 use crate::structures::stream::{Consumer, Group, Stream, StreamId};
@@ -14,7 +14,7 @@ fn int_or_null(reply: &mut Reply, number: Option<i64>) {
 }
 
 pub(super) fn xinfo_help(ctx: &mut Context, _args: Args) -> Handled {
-    explain(ctx, "xinfo")
+    reply_help(ctx, "xinfo")
 }
 
 pub(super) fn xinfo_consumers(ctx: &mut Context, args: Args) -> Handled {
@@ -63,16 +63,16 @@ pub(super) fn xinfo_groups(ctx: &mut Context, args: Args) -> Handled {
 }
 
 /// The default COUNT of XINFO STREAM FULL.
-const FULL: usize = 10;
+const DEFAULT_FULL_COUNT: usize = 10;
 
 pub(super) fn xinfo_stream(ctx: &mut Context, args: Args) -> Handled {
     let reply = &mut ctx.reply;
     let stream = ctx.keys.read_stream(args.at(2))?.ok_or(Fault::NoSuchKey)?;
-    let most = match args.len() {
+    let max_count = match args.len() {
         3 => None,
         4 | 6 if args.is(3, "FULL") && (args.len() == 4 || args.is(4, "COUNT")) => {
             Some(match args.get(5).map(int).transpose()? {
-                None | Some(..0) => FULL,
+                None | Some(..0) => DEFAULT_FULL_COUNT,
                 Some(0) => usize::MAX,
                 Some(count) => usize::try_from(count).unwrap_or(usize::MAX),
             })
@@ -80,7 +80,7 @@ pub(super) fn xinfo_stream(ctx: &mut Context, args: Args) -> Handled {
         _ => return Err(Fault::bad_subcommand(args)),
     };
     let log = &stream.log;
-    reply.map(if most.is_some() { 9 } else { 10 });
+    reply.map(if max_count.is_some() { 9 } else { 10 });
     reply.bulk(b"length");
     reply.int(log.len() as i64);
     reply.bulk(b"radix-tree-keys");
@@ -95,8 +95,8 @@ pub(super) fn xinfo_stream(ctx: &mut Context, args: Args) -> Handled {
     reply.int(log.added as i64);
     reply.bulk(b"recorded-first-entry-id");
     write_id(reply, log.first());
-    match most {
-        Some(most) => write_full(reply, stream, most),
+    match max_count {
+        Some(max_count) => write_full(reply, stream, max_count),
         None => {
             reply.bulk(b"groups");
             reply.count(stream.groups.len());
@@ -116,9 +116,9 @@ pub(super) fn xinfo_stream(ctx: &mut Context, args: Args) -> Handled {
     Ok(Outcome::Done)
 }
 
-fn write_full(reply: &mut Reply, stream: &Stream, most: usize) {
+fn write_full(reply: &mut Reply, stream: &Stream, max_count: usize) {
     reply.bulk(b"entries");
-    write_entries(reply, stream.log.range(StreamId::MIN, StreamId::MAX).take(most));
+    write_entries(reply, stream.log.range(StreamId::MIN, StreamId::MAX).take(max_count));
     reply.bulk(b"groups");
     reply.array(stream.groups.len());
     for group in stream.groups.iter() {
@@ -134,8 +134,8 @@ fn write_full(reply: &mut Reply, stream: &Stream, most: usize) {
         reply.bulk(b"pel-count");
         reply.count(group.pending());
         reply.bulk(b"pending");
-        reply.array(group.pending().min(most));
-        for (id, delivery) in group.pending_from(StreamId::MIN).take(most) {
+        reply.array(group.pending().min(max_count));
+        for (id, delivery) in group.pending_from(StreamId::MIN).take(max_count) {
             reply.array(4);
             write_id(reply, id);
             reply.bulk(group.owner(delivery));
@@ -145,12 +145,12 @@ fn write_full(reply: &mut Reply, stream: &Stream, most: usize) {
         reply.bulk(b"consumers");
         reply.array(group.consumers().len());
         for consumer in group.consumers() {
-            write_consumer(reply, group, consumer, most);
+            write_consumer(reply, group, consumer, max_count);
         }
     }
 }
 
-fn write_consumer(reply: &mut Reply, group: &Group, consumer: &Consumer, most: usize) {
+fn write_consumer(reply: &mut Reply, group: &Group, consumer: &Consumer, max_count: usize) {
     reply.map(5);
     reply.bulk(b"name");
     reply.bulk(consumer.name());
@@ -161,8 +161,8 @@ fn write_consumer(reply: &mut Reply, group: &Group, consumer: &Consumer, most: u
     reply.bulk(b"pel-count");
     reply.count(consumer.pending());
     reply.bulk(b"pending");
-    reply.array(consumer.pending().min(most));
-    for id in consumer.pending_from(StreamId::MIN).take(most) {
+    reply.array(consumer.pending().min(max_count));
+    for id in consumer.pending_from(StreamId::MIN).take(max_count) {
         let (time, count) = group.delivery(id).map_or((0, 0), |delivery| (delivery.time, delivery.count));
         reply.array(3);
         write_id(reply, id);

@@ -1,9 +1,9 @@
 //! Commands on pending entries, which were delivered but not acknowledged. XPENDING lists them, and XCLAIM and
 //! XAUTOCLAIM transfer them to another consumer.
 
-use super::groups::{member, note, note_position, GroupEffects};
+use super::groups::{find_or_create_consumer, record_group_effects, record_position, GroupEffects};
 use super::plan::{Change, Plan};
-use super::{interval_end, interval_start, naming, no_group, strict_id, write_entry, write_id};
+use super::{interval_end, interval_start, no_group, quoting_error, strict_id, write_entry, write_id};
 use crate::commands::gather::list_arguments;
 use crate::commands::{int, int_in, Context, Handled, Options, Outcome};
 use crate::keyspace::ValueRef;
@@ -15,7 +15,7 @@ struct Window<'a> {
     min_idle: i64,
     start: StreamId,
     end: StreamId,
-    most: usize,
+    max_count: usize,
     consumer: Option<&'a [u8]>,
 }
 
@@ -29,9 +29,9 @@ impl<'a> Window<'a> {
             }
             at = 5;
         }
-        let most = usize::try_from(int(args.at(at + 2))?.max(0)).unwrap_or(usize::MAX);
+        let max_count = usize::try_from(int(args.at(at + 2))?.max(0)).unwrap_or(usize::MAX);
         let (start, end) = (interval_start(args.at(at))?, interval_end(args.at(at + 1))?);
-        Ok(Window { min_idle, start, end, most, consumer: args.get(at + 3) })
+        Ok(Window { min_idle, start, end, max_count, consumer: args.get(at + 3) })
     }
 }
 
@@ -84,10 +84,10 @@ fn write_window(reply: &mut Reply, group: &Group, window: &Window, now: i64) {
             reply.int(delivery.consumer().map_or(-1, |_| now.saturating_sub(delivery.time).max(0)));
             reply.int(delivery.count);
         }
-        count < window.most
+        count < window.max_count
     };
     match window.consumer.map(|name| group.find_consumer(name)) {
-        _ if window.most == 0 => {}
+        _ if window.max_count == 0 => {}
         Some(None) => {}
         Some(Some(consumer)) => {
             let ids = group.consumer(consumer).pending_from(window.start);
@@ -142,7 +142,7 @@ impl Claim {
                 claim.last = strict_id(options.value()?, 0)?;
             } else {
                 let option = args.at(options.at());
-                return Err(naming(["ERR Unrecognized XCLAIM option '", "'", ""], option, b""));
+                return Err(quoting_error(["ERR Unrecognized XCLAIM option '", "'", ""], option, b""));
             }
         }
         // A negative or future time is not an error, and counts as now. A replayed effect keeps its time, so that
@@ -179,15 +179,15 @@ fn plan_claims(ctx: &mut Context, args: Args, just_id: bool, claims: Claims) -> 
 }
 
 pub(super) fn xclaim(ctx: &mut Context, args: Args) -> Handled {
-    let (key, name, member_name, now) = (args.at(1), args.at(2), args.at(3), ctx.keys.now());
+    let (key, name, consumer_name, now) = (args.at(1), args.at(2), args.at(3), ctx.keys.now());
     if ctx.keys.read_stream(key)?.is_none_or(|stream| stream.groups.get(name).is_none()) {
         return Err(no_group(key, name));
     }
-    let least = min_idle(args.at(4), "ERR Invalid min-idle-time argument for XCLAIM")?;
+    let min_idle_ms = min_idle(args.at(4), "ERR Invalid min-idle-time argument for XCLAIM")?;
     let claim = Claim::read(args, now, ctx.keys.space().is_repeated())?;
     plan_claims(ctx, args, claim.just_id, &|_, group, visit| {
         let claimed =
-            |id: &&StreamId| group.delivery(**id).map_or(claim.force, |delivery| delivery.is_idle(least, now));
+            |id: &&StreamId| group.delivery(**id).map_or(claim.force, |delivery| delivery.is_idle(min_idle_ms, now));
         // An entry that was deleted is acknowledged however long it has been idle.
         claim.ids.iter().for_each(|id| visit(*id, claimed(&id)));
         // XREADGROUP is replayed as XCLAIM with FORCE, which usually appends.
@@ -206,7 +206,7 @@ pub(super) fn xclaim(ctx: &mut Context, args: Args) -> Handled {
     if advanced {
         group.last = claim.last;
     }
-    let (consumer, created) = member(group, member_name, now);
+    let (consumer, created) = find_or_create_consumer(group, consumer_name, now);
     group.consumer_mut(consumer).seen = now;
     let mut effects = GroupEffects::new(recording);
     let (mark, mut count, mut changes) = (reply.defer(), 0, 0);
@@ -221,7 +221,7 @@ pub(super) fn xclaim(ctx: &mut Context, args: Args) -> Handled {
         };
         let times = match group.delivery(id) {
             None if !claim.force => continue,
-            Some(delivery) if !delivery.is_idle(least, now) => continue,
+            Some(delivery) if !delivery.is_idle(min_idle_ms, now) => continue,
             Some(delivery) => delivery.count,
             None => 1,
         };
@@ -243,9 +243,9 @@ pub(super) fn xclaim(ctx: &mut Context, args: Args) -> Handled {
         // With FORCE or an earlier time, a blocked XREADGROUP CLAIM is due sooner.
         ctx.keys.wake(key);
     }
-    note(ctx, key, name, member_name, created, effects);
+    record_group_effects(ctx, key, name, consumer_name, created, effects);
     if advanced {
-        note_position(ctx, key, name, position);
+        record_position(ctx, key, name, position);
     }
     // Redis counts a new last ID as a change only if nothing else changed.
     ctx.keys.dirty(if changes == 0 { u64::from(advanced) } else { changes });
@@ -253,19 +253,19 @@ pub(super) fn xclaim(ctx: &mut Context, args: Args) -> Handled {
 }
 
 /// How many pending entries XAUTOCLAIM scans for each one that COUNT lets it claim.
-const LOOKS: usize = 10;
+const SCANS_PER_CLAIM: usize = 10;
 
 pub(super) fn xautoclaim(ctx: &mut Context, args: Args) -> Handled {
-    let (key, name, member_name, now) = (args.at(1), args.at(2), args.at(3), ctx.keys.now());
-    let least = min_idle(args.at(4), "ERR Invalid min-idle-time argument for XAUTOCLAIM")?;
+    let (key, name, consumer_name, now) = (args.at(1), args.at(2), args.at(3), ctx.keys.now());
+    let min_idle_ms = min_idle(args.at(4), "ERR Invalid min-idle-time argument for XAUTOCLAIM")?;
     let start = interval_start(args.at(5))?;
-    let (mut most, mut just_id) = (100, false);
+    let (mut max_count, mut just_id) = (100, false);
     let mut options = Options::new(args, 6);
     while options.left() > 0 {
         if options.left() > 1 && options.take("COUNT") {
             let fault = Fault::Text("ERR COUNT must be > 0");
             let count = int_in(options.value()?, 1..=i64::MAX / 16, fault)?;
-            most = usize::try_from(count).unwrap_or(usize::MAX);
+            max_count = usize::try_from(count).unwrap_or(usize::MAX);
         } else if options.take("JUSTID") {
             just_id = true;
         } else {
@@ -275,25 +275,25 @@ pub(super) fn xautoclaim(ctx: &mut Context, args: Args) -> Handled {
     // Redis counts this as a read in its hit and miss statistics.
     ctx.keys.read_stream(key)?;
     plan_claims(ctx, args, just_id, &|log, group, visit| {
-        let seen = group.pending_from(start).take(most.saturating_mul(LOOKS));
-        let taken = seen.filter(|(id, delivery)| delivery.is_idle(least, now) || log.get(*id).is_none());
-        taken.take(most).for_each(|(id, _)| visit(id, true));
+        let seen = group.pending_from(start).take(max_count.saturating_mul(SCANS_PER_CLAIM));
+        let taken = seen.filter(|(id, delivery)| delivery.is_idle(min_idle_ms, now) || log.get(*id).is_none());
+        taken.take(max_count).for_each(|(id, _)| visit(id, true));
         Change::Claimed
     })?;
     let recording = ctx.keys.space().changes.record_effects;
     let reply = &mut ctx.reply;
     let Some(Stream { log, groups, .. }) = ctx.keys.stream_mut(key)? else { return Err(no_group(key, name)) };
     let Some(group) = groups.get_mut(name) else { return Err(no_group(key, name)) };
-    let (consumer, created) = member(group, member_name, now);
+    let (consumer, created) = find_or_create_consumer(group, consumer_name, now);
     group.consumer_mut(consumer).seen = now;
 
-    let mut looks = most.saturating_mul(LOOKS);
+    let mut scans_left = max_count.saturating_mul(SCANS_PER_CLAIM);
     let (mut claimed, mut deleted) = (Vec::new(), Vec::new());
     let mut effects = GroupEffects::new(recording);
     // The cursor: the next pending entry to scan, or `None` at the end.
     let mut next = group.pending_from(start).next().map(|(id, _)| id);
-    while let Some(id) = next.filter(|_| looks > 0 && claimed.len() + deleted.len() < most) {
-        looks -= 1;
+    while let Some(id) = next.filter(|_| scans_left > 0 && claimed.len() + deleted.len() < max_count) {
+        scans_left -= 1;
         next = id.next().and_then(|after| group.pending_from(after).next()).map(|(id, _)| id);
         if log.get(id).is_none() {
             group.acknowledge(id);
@@ -302,7 +302,7 @@ pub(super) fn xautoclaim(ctx: &mut Context, args: Args) -> Handled {
             continue;
         }
         let Some(delivery) = group.delivery(id) else { continue };
-        if !delivery.is_idle(least, now) {
+        if !delivery.is_idle(min_idle_ms, now) {
             continue;
         }
         let times = delivery.count.saturating_add(i64::from(!just_id));
@@ -323,7 +323,7 @@ pub(super) fn xautoclaim(ctx: &mut Context, args: Args) -> Handled {
     }
     reply.array(deleted.len());
     deleted.iter().for_each(|&id| write_id(reply, id));
-    note(ctx, key, name, member_name, created, effects);
+    record_group_effects(ctx, key, name, consumer_name, created, effects);
     ctx.keys.dirty((claimed.len() + deleted.len()) as u64);
     Ok(Outcome::Done)
 }

@@ -1,9 +1,9 @@
 //! The commands that read stream entries: XRANGE, XREVRANGE, XREAD and XREADGROUP.
 
 use super::claim;
-use super::groups::{member, GroupEffects};
+use super::groups::{find_or_create_consumer, GroupEffects};
 use super::plan::{Change, Plan};
-use super::{interval_end, interval_start, naming, strict_id, write_entry, write_id};
+use super::{interval_end, interval_start, quoting_error, strict_id, write_entry, write_id};
 use crate::bytes::c_text;
 use crate::commands::gather::argument_list;
 use crate::commands::{int, Context, Handled, Outcome, TimeoutReply, Wait};
@@ -15,26 +15,26 @@ fn range(ctx: &mut Context, args: Args, reverse: bool) -> Handled {
     let (start_at, end_at) = if reverse { (3, 2) } else { (2, 3) };
     let start = interval_start(args.at(start_at))?;
     let end = interval_end(args.at(end_at))?;
-    let mut most = usize::MAX;
+    let mut max_count = usize::MAX;
     let mut options = crate::commands::Options::new(args, 4);
     while options.left() > 0 {
         if options.left() < 2 || !options.take("COUNT") {
             return Err(Fault::Syntax);
         }
         // A negative count is treated as 0, which returns no entries.
-        most = usize::try_from(int(options.value()?)?.max(0)).unwrap_or(usize::MAX);
+        max_count = usize::try_from(int(options.value()?)?.max(0)).unwrap_or(usize::MAX);
     }
     let reply = &mut ctx.reply;
     let Some(stream) = ctx.keys.read_stream(args.at(1))? else {
         reply.array(0);
         return Ok(Outcome::Done);
     };
-    if most == 0 {
+    if max_count == 0 {
         reply.null_array();
     } else if reverse {
-        write_entries(reply, stream.log.range_back(start, end).take(most));
+        write_entries(reply, stream.log.range_back(start, end).take(max_count));
     } else {
-        write_entries(reply, stream.log.range(start, end).take(most));
+        write_entries(reply, stream.log.range(start, end).take(max_count));
     }
     Ok(Outcome::Done)
 }
@@ -73,10 +73,10 @@ pub(super) fn xreadgroup_keys(args: Args, visit: &mut dyn FnMut(usize, &'static 
 }
 
 /// The options of XREAD and XREADGROUP.
-struct Reading<'a> {
+struct ReadOptions<'a> {
     group: Option<(&'a [u8], &'a [u8])>,
     /// The maximum number of entries from each stream.
-    most: usize,
+    max_count: usize,
     /// The deadline of BLOCK. `Some(None)` blocks forever, and `None` does not block.
     deadline: Option<Option<i64>>,
     no_ack: bool,
@@ -87,10 +87,17 @@ struct Reading<'a> {
     keys: usize,
 }
 
-impl<'a> Reading<'a> {
+impl<'a> ReadOptions<'a> {
     fn read(args: Args<'a>, grouped: bool, now: i64) -> Result<Self, Fault> {
-        let mut reading =
-            Reading { group: None, most: usize::MAX, deadline: None, no_ack: false, claim: None, keys_at: 0, keys: 0 };
+        let mut reading = ReadOptions {
+            group: None,
+            max_count: usize::MAX,
+            deadline: None,
+            no_ack: false,
+            claim: None,
+            keys_at: 0,
+            keys: 0,
+        };
         let mut at = 1;
         while at < args.len() {
             let more = args.len() - 1 - at;
@@ -106,9 +113,9 @@ impl<'a> Reading<'a> {
                 reading.claim = Some(claim::read_min_idle(args.at(at))?);
             } else if more > 0 && args.is(at, "COUNT") {
                 at += 1;
-                reading.most = match int(args.at(at))? {
+                reading.max_count = match int(args.at(at))? {
                     ..=0 => usize::MAX,
-                    most => usize::try_from(most).unwrap_or(usize::MAX),
+                    max_count => usize::try_from(max_count).unwrap_or(usize::MAX),
                 };
             } else if more > 0 && args.is(at, "STREAMS") {
                 if more % 2 == 1 {
@@ -182,7 +189,7 @@ fn close(reply: &mut Reply, mark: crate::resp::Mark, streams: usize) {
 }
 
 pub(super) fn xread(ctx: &mut Context, args: Args) -> Handled {
-    let reading = Reading::read(args, false, ctx.keys.now())?;
+    let reading = ReadOptions::read(args, false, ctx.keys.now())?;
     let mut after = argument_list(args.len() / 2)?;
     let mut resolved = false;
     for at in reading.keys_at..reading.keys_at + reading.keys {
@@ -209,7 +216,7 @@ pub(super) fn xread(ctx: &mut Context, args: Args) -> Handled {
         let Some(start) = after.next().filter(|start| stream.log.last_live() >= Some(*start)) else { continue };
         streams += 1;
         write_key(&mut ctx.reply, key);
-        write_entries(&mut ctx.reply, stream.log.range(start, StreamId::MAX).take(reading.most));
+        write_entries(&mut ctx.reply, stream.log.range(start, StreamId::MAX).take(reading.max_count));
     }
     if streams > 0 {
         close(&mut ctx.reply, mark, streams);
@@ -234,7 +241,7 @@ pub(super) fn xread(ctx: &mut Context, args: Args) -> Handled {
 }
 
 /// The entries that XREADGROUP requests from one stream.
-enum Wanted {
+enum Selection {
     /// Entries that have not been delivered to any consumer of the group.
     New,
     /// The consumer's own pending entries after an ID.
@@ -243,7 +250,7 @@ enum Wanted {
 
 pub(super) fn xreadgroup(ctx: &mut Context, args: Args) -> Handled {
     let now = ctx.keys.now();
-    let reading = Reading::read(args, true, now)?;
+    let reading = ReadOptions::read(args, true, now)?;
     let (group_name, consumer_name) = reading.group.ok_or(Fault::Syntax)?;
     let mut wanted = argument_list(args.len() / 2)?;
     for at in reading.keys_at..reading.keys_at + reading.keys {
@@ -251,17 +258,17 @@ pub(super) fn xreadgroup(ctx: &mut Context, args: Args) -> Handled {
         let stream = ctx.keys.read_stream(key)?;
         if stream.and_then(|stream| stream.groups.get(group_name)).is_none() {
             let parts = ["NOGROUP No such key '", "' or consumer group '", "' in XREADGROUP with GROUP option"];
-            return Err(naming(parts, key, group_name));
+            return Err(quoting_error(parts, key, group_name));
         }
         let id = args.at(at + reading.keys);
         wanted.push(match c_text(id) {
             b"$" => return Err(meaningless('$')),
             b"+" => return Err(meaningless('+')),
-            b">" => Wanted::New,
+            b">" => Selection::New,
             _ => match strict_id(id, 0)? {
                 // The maximum ID is equivalent to `>`.
-                StreamId::MAX => Wanted::New,
-                id => Wanted::History(id),
+                StreamId::MAX => Selection::New,
+                id => Selection::History(id),
             },
         });
     }
@@ -277,37 +284,37 @@ pub(super) fn xreadgroup(ctx: &mut Context, args: Args) -> Handled {
         let Some(Stream { log, groups, .. }) = ctx.keys.stream_mut(key)? else { continue };
         let Some(group) = groups.get_mut(group_name) else { continue };
         let has_new = log.last_live().is_some_and(|top| top > group.last);
-        let (consumer, created) = member(group, consumer_name, now);
+        let (consumer, created) = find_or_create_consumer(group, consumer_name, now);
         group.consumer_mut(consumer).seen = now;
         let mut effects = GroupEffects::new(recording);
         let (idle, next_idle) = match (wanted, reading.claim) {
-            (Wanted::New, Some(least)) => claim::find_idle(log, group, least, now, reading.most),
+            (Selection::New, Some(min_idle)) => claim::find_idle(log, group, min_idle, now, reading.max_count),
             _ => Default::default(),
         };
         retry_at = retry_at.into_iter().chain(next_idle).min();
         let (mut delivered, mut redelivered) = (false, !idle.is_empty());
         match wanted {
-            Wanted::New if !has_new && idle.is_empty() => {}
-            Wanted::New => {
+            Selection::New if !has_new && idle.is_empty() => {}
+            Selection::New => {
                 streams += 1;
                 write_key(reply, key);
                 let mark = reply.defer();
                 claim::take(reply, (log, group, consumer), &idle, now, &mut effects);
-                let most = if has_new { reading.most - idle.len() } else { 0 };
-                let new = deliver(reply, (log, group, consumer), most, now, &reading, &mut effects);
+                let max_count = if has_new { reading.max_count - idle.len() } else { 0 };
+                let new = deliver(reply, (log, group, consumer), max_count, now, &reading, &mut effects);
                 reply.fill_array(mark, idle.len() + new);
                 delivered = new > 0;
             }
-            Wanted::History(after) => {
+            Selection::History(after) => {
                 streams += 1;
                 write_key(reply, key);
-                redelivered = repeat(reply, (log, group, consumer), *after, reading.most, now, &mut effects);
+                redelivered = redeliver(reply, (log, group, consumer), *after, reading.max_count, now, &mut effects);
             }
         }
         let (position, has_claimers) = ((group.last, group.entries_read), group.has_claimers);
-        super::groups::note(ctx, key, group_name, consumer_name, created, effects);
+        super::groups::record_group_effects(ctx, key, group_name, consumer_name, created, effects);
         if delivered {
-            super::groups::note_position(ctx, key, group_name, position);
+            super::groups::record_position(ctx, key, group_name, position);
         }
         ctx.keys.dirty(u64::from(delivered || redelivered));
         if delivered && has_claimers {
@@ -329,40 +336,41 @@ pub(super) fn xreadgroup(ctx: &mut Context, args: Args) -> Handled {
 }
 
 /// Measures what XREADGROUP will deliver. A stream that is named twice may deliver other entries the second time.
-fn plan(ctx: &mut Context, args: Args, reading: &Reading, wanted: &[Wanted]) -> Result<Plan, Fault> {
+fn plan(ctx: &mut Context, args: Args, reading: &ReadOptions, wanted: &[Selection]) -> Result<Plan, Fault> {
     let (now, mut plan) = (ctx.keys.now(), Plan::default());
     let (group_name, consumer_name) = reading.group.ok_or(Fault::Syntax)?;
     for (key, wanted) in args.iter_from(reading.keys_at).zip(wanted) {
-        if reading.claim.is_some() && matches!(wanted, Wanted::New) {
+        if reading.claim.is_some() && matches!(wanted, Selection::New) {
             let group = ctx.keys.stream_mut(key)?.and_then(|stream| stream.groups.get_mut(group_name));
             group.into_iter().for_each(claim::build_queue);
         }
         let Some(ValueRef::Stream(Stream { log, groups, .. })) = ctx.keys.held(key) else { continue };
         let Some(group) = groups.get(group_name) else { continue };
         plan.begin_group(key, group, consumer_name);
-        if let Wanted::History(after) = wanted {
+        if let Selection::History(after) = wanted {
             let consumer = group.find_consumer(consumer_name).map(|consumer| group.consumer(consumer));
             let start = after.next().unwrap_or(StreamId::MAX);
-            for id in consumer.into_iter().flat_map(|consumer| consumer.pending_from(start)).take(reading.most) {
+            for id in consumer.into_iter().flat_map(|consumer| consumer.pending_from(start)).take(reading.max_count) {
                 plan.add_reply(id, log.get(id));
                 plan.add_delivery(id, group.delivery(id).map_or(0, |delivery| delivery.count));
             }
             plan.finish_group(group, Change::Repeated);
             continue;
         }
-        let mut most = reading.most;
-        if let Some(least) = reading.claim {
-            let idle =
-                claim::queued(log, group).take(most).take_while(|(_, delivery)| claim::is_due(delivery, least, now));
+        let mut max_count = reading.max_count;
+        if let Some(min_idle) = reading.claim {
+            let idle = claim::queued(log, group)
+                .take(max_count)
+                .take_while(|(_, delivery)| claim::is_due(delivery, min_idle, now));
             for (entry, delivery) in idle {
                 plan.add_delivery(entry.id, delivery.count);
                 plan.add_reply(entry.id, Some(entry));
                 plan.add_claim_details();
-                most -= 1;
+                max_count -= 1;
             }
             plan.finish_group(group, Change::Claimed);
         }
-        for entry in log.range(group.last.next().unwrap_or(StreamId::MAX), StreamId::MAX).take(most) {
+        for entry in log.range(group.last.next().unwrap_or(StreamId::MAX), StreamId::MAX).take(max_count) {
             if !reading.no_ack {
                 plan.add_delivery(entry.id, 0);
             }
@@ -384,18 +392,18 @@ fn meaningless(id: char) -> Fault {
     ))
 }
 
-/// Gives a consumer up to `most` entries after the group's last ID, and returns their number.
+/// Gives a consumer up to `max_count` entries after the group's last ID, and returns their number.
 fn deliver(
     reply: &mut Reply,
     (log, group, consumer): (&Log, &mut Group, ConsumerId),
-    most: usize,
+    max_count: usize,
     now: i64,
-    reading: &Reading,
+    reading: &ReadOptions,
     effects: &mut GroupEffects,
 ) -> usize {
     let mut count = 0;
     let start = group.last.next().unwrap_or(StreamId::MAX);
-    for entry in log.range(start, StreamId::MAX).take(most) {
+    for entry in log.range(start, StreamId::MAX).take(max_count) {
         let id = entry.id;
         // Increment the count of entries read if no entry in between was deleted. Otherwise compute it again.
         let counts = group.last >= log.first() && !log.has_gap_from(group.last);
@@ -420,17 +428,17 @@ fn deliver(
 
 /// Redelivers a consumer's pending entries after an ID. Deleted entries are returned without fields. Returns whether
 /// any delivery was counted.
-fn repeat(
+fn redeliver(
     reply: &mut Reply,
     (log, group, consumer): (&Log, &mut Group, ConsumerId),
     after: StreamId,
-    most: usize,
+    max_count: usize,
     now: i64,
     effects: &mut GroupEffects,
 ) -> bool {
     let mut redelivered = false;
     let start = after.next().unwrap_or(StreamId::MAX);
-    let pending = group.consumer(consumer).pending_from(start).take(most);
+    let pending = group.consumer(consumer).pending_from(start).take(max_count);
     let mut ids = Vec::with_capacity(pending.clone().count());
     ids.extend(pending);
     reply.array(ids.len());

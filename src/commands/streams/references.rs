@@ -13,17 +13,17 @@ use crate::structures::stream::{Stream, StreamId};
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Policy {
     /// KEEPREF: the entry stays pending.
-    Keep,
+    KeepRef,
     /// DELREF: the entry is removed from the pending entries of all groups.
-    Drop,
+    DelRef,
     /// ACKED: the entry is deleted only if every group has read and acknowledged it.
-    Respect,
+    Acked,
 }
 
 impl Policy {
     /// Parses the argument at `at`, if it names a policy.
     pub(super) fn named(args: Args, at: usize) -> Option<Policy> {
-        let named = [("KEEPREF", Policy::Keep), ("DELREF", Policy::Drop), ("ACKED", Policy::Respect)];
+        let named = [("KEEPREF", Policy::KeepRef), ("DELREF", Policy::DelRef), ("ACKED", Policy::Acked)];
         named.into_iter().find_map(|(word, policy)| args.is(at, word).then_some(policy))
     }
 }
@@ -54,7 +54,7 @@ fn read(args: Args<'_>, mut at: usize) -> Result<(Policy, Vec<&[u8]>), Fault> {
             return Err(Fault::Syntax);
         }
     }
-    Ok((policy.unwrap_or(Policy::Keep), ids.ok_or(Fault::Text("ERR IDS option is required"))?))
+    Ok((policy.unwrap_or(Policy::KeepRef), ids.ok_or(Fault::Text("ERR IDS option is required"))?))
 }
 
 /// Runs XDELEX, or XACKDEL if there is a `group`. XACKDEL acknowledges each entry first, and skips those not pending.
@@ -77,7 +77,7 @@ fn delete(ctx: &mut Context, args: Args, group: Option<&[u8]>) -> Handled {
     ctx.reply.reserve(CODE_SIZE * ids.len())?;
     let is_recording = ctx.keys.records_effects();
     if is_recording {
-        reserve_effects(ctx, args, &ids, policy == Policy::Drop)?;
+        reserve_effects(ctx, args, &ids, policy == Policy::DelRef)?;
     }
     let Some(stream) = ctx.keys.stream_mut(key)? else { return Err(Fault::NoSuchKey) };
     ctx.reply.array(ids.len());
@@ -96,23 +96,23 @@ fn delete(ctx: &mut Context, args: Args, group: Option<&[u8]>) -> Handled {
             touched = true;
             acknowledged.push(id);
         }
-        if policy == Policy::Drop {
+        if policy == Policy::DelRef {
             let holders = groups.iter().enumerate().filter(|(_, group)| is_recording && group.delivery(id).is_some());
             forgotten.extend(holders.map(|(position, _)| (position, id)));
             touched |= groups.forget(id);
         }
-        let kept = policy == Policy::Respect && groups.need(id);
-        let gone = !kept && log.delete(id);
-        ctx.reply.int(match (kept, gone || group.is_some()) {
+        let kept = policy == Policy::Acked && groups.need(id);
+        let is_deleted = !kept && log.delete(id);
+        ctx.reply.int(match (kept, is_deleted || group.is_some()) {
             (true, _) => REFERENCED,
             (false, true) => DELETED,
             (false, false) => ABSENT,
         });
-        if gone {
+        if is_deleted {
             removed.push(id);
         }
-        deleted += u64::from(gone);
-        changed += u64::from(gone || touched);
+        deleted += u64::from(is_deleted);
+        changed += u64::from(is_deleted || touched);
     }
     let mut by_group: Vec<(Box<[u8]>, Vec<StreamId>)> = Vec::new();
     if !forgotten.is_empty() {

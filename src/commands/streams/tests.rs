@@ -6,7 +6,7 @@ use crate::engine::{Engine, SessionId, Setup};
 use crate::resp::{Args, Span};
 
 #[test]
-fn what_is_chosen_is_written_out() {
+fn effects_have_explicit_ids_and_exact_trims() {
     let mut bench = Bench::new(1);
     let mut effects = |line: &str| {
         bench.run(line);
@@ -25,7 +25,7 @@ fn what_is_chosen_is_written_out() {
 }
 
 #[test]
-fn what_groups_did_is_written_out() {
+fn group_commands_are_replicated_as_deterministic_effects() {
     let mut bench = Bench::new(1);
     let mut effects = |line: &str| {
         bench.run(line);
@@ -67,7 +67,7 @@ fn what_groups_did_is_written_out() {
 }
 
 #[test]
-fn events_name_what_happened() {
+fn commands_send_their_keyspace_events() {
     let mut bench = Bench::new(1);
     for (line, events) in [
         ("XADD s 1-1 a 1", "xadd s"),
@@ -96,7 +96,7 @@ fn events_name_what_happened() {
 }
 
 #[test]
-fn a_wait_is_as_long_as_said() {
+fn xread_blocks_with_any_valid_timeout() {
     let mut bench = Bench::new(1);
     for line in
         ["XREAD BLOCK 0 STREAMS s $", "XREAD BLOCK 5 STREAMS s 0", "XREAD BLOCK 9223372036854774807 STREAMS s +"]
@@ -137,22 +137,22 @@ impl Server {
     }
 
     /// The full state of a stream, except for the activity times of its consumers.
-    fn account(&mut self, key: &str) -> String {
+    fn state(&mut self, key: &str) -> String {
         let full = self.line(&format!("XINFO STREAM {key} FULL COUNT 0"));
         let mut lines = full.split("\r\n");
-        let mut account = Vec::new();
+        let mut state = Vec::new();
         while let Some(line) = lines.next() {
             if matches!(line, "seen-time" | "active-time") {
                 lines.next();
             }
-            account.push(line);
+            state.push(line);
         }
-        account.join(" ")
+        state.join(" ")
     }
 }
 
 #[test]
-fn effects_alone_lead_to_the_same_streams() {
+fn replaying_the_effects_reproduces_the_streams() {
     for seed in 0..10 {
         let mut rng = Rng::new(seed);
         let (mut first, mut second) = (Server::new(), Server::new());
@@ -193,7 +193,7 @@ fn effects_alone_lead_to_the_same_streams() {
                 }
             }
             for key in ["s", "t"] {
-                assert_eq!(first.account(key), second.account(key), "seed {seed}: {line}");
+                assert_eq!(first.state(key), second.state(key), "seed {seed}: {line}");
             }
             first.engine.set_clock(now);
             second.engine.set_clock(now);
@@ -202,7 +202,7 @@ fn effects_alone_lead_to_the_same_streams() {
 }
 
 #[test]
-fn deletion_that_only_took_references_is_a_change() {
+fn removing_only_pending_references_counts_as_a_change() {
     let mut bench = Bench::new(1);
     for line in ["XADD s 1-1 a 1", "XGROUP CREATE s g 0", "XREADGROUP GROUP g c STREAMS s >", "XDEL s 1-1"] {
         bench.run(line);

@@ -8,26 +8,26 @@ use crate::resp::{Args, Fault};
 
 /// A comparison with the string that a key holds.
 #[derive(Clone, Copy)]
-pub(super) enum Test<'a> {
+pub(super) enum Comparison<'a> {
     /// IFEQ: the value equals this one.
-    Is(&'a [u8]),
+    Equal(&'a [u8]),
     /// IFNE: the value differs from this one.
-    IsNot(&'a [u8]),
+    NotEqual(&'a [u8]),
     /// IFDEQ: the value's digest equals this one.
-    Digests(&'a [u8]),
+    DigestEqual(&'a [u8]),
     /// IFDNE: the value's digest differs from this one.
-    DigestsNot(&'a [u8]),
+    DigestNotEqual(&'a [u8]),
 }
 
-impl<'a> Test<'a> {
+impl<'a> Comparison<'a> {
     /// Parses an option and its operand, if `word` names a comparison.
     pub(super) fn named(word: &[u8], with: &'a [u8]) -> Option<Self> {
         let is = |name: &str| word.eq_ignore_ascii_case(name.as_bytes());
         match () {
-            () if is("ifeq") => Some(Test::Is(with)),
-            () if is("ifne") => Some(Test::IsNot(with)),
-            () if is("ifdeq") => Some(Test::Digests(with)),
-            () if is("ifdne") => Some(Test::DigestsNot(with)),
+            () if is("ifeq") => Some(Comparison::Equal(with)),
+            () if is("ifne") => Some(Comparison::NotEqual(with)),
+            () if is("ifdeq") => Some(Comparison::DigestEqual(with)),
+            () if is("ifdne") => Some(Comparison::DigestNotEqual(with)),
             () => None,
         }
     }
@@ -37,21 +37,21 @@ impl<'a> Test<'a> {
         let mut text = [0; I64_TEXT];
         let bytes = string.bytes(&mut text);
         match self {
-            Test::Is(other) => Ok(bytes == other),
-            Test::IsNot(other) => Ok(bytes != other),
-            Test::Digests(other) | Test::DigestsNot(other) => {
+            Comparison::Equal(other) => Ok(bytes == other),
+            Comparison::NotEqual(other) => Ok(bytes != other),
+            Comparison::DigestEqual(other) | Comparison::DigestNotEqual(other) => {
                 let digest = digest_of(bytes);
                 if other.len() != digest.len() {
                     return Err(Fault::Text("ERR must be exactly 16 hexadecimal characters"));
                 }
-                Ok(other.eq_ignore_ascii_case(&digest) == matches!(self, Test::Digests(_)))
+                Ok(other.eq_ignore_ascii_case(&digest) == matches!(self, Comparison::DigestEqual(_)))
             }
         }
     }
 
     /// Whether a missing key satisfies the comparison.
-    pub(super) fn passes_nothing(self) -> bool {
-        matches!(self, Test::IsNot(_) | Test::DigestsNot(_))
+    pub(super) fn passes_if_missing(self) -> bool {
+        matches!(self, Comparison::NotEqual(_) | Comparison::DigestNotEqual(_))
     }
 }
 
@@ -75,7 +75,7 @@ pub(super) fn delex(ctx: &mut Context, args: Args) -> Handled {
         2 => true,
         4 => match ctx.keys.read(key) {
             None => false,
-            Some(ValueRef::Str(string)) => Test::named(args.at(2), args.at(3))
+            Some(ValueRef::Str(string)) => Comparison::named(args.at(2), args.at(3))
                 .ok_or(Fault::Text("ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE"))?
                 .passes(string)?,
             Some(_) => return Err(Fault::Text("ERR Key should be of string type if conditions are specified")),
@@ -86,8 +86,8 @@ pub(super) fn delex(ctx: &mut Context, args: Args) -> Handled {
 }
 
 pub(super) fn delifeq(ctx: &mut Context, args: Args) -> Handled {
-    let (key, test) = (args.at(1), Test::Is(args.at(2)));
-    let deletes = ctx.keys.read_string(key)?.map_or(Ok(false), |string| test.passes(string))?;
+    let (key, comparison) = (args.at(1), Comparison::Equal(args.at(2)));
+    let deletes = ctx.keys.read_string(key)?.map_or(Ok(false), |string| comparison.passes(string))?;
     delete_if(ctx, key, deletes)
 }
 

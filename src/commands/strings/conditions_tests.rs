@@ -29,7 +29,7 @@ fn a_condition_that_holds_is_left_out_of_the_effect() {
 }
 
 #[test]
-fn every_key_has_its_event() {
+fn msetex_and_delex_send_events_for_each_key() {
     let mut bench = Bench::new(1);
     bench.run("MSETEX 2 a 1 b 2 EX 1");
     assert_eq!((bench.events().as_str(), bench.changes.dirty), ("set a, expire a, set b, expire b", 2));
@@ -38,7 +38,7 @@ fn every_key_has_its_event() {
 }
 
 #[test]
-fn a_digest_is_that_of_the_text_and_may_be_written_either_way() {
+fn digests_hash_the_string_form_and_ignore_case() {
     let mut bench = Bench::new(1);
     for value in ["Hello", "12345", "-999"] {
         bench.run(&format!("SET k {value}"));
@@ -54,7 +54,7 @@ fn a_digest_is_that_of_the_text_and_may_be_written_either_way() {
 }
 
 #[test]
-fn a_count_of_keys_that_are_not_there_is_refused() {
+fn msetex_rejects_an_invalid_numkeys() {
     let mut bench = Bench::new(1);
     for count in ["2", "2147483647"] {
         assert_eq!(bench.run(&format!("MSETEX {count} a 1 b")), "-ERR wrong number of key-value pairs\r\n");

@@ -127,12 +127,12 @@ impl Request {
 
         let increment = increment.unwrap_or(Number::Int(1));
         let is_float = matches!(increment, Number::Float(_));
-        let (least, most) = match is_float {
+        let (min, max) = match is_float {
             true => (Number::Float(-Extended::MAX), Number::Float(Extended::MAX)),
             false => (Number::Int(i64::MIN), Number::Int(i64::MAX)),
         };
-        let lower = lower.map_or(Ok(least), |text| Number::argument(text, is_float, "LBOUND"))?;
-        let upper = upper.map_or(Ok(most), |text| Number::argument(text, is_float, "UBOUND"))?;
+        let lower = lower.map_or(Ok(min), |text| Number::argument(text, is_float, "LBOUND"))?;
+        let upper = upper.map_or(Ok(max), |text| Number::argument(text, is_float, "UBOUND"))?;
         if lower.rank() > upper.rank() {
             return Err(Fault::Text("ERR LBOUND can't be greater than UBOUND"));
         }

@@ -24,14 +24,14 @@ pub(super) fn lcs(ctx: &mut Context, args: Args) -> Handled {
     if !strings {
         return Err(Fault::Text("ERR The specified keys must contain string values"));
     }
-    let (mut only_length, mut ranges, mut least, mut lengths) = (false, false, 0, false);
+    let (mut only_length, mut ranges, mut min_length, mut lengths) = (false, false, 0, false);
     let mut options = Options::new(args, 3);
     while options.left() > 0 {
         match () {
             () if options.take("IDX") => ranges = true,
             () if options.take("LEN") => only_length = true,
             () if options.take("WITHMATCHLEN") => lengths = true,
-            () if options.take("MINMATCHLEN") => least = int(options.value()?)?.max(0) as u64,
+            () if options.take("MINMATCHLEN") => min_length = int(options.value()?)?.max(0) as u64,
             () => return Err(Fault::Syntax),
         }
     }
@@ -49,7 +49,7 @@ pub(super) fn lcs(ctx: &mut Context, args: Args) -> Handled {
     if only_length {
         ctx.reply.count(table.length);
     } else if ranges {
-        write_ranges(&mut ctx.reply, &table, least, lengths);
+        write_ranges(&mut ctx.reply, &table, min_length, lengths);
     } else {
         let mut common = room_for(table.length).ok_or(NO_MEMORY)?;
         table.matches(|i, _| common.push(a[i]));
@@ -68,13 +68,13 @@ fn held<'a>(keys: &'a Keys, key: &[u8], buffer: &'a mut [u8; I64_TEXT]) -> &'a [
 }
 
 /// Writes the reply for IDX: the matching ranges from last to first, and the total length.
-fn write_ranges(reply: &mut Reply, table: &Table, least: u64, lengths: bool) {
+fn write_ranges(reply: &mut Reply, table: &Table, min_length: u64, lengths: bool) {
     reply.map(2);
     reply.bulk(b"matches");
     let mark = reply.defer();
     let mut count = 0;
     let mut write = |(i, j, length): (usize, usize, usize)| {
-        if (length as u64) < least {
+        if (length as u64) < min_length {
             return;
         }
         count += 1;
@@ -148,8 +148,8 @@ impl<'a> Table<'a> {
             for (word, mask) in row.iter_mut().zip(&masks[slot..slot + words]) {
                 let found = *word & mask;
                 let (sum, over) = word.overflowing_add(found);
-                let (sum, again) = sum.overflowing_add(carry as u64);
-                carry = over || again;
+                let (sum, carry_over) = sum.overflowing_add(carry as u64);
+                carry = over || carry_over;
                 *word = sum | (*word - found);
             }
             if traced {

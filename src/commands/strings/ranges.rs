@@ -8,7 +8,7 @@ use crate::memory::{bytes_in_blocks_from, missed, note_shortage, sparing, Need, 
 use crate::resp::{Args, Fault};
 
 /// A growing string gets spare capacity equal to its length, up to this many bytes.
-const SPARE: usize = 1 << 20;
+const MAX_SPARE_CAPACITY: usize = 1 << 20;
 
 /// Strings up to this size can always be copied within the memory that writes leave free.
 const ALWAYS_GROWS: usize = RESERVE / 2;
@@ -27,8 +27,8 @@ fn room_for_replay(length: usize, capacity: usize, limit: usize) -> usize {
     if length > (limit - limit / 32).saturating_sub(REPLAY_OVERHEAD) / 3 {
         return twice;
     }
-    let unwieldy = bytes_in_blocks_from(limit / 32).saturating_sub(capacity);
-    twice.min((length + length / 8 + RESERVE).saturating_add(unwieldy.saturating_mul(2)))
+    let large_blocks = bytes_in_blocks_from(limit / 32).saturating_sub(capacity);
+    twice.min((length + length / 8 + RESERVE).saturating_add(large_blocks.saturating_mul(2)))
 }
 
 /// Reserves capacity for a total of `length` bytes. `is_logged` means that the write is logged or replicated.
@@ -51,7 +51,7 @@ pub(in crate::commands) fn grow(
             false => length.saturating_sub(bytes.capacity()),
         };
     }
-    let ample = if bytes.capacity() > 0 { more + length.min(SPARE) } else { more };
+    let ample = if bytes.capacity() > 0 { more + length.min(MAX_SPARE_CAPACITY) } else { more };
     let is_admitted = room.reserve(&need).is_ok();
     if !is_admitted
         || length > capacity

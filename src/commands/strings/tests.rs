@@ -6,15 +6,15 @@ use crate::commands::testing::Bench;
 use crate::engine::{Engine, SessionId, Setup};
 
 /// An engine with one session, and the clock at 1,000,000 ms.
-struct Room(Engine, SessionId);
+struct Server(Engine, SessionId);
 
-impl Room {
+impl Server {
     fn new() -> Self {
         let table = crate::catalog::table();
         let mut engine = Engine::new(table, Setup { seed: 1, now_us: 1_000_000_000, databases: 16 });
         engine.record_effects(true);
         let id = engine.open(false);
-        Room(engine, id)
+        Server(engine, id)
     }
 
     /// Runs an inline command, and returns its reply with each CRLF replaced by a space.
@@ -52,7 +52,7 @@ const BAD_EXPIRE: &str = "-ERR invalid expire time in 'set' command";
 
 #[test]
 fn set_writes_under_its_conditions() {
-    Room::new().rows(&[
+    Server::new().rows(&[
         ("SET k 1 XX", "$-1"),
         ("SET k 1 NX", "+OK"),
         ("SET k 2 NX", "$-1"),
@@ -71,8 +71,8 @@ fn set_writes_under_its_conditions() {
 }
 
 #[test]
-fn the_options_of_set_exclude_each_other_and_their_errors_have_an_order() {
-    Room::new().rows(&[
+fn set_rejects_conflicting_options_before_invalid_times() {
+    Server::new().rows(&[
         ("SET k v NX XX", SYNTAX),
         ("SET k v EX 1 PX 1", SYNTAX),
         ("SET k v EX 1 KEEPTTL", SYNTAX),
@@ -107,9 +107,9 @@ fn the_options_of_set_exclude_each_other_and_their_errors_have_an_order() {
 }
 
 #[test]
-fn getex_answers_first_and_asks_for_the_number_only_then() {
-    let mut room = Room::new();
-    room.rows(&[
+fn getex_validates_the_time_only_for_an_existing_string() {
+    let mut server = Server::new();
+    server.rows(&[
         ("GETEX k EX x", "$-1"),
         ("GETEX k NX", SYNTAX),
         ("GETEX k KEEPTTL", SYNTAX),
@@ -120,8 +120,8 @@ fn getex_answers_first_and_asks_for_the_number_only_then() {
         ("GETEX k EX x", NOT_INTEGER),
         ("GETEX k EX 0", "-ERR invalid expire time in 'getex' command"),
     ]);
-    room.effects();
-    room.rows(&[
+    server.effects();
+    server.rows(&[
         ("GETEX k", "$1 v"),
         ("GETEX k PERSIST", "$1 v"),
         ("GETEX k EX 5", "$1 v"),
@@ -132,12 +132,12 @@ fn getex_answers_first_and_asks_for_the_number_only_then() {
         ("GETEX k EXAT 1000", "$1 v"),
         ("EXISTS k", ":0"),
     ]);
-    assert_eq!(room.effects(), ["PEXPIREAT k 1005000", "PEXPIREAT k 2000000", "PERSIST k", "DEL k"]);
+    assert_eq!(server.effects(), ["PEXPIREAT k 1005000", "PEXPIREAT k 2000000", "PERSIST k", "DEL k"]);
 }
 
 #[test]
-fn effects_hold_no_relative_time_no_float_sum_and_no_read() {
-    let mut room = Room::new();
+fn effects_omit_relative_times_float_additions_and_reads() {
+    let mut server = Server::new();
     for line in [
         "SET a 1 EX 5",
         "SET a 2 GET",
@@ -158,10 +158,10 @@ fn effects_hold_no_relative_time_no_float_sum_and_no_read() {
         "MSET y 1 z 2",
         "STRLEN y",
     ] {
-        room.ask(line);
+        server.ask(line);
     }
     assert_eq!(
-        room.effects(),
+        server.effects(),
         [
             "SET a 1 PXAT 1005000",
             "SET a 2",
@@ -180,7 +180,7 @@ fn effects_hold_no_relative_time_no_float_sum_and_no_read() {
 }
 
 #[test]
-fn events_name_the_change_and_the_expiry_apart() {
+fn writes_and_ttl_changes_send_separate_events() {
     let mut bench = Bench::new(1);
     for (line, events, dirty) in [
         ("SET k v", "set k", 1),
@@ -228,8 +228,8 @@ fn nulls_and_maps_take_their_resp3_forms() {
 }
 
 #[test]
-fn counters_count_in_64_bits_or_not_at_all() {
-    Room::new().rows(&[
+fn counters_reject_overflow_and_invalid_numbers() {
+    Server::new().rows(&[
         ("INCR n", ":1"),
         ("DECRBY n -9", ":10"),
         ("OBJECT ENCODING n", "$3 int"),
@@ -269,10 +269,10 @@ fn counters_count_in_64_bits_or_not_at_all() {
 }
 
 #[test]
-fn parts_are_read_and_written_within_the_limit() {
-    let mut room = Room::new();
-    room.0.keyspace.limits.bulk = 20;
-    room.rows(&[
+fn range_commands_respect_the_maximum_string_length() {
+    let mut server = Server::new();
+    server.0.keyspace.limits.bulk = 20;
+    server.rows(&[
         ("SETRANGE k 3 abc", ":6"),
         ("GET k", "$6 \0\0\0abc"),
         ("OBJECT ENCODING k", "$3 raw"),
@@ -317,11 +317,11 @@ fn parts_are_read_and_written_within_the_limit() {
 
 #[test]
 fn an_offset_that_memory_cannot_hold_is_an_error() {
-    let mut room = Room::new();
-    room.0.keyspace.limits.bulk = usize::MAX >> 1;
+    let mut server = Server::new();
+    server.0.keyspace.limits.bulk = usize::MAX >> 1;
     let refused = "-OOM command not allowed when used memory > 'maxmemory'.";
     let offset = (usize::MAX >> 1) - 8;
-    room.rows(&[
+    server.rows(&[
         (&format!("SETRANGE k {offset} abc"), refused),
         ("EXISTS k", ":0"),
         ("SET k v", "+OK"),
@@ -332,7 +332,7 @@ fn an_offset_that_memory_cannot_hold_is_an_error() {
 
 #[test]
 fn several_keys_at_once() {
-    Room::new().rows(&[
+    Server::new().rows(&[
         ("MSET a", "-ERR wrong number of arguments for 'mset' command"),
         ("MSET a 1 b", "-ERR wrong number of arguments for 'mset' command"),
         ("MSETNX a 1 b", "-ERR wrong number of arguments for 'msetnx' command"),
@@ -355,8 +355,8 @@ fn several_keys_at_once() {
 
 #[test]
 fn lcs_in_all_its_forms() {
-    let mut room = Room::new();
-    room.rows(&[
+    let mut server = Server::new();
+    server.rows(&[
         ("MSET a ohmytext b mynewtext", "+OK"),
         ("LCS a b", "$6 mytext"),
         ("LCS a b LEN", ":6"),
@@ -373,8 +373,8 @@ fn lcs_in_all_its_forms() {
         ("INCRBY n 12345", ":12345"),
         ("LCS n n", "$5 12345"),
     ]);
-    room.0.keyspace.limits.bulk = 9 * 10 * 4 - 1;
-    room.rows(&[
+    server.0.keyspace.limits.bulk = 9 * 10 * 4 - 1;
+    server.rows(&[
         ("LCS a b LEN", "-ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len"),
         ("LCS a a LEN", ":8"),
     ]);
@@ -407,19 +407,19 @@ fn lcs_by_table(a: &[u8], b: &[u8]) -> (usize, Vec<u8>) {
 
 #[test]
 fn lcs_agrees_with_the_whole_table() {
-    let (mut room, mut rng) = (Room::new(), Rng::new(5));
+    let (mut server, mut rng) = (Server::new(), Rng::new(5));
     for round in 0..400 {
         let letters = 1 + rng.below(if round % 2 == 0 { 3 } else { 20 });
-        let mut text = |most| -> String {
-            let length = rng.below(most);
+        let mut text = |max_length| -> String {
+            let length = rng.below(max_length);
             (0..length).map(|_| (b'a' + rng.below(letters) as u8) as char).collect()
         };
         let (a, b) = (text(150), text(if round % 3 == 0 { 10 } else { 200 }));
-        room.ask(&format!("MSET a \"{a}\" b \"{b}\""));
+        server.ask(&format!("MSET a \"{a}\" b \"{b}\""));
         let (length, common) = lcs_by_table(a.as_bytes(), b.as_bytes());
-        assert_eq!(room.ask("LCS a b LEN"), format!(":{length}"));
+        assert_eq!(server.ask("LCS a b LEN"), format!(":{length}"));
         let common = String::from_utf8(common).unwrap();
-        assert_eq!(room.ask("LCS a b"), format!("${length} {common}").trim_end(), "{a} {b}");
+        assert_eq!(server.ask("LCS a b"), format!("${length} {common}").trim_end(), "{a} {b}");
     }
 }
 
@@ -462,14 +462,14 @@ fn any_line(rng: &mut Rng) -> String {
 }
 
 #[test]
-fn repeating_the_effects_later_gives_the_same_data() {
-    let (mut room, mut rng) = (Room::new(), Rng::new(9));
-    let mut replica = Room::new();
+fn replaying_the_effects_later_gives_the_same_data() {
+    let (mut server, mut rng) = (Server::new(), Rng::new(9));
+    let mut replica = Server::new();
     for step in 0..3000 {
-        room.0.set_clock(1_000_000_000 + step * 7_000);
-        room.ask(&any_line(&mut rng));
+        server.0.set_clock(1_000_000_000 + step * 7_000);
+        server.ask(&any_line(&mut rng));
         // The replica's clock is stopped, so only effects can remove its keys.
-        for unit in room.0.effects.take() {
+        for unit in server.0.effects.take() {
             for effect in unit.effects {
                 let mut request = format!("*{}\r\n", effect.argv.len()).into_bytes();
                 for arg in &effect.argv {
@@ -486,8 +486,8 @@ fn repeating_the_effects_later_gives_the_same_data() {
             for key in ["a", "b", "c", "d"] {
                 for ask in ["EXISTS", "GET", "PEXPIRETIME"] {
                     let line = format!("{ask} {key}");
-                    let expected = room.ask(&line);
-                    for effect in room.0.effects.take().into_iter().flat_map(|unit| unit.effects) {
+                    let expected = server.ask(&line);
+                    for effect in server.0.effects.take().into_iter().flat_map(|unit| unit.effects) {
                         assert_eq!(&*effect.argv[0], b"DEL");
                         replica.ask(&format!("DEL {key}"));
                     }
@@ -499,8 +499,8 @@ fn repeating_the_effects_later_gives_the_same_data() {
 }
 
 #[test]
-fn any_bytes_as_arguments_are_answered() {
-    let (mut room, mut rng) = (Room::new(), Rng::new(11));
+fn arbitrary_arguments_always_get_a_reply() {
+    let (mut server, mut rng) = (Server::new(), Rng::new(11));
     let names: Vec<&str> = super::TABLE.iter().map(|declared| declared.spec.name).collect();
     let words: Vec<&[u8]> = vec![
         b"a",
@@ -515,7 +515,7 @@ fn any_bytes_as_arguments_are_answered() {
         b"IDX",
         b"\0\xff",
     ];
-    room.ask("SADD s m");
+    server.ask("SADD s m");
     for _ in 0..5000 {
         let mut request = Vec::new();
         let count = rng.below(6);
@@ -527,8 +527,8 @@ fn any_bytes_as_arguments_are_answered() {
             request.extend_from_slice(arg);
             request.extend_from_slice(b"\r\n");
         }
-        room.0.receive(room.1, &request);
-        assert!(!room.reply().is_empty());
-        room.effects();
+        server.0.receive(server.1, &request);
+        assert!(!server.reply().is_empty());
+        server.effects();
     }
 }

@@ -1,6 +1,6 @@
 //! The commands that read and write whole strings: SET, GET and their variants.
 
-use super::conditions::Test;
+use super::conditions::Comparison;
 use super::{Context, Handled, Outcome};
 use crate::bytes::number::{format_i64, I64_TEXT};
 use crate::commands::spec::{marks, Spec};
@@ -61,35 +61,35 @@ struct Condition<'a> {
     /// Whether the key must exist (XX) or must not (NX).
     exists: Option<bool>,
     /// IFEQ, IFNE, IFDEQ or IFDNE.
-    test: Option<Test<'a>>,
+    comparison: Option<Comparison<'a>>,
 }
 
 impl Condition<'_> {
     /// Whether the value of `key` allows the write.
     fn allows(self, ctx: &mut Context, key: &[u8]) -> Result<bool, Fault> {
-        if self.exists.is_none() && self.test.is_none() {
+        if self.exists.is_none() && self.comparison.is_none() {
             return Ok(true);
         }
-        let there = ctx.keys.exists(key);
-        let Some(test) = self.test else { return Ok(self.exists == Some(there)) };
-        if self.exists == Some(!there) {
+        let exists = ctx.keys.exists(key);
+        let Some(comparison) = self.comparison else { return Ok(self.exists == Some(exists)) };
+        if self.exists == Some(!exists) {
             return Ok(false);
         }
-        let string = if there { ctx.keys.read_string(key)? } else { None };
-        string.map_or(Ok(test.passes_nothing()), |string| test.passes(string))
+        let string = if exists { ctx.keys.read_string(key)? } else { None };
+        string.map_or(Ok(comparison.passes_if_missing()), |string| comparison.passes(string))
     }
 }
 
 /// The command whose options are parsed.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Of {
+enum Syntax {
     Set,
-    Several,
+    MSetEx,
     GetEx,
 }
 
 /// The options of SET, MSETEX and GETEX.
-struct Wishes<'a> {
+struct SetOptions<'a> {
     condition: Condition<'a>,
     get: bool,
     lifetime: Option<Lifetime<'a>>,
@@ -97,16 +97,16 @@ struct Wishes<'a> {
 
 /// Parses the options from argument `from` on. As in Redis, an option may be repeated, and the last one takes effect.
 /// Conflicting options are a syntax error, except that NX or XX may follow a comparison such as IFEQ.
-fn wishes(args: Args, from: usize, of: Of) -> Result<Wishes, Fault> {
+fn parse_options(args: Args, from: usize, syntax: Syntax) -> Result<SetOptions, Fault> {
     let mut options = Options::new(args, from);
-    let mut wishes = Wishes { condition: Condition::default(), get: false, lifetime: None };
-    let setting = of != Of::GetEx;
+    let mut parsed = SetOptions { condition: Condition::default(), get: false, lifetime: None };
+    let setting = syntax != Syntax::GetEx;
     while options.left() > 0 {
-        if of == Of::Set && options.take("GET") {
-            wishes.get = true;
+        if syntax == Syntax::Set && options.take("GET") {
+            parsed.get = true;
             continue;
         }
-        let condition = &mut wishes.condition;
+        let condition = &mut parsed.condition;
         let must_exist = args.is(options.at(), "XX");
         if setting && (options.take("NX") || options.take("XX")) {
             if condition.exists.replace(must_exist) == Some(!must_exist) {
@@ -114,10 +114,10 @@ fn wishes(args: Args, from: usize, of: Of) -> Result<Wishes, Fault> {
             }
             continue;
         }
-        let operand = args.get(options.at() + 1).filter(|_| of == Of::Set);
-        if let Some(test) = operand.and_then(|operand| Test::named(args.at(options.at()), operand)) {
-            let differs = |other: Test| std::mem::discriminant(&other) != std::mem::discriminant(&test);
-            if condition.exists.is_some() || condition.test.replace(test).is_some_and(differs) {
+        let operand = args.get(options.at() + 1).filter(|_| syntax == Syntax::Set);
+        if let Some(comparison) = operand.and_then(|operand| Comparison::named(args.at(options.at()), operand)) {
+            let differs = |other: Comparison| std::mem::discriminant(&other) != std::mem::discriminant(&comparison);
+            if condition.exists.is_some() || condition.comparison.replace(comparison).is_some_and(differs) {
                 return Err(Fault::Syntax);
             }
             options = Options::new(args, options.at() + 2);
@@ -129,17 +129,17 @@ fn wishes(args: Args, from: usize, of: Of) -> Result<Wishes, Fault> {
             () => Lifetime::timed(&mut options)?,
         };
         let same = |held: Lifetime| std::mem::discriminant(&held) == std::mem::discriminant(&lifetime);
-        if !wishes.lifetime.is_none_or(same) {
+        if !parsed.lifetime.is_none_or(same) {
             return Err(Fault::Syntax);
         }
-        wishes.lifetime = Some(lifetime);
+        parsed.lifetime = Some(lifetime);
     }
-    Ok(wishes)
+    Ok(parsed)
 }
 
 /// Writes the value of a string key to the reply, or null. Returns whether the key exists.
 #[inline]
-fn answer(ctx: &mut Context, key: &[u8]) -> Result<bool, Fault> {
+fn reply_value(ctx: &mut Context, key: &[u8]) -> Result<bool, Fault> {
     match ctx.keys.read_string(key)? {
         Some(value) => {
             ctx.reply.bulk(value.bytes(&mut [0; I64_TEXT]));
@@ -168,9 +168,9 @@ pub fn use_of_old_value(spec: &Spec, args: Args) -> Option<OldValue> {
     spec.is_marked(marks::SETS_STRING).then(|| match spec.name {
         "getset" => OldValue::Returned,
         "setnx" => OldValue::Examined,
-        "set" => match wishes(args, 3, Of::Set) {
-            Ok(Wishes { get: true, .. }) => OldValue::Returned,
-            Ok(Wishes { condition: Condition { exists: None, test: None }, lifetime, .. })
+        "set" => match parse_options(args, 3, Syntax::Set) {
+            Ok(SetOptions { get: true, .. }) => OldValue::Returned,
+            Ok(SetOptions { condition: Condition { exists: None, comparison: None }, lifetime, .. })
                 if !matches!(lifetime, Some(Lifetime::Keep)) =>
             {
                 OldValue::Ignored
@@ -182,8 +182,8 @@ pub fn use_of_old_value(spec: &Spec, args: Args) -> Option<OldValue> {
 }
 
 /// Replies with the old value, and checks that the reply has left the memory that admission secured for the new one.
-fn answer_before_storing(ctx: &mut Context, key: &[u8], value: &[u8]) -> Result<(), Fault> {
-    answer(ctx, key)?;
+fn reply_before_storing(ctx: &mut Context, key: &[u8], value: &[u8]) -> Result<(), Fault> {
+    reply_value(ctx, key)?;
     ctx.reply.check()?;
     if key.len() + value.len() <= UNCHECKED / 4 {
         return Ok(());
@@ -214,7 +214,7 @@ fn put_until(ctx: &mut Context, args: Args, value_index: usize, at: i64) {
 }
 
 pub(super) fn get(ctx: &mut Context, args: Args) -> Handled {
-    answer(ctx, args.at_once(1))?;
+    reply_value(ctx, args.at_once(1))?;
     Ok(Outcome::Done)
 }
 
@@ -239,13 +239,13 @@ pub(super) fn set(ctx: &mut Context, args: Args) -> Handled {
 
 fn set_with_options(ctx: &mut Context, args: Args) -> Handled {
     let (key, value) = (args.at(1), args.at(2));
-    let wishes = wishes(args, 3, Of::Set)?;
-    let deadline = wishes.lifetime.map_or(Ok(None), |lifetime| lifetime.deadline(ctx))?;
-    if wishes.get {
-        answer_before_storing(ctx, key, value)?;
+    let parsed = parse_options(args, 3, Syntax::Set)?;
+    let deadline = parsed.lifetime.map_or(Ok(None), |lifetime| lifetime.deadline(ctx))?;
+    if parsed.get {
+        reply_before_storing(ctx, key, value)?;
     }
-    if !wishes.condition.allows(ctx, key)? {
-        if !wishes.get {
+    if !parsed.condition.allows(ctx, key)? {
+        if !parsed.get {
             ctx.reply.null();
         }
         return Ok(Outcome::Done);
@@ -253,13 +253,13 @@ fn set_with_options(ctx: &mut Context, args: Args) -> Handled {
     match deadline {
         Some(at) => put_until(ctx, args, 2, at),
         None => {
-            let expiry = if matches!(wishes.lifetime, Some(Lifetime::Keep)) { Expiry::Keep } else { Expiry::Never };
+            let expiry = if matches!(parsed.lifetime, Some(Lifetime::Keep)) { Expiry::Keep } else { Expiry::Never };
             ctx.keys.put_string(key, value, expiry);
             ctx.keys.modified(key, Class::STRING, "set");
             ctx.keys.set_effect(2, expiry);
         }
     }
-    if !wishes.get {
+    if !parsed.get {
         ctx.reply.ok();
     }
     Ok(Outcome::Done)
@@ -291,7 +291,7 @@ pub(super) fn psetex(ctx: &mut Context, args: Args) -> Handled {
 
 pub(super) fn getset(ctx: &mut Context, args: Args) -> Handled {
     let (key, value) = (args.at(1), args.at(2));
-    answer_before_storing(ctx, key, value)?;
+    reply_before_storing(ctx, key, value)?;
     put(ctx, key, value);
     ctx.keys.set_effect(2, Expiry::Never);
     Ok(Outcome::Done)
@@ -299,7 +299,7 @@ pub(super) fn getset(ctx: &mut Context, args: Args) -> Handled {
 
 pub(super) fn getdel(ctx: &mut Context, args: Args) -> Handled {
     let key = args.at(1);
-    if answer(ctx, key)? {
+    if reply_value(ctx, key)? {
         ctx.reply.check()?;
         ctx.keys.delete(key);
         ctx.keys.effect(&[b"DEL", key]);
@@ -309,7 +309,7 @@ pub(super) fn getdel(ctx: &mut Context, args: Args) -> Handled {
 
 pub(super) fn getex(ctx: &mut Context, args: Args) -> Handled {
     let key = args.at(1);
-    let lifetime = wishes(args, 2, Of::GetEx)?.lifetime;
+    let lifetime = parse_options(args, 2, Syntax::GetEx)?.lifetime;
     let deadline = lifetime.map_or(Ok(None), |lifetime| lifetime.deadline(ctx));
     let Some(value) = ctx.keys.read_string(key)? else {
         ctx.reply.null();
@@ -381,16 +381,16 @@ pub(super) fn msetex(ctx: &mut Context, args: Args) -> Handled {
         return Err(Fault::Text("ERR wrong number of key-value pairs"));
     }
     let end = 2 + 2 * count;
-    let wishes = wishes(args, end, Of::Several)?;
-    let deadline = wishes.lifetime.map_or(Ok(None), |lifetime| lifetime.deadline(ctx))?;
+    let parsed = parse_options(args, end, Syntax::MSetEx)?;
+    let deadline = parsed.lifetime.map_or(Ok(None), |lifetime| lifetime.deadline(ctx))?;
     let pairs = || (2..end).step_by(2).map(|at| (args.at(at), args.at(at + 1)));
     for (key, _) in pairs() {
-        if !wishes.condition.allows(ctx, key)? {
+        if !parsed.condition.allows(ctx, key)? {
             ctx.reply.flag(false);
             return Ok(Outcome::Done);
         }
     }
-    let keep = matches!(wishes.lifetime, Some(Lifetime::Keep));
+    let keep = matches!(parsed.lifetime, Some(Lifetime::Keep));
     let expiry = deadline.map_or(if keep { Expiry::Keep } else { Expiry::Never }, Expiry::At);
     for (key, value) in pairs() {
         ctx.keys.put_string(key, value, expiry);
