@@ -5,7 +5,7 @@ use crate::bytes::number::parse_i64;
 use crate::bytes::{c_text, glob};
 use crate::resp::{Args, Fault, Mark, Reply};
 
-/// What a command of the SCAN family iterates over, which decides its options.
+/// The collection that a command of the SCAN family iterates over, which determines its options.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scanned {
     Keys,

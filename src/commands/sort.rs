@@ -365,7 +365,7 @@ fn choose<'e>(keys: &mut Keys, plan: &Plan, value: ValueRef<'e>) -> Result<Vec<I
     let whole = || result().piece(top_bytes).clone();
     let (mut top, mut chosen) = match top.and_then(|top| Ok((top, sortable(range.len(), &whole)?))) {
         Ok(both) => both,
-        // No key must be evicted for a sort that then fails.
+        // Validate the scores first, so that keys are not evicted for a sort that would fail anyway.
         Err(shortage) => return visit(&mut |_| {}).inspect_err(|_| _ = missed()).and(Err(shortage)),
     };
     visit(&mut |weighed| {

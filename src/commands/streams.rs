@@ -1,13 +1,13 @@
 //! Stream commands. This file declares them, and implements XLEN, XDEL and XSETID.
 //!
-//! - [`add`]: XADD and XTRIM.
-//! - [`read`]: XRANGE, XREAD and XREADGROUP.
-//! - [`groups`]: XGROUP and XACK.
-//! - [`pending`]: XPENDING, XCLAIM and XAUTOCLAIM.
-//! - [`claim`]: XNACK and the CLAIM option of XREADGROUP.
-//! - [`references`]: XDELEX and XACKDEL.
-//! - [`idempotency`]: duplicate detection.
-//! - [`info`]: XINFO.
+//! - [`add`] has XADD and XTRIM.
+//! - [`read`] has XRANGE, XREAD and XREADGROUP.
+//! - [`groups`] has XGROUP and XACK.
+//! - [`pending`] has XPENDING, XCLAIM and XAUTOCLAIM.
+//! - [`claim`] has XNACK and the CLAIM option of XREADGROUP.
+//! - [`references`] has XDELEX and XACKDEL.
+//! - [`idempotency`] has duplicate detection.
+//! - [`info`] has XINFO.
 
 mod add;
 mod claim;

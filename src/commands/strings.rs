@@ -1,10 +1,10 @@
 //! Declares the string commands. They are implemented in submodules:
 //!
-//! - [`values`]: the SET and GET families.
-//! - [`counters`] and [`mod@increx`]: increments.
-//! - [`ranges`]: APPEND, SETRANGE, GETRANGE and STRLEN.
-//! - [`conditions`]: comparisons with the current value.
-//! - [`mod@lcs`]: the longest common subsequence.
+//! - [`values`] has the SET and GET families.
+//! - [`counters`] and [`mod@increx`] have the increments.
+//! - [`ranges`] has APPEND, SETRANGE, GETRANGE and STRLEN.
+//! - [`conditions`] has comparisons with the current value.
+//! - [`mod@lcs`] has the longest common subsequence.
 
 mod conditions;
 mod counters;

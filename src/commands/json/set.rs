@@ -11,7 +11,7 @@ use crate::structures::json::{grow, push, Document, Editor, Journal, Node, Print
 
 const NOT_AT_ROOT: Fault = Fault::Text("ERR new objects must be created at the root");
 
-/// What to do with the values that a path matches, and with a member that is missing.
+/// How a write treats the values that its path matches, and a missing member.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Mode {
     Set,
@@ -223,7 +223,7 @@ pub(super) fn mset(ctx: &mut Context, args: Args) -> Handled {
             }
         }
         if fault.is_for_memory() {
-            // No key must be evicted for a command that a later key makes fail.
+            // Do not evict keys for a command that would fail anyway on a later key.
             let targets = (1..args.len()).step_by(3).try_for_each(|at| target(ctx, args, at).map(drop));
             targets.inspect_err(|_| _ = missed())?;
         }

@@ -43,7 +43,7 @@ enum Aggregate {
 }
 
 impl Aggregate {
-    /// What an input contributes to a member's score.
+    /// The contribution of one input to a member's score.
     fn weigh(self, score: f64, weight: f64) -> f64 {
         match self {
             Aggregate::Count => weight,

@@ -40,8 +40,8 @@ pub(super) fn is_due(delivery: &Delivery, min_idle: i64, now: i64) -> bool {
     min_idle <= 0 || now.saturating_sub(delivery.time) >= min_idle
 }
 
-/// Returns up to `max_count` entries that have been idle for `min_idle` milliseconds, longest first, and the time when the next
-/// entry will qualify. Deleted entries stay pending, as in Redis.
+/// Returns up to `max_count` entries that have been idle for `min_idle` milliseconds, longest first, and the time when
+/// the next entry will qualify. Deleted entries stay pending, as in Redis.
 pub(super) fn find_idle(
     log: &Log,
     group: &Group,
