@@ -1,5 +1,6 @@
-//! Calls, returns, errors and coroutines: everything that changes which function runs. Nothing here calls itself; a
-//! native that wants a function called says so and is gone on with when its results are there.
+//! Calls, returns, errors and coroutines: everything that changes which function is running. Nothing here recurses. A
+//! native that needs to call a function returns the request together with a [`Task`], which continues once the results
+//! are ready.
 
 use super::heap::Fault;
 use super::libraries::{self, Task};
@@ -8,47 +9,47 @@ use super::table::{take_walked, NONE};
 use super::thread::{Entry, Frame, Status, Thread};
 use super::value::Value;
 
-/// Most functions in each other, in a thread. An error handler may go beyond that, up to twice as many.
+/// The maximum call depth of a thread. An error handler may use up to twice as many frames.
 const FRAMES: u32 = 20_000;
 
-/// The arguments of a native: `count` values behind `function`, where its results go.
+/// The arguments of a native: the `count` stack slots after `function`. Its results are written starting at `function`.
 #[derive(Clone, Copy)]
 pub(crate) struct Arguments {
     pub function: u32,
     pub count: u32,
 }
 
-/// What the host wants done before the run goes on.
+/// An action that the host has requested for the start of the next run.
 #[derive(Default)]
 pub(crate) enum Signal {
     #[default]
     None,
-    /// `next_call` is the program.
+    /// Start the program, which is in `next_call`.
     Begin,
-    /// The host's function ended with an error.
+    /// Raise the error with which the host function failed.
     Raise,
 }
 
-/// How a native ended.
+/// The action that a native requests when it returns.
 pub(crate) enum Next {
-    /// With so many results, from the function's place on.
+    /// Return this many results, starting at the function's stack slot.
     Values(u32),
-    /// `next_call` is to be called; `next_task` goes on with its results.
+    /// Call `next_call`, then continue `next_task` with its results.
     Call,
-    /// `next_task` goes on when there are steps again.
+    /// Suspend the run, and continue `next_task` in the next one.
     Again,
-    /// The host's function of this number has the results.
+    /// Call the host function with this number and return its results.
     Host(u32),
-    /// The coroutine `next_call.0` is to be resumed with all arguments from `next_call.1` on.
+    /// Resume the coroutine `next_call.0` with the arguments from stack index `next_call.1` on.
     Resume,
-    /// The thread gives its arguments to who resumed it.
+    /// Yield the native's arguments to the resuming thread.
     Yield,
-    /// Nothing is left to do: the native has ended more than itself.
+    /// Do nothing: the native has already updated the call frames.
     Settled,
 }
 
 impl Machine {
-    /// Runs until something stops it.
+    /// Runs until the program ends, runs out of steps or calls the host.
     pub(crate) fn drive(&mut self) -> Outcome {
         loop {
             if self.heap.full {
@@ -99,7 +100,7 @@ impl Machine {
         }
     }
 
-    /// Calls what stands at `function` in the stack, with `count` arguments behind it.
+    /// Calls the value at stack index `function` with the `count` arguments that follow it.
     pub(crate) fn invoke(
         &mut self,
         mut function: u32,
@@ -138,7 +139,7 @@ impl Machine {
         }
     }
 
-    /// Puts the metamethod `__call` in front of a value that is no function.
+    /// Inserts the `__call` metamethod before a called value that is not a function.
     fn insert_callable(&mut self, function: u32, count: u32, entry: Entry) -> Result<(), Fault> {
         let at = function as usize;
         let value = self.thread.stack[at];
@@ -156,7 +157,7 @@ impl Machine {
         Ok(())
     }
 
-    /// Goes on behind a native; whether `next_call` must be called now.
+    /// Performs the action that a native requested. Returns true if the caller must invoke `next_call` now.
     pub(crate) fn proceed(&mut self, next: Next, arguments: Arguments, want: i32, entry: Entry) -> Result<bool, Fault> {
         self.in_native = false;
         let Arguments { function, count } = arguments;
@@ -202,7 +203,7 @@ impl Machine {
         Ok(self.thread.stack[start as usize..(start + count) as usize].to_vec())
     }
 
-    /// Makes room for one more frame.
+    /// Reserves capacity for one more frame.
     #[inline(always)]
     pub(crate) fn reserve_frame(&mut self) -> Result<(), Fault> {
         if self.thread.frames.len() < self.thread.frames.capacity() {
@@ -237,7 +238,7 @@ impl Machine {
         self.fault(b"stack overflow")
     }
 
-    /// Begins a function that is written in Lua.
+    /// Pushes the frame of a Lua function.
     #[inline]
     pub(crate) fn enter(&mut self, function: u32, count: u32, want: i32, entry: Entry) -> Result<(), Fault> {
         let closure = self.thread.stack[function as usize].place();
@@ -271,7 +272,7 @@ impl Machine {
         Ok(())
     }
 
-    /// The table `arg` of old functions.
+    /// Builds the Lua 5.0 style `arg` table of a vararg function.
     #[cold]
     fn argument_table(&mut self, function: u32, count: u32, parameters: u32) -> Result<Value, Fault> {
         let extra = count.saturating_sub(parameters);
@@ -285,7 +286,7 @@ impl Machine {
         Ok(table)
     }
 
-    /// Hands `count` results, which stand at `function`, to whoever called.
+    /// Delivers `count` results, starting at stack index `function`, to the caller.
     #[inline]
     pub(crate) fn complete(&mut self, function: u32, count: u32, want: i32, entry: Entry) -> Result<(), Fault> {
         if entry.is_nested() {
@@ -301,7 +302,7 @@ impl Machine {
         Ok(())
     }
 
-    /// Makes `count` results as many as are wanted.
+    /// Pads `count` results with `nil` up to `want`, or sets the stack top if the caller wants all results.
     #[inline(always)]
     pub(crate) fn adjust(&mut self, function: u32, count: u32, want: i32) {
         if want < 0 {
@@ -313,7 +314,7 @@ impl Machine {
         }
     }
 
-    /// Ends a function that is written in Lua with `count` values from `start` on.
+    /// Returns from a Lua function with `count` values, starting at stack index `start`.
     #[inline]
     pub(crate) fn leave(&mut self, start: u32, count: u32) -> Result<(), Fault> {
         let Some(frame) = self.thread.frames.pop() else { return Ok(()) };
@@ -324,7 +325,7 @@ impl Machine {
         self.complete(frame.function, count, frame.want, frame.entry)
     }
 
-    /// Has the native on top go on.
+    /// Continues the suspended native in the top frame.
     fn step(&mut self) -> Result<(), Fault> {
         // A library function that calls other library functions in a loop never reaches the checks in `execute`.
         self.heap.steps -= take_walked();
@@ -355,7 +356,7 @@ impl Machine {
         Ok(())
     }
 
-    /// Moves upvalues that still are in the stack at `level` or above out of it.
+    /// Closes the open upvalues at stack index `level` and above, by moving their values out of the stack.
     #[inline(always)]
     pub(crate) fn close_upvalues(&mut self, level: u32) {
         while let Some(&place) = self.thread.open.last() {
@@ -371,8 +372,8 @@ impl Machine {
 
     // Errors.
 
-    /// Takes the error to the next function that catches it, or calls the handler that wants to see it; `false` when
-    /// there is neither.
+    /// Unwinds to the nearest frame that catches the error, or calls its `xpcall` handler. Returns false if the error
+    /// is uncaught.
     fn unwind(&mut self) -> Result<bool, Fault> {
         let mut task = self.thread.tasks.len();
         for at in (0..self.thread.frames.len()).rev() {
@@ -430,7 +431,7 @@ impl Machine {
         }
         if self.thread.resumer == NONE {
             let mut top = self.thread.frames.len().wrapping_sub(1);
-            // A function of the host that waited for its answer.
+            // Skip the frame of the host function that failed, to report its caller.
             if self.thread.frames.get(top).is_some_and(Frame::is_native) {
                 top = top.wrapping_sub(1);
             }
@@ -443,7 +444,7 @@ impl Machine {
         Ok(true)
     }
 
-    /// Ends everything above the native at `at`, which returns `results` and `more`.
+    /// Pops all frames above the native at `at`, and returns `results` and `more` from that native.
     fn catch(&mut self, at: usize, task: usize, results: [Value; 2], more: Option<Value>) -> Result<(), Fault> {
         let frame = self.thread.frames[at];
         // The error is in `results`. A second reference would keep it from being collected.
@@ -461,7 +462,7 @@ impl Machine {
         self.complete(frame.function, 2 + more.is_some() as u32, frame.want, frame.entry)
     }
 
-    /// The handler of `xpcall` returned: ends what it was called for.
+    /// Completes the innermost `xpcall` with the `error` that its handler returned.
     pub(crate) fn handled(&mut self, error: Value) -> Result<(), Fault> {
         let mut task = self.thread.tasks.len();
         for at in (0..self.thread.frames.len()).rev() {
@@ -478,7 +479,7 @@ impl Machine {
 
     // Coroutines.
 
-    /// Goes over to the coroutine `next_call.0`; its arguments stand from `next_call.1` up to `end`.
+    /// Switches to the coroutine `next_call.0`, passing the stack values from `next_call.1` up to `end`.
     fn resume(&mut self, end: u32) -> Result<(), Fault> {
         let (place, start) = self.next_call;
         let values = self.values(start, end - start)?;
@@ -510,7 +511,7 @@ impl Machine {
         }
     }
 
-    /// Goes back to who resumed the thread, which gets `values`, or the error in them.
+    /// Switches back to the resuming thread and delivers `values`, which hold the error if `failed` is true.
     fn leave_thread(&mut self, values: Vec<Value>, failed: bool) -> Result<(), Fault> {
         let place = std::mem::replace(&mut self.thread.resumer, NONE);
         let other = std::mem::take(&mut self.heap.threads.slots[place as usize]);
@@ -531,7 +532,7 @@ impl Machine {
         Ok(())
     }
 
-    /// The first function of the thread returned.
+    /// Ends the thread after its first function has returned.
     fn end_thread(&mut self, start: u32, count: u32) -> Result<(), Fault> {
         if self.thread.resumer == NONE {
             self.finish(start, count);

@@ -1,5 +1,4 @@
-//! Garbage: marks what can be reached from the machine's roots, by a list of what is still to be looked into, and frees
-//! the rest. O(objects).
+//! The garbage collector: mark and sweep from the machine's roots, with an explicit work list. O(objects).
 
 use super::arena::Mark;
 use super::function::Proto;
@@ -46,7 +45,7 @@ impl Machine {
         }
     }
 
-    /// Marks a value and notes it if it refers to others.
+    /// Marks a value, and adds it to the work list if it can refer to other objects.
     #[inline(never)]
     fn mark(&mut self, value: Value, open: &mut Open) {
         if value.is_string() {
@@ -93,7 +92,8 @@ impl Machine {
         }
     }
 
-    /// Marks what a thread refers to, and clears what lies behind its last function: it may name what is freed now.
+    /// Marks a thread's references. Clears the stack above `used`, where stale values may refer to objects about to be
+    /// freed.
     fn mark_thread(&mut self, thread: &mut Thread, used: usize, open: &mut Open) {
         for at in 0..used.min(thread.stack.len()) {
             self.mark(thread.stack[at], open);
@@ -120,10 +120,10 @@ impl Machine {
         }
     }
 
-    /// The end of what a thread uses of its stack.
+    /// The number of stack slots that a thread is using.
     fn used_stack(&self, thread: &Thread) -> usize {
         let end = match thread.frames.last() {
-            // A thread that has not begun has its function there.
+            // A thread that has not started holds only its function, in slot 0.
             None => 1,
             Some(frame) if frame.is_native() => frame.base as usize,
             Some(frame) => {
@@ -179,7 +179,7 @@ impl Machine {
                     if upvalue.slot == NONE {
                         self.mark(upvalue.value, open);
                     } else {
-                        // The variable is in the stack of its thread, which it keeps.
+                        // An open upvalue points into its thread's stack, so it keeps the thread alive.
                         self.mark(Value::thread(upvalue.thread), open);
                     }
                 }
@@ -199,7 +199,7 @@ impl Machine {
         }
     }
 
-    /// Marks the constants and names of a function and of those in it, once a collection.
+    /// Marks the constants and variable names of a prototype and its nested prototypes, once per collection.
     fn mark_proto(&mut self, root: &std::rc::Rc<Proto>, open: &mut Open) {
         if root.marked.get() == self.epoch {
             return;
@@ -225,7 +225,7 @@ impl Machine {
         }
     }
 
-    /// Whether an object that a weak table names will be freed.
+    /// Whether an object in a weak table is about to be freed.
     fn is_dying(&mut self, value: Value) -> bool {
         self.marks(value).get(value.place() as usize) == Some(&Mark::Unreached)
     }
@@ -285,7 +285,7 @@ impl Machine {
         create(self)
     }
 
-    /// Frees what cannot be reached.
+    /// Runs a full collection.
     pub(crate) fn collect(&mut self) {
         self.epoch = self.epoch.checked_add(1).unwrap_or(1);
         // Recounting the survivors prevents accounting errors from accumulating.
@@ -316,7 +316,7 @@ impl Machine {
         self.sweep();
     }
 
-    /// Takes entries out of a weak table whose key or value is freed.
+    /// Removes the entries of a weak table whose key or value is about to be freed.
     fn clear_weak(&mut self, place: usize) {
         for at in 0..self.heap.tables.slots[place].array.len() {
             if self.is_dying(self.heap.tables.slots[place].array[at]) {

@@ -1,8 +1,8 @@
-//! The loop that runs instructions. What is common is done here; everything else is left to [`super::operations`] and
-//! [`super::call`], after which the loop looks anew at which function runs.
+//! The interpreter loop. Common cases are handled inline. The rest is delegated to [`super::operations`] and
+//! [`super::call`], after which the loop reloads the top frame.
 //!
-//! A function sees its registers as an array of 256 values, one for each number that an instruction can name: indexing
-//! it needs no check. The stack always reaches that far.
+//! A function's registers are viewed as an array of 256 values, one for each register number that an instruction can
+//! hold, so indexing needs no bounds check. The stack always extends that far.
 
 use super::call::{Arguments, Next};
 use super::function::{unpack_size, Code, Op, Proto, Upvalue, CONSTANT, LIST_CHUNK};
@@ -14,7 +14,7 @@ use super::thread::Entry;
 use super::value::Value;
 use std::rc::Rc;
 
-/// The registers of the function whose first one is `base`.
+/// The register window that starts at stack index `base`.
 #[inline(always)]
 fn registers(stack: &mut [Value], base: usize) -> &mut [Value; WINDOW] {
     match stack.get_mut(base..).and_then(|rest| rest.first_chunk_mut()) {
@@ -23,14 +23,14 @@ fn registers(stack: &mut [Value], base: usize) -> &mut [Value; WINDOW] {
     }
 }
 
-/// The register that an operand names, for errors.
+/// The register of an `RK` operand, or `None` for a constant. Used to name variables in errors.
 #[inline]
 fn register(operand: i32) -> Option<u8> {
     (operand < CONSTANT as i32).then_some(operand as u8)
 }
 
 impl Machine {
-    /// Runs functions written in Lua until a native is on top, there is an error, or the steps are used up.
+    /// Runs Lua functions until the top frame is a native, an error occurs, or the step budget is used up.
     pub(crate) fn execute(&mut self) -> Result<(), Fault> {
         'frame: loop {
             let top = self.thread.frames.len().wrapping_sub(1);
@@ -67,13 +67,13 @@ impl Machine {
                     }
                 }};
             }
-            // Errors and metamethods want to know where the function is.
+            // Errors and metamethods need the current program counter.
             macro_rules! save {
                 () => {
                     self.thread.frames[top].pc = pc as u32
                 };
             }
-            // A result that is there, or comes from a metamethod.
+            // Stores an immediate result, or switches to the frame of the metamethod that will produce it.
             macro_rules! result {
                 ($a:expr, $value:expr) => {
                     match $value? {
@@ -323,7 +323,7 @@ impl Machine {
                         }
                         self.heap.steps -= 1 + take_walked();
                         if self.heap.steps < 0 {
-                            // The call comes again.
+                            // Repeat this instruction in the next run.
                             pc -= 1;
                             save!();
                             return Err(Fault::Stopped);
@@ -352,7 +352,7 @@ impl Machine {
                         let count = if i.b == 0 { self.thread.top - function - 1 } else { i.b as u32 - 1 };
                         save!();
                         if !r!(i.a).is_closure() {
-                            // What is no function of Lua returns through the `Return` that follows.
+                            // Other callees are called normally, and the following `Return` passes on their results.
                             self.invoke(function, count, -1, Entry::Call)?;
                             continue 'frame;
                         }
@@ -481,7 +481,7 @@ impl Machine {
         self.heap.new_closure(proto.clone(), upvalues.into_boxed_slice(), environment)
     }
 
-    /// The upvalue for a place in the stack, made if no closure has it yet.
+    /// Finds or creates the open upvalue for a stack slot.
     fn find_upvalue(&mut self, slot: u32) -> Result<u32, Fault> {
         let mut at = self.thread.open.len();
         while at > 0 {
@@ -502,7 +502,7 @@ impl Machine {
         Ok(place)
     }
 
-    /// Makes start, limit and step numbers and goes back by one step.
+    /// Converts the start, limit and step of a numeric loop to numbers, and subtracts one step from the start.
     fn prepare_loop(&mut self, at: usize) -> Result<(), Fault> {
         let mut numbers = [0.0; 3];
         self.heap.work(0)?;
@@ -522,7 +522,7 @@ impl Machine {
         Ok(())
     }
 
-    /// A step of `pairs` and `ipairs` without a call; whether it was one.
+    /// The fast path for `pairs` and `ipairs`: advances the loop without a call. Returns false if it does not apply.
     #[inline]
     fn next_entry(&mut self, at: usize, wanted: usize) -> bool {
         let (function, table, key) = (self.thread.stack[at], self.thread.stack[at + 1], self.thread.stack[at + 2]);
@@ -548,7 +548,7 @@ impl Machine {
         true
     }
 
-    /// Stores `count` values behind the table at `at` as its items from `start` on.
+    /// Stores the `count` values that follow the table at stack index `at` under the keys `start + 1` and up.
     fn set_list(&mut self, at: usize, start: usize, count: usize) -> Result<(), Fault> {
         let table = self.thread.stack[at];
         let last = start + count;

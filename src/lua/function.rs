@@ -1,11 +1,12 @@
-//! Compiled functions: instructions for a machine with registers, and what errors need to name a line and a variable.
+//! Compiled functions: register-based bytecode, and debug information for the lines and variable names in error
+//! messages.
 
 use super::table::NONE;
 use super::value::Value;
 use std::cell::Cell;
 use std::rc::Rc;
 
-/// What an instruction does. `R` is a register, `K` a constant, `RK` one or the other: constants begin at [`CONSTANT`].
+/// An opcode. `R` is a register, `K` a constant, and `RK` either one: operands from [`CONSTANT`] up are constants.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(u8)]
 pub(crate) enum Op {
@@ -13,29 +14,29 @@ pub(crate) enum Op {
     Move,
     /// `R[a] = K[c]`
     Constant,
-    /// `R[a] = b is 1; skips the next one if c is set`
+    /// `R[a] = (b == 1)`, then skips the next instruction if `c` is set.
     Boolean,
     /// `R[a]..=R[b] = nil`
     Nil,
     /// `R[a] = upvalue b`
     GetUpvalue,
-    /// `R[a] = the environment's K[c]`
+    /// `R[a] = environment[K[c]]`
     GetGlobal,
     /// `R[a] = R[b][RK[c]]`
     GetTable,
-    /// `R[a] = R[b][K[c]], K[c] being a short string`
+    /// `R[a] = R[b][K[c]]`, where `K[c]` is a short string.
     GetField,
-    /// `The environment's K[c] = R[a]`
+    /// `environment[K[c]] = R[a]`
     SetGlobal,
-    /// `Upvalue b = R[a]`
+    /// `upvalue b = R[a]`
     SetUpvalue,
     /// `R[a][RK[b]] = RK[c]`
     SetTable,
-    /// `R[a]` = a table with room for b and c values, packed as [`pack_size`] does
+    /// `R[a] = {}` with capacity for `b` items and `c` fields, both encoded by [`pack_size`].
     NewTable,
     /// `R[a + 1] = R[b]; R[a] = R[b][RK[c]]`
     Method,
-    /// `R[a] = RK[b] + RK[c], and so on`
+    /// `R[a] = RK[b] + RK[c]`. The next five opcodes have the same operands.
     Add,
     Subtract,
     Multiply,
@@ -50,42 +51,42 @@ pub(crate) enum Op {
     Length,
     /// `R[a] = R[b] .. … .. R[c]`
     Concat,
-    /// Goes on c instructions further.
+    /// `pc += c`
     Jump,
-    /// `Skips the next one unless (RK[b] == RK[c]) is a, and so on`
+    /// Skips the next instruction unless `(RK[b] == RK[c]) == a`. `Less` and `LessEqual` have the same operands.
     Equal,
     Less,
     LessEqual,
-    /// `Skips the next one unless R[a] is as true as c`
+    /// Skips the next instruction unless the truthiness of `R[a]` equals `c`.
     Test,
-    /// `The same for R[b], which R[a] then gets`
+    /// Like `Test` for `R[b]`, and sets `R[a] = R[b]` if it does not skip.
     TestSet,
-    /// `R[a].. = R[a](R[a + 1]..): b - 1 arguments and c - 1 results, or as many as there are where it is 0`
+    /// `R[a].. = R[a](R[a + 1]..)` with `b - 1` arguments and `c - 1` results. An operand of 0 means a variable number.
     Call,
     /// `return R[a](…)`
     TailCall,
-    /// `return R[a]..: b - 1 values, or as many as there are`
+    /// `return R[a]..` with `b - 1` values, or all values if `b` is 0.
     Return,
-    /// `The numeric loop's step: R[a]..R[a + 3]`
+    /// One iteration of a numeric `for` loop, whose state is in `R[a]..=R[a + 3]`.
     ForLoop,
-    /// What precedes its first
+    /// Prepares a numeric `for` loop and jumps to its `ForLoop`.
     ForPrepare,
-    /// `The general loop's step: R[a + 3].. = R[a](R[a + 1], R[a + 2]), c values`
+    /// One iteration of a generic `for` loop: `R[a + 3].. = R[a](R[a + 1], R[a + 2])` with `c` results.
     ForEach,
-    /// `R[a][(c - 1) * 50 + i] = R[a + i] for b values, or as many as there are`
+    /// `R[a][(c - 1) * 50 + i] = R[a + i]` for `b` values, or all values if `b` is 0.
     SetList,
-    /// `Closes upvalues from R[a] on`
+    /// Closes the upvalues of `R[a]` and higher registers.
     Close,
-    /// `R[a]` = a closure of function c; b captures follow as `Move` and `GetUpvalue`
+    /// `R[a]` = a closure of prototype `c`. Its `b` captures follow as `Move` and `GetUpvalue` pseudo-instructions.
     Closure,
-    /// `R[a].. = the additional arguments: b - 1, or as many as there are`
+    /// `R[a].. = ...` with `b - 1` values, or all values if `b` is 0.
     Vararg,
 }
 
-/// The first operand that names a constant.
+/// The lowest `RK` operand that refers to a constant.
 pub(crate) const CONSTANT: u16 = 256;
 
-/// Values that one `SetList` stores.
+/// The maximum number of values per `SetList` in a table constructor.
 pub(crate) const LIST_CHUNK: u32 = 50;
 
 /// An instruction.
@@ -97,7 +98,8 @@ pub(crate) struct Code {
     pub c: i32,
 }
 
-/// A size in eight bits, rounded up: three bits of mantissa below an exponent. The sizes of tables follow from it.
+/// Encodes a size in eight bits, rounding up: an exponent and a three-bit mantissa, as in Lua's `luaO_int2fb`. The
+/// rounding determines the initial sizes of tables.
 pub(crate) fn pack_size(mut size: u32) -> u32 {
     let mut exponent = 0;
     while size >= 16 {
@@ -111,7 +113,7 @@ pub(crate) fn pack_size(mut size: u32) -> u32 {
     }
 }
 
-/// The size that [`pack_size`] packed.
+/// The inverse of [`pack_size`].
 pub(crate) fn unpack_size(packed: u32) -> usize {
     let exponent = packed >> 3 & 31;
     if exponent == 0 {
@@ -121,14 +123,14 @@ pub(crate) fn unpack_size(packed: u32) -> usize {
     }
 }
 
-/// A local variable's name and the instructions at which it is there.
+/// A local variable's name and the range of instructions in which it is in scope.
 pub(crate) struct Local {
     pub name: Value,
     pub start: u32,
     pub end: u32,
 }
 
-/// A compiled function.
+/// A function prototype: the compiled code that closures share.
 #[derive(Default)]
 pub(crate) struct Proto {
     pub code: Vec<Code>,
@@ -139,17 +141,17 @@ pub(crate) struct Proto {
     pub upvalues: Vec<Value>,
     pub parameters: u8,
     pub is_vararg: bool,
-    /// Whether it wants the table `arg`, as old functions do.
+    /// Whether this vararg function needs the Lua 5.0 style `arg` table.
     pub needs_arg: bool,
     /// How many registers it uses.
     pub registers: u8,
-    /// How the chunk is named in errors.
+    /// The shortened chunk name for error messages.
     pub chunk: Rc<[u8]>,
-    /// The chunk's whole name.
+    /// The full chunk name.
     pub source: Rc<[u8]>,
-    /// The collection that marked its constants last.
+    /// The number of the last collection that marked its constants.
     pub marked: Cell<u32>,
-    /// The last pass of compaction that has visited it.
+    /// The number of the last compaction pass that visited it.
     pub relocated: Cell<u32>,
 }
 
@@ -166,7 +168,7 @@ impl Proto {
     }
 }
 
-/// A function with what it captured.
+/// A Lua function: a prototype and its upvalues.
 pub(crate) struct Closure {
     pub proto: Rc<Proto>,
     pub upvalues: Box<[u32]>,
@@ -184,16 +186,18 @@ impl Default for Closure {
     }
 }
 
-/// Allocates what all machines share. Compaction cannot move it, so it should exist before the heap fills.
+/// Allocates the empty prototype that all machines share. Compaction cannot move it, so it should exist before the heap
+/// fills.
 pub fn preallocate() {
     drop(Closure::default());
 }
 
-/// A variable that outlives its function, or a place in a stack until then.
+/// A captured variable. It is open (in a thread's stack) while the variable is in scope, and closed (in `value`)
+/// afterwards.
 #[derive(Clone, Copy)]
 pub(crate) struct Upvalue {
     pub value: Value,
-    /// The place in the stack of `thread`, or [`NONE`] once `value` has it.
+    /// The index in the stack of `thread`, or [`NONE`] once the upvalue is closed.
     pub slot: u32,
     pub thread: u32,
 }

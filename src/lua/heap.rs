@@ -1,6 +1,7 @@
-//! Where a machine's objects live: one arena for each kind, and the account of their bytes.
+//! The Lua heap: one arena per object type, and the memory and step counters.
 //!
-//! Strings up to [`SHORT`] bytes are kept once, so that they are equal when their values are; longer ones are compared.
+//! Strings of up to [`SHORT`] bytes are interned, so they are equal exactly when their `Value`s are. Longer strings are
+//! compared byte by byte.
 
 use super::arena::{Arena, Mark};
 use super::budget::try_reserve;
@@ -15,7 +16,7 @@ use crate::memory;
 use std::cell::Cell;
 use std::rc::Rc;
 
-/// Why something did not end as it should.
+/// The reason why an operation failed or was interrupted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Fault {
     /// An error that `pcall` can catch; its value is in `Machine::error`.
@@ -27,14 +28,14 @@ pub(crate) enum Fault {
     Exhausted,
     /// An operation that cannot be suspended took too many steps.
     Overrun,
-    /// The run ends here and can go on: the steps are used up, or the host is called.
+    /// The run is suspended and can be resumed: the step budget is used up, or a host function was called.
     Stopped,
 }
 
-/// The longest string that is kept once.
+/// The maximum length of an interned string.
 pub(crate) const SHORT: usize = 40;
 
-/// What an allocation and an arena's place cost beside the bytes themselves, about.
+/// The approximate overhead of an allocation and its arena slot, in bytes.
 pub(crate) const OVERHEAD: usize = 40;
 
 /// Initial size of the string table.
@@ -51,11 +52,11 @@ struct Inline {
     bytes: [u8; SHORT],
 }
 
-/// A string's bytes.
+/// A string object.
 pub(crate) struct Text {
     /// Empty if the bytes are in an [`Inline`].
     bytes: Box<[u8]>,
-    /// 0 for a long string whose hash was not needed yet.
+    /// 0 for a long string whose hash has not been computed yet.
     hash: Cell<u32>,
     next: u32,
 }
@@ -66,7 +67,7 @@ impl Default for Text {
     }
 }
 
-/// All strings.
+/// The string arena and the intern table.
 pub(crate) struct Strings {
     pub texts: Arena<Text>,
     /// Indexed like `texts`.
@@ -76,7 +77,8 @@ pub(crate) struct Strings {
     count: usize,
 }
 
-/// The hash of Redis' Lua, which the order of `pairs` shows. O(n): that of a long string is kept once it was needed.
+/// The string hash of Redis' Lua, which scripts observe through the order of `pairs`. O(n), so it is computed lazily
+/// for long strings and cached.
 #[inline(always)]
 fn hash(mut bytes: &[u8]) -> u32 {
     let mut hash = bytes.len() as u32;
@@ -160,7 +162,7 @@ impl Strings {
         text.hash.get()
     }
 
-    /// Whether both are the same value without asking any metamethod.
+    /// Raw equality, without metamethods.
     #[inline(always)]
     pub fn same(&self, a: Value, b: Value) -> bool {
         if a.is_number() && b.is_number() {
@@ -190,7 +192,7 @@ impl Strings {
         None
     }
 
-    /// A short string, if there is one with these bytes.
+    /// Looks up an interned string without creating it.
     pub fn known(&self, bytes: &[u8]) -> Option<Value> {
         let hash = hash(bytes);
         self.find(hash, bytes).map(|place| Value::short(place, hash))
@@ -237,7 +239,7 @@ impl Strings {
     }
 }
 
-/// What `newproxy` makes.
+/// A userdata object created by `newproxy`.
 #[derive(Default)]
 pub(crate) struct Proxy {
     /// Its metatable, or [`NONE`].
@@ -256,21 +258,21 @@ pub(crate) struct Heap {
     pub natives: Arena<Native>,
     /// Bytes that survived the last collection, plus those allocated since.
     pub used: usize,
-    /// Most bytes that may be in use.
+    /// The upper limit of `used`.
     pub limit: usize,
-    /// Bytes at which garbage is collected.
+    /// The value of `used` that triggers a garbage collection.
     pub threshold: Cell<usize>,
     /// The equivalent of `threshold` between programs, when their temporary data is garbage.
     pub idle_threshold: usize,
-    /// Steps that are left to the run. What takes longer than an instruction takes several.
+    /// The steps that remain in this run. Operations that take longer than an instruction cost several steps.
     pub steps: i64,
-    /// Whether the host could not be given a value for want of memory.
+    /// Whether an allocation requested by the host has failed.
     pub full: bool,
     /// Reports the memory of the whole instance.
     pub host_usage: Option<fn() -> memory::Usage>,
     /// Bytes allocated since `host_usage` was last checked.
     pub unchecked: Cell<usize>,
-    /// The number of the last pass of compaction.
+    /// The number of the latest compaction pass.
     relocations: u32,
 }
 
@@ -302,7 +304,7 @@ impl Heap {
         self.used = self.used.saturating_sub(bytes);
     }
 
-    /// A string of these bytes. O(n).
+    /// Creates a string, or reuses an interned one. O(n).
     pub fn string(&mut self, bytes: &[u8]) -> Result<Value, Fault> {
         if bytes.len() > SHORT {
             self.take(bytes.len() + OVERHEAD)?;
@@ -316,14 +318,14 @@ impl Heap {
         Ok(Value::short(self.strings.intern(hash, bytes)?, hash))
     }
 
-    /// The bytes from `start` to `end` of a string, as one.
+    /// Creates the substring `start..end` of a string.
     pub fn part(&mut self, value: Value, start: usize, end: usize) -> Result<Value, Fault> {
         if end - start > SHORT {
             self.take(end - start + OVERHEAD)?;
             let bytes = self.strings.bytes(value)[start..end].into();
             return self.add_long(bytes);
         }
-        // Few enough to be copied aside.
+        // Copy to the stack, because interning borrows the heap mutably.
         let mut copy = [0; SHORT];
         let copy = &mut copy[..end - start];
         copy.copy_from_slice(&self.strings.bytes(value)[start..end]);
@@ -334,7 +336,7 @@ impl Heap {
         self.strings.texts.add(Text { bytes, hash: Cell::new(0), next: NONE }).map(Value::long)
     }
 
-    /// A string of bytes that need not be copied, if they are many.
+    /// Creates a string from a vector. A long string takes over the allocation.
     pub fn own_string(&mut self, bytes: Vec<u8>) -> Result<Value, Fault> {
         if bytes.len() <= SHORT {
             return self.string(&bytes);
@@ -343,19 +345,17 @@ impl Heap {
         self.add_long(bytes.into_boxed_slice())
     }
 
-    /// A function with what it captured.
     pub fn new_closure(&mut self, proto: Rc<Proto>, upvalues: Box<[u32]>, environment: u32) -> Result<Value, Fault> {
         self.take(OVERHEAD + size_of::<Closure>() + upvalues.len() * 4)?;
         Ok(Value::closure(self.closures.add(Closure { proto, upvalues, environment })?))
     }
 
-    /// A function that is not written in Lua.
     pub fn new_native(&mut self, native: Native) -> Result<Value, Fault> {
         self.take(OVERHEAD + size_of::<Native>())?;
         Ok(Value::native(self.natives.add(native)?))
     }
 
-    /// A new table with room for so many values.
+    /// Creates a table with capacity for `array` items and `nodes` hash entries, and returns its index.
     pub fn new_table(&mut self, array: usize, nodes: usize) -> Result<u32, Fault> {
         let mut table = Table::default();
         self.take(OVERHEAD + size_of::<Table>() + Table::bytes(array, Table::node_count(nodes)))?;
@@ -377,13 +377,13 @@ impl Heap {
         &mut self.tables.slots[value.place() as usize]
     }
 
-    /// What a table has under `key`, without metamethods.
+    /// Reads `table[key]` without metamethods.
     #[inline]
     pub fn get(&self, table: Value, key: Value) -> Value {
         self.table(table).get(&self.strings, key)
     }
 
-    /// Puts a value under a key that is neither `nil` nor NaN, without metamethods.
+    /// Sets `table[key]` without metamethods. The key must be neither `nil` nor NaN.
     #[inline]
     pub fn set(&mut self, table: Value, key: Value, value: Value) -> Result<(), Fault> {
         let place = table.place() as usize;
@@ -396,7 +396,7 @@ impl Heap {
 
     #[inline(never)]
     fn insert(&mut self, place: usize, key: Value, value: Value) -> Result<(), Fault> {
-        // 5.1 makes room for a key before it looks at the value.
+        // Like Lua 5.1, allocate a node for the key even if the value is `nil`.
         if self.tables.slots[place].add(&self.strings, key, value) {
             return Ok(());
         }
@@ -412,7 +412,7 @@ impl Heap {
         Ok(())
     }
 
-    /// Gives a table other sizes, accounted.
+    /// Resizes a table and accounts for the memory and steps.
     pub fn resize(&mut self, table: u32, array: usize, nodes: usize) -> Result<(), Fault> {
         let before = self.tables.slots[table as usize].held();
         self.take(Table::bytes(array, Table::node_count(nodes)))?;

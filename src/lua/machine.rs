@@ -1,4 +1,5 @@
-//! The machine as its host sees it: load a program, start it, run it for some steps, answer its calls.
+//! The host's interface to the interpreter: load a program, run it in slices of steps, and handle its host function
+//! calls.
 
 use super::call::Signal;
 use super::clock::Clock;
@@ -9,9 +10,9 @@ use super::table::{take_walked, NONE};
 use super::thread::{Frame, Status, Thread};
 use super::value::{Kind, Value};
 
-/// Most bytes that the registers of one function can take; what lies beyond is room for its calls.
+/// The number of stack slots that a function's registers can address.
 pub(crate) const WINDOW: usize = 256;
-/// Places that are always there behind the arguments of a native.
+/// The number of stack slots that are always available after a native's arguments.
 pub(crate) const MARGIN: usize = 64;
 
 /// The largest stack, in values, whose allocation is reused by the next program.
@@ -19,33 +20,33 @@ const MAX_REUSED_STACK: usize = 1024;
 /// The same for frames, tasks and open upvalues.
 const MAX_REUSED_FRAMES: usize = 16;
 
-/// The place of the main thread.
+/// The arena index of the main thread.
 pub(crate) const MAIN: u32 = 0;
 
-/// What a run came to.
+/// The reason why [`Machine::run`] returned.
 #[derive(Debug)]
 pub enum Outcome {
     /// The program returned; [`Machine::results`] has its values until the next start.
     Done,
     /// The program ended with an error.
     Failed(Failure),
-    /// The steps are used up: the next [`Machine::run`] goes on.
+    /// The step budget is used up. The next [`Machine::run`] resumes the program.
     OutOfSteps,
     /// An operation that cannot be suspended, such as `cjson.encode`, took too many steps. The program has ended.
     Overrun,
-    /// The machine's bytes are used up: the program is over, whatever it would have caught.
+    /// The memory limit was reached. The program has ended, even if it was inside `pcall`.
     OutOfMemory,
-    /// The program called a function of the host, whose arguments [`Machine::arguments`] has. [`Machine::answer`] or
-    /// [`Machine::raise`] must come before the next run.
+    /// The program called the host function with this number. Read [`Machine::arguments`], then call
+    /// [`Machine::answer`] or [`Machine::raise`] before the next run.
     Call(u32),
 }
 
-/// An error that nothing caught, and where it was raised.
+/// An uncaught error.
 #[derive(Debug)]
 pub struct Failure {
-    /// What was raised.
+    /// The error value.
     pub error: Value,
-    /// The chunk and line of the function that raised it; a native's place is its caller's.
+    /// The chunk name and line where it was raised. For a native, the location of its caller.
     pub place: Option<(Vec<u8>, u32)>,
 }
 
@@ -59,22 +60,22 @@ impl std::fmt::Debug for Value {
     }
 }
 
-/// A value that is kept from collection until [`Machine::release`].
+/// A handle that protects a value from garbage collection until [`Machine::release`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Pin(u32);
 
-/// A Lua 5.1 with the libraries that Redis gives to scripts.
+/// A Lua 5.1 interpreter with the libraries that Redis provides to scripts.
 ///
-/// A [`Value`] that the host holds is good until the next [`Machine::run`], unless it is pinned or can be reached from
-/// what is.
+/// A [`Value`] that the host holds is valid only until the next [`Machine::run`], unless it is pinned or reachable from
+/// a pinned value.
 pub struct Machine {
     pub(crate) heap: Heap,
-    /// The thread that runs, out of its place in the heap.
+    /// The running thread, moved out of its heap slot `current`.
     pub(crate) thread: Thread,
     pub(crate) current: u32,
-    /// The error that is on its way.
+    /// The error that is being raised.
     pub(crate) error: Value,
-    /// Whether the error is beyond any handler.
+    /// Whether a stack overflowed again during error handling. No `xpcall` handler is called for such an error.
     pub(crate) hopeless: bool,
     /// Where the first unhandled error was raised.
     pub(crate) raised_at: Option<(Vec<u8>, u32)>,
@@ -85,28 +86,29 @@ pub struct Machine {
     pub(crate) events: Vec<Value>,
     /// The strings `KEYS` and `ARGV`.
     pub(crate) argument_names: [Value; 2],
-    /// Whether a call instruction runs the current native.
+    /// Whether the current native was called by an instruction, so that errors can look up its name.
     pub(crate) called_by_code: bool,
-    /// What a native calls, and what it goes on with.
+    /// The continuation of a native that is about to be suspended, and the call that it requests: the function's stack
+    /// index and the argument count.
     pub(crate) next_task: Task,
     pub(crate) next_call: (u32, u32),
-    /// Results for the native on top: their place and count.
+    /// The stack index and count of the values delivered to the topmost suspended native.
     pub(crate) delivered: (u32, u32),
     pub(crate) signal: Signal,
-    /// The host's function that is being called.
+    /// The number of the host function that is being called.
     pub(crate) host_call: Option<u32>,
-    /// Whether a native runs: what fails then has no line.
+    /// Whether a native is running. Runtime errors then have no line prefix.
     pub(crate) in_native: bool,
-    /// What `pairs` and `ipairs` give, which loops do by themselves.
+    /// The iterators that `pairs` and `ipairs` return. `for` loops recognize them and iterate without a call.
     pub(crate) next_function: Value,
     pub(crate) index_function: Value,
     pub(crate) random: u64,
-    /// Whether `pcall` gives errors as they are.
+    /// Whether `pcall` returns error tables unchanged, as standard Lua does.
     pub(crate) is_plain: bool,
     clock: Clock,
-    /// The steps that all runs were given. Less those that remain, it is the number of executed steps.
+    /// The total steps granted to all runs. Subtracting the remaining steps gives the number of executed steps.
     granted: i64,
-    /// Where short strings are joined.
+    /// A reusable buffer for concatenating short strings.
     pub(crate) text: Vec<u8>,
     pins: Vec<Value>,
     /// The first unused pin, or [`NONE`]. Each unused pin holds the index of the next as a number.
@@ -116,7 +118,7 @@ pub struct Machine {
 }
 
 impl Machine {
-    /// A machine whose objects may take `limit` bytes in all, with its libraries and open globals.
+    /// Creates a machine with a memory limit of `limit` bytes (at least 1 MiB), the libraries, and writable globals.
     pub fn new(limit: usize) -> Machine {
         let mut machine = Machine {
             heap: Heap::new(limit.max(1 << 20)),
@@ -150,7 +152,7 @@ impl Machine {
         };
         let _ = machine.heap.threads.add(Thread::default());
         machine.thread.depth = 1;
-        // A new machine has room for its libraries: a megabyte at least.
+        // This cannot fail: the limit is at least 1 MiB, which is enough for the libraries.
         let _ = libraries::open(&mut machine);
         machine
     }
@@ -185,7 +187,7 @@ impl Machine {
         }
     }
 
-    /// Starts `function`; what ran before is dropped.
+    /// Ends the current program and prepares to call `function`.
     pub fn start(&mut self, function: Value, arguments: &[Value]) {
         self.stop();
         self.thread.status = Status::Running;
@@ -200,7 +202,7 @@ impl Machine {
         self.signal = Signal::Begin;
     }
 
-    /// Ends what runs, whatever it waits for, and forgets its results.
+    /// Ends the current program, even if it is suspended, and discards its results.
     pub fn stop(&mut self) {
         let thread = &self.thread;
         let frames = thread.frames.capacity().max(thread.tasks.capacity()).max(thread.open.capacity());
@@ -211,7 +213,7 @@ impl Machine {
         } else {
             self.drop_threads();
         }
-        // A call from the host is the first that 5.1 makes to itself.
+        // In Lua 5.1, the call from the host counts as the first nested C call.
         self.thread.depth = 1;
         self.current = MAIN;
         self.signal = Signal::None;
@@ -240,7 +242,7 @@ impl Machine {
         }
     }
 
-    /// Runs what was started for about so many steps.
+    /// Runs the started program for about `steps` steps.
     pub fn run(&mut self, steps: u64) -> Outcome {
         let steps = steps.min(i64::MAX as u64) as i64;
         self.granted = self.granted.wrapping_add(steps).wrapping_sub(self.heap.steps);
@@ -268,14 +270,14 @@ impl Machine {
         fits
     }
 
-    /// The arguments of the host's function that was called.
+    /// The arguments of the pending host function call.
     #[inline(always)]
     pub fn arguments(&self) -> &[Value] {
         let (start, count) = self.next_call;
         self.thread.stack.get(start as usize..(start + count) as usize).unwrap_or_default()
     }
 
-    /// Gives the results of the host's function that was called.
+    /// Completes the pending host function call with these results.
     pub fn answer(&mut self, values: &[Value]) {
         let Some(frame) = self.thread.frames.last() else { return };
         let start = frame.function as usize;
@@ -296,13 +298,13 @@ impl Machine {
         }
     }
 
-    /// Has the host's function that was called end with an error.
+    /// Completes the pending host function call with an error.
     pub fn raise(&mut self, error: Value) {
         self.error = error;
         self.signal = Signal::Raise;
     }
 
-    /// What the program returned.
+    /// The program's return values.
     pub fn results(&self) -> &[Value] {
         let (start, count) = self.results;
         self.thread.stack.get(start as usize..(start + count) as usize).unwrap_or_default()
@@ -319,12 +321,12 @@ impl Machine {
 
     // Values.
 
-    /// A string. Where the machine's bytes are used up it is empty, and the next run ends.
+    /// Creates a string. If memory is exhausted, returns `nil` and the next run ends with [`Outcome::OutOfMemory`].
     pub fn string(&mut self, bytes: &[u8]) -> Value {
         self.heap.string(bytes).unwrap_or_else(|_| self.exhausted())
     }
 
-    /// A table with room for so many items and fields.
+    /// Creates a table with capacity for `items` array items and `fields` hash entries.
     pub fn table(&mut self, items: usize, fields: usize) -> Value {
         match self.heap.new_table(items, fields) {
             Ok(table) => Value::table(table),
@@ -338,7 +340,7 @@ impl Machine {
         Value::NIL
     }
 
-    /// Whether a value could not be made for want of memory since the last run.
+    /// Whether the host failed to allocate a value since the last run.
     pub fn is_full(&self) -> bool {
         self.heap.full
     }
@@ -352,14 +354,14 @@ impl Machine {
         }
     }
 
-    /// Any value as `tostring` writes it, without metamethods.
+    /// Converts any value to a string as `tostring` does, but without metamethods.
     pub fn text(&self, value: Value) -> Vec<u8> {
         let mut text = Vec::new();
         self.push_any(&mut text, value);
         text
     }
 
-    /// What a table has under `key`, without metamethods; `nil` for what is no table.
+    /// Reads `table[key]` without metamethods. Returns `nil` if `table` is not a table.
     pub fn get(&self, table: Value, key: Value) -> Value {
         if table.is_table() {
             self.heap.get(table, key)
@@ -368,14 +370,13 @@ impl Machine {
         }
     }
 
-    /// What a table has under a name, without metamethods. Makes no string.
+    /// Reads `table[name]` without metamethods and without allocating a string.
     pub fn field(&self, table: Value, name: &[u8]) -> Value {
         let name = if table.is_table() { self.heap.strings.known(name) } else { None };
         name.map_or(Value::NIL, |name| self.get(table, name))
     }
 
-    /// Puts a value into a table, without metamethods and even if it is read-only. Keys that no table can have are left
-    /// out.
+    /// Sets `table[key]` without metamethods, even if the table is read-only. Ignores `nil` and NaN keys.
     pub fn set(&mut self, table: Value, key: Value, value: Value) {
         let bad = key.is_nil() || key.as_number().is_some_and(f64::is_nan) || !table.is_table();
         if !bad && self.heap.set(table, key, value).is_err() {
@@ -400,13 +401,13 @@ impl Machine {
         self.set(self.globals, self.argument_names[1], arguments);
     }
 
-    /// Puts a value under a name.
+    /// Like [`Machine::set`] for the string key `name`.
     pub fn set_field(&mut self, table: Value, name: &[u8], value: Value) {
         let name = self.string(name);
         self.set(table, name, value);
     }
 
-    /// The entry of a table at or behind `position`, and the position of the next one; begin at 0.
+    /// The first entry of a table at or after `position`, and the next position. Iteration starts at 0.
     pub fn next(&self, table: Value, position: usize) -> Option<(Value, Value, usize)> {
         table.is_table().then(|| self.heap.table(table).entry(position))?
     }
@@ -416,7 +417,7 @@ impl Machine {
         self.globals
     }
 
-    /// A function of the host: calling it ends the run with [`Outcome::Call`] and this number.
+    /// Creates a host function. Calling it suspends the run with [`Outcome::Call`] and this number.
     pub fn host_function(&mut self, number: u32) -> Value {
         let native =
             Native { run: libraries::call_host, data: [Value::calculated(number as f64), Value::NIL, Value::NIL] };
@@ -428,7 +429,7 @@ impl Machine {
         Value::table(self.string_meta)
     }
 
-    /// Makes a table read-only for scripts, and all tables and metatables that can be reached from it.
+    /// Makes a table read-only for scripts, along with all tables and metatables reachable from it.
     pub fn protect(&mut self, table: Value) {
         let mut open = vec![table];
         while let Some(table) = open.pop() {
@@ -448,7 +449,7 @@ impl Machine {
         }
     }
 
-    /// Has scripts end with an error when they read what `table` does not have, as Redis' globals do.
+    /// Makes reading a missing key of `table` an error, as Redis does for globals.
     pub fn refuse_unknown(&mut self, table: Value) {
         let native = Native { run: libraries::refuse_unknown, data: [Value::NIL; 3] };
         let function = self.heap.new_native(native).unwrap_or_else(|_| self.exhausted());
@@ -457,21 +458,22 @@ impl Machine {
         self.set_metatable(table, meta);
     }
 
-    /// Gives a table a metatable.
+    /// Sets a table's metatable.
     pub fn set_metatable(&mut self, table: Value, meta: Value) {
         if meta.is_table() && table.is_table() {
             self.heap.table_mut(table).meta = meta.place();
         }
     }
 
-    /// Gives a function another table of globals.
+    /// Sets a function's environment, the table that holds its globals.
     pub fn set_environment(&mut self, function: Value, environment: Value) {
         if function.is_closure() && environment.is_table() {
             self.heap.closures.slots[function.place() as usize].environment = environment.place();
         }
     }
 
-    /// Has `pcall` give errors as Lua itself does, not as Redis: to be held against another Lua.
+    /// Makes `pcall` return errors as standard Lua does instead of as Redis does, for comparison tests against standard
+    /// Lua.
     pub fn set_plain_errors(&mut self) {
         self.is_plain = true;
     }
@@ -491,7 +493,7 @@ impl Machine {
         self.clock.read(self.granted.wrapping_sub(self.heap.steps))
     }
 
-    /// Keeps a value from collection.
+    /// Protects a value from garbage collection.
     pub fn pin(&mut self, value: Value) -> Pin {
         let index = self.free_pin;
         if index == NONE {
@@ -507,12 +509,12 @@ impl Machine {
         self.free_pin != NONE || self.heap.reserve(&mut self.pins, 1).is_ok()
     }
 
-    /// The value that is kept.
+    /// Returns a pinned value.
     pub fn pinned(&self, pin: Pin) -> Value {
         self.pins.get(pin.0 as usize).copied().unwrap_or(Value::NIL)
     }
 
-    /// Lets go of a value.
+    /// Unpins a value.
     pub fn release(&mut self, pin: Pin) {
         if let Some(value) = self.pins.get_mut(pin.0 as usize) {
             *value = Value::calculated(self.free_pin as f64);
@@ -524,20 +526,20 @@ impl Machine {
         &self.pins
     }
 
-    /// Bytes that the machine's objects take, garbage included.
+    /// The memory used by the machine's objects in bytes, including garbage.
     pub fn used(&self) -> usize {
         self.heap.used
     }
 
     // Errors.
 
-    /// Raises a message with the place where the running native was called.
+    /// Raises an error, prefixed with the location of the running native's caller.
     #[inline]
     pub(crate) fn fail<T>(&mut self, message: &[u8]) -> Result<T, Fault> {
         Err(self.raised(message, true))
     }
 
-    /// Makes a message the error on its way, behind the place of the caller if it is `placed`.
+    /// Sets the current error to `message`, prefixed with the caller's location if `placed` is true.
     #[cold]
     #[inline(never)]
     pub(crate) fn raised(&mut self, message: &[u8], placed: bool) -> Fault {

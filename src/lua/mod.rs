@@ -1,8 +1,8 @@
-//! Lua 5.1 as scripts of Redis have it, in a machine that knows no keys.
+//! A Lua 5.1 interpreter with the libraries of Redis scripts. It has no access to the keyspace.
 //!
-//! Nothing in here recurses on the host's stack: what is nested stands in lists of its own. A running program is a value
-//! that stops after a number of steps, at a call of the host's functions, or when its bytes are used up, and goes on at
-//! the next [`Machine::run`]. No error of these kinds can be caught by the program.
+//! Nothing here recurses on the native stack: nesting uses explicit stacks on the heap. A run returns to the host when
+//! its step budget is used up or the program calls a host function, and the next [`Machine::run`] resumes it. Running
+//! out of memory ends the program. The program cannot catch any of these with `pcall`.
 //!
 //! ```
 //! use cachelet::lua::{Machine, Outcome};
@@ -20,9 +20,13 @@
 //! assert_eq!(machine.results()[0].as_number(), Some(42.0));
 //! ```
 //!
-//! From the bottom: [`value`] and [`table`] are what programs handle, [`heap`] has their bytes and [`collect`] frees
-//! them; [`compiler`] makes [`function`]s of text; [`execute`] runs them, [`operations`] does for it what is rare,
-//! [`call`] changes which function runs; [`libraries`] are what a program finds. [`machine`] is the door.
+//! From the bottom up: [`value`] and [`table`] define the data types, [`heap`] stores objects and [`collect`] frees
+//! them. [`compiler`] turns source text into [`function`]s. [`execute`] is the interpreter loop, [`operations`] holds
+//! its slow paths, and [`call`] handles calls, errors and coroutines. [`libraries`] is the standard library, and
+//! [`machine`] is the public interface.
+//!
+//! A *native* is a function implemented in Rust, the equivalent of a C function in the reference implementation. The
+//! *host* is the code that embeds the machine.
 
 mod arena;
 mod budget;

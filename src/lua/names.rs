@@ -1,4 +1,4 @@
-//! What an error message says of the place where it happened: the line, and how the program calls the value.
+//! Source locations and variable names for error messages.
 
 use super::budget::excerpt;
 use super::function::{Op, Proto, CONSTANT};
@@ -6,7 +6,7 @@ use super::machine::Machine;
 use super::table::walk;
 use super::value::Value;
 
-/// The instruction that gave `register` its value when `last` is about to run.
+/// Finds the last instruction before `last` that wrote to `register`.
 fn origin(proto: &Proto, last: usize, register: u8) -> Option<usize> {
     let mut found = None;
     let mut pc = 0;
@@ -20,7 +20,7 @@ fn origin(proto: &Proto, last: usize, register: u8) -> Option<usize> {
             Op::Method => register == a || register == a + 1,
             Op::ForLoop | Op::ForPrepare | Op::Jump => {
                 let target = next as i64 + code.c as i64;
-                // Forward jumps are followed; those that go back lead to nothing new.
+                // Follow forward jumps. Backward jumps lead only to code that was already scanned.
                 if target > pc as i64 && target <= last as i64 {
                     next = target as usize;
                 }
@@ -59,7 +59,7 @@ fn local(proto: &Proto, register: u8, pc: usize) -> Option<Value> {
     None
 }
 
-/// How the program calls what is in a register: what kind of variable it is, and its name if that is known.
+/// Describes the value in a register: the kind of variable that it came from, and its name if known.
 pub(crate) fn describe(proto: &Proto, pc: usize, mut register: u8) -> Option<(&'static [u8], Option<Value>)> {
     loop {
         walk(pc + proto.locals.len());
@@ -87,7 +87,7 @@ pub(crate) fn describe(proto: &Proto, pc: usize, mut register: u8) -> Option<(&'
 }
 
 impl Machine {
-    /// The name of a variable in the running function's `register`, as errors have it.
+    /// The kind and name of the variable in `register` of the running function, for error messages.
     pub(crate) fn variable(&self, register: u8) -> Option<(&'static [u8], Vec<u8>)> {
         let frame = self.thread.frames.last().filter(|frame| !frame.is_native())?;
         let proto = &self.heap.closures.slots[frame.closure as usize].proto;
@@ -95,8 +95,8 @@ impl Machine {
         Some((kind, name.map_or(b"?".to_vec(), |name| excerpt(self.heap.strings.bytes(name)).to_vec())))
     }
 
-    /// The frame at a level: 1 is the function that called the running native; `None` behind the last. A call that
-    /// gave way to another has a level and no frame.
+    /// The frame at a stack level, where level 1 is the caller of the running native. Returns `None` beyond the
+    /// outermost level, and `Some(None)` for level 0 or a frame that a tail call replaced.
     pub(crate) fn level(&self, mut level: u32) -> Option<Option<usize>> {
         if level == 0 {
             return Some(None);
@@ -122,21 +122,21 @@ impl Machine {
         None
     }
 
-    /// The chunk and line that a frame has come to, if it runs Lua.
+    /// The short chunk name and current line of a Lua frame.
     pub(crate) fn line_of(&self, frame: usize) -> Option<(&[u8], u32)> {
         let frame = self.thread.frames.get(frame).filter(|frame| !frame.is_native())?;
         let proto = &self.heap.closures.slots[frame.closure as usize].proto;
         Some((&proto.chunk, proto.lines.get(frame.pc.saturating_sub(1) as usize).copied()?))
     }
 
-    /// The whole name of a frame's chunk, and the line.
+    /// The full chunk name and current line of a Lua frame.
     pub(crate) fn source_of(&self, frame: usize) -> Option<(Vec<u8>, u32)> {
         let (_, line) = self.line_of(frame)?;
         let proto = &self.heap.closures.slots[self.thread.frames[frame].closure as usize].proto;
         Some((proto.source.to_vec(), line))
     }
 
-    /// `chunk:line: ` of a level, or nothing.
+    /// The `chunk:line: ` prefix for a stack level. Empty if the level has no Lua frame.
     pub(crate) fn position(&self, level: u32) -> Vec<u8> {
         let mut text = Vec::new();
         if let Some((chunk, line)) = self.level(level).flatten().and_then(|frame| self.line_of(frame)) {
@@ -148,7 +148,7 @@ impl Machine {
         text
     }
 
-    /// How the function that runs was called, if a call instruction did it.
+    /// The kind and name of the variable through which a call instruction called the running native.
     pub(crate) fn called_as(&self) -> Option<(&'static [u8], Vec<u8>)> {
         if !self.called_by_code {
             return None;

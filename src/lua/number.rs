@@ -1,11 +1,11 @@
-//! Numbers: from text as C's `strtod` reads it, to text as `%.14g` writes it, and what operators calculate.
+//! Lua numbers: arithmetic, parsing compatible with C's `strtod`, and formatting compatible with `%.14g`.
 
 use super::function::Op;
 use crate::bytes::decimal::parse_decimal;
 use crate::bytes::{c_text, number};
 use std::io::Write;
 
-/// What an operator gives for two numbers; NaN for one that is no arithmetic.
+/// Applies an arithmetic operator. Returns NaN for other opcodes.
 #[inline(always)]
 pub(crate) fn calculate(op: Op, a: f64, b: f64) -> f64 {
     match op {
@@ -31,7 +31,7 @@ pub(crate) fn power(a: f64, b: f64) -> f64 {
     a.powf(b)
 }
 
-/// A number as text: blanks around it are fine, what follows a zero byte is not looked at.
+/// Parses a string as a number. Allows surrounding whitespace, and ignores everything after a NUL byte.
 #[inline(never)]
 pub(crate) fn read(text: &[u8]) -> Option<f64> {
     // Most numbers are integers of up to 15 digits, which a double holds exactly.
@@ -60,7 +60,8 @@ fn read_any(text: &[u8]) -> Option<f64> {
     read_start(text).filter(|&(_, length)| length == text.len()).map(|(number, _)| number)
 }
 
-/// The number that a text begins with, as `strtod` finds it without blanks, and how many bytes it takes.
+/// Parses a leading number as `strtod` does, but without skipping whitespace. Returns the number and its length in
+/// bytes.
 pub(crate) fn read_start(text: &[u8]) -> Option<(f64, usize)> {
     let signed = matches!(text.first(), Some(b'-' | b'+')) as usize;
     let negative = text.first() == Some(&b'-');
@@ -75,7 +76,7 @@ pub(crate) fn read_start(text: &[u8]) -> Option<(f64, usize)> {
         (f64::INFINITY, 3)
     } else if begins(b"nan") {
         let named = body[3..].iter().take_while(|byte| byte.is_ascii_alphanumeric() || **byte == b'_').count();
-        // What is behind one in parentheses tells NaNs apart.
+        // `nan` may be followed by a payload in parentheses.
         let word = body[3..].iter().skip(1).take_while(|byte| byte.is_ascii_alphanumeric() || **byte == b'_').count();
         let closed = named == 0 && body.get(3) == Some(&b'(') && body.get(4 + word) == Some(&b')');
         (f64::NAN, if closed { 5 + word } else { 3 })
@@ -104,7 +105,7 @@ pub(crate) fn read_start(text: &[u8]) -> Option<(f64, usize)> {
     Some((if negative { -value } else { value }, signed + length))
 }
 
-/// Digits behind `0x`, with a point and a binary exponent if there are any, rounded once.
+/// Parses the digits after `0x`, with an optional point and binary exponent. Rounds only once.
 fn read_hexadecimal(text: &[u8]) -> Option<(f64, usize)> {
     let (mut value, mut exponent, mut at) = (0u64, 0i64, 0);
     let (mut point, mut any, mut rest) = (false, false, false);
@@ -143,10 +144,10 @@ fn read_hexadecimal(text: &[u8]) -> Option<(f64, usize)> {
     if value == 0 {
         return Some((0.0, at));
     }
-    // The lowest bit stands for all digits that were left out.
+    // The lowest bit is a sticky bit for the digits that were dropped.
     let value = (value | rest as u64) as f64;
     let exponent = exponent.clamp(-1200, 1200) as i32;
-    // In two steps, so that neither leaves the range too early.
+    // Scale in two steps, so that neither factor overflows or underflows.
     let half = exponent / 2;
     Some((value * 2f64.powi(half) * 2f64.powi(exponent - half), at))
 }
@@ -170,7 +171,8 @@ impl Write for Digits {
     }
 }
 
-/// `count` significant digits of a finite number that is not negative, rounded, and the power of ten of the first.
+/// Appends a finite, non-negative number, rounded to `count` significant digits, to `digits`. Returns the decimal
+/// exponent of the first digit.
 pub(crate) fn significant(value: f64, count: usize, digits: &mut Vec<u8>) -> i32 {
     let mut text = Digits { bytes: [0; 128], length: 0 };
     let _ = write!(text, "{:.*e}", count - 1, value);
@@ -181,7 +183,7 @@ pub(crate) fn significant(value: f64, count: usize, digits: &mut Vec<u8>) -> i32
     number::parse_i64(exponent).unwrap_or(0) as i32
 }
 
-/// Writes `inf` and `nan` with their signs; every NaN has the sign that x86 gives to 0/0.
+/// Writes an infinity or NaN. Every NaN is written as `-nan`, which is the result of 0/0 on x86.
 pub(crate) fn push_special(out: &mut Vec<u8>, value: f64) {
     out.extend_from_slice(if value.is_nan() {
         b"-nan"
@@ -192,7 +194,7 @@ pub(crate) fn push_special(out: &mut Vec<u8>, value: f64) {
     });
 }
 
-/// `e+20`
+/// Writes an exponent with at least two digits, such as `e+20`.
 pub(crate) fn push_exponent(out: &mut Vec<u8>, exponent: i32) {
     out.push(b'e');
     out.push(if exponent < 0 { b'-' } else { b'+' });
@@ -203,7 +205,7 @@ pub(crate) fn push_exponent(out: &mut Vec<u8>, exponent: i32) {
     number::push_i64(out, magnitude as i64);
 }
 
-/// `%.{precision}g` of a finite number that is not negative; `keep` keeps zeros at the end, as `#` does.
+/// Writes a finite, non-negative number as `%.{precision}g`. `keep` keeps trailing zeros, like the `#` flag.
 pub(crate) fn push_general(out: &mut Vec<u8>, value: f64, precision: usize, keep: bool) {
     let precision = precision.max(1);
     let mut digits = Vec::with_capacity(32);
@@ -238,12 +240,12 @@ pub(crate) fn push_general(out: &mut Vec<u8>, value: f64, precision: usize, keep
     }
 }
 
-/// A number as `tostring` writes it.
+/// Writes a number as `tostring` does.
 pub(crate) fn push(out: &mut Vec<u8>, value: f64) {
     push_with(out, value, 14);
 }
 
-/// The same with other than 14 digits.
+/// Like [`push`], with `precision` significant digits instead of 14.
 pub(crate) fn push_with(out: &mut Vec<u8>, value: f64, precision: usize) {
     let whole = value as i64;
     if whole as f64 == value && whole.unsigned_abs() < 100_000_000_000_000 && precision >= 14 {

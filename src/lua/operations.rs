@@ -1,5 +1,5 @@
-//! Operators on values that are not what an instruction expects: coercions, metamethods, errors. A metamethod that is a
-//! function is only set up here: its result comes back through [`Machine::finish_operation`].
+//! The slow paths of operators: coercions, metamethods and type errors. A metamethod call is only started here. Its
+//! result arrives later through [`Machine::finish_operation`].
 
 use super::function::Op;
 use super::heap::{compare_bytes, Fault, SHORT};
@@ -11,7 +11,7 @@ use super::thread::{Entry, Frame};
 use super::value::Value;
 use std::cmp::Ordering;
 
-/// What the stack of a program is filled with at its start.
+/// The initial contents of a program's stack.
 static BLANK: [Value; WINDOW + 2 * MARGIN] = [Value::NIL; WINDOW + 2 * MARGIN];
 
 /// A metamethod.
@@ -38,7 +38,7 @@ pub(crate) enum Event {
     ToString,
 }
 
-/// Their names, in the same order.
+/// The metamethod names, in the order of [`Event`].
 pub(crate) const EVENTS: [&[u8]; 18] = [
     b"__index",
     b"__newindex",
@@ -60,10 +60,10 @@ pub(crate) const EVENTS: [&[u8]; 18] = [
     b"__tostring",
 ];
 
-/// Most metatables that are followed for one access.
+/// The maximum length of an `__index` or `__newindex` chain.
 const CHAIN: usize = 100;
 
-/// Most calls of 5.1 to itself, and how far its error handlers may go beyond that.
+/// The maximum depth of nested C calls in Lua 5.1, and the higher limit for error handlers.
 const DEPTH: u32 = 200;
 const LAST_DEPTH: u32 = 225;
 
@@ -100,13 +100,13 @@ impl Machine {
         }
     }
 
-    /// Raises a message as the machine itself does: with the line, unless a native runs.
+    /// Raises a runtime error, prefixed with the current location unless a native is running.
     #[inline]
     pub(crate) fn fault<T>(&mut self, message: &[u8]) -> Result<T, Fault> {
         Err(self.raised(message, !self.in_native))
     }
 
-    /// "attempt to … a nil value", with the variable's name if the value is in a register.
+    /// Raises "attempt to … a nil value" or similar, naming the variable if the value is in a register.
     #[inline]
     pub(crate) fn type_error<T>(&mut self, what: &[u8], value: Value, register: Option<u8>) -> Result<T, Fault> {
         Err(self.wrong_type(what, value, register))
@@ -133,7 +133,7 @@ impl Machine {
         self.raised(&text, !self.in_native)
     }
 
-    /// The first place behind what the thread uses.
+    /// The first stack index above the top frame.
     pub(crate) fn free_place(&self) -> u32 {
         match self.thread.frames.last() {
             None => 0,
@@ -142,7 +142,7 @@ impl Machine {
         }
     }
 
-    /// Makes sure of so many places in the stack.
+    /// Grows the stack to at least `length` slots.
     #[inline(always)]
     pub(crate) fn ensure(&mut self, length: usize) -> Result<(), Fault> {
         if self.thread.stack.len() < length {
@@ -158,7 +158,7 @@ impl Machine {
         let additional = length - self.thread.stack.len();
         self.heap.adopt(additional * size_of::<Value>())?;
         super::budget::try_reserve(&mut self.thread.stack, additional)?;
-        // Every program begins so: a copy takes far less than a loop.
+        // Every program starts this way, and a copy is much faster than a fill loop.
         if length <= BLANK.len() {
             self.thread.stack.extend_from_slice(&BLANK[self.thread.stack.len()..length]);
         } else {
@@ -177,7 +177,7 @@ impl Machine {
         self.invoke(free, arguments.len() as u32, 1, entry)
     }
 
-    /// What `object[key]` is: the value, or a function to be called with an object and the key.
+    /// Resolves `object[key]`. Returns the value, or an `__index` function and the object to call it with.
     pub(crate) fn look_up(
         &mut self,
         mut object: Value,
@@ -210,7 +210,7 @@ impl Machine {
         self.fault(b"loop in gettable")
     }
 
-    /// `object[key]`: the value, or `None` once a metamethod was called for it.
+    /// Evaluates `object[key]`. Returns `None` if a metamethod call was started.
     pub(crate) fn index(&mut self, object: Value, key: Value, register: Option<u8>) -> Result<Option<Value>, Fault> {
         match self.look_up(object, key, register)? {
             (value, None) => Ok(Some(value)),
@@ -221,7 +221,7 @@ impl Machine {
         }
     }
 
-    /// `object[key] = value`; `true` once a metamethod was called for it.
+    /// Performs `object[key] = value`. Returns true if a metamethod call was started.
     pub(crate) fn assign(
         &mut self,
         mut object: Value,
@@ -250,7 +250,7 @@ impl Machine {
                         if key.as_number().is_some_and(f64::is_nan) {
                             return self.fault(b"table index is NaN");
                         }
-                        // 5.1 gives the key a node before it looks for a metamethod.
+                        // Lua 5.1 allocates a node for the key before it looks for a metamethod.
                         let stored = if has_meta { Value::NIL } else { value };
                         match link {
                             0 => self.retrying(0, |machine| machine.heap.set(object, key, stored))?,
@@ -283,7 +283,7 @@ impl Machine {
         self.fault(b"loop in settable")
     }
 
-    /// A number, or a string that reads as one.
+    /// Converts a number or a numeric string to a number.
     pub(crate) fn to_number(&self, value: Value) -> Option<f64> {
         if value.is_number() {
             Some(value.raw_number())
@@ -298,7 +298,8 @@ impl Machine {
         }
     }
 
-    /// An operator for two numbers, where one is none. `registers` have them, if they do.
+    /// Applies an arithmetic operator when an operand is not a number. `registers` locates the operands for error
+    /// messages. Returns `None` if a metamethod call was started.
     #[inline(never)]
     pub(crate) fn arithmetic(
         &mut self,
@@ -346,7 +347,7 @@ impl Machine {
         (!first.is_nil() && self.heap.strings.same(first, self.metamethod(b, event))).then_some(first)
     }
 
-    /// `a == b` where both are tables or proxies and not the same one.
+    /// The `__eq` metamethod that two distinct tables or proxies share.
     pub(crate) fn equality(&self, a: Value, b: Value) -> Option<Value> {
         if (a.is_table() && b.is_table()) || (a.is_proxy() && b.is_proxy()) {
             return self.shared(a, b, Event::Equal);
@@ -354,7 +355,7 @@ impl Machine {
         None
     }
 
-    /// The order of two numbers or two strings; `None` for other values, and for NaN.
+    /// Compares two strings. Returns `None` for other types.
     #[inline]
     pub(crate) fn order(&self, a: Value, b: Value) -> Option<Ordering> {
         if a.is_string() && b.is_string() {
@@ -363,8 +364,8 @@ impl Machine {
         None
     }
 
-    /// Finds what compares two values that have no order of their own: the function, its arguments, and whether its
-    /// answer is to be negated.
+    /// Finds the metamethod that compares two values. Returns the function, its arguments, and whether to negate its
+    /// result.
     pub(crate) fn comparison(
         &mut self,
         a: Value,
@@ -385,7 +386,7 @@ impl Machine {
         }
         let (first, second) = (a.kind().name(), b.kind().name());
         let mut text = b"attempt to compare ".to_vec();
-        // 5.1 takes types for the same by their third letter.
+        // Lua 5.1 compares type names by their third letter only.
         if first[2] == second[2] {
             text.extend_from_slice(b"two ");
             text.extend_from_slice(first);
@@ -398,7 +399,7 @@ impl Machine {
         self.fault(&text)
     }
 
-    /// `a < b` or `a <= b`: the answer, or `None` once a metamethod was called for it.
+    /// Evaluates `a < b` or `a <= b`. Returns `None` if a metamethod call was started.
     #[inline(never)]
     pub(crate) fn compare(&mut self, a: Value, b: Value, or_equal: bool) -> Result<Option<bool>, Fault> {
         self.heap.work(0)?;
@@ -410,7 +411,7 @@ impl Machine {
         Ok(None)
     }
 
-    /// Appends a string or a number as text; whether it was one.
+    /// Appends a string or a number to `out`. Returns false for other types.
     pub(crate) fn push_text(&self, out: &mut Vec<u8>, value: Value) -> bool {
         if value.is_string() {
             crate::bytes::append(out, self.heap.strings.bytes_at(value.place() as usize));
@@ -422,8 +423,8 @@ impl Machine {
         true
     }
 
-    /// Joins the values in `first..=last` of the stack from right to left, as far as they are text; `Some` when all are
-    /// one, `None` once a metamethod was called. The task that waits for it then stands in `next_task`.
+    /// Concatenates the stack values in `first..=last` from right to left. Returns `None` if a metamethod call was
+    /// started, in which case a [`Task::Concat`] continues with its result.
     pub(crate) fn concat(&mut self, first: u32, mut last: u32) -> Result<Option<Value>, Fault> {
         let is_text = |value: Value| value.is_string() || value.is_number();
         while last > first {
@@ -439,7 +440,7 @@ impl Machine {
                     let value = self.thread.stack[at as usize];
                     return self.type_error(b"concatenate", value, Some((at - base) as u8));
                 }
-                // The frame that goes on with the result is none of 5.1's, and its call counts once.
+                // Lua 5.1 has no equivalent of this continuation frame, so only the metamethod call adds to the depth.
                 let free = self.free_place();
                 self.ensure(free as usize + WINDOW + MARGIN)?;
                 self.reserve_frame()?;
@@ -490,7 +491,7 @@ impl Machine {
         joined
     }
 
-    /// Counts a call of 5.1 to itself.
+    /// Counts one nested C call, and fails at the depth limit of Lua 5.1.
     pub(crate) fn descend(&mut self) -> Result<(), Fault> {
         self.thread.depth += 1;
         if self.thread.depth >= DEPTH {
@@ -505,7 +506,7 @@ impl Machine {
         Ok(())
     }
 
-    /// Puts the result of a metamethod where the instruction that asked for it wants it.
+    /// Completes the instruction that called a metamethod or iterator, using the results of the call.
     pub(crate) fn finish_operation(&mut self, start: u32, count: u32, negated: bool) {
         let value = if count > 0 { self.thread.stack[start as usize] } else { Value::NIL };
         let Some(frame) = self.thread.frames.last_mut() else { return };

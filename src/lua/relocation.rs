@@ -1,4 +1,5 @@
-//! Lets compaction move compiled functions. Otherwise every script would leave a few small blocks that divide the heap.
+//! Lets compaction move compiled functions. Otherwise every script would leave a few small blocks that fragment the
+//! heap.
 
 use super::function::Proto;
 use crate::memory::{Forwarding, Mover};
@@ -35,7 +36,8 @@ impl Relocation {
         proto.protos.iter_mut().for_each(|inner| self.proto(inner, pass, mover));
         self.protos.relocate(shared, mover, |old| {
             let empty = Proto { relocated: pass.into(), ..Proto::default() };
-            // SAFETY: as above. The other owners do not read the old place before this pass has forwarded them too.
+            // SAFETY: as above. The other owners do not read the old allocation before this pass has forwarded them
+            // too.
             Rc::new(unsafe { Rc::as_ptr(old).cast_mut().replace(empty) })
         });
     }

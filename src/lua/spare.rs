@@ -16,7 +16,7 @@ const MAX_SLOTS: usize = 768;
 pub(crate) struct SpareArrays([Vec<Vec<Value>>; MAX_LENGTH]);
 
 impl SpareArrays {
-    /// An array of `length` times `nil`.
+    /// Returns an array of `length` `nil` values.
     #[inline(always)]
     pub fn take(&mut self, length: usize) -> Vec<Value> {
         let Some(mut array) = self.0.get_mut(length.wrapping_sub(1)).and_then(Vec::pop) else {

@@ -1,7 +1,8 @@
-//! Tables laid out as Lua 5.1 lays them out: an array for 1..n and nodes with chains through a free pointer. The order
-//! of `pairs`, the border that `#` finds and the moment of a rehash all follow from it, and scripts see them.
+//! Lua tables, with the same layout as in Lua 5.1: an array part for the keys 1..n, and a hash part of chained nodes
+//! with a free pointer. Scripts observe this layout through the order of `pairs`, the border that `#` finds and the
+//! timing of rehashes.
 //!
-//! Reading is O(1) but for keys that collide on purpose: [`walk`] counts how far a miss had to go.
+//! Lookups are O(1) unless keys are crafted to collide, so [`walk`] charges steps for long chains.
 
 use super::heap::Strings;
 use super::value::Value;
@@ -11,7 +12,8 @@ thread_local! {
     static WALKED: Cell<u32> = const { Cell::new(0) };
 }
 
-/// How far chains and gaps were walked since the last call: keys can be chosen to collide, and that must cost steps.
+/// Returns and resets the steps charged by [`walk`]. Keys can be crafted to collide, so scanning chains and empty slots
+/// must cost steps.
 #[inline(always)]
 pub(crate) fn take_walked() -> i64 {
     WALKED.replace(0) as i64
@@ -24,7 +26,7 @@ pub(crate) fn walk(far: usize) {
     WALKED.set(WALKED.get().saturating_add(far as u32));
 }
 
-/// Counts the nodes of a chain; long ones are noted by pieces.
+/// Counts the nodes visited in a chain, and charges steps for every 16 of them.
 #[derive(Default)]
 pub(crate) struct Hops(u32);
 
@@ -38,10 +40,10 @@ impl Hops {
     }
 }
 
-/// No node, no metatable.
+/// The null index: no node, no metatable, and so on.
 pub(crate) const NONE: u32 = u32::MAX;
 
-/// The array's greatest size is 2^26.
+/// The array part holds at most 2^26 items.
 const ARRAY_BITS: usize = 26;
 
 #[derive(Clone, Copy)]
@@ -57,11 +59,11 @@ const EMPTY: Node = Node { key: Value::NIL, value: Value::NIL, next: NONE };
 pub(crate) struct Table {
     pub array: Vec<Value>,
     pub nodes: Vec<Node>,
-    /// Nodes from here on were handed out or looked at.
+    /// The search for a free node continues below this index.
     free: u32,
-    /// The metatable's place, or [`NONE`].
+    /// The metatable's index, or [`NONE`].
     pub meta: u32,
-    /// Whether writing to it is an error: how Redis guards what scripts share.
+    /// Whether writes raise an error. Redis uses this to protect the tables that scripts share.
     pub readonly: bool,
 }
 
@@ -71,7 +73,7 @@ impl Default for Table {
     }
 }
 
-/// A number as an index that an array may have.
+/// Converts a number to an array index, if it is a positive integer that fits in an `i32`.
 #[inline(always)]
 fn index(number: f64) -> Option<u32> {
     let whole = number as i32;
@@ -88,17 +90,17 @@ pub(crate) fn ceil_log2(number: u32) -> u32 {
 }
 
 impl Table {
-    /// What a table with so many places takes, in bytes.
+    /// The size in bytes of an array part and a hash part with these lengths.
     pub fn bytes(array: usize, nodes: usize) -> usize {
         array * size_of::<Value>() + nodes * size_of::<Node>()
     }
 
-    /// What its parts take.
+    /// The size in bytes of the table's array and hash parts.
     pub fn held(&self) -> usize {
         Self::bytes(self.array.len(), self.nodes.len())
     }
 
-    /// Where `key` belongs if nothing else is there. Only for tables that have nodes.
+    /// The node at which the chain for `key` starts. The table must have nodes.
     #[inline]
     fn main_position(&self, strings: &Strings, key: Value) -> usize {
         let mask = self.nodes.len() - 1;
@@ -116,12 +118,12 @@ impl Table {
             Value::FALSE => 0,
             Value::TRUE => 1 & mask,
             _ if key.is_long() => strings.hash(key) as usize & mask,
-            // 5.1 takes the address, which tells nobody anything.
+            // Lua 5.1 hashes the address, so scripts cannot depend on the order of these keys.
             _ => (key.place() as usize).wrapping_mul(3) % (mask | 1),
         }
     }
 
-    /// What stands under a short string.
+    /// Looks up a short string key.
     #[inline(always)]
     pub fn get_short(&self, strings: &Strings, key: Value) -> Value {
         if self.nodes.is_empty() {
@@ -140,7 +142,7 @@ impl Table {
         }
     }
 
-    /// What stands at an integer.
+    /// Looks up an integer key.
     #[inline(always)]
     pub fn get_index(&self, at: u32) -> Value {
         match self.array.get(at.wrapping_sub(1) as usize) {
@@ -152,7 +154,7 @@ impl Table {
     /// The value under `key`, if that is an index into the array.
     #[inline(always)]
     pub fn item(&self, key: Value) -> Option<Value> {
-        // Every other type is a NaN, which is no index.
+        // Values of other types are NaNs, which `index` rejects.
         self.array.get(index(key.raw_number())? as usize - 1).copied()
     }
 
@@ -180,12 +182,12 @@ impl Table {
         }
     }
 
-    /// The node of a key that is not in the array.
+    /// Finds a key in the hash part.
     fn find(&self, strings: &Strings, key: Value) -> Option<usize> {
         if let Some(number) = key.as_number() {
             return self.find_number(number);
         }
-        // A node without a key has `nil` for it.
+        // Unused nodes have the key `nil`, and must not match.
         if self.nodes.is_empty() || key.is_nil() {
             return None;
         }
@@ -201,7 +203,7 @@ impl Table {
         }
     }
 
-    /// What stands under `key`.
+    /// Looks up any key.
     #[inline]
     pub fn get(&self, strings: &Strings, key: Value) -> Value {
         if key.is_short() {
@@ -216,7 +218,7 @@ impl Table {
         self.find(strings, key).map_or(Value::NIL, |at| self.nodes[at].value)
     }
 
-    /// The place of a value whose key is there already, be it with `nil`.
+    /// The value slot of an existing key, even if the value is `nil`.
     #[inline]
     pub fn place(&mut self, strings: &Strings, key: Value) -> Option<&mut Value> {
         if let Some(number) = key.as_number() {
@@ -240,7 +242,7 @@ impl Table {
         None
     }
 
-    /// Puts a key that is not there into a node; `false` if a rehash must come first.
+    /// Inserts a new key into the hash part. Returns false if the table must be rehashed first.
     pub fn add(&mut self, strings: &Strings, key: Value, value: Value) -> bool {
         if self.nodes.is_empty() {
             return false;
@@ -250,7 +252,7 @@ impl Table {
             let Some(free) = self.free_node() else { return false };
             let mut other = self.main_position(strings, self.nodes[main].key);
             if other != main {
-                // Who is there belongs elsewhere and moves to the free node, along its chain.
+                // The occupant is not in its main position, so move it to the free node and relink its chain.
                 let mut hops = Hops::default();
                 while self.nodes[other].next as usize != main {
                     hops.count();
@@ -271,7 +273,7 @@ impl Table {
         true
     }
 
-    /// The sizes of array and nodes that suit what is there with `extra` as a further key. O(n).
+    /// The optimal sizes of the array and hash parts for the current keys plus `extra`. O(n).
     pub fn best_sizes(&self, extra: Value) -> (usize, usize) {
         // How many integer keys lie in (2^(i-1), 2^i].
         let mut counts = [0u32; ARRAY_BITS + 1];
@@ -303,7 +305,7 @@ impl Table {
                 break;
             }
             seen += count;
-            // More than half of the places must be in use.
+            // More than half of the array part must be in use.
             if count > 0 && seen > half {
                 size = 1usize << power;
                 within = seen;
@@ -312,7 +314,7 @@ impl Table {
         (size, (all - within) as usize)
     }
 
-    /// How many nodes there are for `wanted` keys.
+    /// The number of nodes to allocate for `wanted` keys.
     pub fn node_count(wanted: usize) -> usize {
         match wanted {
             0 => 0,
@@ -320,7 +322,7 @@ impl Table {
         }
     }
 
-    /// Gives the table an array and nodes of other sizes and puts back what it held. O(n).
+    /// Resizes the array and hash parts and reinserts the entries. O(n).
     pub fn resize(&mut self, strings: &Strings, array: usize, nodes: usize) {
         let old = std::mem::replace(&mut self.nodes, vec![EMPTY; Self::node_count(nodes)]);
         self.free = self.nodes.len() as u32;
@@ -348,14 +350,14 @@ impl Table {
         if let Some(place) = key.as_number().and_then(index).and_then(|at| self.array.get_mut(at as usize - 1)) {
             *place = value;
         } else if !self.add(strings, key, value) {
-            // The sizes were counted: this is for the one that is not.
+            // The requested sizes were too small for this key, so rehash.
             let (array, nodes) = self.best_sizes(key);
             self.resize(strings, array, nodes);
             self.put(strings, key, value);
         }
     }
 
-    /// A border: an integer behind which there is `nil`. O(log n).
+    /// Finds a border for the `#` operator: an index that is followed by `nil`. O(log n).
     pub fn length(&self) -> u32 {
         let size = self.array.len() as u32;
         if size > 0 && self.array[size as usize - 1].is_nil() {
@@ -377,7 +379,7 @@ impl Table {
         while !self.get_index(high).is_nil() {
             low = high;
             if high > i32::MAX as u32 / 2 {
-                // Made to mislead: the first border will do.
+                // The table was crafted to overflow the search. Fall back to a linear scan.
                 let mut at = 1;
                 while !self.get_index(at).is_nil() {
                     at += 1;
@@ -398,7 +400,7 @@ impl Table {
         low
     }
 
-    /// Where the walk stands at `key`, which is `nil` at its start; `None` for a key that is not there.
+    /// The iteration position after `key`: 0 for `nil`, and `None` if the key does not exist.
     pub fn position(&self, strings: &Strings, key: Value) -> Option<usize> {
         if key.is_nil() {
             return Some(0);
@@ -411,7 +413,7 @@ impl Table {
         self.find(strings, key).map(|at| self.array.len() + at + 1)
     }
 
-    /// The first entry at `position` or behind it, and the position behind that.
+    /// The first entry at or after `position`, and the position that follows it.
     #[inline]
     pub fn entry(&self, mut position: usize) -> Option<(Value, Value, usize)> {
         let start = position;

@@ -1,4 +1,4 @@
-//! The machine as its host uses it; what programs compute is held against a real Lua in tests/lua.
+//! Tests of the host interface. Language semantics are compared with the reference implementation in tests/lua.
 
 use super::{Machine, Outcome, Value};
 
@@ -8,7 +8,7 @@ fn machine() -> Machine {
     Machine::new(16 * MEGABYTE)
 }
 
-/// Starts a program.
+/// Compiles and starts a program.
 fn start(machine: &mut Machine, source: &str) {
     let program = machine.load(source.as_bytes(), b"@user_script").unwrap_or_else(|error| {
         panic!("{}", String::from_utf8_lossy(machine.bytes(error)));
@@ -16,7 +16,7 @@ fn start(machine: &mut Machine, source: &str) {
     machine.start(program, &[]);
 }
 
-/// What a program returns, as text, or its error.
+/// Runs a program and returns its results or its error as a string.
 fn run(machine: &mut Machine, source: &str) -> String {
     start(machine, source);
     let values = match machine.run(100_000_000) {

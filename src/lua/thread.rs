@@ -1,45 +1,45 @@
-//! A thread of Lua: the main program or a coroutine. All of its state is here, none of it on the host's stack.
+//! A Lua thread: the main program or a coroutine. It holds all of its call state, so it can be suspended at any time.
 
 use super::libraries::Task;
 use super::table::NONE;
 use super::value::Value;
 
-/// How a function came to run, and so who goes on with its results.
+/// How a function was called, which determines where its results go.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Entry {
-    /// By a call in the function below.
+    /// By a call instruction in the frame below.
     Call,
-    /// For an operator of the function below: a metamethod, an iterator.
+    /// As a metamethod or iterator for an instruction in the frame below.
     Operation,
-    /// The same, when the result is to be negated: `a <= b` by `not (b < a)`.
+    /// Like `Operation`, but the result is negated: `a <= b` evaluated as `not (b < a)`.
     Negated,
-    /// By the native below, which goes on with the results.
+    /// By the native in the frame below, whose task continues with the results.
     Task,
-    /// It is the first of its thread.
+    /// As the first function of its thread.
     Start,
 }
 
 impl Entry {
-    /// Whether 5.1 calls itself for it: such calls are limited, and no `yield` passes them.
+    /// Whether this is a nested C call in Lua 5.1. The depth of such calls is limited, and `yield` cannot cross them.
     #[inline]
     pub fn is_nested(self) -> bool {
         matches!(self, Entry::Operation | Entry::Negated | Entry::Task)
     }
 }
 
-/// A function that was called and has not returned.
+/// A call frame.
 #[derive(Clone, Copy)]
 pub(crate) struct Frame {
-    /// The closure's place, or [`NONE`] for a native that waits.
+    /// The closure's index, or [`NONE`] for a suspended native.
     pub closure: u32,
-    /// Where the function stands in the stack; its results go there.
+    /// The stack index of the function, where its results are written.
     pub function: u32,
-    /// Its first register; for a native the first place that is free.
+    /// The stack index of the first register. For a native, the first free slot.
     pub base: u32,
     pub pc: u32,
-    /// How many results are wanted; -1 for all.
+    /// The number of results that the caller expects, or -1 for all.
     pub want: i32,
-    /// Calls that this one took the place of.
+    /// The number of frames that this one has replaced through tail calls.
     pub tail_calls: u32,
     pub entry: Entry,
 }
@@ -51,38 +51,41 @@ impl Frame {
     }
 }
 
-/// What a thread is doing.
+/// A thread's state, as reported by `coroutine.status`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) enum Status {
-    /// It waits to be resumed, for the first time or behind a `yield`.
+    /// It has not started yet, or has yielded.
     Suspended,
     Running,
-    /// It has resumed another one.
+    /// It has resumed another thread.
     Normal,
     #[default]
     Dead,
 }
 
-/// Room for functions in each other at first: 5.1 doubles it, up to the first power of two that is too much.
+/// The initial limit on call depth. Lua 5.1 doubles its frame array, and overflows only when doubling this size exceeds
+/// its limit of 20,000.
 const FRAMES: u32 = 16_384;
 
-/// A thread; see the module.
+/// The stack, call frames and status of one thread.
 pub(crate) struct Thread {
     pub stack: Vec<Value>,
     pub frames: Vec<Frame>,
-    /// What each native among the frames is doing.
+    /// The continuation of each native frame in `frames`.
     pub tasks: Vec<Task>,
-    /// Upvalues that are still in the stack, lowest first.
+    /// Open upvalues, in ascending order of stack index.
     pub open: Vec<u32>,
-    /// Where an open row of values ends.
+    /// The end of a variable-length list of arguments or results on the stack.
     pub top: u32,
     pub status: Status,
-    /// Who resumed it.
+    /// The thread that resumed this one, or [`NONE`].
     pub resumer: u32,
-    /// Calls of 5.1 to itself, those of its resumers included, and how many there were at its start.
+    /// The depth of nested C calls (see [`Entry::is_nested`]), including those of the resuming threads, and its value
+    /// when this thread was resumed.
     pub depth: u32,
     pub start_depth: u32,
-    /// How many functions may be in each other: more once that was an error, as 5.1 has it.
+    /// The current limit on call depth. As in Lua 5.1, it doubles after a stack overflow so that error handlers can
+    /// run.
     pub capacity: u32,
     /// The table of its globals.
     pub environment: u32,

@@ -1,14 +1,14 @@
-//! A value in eight bytes. Numbers are themselves; everything else hides among the NaNs that no calculation gives:
-//! a tag in the uppermost 16 bits, 16 bits of a short string's hash, and the place of the object in its arena.
+//! Lua values, NaN-boxed into eight bytes. A number is stored as its `f64` bits. Every other value is a NaN that
+//! arithmetic never produces: a tag in the top 16 bits, 16 bits of a short string's hash, and the object's arena index.
 //!
-//! Calculations on both targets answer NaNs whose payload is empty, so only what comes from outside is checked
-//! ([`Value::number`]). A place is an index: whatever its bits say, reading it is safe.
+//! Arithmetic on both targets produces only NaNs with an empty payload, so only numbers from outside need to be checked
+//! ([`Value::number`]). A value holds an index and not a pointer, so any bit pattern is memory-safe.
 
-/// What a Lua variable holds.
+/// A Lua value.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Value(u64);
 
-/// The lowest pattern that is no number.
+/// The lowest bit pattern that is not a number.
 const FIRST: u64 = 0xFFF9 << 48;
 
 const SHORT: u64 = 0xFFFA;
@@ -18,12 +18,12 @@ const CLOSURE: u64 = 0xFFFD;
 const NATIVE: u64 = 0xFFFE;
 const OTHER: u64 = 0xFFFF;
 
-/// Kinds below `OTHER`, told apart by the bits that a short string has its hash in.
+/// Subtypes of `OTHER`, distinguished by the bits in which a short string stores its hash.
 const THREAD: u64 = OTHER << 16;
 const PROXY: u64 = OTHER << 16 | 1;
 const POINTER: u64 = OTHER << 16 | 2;
 
-/// What kind a value is of, as the machine sees it.
+/// The Lua type of a value.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Kind {
     /// `nil`
@@ -36,16 +36,16 @@ pub enum Kind {
     String,
     /// A table.
     Table,
-    /// A function, written in Lua or not.
+    /// A Lua or native function.
     Function,
     /// A coroutine.
     Thread,
-    /// What `newproxy` makes, and `cjson.null`.
+    /// A result of `newproxy`, or `cjson.null`.
     Userdata,
 }
 
 impl Kind {
-    /// The name that `type` gives.
+    /// The name that Lua's `type` returns.
     pub fn name(self) -> &'static [u8] {
         match self {
             Kind::Nil => b"nil",
@@ -67,12 +67,12 @@ impl Value {
     pub const FALSE: Value = Value(FIRST | 1);
     /// `true`
     pub const TRUE: Value = Value(FIRST | 2);
-    /// What stands in a table where a key was collected. Equals nothing that a script can hold.
+    /// Replaces a table key that was garbage collected. No value that a script can hold equals it.
     pub(crate) const DEAD: Value = Value(FIRST | 3);
-    /// A pointer to nothing, as `cjson.null` is.
+    /// A null pointer, which represents `cjson.null`.
     pub const NULL: Value = Value(POINTER << 32);
 
-    /// A number from outside: what kind of NaN it is does not matter.
+    /// Wraps any `f64`. NaNs are normalized so that they cannot be mistaken for tagged values.
     pub fn number(number: f64) -> Value {
         if number.is_nan() {
             Value(f64::NAN.to_bits())
@@ -81,7 +81,7 @@ impl Value {
         }
     }
 
-    /// A number that was calculated here.
+    /// Wraps the result of arithmetic, which needs no NaN normalization.
     #[inline(always)]
     pub(crate) fn calculated(number: f64) -> Value {
         Value(number.to_bits())
@@ -126,7 +126,7 @@ impl Value {
         Value(PROXY << 32 | place as u64)
     }
 
-    /// The place in the arena of its kind.
+    /// The object's index in the arena for its type.
     #[inline(always)]
     pub(crate) fn place(self) -> u32 {
         self.0 as u32
@@ -138,7 +138,6 @@ impl Value {
         (self.0 >> 32) as u32 & 0xFFFF
     }
 
-    /// All its bits.
     pub(crate) fn bits(self) -> u64 {
         self.0
     }
@@ -154,13 +153,13 @@ impl Value {
         self.0 < FIRST
     }
 
-    /// Its number, if it is one.
+    /// The number, or `None` for other types.
     #[inline(always)]
     pub fn as_number(self) -> Option<f64> {
         self.is_number().then(|| f64::from_bits(self.0))
     }
 
-    /// Its bits as a number: only for what is one.
+    /// Reinterprets the bits as a number without checking the type. Other types yield a NaN.
     #[inline(always)]
     pub(crate) fn raw_number(self) -> f64 {
         f64::from_bits(self.0)
@@ -172,7 +171,7 @@ impl Value {
         self.0 == FIRST
     }
 
-    /// Whether a condition takes it for true.
+    /// Whether it is truthy: neither `nil` nor `false`.
     #[inline(always)]
     pub fn is_true(self) -> bool {
         self.0.wrapping_sub(FIRST) > 1
@@ -223,7 +222,7 @@ impl Value {
         self.0 >> 32 == PROXY
     }
 
-    /// Its kind.
+    /// The value's Lua type.
     pub fn kind(self) -> Kind {
         if self.is_number() {
             return Kind::Number;

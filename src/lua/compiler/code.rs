@@ -1,6 +1,8 @@
-//! Expressions to registers. An expression is described first and put into code as late as possible, so that it lands in
-//! the register where it is wanted. Which instruction reads a variable, and when, is what scripts and error texts see of
-//! Lua 5.1's compiler: the decisions here are the same.
+//! Code generation and register allocation. An expression is first recorded as a descriptor and emitted as late as
+//! possible, so that its value lands directly in the target register.
+//!
+//! The decisions match those of Lua 5.1's compiler, because scripts and error messages can observe which instruction
+//! reads a variable, and when.
 
 use super::lexer::{Lexer, Syntax};
 use crate::lua::function::{Code, Local, Op, Proto, CONSTANT, LIST_CHUNK};
@@ -11,13 +13,13 @@ use std::rc::Rc;
 /// The end of a list of jumps.
 pub(super) const NO_JUMP: i32 = -1;
 
-/// A register that a test need not fill.
+/// Marks a `TestSet` that has no destination register.
 const NO_REGISTER: u8 = 255;
 
-/// Most registers of a function.
+/// The limit on registers per function.
 const REGISTERS: u32 = 250;
 
-/// Where an expression's value is, or what gives it.
+/// The location of an expression's value, or the instruction that produces it.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub(super) enum Place {
     /// No value at all.
@@ -30,18 +32,18 @@ pub(super) enum Place {
     Local(u8),
     Upvalue(u8),
     Global(u32),
-    /// A table's register and an operand that is the key.
+    /// A table access: the table's register and the key operand.
     Indexed(u8, u16),
-    /// A comparison: its jump is taken when it holds.
+    /// A comparison, whose jump is taken if it is true.
     Jump(i32),
-    /// An instruction whose target register is open.
+    /// An instruction whose destination register is not chosen yet.
     Open(i32),
     Register(u8),
     Call(i32),
     Vararg(i32),
 }
 
-/// An expression: its place, and the jumps that leave it when it is known to be true or false.
+/// An expression descriptor: its location, and the lists of jumps taken when it is true or false.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub(super) struct Expr {
     pub place: Place,
@@ -67,7 +69,7 @@ impl Expr {
         }
     }
 
-    /// Whether it may have any number of values.
+    /// Whether it can yield any number of values.
     pub fn is_open(&self) -> bool {
         matches!(self.place, Place::Call(_) | Place::Vararg(_))
     }
@@ -75,33 +77,34 @@ impl Expr {
 
 /// A block of statements.
 pub(super) struct Block {
-    /// Jumps of `break`, if it is a loop's.
+    /// The jump list of a loop's `break` statements.
     pub breaks: i32,
     pub is_loop: bool,
-    /// Local variables outside it.
+    /// The number of local variables in scope outside the block.
     pub locals: usize,
-    /// Whether a closure has one of its variables.
+    /// Whether a closure captures one of its variables.
     pub captured: bool,
 }
 
 /// A function that is being compiled.
 pub(super) struct Builder {
     pub proto: Proto,
-    /// Constants by value, with their indices.
+    /// Maps each constant to its index.
     known: Table,
     /// Bytes of `proto` and `known` that the heap has accounted for.
     pub charged: usize,
-    /// The last instruction that something jumps to.
+    /// The last jump target.
     target: i32,
-    /// Jumps to the instruction that comes next.
+    /// The list of jumps to the next instruction.
     pending: i32,
     pub free: u32,
-    /// Indices into `proto.locals` of the variables in sight.
+    /// The declared variables of all enclosing blocks, as indices into `proto.locals`.
     pub active: Vec<u32>,
-    /// How many of `active` have a value already.
+    /// The number of `active` variables that are already in scope.
     pub visible: usize,
     pub blocks: Vec<Block>,
-    /// What each upvalue captures: whether a local variable of the function around, and which.
+    /// The source of each upvalue in the enclosing function: whether it is a local variable or an upvalue, and its
+    /// index.
     pub captures: Vec<(bool, u8)>,
     /// The line of `function`; 0 for a chunk.
     pub line: u32,
@@ -125,7 +128,7 @@ impl Builder {
     }
 }
 
-/// Compiles a source; see [`super`].
+/// The code generator. `functions` holds the function being compiled and those that enclose it.
 pub(super) struct Compiler<'a> {
     pub lexer: Lexer<'a>,
     pub functions: Vec<Builder>,
@@ -177,14 +180,14 @@ impl Compiler<'_> {
         here
     }
 
-    /// Says that the last instruction stands in `line`.
+    /// Sets the line number of the last instruction.
     pub fn fix_line(&mut self, line: u32) {
         if let Some(last) = self.f().proto.lines.last_mut() {
             *last = line;
         }
     }
 
-    /// Sets how many values a call or `...` gives.
+    /// Sets the number of values that a call or `...` yields, or -1 for all.
     pub fn set_results(&mut self, e: &mut Expr, count: i32) -> Done {
         match e.place {
             Place::Call(pc) => self.at(pc).c = count + 1,
@@ -211,7 +214,7 @@ impl Compiler<'_> {
         }
     }
 
-    // Jumps. A list of jumps to one place that is not known yet runs through their own offsets.
+    // Jumps. Jumps to a target that is not known yet form a linked list through their offset fields.
 
     pub fn jump(&mut self) -> i32 {
         let pending = std::mem::replace(&mut self.f().pending, NO_JUMP);
@@ -220,7 +223,7 @@ impl Compiler<'_> {
         jump
     }
 
-    /// The next instruction, as a target.
+    /// Marks the next instruction as a jump target and returns its index.
     pub fn label(&mut self) -> i32 {
         let here = self.pc();
         self.f().target = here;
@@ -238,7 +241,7 @@ impl Compiler<'_> {
         self.at(pc).c = target - (pc + 1);
     }
 
-    /// Makes one list of two, in any order. O(the shorter one): both are walked at once.
+    /// Merges two jump lists, in either order. Both are traversed together, so this is O(length of the shorter list).
     pub fn join(&mut self, list: &mut i32, other: i32) {
         if other == NO_JUMP {
             return;
@@ -264,14 +267,14 @@ impl Compiler<'_> {
         }
     }
 
-    /// The test that a jump belongs to, or the jump itself.
+    /// The test instruction that controls a jump, or the jump itself if it is unconditional.
     fn control(&mut self, pc: i32) -> &mut Code {
         let tests = |op| matches!(op, Op::Equal | Op::Less | Op::LessEqual | Op::Test | Op::TestSet);
         let at = if pc >= 1 && tests(self.at(pc - 1).op) { pc - 1 } else { pc };
         self.at(at)
     }
 
-    /// Whether some jump of a list leaves no value behind.
+    /// Whether any jump in a list does not produce a value.
     fn needs_value(&mut self, mut list: i32) -> bool {
         while list != NO_JUMP {
             if self.control(list).op != Op::TestSet {
@@ -282,7 +285,8 @@ impl Compiler<'_> {
         false
     }
 
-    /// Has a test that keeps its value put it into `register`, or keep none; whether it is such a test.
+    /// Sets the destination of a jump's `TestSet` to `register`, or turns it into a `Test` if no copy is needed.
+    /// Returns false if the jump has no `TestSet`.
     fn patch_test(&mut self, jump: i32, register: u8) -> bool {
         let code = self.control(jump);
         if code.op != Op::TestSet {
@@ -303,7 +307,8 @@ impl Compiler<'_> {
         }
     }
 
-    /// Aims a list: those that leave a value in `register` at `with`, the others at `without`.
+    /// Patches a jump list. Jumps that produce a value put it in `register` and go to `with`. The others go to
+    /// `without`.
     fn patch_values(&mut self, mut list: i32, with: i32, register: u8, without: i32) {
         while list != NO_JUMP {
             let next = self.next_jump(list);
@@ -395,7 +400,7 @@ impl Compiler<'_> {
 
     // Expressions.
 
-    /// Reads a variable: afterwards only a register or an open instruction is left of it.
+    /// Emits the read of a variable, which leaves a register or an instruction without a destination.
     pub fn discharge(&mut self, e: &mut Expr) {
         match e.place {
             Place::Local(register) => e.place = Place::Register(register),
@@ -449,7 +454,7 @@ impl Compiler<'_> {
         self.load(e, register)
     }
 
-    /// Puts the value into `register`, whichever way it comes about.
+    /// Puts the value into `register`, including the values produced by its jump lists.
     fn put_into(&mut self, e: &mut Expr, register: u8) -> Done {
         self.load(e, register)?;
         if let Place::Jump(jump) = e.place {
@@ -484,7 +489,7 @@ impl Compiler<'_> {
         self.put_into(e, register)
     }
 
-    /// Puts the value into some register: which.
+    /// Puts the value into any register and returns that register.
     pub fn put_anywhere(&mut self, e: &mut Expr) -> Result<u8, Syntax> {
         self.discharge(e);
         if let Place::Register(register) = e.place {
@@ -512,7 +517,7 @@ impl Compiler<'_> {
         Ok(())
     }
 
-    /// Makes the value an operand: a register, or one of the first 256 constants.
+    /// Converts the value to an `RK` operand: a register, or one of the first 256 constants.
     pub fn operand(&mut self, e: &mut Expr) -> Result<u16, Syntax> {
         self.settle(e)?;
         let has_room = self.f().proto.constants.len() <= 255;
@@ -557,7 +562,7 @@ impl Compiler<'_> {
         Ok(())
     }
 
-    /// `e:key`, ready to be called.
+    /// Emits `e:key` in preparation for a call.
     pub fn method(&mut self, e: &mut Expr, key: &mut Expr) -> Done {
         let object = self.put_anywhere(e)?;
         self.release_expr(e);
@@ -570,7 +575,7 @@ impl Compiler<'_> {
         Ok(())
     }
 
-    /// `table[key]`, the table being in a register.
+    /// Turns `table`, which must be in a register, into `table[key]`.
     pub fn index(&mut self, table: &mut Expr, key: &mut Expr) -> Done {
         let operand = self.operand(key)?;
         if let Place::Register(register) = table.place {
@@ -584,7 +589,7 @@ impl Compiler<'_> {
         code.a = (code.a == 0) as u8;
     }
 
-    /// Jumps when the value is as true as `condition`.
+    /// Emits a jump that is taken if the value's truthiness equals `condition`.
     fn jump_on(&mut self, e: &mut Expr, condition: bool) -> Result<i32, Syntax> {
         if let Place::Open(pc) = e.place {
             let code = *self.at(pc);
@@ -600,7 +605,7 @@ impl Compiler<'_> {
         Ok(self.conditional_jump(Op::TestSet, NO_REGISTER as u32, register as u32, condition as i32))
     }
 
-    /// Goes on only if the value is true: what jumps away is in `when_false`.
+    /// Falls through if the value is true. The other case is added to `when_false`.
     pub fn go_if_true(&mut self, e: &mut Expr) -> Done {
         self.discharge(e);
         let jump = match e.place {
@@ -619,7 +624,7 @@ impl Compiler<'_> {
         Ok(())
     }
 
-    /// Goes on only if the value is false: what jumps away is in `when_true`.
+    /// Falls through if the value is false. The other case is added to `when_true`.
     pub fn go_if_false(&mut self, e: &mut Expr) -> Done {
         self.discharge(e);
         let jump = match e.place {
@@ -655,7 +660,7 @@ impl Compiler<'_> {
         Ok(())
     }
 
-    /// An operation on one or two operands; two numerals are calculated at once.
+    /// Emits a unary or binary operation, or folds it if the operands are numeric constants.
     pub fn arithmetic(&mut self, op: Op, e: &mut Expr, other: &mut Expr) -> Done {
         if let (Some(a), Some(b)) = (e.numeral(), other.numeral()) {
             let folds = !(matches!(op, Op::Divide | Op::Modulo) && b == 0.0 || matches!(op, Op::Length | Op::Concat));
@@ -679,7 +684,7 @@ impl Compiler<'_> {
         Ok(())
     }
 
-    /// A comparison: `op` must be as true as `condition`.
+    /// Emits a comparison. If `condition` is false, `op` stands for `~=`, `>` or `>=`.
     pub fn compare(&mut self, op: Op, condition: bool, e: &mut Expr, other: &mut Expr) -> Done {
         let mut first = self.operand(e)?;
         let mut second = self.operand(other)?;
@@ -695,7 +700,7 @@ impl Compiler<'_> {
         Ok(())
     }
 
-    /// `e .. other`, the first being in a register: a row of them is one instruction.
+    /// Emits `e .. other`, where `e` is in a register. A chain of concatenations becomes one instruction.
     pub fn concat(&mut self, e: &mut Expr, other: &mut Expr) -> Done {
         self.settle(other)?;
         if let (Place::Open(pc), Place::Register(first)) = (other.place, e.place) {
@@ -710,7 +715,8 @@ impl Compiler<'_> {
         self.arithmetic(Op::Concat, e, other)
     }
 
-    /// Stores the last `pending` items of a table that has `count` of them; -1 for as many as there are.
+    /// Stores the last `pending` items of a table that has `count` items so far. A `pending` of -1 stores all values up
+    /// to the stack top.
     pub fn set_list(&mut self, table: u8, count: u32, pending: i32) {
         let chunk = (count - 1) / LIST_CHUNK + 1;
         self.emit(Op::SetList, table as u32, pending.max(0) as u32, chunk as i32);
@@ -719,7 +725,7 @@ impl Compiler<'_> {
 
     // Variables.
 
-    /// Declares a variable that has no value yet.
+    /// Declares a variable that is not in scope yet.
     pub fn declare(&mut self, name: Value) -> Done {
         self.limit(self.functions.len() - 1, |f| f.active.len() + 1, 200, b"local variables")?;
         let last = self.functions.len() - 1;
@@ -730,7 +736,7 @@ impl Compiler<'_> {
         Ok(())
     }
 
-    /// Brings the last variables that were declared into sight.
+    /// Brings the next `count` declared variables into scope.
     pub fn show(&mut self, count: usize) {
         let pc = self.pc() as u32;
         let f = self.f();
@@ -752,7 +758,7 @@ impl Compiler<'_> {
         f.active.truncate(level);
     }
 
-    /// An error if a function has more of something than it may.
+    /// Fails if the `count` of a function exceeds a compiler limit.
     pub fn limit(&mut self, function: usize, count: impl Fn(&Builder) -> usize, most: usize, what: &[u8]) -> Done {
         let f = &self.functions[function];
         if count(f) <= most {
@@ -772,7 +778,7 @@ impl Compiler<'_> {
         self.lexer.error(&text, None)
     }
 
-    /// What a name means here: a local variable, one of a function around, or a global one.
+    /// Resolves a name to a local variable, an upvalue or a global.
     pub fn variable(&mut self, name: Value) -> Result<Expr, Syntax> {
         let innermost = self.functions.len() - 1;
         for level in (0..=innermost).rev() {
@@ -787,7 +793,7 @@ impl Compiler<'_> {
             if let Some(block) = f.blocks.iter_mut().rev().find(|block| block.locals <= register as usize) {
                 block.captured = true;
             }
-            // Every function on the way in captures it from the one around.
+            // Each nested function captures the variable from the function that encloses it.
             let mut capture = (true, register);
             for inner in level + 1..=innermost {
                 let index = match self.functions[inner].captures.iter().position(|&other| other == capture) {

@@ -1,10 +1,10 @@
-//! Source text to tokens, with the errors and line numbers of Lua 5.1.
+//! The lexer, with the same error messages and line numbers as Lua 5.1.
 
 use crate::lua::heap::{Fault, Heap};
 use crate::lua::number;
 use crate::lua::value::Value;
 
-/// What a token is.
+/// A token type.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Token {
     And,
@@ -38,11 +38,11 @@ pub(crate) enum Token {
     Name,
     String,
     Eof,
-    /// Any other character stands for itself.
+    /// Any single-character token.
     Char(u8),
 }
 
-/// Keywords first, in the order of [`Token`], then what else has a text.
+/// The spelling of each token, in the order of [`Token`]. Keywords come first.
 const TEXTS: [&[u8]; 31] = [
     b"and",
     b"break",
@@ -102,7 +102,7 @@ const KEYWORDS: [Token; 21] = [
 ];
 
 impl Token {
-    /// How errors write it.
+    /// The token as it appears in error messages.
     pub fn text(self) -> Vec<u8> {
         let index = match self {
             Token::Char(byte) if byte.is_ascii_control() => {
@@ -128,7 +128,7 @@ impl Token {
     }
 }
 
-/// Why compiling ended: a message, or the end of memory.
+/// A compilation failure: a syntax error message, or an exceeded resource limit.
 pub(crate) enum Syntax {
     Error(Vec<u8>),
     Fault(Fault),
@@ -140,7 +140,7 @@ impl From<Fault> for Syntax {
     }
 }
 
-/// Cuts a source into tokens.
+/// Splits source text into tokens.
 pub(crate) struct Lexer<'a> {
     pub heap: &'a mut Heap,
     source: &'a [u8],
@@ -213,7 +213,7 @@ impl<'a> Lexer<'a> {
         self.error(message, Some(self.token))
     }
 
-    /// Goes on to the next token.
+    /// Advances to the next token.
     pub fn advance(&mut self) -> Result<(), Syntax> {
         self.last_line = self.line;
         (self.token, self.value) = match self.ahead.take() {
@@ -223,7 +223,7 @@ impl<'a> Lexer<'a> {
         Ok(())
     }
 
-    /// The token behind the current one.
+    /// Returns the next token without advancing.
     pub fn peek(&mut self) -> Result<Token, Syntax> {
         let ahead = self.scan()?;
         self.ahead = Some(ahead);
@@ -372,7 +372,7 @@ impl<'a> Lexer<'a> {
         }
     }
 
-    /// Behind a bracket: how many `=` stand before the next one; below 0 if that is no bracket.
+    /// Counts the `=` signs after a bracket. The result is negative if the same bracket does not follow them.
     fn bracket_level(&mut self) -> i32 {
         let mut count = 0;
         let bracket = self.source[self.at - 1];

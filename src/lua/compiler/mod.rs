@@ -1,5 +1,7 @@
-//! Source text to [`Proto`]s in one pass, without recursion: what is still to be parsed stands in a list of steps, so
-//! that nesting costs heap and is refused where Lua 5.1 refuses it. O(n).
+//! A single-pass compiler from source text to [`Proto`]s. O(n). This file parses expressions and functions.
+//!
+//! The parser uses an explicit stack of steps instead of recursion, so nesting uses heap memory. It enforces the same
+//! nesting limits as Lua 5.1.
 
 mod code;
 mod lexer;
@@ -13,23 +15,23 @@ use lexer::{Lexer, Syntax, Token};
 use statements::Statement;
 use std::rc::Rc;
 
-/// Most levels of expressions and blocks in each other, calls of natives around included.
+/// The maximum nesting depth of expressions and blocks, including the enclosing nested C calls.
 const LEVELS: u32 = 200;
 
-/// The binding of unary operators.
+/// The precedence of unary operators.
 const UNARY: u8 = 8;
 
 #[derive(Clone, Copy, PartialEq)]
 enum Binary {
     Arithmetic(Op),
     Concat,
-    /// The comparison and whether it must hold.
+    /// The comparison opcode, and false for the inverted forms `~=`, `>` and `>=`.
     Compare(Op, bool),
     And,
     Or,
 }
 
-/// An operator's left and right binding.
+/// A binary operator with its left and right precedence.
 fn binary(token: Token) -> Option<(Binary, u8, u8)> {
     Some(match token {
         Token::Char(b'+') => (Binary::Arithmetic(Op::Add), 6, 6),
@@ -51,12 +53,12 @@ fn binary(token: Token) -> Option<(Binary, u8, u8)> {
     })
 }
 
-/// A table constructor that is being read.
+/// The state of a table constructor that is being parsed.
 struct Constructor {
     register: u8,
     pc: i32,
     line: u32,
-    /// How many items have no key, and how many have one.
+    /// The number of items without a key (`items`) and with a key (`fields`).
     items: u32,
     fields: u32,
     /// Items in registers that no instruction has stored yet.
@@ -65,28 +67,28 @@ struct Constructor {
     last: Expr,
 }
 
-/// What is to be parsed, or done with the expression that was.
+/// A pending parser action: something to parse, or a continuation for the expression that was just parsed.
 enum Step {
-    /// An expression whose operators bind more than this.
+    /// Parse an expression whose operators have a higher precedence than this.
     Expression(u8),
     Unary(Op),
     Operators(u8),
     Binary(Binary, Expr),
-    /// What follows a name or a parenthesis: fields, calls.
+    /// Parse the field accesses and calls that follow a name or a parenthesized expression.
     Suffix,
     Parenthesis(u32),
     Index(Expr),
-    /// A call's arguments: the function's register, the line.
+    /// Finish a call: the function's register, the line, and whether the arguments are in parentheses.
     Arguments(u8, u32, bool),
-    /// More of a list of expressions, so many being read.
+    /// Continue an expression list that has this many expressions so far.
     List(u32),
     Constructor(Constructor),
-    /// A key in brackets was read.
+    /// Continue after a key in brackets.
     Key(Constructor),
-    /// A value was read for the key; the first free register before both.
+    /// Store a field's value: the key operand, and the first free register to restore afterwards.
     Field(Constructor, u16, u32),
     Item(Constructor),
-    /// A function's `end`, and the line where it began.
+    /// Expect the `end` of the function that began on this line.
     FunctionEnd(u32),
     Statement(Statement),
 }
@@ -95,18 +97,19 @@ enum Step {
 struct Parser<'a> {
     code: Compiler<'a>,
     steps: Vec<Step>,
-    /// The expression read last.
+    /// The most recently parsed expression.
     e: Expr,
-    /// How many expressions the list read last has.
+    /// The length of the most recently parsed expression list.
     count: u32,
     level: u32,
 }
 
-/// Bytes for a chunk's name in errors of the compiler, and in those of a program that runs.
+/// The buffer sizes that limit a chunk's name in syntax errors and in runtime errors.
 const SYNTAX_NAME: usize = 80;
 const NAME: usize = 60;
 
-/// How errors write a chunk's name: `@file` and `=text` as they are, a source by its first line.
+/// Formats a chunk name for errors, like `luaO_chunkid`: `@file` and `=text` lose their prefix, and source code is
+/// shown by its first line.
 fn short_name(name: &[u8], room: usize) -> Vec<u8> {
     match name.first() {
         Some(b'=') => name[1..].iter().copied().take(room - 1).collect(),
@@ -126,7 +129,8 @@ fn short_name(name: &[u8], room: usize) -> Vec<u8> {
     }
 }
 
-/// Compiles a chunk that errors name `chunk`; `depth` is how many natives call each other already.
+/// Compiles a chunk called `name`. `depth` is the current depth of nested C calls. The error is a syntax error message
+/// or a fault.
 pub(super) fn compile(
     heap: &mut Heap,
     source: &[u8],
@@ -197,7 +201,7 @@ impl Parser<'_> {
         self.advance()
     }
 
-    /// Expects what closes `open`, which stands in `line`.
+    /// Expects the token `close`, which matches the token `open` on `line`.
     fn close_pair(&mut self, close: Token, open: Token, line: u32) -> Done {
         if self.accept(close)? {
             return Ok(());
@@ -400,7 +404,7 @@ impl Parser<'_> {
         self.advance()
     }
 
-    /// A name or a parenthesis, and what follows it.
+    /// Parses a name or a parenthesized expression, and its suffixes.
     fn primary(&mut self) -> Done {
         match self.token() {
             Token::Name => {
@@ -511,12 +515,12 @@ impl Parser<'_> {
         self.item(Constructor { register, pc, line, items: 0, fields: 0, pending: 0, last })
     }
 
-    /// The next item of a constructor, or its end.
+    /// Parses the next item of a constructor, or its end.
     fn item(&mut self, mut constructor: Constructor) -> Done {
         if self.token() == Token::Char(b'}') {
             return self.constructor_end(constructor);
         }
-        // What was read last goes to its register once something follows.
+        // Another item follows, so the previous one yields a single value and can go into its register.
         if constructor.last.place != Place::Void {
             self.code.put_next(&mut constructor.last)?;
             constructor.last = Place::Void.into();
@@ -572,7 +576,7 @@ impl Parser<'_> {
             if last.is_open() {
                 self.code.set_results(&mut last, -1)?;
                 self.code.set_list(register, items, -1);
-                // How many there will be is not known.
+                // The last item yields an unknown number of values, so exclude it from the size hint.
                 constructor.items -= 1;
             } else {
                 if last.place != Place::Void {
@@ -588,7 +592,7 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// Parameters and body of a function; `function` is read.
+    /// Parses the parameters and body of a function, after the `function` keyword and any name.
     fn function(&mut self, line: u32, is_method: bool) -> Done {
         let (chunk, source) = (self.code.f().proto.chunk.clone(), self.code.f().proto.source.clone());
         self.code.functions.push(Builder::new(line, chunk, source));
@@ -645,7 +649,7 @@ impl Parser<'_> {
         proto.lines.shrink_to_fit();
         self.code.lexer.heap.give_back(builder.charged);
         self.code.lexer.heap.adopt(proto.size())?;
-        // A field with a name is what most programs read.
+        // Specialize lookups with a constant short string key, which are the most common ones.
         for code in &mut proto.code {
             if code.op == Op::GetTable && code.c >= 256 && proto.constants[code.c as usize - 256].is_short() {
                 code.op = Op::GetField;

@@ -1,4 +1,4 @@
-//! Statements, each cut where an expression or a block stands in it.
+//! Parses statements. Each one is split into continuations wherever it contains an expression or a block.
 
 use super::code::{Block, Expr, Place, NO_JUMP};
 use super::lexer::{Syntax, Token};
@@ -6,46 +6,47 @@ use super::{Done, Parser, Step};
 use crate::lua::function::Op;
 use crate::lua::value::Value;
 
-/// What a statement goes on with.
+/// The continuation of a partly parsed statement.
 pub(super) enum Statement {
-    /// Statements up to the end of a block.
+    /// Parse statements up to the end of the block.
     Chunk,
-    /// Behind a statement; whether it must be the last.
+    /// After a statement. True if it must be the last one in its block.
     Next(bool),
     /// `do … end`
     Do(u32),
-    /// A condition was read: the line and what jumps to the end.
+    /// After an `if` or `elseif` condition: the line, and the jumps to the end of the statement.
     If(u32, i32),
-    /// A branch was read, with what jumps past it.
+    /// After a branch: the line, the jumps to the end, and the jumps that skip this branch.
     Branch(u32, i32, i32),
-    /// The branch behind `else` was read.
+    /// After the `else` branch.
     IfEnd(u32, i32),
-    /// A condition was read: the line and where it begins.
+    /// After a `while` condition: the line and the loop's first instruction.
     While(u32, i32),
     WhileEnd(u32, i32, i32),
-    /// A body was read: the line and where it begins.
+    /// After a `repeat` body: the line and the loop's first instruction.
     Repeat(u32, i32),
-    /// Its condition was read.
+    /// After an `until` condition.
     Until(i32),
-    /// A start, a limit or a step was read.
+    /// After the start (0), limit (1) or step (2) of a numeric `for`: the line, the first register, and that number.
     Numeric(u32, u32, u8),
-    /// The lists of a general loop were read: the line, the first register, how many variables.
+    /// After the expressions of a generic `for`: the line of `for`, the line of the expressions, the first register,
+    /// and the number of variables.
     General(u32, u32, u32, u32),
-    /// A loop's body was read.
+    /// After the body of a `for` loop.
     ForEnd(ForEnd),
-    /// Values for variables that are being declared.
+    /// After the initial values of this many local variables.
     Local(u32),
     LocalFunction(Expr),
     Function(Expr, u32),
-    /// A variable or a call was read.
+    /// After a call, or the first target of an assignment.
     Call,
-    /// A further variable was read.
+    /// After a further target of an assignment.
     Targets(Vec<Expr>),
     Values(Vec<Expr>),
     Return,
 }
 
-/// What a `for` needs at its end.
+/// The state needed to finish a `for` loop.
 pub(super) struct ForEnd {
     line: u32,
     /// The line of `for`.
@@ -88,14 +89,14 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// A block with its own variables; `next` must leave it.
+    /// Opens a block with its own scope. `next` must close it.
     fn block(&mut self, next: Statement) -> Done {
         self.enter_block(false);
         self.then(next);
         self.chunk_inside()
     }
 
-    /// Reads a condition; [`Parser::condition`] has it afterwards.
+    /// Schedules parsing of a condition. `next` retrieves it with [`Parser::condition`].
     fn read_condition(&mut self, next: Statement) {
         self.then(next);
         self.steps.push(Step::Expression(0));
@@ -281,7 +282,7 @@ impl Parser<'_> {
         }
     }
 
-    /// The first token of a statement decides what it is.
+    /// Starts a statement, based on its first token.
     fn begin(&mut self) -> Done {
         let line = self.code.lexer.line;
         match self.token() {
@@ -468,7 +469,7 @@ impl Parser<'_> {
         self.chunk_inside()
     }
 
-    /// Makes the values of a list as many as its variables.
+    /// Adjusts an expression list to the number of variables that it is assigned to.
     fn adjust(&mut self, variables: u32, values: u32) -> Done {
         let mut extra = variables as i32 - values as i32;
         if self.e.is_open() {
@@ -490,7 +491,8 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// A local variable that an earlier target has as its table or key is copied before it is assigned to.
+    /// If an earlier target uses the local variable in `register` as its table or key, copies the variable before the
+    /// assignment overwrites it.
     fn avoid_conflict(&mut self, mut targets: Vec<Expr>, register: u8) -> Done {
         let copy = self.code.f().free as u8;
         let mut conflict = false;
@@ -513,7 +515,7 @@ impl Parser<'_> {
         self.targets(targets)
     }
 
-    /// Behind a variable that is assigned to.
+    /// Continues an assignment after one of its targets.
     fn targets(&mut self, mut targets: Vec<Expr>) -> Done {
         if !matches!(self.e.place, Place::Local(_) | Place::Upvalue(_) | Place::Global(_) | Place::Indexed(..)) {
             return self.code.lexer.unexpected(b"syntax error");

@@ -1,4 +1,4 @@
-//! The functions without a library.
+//! The base library: global functions such as `pcall`, `pairs` and `tostring`.
 
 use super::{Native, Task};
 use crate::lua::call::{Arguments, Next};
@@ -79,7 +79,7 @@ fn collectgarbage(machine: &mut Machine, arguments: Arguments) -> Result {
     machine.optional_integer(arguments, 2, 0)?;
     let result = match &option[..] {
         b"collect" | b"step" => {
-            // The next instruction that may collect does.
+            // The collection runs at the next instruction that checks the threshold.
             machine.heap.threshold.set(0);
             if option == b"step" {
                 return machine.give(arguments, Value::TRUE);
@@ -113,7 +113,7 @@ fn error(machine: &mut Machine, arguments: Arguments) -> Result {
     Err(Fault::Raised)
 }
 
-/// The function that `getfenv` and `setfenv` mean: itself, or the one at a level. `None` for a call without a function.
+/// Resolves the first argument of `getfenv` or `setfenv`: a function or a stack level. Returns `nil` for level 0.
 fn function_at(machine: &mut Machine, arguments: Arguments, is_optional: bool) -> std::result::Result<Value, Fault> {
     let value = machine.argument(arguments, 1);
     if value.is_function() {
@@ -285,7 +285,8 @@ fn tonumber(machine: &mut Machine, arguments: Arguments) -> Result {
     machine.give(arguments, number.map_or(Value::NIL, Value::number))
 }
 
-/// C's `strtoul`, with blanks allowed behind it: a sign, `0x` in base 16, and the greatest value for what is beyond.
+/// Parses like C's `strtoul`: accepts a sign and `0x` in base 16, and saturates on overflow. Allows trailing
+/// whitespace.
 fn in_base(text: &[u8], base: u32) -> Option<f64> {
     let space = |byte: &u8| matches!(byte, b' ' | 9..=13);
     let mut text = crate::bytes::c_text(text);
@@ -394,12 +395,12 @@ fn xpcall(machine: &mut Machine, arguments: Arguments) -> Result {
     Ok(Next::Call)
 }
 
-/// Compiles a source for a script: the function, or `nil` and a message.
+/// Compiles source code for `load` and `loadstring`. Returns the function, or `nil` and an error message.
 fn compile(machine: &mut Machine, arguments: Arguments, source: &[u8], chunk: &[u8]) -> Result {
     match machine.compile(source, chunk, machine.thread.depth + 1) {
         Ok(function) => {
             if function.is_closure() {
-                // Its globals are those of the thread.
+                // The function inherits the thread's environment.
                 machine.heap.closures.slots[function.place() as usize].environment = machine.thread.environment;
             }
             machine.give(arguments, function)
@@ -430,7 +431,7 @@ fn load(machine: &mut Machine, arguments: Arguments) -> Result {
     read_piece(machine, arguments, Vec::new(), false)
 }
 
-/// Asks the function that `load` got for more of the source.
+/// Calls the reader function of `load` for the next piece of source code.
 fn read_piece(machine: &mut Machine, arguments: Arguments, source: Vec<u8>, at_end: bool) -> Result {
     let free = arguments.function + arguments.count + 1;
     machine.thread.stack[free as usize] = machine.argument(arguments, 1);
@@ -451,7 +452,7 @@ pub(super) fn load_piece(machine: &mut Machine, arguments: Arguments, mut source
         return read_piece(machine, arguments, source, false);
     }
     if source.is_empty() && !at_end {
-        // 5.1 looks twice at a source that is empty.
+        // Lua 5.1 calls the reader twice if the source is empty.
         return read_piece(machine, arguments, source, true);
     }
     let chunk = chunk_name(machine, arguments, b"=(load)")?;
@@ -473,12 +474,13 @@ impl Machine {
         self.heap.set(table, key, value)
     }
 
-    /// Whether a native may have so many values: 5.1 has a limit for each.
+    /// Whether `count` more values fit within Lua 5.1's limit on the stack size of a C function.
     pub(super) fn has_room(&self, arguments: Arguments, count: usize) -> bool {
         count + arguments.count as usize <= 8000
     }
 
-    /// Any value as text, without asking it. An address is the object's number: the same wherever the program runs.
+    /// Appends any value as a string, without calling `__tostring`. Addresses are derived from arena indices, so they
+    /// are the same on every platform.
     pub(crate) fn push_any(&self, out: &mut Vec<u8>, value: Value) {
         if self.push_text(out, value) {
             return;
@@ -496,7 +498,7 @@ impl Machine {
     }
 }
 
-/// An address as `%p` writes it.
+/// Writes an object's address in the format of `%p`.
 pub(super) fn push_address(out: &mut Vec<u8>, value: Value) {
     if value == Value::NULL {
         return out.extend_from_slice(b"(nil)");

@@ -1,4 +1,4 @@
-//! `bit`: operations on 32 bits, as Lua BitOp has them.
+//! The `bit` library: 32-bit operations, compatible with Lua BitOp.
 
 use crate::lua::call::{Arguments, Next};
 use crate::lua::heap::Fault;
@@ -28,7 +28,8 @@ pub(super) fn open(machine: &mut Machine) -> std::result::Result<(), Fault> {
     Ok(())
 }
 
-/// The lowest 32 bits of a number, rounded to an integer: adding 1.5 × 2^52 leaves them at the end of the mantissa.
+/// Rounds an argument to an integer and returns its low 32 bits. Adding 1.5 × 2^52 moves them to the low end of the
+/// mantissa.
 fn bits(machine: &mut Machine, arguments: Arguments, at: u32) -> std::result::Result<u32, Fault> {
     let number = machine.number_argument(arguments, at)?;
     Ok((number + 6_755_399_441_055_744.0).to_bits() as u32)

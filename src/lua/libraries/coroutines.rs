@@ -1,4 +1,5 @@
-//! `coroutine`. A coroutine is a thread with a stack of its own; going over to it is an exchange, see `call.rs`.
+//! The `coroutine` library. Each coroutine is a [`Thread`] with its own stack. Switching between threads is in
+//! `call.rs`.
 
 use super::{Native, Task};
 use crate::lua::call::{Arguments, Next};
@@ -9,7 +10,7 @@ use crate::lua::value::Value;
 
 type Result = std::result::Result<Next, Fault>;
 
-/// Most calls of 5.1 to itself, coroutines in each other included.
+/// The maximum depth of nested C calls in Lua 5.1. Each nested resume counts as one.
 const DEPTH: u32 = 200;
 
 pub(super) fn open(machine: &mut Machine) -> std::result::Result<(), Fault> {
@@ -75,7 +76,7 @@ fn thread_argument(machine: &mut Machine, arguments: Arguments) -> std::result::
     Ok(thread)
 }
 
-/// Goes over to a coroutine, which gets the arguments from `first` on.
+/// Resumes a coroutine with the arguments from position `first` on.
 fn go(machine: &mut Machine, arguments: Arguments, thread: Value, first: u32, wrapped: bool) -> Result {
     let status = status_of(machine, thread);
     let error = if status != Status::Suspended {
@@ -91,7 +92,7 @@ fn go(machine: &mut Machine, arguments: Arguments, thread: Value, first: u32, wr
     refuse(machine, arguments, error, wrapped)
 }
 
-/// Gives or raises the error that a coroutine ended with.
+/// Reports a failed resume: `coroutine.resume` returns the error, and a wrapped function raises it.
 fn refuse(machine: &mut Machine, arguments: Arguments, error: Value, wrapped: bool) -> Result {
     if !wrapped {
         return machine.give_all(arguments, &[Value::FALSE, error]);
@@ -116,7 +117,7 @@ fn call_wrapped(machine: &mut Machine, arguments: Arguments) -> Result {
     go(machine, arguments, thread, 1, true)
 }
 
-/// The coroutine gave values, returned, or failed.
+/// Completes a resume after the coroutine has yielded, returned or failed.
 pub(super) fn resumed(machine: &mut Machine, arguments: Arguments, wrapped: bool, failed: bool) -> Result {
     let (start, count) = machine.delivered;
     let (from, to) = (start as usize, arguments.function as usize);

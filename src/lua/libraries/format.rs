@@ -1,4 +1,4 @@
-//! `string.format`: C's `printf` as Lua 5.1 lets it through.
+//! `string.format`: the subset of C's `printf` that Lua 5.1 supports.
 
 use super::integer;
 use crate::lua::call::{Arguments, Next};
@@ -7,7 +7,7 @@ use crate::lua::machine::Machine;
 use crate::lua::number;
 use std::io::Write;
 
-/// What stands between `%` and the letter.
+/// The flags, width and precision between `%` and the conversion letter.
 #[derive(Default)]
 struct Directive {
     left: bool,
@@ -20,7 +20,7 @@ struct Directive {
 }
 
 impl Directive {
-    /// Reads it at `at`, which moves behind it.
+    /// Parses a directive at `at` and advances `at` past it.
     fn read(format: &[u8], at: &mut usize) -> Result<Directive, &'static [u8]> {
         let mut directive = Directive::default();
         let start = *at;
@@ -58,7 +58,7 @@ impl Directive {
         Ok(directive)
     }
 
-    /// Appends `body` behind a sign or prefix, in the width that is wanted.
+    /// Appends a sign or prefix and `body`, padded to the field width.
     fn pad(&self, out: &mut Vec<u8>, prefix: &[u8], body: &[u8], zeros: bool) {
         let missing = self.width.saturating_sub(prefix.len() + body.len());
         let zeros = zeros && !self.left;
@@ -115,7 +115,7 @@ impl Directive {
     fn real(&self, out: &mut Vec<u8>, value: f64, letter: u8) {
         let mut body = Vec::with_capacity(32);
         let precision = self.precision.unwrap_or(6);
-        // Every NaN has one sign.
+        // Every NaN is printed as negative, like 0/0 on x86.
         let sign = self.sign(value.is_nan() || value.is_sign_negative());
         let magnitude = value.abs();
         if !value.is_finite() {
@@ -141,7 +141,7 @@ impl Directive {
     }
 }
 
-/// A double as C's `unsigned long`, as x86 converts it.
+/// Converts a double to C's `unsigned long` the way x86 does.
 pub(super) fn unsigned(value: f64) -> u64 {
     const HALF: f64 = 9_223_372_036_854_775_808.0;
     if value >= HALF {
@@ -197,7 +197,7 @@ pub(super) fn format(machine: &mut Machine, arguments: Arguments) -> Result<Next
         at += 1;
         match letter {
             b'c' => {
-                // A C `int`: what lies outside has the lowest byte 0.
+                // C converts to `int`, and the low byte of an out-of-range result is 0.
                 let code = machine.number_argument(arguments, argument)? as i32;
                 let code = if code == i32::MAX { 0 } else { code as u8 };
                 let mut body = Vec::new();
@@ -224,7 +224,7 @@ pub(super) fn format(machine: &mut Machine, arguments: Arguments) -> Result<Next
                 let text = machine.string_argument(arguments, argument)?;
                 let text = machine.heap.strings.bytes(text);
                 if directive.precision.is_none() && text.len() >= 100 {
-                    // Too long to be formatted: it is taken whole.
+                    // Like Lua 5.1, append a long string unchanged instead of formatting it.
                     machine.heap.append(&mut out, text)?;
                 } else {
                     let text = crate::bytes::c_text(&text[..text.len().min(100)]);

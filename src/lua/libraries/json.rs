@@ -1,6 +1,7 @@
-//! `cjson`: JSON as Redis' scripts write and read it. Tables in each other stand in a list, both ways.
+//! The `cjson` library, compatible with the one in Redis. Encoding and decoding use explicit stacks instead of
+//! recursion.
 //!
-//! Each copy of the library has settings of its own, in a table that its functions share.
+//! Each instance of the library (see `cjson.new`) has its own settings, in a table that its functions share.
 
 use super::{Native, Run};
 use crate::lua::call::{Arguments, Next};
@@ -12,10 +13,10 @@ use crate::lua::value::{Kind, Value};
 
 type Result<T> = std::result::Result<T, Fault>;
 
-/// Places that 5.1 has for the tables in each other.
+/// The number of Lua stack slots that the C implementation can use for nested tables.
 const PLACES: usize = 7990;
 
-/// The settings, by their places in the table.
+/// A setting, as an index into the settings table.
 #[derive(Clone, Copy)]
 enum Setting {
     SparseConvert = 1,
@@ -78,7 +79,7 @@ fn new_library(machine: &mut Machine) -> Result<Value> {
 
 // Settings.
 
-/// The settings of the function that runs.
+/// The settings table of the running function.
 fn settings(machine: &Machine, arguments: Arguments) -> Value {
     let native = machine.thread.stack[arguments.function as usize];
     machine.heap.natives.slots[native.place() as usize].data[0]
@@ -95,7 +96,7 @@ fn check_count(machine: &mut Machine, arguments: Arguments, most: u32) -> Result
     Ok(())
 }
 
-/// Sets a number if there is one, and gives what it is.
+/// Updates an integer setting if the argument is present, and returns the current value.
 fn set_whole(
     machine: &mut Machine,
     arguments: Arguments,
@@ -119,7 +120,8 @@ fn set_whole(
     Ok(Value::calculated(setting(machine, settings, which) as f64))
 }
 
-/// Sets `false`, `true` or, of three, `null`, and gives what it is.
+/// Updates a setting to `off`, `on` or (if `count` is 3) `null` if the argument is present, and returns the current
+/// value.
 fn set_choice(machine: &mut Machine, arguments: Arguments, at: u32, which: Setting, count: usize) -> Result<Value> {
     const NAMES: [&[u8]; 3] = [b"off", b"on", b"null"];
     let settings = settings(machine, arguments);
@@ -165,14 +167,14 @@ fn encode_sparse_array(machine: &mut Machine, arguments: Arguments) -> Result<Ne
     machine.give_all(arguments, &values)
 }
 
-// Writing.
+// Encoding.
 
-/// What is to be written.
+/// A pending encoding step.
 enum Step {
     Value(Value),
-    /// The items of a list from this one on, up to the last.
+    /// The remaining items of an array: the next index and the last one.
     Items(Value, i32, i32),
-    /// The entries of a table from a position on.
+    /// The remaining entries of an object, from an iteration position.
     Entries(Value, usize),
 }
 
@@ -233,9 +235,10 @@ fn push_number(machine: &mut Machine, out: &mut Vec<u8>, settings: Value, value:
     Ok(())
 }
 
-/// The greatest index of a table whose keys all are some; -1 for another table, and for one with more holes than allowed.
+/// The largest index of a table whose keys are all positive integers. Returns -1 if the table must be encoded as an
+/// object: it has other keys, or is too sparse and conversion is enabled.
 fn list_length(machine: &mut Machine, settings: Value, table: Value) -> Result<i32> {
-    // A C `int`: what does not fit is the least.
+    // Converts like a C cast to `int` on x86, where overflow yields the minimum.
     let int = |number: f64| if number > i32::MAX as f64 { i32::MIN } else { number as i32 };
     let (mut greatest, mut items, mut position) = (0, 0i32, 0);
     while let Some((key, _, next)) = machine.heap.table(table).entry(position) {
@@ -349,13 +352,13 @@ fn encode(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
     machine.give_string(arguments, out)
 }
 
-// Reading.
+// Decoding.
 
-/// What stands in a text.
+/// A JSON token.
 enum Token {
     Value(Value),
     Text(Vec<u8>),
-    /// One of `{}[]:,`, or zero for the end.
+    /// One of `{}[]:,`, or zero for the end of input.
     Mark(u8),
     Error(&'static [u8]),
     OutOfMemory,
@@ -364,13 +367,13 @@ enum Token {
 struct Reader {
     text: Value,
     at: usize,
-    /// Where the current token stands.
+    /// The offset of the current token.
     start: usize,
-    /// Whether numbers that are no JSON are read.
+    /// Whether to accept numbers that are not valid JSON.
     lenient: bool,
 }
 
-/// Four hexadecimal digits.
+/// Parses four hexadecimal digits.
 fn code_unit(text: &[u8], at: usize) -> Option<u32> {
     let mut code = 0;
     for &byte in text.get(at..at + 4)? {
@@ -379,7 +382,7 @@ fn code_unit(text: &[u8], at: usize) -> Option<u32> {
     Some(code)
 }
 
-/// Appends the character of the escape at `at`, two of them for one beyond 16 bits, and says how long that was.
+/// Decodes the `\u` escape or surrogate pair at `at`, appends it as UTF-8, and returns its length in the input.
 fn unescape(text: &[u8], at: usize, out: &mut Vec<u8>) -> Option<usize> {
     let mut code = code_unit(text, at + 2)?;
     let mut length = 6;
@@ -399,7 +402,8 @@ fn unescape(text: &[u8], at: usize, out: &mut Vec<u8>) -> Option<usize> {
     Some(length)
 }
 
-/// Whether strict JSON has no such number: it begins with a plus or a zero too many, or is hexadecimal, infinite or none.
+/// Whether the input starts with a number that strict JSON forbids: a plus sign, a leading zero, hexadecimal, infinity
+/// or NaN.
 fn is_lax_number(text: &[u8]) -> bool {
     let text = match text.first() {
         Some(b'+') => return true,
@@ -530,15 +534,15 @@ impl Reader {
     }
 }
 
-/// A table that is being read.
+/// An array or object that is being decoded.
 struct Open {
     table: Value,
-    /// How many items a list has; `None` for an object.
+    /// The number of items in an array so far, or `None` for an object.
     items: Option<u32>,
     key: Value,
 }
 
-/// Gives a table a read-only metatable of its own, as Redis does.
+/// Marks a table as an array by giving it its own read-only metatable, as Redis does.
 fn mark_as_array(heap: &mut Heap, table: Value) -> Result<()> {
     let (meta, name) = (Value::table(heap.new_table(0, 1)?), heap.string(ARRAY_MARK)?);
     heap.set(meta, name, Value::TRUE)?;
@@ -597,7 +601,7 @@ fn decode(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
             }
             _ => return reader.fail(machine, b"value", &token),
         };
-        // Puts the value where it belongs; a table that ends is one itself.
+        // Store the value in the innermost table. If that table ends, store it in its parent, and so on.
         loop {
             let Some(top) = open.last_mut() else { break 'values value };
             let is_list = top.items.is_some();
@@ -636,7 +640,7 @@ fn decode(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
     machine.give(arguments, result)
 }
 
-/// Reads an object's key and its colon, and gives the token behind them.
+/// Parses an object key and its colon, and returns the next token.
 fn key(machine: &mut Machine, reader: &mut Reader, open: &mut [Open], token: Token) -> Result<Token> {
     let Token::Text(bytes) = token else { return reader.fail(machine, b"object key string", &token) };
     let key = machine.heap.own_string(bytes)?;

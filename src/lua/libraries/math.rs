@@ -1,4 +1,5 @@
-//! `math` and `os.clock`. `random` is Redis' own generator, drand48's: the same numbers for a seed everywhere.
+//! The `math` library and `os.clock`. `math.random` uses the drand48 generator as Redis does, so a seed yields the same
+//! sequence on every platform.
 
 use super::{integer, Run};
 use crate::lua::call::{Arguments, Next};
@@ -40,7 +41,7 @@ functions! {
 }
 
 pub(super) fn open(machine: &mut Machine) -> std::result::Result<(), Fault> {
-    // In the order of 5.1, which the order of `pairs` follows.
+    // Registered in the same order as in Lua 5.1, because it affects the order of `pairs`.
     let functions: [(&[u8], Run); 28] = [
         (b"abs", abs),
         (b"acos", acos),
@@ -88,7 +89,8 @@ fn clock(machine: &mut Machine, arguments: Arguments) -> Result {
     machine.give(arguments, Value::number(seconds))
 }
 
-/// Two numbers. C looks at the second one first, which shows when both are wrong.
+/// Reads two number arguments. Like the compiled C code, it checks the second one first, which determines the error if
+/// both are invalid.
 fn two(machine: &mut Machine, arguments: Arguments) -> std::result::Result<(f64, f64), Fault> {
     let second = machine.number_argument(arguments, 2)?;
     Ok((machine.number_argument(arguments, 1)?, second))
@@ -109,7 +111,7 @@ fn pow(machine: &mut Machine, arguments: Arguments) -> Result {
     machine.give(arguments, Value::number(crate::lua::number::power(a, b)))
 }
 
-/// A number as a fraction in 0.5..1 and a power of two.
+/// Splits a number into a fraction with a magnitude in 0.5..1 and a binary exponent, like C's `frexp`.
 pub(super) fn split(number: f64) -> (f64, i32) {
     if number == 0.0 || !number.is_finite() {
         return (number, 0);
@@ -136,7 +138,7 @@ pub(super) fn scale(number: f64, exponent: i32) -> f64 {
     let (fraction, own) = split(number);
     let exponent = (own as i64 + exponent as i64).clamp(-3000, 3000) as i32;
     if exponent >= -1021 {
-        // Only the last step can leave the range.
+        // Scale in two steps, so that only the last one can overflow.
         let half = exponent / 2;
         fraction * 2f64.powi(half) * 2f64.powi(exponent - half)
     } else {

@@ -1,4 +1,5 @@
-//! `cmsgpack`: MessagePack as Redis' scripts write and read it. Tables in each other stand in a list.
+//! The `cmsgpack` library: MessagePack, compatible with the one in Redis. Nested tables use an explicit stack instead
+//! of recursion.
 
 use super::integer;
 use crate::lua::call::{Arguments, Next};
@@ -8,10 +9,10 @@ use crate::lua::value::{Kind, Value};
 
 type Result<T> = std::result::Result<T, Fault>;
 
-/// Tables deeper than this are written as `nil`.
+/// Tables nested deeper than this are encoded as `nil`.
 const NESTING: usize = 16;
 
-/// Places that 5.1 has for what is being read.
+/// The number of Lua stack slots that the C implementation can use while decoding.
 const PLACES: usize = 7990;
 
 pub(super) fn open(machine: &mut Machine) -> Result<()> {
@@ -31,7 +32,7 @@ pub(super) fn open(machine: &mut Machine) -> Result<()> {
     Ok(())
 }
 
-/// Appends a type's byte and the lowest `size` bytes of a number behind it, highest first.
+/// Appends a type byte and the low `size` bytes of a number, big-endian.
 fn push(out: &mut Vec<u8>, kind: u8, number: u64, size: usize) {
     out.push(kind);
     out.extend_from_slice(&number.to_be_bytes()[8 - size..]);
@@ -61,7 +62,8 @@ fn push_number(out: &mut Vec<u8>, number: f64) {
     }
 }
 
-/// A length behind the type that suits it: short ones are part of the type's byte.
+/// Appends the header of a string, array or map. A short length is packed into the type byte. Longer ones use the
+/// 16-bit or 32-bit type in `types`.
 fn push_length(out: &mut Vec<u8>, length: usize, least: u8, most: usize, types: [u8; 2]) {
     if length <= most {
         out.push(least | length as u8);
@@ -72,16 +74,16 @@ fn push_length(out: &mut Vec<u8>, length: usize, least: u8, most: usize, types: 
     }
 }
 
-/// What is to be written, with how many tables are around it.
+/// A pending encoding step. The last field is the nesting depth.
 enum Step {
     Value(Value, usize),
-    /// The items of a list from this one on, up to the last.
+    /// The remaining items of an array: the next index and the last one.
     Items(Value, u32, u32, usize),
-    /// The entries of a table from a position on.
+    /// The remaining entries of a map, from an iteration position.
     Entries(Value, usize, usize),
 }
 
-/// How many items a table has if it is a list without holes; how many entries it has.
+/// Returns the table's length if it is an array without holes, and its number of entries.
 fn measure(machine: &Machine, table: Value) -> (Option<u32>, usize) {
     let table = machine.heap.table(table);
     let (mut count, mut greatest, mut position, mut is_list) = (0, 0.0, 0, true);
@@ -155,29 +157,29 @@ fn pack(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
     machine.give_string(arguments, out)
 }
 
-/// A table that is being read.
+/// An array or map that is being decoded.
 struct Open {
     table: Value,
     left: u32,
-    /// The number of the next item; 0 for a map.
+    /// The index of the next array item, or 0 for a map.
     item: u32,
     /// The key whose value comes next.
     key: Option<Value>,
 }
 
-/// Why a message cannot be read.
+/// The error for truncated input.
 const SHORT: &[u8] = b"Missing bytes in input.";
 
-/// What stands at the start of a message.
+/// A decoded scalar, or the header of a string, array or map.
 enum Read {
     Value(Value),
-    /// So many bytes.
+    /// A string of this many bytes.
     Text(usize),
     List(u32),
     Map(u32),
 }
 
-/// Reads a type and what belongs to it, and says how many bytes that took.
+/// Decodes a type byte and its fixed-size payload. Also returns the number of bytes consumed.
 fn read(data: &[u8]) -> std::result::Result<(Read, usize), &'static [u8]> {
     let Some(&kind) = data.first() else { return Err(SHORT) };
     let size = match kind {
@@ -211,7 +213,7 @@ fn read(data: &[u8]) -> std::result::Result<(Read, usize), &'static [u8]> {
     Ok((read, 1 + size))
 }
 
-/// Reads one value at `at`, which moves behind it.
+/// Decodes one value at `at` and advances `at` past it.
 fn read_value(machine: &mut Machine, data: Value, at: &mut usize, values: usize) -> Result<Value> {
     let mut open: Vec<Open> = Vec::new();
     loop {
@@ -243,7 +245,7 @@ fn read_value(machine: &mut Machine, data: Value, at: &mut usize, values: usize)
         };
         *at += size;
         machine.heap.work(1)?;
-        // Puts the value where it belongs; a table that is complete is one itself.
+        // Store the value in the innermost table. If that completes the table, store it in its parent, and so on.
         loop {
             let Some(top) = open.last_mut() else { return Ok(value.unwrap_or(Value::NIL)) };
             if let Some(value) = value.take() {
@@ -268,7 +270,8 @@ fn read_value(machine: &mut Machine, data: Value, at: &mut usize, values: usize)
     }
 }
 
-/// Reads values from `offset` on, at most `limit` unless there is none; with one, where the next begins comes first.
+/// Decodes up to `limit` values from `offset`, and returns them after the next offset (-1 at the end of input). If both
+/// are 0, returns all values and no offset.
 fn unpack_from(machine: &mut Machine, arguments: Arguments, limit: i64, offset: i64) -> Result<Next> {
     let data = machine.string_argument(arguments, 1)?;
     let length = machine.heap.strings.bytes(data).len();

@@ -1,5 +1,5 @@
-//! What scripts can call. Each library has a file; here is what they share: arguments, their errors, and the state of a
-//! native that waits for a function it called.
+//! The libraries that scripts can call, one per file. This file holds the shared parts: argument checks, their error
+//! messages, and the continuations of suspended natives.
 
 mod base;
 mod bits;
@@ -18,10 +18,10 @@ use super::heap::Fault;
 use super::machine::Machine;
 use super::value::Value;
 
-/// A function that is not written in Lua.
+/// The implementation of a native function.
 pub(crate) type Run = fn(&mut Machine, Arguments) -> Result<Next, Fault>;
 
-/// Such a function with what it keeps between calls.
+/// A native function and the values that it keeps between calls.
 #[derive(Clone, Copy)]
 pub(crate) struct Native {
     pub run: Run,
@@ -38,38 +38,38 @@ fn nothing(_: &mut Machine, _: Arguments) -> Result<Next, Fault> {
     Ok(Next::Values(0))
 }
 
-/// What a native goes on with.
+/// The continuation of a suspended native.
 #[derive(Default)]
 pub(crate) enum Task {
     #[default]
     None,
-    /// The values that it gets are its results.
+    /// Return the delivered values as the native's results.
     Wait,
-    /// `..` between these places of the stack, the last but one of which gets the value.
+    /// Continue concatenating this stack range. The metamethod's result goes into the second to last slot.
     Concat(u32, u32),
-    /// `pcall`, with the depth it was called at.
+    /// `pcall`, with the C call depth at which it was called.
     Protected(u32),
-    /// `xpcall` with its handler.
+    /// `xpcall`, with the C call depth and the error handler.
     Handled(u32, Value),
-    /// The handler is running.
+    /// The error handler of `xpcall` is running.
     Handler,
-    /// `coroutine.resume`, or a function that `coroutine.wrap` made.
+    /// `coroutine.resume`, or a function returned by `coroutine.wrap`.
     Resumed {
         wrapped: bool,
         failed: bool,
     },
-    /// `table.foreach` with the key it has come to, and `table.foreachi`.
+    /// `table.foreach`, or `table.foreachi` if the flag is set, with the current key.
     ForEach(Value, bool),
-    /// `load`, with the source so far, whether its end was asked for, and the depth it was called at.
+    /// `load`, with the source so far, whether the reader has already signalled the end, and the C call depth.
     Load(Vec<u8>, bool, u32),
     Sort(Box<tables::Sort>),
-    /// `table.insert`, with the place that it has moved the items up to.
+    /// `table.insert`, with the index at which to continue shifting items.
     Insert(i32),
     Search(Box<strings::Search>),
 }
 
 impl Task {
-    /// Whether 5.1 has no function of its own for it.
+    /// Whether Lua 5.1 has no frame for this task, so that it does not count as a stack level.
     pub fn is_hidden(&self) -> bool {
         matches!(self, Task::Concat(..) | Task::Handler)
     }
@@ -83,7 +83,7 @@ impl Task {
         }
     }
 
-    /// The values that it holds outside the stack.
+    /// The values that it holds outside the stack, for the garbage collector.
     pub fn values(&self) -> [Value; 3] {
         match self {
             Task::Handled(_, value) | Task::ForEach(value, _) => [*value, Value::NIL, Value::NIL],
@@ -94,7 +94,7 @@ impl Task {
     }
 }
 
-/// Goes on with a native whose values have arrived.
+/// Continues a suspended native with the delivered values.
 pub(super) fn step(machine: &mut Machine, arguments: Arguments, task: Task) -> Result<Next, Fault> {
     let (start, count) = machine.delivered;
     match task {
@@ -106,7 +106,7 @@ pub(super) fn step(machine: &mut Machine, arguments: Arguments, task: Task) -> R
             machine.thread.stack[last as usize - 1] = value;
             match machine.concat(first, last - 1)? {
                 Some(value) => {
-                    // Its end is counted as that of a call.
+                    // Completing this frame decrements the depth, which was not incremented for it.
                     machine.thread.depth += 1;
                     machine.give(arguments, value)
                 }
@@ -133,8 +133,9 @@ pub(super) fn step(machine: &mut Machine, arguments: Arguments, task: Task) -> R
     }
 }
 
-/// What `pcall` gives behind `false` for the error on its way. Where Redis raises a table, old scripts expect the text in
-/// it; what else is there comes behind the table.
+/// The values that `pcall` returns after `false` for the current error. Redis raises tables, but older scripts expect a
+/// string, so a string or number in the `err` field replaces the table. Any other `err` value is returned after the
+/// table.
 pub(super) fn caught(machine: &mut Machine) -> Result<(Value, Option<Value>), Fault> {
     if std::mem::take(&mut machine.hopeless) {
         return Ok((machine.heap.string(b"error in error handling")?, None));
@@ -149,7 +150,7 @@ pub(super) fn caught(machine: &mut Machine) -> Result<(Value, Option<Value>), Fa
     Ok((machine.error, Some(text)))
 }
 
-/// A function of the host.
+/// The native behind every host function.
 pub(super) fn call_host(machine: &mut Machine, arguments: Arguments) -> Result<Next, Fault> {
     let native = machine.thread.stack[arguments.function as usize];
     let number = machine.heap.natives.slots[native.place() as usize].data[0].raw_number();
@@ -171,7 +172,7 @@ pub(super) fn refuse_unknown(machine: &mut Machine, arguments: Arguments) -> Res
     machine.fail(&text)
 }
 
-/// Fills the globals of a new machine.
+/// Installs the libraries in a new machine.
 pub(super) fn open(machine: &mut Machine) -> Result<(), Fault> {
     for name in super::operations::EVENTS {
         let name = machine.heap.string(name)?;
@@ -192,7 +193,7 @@ pub(super) fn open(machine: &mut Machine) -> Result<(), Fault> {
     Ok(())
 }
 
-/// A C integer of a number: what lies outside its range has one value, as on x86.
+/// Converts a number to an integer as a C cast does on x86: NaN and out-of-range values become `i64::MIN`.
 pub(crate) fn integer(number: f64) -> i64 {
     const END: f64 = 9_223_372_036_854_775_808.0;
     if (-END..END).contains(&number) {
@@ -213,7 +214,7 @@ impl Machine {
         Ok(())
     }
 
-    /// A library of its own name.
+    /// Creates a library table and stores it in the global `name`.
     fn library(&mut self, name: &[u8], functions: &[(&[u8], Run)]) -> Result<Value, Fault> {
         let table = Value::table(self.heap.new_table(0, functions.len())?);
         self.register(table, functions)?;
@@ -239,7 +240,7 @@ impl Machine {
         self.give(arguments, value)
     }
 
-    /// Returns all these values.
+    /// Returns several values.
     fn give_all(&mut self, arguments: Arguments, values: &[Value]) -> Result<Next, Fault> {
         let start = arguments.function as usize;
         self.ensure(start + values.len() + super::machine::MARGIN)?;
@@ -247,7 +248,7 @@ impl Machine {
         Ok(Next::Values(values.len() as u32))
     }
 
-    /// An argument, counted from 1; `nil` where there is none.
+    /// The argument at a one-based position, or `nil` if it is missing.
     #[inline]
     pub(crate) fn argument(&self, arguments: Arguments, number: u32) -> Value {
         if number <= arguments.count {
@@ -303,7 +304,7 @@ impl Machine {
         self.wrong_argument(number, &text)
     }
 
-    /// Any value, which must be there.
+    /// A required argument of any type.
     fn any(&mut self, arguments: Arguments, number: u32) -> Result<Value, Fault> {
         if number > arguments.count {
             return self.bad_argument(number, b"value expected");
@@ -329,7 +330,7 @@ impl Machine {
         Ok(value)
     }
 
-    /// An argument that must be a number or read as one.
+    /// An argument that must be a number or a numeric string.
     #[inline(never)]
     fn number_argument(&mut self, arguments: Arguments, number: u32) -> Result<f64, Fault> {
         let value = self.argument(arguments, number);
@@ -346,7 +347,7 @@ impl Machine {
         Ok(integer(self.number_argument(arguments, number)?))
     }
 
-    /// An integer that may be missing or `nil`.
+    /// An integer argument, or `default` if it is missing or `nil`.
     fn optional_integer(&mut self, arguments: Arguments, number: u32, default: i64) -> Result<i64, Fault> {
         if self.argument(arguments, number).is_nil() {
             return Ok(default);
@@ -354,7 +355,7 @@ impl Machine {
         self.integer_argument(arguments, number)
     }
 
-    /// A string, or a number as text.
+    /// A string argument. A number is converted to a string in place.
     #[inline(never)]
     fn string_argument(&mut self, arguments: Arguments, number: u32) -> Result<Value, Fault> {
         let value = self.argument(arguments, number);

@@ -1,7 +1,7 @@
-//! Lua's patterns without recursion: what 5.1 keeps on C's stack is a list of choices here. A match can stop in its
-//! midst and go on later, so that no pattern holds the host.
+//! Lua pattern matching. Where Lua 5.1 recurses, this backtracks with an explicit stack of choices. A match can be
+//! suspended and resumed, so no pattern can block the host.
 //!
-//! A pattern ends at its first zero byte, as in 5.1.
+//! As in Lua 5.1, a pattern ends at its first NUL byte.
 
 use crate::lua::budget::MAX_OVERRUN;
 use crate::lua::heap::{Fault, Heap};
@@ -9,39 +9,40 @@ use crate::lua::heap::{Fault, Heap};
 /// Choices that a match may allocate without a memory check.
 const UNCHECKED_CHOICES: usize = 32;
 
-/// Most captures of a pattern.
+/// The maximum number of captures in a pattern.
 const CAPTURES: usize = 32;
 
-/// Lengths of captures that are no text.
+/// Special capture lengths: an unfinished capture, and a position capture.
 const OPEN: i64 = -1;
 const POSITION: i64 = -2;
 
-/// What to try, or to take back, when the match fails here.
+/// A backtracking point: an alternative to try, or a change to undo.
 #[derive(Clone, Copy)]
 enum Choice {
-    /// One repetition less: the subject behind none of them, how many there are, the pattern behind.
+    /// Try one repetition fewer of `*` or `+`: the subject offset after the minimum match, the number of extra
+    /// repetitions, and the offset of the rest of the pattern.
     Fewer(u32, u32, u32),
-    /// One more: the subject behind those there are, the item and its end.
+    /// Try one more repetition of `-`: the current subject offset, and the start and end of the pattern item.
     More(u32, u32, u32),
-    /// The item left out.
+    /// Try without the optional item of `?`: the subject offset and the offset of the rest of the pattern.
     Without(u32, u32),
-    /// A capture was opened, or closed.
+    /// Undo the opening of a capture. `Closed` undoes its closing.
     Opened,
     Closed(u8),
 }
 
-/// What a match came to.
+/// The result of running the matcher.
 pub(super) enum Matched {
-    /// It ends here.
+    /// The match ends at this offset.
     At(usize),
     No,
-    /// The steps are used up: [`Matcher::go_on`] continues.
+    /// The step budget is used up. Call [`Matcher::go_on`] again to continue.
     Later,
     /// The list of choices is full. Call [`Matcher::grow`] and continue.
     Full,
 }
 
-/// A match on its way.
+/// The state of a match in progress.
 pub(super) struct Matcher {
     at: usize,
     item: usize,
@@ -50,20 +51,20 @@ pub(super) struct Matcher {
     choices: Vec<Choice>,
 }
 
-/// What a capture holds.
+/// A captured substring range or position.
 pub(super) enum Capture {
     Text(usize, usize),
-    /// A place in the subject, counted from 1.
+    /// A one-based position in the subject.
     Position(usize),
 }
 
-/// The pattern's byte at a place; zero behind its end.
+/// The byte at an offset, or zero past the end.
 #[inline(always)]
 fn byte(bytes: &[u8], at: usize) -> u8 {
     bytes.get(at).copied().unwrap_or(0)
 }
 
-/// Whether a byte is of a class, as `%a` names it.
+/// Whether a byte belongs to a character class such as `%a`.
 fn is_of_class(byte: u8, class: u8) -> bool {
     let is = match class.to_ascii_lowercase() {
         b'a' => byte.is_ascii_alphabetic(),
@@ -119,7 +120,7 @@ fn is_match(found: u8, pattern: &[u8], at: usize, end: usize) -> bool {
     }
 }
 
-/// Where the single item at `at` ends.
+/// The end offset of the single-character item at `at`.
 fn item_end(pattern: &[u8], at: usize) -> Result<usize, &'static [u8]> {
     let mut end = at + 1;
     match pattern[at] {
@@ -155,23 +156,23 @@ impl Matcher {
         Matcher { at: 0, item: 0, level: 0, captures: [(0, 0); CAPTURES], choices: Vec::new() }
     }
 
-    /// Begins at a place of the subject.
+    /// Starts a match at subject offset `at` and pattern offset `item`.
     pub fn begin(&mut self, at: usize, item: usize) {
         (self.at, self.item, self.level) = (at, item, 0);
         self.choices.clear();
     }
 
-    /// Bytes that the choices take.
+    /// The bytes allocated for the choice stack.
     pub fn held(&self) -> usize {
         self.choices.capacity() * size_of::<Choice>()
     }
 
-    /// Makes room for more choices.
+    /// Reserves capacity for more choices.
     pub fn grow(&mut self, heap: &Heap) -> Result<(), Fault> {
         heap.reserve(&mut self.choices, 1)
     }
 
-    /// Matches until it is known, or `steps` are used up. Exponential in the worst case, as in 5.1.
+    /// Runs until the match succeeds or fails, or `steps` is used up. Exponential in the worst case, as in Lua 5.1.
     pub fn go_on(&mut self, subject: &[u8], pattern: &[u8], steps: &mut i64) -> Result<Matched, &'static [u8]> {
         loop {
             *steps -= 1;
@@ -193,7 +194,7 @@ impl Matcher {
         }
     }
 
-    /// Matches one item; `false` at the pattern's end and where it fails.
+    /// Matches one pattern item. Returns false on a mismatch or at the end of the pattern.
     #[inline]
     fn advance(&mut self, subject: &[u8], pattern: &[u8], steps: &mut i64) -> Result<bool, &'static [u8]> {
         let (at, item) = (self.at, self.item);
@@ -314,7 +315,7 @@ impl Matcher {
         }
     }
 
-    /// `%b()`
+    /// Matches a balanced pair such as `%b()`.
     fn balance(&mut self, subject: &[u8], pattern: &[u8], steps: &mut i64) -> Result<bool, &'static [u8]> {
         let (Some(&open), Some(&close)) = (pattern.get(self.item + 2), pattern.get(self.item + 3)) else {
             return Err(b"unbalanced pattern");
@@ -340,7 +341,7 @@ impl Matcher {
         Ok(false)
     }
 
-    /// Takes the last choice that has something left; whether there was one.
+    /// Backtracks to the most recent untried alternative. Returns false if there is none.
     fn go_back(&mut self, subject: &[u8], pattern: &[u8], steps: &mut i64) -> bool {
         while let Some(choice) = self.choices.pop() {
             match choice {
@@ -371,7 +372,7 @@ impl Matcher {
         false
     }
 
-    /// How many values a match has: the whole of it counts where nothing was captured.
+    /// The number of captures. If `whole` is set and there are none, the entire match counts as one.
     pub fn count(&self, whole: bool) -> usize {
         if self.level == 0 && whole {
             1
@@ -380,7 +381,7 @@ impl Matcher {
         }
     }
 
-    /// A capture of the match from `start` to `end`.
+    /// Returns a capture of the match `start..end`. Without captures, index 0 is the entire match.
     pub fn capture(&self, index: usize, start: usize, end: usize) -> Result<Capture, &'static [u8]> {
         if index >= self.level {
             if index == 0 {

@@ -1,4 +1,4 @@
-//! `string` but for `format`: bytes, cases, and what searches by pattern.
+//! The `string` library, except for `string.format`. Pattern searches can be suspended and resumed.
 
 use super::pattern::{Capture, Matched, Matcher};
 use super::{Native, Task};
@@ -44,7 +44,7 @@ macro_rules! bytes {
     };
 }
 
-/// A place counted from the end if it is negative.
+/// Resolves a one-based position, where negative values count from the end.
 fn place(at: i64, length: usize) -> i64 {
     let at = if at < 0 { at.wrapping_add(length as i64 + 1) } else { at };
     at.max(0)
@@ -76,7 +76,7 @@ fn dump(machine: &mut Machine, arguments: Arguments) -> Result {
     machine.fail(b"unable to dump given function")
 }
 
-/// Gives the text changed byte by byte.
+/// Returns a copy of the string argument, transformed by `change`.
 fn mapped(machine: &mut Machine, arguments: Arguments, change: fn(&mut [u8])) -> Result {
     let text = machine.string_argument(arguments, 1)?;
     let mut text = machine.heap.copy(bytes!(machine, text))?;
@@ -141,17 +141,17 @@ fn char(machine: &mut Machine, arguments: Arguments) -> Result {
     machine.give_string(arguments, text)
 }
 
-/// What a search is for.
+/// The library function that started a search.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Purpose {
     Find,
     Match,
-    /// The next match of `gmatch`.
+    /// One iteration of `gmatch`.
     Each,
     Replace,
 }
 
-/// A search on its way.
+/// The state of a search in progress.
 pub(crate) struct Search {
     purpose: Purpose,
     subject: Value,
@@ -163,11 +163,11 @@ pub(crate) struct Search {
     anchored: bool,
     /// Where the current match begins.
     start: usize,
-    /// Where it ends, while its replacement is looked up.
+    /// Where the current match ends, while its replacement is being computed.
     end: usize,
     matching: bool,
     matcher: Matcher,
-    /// The text with replacements so far, how many there were, and most there may be.
+    /// For `gsub`: the output so far, followed by the number of replacements and its limit.
     out: Vec<u8>,
     count: i64,
     most: i64,
@@ -202,17 +202,17 @@ impl Search {
     }
 }
 
-/// What a search came to.
+/// The result of advancing a search.
 enum Found {
-    /// The native ends so.
+    /// The search has finished with this result.
     End(Next),
-    /// The steps are used up.
+    /// The step budget is used up.
     Later,
-    /// `next_call` gives the replacement.
+    /// The function in `next_call` must be called for the replacement.
     Ask,
 }
 
-/// Searches, and keeps the search if it must wait.
+/// Starts a search, and saves it as a task if it must be suspended.
 fn run(machine: &mut Machine, arguments: Arguments, mut search: Search) -> Result {
     search.pattern_length = crate::bytes::c_text(bytes!(machine, search.pattern)).len();
     machine.heap.steps -= search.pattern_length as i64 / 2;
@@ -231,7 +231,7 @@ fn run(machine: &mut Machine, arguments: Arguments, mut search: Search) -> Resul
     }
 }
 
-/// Goes on with a search that waited.
+/// Continues a suspended search.
 pub(super) fn search_on(machine: &mut Machine, arguments: Arguments, mut search: Box<Search>) -> Result {
     if search.purpose == Purpose::Replace && !search.matching {
         let (start, count) = machine.delivered;
@@ -252,7 +252,8 @@ pub(super) fn search_on(machine: &mut Machine, arguments: Arguments, mut search:
     }
 }
 
-/// Finds the pattern's text from `start` on; `None` inside for steps that are used up.
+/// Searches for the pattern as plain text from `start`. Returns whether it was found, or `None` if the step budget is
+/// used up.
 fn find_plain(machine: &mut Machine, search: &mut Search) -> Option<bool> {
     let (subject, wanted) = (bytes!(machine, search.subject), bytes!(machine, search.pattern));
     let Some(&first) = wanted.first() else { return Some(true) };
@@ -350,7 +351,7 @@ fn advance(machine: &mut Machine, arguments: Arguments, search: &mut Search) -> 
     }
 }
 
-/// A capture as a value.
+/// Converts a capture to a Lua value.
 fn capture(machine: &mut Machine, search: &Search, index: usize, end: usize) -> std::result::Result<Value, Fault> {
     match search.matcher.capture(index, search.start, end) {
         Err(message) => machine.fail(message),
@@ -359,7 +360,7 @@ fn capture(machine: &mut Machine, search: &Search, index: usize, end: usize) -> 
     }
 }
 
-/// Gives what `find`, `match` or `gmatch` found.
+/// Returns the results of a successful `find`, `match` or `gmatch`.
 fn found(machine: &mut Machine, arguments: Arguments, search: &Search, end: usize) -> Result {
     let mut to = arguments.function as usize;
     let is_find = search.purpose == Purpose::Find;
@@ -369,7 +370,7 @@ fn found(machine: &mut Machine, arguments: Arguments, search: &Search, end: usiz
         machine.thread.stack[free + index] = capture(machine, search, index, end)?;
     }
     if search.purpose == Purpose::Each {
-        // An empty match moves on by one.
+        // After an empty match, advance by one byte.
         let next = end + (end == search.start) as usize;
         let native = machine.thread.stack[to].place() as usize;
         machine.heap.natives.slots[native].data[2] = Value::calculated(next as f64);
@@ -446,7 +447,7 @@ fn gsub(machine: &mut Machine, arguments: Arguments) -> Result {
     run(machine, arguments, search)
 }
 
-/// Appends what takes the place of a match; `Some` if a function must say it.
+/// Appends the replacement for a match. Returns `Some` if a function must be called to get it.
 fn replacement(
     machine: &mut Machine,
     arguments: Arguments,
@@ -479,7 +480,7 @@ fn replacement(
     Ok(Some(Found::Ask))
 }
 
-/// Appends a text in which `%1` stands for a capture.
+/// Appends a replacement string, expanding `%0` to `%9`.
 fn replace_by_text(machine: &mut Machine, search: &mut Search, with: Value) -> std::result::Result<(), Fault> {
     let length = bytes!(machine, with).len();
     let mut at = 0;
@@ -511,7 +512,7 @@ fn replace_by_text(machine: &mut Machine, search: &mut Search, with: Value) -> s
     machine.heap.work(length / 2)
 }
 
-/// Appends what a table or a function gave: text, or the match itself for `false` and `nil`.
+/// Appends a replacement from a table or function. `false` and `nil` keep the original match.
 fn replace(machine: &mut Machine, search: &mut Search, value: Value) -> std::result::Result<(), Fault> {
     if !value.is_true() {
         let whole = &bytes!(machine, search.subject)[search.start..search.end];
@@ -523,7 +524,7 @@ fn replace(machine: &mut Machine, search: &mut Search, value: Value) -> std::res
     Ok(())
 }
 
-/// Goes on behind a match or a byte without one; whether there can be another.
+/// Advances `gsub` past a match, or past one unmatched byte. Returns whether to keep searching.
 fn behind(machine: &Machine, search: &mut Search, matched: bool) -> bool {
     let subject = bytes!(machine, search.subject);
     if matched && search.end > search.start {

@@ -1,4 +1,4 @@
-//! `struct`: numbers and strings as C lays them out on a 64-bit machine.
+//! The `struct` library: packs and unpacks numbers and strings with the C type sizes of a 64-bit machine.
 
 use super::integer;
 use crate::lua::call::{Arguments, Next};
@@ -13,10 +13,10 @@ pub(super) fn open(machine: &mut Machine) -> Result<()> {
     Ok(())
 }
 
-/// Most bytes of an integer.
+/// The maximum size of an integer in bytes.
 const MOST: usize = 32;
 
-/// A format that is being read.
+/// A parser for format strings.
 struct Format {
     text: Vec<u8>,
     at: usize,
@@ -44,7 +44,7 @@ impl Format {
         Ok(number.map_or(default, |number| number as usize))
     }
 
-    /// The next option, its size, and how many bytes are left out before it.
+    /// Returns the next option, its size, and the alignment padding before it.
     fn next(&mut self, machine: &mut Machine, position: usize) -> Result<Option<(u8, usize, usize)>> {
         let Some(&option) = self.text.get(self.at) else { return Ok(None) };
         self.at += 1;
@@ -76,7 +76,7 @@ impl Format {
         Ok(Some((option, size, skip)))
     }
 
-    /// What is no value: order of bytes, alignment, blanks.
+    /// Applies an option that has no value: byte order, alignment or a space.
     fn control(&mut self, machine: &mut Machine, option: u8) -> Result<()> {
         match option {
             b' ' => {}
@@ -101,7 +101,7 @@ impl Format {
     }
 }
 
-/// Appends bytes that stand lowest first, in the order that is wanted.
+/// Appends little-endian bytes in the requested byte order.
 fn push(out: &mut Vec<u8>, bytes: &[u8], big: bool) {
     let start = out.len();
     out.extend_from_slice(bytes);
@@ -112,7 +112,7 @@ fn push(out: &mut Vec<u8>, bytes: &[u8], big: bool) {
 
 fn pack(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
     let mut format = Format::new(machine, arguments)?;
-    // The original has a `nil` behind its arguments, which errors show.
+    // The C implementation pushes a `nil` after the arguments, which is visible in error messages.
     let arguments = Arguments { count: arguments.count + 1, ..arguments };
     machine.thread.stack[(arguments.function + arguments.count) as usize] = Value::NIL;
     let mut out = Vec::new();
@@ -187,7 +187,7 @@ fn unpack(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
         let low = u64::from_le_bytes([bytes[0], bytes[1], bytes[2], bytes[3], bytes[4], bytes[5], bytes[6], bytes[7]]);
         match option {
             b'b' | b'h' | b'l' | b'i' => {
-                // C shifts by as much as the lowest six bits say.
+                // Sign-extend. As in the C code on x86, the shift count is taken modulo 64.
                 let mask = u64::MAX.wrapping_shl((size as u32).wrapping_mul(8).wrapping_sub(1));
                 let value = if low & mask != 0 { low | mask } else { low };
                 values.push(Value::calculated(value as i64 as f64));

@@ -1,4 +1,5 @@
-//! `table`. `sort` compares in the order of Lua 5.1, which shows when values are equal or a comparison is no order.
+//! The `table` library. `sort` makes the same sequence of comparisons as Lua 5.1, which scripts can observe with equal
+//! values or an inconsistent comparator.
 
 use super::Task;
 use crate::lua::call::{Arguments, Next};
@@ -106,7 +107,7 @@ fn foreachi(machine: &mut Machine, arguments: Arguments) -> Result {
     next_call(machine, arguments, number(0), true)
 }
 
-/// The function was called for an entry: its first result ends the walk unless it is `nil`.
+/// Continues `foreach` or `foreachi` after a callback. A first result other than `nil` ends the iteration.
 pub(super) fn called(machine: &mut Machine, arguments: Arguments, key: Value, only_items: bool) -> Result {
     let (start, count) = machine.delivered;
     let result = if count > 0 { machine.thread.stack[start as usize] } else { Value::NIL };
@@ -116,7 +117,7 @@ pub(super) fn called(machine: &mut Machine, arguments: Arguments, key: Value, on
     next_call(machine, arguments, key, only_items)
 }
 
-/// Calls the function for the entry behind `key`.
+/// Invokes the callback for the entry after `key`.
 fn next_call(machine: &mut Machine, arguments: Arguments, key: Value, only_items: bool) -> Result {
     let table = machine.argument(arguments, 1);
     let (key, value) = if only_items {
@@ -182,7 +183,8 @@ fn insert(machine: &mut Machine, arguments: Arguments) -> Result {
     }
 }
 
-/// Moves items up, from `end` down to the place of the new one, which may be far below the first.
+/// Shifts items up, from `end` down to the insert position, then stores the new item. The position can be far below 1,
+/// so this can be suspended.
 pub(super) fn insert_on(machine: &mut Machine, arguments: Arguments, mut end: i32) -> Result {
     let table = machine.argument(arguments, 1);
     let at = machine.integer_argument(arguments, 2)? as i32;
@@ -218,37 +220,37 @@ fn remove(machine: &mut Machine, arguments: Arguments) -> Result {
     machine.give(arguments, removed)
 }
 
-/// What the comparison that is due decides.
+/// The pending comparison of a quicksort step.
 #[derive(Clone, Copy)]
 enum Stage {
-    /// The last is less than the first.
+    /// Is the last item less than the first?
     Ends,
-    /// The middle one is less than the first.
+    /// Is the middle item less than the first?
     Middle,
-    /// The last is less than the middle one.
+    /// Is the last item less than the middle one?
     Last,
-    /// The next from below is less than the pivot.
+    /// Scanning upwards: is the next item less than the pivot?
     Up,
-    /// The pivot is less than the next from above.
+    /// Scanning downwards: is the pivot less than the next item?
     Down,
 }
 
-/// A sort at the moment of a comparison.
+/// The state of a quicksort that is waiting for a comparison.
 pub(crate) struct Sort {
     table: Value,
     function: Value,
     low: i32,
     high: i32,
-    /// Ranges that are still to be sorted.
+    /// The ranges that remain to be sorted.
     ranges: Vec<(i32, i32)>,
     i: i32,
     j: i32,
     pivot: Value,
     stage: Stage,
-    /// The values that are compared: is `a` less than `b`?
+    /// The operands of the pending comparison `a < b`.
     a: Value,
     b: Value,
-    /// Whether a function was called to compare them.
+    /// Whether a function was called to compare them, so that its result is waiting.
     asked: bool,
 }
 
@@ -262,7 +264,7 @@ impl Sort {
         true
     }
 
-    /// Begins the next range; whether there is one.
+    /// Starts sorting the next range. Returns false if there is none.
     fn begin(&mut self, machine: &Machine) -> bool {
         while self.low >= self.high {
             let Some((low, high)) = self.ranges.pop() else { return false };
@@ -277,7 +279,7 @@ impl Sort {
         self.begin(machine)
     }
 
-    /// Takes the pivot from the middle once three are in order.
+    /// Starts partitioning around the middle item, once the first, middle and last items are in order.
     fn partition(&mut self, machine: &mut Machine) -> std::result::Result<bool, Fault> {
         if self.high - self.low == 2 {
             return Ok(self.end_range(machine));
@@ -303,7 +305,7 @@ impl Sort {
         self.ask(Stage::Down, self.pivot, value)
     }
 
-    /// Goes on with the answer to the comparison; whether there is another one.
+    /// Continues with the result of the pending comparison. Returns false when the table is sorted.
     fn answer(&mut self, machine: &mut Machine, less: bool) -> std::result::Result<bool, Fault> {
         let (table, low, high) = (self.table, self.low, self.high);
         match self.stage {
@@ -360,7 +362,7 @@ impl Sort {
                 let pivot = item(machine, table, high - 1);
                 store(machine, table, number(high - 1), from_below)?;
                 store(machine, table, number(self.i), pivot)?;
-                // The smaller part comes first.
+                // Sort the smaller part first, which bounds the number of pending ranges.
                 let i = self.i;
                 if i - low < high - i {
                     self.ranges.push((i + 1, high));
@@ -401,7 +403,7 @@ fn sort(machine: &mut Machine, arguments: Arguments) -> Result {
     compare(machine, arguments, sort)
 }
 
-/// Compares until a function must do it, the steps are used up, or the table is sorted.
+/// Sorts until a comparison needs a function call, the step budget is used up, or the table is sorted.
 fn compare(machine: &mut Machine, arguments: Arguments, mut sort: Box<Sort>) -> Result {
     loop {
         if machine.heap.steps < 0 {
