@@ -1,14 +1,14 @@
-//! What a node does ten times a second: links, pings, and who does not answer.
+//! Periodic cluster work, ten times per second: reconnecting links, sending pings and detecting failures.
 
 use super::message::Kind;
 use super::node::flag;
 use super::{Action, Cluster, Key, ME, NOBODY, PERIOD};
 
-/// Of how many nodes by chance the one is pinged that answered longest ago.
+/// Once per second, this many random nodes are sampled, and the one with the oldest pong is pinged.
 const SAMPLE: usize = 5;
 
 impl Cluster {
-    /// Does what time asks for.
+    /// Runs the periodic work if it is due.
     pub fn tick(&mut self) {
         let now = self.facts.now;
         if now < self.next_tick {
@@ -50,7 +50,7 @@ impl Cluster {
         }
         let silent = |node: &super::Node| (now - node.ping).min(now - node.heard);
         if node.link.is_some() && node.ping > 0 && now - node.linked > timeout && silent(node) > timeout / 2 {
-            // Perhaps it is the link that is broken, not the node.
+            // The link may be broken even though the node is healthy, so reconnect.
             self.hang_up(key);
         }
         let Some(node) = self.node_mut(key) else { return };
@@ -91,7 +91,7 @@ impl Cluster {
         }
     }
 
-    /// Says who this is over the own link to a node.
+    /// Sends a PING or PONG over the outbound link to a node.
     pub(super) fn ping(&mut self, key: Key, kind: Kind) {
         let now = self.facts.now;
         let Some(node) = self.node_mut(key) else { return };
@@ -104,7 +104,8 @@ impl Cluster {
         self.send(link, kind, packet);
     }
 
-    /// Tells all nodes what is new here; with `siblings` only those of the same master.
+    /// Broadcasts this node's configuration in a PONG. With `siblings`, sends it only to this node's master and its
+    /// replicas.
     pub(super) fn announce(&mut self, siblings: bool) {
         let master = self.my_master().key;
         let is_meant = |node: &&super::Node| !siblings || node.key == master || node.master == master;
@@ -113,7 +114,7 @@ impl Cluster {
         keys.into_iter().for_each(|key| self.ping(key, Kind::Pong));
     }
 
-    /// Counts who says that a node fails: a majority of masters decides.
+    /// Promotes a node from PFAIL to FAIL if a majority of masters has recently reported it as failing.
     pub(super) fn judge(&mut self, key: Key) {
         let (now, twice) = (self.facts.now, 2 * self.settings.timeout);
         let (own, quorum) = (self.me().votes() as usize, self.quorum());
@@ -140,7 +141,7 @@ impl Cluster {
         self.judge_state();
     }
 
-    /// Has replication follow this node's master, where its address is known.
+    /// Starts replicating this node's master, if its address is known.
     pub(super) fn follow_master(&mut self) {
         let master = self.node(self.me().master).filter(|node| node.key != ME && node.key != NOBODY);
         if let Some(master) = master.filter(|node| !node.ip.is_empty()) {

@@ -1,8 +1,8 @@
-//! Who takes a master's place: elections, votes, failover by hand, and replicas that move to a master that has none.
+//! Failover: elections, votes, manual failover, and replica migration to orphaned masters.
 //!
 //! ```text
-//! replica: master failed ─> waits by rank and chance ─> asks for votes in a new epoch ─> a majority ─> takes the slots
-//! by hand: asks its master ─> that holds writers back, says its offset ─> reached ─> elects at once
+//! automatic: master fails ─> delay (rank + random) ─> request votes in a new epoch ─> majority ─> take over the slots
+//! manual:    ask the master ─> it pauses writes and sends its offset ─> replica catches up ─> election without delay
 //! ```
 
 use super::message::{mark, Header, Kind};
@@ -10,36 +10,37 @@ use super::node::flag;
 use super::{Action, Cluster, Key, Link, ME, NOBODY};
 use crate::bytes::crc16::SLOTS;
 
-/// Milliseconds that a failover by hand may take.
+/// The time limit of a manual failover, in milliseconds.
 const BY_HAND: i64 = 5000;
 
-/// Milliseconds before an election: others hear of the failure, and siblings do not begin at once.
+/// The fixed delay before an election, and the limit of an additional random delay, in milliseconds. The first lets the
+/// failure propagate, and the second keeps replicas from starting at the same time.
 const DELAY: i64 = 500;
 
-/// Milliseconds that each sibling with newer data is ahead.
+/// The extra election delay for each sibling replica with newer data, in milliseconds.
 const RANK: i64 = 1000;
 
-/// Milliseconds after which a master without replicas gets one.
+/// How long a master must be without replicas before one migrates to it, in milliseconds.
 const ORPHANED: i64 = 5000;
 
-/// What is under way.
+/// The state of the failover in progress.
 #[derive(Default)]
 pub(super) struct Election {
-    /// When votes are asked for, and in which epoch they were.
+    /// When the election starts. `epoch` is the epoch in which votes were requested.
     begins: i64,
     epoch: u64,
     is_asked: bool,
     rank: usize,
     votes: usize,
     by_hand: Option<ByHand>,
-    /// On a master: the replica for which writers are held back, and until when.
+    /// On a master: the replica for whose manual failover writes are paused, and the deadline.
     held: Option<(Key, i64)>,
 }
 
-/// A replica was told to take over.
+/// The state of a manual failover on a replica.
 struct ByHand {
     until: i64,
-    /// Where the master's stream ends.
+    /// The master's final replication offset, once it has paused writes.
     offset: Option<u64>,
     may_begin: bool,
 }
@@ -53,7 +54,7 @@ impl Election {
         self.held.is_some_and(|(key, _)| key == replica)
     }
 
-    /// The master holds its writers back: nothing follows behind this offset.
+    /// Records that the master has paused writes at this replication offset.
     pub(super) fn master_holds(&mut self, offset: u64) {
         if let Some(by_hand) = &mut self.by_hand {
             by_hand.offset.get_or_insert(offset);
@@ -62,12 +63,12 @@ impl Election {
 }
 
 impl Cluster {
-    /// Whether writers are held back because a replica takes over.
+    /// Whether writes are paused for a replica's manual failover.
     pub fn holds_writers(&self) -> bool {
         self.election.held.is_some()
     }
 
-    /// Has this replica take its master's place; `by_force` where that one need not be asked.
+    /// Starts a manual failover on this replica. `by_force` skips coordination with the master.
     pub(super) fn begin_hand_over(&mut self, by_force: bool) {
         let until = self.facts.now + BY_HAND;
         self.election = Election::default();
@@ -80,7 +81,7 @@ impl Cluster {
         }
     }
 
-    /// Lets writers go on where a replica did not take over in time.
+    /// Resumes writes if the replica's manual failover has timed out.
     pub(super) fn tick_hand_over(&mut self) {
         let now = self.facts.now;
         if self.election.held.is_some_and(|(_, until)| now > until) {
@@ -94,7 +95,7 @@ impl Cluster {
         }
     }
 
-    /// How many siblings have newer data.
+    /// The number of sibling replicas with a higher replication offset.
     fn rank(&self) -> usize {
         let (master, offset) = (self.me().master, self.facts.offset);
         let ahead = |node: &&super::Node| node.key != ME && node.master == master && node.offset > offset;
@@ -130,7 +131,7 @@ impl Cluster {
             (election.begins, election.rank) = (if by_hand { now } else { now + delay }, rank);
             (election.votes, election.is_asked) = (0, false);
             self.note(format!("Start of election delayed for {delay} milliseconds (rank #{rank})."));
-            // Siblings hear how far this one is.
+            // Share this replica's offset, so that its siblings can compute their ranks.
             self.announce(true);
         }
         if !self.election.is_asked && !by_hand {
@@ -152,10 +153,10 @@ impl Cluster {
         }
     }
 
-    /// A replica asks for this node's vote.
+    /// Handles a replica's vote request.
     pub(super) fn judge_request(&mut self, key: Key, link: Link, header: &Header) {
         let (now, twice) = (self.facts.now, 2 * self.settings.timeout);
-        // Its epoch counts already: one that is behind has been overtaken.
+        // `self.epoch` already includes the sender's epoch, so a request with a lower one is stale.
         if !self.me().votes() || header.epoch < self.epoch || self.voted >= self.epoch {
             return;
         }
@@ -198,7 +199,7 @@ impl Cluster {
         }
     }
 
-    /// Takes the master's place.
+    /// Promotes this replica and takes over its master's slots.
     pub(super) fn take_over(&mut self) {
         let master = self.me().master;
         self.make_master(ME);
@@ -236,7 +237,8 @@ impl Cluster {
         self.follow_master();
     }
 
-    /// A replica of the master that has the most goes to one that has lost all of its own.
+    /// Replica migration: moves a replica from the master with the most replicas to a master that has lost all of its
+    /// own.
     fn tick_migration(&mut self) {
         let now = self.facts.now;
         if self.rounds % 10 != 0 || !self.settings.migrates || !self.is_ok {
@@ -254,7 +256,7 @@ impl Cluster {
         for &(key, count) in &counts {
             let Some(node) = self.node_mut(key) else { continue };
             if count > 0 || node.is(flag::FAIL | flag::PFAIL) {
-                // Only who had one misses one.
+                // Only a master that once had replicas (marked by -1) can become orphaned.
                 node.orphaned = if count > 0 { -1 } else { node.orphaned };
             } else if node.orphaned == -1 {
                 node.orphaned = now;

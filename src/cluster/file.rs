@@ -1,4 +1,4 @@
-//! `nodes.conf`, and CLUSTER NODES, which says nearly the same.
+//! Reads and writes `nodes.conf`, and formats the nearly identical output of CLUSTER NODES.
 //!
 //! ```text
 //! id ip:port@bus[,hostname][,name=value]... flags master|- ping pong epoch connected|disconnected a-b c [s->-id] [s-<-id]
@@ -10,17 +10,17 @@ use super::{Cluster, Key, Node, NodeId, ME, NOBODY};
 use crate::bytes::crc16::SLOTS;
 use std::fmt::Write;
 
-/// A `nodes.conf` that cannot be read: the number of the line, from 1.
+/// A parse error in `nodes.conf`, with its one-based line number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BadFile(pub usize);
 
-/// The slots of a node as ranges.
+/// A node's slots as inclusive ranges.
 pub fn ranges(node: &Node) -> Vec<(u16, u16)> {
     node.slots.ranges()
 }
 
 impl Cluster {
-    /// A node's line; in a file it says what the bus alone tells.
+    /// Formats a node's line. With `in_file`, includes the auxiliary fields that only `nodes.conf` has.
     pub fn line(&self, node: &Node, in_file: bool) -> String {
         let (me, is_me) = (self.me(), node.key == ME);
         let (port, bus) = if is_me { (self.announced_port(), self.announced_bus()) } else { (node.port, node.bus) };
@@ -59,7 +59,7 @@ impl Cluster {
         line
     }
 
-    /// The address of a node as others are told it.
+    /// A node's IP address as announced to others.
     pub fn ip_of<'a>(&'a self, node: &'a Node) -> std::borrow::Cow<'a, str> {
         match node.key == ME && !self.settings.ip.is_empty() {
             true => String::from_utf8_lossy(&self.settings.ip),
@@ -67,7 +67,8 @@ impl Cluster {
         }
     }
 
-    /// What clients are to call a node by; nothing where they are to go on using the address they have.
+    /// A node's preferred endpoint for clients. `None` means that clients should keep using the address they connected
+    /// to.
     pub fn endpoint(&self, node: &Node) -> Option<String> {
         match self.settings.endpoint {
             0 => Some(self.ip_of(node).into_owned()),
@@ -79,7 +80,7 @@ impl Cluster {
         }
     }
 
-    /// What a node is called.
+    /// A node's announced hostname.
     pub fn hostname_of<'a>(&'a self, node: &'a Node) -> std::borrow::Cow<'a, str> {
         match node.key == ME {
             true => String::from_utf8_lossy(&self.settings.hostname),
@@ -98,10 +99,10 @@ impl Cluster {
         text
     }
 
-    /// Takes over what stands in a `nodes.conf`.
+    /// Loads the contents of a `nodes.conf`.
     pub fn load(&mut self, text: &str) -> Result<(), BadFile> {
         let lines = || text.lines().enumerate().filter(|(_, line)| !line.is_empty());
-        // First who there is: lines name nodes that come later.
+        // Create all nodes first, because a line can refer to nodes that are listed later.
         let mut keys = Vec::new();
         for (at, line) in lines() {
             keys.push(self.load_node(line).ok_or(BadFile(at + 1))?);
@@ -146,7 +147,7 @@ impl Cluster {
             more.find_map(|pair| pair.strip_prefix("shard-id=")).and_then(|shard| shard.as_bytes().try_into().ok());
         let node = self.node_mut(key)?;
         (node.id, node.flags, node.ip, node.shard) = (id, flags, ip.into(), shard.unwrap_or(id));
-        // Where this node is, it knows better now.
+        // This node's own ports and hostname come from the current configuration, not from the file.
         if key != ME {
             (node.port, node.bus, node.hostname) = (port, bus, hostname);
             node.failed = 1;
@@ -165,7 +166,7 @@ impl Cluster {
         };
         let epoch = words.get(6)?.parse().ok()?;
         let node = self.node_mut(key)?;
-        // A replica's line has its master's.
+        // The epoch on a replica's line is that of its master.
         (node.master, node.epoch) = (master, if node.is(flag::REPLICA) { 0 } else { epoch });
         for word in words.iter().skip(8) {
             if let Some(moving) = word.strip_prefix('[').and_then(|word| word.strip_suffix(']')) {

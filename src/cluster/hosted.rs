@@ -1,4 +1,5 @@
-//! A map of slots that the host keeps and hands in, where the nodes have no bus: Durable Objects, whose platform knows where each one is.
+//! Hosted mode: the host supplies the slot map, and there is no cluster bus. Used for Durable Objects, which the
+//! platform locates by name.
 
 use super::node::{flag, NodeId};
 use super::{Cluster, Key, ME, NOBODY};
@@ -6,17 +7,17 @@ use crate::bytes::crc16::SLOTS;
 use crate::bytes::{sha1_hex, SlotSet};
 use crate::resp::Fault;
 
-/// Who has which slots.
+/// The assignment of slots to nodes.
 #[derive(Clone, Default)]
 pub struct SlotMap {
-    /// Rises with every change.
+    /// Increases with every change.
     pub epoch: u64,
-    /// The name and the slots of each node, this one first. A name is what stands in MOVED.
+    /// The name and slots of each node, this one first. The name is the address in MOVED errors.
     pub nodes: Vec<(String, SlotSet)>,
 }
 
 impl SlotMap {
-    /// Reads a line for each node: its name, and its slots as in `nodes.conf`.
+    /// Parses one line per node: its name, then its slots in the format of `nodes.conf`.
     pub fn read(epoch: u64, text: &str) -> Option<SlotMap> {
         let nodes = text.lines().map(|line| {
             let (name, slots) = line.split_once(' ').unwrap_or((line, ""));
@@ -26,13 +27,13 @@ impl SlotMap {
     }
 }
 
-/// A node's id is made of its name: it is the same at all nodes.
+/// Derives a node's id from its name, so that all nodes agree on it.
 fn id_of(name: &str) -> NodeId {
     sha1_hex(name.as_bytes())
 }
 
 impl Cluster {
-    /// Takes the map of a host. From then on this node talks to nobody.
+    /// Installs a slot map from the host. From then on, this node does not use the cluster bus.
     pub fn take_map(&mut self, map: &SlotMap) -> Result<(), Fault> {
         if self.is_hosted && map.epoch < self.epoch {
             let text = format!("ERR Slot map epoch {} is older than the current epoch {}", map.epoch, self.epoch);
@@ -67,7 +68,8 @@ impl Cluster {
             self.place(key, name);
             keys.push(key);
         }
-        // A Durable Object takes its first map each time it wakes, so that one is assigned by ranges.
+        // A Durable Object installs a first map every time it wakes up, so that case has a fast path that assigns whole
+        // ranges.
         let is_first = self.nodes.iter().all(|node| node.count == 0);
         for (key, (_, slots)) in keys.into_iter().zip(&map.nodes) {
             match is_first {
@@ -85,7 +87,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Assigns slots that have no owner to a node that has none.
+    /// Assigns unowned slots to a node that has no slots yet.
     fn give_unowned(&mut self, slots: &SlotSet, to: Key) {
         let mut count = 0;
         for (first, last) in slots.ranges() {
@@ -99,7 +101,7 @@ impl Cluster {
         self.changed();
     }
 
-    /// Says where a node is: at `host:port`, or at what only the host understands.
+    /// Sets a node's address from its name, which is either `host:port` or an opaque name that the host resolves.
     fn place(&mut self, key: Key, name: &str) {
         let port = |text: &str| text.parse::<u16>().ok().filter(|port| *port > 0 && port.to_string() == text);
         let address = name.rsplit_once(':').and_then(|(host, text)| Some((host, port(text)?)));
@@ -109,7 +111,7 @@ impl Cluster {
         }
     }
 
-    /// Whether a host hands in the map.
+    /// Whether the host supplies the slot map.
     pub fn is_hosted(&self) -> bool {
         self.is_hosted
     }

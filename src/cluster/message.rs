@@ -1,30 +1,31 @@
-//! Messages of the bus. All numbers are big-endian.
+//! The wire format of the cluster bus. All numbers are big-endian. Each field is shown after its byte offset.
 //!
 //! ```text
 //!    0 "RCmb"  4 length u32  8 version u16 = 1  10 port u16  12 kind u16  14 gossip entries u16
-//!   16 epoch u64  24 epoch of the configuration u64  32 offset u64  40 sender 40  80 slots 2048  2128 its master 40
-//! 2168 own ip 46  2214 extensions u16  2246 other port u16  2248 bus port u16  2250 flags u16  2252 state u8  2253 marks 3
-//! 2256 body: gossip entries and extensions; or a node's id; or a message to a channel; or epoch, id and slots
+//!   16 current epoch u64  24 config epoch u64  32 offset u64  40 sender id 40  80 slots 2048  2128 master id 40
+//! 2168 sender ip 46  2214 extensions u16  2246 secondary port u16  2248 bus port u16  2250 flags u16  2252 state u8  2253 marks 3
+//! 2256 body: gossip entries and extensions; or a node id; or a Pub/Sub message; or epoch, id and slots
 //! ```
 
 use super::node::{flag, is_address, is_hostname, is_id, Node, NodeId, NO_ID};
 use super::Cluster;
 use crate::bytes::{c_text, SlotSet};
 
-/// Bytes before every body.
+/// The size of a message header in bytes.
 pub const HEADER: usize = 2256;
 
-/// Bytes of a gossip entry.
+/// The size of a gossip entry in bytes.
 const ENTRY: usize = 104;
 
-/// Of a header: the sender holds its writers back; the vote is asked for by hand; it reads extensions.
+/// Message flags (`mflags` in Redis): the sender has paused writes, requests a vote for a manual failover, or supports
+/// extensions.
 pub(super) mod mark {
     pub const PAUSED: u8 = 1;
     pub const FORCED: u8 = 2;
     pub const EXTENSIONS: u8 = 4;
 }
 
-/// Extensions: a name for people and for clients, a node that was forgotten, the shard.
+/// Ping extension types: hostname, human-readable node name, forgotten node and shard id.
 mod extension {
     pub const HOSTNAME: u16 = 0;
     pub const HUMAN_NAME: u16 = 1;
@@ -32,7 +33,7 @@ mod extension {
     pub const SHARD: u16 = 3;
 }
 
-/// What a message is.
+/// A message type. The discriminant is its number on the wire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     Ping,
@@ -52,20 +53,20 @@ use Kind::*;
 const KINDS: [Kind; Kind::COUNT] =
     [Ping, Pong, Meet, Fail, Publish, AskVote, Vote, Update, BeginFailover, Module, PublishShard];
 
-/// What CLUSTER INFO calls them.
+/// The message type names in CLUSTER INFO.
 pub(super) const NAMES: [&str; Kind::COUNT] =
     ["ping", "pong", "meet", "fail", "publish", "auth-req", "auth-ack", "update", "mfstart", "module", "publishshard"];
 
 impl Kind {
     pub(super) const COUNT: usize = 11;
 
-    /// Whether gossip follows.
+    /// Whether the body contains gossip entries.
     pub(super) fn gossips(self) -> bool {
         matches!(self, Ping | Pong | Meet)
     }
 }
 
-/// Reads numbers and bytes in their order. Past the end there are zeros: lengths are checked before.
+/// Reads fields in sequence. Reading past the end yields zeros, so callers check the length first.
 struct Reader<'a>(&'a [u8]);
 
 impl<'a> Reader<'a> {
@@ -88,7 +89,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// What stands before every body.
+/// A parsed message header.
 pub(super) struct Header {
     pub(super) kind: Kind,
     pub(super) port: u16,
@@ -106,7 +107,7 @@ pub(super) struct Header {
     pub(super) marks: u8,
 }
 
-/// What a node says of another.
+/// A gossip entry: the sender's view of another node.
 pub(super) struct Gossip {
     pub(super) id: NodeId,
     pub(super) pong: i64,
@@ -116,7 +117,7 @@ pub(super) struct Gossip {
     pub(super) flags: u16,
 }
 
-/// What a node says of itself.
+/// The parsed extensions of a PING, PONG or MEET.
 #[derive(Default)]
 pub(super) struct Extensions {
     pub(super) hostname: String,
@@ -125,7 +126,8 @@ pub(super) struct Extensions {
     pub(super) shard: Option<NodeId>,
 }
 
-/// How long a message is whose beginning this is; `None` while that has not come, an error where it is none.
+/// The total length of the message that starts with these bytes. Returns `None` if more bytes are needed, and an error
+/// if they are not a bus message.
 pub(super) fn length(bytes: &[u8]) -> Result<Option<usize>, ()> {
     if !b"RCmb".starts_with(&bytes[..bytes.len().min(4)]) {
         return Err(());
@@ -138,8 +140,8 @@ pub(super) fn length(bytes: &[u8]) -> Result<Option<usize>, ()> {
     Ok(Some(length))
 }
 
-/// Reads a header; nothing where it is of another version, or of a kind that is not known, or the body is not whole, or
-/// names are none.
+/// Splits a message into its header and body. Returns `None` for an unsupported version, an unknown type, a truncated
+/// body, or an invalid id or address.
 pub(super) fn read(packet: &[u8]) -> Option<(Header, &[u8])> {
     if packet.len() < HEADER {
         return None;
@@ -188,7 +190,7 @@ pub(super) fn read(packet: &[u8]) -> Option<(Header, &[u8])> {
 }
 
 impl Header {
-    /// The entries of a body, without those whose names are none.
+    /// The gossip entries of a body. Skips entries with an invalid id or address.
     pub(super) fn gossip<'a>(&self, body: &'a [u8]) -> impl Iterator<Item = Gossip> + 'a {
         let entries = body.chunks_exact(ENTRY).take(self.count).map(|entry| {
             let mut entry = Reader(entry);
@@ -202,7 +204,7 @@ impl Header {
         entries.filter(|said| is_id(&said.id) && is_address(&said.ip))
     }
 
-    /// What stands behind the entries.
+    /// Parses the extensions that follow the gossip entries.
     pub(super) fn extensions(&self, body: &[u8]) -> Extensions {
         let (mut found, mut rest) = (Extensions::default(), &body[self.count * ENTRY..]);
         for _ in 0..self.extensions {
@@ -228,7 +230,7 @@ impl Header {
     }
 }
 
-/// A message to a channel.
+/// Parses a PUBLISH body into channel and message.
 pub(super) fn read_publication(body: &[u8]) -> Option<(Vec<u8>, Vec<u8>)> {
     let mut body = Reader(body);
     let (channel, message) = (body.number(4) as usize, body.number(4) as usize);
@@ -236,14 +238,14 @@ pub(super) fn read_publication(body: &[u8]) -> Option<(Vec<u8>, Vec<u8>)> {
     whole.then(|| (body.bytes(channel).to_vec(), body.bytes(message).to_vec()))
 }
 
-/// A newer configuration: epoch, node and slots.
+/// Parses an UPDATE body into config epoch, node id and slots.
 pub(super) fn read_update(body: &[u8]) -> Option<(u64, NodeId, SlotSet)> {
     let mut body = Reader(body);
     let (epoch, id) = (body.number(8), body.id());
     Some((epoch, id, SlotSet(Box::new(body.bytes(2048).try_into().ok()?))))
 }
 
-/// Writes text to a place of fixed length.
+/// Writes a string to a fixed-length, NUL-terminated field.
 fn push_text(out: &mut Vec<u8>, text: &[u8], length: usize) {
     let end = out.len() + length;
     out.extend_from_slice(&text[..text.len().min(length - 1)]);
@@ -262,7 +264,7 @@ fn push_extension(out: &mut Vec<u8>, kind: u16, data: &[&[u8]]) {
 }
 
 impl Cluster {
-    /// A whole message with this body.
+    /// Builds a complete message with this body.
     pub(super) fn message(&self, kind: Kind, body: &[u8]) -> Vec<u8> {
         self.message_with(kind, (0, 0), 0, body)
     }
@@ -293,7 +295,7 @@ impl Cluster {
         out
     }
 
-    /// The port that others are told.
+    /// The client port that is announced to other nodes.
     pub fn announced_port(&self) -> u16 {
         if self.settings.port > 0 {
             self.settings.port
@@ -302,7 +304,7 @@ impl Cluster {
         }
     }
 
-    /// The port of the bus that others are told.
+    /// The bus port that is announced to other nodes.
     pub fn announced_bus(&self) -> u16 {
         if self.settings.bus > 0 {
             self.settings.bus
@@ -311,18 +313,19 @@ impl Cluster {
         }
     }
 
-    /// A request for votes; `forced` where nobody need have failed.
+    /// Builds a vote request. With `forced`, masters vote even if this node's master has not failed.
     pub(super) fn vote_request(&self, forced: bool) -> Vec<u8> {
         self.message_with(AskVote, (0, 0), if forced { mark::FORCED } else { 0 }, &[])
     }
 
-    /// A ping, a pong or a meet: what this node says of itself and of some others. `extended` where the other side reads that.
+    /// Builds a PING, PONG or MEET with this node's state and gossip about others. `extended` means that the receiver
+    /// supports extensions.
     pub(super) fn greeting(&mut self, kind: Kind, extended: bool) -> Vec<u8> {
         let (mut body, mut entries) = (Vec::new(), 0);
         let wanted = (self.nodes.len() / 10).max(3);
         let count = self.nodes.len();
         let start = self.rng.below(count);
-        // Some by chance, and all that may be failing: of those others have to hear.
+        // Include a random sample of nodes, plus all PFAIL nodes so that failure reports spread quickly.
         for at in 0..count {
             let node = &self.nodes[(start + at) % count];
             let is_known = !node.is(flag::MYSELF | flag::HANDSHAKE | flag::NOADDR);
@@ -365,13 +368,13 @@ fn push_gossip(out: &mut Vec<u8>, node: &Node) {
     }
 }
 
-/// The body of a message to a channel.
+/// Builds a PUBLISH body.
 pub(super) fn publication(channel: &[u8], message: &[u8]) -> Vec<u8> {
     let lengths = [channel.len() as u32, message.len() as u32].map(u32::to_be_bytes);
     [&lengths[0], &lengths[1], channel, message].concat()
 }
 
-/// The body that tells of a newer configuration.
+/// Builds an UPDATE body with a node's configuration.
 pub(super) fn update(node: &Node) -> Vec<u8> {
     [&node.epoch.to_be_bytes()[..], &node.id, &node.slots.0[..]].concat()
 }

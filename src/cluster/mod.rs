@@ -1,10 +1,11 @@
-//! A node of a Redis Cluster as a state machine without I/O: who the other nodes are, which slots are whose, and what is said on
-//! the bus. It is handed the time, chance, and what came over links; what it wants done stands in [`Cluster::next_action`].
+//! A Redis Cluster node as a state machine without I/O. It tracks the other nodes and slot ownership, and speaks the
+//! cluster bus protocol. Its inputs are the time, a random seed and received messages. Its outputs come from
+//! [`Cluster::next_action`].
 //!
 //! ```text
-//! packet of a link ─> receive.rs ──┐               ┌─> Send, Dial, Hangup      links
-//! every 100 ms ─────> cron.rs ─────┼─> the map ────┼─> Follow, Lead, Lost      replication and keys
-//! commands ─────────> orders.rs ───┘  failover.rs  └─> Save, before all others nodes.conf
+//! bus messages ─────> receive.rs ──┐               ┌─> Send, Dial, Hangup      links
+//! every 100 ms ─────> cron.rs ─────┼─> slot map ───┼─> Follow, Lead, Lost      replication and keys
+//! commands ─────────> orders.rs ───┘  failover.rs  └─> save, before any action nodes.conf
 //! ```
 
 mod cron;
@@ -29,27 +30,27 @@ use failover::Election;
 use message::Kind;
 use std::collections::VecDeque;
 
-/// Names a link; the host of the state machine gives the numbers.
+/// Identifies a cluster bus connection. The host assigns the numbers.
 pub type Link = u32;
 
-/// Names a node as long as it is known, whatever its id.
+/// A local handle for a node. It stays the same when the node's id changes after the handshake.
 pub type Key = u16;
 
-/// The key of no node, and of this one.
+/// The key that refers to no node.
 pub const NOBODY: Key = 0;
-/// See [`NOBODY`].
+/// The key of this node.
 pub const ME: Key = 1;
 
 /// Milliseconds between two calls of [`Cluster::tick`].
 pub const PERIOD: i64 = 100;
 
-/// Milliseconds after its start for which a master refuses to serve: its map may be old.
+/// How long a master refuses to serve after startup, in milliseconds, because its slot map may be stale.
 const START_DELAY: i64 = 2000;
 
-/// The most nodes that are known: everybody tells everybody of them.
+/// The maximum number of known nodes. Gossip spreads every node to all others, so the list must be bounded.
 const MOST: usize = 4000;
 
-/// What the parameters `cluster-…` say.
+/// The `cluster-…` configuration parameters.
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// `cluster-node-timeout`, in milliseconds.
@@ -68,17 +69,17 @@ pub struct Settings {
     pub migrates: bool,
     /// `cluster-replica-no-failover`.
     pub no_failover: bool,
-    /// `cluster-announce-ip`, `-hostname` and `-human-nodename`.
+    /// `cluster-announce-ip`.
     pub ip: Vec<u8>,
-    /// See `ip`.
+    /// `cluster-announce-hostname`.
     pub hostname: Vec<u8>,
-    /// See `ip`.
+    /// `cluster-announce-human-nodename`.
     pub human_name: Vec<u8>,
-    /// `cluster-announce-port` and `-bus-port`; 0 for the real ones.
+    /// `cluster-announce-port`, or 0 to announce the actual port.
     pub port: u16,
-    /// See `port`.
+    /// `cluster-announce-bus-port`, or 0 to announce the actual port.
     pub bus: u16,
-    /// `cluster-preferred-endpoint-type`: ip, hostname, none.
+    /// `cluster-preferred-endpoint-type`: 0 for the IP address, 1 for the hostname, 2 for no endpoint.
     pub endpoint: usize,
     /// `repl-ping-replica-period`, in milliseconds.
     pub replica_ping: i64,
@@ -109,10 +110,10 @@ impl Default for Settings {
     }
 }
 
-/// What the state machine wants done, in order.
+/// An action for the host to perform. Actions must be performed in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// Connect to a node, say this first, and tell by [`Cluster::linked`] which link it is.
+    /// Connect to a node, send this message first, and report the new link with [`Cluster::linked`].
     Dial(Key, String, u16, Vec<u8>),
     /// Send bytes over a link.
     Send(Link, Vec<u8>),
@@ -122,54 +123,54 @@ pub enum Action {
     Follow(String, u16),
     /// This node has joined another shard, whose data it does not have yet.
     ChangeShard,
-    /// Replicate nobody.
+    /// Stop replicating and become a master.
     Lead,
-    /// The slot is another's now: delete its keys.
+    /// Delete the keys of this slot, which now belongs to another node.
     Lost(u16),
-    /// Delete all keys: what is there belongs to nobody.
+    /// Delete all keys, after a replica was reset.
     Clear,
-    /// A message for the listeners of a channel; whether it is a shard channel.
+    /// Deliver a Pub/Sub message to local subscribers: whether the channel is sharded, the channel, and the message.
     Publish(bool, Vec<u8>, Vec<u8>),
-    /// Hold writes back until then (milliseconds since 1970); 0 for no longer.
+    /// Pause writes until this Unix time in milliseconds, or resume them if it is 0.
     Pause(i64),
-    /// A line for the log.
+    /// Write a line to the log.
     Note(String),
 }
 
-/// What the state machine has to know of the data.
+/// The current time and replication state, supplied by the host.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Facts {
-    /// Milliseconds since 1970.
+    /// Unix time in milliseconds.
     pub now: i64,
-    /// Where the stream of replication stands.
+    /// The replication offset.
     pub offset: u64,
-    /// For how long nothing was heard from the master, in milliseconds.
+    /// Milliseconds since the last message from the master.
     pub silence: i64,
-    /// A master is followed.
+    /// Whether this server is configured to replicate a master.
     pub follows: bool,
-    /// Its stream is being read.
+    /// Whether it is receiving the master's replication stream.
     pub is_connected: bool,
 }
 
 /// A node's view of its cluster.
 pub struct Cluster {
-    /// What the parameters say.
+    /// The configuration parameters.
     pub settings: Settings,
-    /// Set before every call.
+    /// The host must update these before every call.
     pub facts: Facts,
-    /// This node first.
+    /// All known nodes, this one first.
     nodes: Vec<Node>,
     next_key: Key,
     owners: Box<[Key; SLOTS as usize]>,
-    /// Slots that their owner says it has no more, though nobody else has them yet.
+    /// Slots that their owner no longer claims, but that no other node has claimed yet.
     unclaimed: SlotSet,
-    /// Slots on the move: whether they come, and the other node.
+    /// Slots in migration: the slot, true if importing or false if migrating, and the other node.
     moving: Vec<(u16, bool, Key)>,
-    /// The highest epoch that was heard of, and the last one in which this node voted.
+    /// The current epoch: the highest one seen. `voted` is the last epoch in which this node voted.
     epoch: u64,
     voted: u64,
     is_ok: bool,
-    /// Masters that have slots.
+    /// The number of masters that serve slots.
     size: usize,
     started: Option<i64>,
     in_minority: i64,
@@ -178,22 +179,22 @@ pub struct Cluster {
     /// At the previous tick, this was a replica that had not synchronized yet.
     was_loading: bool,
     election: Election,
-    /// Nodes that were forgotten on purpose, and until when they stay so.
+    /// Nodes removed by CLUSTER FORGET, and the time until which gossip cannot add them again.
     banned: Vec<(NodeId, i64)>,
     actions: VecDeque<Action>,
-    /// `nodes.conf` is not what it should be.
+    /// Whether `nodes.conf` is out of date.
     is_unsaved: bool,
-    /// The map changed: who waits here may wait in vain.
+    /// Whether the slot map changed, so that blocked clients may need to be redirected.
     is_changed: bool,
     /// See [`SlotMap`].
     is_hosted: bool,
-    /// By kind of message: how many were sent and received.
+    /// The number of messages sent (`[0]`) and received (`[1]`), by type.
     counts: [[u64; Kind::COUNT]; 2],
     rng: Rng,
 }
 
 impl Cluster {
-    /// A node that knows nobody; its id follows from the seed.
+    /// Creates a master that knows no other nodes. Its id is derived from the seed.
     pub fn new(seed: u64, settings: Settings) -> Self {
         let mut rng = Rng::new(seed);
         let mut me = Node::new(ME, node::draw(&mut rng), flag::MYSELF | flag::MASTER);
@@ -231,7 +232,7 @@ impl Cluster {
         &self.nodes[0]
     }
 
-    /// Says at which ports this node is reached.
+    /// Sets this node's client port and bus port.
     pub fn set_ports(&mut self, port: u16, bus: u16) {
         let me = &mut self.nodes[0];
         (me.port, me.bus) = (port, bus);
@@ -242,7 +243,7 @@ impl Cluster {
         &self.nodes
     }
 
-    /// The node of this key.
+    /// Looks up a node by key.
     pub fn node(&self, key: Key) -> Option<&Node> {
         self.nodes.iter().find(|node| node.key == key)
     }
@@ -251,7 +252,7 @@ impl Cluster {
         self.nodes.iter_mut().find(|node| node.key == key)
     }
 
-    /// The node of this id.
+    /// Looks up a node by id.
     pub fn find(&self, id: &[u8]) -> Option<&Node> {
         self.nodes.iter().find(|node| node.id == id)
     }
@@ -266,13 +267,13 @@ impl Cluster {
         }
     }
 
-    /// Whether this node serves a slot, and it does not move.
+    /// The fast path of routing: whether the cluster is up, this node serves the slot, and no slot is in migration.
     #[inline]
     pub fn is_mine(&self, slot: u16) -> bool {
         self.is_ok && self.owners[slot as usize] == ME && self.moving.is_empty()
     }
 
-    /// Where a slot moves to, and where it comes from.
+    /// The node that a slot is migrating to, and the node that it is being imported from.
     pub fn moves(&self, slot: u16) -> (Option<&Node>, Option<&Node>) {
         let other = |comes| {
             let found = self.moving.iter().find(|moving| (moving.0, moving.1) == (slot, comes));
@@ -281,7 +282,7 @@ impl Cluster {
         (other(false), other(true))
     }
 
-    /// Whether the cluster serves: `cluster_state:ok`.
+    /// Whether the cluster is up: `cluster_state:ok`.
     pub fn is_ok(&self) -> bool {
         self.is_ok
     }
@@ -296,33 +297,34 @@ impl Cluster {
         self.size
     }
 
-    /// How many messages of each kind were sent, and how many received.
+    /// The name of each message type, with the number of messages sent and received.
     pub fn counts(&self) -> impl Iterator<Item = (&'static str, [u64; 2])> + '_ {
         message::NAMES.iter().enumerate().map(|(at, name)| (*name, [self.counts[0][at], self.counts[1][at]]))
     }
 
-    /// The next thing to do.
+    /// Returns the next action for the host.
     pub fn next_action(&mut self) -> Option<Action> {
         self.actions.pop_front()
     }
 
-    /// Whether `nodes.conf` is to be written before anything else is done.
+    /// Whether `nodes.conf` must be written before any action is performed. Resets the flag.
     pub fn take_unsaved(&mut self) -> bool {
         std::mem::take(&mut self.is_unsaved)
     }
 
-    /// What could not be written: nothing that rests on it is said. It is tried again with the next tick.
+    /// Handles a failure to write `nodes.conf`. Drops outgoing messages, which may depend on the unsaved state. The
+    /// write is retried on the next tick.
     pub fn fail_to_save(&mut self) {
         self.is_unsaved = true;
         self.actions.retain(|action| !matches!(action, Action::Send(..) | Action::Dial(..)));
     }
 
-    /// Whether the map changed since it was asked last.
+    /// Whether the slot map has changed since the last call.
     pub fn take_changed(&mut self) -> bool {
         std::mem::take(&mut self.is_changed)
     }
 
-    /// When [`Cluster::tick`] is wanted.
+    /// When [`Cluster::tick`] is next due.
     pub fn next_tick(&self) -> i64 {
         self.next_tick
     }
@@ -339,7 +341,7 @@ impl Cluster {
         self.nodes.len() >= MOST
     }
 
-    /// Adds a node, and answers its key. Who calls it has seen that there is room.
+    /// Adds a node and returns its key. The caller must have checked that the node list is not full.
     fn add(&mut self, id: NodeId, flags: u16) -> Key {
         while self.next_key <= ME || self.node(self.next_key).is_some() {
             self.next_key = self.next_key.wrapping_add(1);
@@ -372,14 +374,14 @@ impl Cluster {
         self.changed();
     }
 
-    /// Closes the links to a node: they are made anew.
+    /// Closes both links to a node. The next tick reconnects.
     fn hang_up(&mut self, key: Key) {
         let Some(node) = self.node_mut(key) else { return };
         let links = [node.link.take(), node.inbound.take()];
         self.actions.extend(links.into_iter().flatten().map(Action::Hangup));
     }
 
-    /// Gives a slot to a node, or to nobody.
+    /// Assigns a slot to a node, or unassigns it if `to` is [`NOBODY`].
     fn give(&mut self, slot: u16, to: Key) {
         let was = std::mem::replace(&mut self.owners[slot as usize], to);
         self.unclaimed.set(slot, false);
@@ -405,12 +407,12 @@ impl Cluster {
         self.node(self.me().master).unwrap_or(self.me())
     }
 
-    /// How many masters are a majority.
+    /// The number of masters that form a majority.
     fn quorum(&self) -> usize {
         self.size / 2 + 1
     }
 
-    /// Looks whether the cluster can serve.
+    /// Recomputes the cluster state, `ok` or `fail`.
     fn judge_state(&mut self) {
         let now = self.facts.now;
         let started = *self.started.get_or_insert(now);
@@ -431,7 +433,8 @@ impl Cluster {
         if is_ok == self.is_ok {
             return;
         }
-        // Who comes back from a minority first hears what has changed.
+        // A master that rejoins from a minority partition waits, so that it can learn about configuration changes
+        // first.
         let delay = self.settings.timeout.clamp(500, 5000);
         if is_ok && is_master && now - self.in_minority < delay {
             return;

@@ -1,4 +1,4 @@
-//! What is known of one node.
+//! The state of one cluster node as seen by this node, and validation of node ids and addresses.
 
 use super::{Key, Link, NOBODY};
 use crate::bytes::{Rng, SlotSet};
@@ -6,10 +6,10 @@ use crate::bytes::{Rng, SlotSet};
 /// 40 hexadecimal digits.
 pub type NodeId = [u8; 40];
 
-/// On the bus: no node.
+/// Represents "no node" in bus messages.
 pub const NO_ID: NodeId = [0; 40];
 
-/// What a node is, as the bus has it.
+/// Node flags, with the values that they have in bus messages.
 pub mod flag {
     #![allow(missing_docs)]
     pub const MASTER: u16 = 1;
@@ -35,54 +35,54 @@ pub mod flag {
     ];
 }
 
-/// A node of the cluster. Times are milliseconds since 1970, 0 for never.
+/// A node of the cluster. Times are Unix times in milliseconds, and 0 means never.
 pub struct Node {
-    /// Stays the same, whatever the id.
+    /// The local handle, which does not change with the id.
     pub key: Key,
-    /// Its name, by chance until it has told it.
+    /// The node id. It is random until the handshake completes.
     pub id: NodeId,
-    /// Names it and its master and siblings.
+    /// The shard id, shared by a master and its replicas.
     pub shard: NodeId,
-    /// Of [`flag`].
+    /// A combination of [`flag`] bits.
     pub flags: u16,
-    /// Where it is reached: by clients at `port`, by nodes at `bus`.
+    /// The IP address.
     pub ip: String,
-    /// See `ip`.
+    /// The port for clients.
     pub port: u16,
-    /// See `ip`.
+    /// The cluster bus port.
     pub bus: u16,
-    /// What it is called.
+    /// The announced hostname.
     pub hostname: String,
-    /// See `hostname`.
+    /// The announced human-readable name.
     pub human_name: String,
-    /// The epoch of its configuration.
+    /// The config epoch.
     pub epoch: u64,
     pub(super) slots: SlotSet,
-    /// How many slots it has.
+    /// The number of slots that it serves.
     pub count: usize,
-    /// Whom it replicates.
+    /// The node that it replicates, or [`NOBODY`].
     pub master: Key,
-    /// When the ping was sent that is not answered.
+    /// When the pending ping was sent, or 0 if there is none.
     pub ping: i64,
-    /// When it answered last.
+    /// When its last pong was received.
     pub pong: i64,
-    /// When anything came from it.
+    /// When its last message of any type was received.
     pub heard: i64,
     pub(super) born: i64,
     pub(super) failed: i64,
-    /// When a replica of it last got this node's vote.
+    /// When this node last voted for one of its replicas.
     pub(super) voted: i64,
-    /// Since when it has slots and no replica, though it had some.
+    /// When this master lost its last replica: -1 while it has replicas, and 0 if it never had any.
     pub(super) orphaned: i64,
-    /// Where its stream of replication stands.
+    /// The replication offset.
     pub offset: u64,
-    /// The link that this node made, since when, and the one that the other made.
+    /// The outbound link, which this node opened.
     pub link: Option<Link>,
-    /// See `link`.
+    /// When the outbound link was opened.
     pub linked: i64,
-    /// See `link`.
+    /// The inbound link, which the other node opened.
     pub inbound: Option<Link>,
-    /// Who says that it fails, and since when.
+    /// Failure reports about it: the reporting master and the time of its latest report.
     pub(super) reports: Vec<(NodeId, i64)>,
 }
 
@@ -123,12 +123,12 @@ impl Node {
         self.flags & flags != 0
     }
 
-    /// Whether it is a master that has slots: those decide what is so.
+    /// Whether it is a master that serves slots. Only those vote in elections and failure detection.
     pub fn votes(&self) -> bool {
         self.is(flag::MASTER) && self.count > 0
     }
 
-    /// Whether it has a slot.
+    /// Whether it serves this slot.
     pub fn has(&self, slot: u16) -> bool {
         self.slots.has(slot)
     }
@@ -137,28 +137,28 @@ impl Node {
         self.flags = if yes { self.flags | flags } else { self.flags & !flags };
     }
 
-    /// Its id as text.
+    /// The node id as a string.
     pub fn name(&self) -> &str {
         std::str::from_utf8(&self.id).unwrap_or_default()
     }
 }
 
-/// Whether this can be a node's name, or its shard's.
+/// Whether this is a valid node id or shard id.
 pub(super) fn is_id(id: &NodeId) -> bool {
     id.iter().all(u8::is_ascii_hexdigit)
 }
 
-/// Whether an address leaves the fields of `nodes.conf` whole.
+/// Whether an address can be written to `nodes.conf` without breaking its field separators.
 pub fn is_address(ip: &str) -> bool {
     !ip.contains(|one: char| one == ' ' || one == ',' || one.is_control())
 }
 
-/// Whether this can be what clients are to call a node.
+/// Whether a hostname contains only valid characters.
 pub fn is_hostname(name: &[u8]) -> bool {
     name.iter().all(|byte| byte.is_ascii_alphanumeric() || b"-.".contains(byte))
 }
 
-/// A name by chance.
+/// Generates a random node id.
 pub(super) fn draw(rng: &mut Rng) -> NodeId {
     std::array::from_fn(|_| b"0123456789abcdef"[rng.below(16)])
 }

@@ -1,4 +1,4 @@
-//! What CLUSTER's subcommands change.
+//! The state changes behind the CLUSTER subcommands.
 
 use super::message::Kind;
 use super::node::{draw, flag, NodeId};
@@ -7,17 +7,17 @@ use crate::bytes::crc16::SLOTS;
 use crate::bytes::SlotSet;
 use crate::resp::Fault;
 
-/// Milliseconds for which a forgotten node stays so.
+/// How long gossip cannot add a forgotten node again, in milliseconds.
 const BAN: i64 = 60_000;
 
-/// What becomes of a slot by hand.
+/// The action of CLUSTER SETSLOT.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Move {
-    /// It goes to another node.
+    /// MIGRATING: the slot is moving to another node.
     Out,
-    /// It comes from another node.
+    /// IMPORTING: the slot is moving here from another node.
     In,
-    /// It belongs to a node.
+    /// NODE: assign the slot to a node.
     Owned,
 }
 
@@ -26,12 +26,12 @@ impl Cluster {
         self.find(id).map(|node| node.key).ok_or_else(|| Fault::naming(before, id, ""))
     }
 
-    /// The node of this id, or the error that there is none.
+    /// Looks up a node by id, or returns an "Unknown node" error.
     pub fn named(&self, id: &[u8]) -> Result<Key, Fault> {
         self.known("ERR Unknown node ", id)
     }
 
-    /// Gives this node slots that are free, or takes some from whoever has them.
+    /// CLUSTER ADDSLOTS or DELSLOTS: assigns free slots to this node, or unassigns slots from their owners.
     pub fn assign(&mut self, slots: &[u16], adds: bool) -> Result<(), Fault> {
         let mut seen = SlotSet::default();
         for &slot in slots {
@@ -52,7 +52,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Takes all slots from this node.
+    /// CLUSTER FLUSHSLOTS: unassigns all slots of this node.
     pub fn flush_slots(&mut self) {
         for slot in 0..SLOTS {
             if self.owners[slot as usize] == ME {
@@ -62,13 +62,13 @@ impl Cluster {
         self.judge_state();
     }
 
-    /// Ends a slot's move.
+    /// CLUSTER SETSLOT STABLE: clears a slot's migration state.
     pub fn settle_slot(&mut self, slot: u16) {
         self.moving.retain(|moving| moving.0 != slot);
         self.changed();
     }
 
-    /// Begins or ends a slot's move; `has_keys` says whether some of its keys are here.
+    /// CLUSTER SETSLOT: starts or completes a slot's migration. `has_keys` is whether this node holds keys of the slot.
     pub fn move_slot(&mut self, slot: u16, what: Move, id: &[u8], has_keys: bool) -> Result<(), Fault> {
         let is_mine = self.owners[slot as usize] == ME;
         match what {
@@ -101,7 +101,7 @@ impl Cluster {
             self.note("Configuration change detected. Reconfiguring myself as a replica of the new owner".into());
             self.become_replica(key);
         }
-        // Others have to believe it: it takes an epoch without asking them.
+        // Bump the config epoch without consensus, so that other nodes accept the new owner.
         if came {
             self.bump_epoch();
         }
@@ -112,7 +112,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// Raises the own epoch above all others without their consent; whether it had to be.
+    /// Takes a new config epoch without consensus, unless this node already has the highest. Returns whether it
+    /// changed.
     pub fn bump_epoch(&mut self) -> bool {
         let highest = self.nodes.iter().map(|node| node.epoch).max().unwrap_or(0).max(self.epoch);
         if self.me().epoch != 0 && self.me().epoch == highest {
@@ -124,7 +125,7 @@ impl Cluster {
         true
     }
 
-    /// Gives a new node its first epoch.
+    /// CLUSTER SET-CONFIG-EPOCH: sets the initial config epoch of a new node.
     pub fn set_epoch(&mut self, epoch: u64) -> Result<(), Fault> {
         if self.nodes.len() > 1 {
             return Err(Fault::Text(
@@ -140,7 +141,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Joins the cluster of whoever is at an address.
+    /// CLUSTER MEET: starts a handshake with the node at an address.
     pub fn meet(&mut self, ip: &str, port: u16, bus: u16) -> Result<(), Fault> {
         if self.is_full() {
             return Err(Fault::Text("ERR The cluster has reached the maximum number of nodes"));
@@ -149,10 +150,10 @@ impl Cluster {
         Ok(())
     }
 
-    /// Forgets a node for good, and tells others to do so.
+    /// CLUSTER FORGET: removes and bans a node. Ping extensions spread the ban to the other nodes.
     pub fn forget(&mut self, id: &[u8]) -> Result<(), Fault> {
         let key = match self.named(id) {
-            // Others may have told of it already.
+            // The ban may already have arrived from another node.
             Err(_) if self.banned.iter().any(|(banned, _)| banned == id) => return Ok(()),
             key => key?,
         };
@@ -168,7 +169,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Makes this node the replica of a master; `is_empty` says whether it has no keys.
+    /// CLUSTER REPLICATE: makes this node the replica of a master. `is_empty` is whether it has no keys.
     pub fn replicate(&mut self, id: &[u8], is_empty: bool) -> Result<(), Fault> {
         let key = self.named(id)?;
         if key == ME {
@@ -185,7 +186,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// Has this replica take its master's place: with its consent, by force without that, or without any votes.
+    /// CLUSTER FAILOVER: promotes this replica. `by_force` skips coordination with the master, and `takes_over` also
+    /// skips the election.
     pub fn fail_over(&mut self, by_force: bool, takes_over: bool) -> Result<(), Fault> {
         if self.me().is(flag::MASTER) {
             return Err(Fault::Text("ERR You should send CLUSTER FAILOVER to a replica"));
@@ -205,14 +207,15 @@ impl Cluster {
         Ok(())
     }
 
-    /// How many nodes say that one fails.
+    /// CLUSTER COUNT-FAILURE-REPORTS: the number of unexpired failure reports about a node.
     pub fn count_reports(&self, id: &[u8]) -> Result<usize, Fault> {
         let (now, twice) = (self.facts.now, 2 * self.settings.timeout);
         let node = self.node(self.named(id)?);
         Ok(node.map_or(0, |node| node.reports.iter().filter(|(_, at)| now - at <= twice).count()))
     }
 
-    /// Forgets the cluster; with `hard` also who this is.
+    /// CLUSTER RESET: forgets all other nodes and slot assignments. A `hard` reset also replaces this node's id and
+    /// clears its epochs.
     pub fn reset(&mut self, hard: bool) {
         if self.me().is(flag::REPLICA) {
             self.make_master(ME);
@@ -235,7 +238,7 @@ impl Cluster {
         self.judge_state();
     }
 
-    /// Tells the listeners at other nodes of a message; of a shard channel only those of the same shard.
+    /// Forwards a Pub/Sub message to all other nodes, or only within this shard for a shard channel.
     pub fn publish(&mut self, is_sharded: bool, channel: &[u8], message: &[u8]) {
         let kind = if is_sharded { Kind::PublishShard } else { Kind::Publish };
         let packet = self.message(kind, &super::message::publication(channel, message));

@@ -1,4 +1,4 @@
-//! What comes over the bus, and what follows from it.
+//! Handles incoming cluster bus messages: handshakes, gossip, role changes and slot claims.
 
 use super::message::{self, mark, Header, Kind};
 use super::node::{flag, NodeId, NO_ID};
@@ -6,29 +6,30 @@ use super::{Action, Cluster, Key, Link, ME, NOBODY};
 use crate::bytes::crc16::SLOTS;
 use crate::bytes::SlotSet;
 
-/// Milliseconds for which a master holds writers back for a failover by hand, after which its replica has given up.
+/// How long a master pauses writes for a manual failover, in milliseconds. The replica times out before the pause ends.
 const PAUSE: i64 = 10_000;
 
-/// How far a clock may be ahead of this one, in milliseconds, for what it says to count.
+/// How far in the future a gossiped pong time may be and still be accepted, in milliseconds.
 const AHEAD: i64 = 500;
 
-/// A link's ends, as the host knows them.
+/// The IP addresses of both ends of a link.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Ends<'a> {
-    /// The other side's address, without a port.
+    /// The remote address, without a port.
     pub there: &'a str,
-    /// This side's.
+    /// The local address.
     pub here: &'a str,
 }
 
 impl Cluster {
-    /// How long the message is that begins with these bytes; `None` while that is open, an error where it is none.
+    /// The total length of the message that starts with these bytes. Returns `None` if more bytes are needed, and an
+    /// error if they are not a bus message.
     #[allow(clippy::result_unit_err)]
     pub fn length(bytes: &[u8]) -> Result<Option<usize>, ()> {
         message::length(bytes)
     }
 
-    /// The link that [`Action::Dial`] asked for.
+    /// Registers the link that was opened for an [`Action::Dial`].
     pub fn linked(&mut self, key: Key, link: Link) {
         let now = self.facts.now;
         match self.node_mut(key) {
@@ -37,7 +38,7 @@ impl Cluster {
         }
     }
 
-    /// A link has ended.
+    /// Handles a closed link.
     pub fn unlinked(&mut self, link: Link) {
         for node in &mut self.nodes {
             node.link = node.link.filter(|&own| own != link);
@@ -45,7 +46,7 @@ impl Cluster {
         }
     }
 
-    /// Takes one whole message.
+    /// Processes one complete message.
     pub fn receive(&mut self, link: Link, ends: Ends, packet: &[u8]) {
         let Some((header, body)) = message::read(packet) else { return };
         let now = self.facts.now;
@@ -58,7 +59,7 @@ impl Cluster {
         }
         match header.kind {
             Kind::Ping | Kind::Meet => {
-                // Who meets this node knows an address by which it is reached.
+                // The local address of an incoming link is one at which other nodes can reach this one.
                 if (header.kind == Kind::Meet || self.me().ip.is_empty()) && self.settings.ip.is_empty() {
                     self.set_own_ip(ends.here);
                 }
@@ -139,7 +140,7 @@ impl Cluster {
         self.actions.push_back(Action::Send(link, packet));
     }
 
-    /// Sends to all nodes that can be reached.
+    /// Sends a message to all connected nodes that have completed the handshake.
     pub(super) fn broadcast(&mut self, kind: Kind, packet: Vec<u8>) {
         let links: Vec<Link> =
             self.nodes.iter().filter(|node| !node.is(flag::HANDSHAKE)).filter_map(|node| node.link).collect();
@@ -153,7 +154,7 @@ impl Cluster {
         }
     }
 
-    /// Takes the figures that stand in every header of a known node.
+    /// Updates a known node from the header fields that every message has: epochs, offset and flags.
     fn hear(&mut self, key: Key, header: &Header, inbound: Option<Link>) {
         let now = self.facts.now;
         let mut is_new = header.epoch > self.epoch;
@@ -176,13 +177,14 @@ impl Cluster {
         }
     }
 
-    /// Finds out who answers on a link that this node made; nothing where that is nobody it was looking for.
+    /// Verifies the sender on an outbound link, and completes the handshake if there is one. Returns `None` if the
+    /// sender is not the node that the link was opened for.
     fn identify(&mut self, key: Key, sender: Option<Key>, header: &Header) -> Option<Key> {
         let node = self.node(key)?;
         let (is_new, is_same) = (node.is(flag::HANDSHAKE), node.id == header.sender);
         if is_new {
             if let Some(sender) = sender.or((header.sender == self.me().id).then_some(ME)) {
-                // It is known already, perhaps at another address.
+                // The node is already known, possibly under another address.
                 let (ip, port, bus) = (node.ip.clone(), node.port, node.bus);
                 self.remove(key);
                 if sender != ME {
@@ -198,7 +200,7 @@ impl Cluster {
             self.changed();
             self.note(format!("Handshake with node {name} completed."));
         } else if !is_same {
-            // Another has its address now.
+            // A different node now has this address.
             let node = self.node_mut(key)?;
             node.set(flag::NOADDR, true);
             (node.ip, node.port, node.bus) = (String::new(), 0, 0);
@@ -209,7 +211,7 @@ impl Cluster {
         Some(key)
     }
 
-    /// Takes a node's new address.
+    /// Updates a node's address, and reconnects if it changed.
     fn readdress(&mut self, key: Key, ip: &str, port: u16, bus: u16) {
         let Some(node) = self.node_mut(key).filter(|node| node.key != ME && !ip.is_empty()) else { return };
         if (&*node.ip, node.port, node.bus) == (ip, port, bus) {
@@ -224,14 +226,14 @@ impl Cluster {
         }
     }
 
-    /// A ping was answered: the node is there.
+    /// Handles a pong, which shows that the node is reachable.
     fn answered(&mut self, key: Key, now: i64) {
         let twice = 2 * self.settings.timeout;
         let Some(node) = self.node_mut(key) else { return };
         (node.pong, node.ping) = (now, 0);
         let was_doubted = node.is(flag::PFAIL);
         node.set(flag::PFAIL, false);
-        // A master that failed comes back when nobody took its slots in time.
+        // A master with slots stays in FAIL until its replicas have had time to take over.
         let returns = node.is(flag::FAIL) && (!node.votes() || now - node.failed > twice);
         if returns {
             node.set(flag::FAIL, false);
@@ -241,7 +243,7 @@ impl Cluster {
         }
     }
 
-    /// Takes whether a node is a master, and whose replica it is else.
+    /// Updates a node's role and master from its message header.
     fn take_role(&mut self, key: Key, header: &Header) {
         let Some(node) = self.node(key) else { return };
         if header.master == NO_ID {
@@ -269,7 +271,7 @@ impl Cluster {
         }
     }
 
-    /// Whoever missed a failover may follow what is a replica itself by now.
+    /// If this node missed a failover, its master may now be a replica. Switches to that replica's master.
     fn follow_masters_master(&mut self) {
         let master = self.node(self.me().master).filter(|master| master.is(flag::REPLICA));
         let next = master.and_then(|master| self.node(master.master)).filter(|next| next.key != ME);
@@ -287,7 +289,7 @@ impl Cluster {
         self.changed();
     }
 
-    /// Takes the slots that a master claims, and tells who claims what belongs to a newer configuration.
+    /// Applies a master's slot claims. If the sender claims slots that have a newer owner, sends it an UPDATE.
     fn take_claims(&mut self, key: Key, header: &Header) {
         let Some(node) = self.node(key) else { return };
         let (is_master, my_epoch, my_id) = (node.is(flag::MASTER), self.me().epoch, self.me().id);
@@ -307,7 +309,7 @@ impl Cluster {
                 self.send(link, Kind::Update, packet);
             }
         }
-        // Two masters with one epoch: the smaller name takes a new one.
+        // Resolve a config epoch collision between masters: the one with the smaller id takes a new epoch.
         if is_master && self.me().is(flag::MASTER) && header.own_epoch == my_epoch && header.sender > my_id {
             self.epoch = self.epoch.saturating_add(1);
             self.nodes[0].epoch = self.epoch;
@@ -315,7 +317,8 @@ impl Cluster {
         }
     }
 
-    /// A master of this epoch claims slots: what is free, or of an older epoch, is its.
+    /// Applies the claim of a master with this config epoch. It wins the slots that are unassigned or whose owner has
+    /// an older epoch.
     pub(super) fn take_slots(&mut self, key: Key, epoch: u64, slots: &SlotSet) {
         let master = self.my_master().key;
         let (mut lost, mut taken) = (Vec::new(), 0);
@@ -327,7 +330,7 @@ impl Cluster {
                 }
                 continue;
             }
-            // What comes here by hand is settled by hand.
+            // A slot in the importing state is only reassigned by CLUSTER SETSLOT.
             if owner == key || self.moving.iter().any(|moving| moving.0 == slot && moving.1) {
                 continue;
             }
@@ -348,7 +351,7 @@ impl Cluster {
         }
     }
 
-    /// Whether a node is of this one's shard.
+    /// Whether a node is in this node's shard.
     fn is_sibling(&self, key: Key) -> bool {
         self.node(key).is_some_and(|node| node.shard == self.me().shard)
     }
@@ -412,7 +415,7 @@ impl Cluster {
         }
     }
 
-    /// Begins to find out who is at an address; `meets` where that one is to know this node, too.
+    /// Starts a handshake with the node at an address. With `meets`, sends a MEET so that it adds this node too.
     pub(super) fn begin_handshake(&mut self, ip: &str, port: u16, bus: u16, meets: bool) {
         let is_known = |node: &super::Node| node.is(flag::HANDSHAKE) && node.ip == ip && node.bus == bus;
         if self.is_full() || self.nodes.iter().any(is_known) {
@@ -425,7 +428,7 @@ impl Cluster {
         }
     }
 
-    /// Forgets a node, and does not let others remind of it until then.
+    /// Removes a node, and ignores gossip about it until the given time.
     pub(super) fn ban(&mut self, id: NodeId, until: i64) {
         self.banned.retain(|(other, _)| *other != id);
         self.banned.push((id, until));

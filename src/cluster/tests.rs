@@ -1,3 +1,5 @@
+//! Unit tests of the cluster state machine: `nodes.conf`, message validation and failover.
+
 use super::*;
 
 #[test]
@@ -20,7 +22,7 @@ fn a_configuration_is_read_as_it_was_written() {
 const ONE: NodeId = [b'a'; 40];
 const OTHER: NodeId = [b'b'; 40];
 
-/// A node with these ids beside it, all of them masters.
+/// Creates a node that knows masters with these ids.
 fn beside(ids: &[NodeId]) -> Cluster {
     let mut cluster = Cluster::new(1, Settings::default());
     for &id in ids {

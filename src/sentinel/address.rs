@@ -1,19 +1,19 @@
-//! Where an instance is: what it is called, and the IP address behind that.
+//! The address of an instance: its hostname, resolved IP address and port.
 
 use super::Settings;
 
-/// An address that may be a name.
+/// A host and port, where the host may be a hostname.
 #[derive(Clone, Debug, Default)]
 pub struct Address {
-    /// As it was told.
+    /// The hostname or IP address, as configured or announced.
     pub host: String,
-    /// The same, until a link to a name tells what it stands for.
+    /// The resolved IP address. Equal to `host` until a connection has resolved the hostname.
     pub ip: String,
-    /// Its port.
+    /// The TCP port.
     pub port: u16,
 }
 
-/// Whether a host is an address, and no name.
+/// Whether a host is an IP address and not a hostname.
 pub(super) fn is_ip(host: &str) -> bool {
     let is_part = |byte: u8| byte.is_ascii_hexdigit() || b":.%".contains(&byte);
     host.contains(':') && host.bytes().all(is_part)
@@ -21,22 +21,22 @@ pub(super) fn is_ip(host: &str) -> bool {
 }
 
 impl Address {
-    /// What was told, taken for the IP address as long as nothing else is known.
+    /// Creates an address that is not resolved yet.
     pub fn new(host: &str, port: u16) -> Self {
         Address { host: host.into(), ip: host.into(), port }
     }
 
-    /// Whether both name the same instance.
+    /// Whether `host` and `port` refer to this address, by hostname or by IP address.
     pub fn is(&self, host: &str, port: u16) -> bool {
         self.port == port && (self.host.eq_ignore_ascii_case(host) || self.ip.eq_ignore_ascii_case(host))
     }
 
-    /// [`Address::is`] of another one.
+    /// Like [`Address::is`] for another address.
     pub fn equals(&self, other: &Address) -> bool {
         self.is(&other.host, other.port) || self.is(&other.ip, other.port)
     }
 
-    /// What others are told.
+    /// The host to announce: the hostname with `announce-hostnames`, and the IP address otherwise.
     pub fn shown(&self, settings: &Settings) -> &str {
         if settings.announces_names {
             &self.host

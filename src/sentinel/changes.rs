@@ -1,21 +1,21 @@
-//! What clients and the configuration file change: which masters are watched, and how.
+//! Configuration changes from SENTINEL commands and the configuration file: the monitored masters and their options.
 
 use super::master::Options;
 use super::{Address, Master, Node, Sentinel, Who, TIMES, WARNING};
 use crate::bytes::glob;
 
-/// Why an option was not set.
+/// The reason why an option was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
-    /// There is none of this name, or of so many values.
+    /// The option is unknown, or a value is missing.
     Unknown,
-    /// The value does not fit.
+    /// The value is invalid.
     Invalid,
-    /// Scripts are set in the file alone.
+    /// `deny-scripts-reconfig` allows scripts to be set only in the configuration file.
     Denied,
 }
 
-/// Options that concern all masters, in the order in which SENTINEL CONFIG GET tells them.
+/// The global options, in the order in which SENTINEL CONFIG GET returns them.
 pub const GLOBAL: [&str; 6] =
     ["resolve-hostnames", "announce-hostnames", "announce-ip", "announce-port", "sentinel-user", "sentinel-pass"];
 
@@ -28,7 +28,7 @@ fn no_or_yes(is: bool) -> String {
 }
 
 impl Options {
-    /// Sets one option by the first of `values`, or by two of them; answers how many it took.
+    /// Sets one option from the first one or two `values`, and returns how many it consumed.
     pub(super) fn set(&mut self, name: &str, values: &[&str], are_scripts_allowed: bool) -> Result<usize, Refusal> {
         let Some(&value) = values.first() else { return Err(Refusal::Unknown) };
         let at_least = |least: i64| value.parse().ok().filter(|&number: &i64| number >= least).ok_or(Refusal::Invalid);
@@ -64,7 +64,7 @@ impl Options {
 }
 
 impl Sentinel {
-    /// Begins to watch a master.
+    /// Starts monitoring a master.
     pub fn monitor(&mut self, name: &str, host: &str, port: u16, quorum: u64) -> Result<(), &'static str> {
         if self.masters.iter().any(|master| master.name == name) {
             return Err("Duplicate master name.");
@@ -80,7 +80,7 @@ impl Sentinel {
         Ok(())
     }
 
-    /// Watches a master no longer; false where there is none of this name.
+    /// Stops monitoring a master. Returns false if there is none with this name.
     pub fn remove(&mut self, name: &str) -> bool {
         let Some(at) = self.masters.iter().position(|master| master.name == name) else { return false };
         let mut master = self.masters.remove(at);
@@ -91,7 +91,8 @@ impl Sentinel {
         true
     }
 
-    /// Forgets what is known of the masters whose names match, other sentinels included; how many those are.
+    /// SENTINEL RESET: clears the state of all masters that match, including their known replicas and sentinels.
+    /// Returns the number of matches.
     pub fn reset(&mut self, pattern: &str) -> usize {
         let core = &mut self.core;
         let matching = |master: &&mut Master| glob::matches(pattern.as_bytes(), master.name.as_bytes(), false);
@@ -107,7 +108,8 @@ impl Sentinel {
         count
     }
 
-    /// Sets options of a master, one after the other up to the first that does not fit: that one, its value and why.
+    /// SENTINEL SET: applies options in order, and stops at the first invalid one. The error holds that option, its
+    /// value and the reason. Returns `None` for an unknown master.
     pub fn set(&mut self, name: &str, options: &[&str]) -> Option<Result<(), (String, String, Refusal)>> {
         let allows = self.core.settings.allows_scripts;
         let (master, core) = self.master(name)?;
@@ -128,7 +130,7 @@ impl Sentinel {
             }
         }
         if old != (master.options.user.clone(), master.options.password.clone()) {
-            // By another password they may be let in now.
+            // Reconnect to authenticate with the new credentials.
             let servers: Vec<Who> = master.all().filter(|who| !matches!(who, Who::Sentinel(_))).collect();
             servers.into_iter().for_each(|who| master.hang_up(core, who));
         }
@@ -151,7 +153,7 @@ impl Sentinel {
         }
     }
 
-    /// Sets one of [`GLOBAL`]; without `is_real` only looks whether the value fits.
+    /// Sets one of [`GLOBAL`]. If `is_real` is false, only validates the value.
     pub fn set_global(&mut self, name: &str, value: &str, is_real: bool) -> Result<(), Refusal> {
         let mut settings = self.core.settings.clone();
         match name {
@@ -187,7 +189,8 @@ impl Sentinel {
 }
 
 impl Master {
-    /// Whether enough sentinels can be reached: how many, whether they are a quorum, and whether they are most of all.
+    /// SENTINEL CKQUORUM: the number of usable sentinels, whether they reach the quorum, and whether they are a
+    /// majority.
     pub fn usable(&self) -> (usize, bool, bool) {
         let is_usable = |node: &&Node| node.down.is_none();
         let usable = 1 + self.sentinels.iter().filter(is_usable).count();

@@ -1,11 +1,12 @@
-//! Who is asked whether a master is down, and who leads its failover: each sentinel has one vote in an epoch, and gives it to the first
-//! that asks.
+//! Agreement between sentinels: whether a master is down, and which sentinel leads its failover. Each sentinel has one
+//! vote per epoch, and gives it to the first candidate that asks.
 
 use super::node::Expected;
 use super::{time, Core, Master, Sentinel, Stage, Who, WARNING};
 
 impl Master {
-    /// Asks the other sentinels whether they take the master for down, too; and for their vote, once a failover was begun.
+    /// Asks the other sentinels whether they also consider the master down. During a failover, also requests their
+    /// votes.
     pub(super) fn ask_others(&mut self, core: &mut Core, is_urgent: bool) {
         let ask = core.time(time::ASK);
         for at in 0..self.sentinels.len() {
@@ -45,15 +46,16 @@ impl Master {
         }
     }
 
-    /// The own vote in an epoch: for `candidate`, unless it was given before. Answers whose it is, and of which epoch.
+    /// Votes for `candidate`, unless this sentinel has already voted in the epoch or knows a later one. Returns its
+    /// latest vote and that vote's epoch.
     pub(super) fn vote(&mut self, core: &mut Core, epoch: u64, candidate: &str) -> (String, u64) {
         core.see_epoch(epoch);
         if self.leader_epoch < epoch && core.epoch <= epoch {
             (self.leader, self.leader_epoch) = (candidate.into(), core.epoch);
-            // On the disk before anybody hears of it: who comes back must not vote twice.
+            // Persist the vote before sending it, so that a restarted sentinel cannot vote twice.
             core.save();
             self.tell_all(core, WARNING, "+vote-for-leader", format!("{candidate} {epoch}"));
-            // Who votes for another does not try by itself meanwhile.
+            // After voting for another sentinel, delay this one's own failover attempt.
             if candidate != core.id {
                 self.started = core.soon();
             }
@@ -61,7 +63,7 @@ impl Master {
         (self.leader.clone(), self.leader_epoch)
     }
 
-    /// Who has the votes of most sentinels, and of as many as the quorum asks for, in an epoch.
+    /// The winner of an epoch's election, which needs the votes of both a majority and the quorum.
     pub(super) fn elected(&mut self, core: &mut Core, epoch: u64) -> Option<String> {
         let mut votes: Vec<(String, u64)> = Vec::new();
         let mut count = |leader: &str| match votes.iter_mut().find(|(name, _)| name == leader) {
@@ -73,7 +75,7 @@ impl Master {
                 count(&sentinel.leader);
             }
         }
-        // The own vote goes to who has most already, else to this one.
+        // Vote for the leading candidate, or for this sentinel if there is none.
         let first = votes.iter().max_by_key(|(_, votes)| *votes).map_or(core.id.clone(), |(name, _)| name.clone());
         let (own, own_epoch) = self.vote(core, epoch, &first);
         if own_epoch == epoch {
@@ -89,7 +91,8 @@ impl Master {
 }
 
 impl Sentinel {
-    /// Answers another sentinel: whether the master at an address is down, and whom this one voted for, `*` for nobody.
+    /// SENTINEL IS-MASTER-DOWN-BY-ADDR: whether the master is down, the sentinel that this one voted for (`*` for
+    /// none), and the vote's epoch.
     pub fn answer(&mut self, host: &str, port: u16, epoch: u64, candidate: &str) -> (bool, String, u64) {
         let core = &mut self.core;
         let master = self.masters.iter_mut().find(|master| master.node.address.is(host, port));

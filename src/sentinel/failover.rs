@@ -1,8 +1,8 @@
-//! A failover: from the votes to the replica that takes the master's place.
+//! The failover state machine, from the leader election to the switch to the promoted replica.
 //!
 //! ```text
 //! WaitStart -> SelectReplica -> SendNoOne -> WaitPromotion -> ReconfigureReplicas -> UpdateConfig
-//!     | not elected   | none is good  | time is up   | time is up
+//!     | not elected   | no candidate  | timeout      | timeout
 //!     +---------------+---------------+--------------+---> None
 //! ```
 
@@ -10,7 +10,7 @@ use super::node::{Expected, Turn};
 use super::{time, Address, Core, Kind, Master, Node, Request, Stage, Who, NOTICE, WARNING};
 
 impl Master {
-    /// Begins a failover when the master is down for enough sentinels, and none was tried lately.
+    /// Starts a failover if the master is objectively down and none was attempted recently. Returns whether it did.
     pub(super) fn begin_if_needed(&mut self, core: &mut Core) -> bool {
         if self.down.is_none() || self.stage != Stage::None {
             return false;
@@ -36,7 +36,7 @@ impl Master {
         (self.failover_epoch, self.started, self.is_delay_told) = (core.epoch, core.soon(), false);
     }
 
-    /// Begins a failover because a client asks for it.
+    /// SENTINEL FAILOVER: starts a failover without agreement from other sentinels.
     pub fn force(&mut self, core: &mut Core) -> Result<(), &'static str> {
         if self.stage != Stage::None {
             return Err("INPROG Failover already in progress");
@@ -69,7 +69,7 @@ impl Master {
         self.enter(core, Stage::None);
     }
 
-    /// Takes the next step of a failover, if it is time for it.
+    /// Advances the failover to its next stage, if possible.
     pub(super) fn advance(&mut self, core: &mut Core) {
         let is_late = core.now - self.stage_since > self.options.failover_timeout;
         match (self.stage, self.promoted) {
@@ -110,7 +110,8 @@ impl Master {
         self.enter(core, Stage::SelectReplica);
     }
 
-    /// The replica that is to be the next master: one that answers, of the lowest priority, the one that has most.
+    /// Selects the replica to promote among the healthy ones: by lowest priority value, then highest replication
+    /// offset, then run id.
     fn best_replica(&self, core: &Core) -> Option<usize> {
         let (now, ping) = (core.now, core.time(time::PING));
         let down_for = self.node.down.map_or(0, |since| now - since);
@@ -131,7 +132,8 @@ impl Master {
         good.min_by_key(|(_, replica)| rank(replica)).map(|(at, _)| at)
     }
 
-    /// Has an instance follow a master, or nobody; and its clients look for the master anew.
+    /// Makes an instance replicate `master`, or become a master if it is `None`. Also disconnects its clients, so that
+    /// they look up the master again.
     pub(super) fn have_follow(&mut self, core: &mut Core, who: Who, master: Option<&Address>) {
         let port = master.map_or("ONE".into(), |address| address.port.to_string());
         let host = master.map_or("NO", |address| address.shown(&core.settings));
@@ -149,7 +151,7 @@ impl Master {
         }
     }
 
-    /// The replica that was promoted says that it is a master.
+    /// Continues the failover once the promoted replica reports that it is a master.
     pub(super) fn finish_promotion(&mut self, core: &mut Core, at: usize) {
         self.config_epoch = self.failover_epoch;
         core.save();
@@ -163,7 +165,7 @@ impl Master {
         self.hasten_hellos(core);
     }
 
-    /// Runs the script that tells clients of a new master.
+    /// Runs the `client-reconfig-script`, which notifies clients of a new master.
     pub(super) fn run_script(&self, core: &mut Core, role: &str, from: &Address, to: &Address) {
         let script = &self.options.scripts[1];
         if script.is_empty() {
@@ -175,7 +177,8 @@ impl Master {
         core.requests.push(Request::Script(words.map(String::from).into()));
     }
 
-    /// Has the other replicas follow the new master, so many at a time; and ends when they do, or take too long.
+    /// Points the other replicas at the new master, `parallel-syncs` at a time. Ends the failover when all have
+    /// switched, or on timeout.
     fn reconfigure(&mut self, core: &mut Core, promoted: usize) {
         let address = self.replicas[promoted].address.clone();
         let is_late = core.now - self.stage_since > self.options.failover_timeout;
@@ -197,7 +200,8 @@ impl Master {
                 self.event(core, NOTICE, name, Who::Replica(at), "");
             }
         }
-        // Whoever cannot be reached is told when it comes back.
+        // The failover cannot end while the new master is down. Other unreachable replicas are reconfigured when they
+        // return.
         if self.replicas[promoted].down.is_some() {
             return;
         }
@@ -213,14 +217,14 @@ impl Master {
         }
     }
 
-    /// Puts the promoted replica in the master's place.
+    /// Replaces the master with the promoted replica.
     pub(super) fn switch_to_promoted(&mut self, core: &mut Core) {
         let Some(at) = self.promoted else { return };
         let address = self.replicas[at].address.clone();
         self.switch_to(core, address);
     }
 
-    /// Watches another address as this master from now on. The old one is taken for a replica.
+    /// Switches the master to a new address. The old master is monitored as a replica from now on.
     pub(super) fn switch_to(&mut self, core: &mut Core, address: Address) {
         let shown = |address: &Address| format!("{} {}", address.shown(&core.settings), address.port);
         let text = format!("{} {} {}", self.name, shown(&self.node.address), shown(&address));
@@ -236,7 +240,7 @@ impl Master {
         core.save();
     }
 
-    /// Begins to watch a replica, unless it is watched already.
+    /// Starts monitoring a replica, unless it is already known.
     pub(super) fn add_replica(&mut self, core: &mut Core, address: Address) {
         let is_known = self.replicas.iter().any(|replica| replica.address.equals(&address));
         if is_known || self.node.address.equals(&address) || !core.settings.takes(&address.host) {
@@ -247,7 +251,7 @@ impl Master {
         core.save();
     }
 
-    /// Forgets the replicas and whatever is known of the master, and with `all` the other sentinels.
+    /// Resets the master's state and forgets its replicas. With `all`, also forgets the other sentinels.
     pub(super) fn forget(&mut self, core: &mut Core, all: bool) {
         let count = if all { usize::MAX } else { 1 + self.replicas.len() };
         let gone: Vec<Who> = self.all().take(count).collect();

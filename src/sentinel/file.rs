@@ -1,5 +1,5 @@
-//! The `sentinel` lines of the configuration file: read at the start, and written whenever something changes that must outlive the
-//! process.
+//! The `sentinel` directives of the configuration file. They are read at startup, and rewritten whenever persistent
+//! state changes.
 
 use super::changes::{Refusal, GLOBAL};
 use super::{time, Address, Kind, Node, Request, Sentinel};
@@ -8,10 +8,11 @@ const NO_MASTER: &str = "No such master with specified name.";
 const BAD: &str = "Unrecognized sentinel configuration statement.";
 
 impl Sentinel {
-    /// Takes one line; `words` are those behind `sentinel`. Lines on a master stand behind its `monitor`.
+    /// Applies one directive. `words` excludes the leading `sentinel`. A master's options must follow its `monitor`
+    /// directive.
     pub fn configure(&mut self, words: &[&str]) -> Result<(), String> {
         self.read(words).map_err(String::from)?;
-        // What was read is in the file, and no news but for who is watched.
+        // Loading the file needs no save, and emits no events except `+monitor`.
         self.core.requests.retain(|request| matches!(request, Request::Event { name: "+monitor", .. }));
         Ok(())
     }
@@ -52,7 +53,7 @@ impl Sentinel {
             ("known-sentinel", [host, port, rest @ ..]) => {
                 let address = Address::new(host, port.parse().map_err(|_| "Invalid port number")?);
                 let mut node = Node::new(Kind::Sentinel, address, core.now);
-                // Without a name it is nobody that could be told from others: its next hello says who it is.
+                // Skip a sentinel without a run id, which cannot be identified. Its next hello will add it.
                 if let [id] = rest {
                     node.run_id = id.to_string();
                     master.sentinels.push(node);
@@ -71,7 +72,7 @@ impl Sentinel {
         Ok(())
     }
 
-    /// All lines as they are to be read again, in words, without the first.
+    /// The directives that restore the current state, split into words and without the leading `sentinel`.
     pub fn lines(&self) -> Vec<Vec<String>> {
         let mut lines = Vec::new();
         let mut line = |words: &[&str]| lines.push(words.iter().map(|&word| word.to_owned()).collect());
@@ -115,7 +116,7 @@ impl Sentinel {
             line(&["config-epoch", name, &master.config_epoch.to_string()]);
             line(&["leader-epoch", name, &master.leader_epoch.to_string()]);
             for replica in &master.replicas {
-                // A replica that has the master's place already changes places with it.
+                // The promoted replica is already saved as the master, so save the old master as a replica instead.
                 let own = &replica.address;
                 let own = if own.equals(address) { &master.node.address } else { own };
                 line(&["known-replica", name, &named(own), &own.port.to_string()]);

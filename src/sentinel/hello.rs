@@ -1,4 +1,4 @@
-//! Hellos: by them sentinels find each other, and learn of newer epochs and masters.
+//! Hello messages, through which sentinels discover each other and learn about newer epochs and master addresses.
 //!
 //! `ip,port,runid,current_epoch,master_name,master_ip,master_port,master_config_epoch`
 
@@ -6,7 +6,7 @@ use super::node::Expected;
 use super::{time, Address, Core, Kind, Master, Node, Sentinel, Who, HELLO, NOTICE, WARNING};
 
 impl Master {
-    /// Says who this is, and who it takes for the master.
+    /// Publishes a hello with this sentinel's address and its current configuration of the master.
     pub(super) fn say_hello(&mut self, core: &mut Core, who: Who) {
         let settings = &core.settings;
         let (host, port) = &settings.announced;
@@ -21,14 +21,14 @@ impl Master {
         self.ask(core, who, Expected::Receivers, &["PUBLISH", HELLO, &hello]);
     }
 
-    /// Has all be told at once what is new.
+    /// Makes the next hello to every instance due immediately.
     pub(super) fn hasten_hellos(&mut self, core: &Core) {
         for who in self.all() {
             self.node_mut(who).told -= core.time(time::PUBLISH) + 1;
         }
     }
 
-    /// Learns from another sentinel's hello where that is.
+    /// Adds or updates the sentinel that sent a hello, and returns its index.
     fn meet(&mut self, core: &mut Core, id: &str, address: Address) -> usize {
         let is_same = |node: &Node| node.run_id == id && node.address.equals(&address);
         if let Some(at) = self.sentinels.iter().position(is_same) {
@@ -47,7 +47,8 @@ impl Master {
             if is_moved {
                 self.sentinels.remove(at);
             } else {
-                // It still counts as one of those of whom most have to agree, until it says where it is now.
+                // Invalidate only the address. The sentinel still counts towards the majority until it announces a new
+                // one.
                 self.sentinels[at].address.port = 0;
             }
         }
@@ -62,7 +63,7 @@ impl Master {
 }
 
 impl Sentinel {
-    /// Takes a hello, which came by a channel or from another sentinel itself.
+    /// Processes a hello, received through Pub/Sub or directly from another sentinel.
     pub fn hear(&mut self, hello: &str) {
         let parts: Vec<&str> = hello.split(',').collect();
         let [ip, port, id, epoch, name, master_ip, master_port, config_epoch] = parts[..] else { return };

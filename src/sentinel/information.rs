@@ -1,9 +1,9 @@
-//! What INFO tells of an instance, and what is done about it.
+//! Processes INFO replies: discovers replicas, tracks roles, and reconfigures instances that have the wrong master.
 
 use super::node::Turn;
 use super::{time, Address, Core, Kind, Master, Stage, Who, NOTICE, WARNING};
 
-/// Most bytes of an INFO that are kept.
+/// The maximum size in bytes of an INFO reply that is cached.
 const KEPT: usize = 64 << 10;
 
 impl Master {
@@ -62,7 +62,7 @@ impl Master {
                 (if expected { "+role-change" } else { "-role-change" }, if is_master { "master" } else { "slave" });
             self.event(core, 1, name, who, &format!(" new reported role is {role}"));
         }
-        // Without a clock nothing may be concluded.
+        // Take no action in TILT mode, where times are unreliable.
         if let (Who::Replica(at), None) = (who, core.tilted) {
             match is_master {
                 true => self.see_other_master(core, at),
@@ -71,7 +71,7 @@ impl Master {
         }
     }
 
-    /// A replica says that it is a master: the one that was promoted, or one that came back and does not know better.
+    /// Handles a replica that reports the master role: either the promoted replica, or an old master that has returned.
     fn see_other_master(&mut self, core: &mut Core, at: usize) {
         if self.promoted == Some(at) {
             if self.stage == Stage::WaitPromotion {
@@ -79,7 +79,7 @@ impl Master {
             }
             return;
         }
-        // Time enough for the hello of a newer configuration, which may say that it is the master.
+        // Allow time for a hello with a newer configuration, in which this instance may be the master.
         let wait = 4 * core.time(time::PUBLISH);
         if self.is_sane(core) && self.was_up(core, at, wait) && core.now - self.replicas[at].role_since > wait {
             let address = self.node.address.clone();
@@ -110,20 +110,20 @@ impl Master {
         }
     }
 
-    /// Whether the master is there, and says so itself.
+    /// Whether the master is up and has recently reported the master role.
     fn is_sane(&self, core: &Core) -> bool {
         let node = &self.node;
         node.is_master && node.down.is_none() && core.now - node.info_at < 2 * core.time(time::INFO)
     }
 
-    /// Whether a replica was there all the time lately.
+    /// Whether a replica is up and has not gone down in the last `wait` milliseconds.
     fn was_up(&self, core: &Core, at: usize, wait: i64) -> bool {
         let replica = &self.replicas[at];
         replica.down.is_none() && core.now - replica.last_down > wait
     }
 }
 
-/// Whether a field of INFO tells of a replica: `slave0`.
+/// Whether an INFO field describes a replica, such as `slave0`.
 fn is_replica(name: &str) -> bool {
     name.strip_prefix("slave").is_some_and(|number| number.parse::<u32>().is_ok())
 }

@@ -1,40 +1,40 @@
-//! A master with its replicas and the other sentinels that watch it.
+//! A monitored master with its replicas and the other sentinels that monitor it, and the connections to them.
 
 use super::node::Expected;
 use super::{time, Address, Core, Kind, Node, Request, HELLO, WARNING};
 
-/// One of the instances that belong to a master.
+/// Identifies one of a master's instances.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Who {
     /// The master itself.
     Master,
-    /// The replica at this place.
+    /// The replica at this index.
     Replica(usize),
-    /// The sentinel at this place.
+    /// The sentinel at this index.
     Sentinel(usize),
 }
 
-/// How far a failover is.
+/// The stage of a failover.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd)]
 pub enum Stage {
-    /// There is none.
+    /// No failover is in progress.
     None,
-    /// Votes are asked for.
+    /// Waiting to be elected leader.
     WaitStart,
-    /// A replica is to be chosen.
+    /// Selecting the replica to promote.
     SelectReplica,
-    /// It is to be told to follow nobody.
+    /// Sending SLAVEOF NO ONE to the selected replica.
     SendNoOne,
-    /// It is to say that it is a master.
+    /// Waiting for the selected replica to report the master role.
     WaitPromotion,
-    /// The others are told to follow it.
+    /// Pointing the other replicas at the new master.
     ReconfigureReplicas,
-    /// It takes the master's place.
+    /// Replacing the master's address with that of the promoted replica.
     UpdateConfig,
 }
 
 impl Stage {
-    /// What SENTINEL MASTER calls it.
+    /// The stage's name in SENTINEL MASTER.
     pub fn name(self) -> &'static str {
         const NAMES: [&str; 7] = [
             "none",
@@ -49,57 +49,58 @@ impl Stage {
     }
 }
 
-/// What the file and SENTINEL SET say of a master.
+/// A master's options, from the configuration file and SENTINEL SET.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// How many have to take it for down.
+    /// The number of sentinels that must agree that the master is down.
     pub quorum: u64,
-    /// After so many milliseconds without a valid answer an instance is down.
+    /// Milliseconds without a valid reply after which an instance is subjectively down.
     pub down_after: i64,
-    /// How long a step of a failover may take.
+    /// The time limit for each stage of a failover, in milliseconds.
     pub failover_timeout: i64,
-    /// How many replicas are told to follow a new master at once.
+    /// The number of replicas that are reconfigured at the same time after a failover.
     pub parallel_syncs: i64,
-    /// User and password of master and replicas.
+    /// `auth-user`, for the master and its replicas.
     pub user: String,
-    /// The password.
+    /// `auth-pass`, for the master and its replicas.
     pub password: String,
     /// `notification-script` and `client-reconfig-script`.
     pub scripts: [String; 2],
-    /// `rename-command`: names as Redis has them, in lower case, and as these servers have them.
+    /// `rename-command`: pairs of a standard command name and its name on these servers.
     pub renamed: Vec<(String, String)>,
-    /// How long a master that came back as another process is not trusted.
+    /// `master-reboot-down-after-period`: milliseconds after which a restarted master that has not replied PONG yet is
+    /// down. 0 disables the check.
     pub reboot_down_after: i64,
 }
 
-/// A master with all that is known of it.
+/// The state of a monitored master.
 pub struct Master {
-    /// What clients call it.
+    /// The name by which clients look it up.
     pub name: String,
     /// The master itself.
     pub node: Node,
     /// Its replicas.
     pub replicas: Vec<Node>,
-    /// The other sentinels that watch it.
+    /// The other sentinels that monitor it.
     pub sentinels: Vec<Node>,
-    /// How it is watched.
+    /// Its monitoring and failover options.
     pub options: Options,
     /// The epoch of the failover that made it the master.
     pub config_epoch: u64,
-    /// Since when enough sentinels take it for down.
+    /// Since when it has been objectively down (ODOWN).
     pub down: Option<i64>,
-    /// Whom this sentinel voted for, and in which epoch.
+    /// The run id of the sentinel that this one last voted for.
     pub leader: String,
-    /// The epoch.
+    /// The epoch of that vote.
     pub leader_epoch: u64,
-    /// How far its failover is.
+    /// The stage of its failover.
     pub stage: Stage,
     pub(super) stage_since: i64,
     pub(super) failover_epoch: u64,
     pub(super) started: i64,
-    /// A client asked for the failover: nobody need agree.
+    /// Whether the failover was started by SENTINEL FAILOVER, and so needs no agreement.
     pub is_forced: bool,
-    /// The replica that is to take its place.
+    /// The index of the replica selected for promotion.
     pub promoted: Option<usize>,
     pub(super) is_delay_told: bool,
 }
@@ -136,13 +137,13 @@ impl Master {
         }
     }
 
-    /// All instances.
+    /// The master, then its replicas, then the other sentinels.
     pub fn all(&self) -> impl Iterator<Item = Who> {
         let (replicas, sentinels) = (0..self.replicas.len(), 0..self.sentinels.len());
         std::iter::once(Who::Master).chain(replicas.map(Who::Replica)).chain(sentinels.map(Who::Sentinel))
     }
 
-    /// One of them.
+    /// The state of one instance.
     pub fn node(&self, who: Who) -> &Node {
         match who {
             Who::Master => &self.node,
@@ -159,7 +160,7 @@ impl Master {
         }
     }
 
-    /// Where the master is as far as clients are concerned: a replica that was promoted has its place already.
+    /// The master's address for clients. Once a replica has been promoted, this is the replica's address.
     pub fn address(&self) -> &Address {
         match self.promoted {
             Some(at) if self.stage >= Stage::ReconfigureReplicas => &self.replicas[at].address,
@@ -167,7 +168,7 @@ impl Master {
         }
     }
 
-    /// What an instance is called: a sentinel by its id, a replica by its address.
+    /// An instance's name: the configured name for a master, the address for a replica, and the run id for a sentinel.
     pub fn name_of(&self, core: &Core, who: Who) -> String {
         let node = self.node(who);
         match who {
@@ -177,7 +178,7 @@ impl Master {
         }
     }
 
-    /// Tells what happened to an instance: `type name ip port @ master ip port`, and what else there is to say.
+    /// Emits an event about an instance: `type name ip port @ master ip port`, followed by `more`.
     pub(super) fn event(&self, core: &mut Core, level: u8, name: &'static str, who: Who, more: &str) {
         let shown = |node: &Node| format!("{} {}", node.address.shown(&core.settings), node.address.port);
         let kind = match who {
@@ -192,7 +193,7 @@ impl Master {
         self.tell_all(core, level, name, text + more);
     }
 
-    /// Tells what happened, also to the script that wants to know.
+    /// Emits an event, and runs the notification script if it is a warning.
     pub(super) fn tell_all(&self, core: &mut Core, level: u8, name: &'static str, text: String) {
         let script = &self.options.scripts[0];
         if level == WARNING && !script.is_empty() {
@@ -201,7 +202,7 @@ impl Master {
         core.event(level, name, text);
     }
 
-    /// Sends an instance a command.
+    /// Sends a command to an instance, and records which reply to expect.
     pub(super) fn ask(&mut self, core: &mut Core, who: Who, expected: Expected, words: &[&str]) {
         let Some(link) = self.node(who).commands else { return };
         self.node_mut(who).expected.push_back(expected);
@@ -217,7 +218,7 @@ impl Master {
         core.requests.push(Request::Send { link, words });
     }
 
-    /// Connects what is not connected.
+    /// Opens an instance's missing links, at most once per ping period.
     pub(super) fn connect(&mut self, core: &mut Core, who: Who) {
         let now = core.now;
         let node = self.node_mut(who);
@@ -242,7 +243,7 @@ impl Master {
         }
     }
 
-    /// Says the password, where there is one, and what the link is called.
+    /// Sends AUTH, if there is a password, and CLIENT SETNAME on a new link.
     fn greet(&mut self, core: &mut Core, who: Who, link: u32, purpose: &str) {
         let settings = &core.settings;
         let (user, password) = match who {
@@ -269,7 +270,7 @@ impl Master {
         }
     }
 
-    /// Ends both links of an instance.
+    /// Closes both links to an instance.
     pub(super) fn hang_up(&mut self, core: &mut Core, who: Who) {
         let node = self.node_mut(who);
         let links = [node.commands.take(), node.channel.take()];

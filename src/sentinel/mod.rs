@@ -1,7 +1,8 @@
-//! Sentinel: watches masters and their replicas, agrees with other sentinels on who is down, and has one of them put a replica in the
-//! place of a master that is. The protocol is Redis Sentinel's, so that both kinds stand in one group.
+//! Sentinel: monitors masters and their replicas, agrees with other sentinels that a master is down, and elects a
+//! leader that promotes a replica. It speaks the Redis Sentinel protocol, so it can form a group with Redis sentinels.
 //!
-//! It is a state machine without I/O. Time is handed in, chance follows from a seed, and what it wants done comes back as [`Request`]s:
+//! It is a state machine without I/O. The time is an argument, randomness comes from a seed, and its outputs are
+//! [`Request`]s:
 //!
 //! ```text
 //! tick(now) ─────────────┐                       ┌──> Dial, Send, HangUp: links to servers and other sentinels
@@ -30,56 +31,56 @@ pub use node::{Kind, Node, Turn};
 use crate::bytes::Rng;
 use node::Expected;
 
-/// The channel on which sentinels find each other.
+/// The Pub/Sub channel on which sentinels discover each other.
 pub const HELLO: &str = "__sentinel__:hello";
 
-/// What the host of a sentinel is to do. In order.
+/// An action for the host to perform. Requests must be performed in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
-    /// Connect a link, by whose number it is called from then on.
+    /// Open a link.
     Dial {
-        /// Its number.
+        /// The number that identifies the link from now on.
         link: u32,
-        /// Where to.
+        /// The hostname or IP address to connect to.
         host: String,
-        /// Its port.
+        /// The port to connect to.
         port: u16,
     },
-    /// Send a command through a link, which may not be connected yet.
+    /// Send a command over a link, which may not be connected yet.
     Send {
         /// The link's number.
         link: u32,
         /// The command.
         words: Vec<String>,
     },
-    /// End a link.
+    /// Close a link.
     HangUp(u32),
-    /// Tell what happened: in the log, and on the channel of this name unless that is empty.
+    /// Log an event, and publish it on the channel `name` unless that is empty.
     Event {
-        /// How important it is, from 0 to 3.
+        /// The log level, from 0 (debug) to 3 (warning).
         level: u8,
-        /// What kind of event.
+        /// The event type, such as `+sdown`.
         name: &'static str,
-        /// To what.
+        /// The event's details.
         text: String,
     },
     /// Run a program with these arguments.
     Script(Vec<String>),
-    /// Write [`Sentinel::lines`] to the configuration file, before anything else is told to anybody.
+    /// Write [`Sentinel::lines`] to the configuration file, before sending anything else.
     Save,
-    /// End the process: a test asked for that.
+    /// Exit the process, as requested by SENTINEL SIMULATE-FAILURE.
     Crash,
 }
 
-/// Levels of events.
+/// Log levels of events.
 const NOTICE: u8 = 2;
 const WARNING: u8 = 3;
 
-/// Times in milliseconds. SENTINEL DEBUG changes them.
+/// Periods and timeouts in milliseconds, which SENTINEL DEBUG can change.
 #[derive(Clone, Debug)]
 pub struct Timing(pub [i64; 13]);
 
-/// What each of [`Timing`] is called.
+/// The name of each entry of [`Timing`].
 pub const TIMES: [&str; 13] = [
     "info-period",
     "ping-period",
@@ -96,7 +97,7 @@ pub const TIMES: [&str; 13] = [
     "script-retry-delay",
 ];
 
-/// Places in [`Timing`].
+/// Indices into [`Timing`].
 mod time {
     pub const INFO: usize = 0;
     pub const PING: usize = 1;
@@ -113,19 +114,20 @@ mod time {
     pub const SCRIPT_RETRY: usize = 12;
 }
 
-/// Most milliseconds by which sentinels that see the same thing start apart.
+/// The maximum random delay in milliseconds that keeps sentinels from starting failovers at the same time.
 const APART: usize = 1000;
 
-/// What concerns all masters.
+/// Global settings, which apply to all masters.
 #[derive(Clone, Debug, Default)]
 pub struct Settings {
-    /// Its own port.
+    /// This sentinel's port.
     pub port: u16,
-    /// The password that its own clients need, which others of its group are given where they have no other.
+    /// The password that this sentinel requires from clients. Also used to authenticate with other sentinels if
+    /// `password` is empty.
     pub own_password: String,
-    /// `sentinel sentinel-user` and `sentinel-pass`: what other sentinels are given.
+    /// `sentinel sentinel-user`, for authenticating with other sentinels.
     pub user: String,
-    /// The password.
+    /// `sentinel sentinel-pass`, for authenticating with other sentinels.
     pub password: String,
     /// `sentinel announce-ip` and `announce-port`.
     pub announced: (String, u16),
@@ -133,29 +135,29 @@ pub struct Settings {
     pub resolves: bool,
     /// `sentinel announce-hostnames`.
     pub announces_names: bool,
-    /// `sentinel deny-scripts-reconfig`.
+    /// The inverse of `sentinel deny-scripts-reconfig`.
     pub allows_scripts: bool,
 }
 
-/// What all masters share: time, chance, epochs, and what is to be done.
+/// The state that all masters share: the time, randomness, the current epoch and pending requests.
 pub struct Core {
-    /// The instant, in milliseconds since 1970.
+    /// The current Unix time in milliseconds.
     pub now: i64,
-    /// Who this is.
+    /// This sentinel's run id.
     pub id: String,
-    /// The highest epoch that is known.
+    /// The current epoch: the highest one seen.
     pub epoch: u64,
-    /// What concerns all masters.
+    /// The global settings.
     pub settings: Settings,
-    /// Periods.
+    /// Periods and timeouts.
     pub timing: Timing,
-    /// Since when time cannot be relied on.
+    /// When TILT mode was entered. While it lasts, times are unreliable and the sentinel takes no action.
     pub tilted: Option<i64>,
-    /// Ends the process after an election, and after a promotion, for tests.
+    /// SENTINEL SIMULATE-FAILURE: whether to crash after an election, and after a promotion.
     pub crashes: [bool; 2],
     rng: Rng,
     next_link: u32,
-    /// Least milliseconds between two ticks; as many more at most.
+    /// The minimum interval between ticks in milliseconds. A random delay of up to the same length is added.
     rhythm: i64,
     last_tick: i64,
     next_tick: i64,
@@ -163,7 +165,7 @@ pub struct Core {
 }
 
 impl Core {
-    /// Notes something in the log alone.
+    /// Logs a message without publishing an event.
     fn note(&mut self, text: String) {
         self.event(NOTICE, "", text);
     }
@@ -186,21 +188,21 @@ impl Core {
     }
 
     fn time(&self, which: usize) -> i64 {
-        // SENTINEL DEBUG takes any number; sums and multiples of these must fit.
+        // SENTINEL DEBUG accepts any number. Cap it so that sums and multiples cannot overflow.
         self.timing.0[which].min(i64::MAX / 16)
     }
 
-    /// Milliseconds that a script may take, and until one that failed is tried again.
+    /// The time limit of a script and the delay before a failed one is retried, in milliseconds.
     pub fn script_times(&self) -> [i64; 2] {
         [time::SCRIPT, time::SCRIPT_RETRY].map(|which| self.time(which))
     }
 
-    /// An instant in the next second, by chance.
+    /// A random time within the next second.
     fn soon(&mut self) -> i64 {
         self.now + self.rng.below(APART) as i64
     }
 
-    /// Takes over an epoch that is higher than the own.
+    /// Adopts an epoch if it is higher than the current one.
     fn see_epoch(&mut self, epoch: u64) {
         if epoch > self.epoch {
             self.epoch = epoch;
@@ -211,22 +213,22 @@ impl Core {
 }
 
 impl Settings {
-    /// Whether an instance may be at this host: a name only where names are looked up.
+    /// Whether a host is acceptable. Hostnames require `resolve-hostnames`.
     fn takes(&self, host: &str) -> bool {
         address::is_ip(host) || self.resolves && !host.is_empty()
     }
 }
 
-/// A sentinel with all that it watches.
+/// The complete state of a sentinel.
 pub struct Sentinel {
-    /// What it watches.
+    /// The monitored masters.
     pub masters: Vec<Master>,
-    /// What all of them share.
+    /// The state that all masters share.
     pub core: Core,
 }
 
 impl Sentinel {
-    /// One that watches nothing yet. Its name and all of its chance follow from the seed.
+    /// Creates a sentinel with no masters. Its run id and all randomness are derived from the seed.
     pub fn new(seed: u64, now: i64) -> Self {
         let mut rng = Rng::new(seed);
         let id = (0..40).map(|_| b"0123456789abcdef"[rng.below(16)] as char).collect();
@@ -250,17 +252,17 @@ impl Sentinel {
         Sentinel { masters: Vec::new(), core }
     }
 
-    /// What is to be done since it was last asked.
+    /// Takes the requests that were queued since the last call.
     pub fn requests(&mut self) -> Vec<Request> {
         std::mem::take(&mut self.core.requests)
     }
 
-    /// When [`Sentinel::tick`] is wanted.
+    /// When [`Sentinel::tick`] is next due.
     pub fn next_tick(&self) -> i64 {
         self.core.next_tick
     }
 
-    /// Does what time asks for.
+    /// Runs the periodic work if it is due.
     pub fn tick(&mut self, now: i64) {
         let core = &mut self.core;
         core.now = now;
@@ -269,7 +271,7 @@ impl Sentinel {
         }
         let passed = now - core.last_tick;
         if passed < 0 || passed > core.time(time::TILT_TRIGGER) {
-            // The process stood still, or the clock was set: nothing that follows from times is true.
+            // The process was stalled or the clock jumped, so elapsed times cannot be trusted.
             core.tilted = Some(now);
             core.event(WARNING, "+tilt", "#tilt mode entered".into());
         } else if core.tilted.is_some_and(|since| now - since >= core.time(time::TILT)) {
@@ -277,18 +279,18 @@ impl Sentinel {
             core.event(WARNING, "-tilt", "#tilt mode exited".into());
         }
         core.last_tick = now;
-        // Not in step with the others, so that they do not all ask for the same vote at once.
+        // Randomize the interval, so that sentinels do not request votes at the same time and split them.
         core.next_tick = now + core.rhythm + core.rng.below(core.rhythm as usize) as i64;
         self.masters.iter_mut().for_each(|master| master.tick(core));
     }
 
-    /// The master of this name.
+    /// Looks up a master by name.
     pub fn master(&mut self, name: &str) -> Option<(&mut Master, &mut Core)> {
         let core = &mut self.core;
         self.masters.iter_mut().find(|master| master.name == name).map(|master| (master, core))
     }
 
-    /// Whose link this is, and whether it is the one for channels.
+    /// The master index and instance that a link belongs to, and whether it is the Pub/Sub link.
     fn find(&mut self, link: u32) -> Option<(usize, Who, bool)> {
         self.masters.iter().enumerate().find_map(|(at, master)| {
             let mut all = master.all();
@@ -297,7 +299,7 @@ impl Sentinel {
         })
     }
 
-    /// Says what addresses a link has: the own one, and the other side's.
+    /// Records the local and remote IP addresses of a connected link.
     pub fn connected(&mut self, link: u32, own: &str, other: &str) {
         let Some((at, who, _)) = self.find(link) else { return };
         let node = self.masters[at].node_mut(who);
@@ -309,7 +311,7 @@ impl Sentinel {
         }
     }
 
-    /// A link ended, or could not be connected.
+    /// Handles a link that was closed or failed to connect.
     pub fn closed(&mut self, link: u32) {
         let Some((at, who, is_channel)) = self.find(link) else { return };
         let node = self.masters[at].node_mut(who);
@@ -320,7 +322,7 @@ impl Sentinel {
         }
     }
 
-    /// Takes a whole reply that came through a link, or a message on its channel.
+    /// Processes one complete reply or Pub/Sub message from a link.
     pub fn reply(&mut self, link: u32, reply: &[u8]) {
         let Some((at, who, is_channel)) = self.find(link) else { return };
         let now = self.core.now;
@@ -354,7 +356,7 @@ impl Sentinel {
     }
 }
 
-/// What a reply holds, one behind the other; errors begin with `-`.
+/// Flattens a reply into a list of strings. Errors are prefixed with `-`.
 fn parts(mut reply: &[u8]) -> Vec<String> {
     use crate::resp::Piece;
     let mut parts = Vec::new();

@@ -1,120 +1,120 @@
-//! One instance that is watched: a master, a replica or another sentinel.
+//! The state of one monitored instance: a master, a replica or another sentinel.
 
 use super::Address;
 use std::collections::VecDeque;
 
-/// What an instance is.
+/// The type of an instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// A master.
     Master,
     /// One of its replicas.
     Replica,
-    /// Another sentinel that watches the same master.
+    /// Another sentinel that monitors the same master.
     Sentinel,
 }
 
-/// What the next reply of a link is to.
+/// The type of reply that a pending command will get.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Expected {
     Pong,
     Info,
     Receivers,
     Vote,
-    /// Nobody minds what it says.
+    /// A reply that is ignored.
     Anything,
 }
 
-/// How far a replica is that was told to follow another master.
+/// A replica's progress in switching to the new master during a failover.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd)]
 pub enum Turn {
-    /// It was told nothing.
+    /// SLAVEOF has not been sent.
     #[default]
     No,
-    /// It was told.
+    /// SLAVEOF has been sent.
     Sent,
-    /// It says that it will.
+    /// The replica reports the new master's address.
     Begun,
-    /// It does.
+    /// The replica's link to the new master is up, or the switch timed out.
     Done,
 }
 
-/// What is known of an instance. Instants are in milliseconds since 1970, 0 for never.
+/// The state of an instance. Times are Unix times in milliseconds, and 0 means never.
 #[derive(Clone, Debug)]
 pub struct Node {
-    /// What it is.
+    /// The type of instance.
     pub kind: Kind,
-    /// Where it is.
+    /// Its host and port.
     pub address: Address,
-    /// Its own name for itself; empty while unknown.
+    /// Its run id, or empty while unknown.
     pub run_id: String,
     pub(super) commands: Option<u32>,
     pub(super) channel: Option<u32>,
     pub(super) expected: VecDeque<Expected>,
-    /// How many replies on the channel link come before the one to SUBSCRIBE.
+    /// The number of replies on the Pub/Sub link that precede the reply to SUBSCRIBE.
     pub(super) channel_greetings: u8,
-    /// A link is missing.
+    /// Whether the command link or the Pub/Sub link is missing.
     pub is_disconnected: bool,
-    /// The own address, as the link to it has it.
+    /// This sentinel's local IP address on the link to the instance.
     pub(super) own_ip: String,
     pub(super) commands_since: i64,
     pub(super) channel_since: i64,
     pub(super) channel_heard: i64,
     pub(super) called: i64,
-    /// When the PING was sent that was not answered yet.
+    /// When the oldest PING without a valid reply was sent, or 0 if there is none.
     pub awaited: i64,
     pub(super) pinged: i64,
-    /// When it last answered as one that works.
+    /// When it last gave a valid reply to PING.
     pub available: i64,
-    /// When it last answered at all.
+    /// When it last gave any reply to PING.
     pub ponged: i64,
-    /// When it was last sent a hello.
+    /// When it last acknowledged a hello.
     pub(super) told: i64,
-    /// Since when it is taken for down.
+    /// Since when it has been subjectively down (SDOWN).
     pub down: Option<i64>,
     /// When it last went down.
     pub(super) last_down: i64,
-    /// When INFO was last read, and what it said.
+    /// When its last INFO reply was received.
     pub info_at: i64,
-    /// The text.
+    /// The cached INFO reply.
     pub info: String,
-    /// Whether it says that it is a master, and since when.
+    /// Whether it reports the master role.
     pub is_master: bool,
-    /// Since when.
+    /// When its reported role last changed.
     pub role_since: i64,
-    /// A script that it ran for too long was killed.
+    /// Whether SCRIPT KILL was sent because it is busy with a script.
     pub is_script_killed: bool,
-    /// It came back as another process: since when it is not trusted.
+    /// When a restart of this master was detected. Cleared once it replies PONG.
     pub rebooted: Option<i64>,
 
-    /// Of a replica: how long its link to the master is down.
+    /// For a replica: how long its link to the master has been down, in milliseconds.
     pub link_down: i64,
     /// Whether that link is up.
     pub is_linked: bool,
-    /// The master that it names.
+    /// The host of the master that it reports.
     pub master_host: String,
-    /// Its port.
+    /// The port of the master that it reports.
     pub master_port: u16,
-    /// When it last changed whom it follows.
+    /// When its reported master last changed.
     pub(super) master_since: i64,
     /// `replica-priority`.
     pub priority: i64,
-    /// How far it is in the stream.
+    /// The replication offset.
     pub offset: u64,
     /// `replica-announced`.
     pub is_announced: bool,
-    /// Whether it follows the new master.
+    /// Its progress in switching to the new master.
     pub turn: Turn,
     pub(super) turn_since: i64,
 
-    /// Of a sentinel: when its last hello came.
+    /// For a sentinel: when its last hello was received.
     pub heard: i64,
-    /// Whether it takes the master for down, too.
+    /// Whether it also considers the master down.
     pub agrees: bool,
     pub(super) answered: i64,
-    /// Whom it voted for; empty for nobody.
+    /// The run id that it voted for, or empty.
     pub leader: String,
-    /// In which epoch.
+    /// The epoch of that vote.
     pub leader_epoch: u64,
 }
 
@@ -134,7 +134,7 @@ impl Node {
             channel_since: 0,
             channel_heard: 0,
             called: 0,
-            // One that never answers is down after its time, too.
+            // Start the timeout now, so that an instance that never replies is also marked as down.
             awaited: now,
             pinged: 0,
             available: now,
@@ -166,7 +166,7 @@ impl Node {
         }
     }
 
-    /// How many questions wait for an answer.
+    /// The number of commands that are waiting for a reply.
     pub fn pending(&self) -> usize {
         self.expected.len()
     }

@@ -1,9 +1,11 @@
+//! Unit tests of a single sentinel: TILT mode, aborted failovers and invalid hellos.
+
 use super::*;
 
-/// When these tests begin, in milliseconds since 1970: nothing was tried lately.
+/// The Unix time in milliseconds at which these tests start. It is large, so that no failover counts as recent.
 const START: i64 = 1_000_000_000_000;
 
-/// A sentinel that decides alone about a master that never answers.
+/// A sentinel with a quorum of 1, whose master never replies.
 fn alone() -> Sentinel {
     let mut sentinel = Sentinel::new(1, START);
     sentinel.configure(&["monitor", "m", "10.0.0.1", "6379", "1"]).unwrap();
@@ -11,7 +13,7 @@ fn alone() -> Sentinel {
     sentinel
 }
 
-/// What happens between two instants, by the names of events.
+/// Runs ticks from `from` to `end`, and returns the names of the emitted events.
 fn pass(sentinel: &mut Sentinel, from: i64, end: i64) -> Vec<&'static str> {
     (from..end).step_by(100).for_each(|now| sentinel.tick(START + now));
     let name = |request| match request {
@@ -38,7 +40,7 @@ fn a_failover_without_a_good_replica_is_given_up() {
     let mut sentinel = alone();
     let events = pass(&mut sentinel, 0, 5000);
     assert!(events.ends_with(&["+failover-state-select-slave", "-failover-abort-no-good-slave"]), "{events:?}");
-    // The next one waits.
+    // The next attempt is delayed.
     assert!(pass(&mut sentinel, 5000, 60_000).is_empty());
 }
 

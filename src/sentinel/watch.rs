@@ -1,9 +1,9 @@
-//! What is done for every instance again and again: questions, and what follows when they are not answered.
+//! Periodic monitoring of each instance: sends PING, INFO and hellos, and detects subjective and objective down states.
 
 use super::node::Expected;
 use super::{time, Core, Kind, Master, Stage, Who, WARNING};
 
-/// Most questions that wait for an answer at once.
+/// The number of pending commands on a link at which no further periodic commands are sent.
 const PENDING: usize = 100;
 
 impl Master {
@@ -68,7 +68,7 @@ impl Master {
         }
     }
 
-    /// Gives up links that look alive and say nothing.
+    /// Closes links that are connected but silent, so that they are reopened.
     fn check_links(&mut self, core: &mut Core, who: Who) {
         let (now, half) = (core.now, self.options.down_after / 2);
         let (reconnect, silence) = (core.time(time::RECONNECT), 3 * core.time(time::PUBLISH));
@@ -97,7 +97,7 @@ impl Master {
             0 => 0,
             awaited => now - awaited,
         };
-        // A master that says it is a replica is none, however well it answers.
+        // A master that keeps reporting the replica role counts as down, even if it replies.
         let is_demoted = node.kind == Kind::Master && !node.is_master && now - node.role_since - 2 * info > down_after;
         let is_down =
             silent > down_after || is_demoted || node.rebooted.is_some_and(|since| reboot > 0 && now - since > reboot);
@@ -112,7 +112,7 @@ impl Master {
         self.event(core, WARNING, if is_down { "+sdown" } else { "-sdown" }, who, "");
     }
 
-    /// Whether so many sentinels take the master for down that it is.
+    /// Updates the objective down state: whether a quorum of sentinels considers the master down.
     fn count_agreeing(&mut self, core: &mut Core) {
         let agreeing = 1 + self.sentinels.iter().filter(|sentinel| sentinel.agrees).count() as u64;
         let quorum = self.options.quorum;
