@@ -5,7 +5,7 @@ use super::node::flag;
 use super::{Action, Cluster, Key, ME, NOBODY, PERIOD};
 
 /// Once per second, this many random nodes are sampled, and the one with the oldest pong is pinged.
-const SAMPLE: usize = 5;
+const PING_SAMPLE_SIZE: usize = 5;
 
 impl Cluster {
     /// Runs the periodic work if it is due.
@@ -23,7 +23,7 @@ impl Cluster {
             self.ping_oldest(&keys);
         }
         for &key in &keys {
-            self.look_after(key, now, timeout);
+            self.check_node(key, now, timeout);
         }
         if self.me().is(flag::REPLICA) {
             if !self.facts.follows {
@@ -36,13 +36,13 @@ impl Cluster {
         if std::mem::replace(&mut self.was_loading, is_loading) != is_loading {
             self.announce(false);
         }
-        self.tick_hand_over();
-        self.judge_state();
+        self.tick_manual_failover();
+        self.update_state();
     }
 
-    fn look_after(&mut self, key: Key, now: i64, timeout: i64) {
+    fn check_node(&mut self, key: Key, now: i64, timeout: i64) {
         let Some(node) = self.node_mut(key) else { return };
-        if node.is(flag::HANDSHAKE) && now - node.born > timeout.max(1000) {
+        if node.is(flag::HANDSHAKE) && now - node.created > timeout.max(1000) {
             return self.remove(key);
         }
         if node.is(flag::NOADDR) {
@@ -51,7 +51,7 @@ impl Cluster {
         let silent = |node: &super::Node| (now - node.ping).min(now - node.heard);
         if node.link.is_some() && node.ping > 0 && now - node.linked > timeout && silent(node) > timeout / 2 {
             // The link may be broken even though the node is healthy, so reconnect.
-            self.hang_up(key);
+            self.disconnect(key);
         }
         let Some(node) = self.node_mut(key) else { return };
         if node.link.is_none() {
@@ -60,10 +60,10 @@ impl Cluster {
             let (ip, port) = (node.ip.clone(), node.bus);
             node.ping = if node.ping > 0 { node.ping } else { now };
             node.set(flag::MEET, false);
-            let packet = self.greeting(kind, extended);
+            let packet = self.heartbeat(kind, extended);
             self.counts[0][kind as usize] += 1;
             self.actions.push_back(Action::Dial(key, ip, port, packet));
-        } else if node.ping == 0 && now - node.pong > timeout / 2 || self.election.is_held_for(key) {
+        } else if node.ping == 0 && now - node.pong > timeout / 2 || self.election.is_paused_for(key) {
             self.ping(key, Kind::Ping);
         }
         let Some(node) = self.node_mut(key) else { return };
@@ -72,13 +72,13 @@ impl Cluster {
             let text = format!("NODE {} possibly failing", node.name());
             self.note(text);
             self.changed();
-            self.judge(key);
+            self.check_failure_quorum(key);
         }
     }
 
     fn ping_oldest(&mut self, keys: &[Key]) {
         let mut oldest: Option<(i64, Key)> = None;
-        for _ in 0..SAMPLE.min(keys.len()) {
+        for _ in 0..PING_SAMPLE_SIZE.min(keys.len()) {
             let key = keys[self.rng.below(keys.len())];
             let Some(node) = self.node(key) else { continue };
             let is_ready = node.link.is_some() && node.ping == 0 && !node.is(flag::HANDSHAKE);
@@ -100,7 +100,7 @@ impl Cluster {
             node.ping = now;
         }
         let extended = node.is(flag::EXTENSIONS);
-        let packet = self.greeting(kind, extended);
+        let packet = self.heartbeat(kind, extended);
         self.send(link, kind, packet);
     }
 
@@ -108,18 +108,18 @@ impl Cluster {
     /// replicas.
     pub(super) fn announce(&mut self, siblings: bool) {
         let master = self.my_master().key;
-        let is_meant = |node: &&super::Node| !siblings || node.key == master || node.master == master;
+        let is_recipient = |node: &&super::Node| !siblings || node.key == master || node.master == master;
         let known = self.nodes.iter().skip(1).filter(|node| !node.is(flag::HANDSHAKE) && node.link.is_some());
-        let keys: Vec<Key> = known.filter(is_meant).map(|node| node.key).collect();
+        let keys: Vec<Key> = known.filter(is_recipient).map(|node| node.key).collect();
         keys.into_iter().for_each(|key| self.ping(key, Kind::Pong));
     }
 
     /// Promotes a node from PFAIL to FAIL if a majority of masters has recently reported it as failing.
-    pub(super) fn judge(&mut self, key: Key) {
-        let (now, twice) = (self.facts.now, 2 * self.settings.timeout);
+    pub(super) fn check_failure_quorum(&mut self, key: Key) {
+        let (now, double_timeout) = (self.facts.now, 2 * self.settings.timeout);
         let (own, quorum) = (self.me().votes() as usize, self.quorum());
         let Some(node) = self.node_mut(key) else { return };
-        node.reports.retain(|(_, at)| now - at <= twice);
+        node.reports.retain(|(_, at)| now - at <= double_timeout);
         if !node.is(flag::PFAIL) || node.is(flag::FAIL) || node.reports.len() + own < quorum {
             return;
         }
@@ -138,7 +138,7 @@ impl Cluster {
         let text = format!("Marking node {} as failing (quorum reached).", node.name());
         self.changed();
         self.note(text);
-        self.judge_state();
+        self.update_state();
     }
 
     /// Starts replicating this node's master, if its address is known.

@@ -11,17 +11,17 @@ use super::{Action, Cluster, Key, Link, ME, NOBODY};
 use crate::bytes::crc16::SLOTS;
 
 /// The time limit of a manual failover, in milliseconds.
-const BY_HAND: i64 = 5000;
+const MANUAL_TIMEOUT_MS: i64 = 5000;
 
 /// The fixed delay before an election, and the limit of an additional random delay, in milliseconds. The first lets the
 /// failure propagate, and the second keeps replicas from starting at the same time.
-const DELAY: i64 = 500;
+const ELECTION_DELAY_MS: i64 = 500;
 
 /// The extra election delay for each sibling replica with newer data, in milliseconds.
-const RANK: i64 = 1000;
+const RANK_DELAY_MS: i64 = 1000;
 
 /// How long a master must be without replicas before one migrates to it, in milliseconds.
-const ORPHANED: i64 = 5000;
+const MIGRATION_DELAY_MS: i64 = 5000;
 
 /// The state of the failover in progress.
 #[derive(Default)]
@@ -32,13 +32,13 @@ pub(super) struct Election {
     is_asked: bool,
     rank: usize,
     votes: usize,
-    by_hand: Option<ByHand>,
+    manual: Option<ManualFailover>,
     /// On a master: the replica for whose manual failover writes are paused, and the deadline.
-    held: Option<(Key, i64)>,
+    paused_for: Option<(Key, i64)>,
 }
 
 /// The state of a manual failover on a replica.
-struct ByHand {
+struct ManualFailover {
     until: i64,
     /// The master's final replication offset, once it has paused writes.
     offset: Option<u64>,
@@ -46,18 +46,18 @@ struct ByHand {
 }
 
 impl Election {
-    pub(super) fn hold_writers(&mut self, now: i64, replica: Key) {
-        self.held = Some((replica, now + BY_HAND));
+    pub(super) fn pause_writes(&mut self, now: i64, replica: Key) {
+        self.paused_for = Some((replica, now + MANUAL_TIMEOUT_MS));
     }
 
-    pub(super) fn is_held_for(&self, replica: Key) -> bool {
-        self.held.is_some_and(|(key, _)| key == replica)
+    pub(super) fn is_paused_for(&self, replica: Key) -> bool {
+        self.paused_for.is_some_and(|(key, _)| key == replica)
     }
 
     /// Records that the master has paused writes at this replication offset.
-    pub(super) fn master_holds(&mut self, offset: u64) {
-        if let Some(by_hand) = &mut self.by_hand {
-            by_hand.offset.get_or_insert(offset);
+    pub(super) fn master_paused(&mut self, offset: u64) {
+        if let Some(manual) = &mut self.manual {
+            manual.offset.get_or_insert(offset);
         }
     }
 }
@@ -65,14 +65,14 @@ impl Election {
 impl Cluster {
     /// Whether writes are paused for a replica's manual failover.
     pub fn holds_writers(&self) -> bool {
-        self.election.held.is_some()
+        self.election.paused_for.is_some()
     }
 
     /// Starts a manual failover on this replica. `by_force` skips coordination with the master.
-    pub(super) fn begin_hand_over(&mut self, by_force: bool) {
-        let until = self.facts.now + BY_HAND;
+    pub(super) fn begin_manual_failover(&mut self, by_force: bool) {
+        let until = self.facts.now + MANUAL_TIMEOUT_MS;
         self.election = Election::default();
-        self.election.by_hand = Some(ByHand { until, offset: None, may_begin: by_force });
+        self.election.manual = Some(ManualFailover { until, offset: None, may_begin: by_force });
         if !by_force {
             let packet = self.message(Kind::BeginFailover, &[]);
             if let Some(link) = self.my_master().link {
@@ -82,15 +82,15 @@ impl Cluster {
     }
 
     /// Resumes writes if the replica's manual failover has timed out.
-    pub(super) fn tick_hand_over(&mut self) {
+    pub(super) fn tick_manual_failover(&mut self) {
         let now = self.facts.now;
-        if self.election.held.is_some_and(|(_, until)| now > until) {
-            self.release_writers();
+        if self.election.paused_for.is_some_and(|(_, until)| now > until) {
+            self.resume_writes();
         }
     }
 
-    fn release_writers(&mut self) {
-        if self.election.held.take().is_some() {
+    fn resume_writes(&mut self) {
+        if self.election.paused_for.take().is_some() {
             self.actions.push_back(Action::Pause(0));
         }
     }
@@ -104,43 +104,44 @@ impl Cluster {
 
     pub(super) fn tick_replica(&mut self) {
         let now = self.facts.now;
-        if let Some(by_hand) = &mut self.election.by_hand {
-            by_hand.may_begin |= self.facts.is_connected && by_hand.offset.is_some_and(|end| self.facts.offset >= end);
-            if now > by_hand.until {
-                self.election.by_hand = None;
+        if let Some(manual) = &mut self.election.manual {
+            manual.may_begin |= self.facts.is_connected && manual.offset.is_some_and(|end| self.facts.offset >= end);
+            if now > manual.until {
+                self.election.manual = None;
                 self.note("Manual failover timed out.".into());
             }
         }
-        let by_hand = self.election.by_hand.as_ref().is_some_and(|by_hand| by_hand.may_begin);
+        let manual = self.election.manual.as_ref().is_some_and(|manual| manual.may_begin);
         let Some(master) = self.node(self.me().master).filter(|master| master.key != ME) else { return };
         let has_failed = master.is(flag::FAIL) && !self.settings.no_failover;
-        if master.count == 0 || !(has_failed || by_hand) {
+        if master.count == 0 || !(has_failed || manual) {
             return self.tick_migration();
         }
         let timeout = self.settings.timeout;
         let silence = self.facts.silence - if self.facts.silence > timeout { timeout } else { 0 };
         let oldest = timeout.saturating_mul(self.settings.validity).saturating_add(self.settings.replica_ping);
-        if self.settings.validity > 0 && silence > oldest && !by_hand {
+        if self.settings.validity > 0 && silence > oldest && !manual {
             return;
         }
-        let patience = (2 * timeout).max(2000);
-        if now - self.election.begins > 2 * patience {
+        let time_limit = (2 * timeout).max(2000);
+        if now - self.election.begins > 2 * time_limit {
             let rank = self.rank();
-            let delay = DELAY + self.rng.below(DELAY as usize) as i64 + rank as i64 * RANK;
+            let delay =
+                ELECTION_DELAY_MS + self.rng.below(ELECTION_DELAY_MS as usize) as i64 + rank as i64 * RANK_DELAY_MS;
             let election = &mut self.election;
-            (election.begins, election.rank) = (if by_hand { now } else { now + delay }, rank);
+            (election.begins, election.rank) = (if manual { now } else { now + delay }, rank);
             (election.votes, election.is_asked) = (0, false);
             self.note(format!("Start of election delayed for {delay} milliseconds (rank #{rank})."));
             // Share this replica's offset, so that its siblings can compute their ranks.
             self.announce(true);
         }
-        if !self.election.is_asked && !by_hand {
+        if !self.election.is_asked && !manual {
             let rank = self.rank();
             let behind = rank.saturating_sub(self.election.rank);
-            self.election.begins += behind as i64 * RANK;
+            self.election.begins += behind as i64 * RANK_DELAY_MS;
             self.election.rank = rank.max(self.election.rank);
         }
-        if now < self.election.begins || now - self.election.begins > patience {
+        if now < self.election.begins || now - self.election.begins > time_limit {
             return;
         }
         if !self.election.is_asked {
@@ -148,14 +149,14 @@ impl Cluster {
             (self.election.epoch, self.election.is_asked) = (self.epoch, true);
             self.note(format!("Starting a failover election for epoch {}.", self.epoch));
             self.changed();
-            let packet = self.vote_request(by_hand);
+            let packet = self.vote_request(manual);
             self.broadcast(Kind::AskVote, packet);
         }
     }
 
     /// Handles a replica's vote request.
-    pub(super) fn judge_request(&mut self, key: Key, link: Link, header: &Header) {
-        let (now, twice) = (self.facts.now, 2 * self.settings.timeout);
+    pub(super) fn handle_vote_request(&mut self, key: Key, link: Link, header: &Header) {
+        let (now, double_timeout) = (self.facts.now, 2 * self.settings.timeout);
         // `self.epoch` already includes the sender's epoch, so a request with a lower one is stale.
         if !self.me().votes() || header.epoch < self.epoch || self.voted >= self.epoch {
             return;
@@ -164,10 +165,10 @@ impl Cluster {
         let own_link = replica.link.unwrap_or(link);
         let Some(master) = self.node(replica.master) else { return };
         let is_due = master.is(flag::FAIL) || header.marks & mark::FORCED != 0;
-        if !is_due || now - master.voted < twice {
+        if !is_due || now - master.voted < double_timeout {
             return;
         }
-        let is_newer = |slot: u16| self.owner(slot).is_some_and(|owner| owner.epoch > header.own_epoch);
+        let is_newer = |slot: u16| self.owner(slot).is_some_and(|owner| owner.epoch > header.config_epoch);
         if (0..SLOTS).any(|slot| header.slots.has(slot) && is_newer(slot)) {
             return;
         }
@@ -190,8 +191,8 @@ impl Cluster {
             return;
         }
         election.votes += 1;
-        let patience = (2 * self.settings.timeout).max(2000);
-        if election.votes >= self.quorum() && self.facts.now - self.election.begins <= patience {
+        let time_limit = (2 * self.settings.timeout).max(2000);
+        if election.votes >= self.quorum() && self.facts.now - self.election.begins <= time_limit {
             self.nodes[0].epoch = self.nodes[0].epoch.max(self.election.epoch);
             self.note("Failover election won: I'm the new master.".into());
             self.note(format!("configEpoch set to {} after successful failover", self.me().epoch));
@@ -206,21 +207,21 @@ impl Cluster {
         self.actions.push_back(Action::Lead);
         for slot in 0..SLOTS {
             if self.owners[slot as usize] == master && master != NOBODY {
-                self.give(slot, ME);
+                self.set_owner(slot, ME);
             }
         }
         self.election = Election::default();
-        self.judge_state();
+        self.update_state();
         self.announce(false);
     }
 
     /// Makes this node the replica of a master.
     pub(super) fn become_replica(&mut self, key: Key) {
-        self.release_writers();
+        self.resume_writes();
         let shard = self.node(key).map_or(self.me().shard, |node| node.shard);
         for slot in 0..SLOTS {
             if self.owners[slot as usize] == ME {
-                self.give(slot, NOBODY);
+                self.set_owner(slot, NOBODY);
             }
         }
         self.moving.clear();
@@ -260,7 +261,7 @@ impl Cluster {
                 node.orphaned = if count > 0 { -1 } else { node.orphaned };
             } else if node.orphaned == -1 {
                 node.orphaned = now;
-            } else if node.orphaned > 0 && now - node.orphaned > ORPHANED {
+            } else if node.orphaned > 0 && now - node.orphaned > MIGRATION_DELAY_MS {
                 orphan = orphan.or(Some(key));
             }
         }

@@ -51,9 +51,9 @@ impl Cluster {
             let _ = if start == end { write!(line, " {start}") } else { write!(line, " {start}-{end}") };
         }
         if node.key == me.key {
-            for &(slot, comes, other) in &self.moving {
+            for &(slot, is_importing, other) in &self.moving {
                 let other = self.node(other).map_or("", Node::name);
-                let _ = write!(line, " [{slot}-{}-{other}]", if comes { '<' } else { '>' });
+                let _ = write!(line, " [{slot}-{}-{other}]", if is_importing { '<' } else { '>' });
             }
         }
         line
@@ -179,7 +179,7 @@ impl Cluster {
             let (start, end) = word.split_once('-').unwrap_or((word, word));
             let (start, end): (u16, u16) = (start.parse().ok()?, end.parse().ok()?);
             (end < SLOTS).then_some(())?;
-            (start..=end).for_each(|slot| self.give(slot, key));
+            (start..=end).for_each(|slot| self.set_owner(slot, key));
         }
         Some(())
     }

@@ -73,12 +73,12 @@ impl Cluster {
         let is_first = self.nodes.iter().all(|node| node.count == 0);
         for (key, (_, slots)) in keys.into_iter().zip(&map.nodes) {
             match is_first {
-                true => self.give_unowned(slots, key),
-                false => slots.iter().for_each(|slot| self.give(slot, key)),
+                true => self.assign_unowned(slots, key),
+                false => slots.iter().for_each(|slot| self.set_owner(slot, key)),
             }
         }
         if !is_first {
-            (0..SLOTS).filter(|&slot| !assigned.has(slot)).for_each(|slot| self.give(slot, NOBODY));
+            (0..SLOTS).filter(|&slot| !assigned.has(slot)).for_each(|slot| self.set_owner(slot, NOBODY));
         }
         (self.epoch, self.nodes[0].epoch) = (map.epoch, map.epoch);
         self.size = self.nodes.iter().filter(|node| node.votes()).count();
@@ -88,7 +88,7 @@ impl Cluster {
     }
 
     /// Assigns unowned slots to a node that has no slots yet.
-    fn give_unowned(&mut self, slots: &SlotSet, to: Key) {
+    fn assign_unowned(&mut self, slots: &SlotSet, to: Key) {
         let mut count = 0;
         for (first, last) in slots.ranges() {
             self.owners[first as usize..=last as usize].fill(to);

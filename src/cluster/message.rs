@@ -95,7 +95,7 @@ pub(super) struct Header {
     pub(super) port: u16,
     pub(super) count: usize,
     pub(super) epoch: u64,
-    pub(super) own_epoch: u64,
+    pub(super) config_epoch: u64,
     pub(super) offset: u64,
     pub(super) sender: NodeId,
     pub(super) slots: SlotSet,
@@ -153,7 +153,7 @@ pub(super) fn read(packet: &[u8]) -> Option<(Header, &[u8])> {
     let port = head.number(2) as u16;
     let kind = *KINDS.get(head.number(2) as usize)?;
     let count = head.number(2) as usize;
-    let (epoch, own_epoch, offset) = (head.number(8), head.number(8), head.number(8));
+    let (epoch, config_epoch, offset) = (head.number(8), head.number(8), head.number(8));
     let sender = head.id();
     let slots = SlotSet(Box::new(head.bytes(2048).try_into().ok()?));
     let master = head.id();
@@ -162,7 +162,7 @@ pub(super) fn read(packet: &[u8]) -> Option<(Header, &[u8])> {
     head.bytes(30);
     let (_, bus, flags, _) = (head.number(2), head.number(2) as u16, head.number(2) as u16, head.number(1));
     let marks = head.number(1) as u8;
-    let least = match kind {
+    let min_length = match kind {
         Ping | Pong | Meet => count * ENTRY,
         Fail => 40,
         Publish | PublishShard => 8,
@@ -174,7 +174,7 @@ pub(super) fn read(packet: &[u8]) -> Option<(Header, &[u8])> {
         port,
         count,
         epoch,
-        own_epoch,
+        config_epoch,
         offset,
         sender,
         slots,
@@ -185,8 +185,8 @@ pub(super) fn read(packet: &[u8]) -> Option<(Header, &[u8])> {
         flags,
         marks,
     };
-    let is_sound = is_id(&header.sender) && is_address(&header.ip) && (header.master == NO_ID || is_id(&header.master));
-    (is_sound && body.len() >= least).then_some((header, body))
+    let is_valid = is_id(&header.sender) && is_address(&header.ip) && (header.master == NO_ID || is_id(&header.master));
+    (is_valid && body.len() >= min_length).then_some((header, body))
 }
 
 impl Header {
@@ -320,7 +320,7 @@ impl Cluster {
 
     /// Builds a PING, PONG or MEET with this node's state and gossip about others. `extended` means that the receiver
     /// supports extensions.
-    pub(super) fn greeting(&mut self, kind: Kind, extended: bool) -> Vec<u8> {
+    pub(super) fn heartbeat(&mut self, kind: Kind, extended: bool) -> Vec<u8> {
         let (mut body, mut entries) = (Vec::new(), 0);
         let wanted = (self.nodes.len() / 10).max(3);
         let count = self.nodes.len();

@@ -5,7 +5,7 @@
 //! ```text
 //! bus messages ─────> receive.rs ──┐               ┌─> Send, Dial, Hangup      links
 //! every 100 ms ─────> cron.rs ─────┼─> slot map ───┼─> Follow, Lead, Lost      replication and keys
-//! commands ─────────> orders.rs ───┘  failover.rs  └─> save, before any action nodes.conf
+//! commands ─────────> commands.rs ─┘  failover.rs  └─> save, before any action nodes.conf
 //! ```
 
 mod cron;
@@ -15,13 +15,13 @@ mod hosted;
 mod message;
 mod moving;
 mod node;
-mod orders;
+mod commands;
 mod receive;
 
+pub use commands::Move;
 pub use file::{ranges, BadFile};
 pub use hosted::SlotMap;
 pub use node::{flag, is_address, is_hostname, Node, NodeId, NO_ID};
-pub use orders::Move;
 pub use receive::Ends;
 
 use crate::bytes::crc16::SLOTS;
@@ -45,10 +45,10 @@ pub const ME: Key = 1;
 pub const PERIOD: i64 = 100;
 
 /// How long a master refuses to serve after startup, in milliseconds, because its slot map may be stale.
-const START_DELAY: i64 = 2000;
+const START_DELAY_MS: i64 = 2000;
 
 /// The maximum number of known nodes. Gossip spreads every node to all others, so the list must be bounded.
-const MOST: usize = 4000;
+const MAX_NODES: usize = 4000;
 
 /// The `cluster-…` configuration parameters.
 #[derive(Clone, Debug)]
@@ -197,8 +197,8 @@ impl Cluster {
     /// Creates a master that knows no other nodes. Its id is derived from the seed.
     pub fn new(seed: u64, settings: Settings) -> Self {
         let mut rng = Rng::new(seed);
-        let mut me = Node::new(ME, node::draw(&mut rng), flag::MYSELF | flag::MASTER);
-        me.shard = node::draw(&mut rng);
+        let mut me = Node::new(ME, node::random_id(&mut rng), flag::MYSELF | flag::MASTER);
+        me.shard = node::random_id(&mut rng);
         Cluster {
             settings,
             facts: Facts::default(),
@@ -275,8 +275,8 @@ impl Cluster {
 
     /// The node that a slot is migrating to, and the node that it is being imported from.
     pub fn moves(&self, slot: u16) -> (Option<&Node>, Option<&Node>) {
-        let other = |comes| {
-            let found = self.moving.iter().find(|moving| (moving.0, moving.1) == (slot, comes));
+        let other = |is_importing| {
+            let found = self.moving.iter().find(|moving| (moving.0, moving.1) == (slot, is_importing));
             found.and_then(|moving| self.node(moving.2))
         };
         (other(false), other(true))
@@ -338,7 +338,7 @@ impl Cluster {
     }
 
     fn is_full(&self) -> bool {
-        self.nodes.len() >= MOST
+        self.nodes.len() >= MAX_NODES
     }
 
     /// Adds a node and returns its key. The caller must have checked that the node list is not full.
@@ -349,17 +349,17 @@ impl Cluster {
         let key = self.next_key;
         self.next_key = self.next_key.wrapping_add(1);
         let mut node = Node::new(key, id, flags);
-        node.born = self.facts.now;
+        node.created = self.facts.now;
         self.nodes.push(node);
         self.changed();
         key
     }
 
     fn remove(&mut self, key: Key) {
-        self.hang_up(key);
+        self.disconnect(key);
         for slot in 0..SLOTS {
             if self.owners[slot as usize] == key {
-                self.give(slot, NOBODY);
+                self.set_owner(slot, NOBODY);
             }
         }
         self.moving.retain(|moving| moving.2 != key);
@@ -375,14 +375,14 @@ impl Cluster {
     }
 
     /// Closes both links to a node. The next tick reconnects.
-    fn hang_up(&mut self, key: Key) {
+    fn disconnect(&mut self, key: Key) {
         let Some(node) = self.node_mut(key) else { return };
         let links = [node.link.take(), node.inbound.take()];
         self.actions.extend(links.into_iter().flatten().map(Action::Hangup));
     }
 
     /// Assigns a slot to a node, or unassigns it if `to` is [`NOBODY`].
-    fn give(&mut self, slot: u16, to: Key) {
+    fn set_owner(&mut self, slot: u16, to: Key) {
         let was = std::mem::replace(&mut self.owners[slot as usize], to);
         self.unclaimed.set(slot, false);
         if was == to {
@@ -413,14 +413,14 @@ impl Cluster {
     }
 
     /// Recomputes the cluster state, `ok` or `fail`.
-    fn judge_state(&mut self) {
+    fn update_state(&mut self) {
         let now = self.facts.now;
         let started = *self.started.get_or_insert(now);
         let voters: Vec<&Node> = self.nodes.iter().filter(|node| node.votes()).collect();
         let reachable = voters.iter().filter(|node| !node.is(flag::FAIL | flag::PFAIL)).count();
         let size = voters.len();
         let is_master = self.me().is(flag::MASTER);
-        if is_master && !self.is_ok && now - started < START_DELAY {
+        if is_master && !self.is_ok && now - started < START_DELAY_MS {
             return;
         }
         let served: usize = voters.iter().filter(|node| !node.is(flag::FAIL)).map(|node| node.count).sum();

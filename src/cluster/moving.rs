@@ -6,7 +6,7 @@ use super::{Cluster, ME};
 use crate::bytes::SlotSet;
 
 /// The time allowed for a failed node's replicas to take over, in addition to twice the node timeout, in milliseconds.
-const ELECTION: i64 = 5000;
+const ELECTION_GRACE_MS: i64 = 5000;
 
 impl Cluster {
     /// Whether any slot is being migrated key by key, with CLUSTER SETSLOT.
@@ -25,17 +25,17 @@ impl Cluster {
     /// previous owner knew.
     pub fn win_slots(&mut self, slots: &SlotSet, above: u64) {
         self.begin_epoch(above);
-        slots.iter().for_each(|slot| self.give(slot, ME));
-        self.judge_state();
+        slots.iter().for_each(|slot| self.set_owner(slot, ME));
+        self.update_state();
         self.announce(false);
     }
 
     /// Returns slots to their previous owner, undoing a takeover that no other node has learned about.
     pub fn return_slots(&mut self, slots: &SlotSet, id: &[u8]) {
         if let Some(key) = self.find(id).map(|node| node.key) {
-            slots.iter().for_each(|slot| self.give(slot, key));
+            slots.iter().for_each(|slot| self.set_owner(slot, key));
         }
-        self.judge_state();
+        self.update_state();
     }
 
     /// Applies another node's report that it has taken over slots from this one in `epoch`.
@@ -48,14 +48,14 @@ impl Cluster {
         let mut all = node.slots.clone();
         all.set_all(slots, true);
         // Both nodes agreed on the transfer, so it applies even if this node's epoch has grown in the meantime.
-        self.take_slots(key, epoch.max(own.saturating_add(1)), &all);
-        self.judge_state();
+        self.apply_slot_claim(key, epoch.max(own.saturating_add(1)), &all);
+        self.update_state();
     }
 
     /// Whether a node is no longer known, or failed so long ago that a replica would have taken over by now.
     pub fn is_lost_for_good(&self, id: &[u8]) -> bool {
-        let patience = 2 * self.settings.timeout + ELECTION;
-        self.find(id).is_none_or(|node| node.is(flag::FAIL) && self.facts.now - node.failed > patience)
+        let time_limit = 2 * self.settings.timeout + ELECTION_GRACE_MS;
+        self.find(id).is_none_or(|node| node.is(flag::FAIL) && self.facts.now - node.failed > time_limit)
     }
 
     /// Takes a new config epoch, so that this node's claim to its slots wins over any other.

@@ -68,7 +68,7 @@ pub struct Node {
     pub pong: i64,
     /// When its last message of any type was received.
     pub heard: i64,
-    pub(super) born: i64,
+    pub(super) created: i64,
     pub(super) failed: i64,
     /// When this node last voted for one of its replicas.
     pub(super) voted: i64,
@@ -105,7 +105,7 @@ impl Node {
             ping: 0,
             pong: 0,
             heard: 0,
-            born: 0,
+            created: 0,
             failed: 0,
             voted: 0,
             orphaned: 0,
@@ -159,6 +159,6 @@ pub fn is_hostname(name: &[u8]) -> bool {
 }
 
 /// Generates a random node id.
-pub(super) fn draw(rng: &mut Rng) -> NodeId {
+pub(super) fn random_id(rng: &mut Rng) -> NodeId {
     std::array::from_fn(|_| b"0123456789abcdef"[rng.below(16)])
 }

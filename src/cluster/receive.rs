@@ -7,10 +7,10 @@ use crate::bytes::crc16::SLOTS;
 use crate::bytes::SlotSet;
 
 /// How long a master pauses writes for a manual failover, in milliseconds. The replica times out before the pause ends.
-const PAUSE: i64 = 10_000;
+const PAUSE_MS: i64 = 10_000;
 
 /// How far in the future a gossiped pong time may be and still be accepted, in milliseconds.
-const AHEAD: i64 = 500;
+const MAX_CLOCK_SKEW_MS: i64 = 500;
 
 /// The IP addresses of both ends of a link.
 #[derive(Clone, Copy, Debug, Default)]
@@ -55,7 +55,7 @@ impl Cluster {
         let sender = self.find(&header.sender).filter(|node| !node.is(flag::HANDSHAKE | flag::MYSELF));
         let sender = sender.map(|node| node.key);
         if let Some(key) = sender {
-            self.hear(key, &header, own.is_none().then_some(link));
+            self.apply_header(key, &header, own.is_none().then_some(link));
         }
         match header.kind {
             Kind::Ping | Kind::Meet => {
@@ -67,7 +67,7 @@ impl Cluster {
                     let ip = if header.ip.is_empty() { ends.there } else { &header.ip };
                     self.begin_handshake(ip, header.port, header.bus, false);
                 }
-                let pong = self.greeting(Kind::Pong, header.marks & mark::EXTENSIONS != 0);
+                let pong = self.heartbeat(Kind::Pong, header.marks & mark::EXTENSIONS != 0);
                 self.send(link, Kind::Pong, pong);
             }
             _ => {}
@@ -76,19 +76,19 @@ impl Cluster {
             let known = if let Some(own) = own { self.identify(own, sender, &header) } else { sender };
             let Some(key) = known else { return };
             if sender.is_none() {
-                self.hear(key, &header, None);
+                self.apply_header(key, &header, None);
             }
             if own.is_none() && header.kind == Kind::Ping {
                 let ip = if header.ip.is_empty() { ends.there } else { &header.ip };
-                self.readdress(key, ip, header.port, header.bus);
+                self.update_address(key, ip, header.port, header.bus);
             }
             if own.is_some() && header.kind == Kind::Pong {
-                self.answered(key, now);
+                self.handle_pong(key, now);
             }
-            self.take_role(key, &header);
+            self.apply_role(key, &header);
             self.follow_masters_master();
-            self.take_claims(key, &header);
-            self.take_gossip(key, &header, body);
+            self.apply_claims(key, &header);
+            self.apply_gossip(key, &header, body);
             let said = header.extensions(body);
             if let Some(node) = self.node_mut(key) {
                 (node.hostname, node.human_name) = (said.hostname, said.human_name);
@@ -119,16 +119,16 @@ impl Cluster {
                     self.actions.push_back(Action::Publish(header.kind == Kind::PublishShard, channel, message));
                 }
             }
-            Kind::AskVote => self.judge_request(key, link, &header),
+            Kind::AskVote => self.handle_vote_request(key, link, &header),
             Kind::Vote => self.count_vote(key, &header),
             Kind::BeginFailover if self.node(key).is_some_and(|node| node.master == ME) => {
-                self.election.hold_writers(now, key);
-                self.actions.push_back(Action::Pause(now + PAUSE));
+                self.election.pause_writes(now, key);
+                self.actions.push_back(Action::Pause(now + PAUSE_MS));
                 self.ping(key, Kind::Ping);
             }
             Kind::Update => {
                 if let Some((epoch, id, slots)) = message::read_update(body) {
-                    self.take_update(epoch, id, slots);
+                    self.apply_update(epoch, id, slots);
                 }
             }
             _ => {}
@@ -155,7 +155,7 @@ impl Cluster {
     }
 
     /// Updates a known node from the header fields that every message has: epochs, offset and flags.
-    fn hear(&mut self, key: Key, header: &Header, inbound: Option<Link>) {
+    fn apply_header(&mut self, key: Key, header: &Header, inbound: Option<Link>) {
         let now = self.facts.now;
         let mut is_new = header.epoch > self.epoch;
         self.epoch = self.epoch.max(header.epoch);
@@ -165,15 +165,15 @@ impl Cluster {
         node.inbound = inbound.or(node.inbound);
         node.set(flag::EXTENSIONS, header.marks & mark::EXTENSIONS != 0);
         node.set(flag::NOFAILOVER, header.flags & flag::NOFAILOVER != 0);
-        if header.own_epoch > node.epoch {
-            node.epoch = header.own_epoch;
+        if header.config_epoch > node.epoch {
+            node.epoch = header.config_epoch;
             is_new = true;
         }
         if is_new {
             self.changed();
         }
         if header.marks & mark::PAUSED != 0 && key == self.me().master {
-            self.election.master_holds(header.offset);
+            self.election.master_paused(header.offset);
         }
     }
 
@@ -188,7 +188,7 @@ impl Cluster {
                 let (ip, port, bus) = (node.ip.clone(), node.port, node.bus);
                 self.remove(key);
                 if sender != ME {
-                    self.readdress(sender, &ip, port, bus);
+                    self.update_address(sender, &ip, port, bus);
                 }
                 return None;
             }
@@ -204,7 +204,7 @@ impl Cluster {
             let node = self.node_mut(key)?;
             node.set(flag::NOADDR, true);
             (node.ip, node.port, node.bus) = (String::new(), 0, 0);
-            self.hang_up(key);
+            self.disconnect(key);
             self.changed();
             return None;
         }
@@ -212,14 +212,14 @@ impl Cluster {
     }
 
     /// Updates a node's address, and reconnects if it changed.
-    fn readdress(&mut self, key: Key, ip: &str, port: u16, bus: u16) {
+    fn update_address(&mut self, key: Key, ip: &str, port: u16, bus: u16) {
         let Some(node) = self.node_mut(key).filter(|node| node.key != ME && !ip.is_empty()) else { return };
         if (&*node.ip, node.port, node.bus) == (ip, port, bus) {
             return;
         }
         (node.ip, node.port, node.bus) = (ip.into(), port, bus);
         node.set(flag::NOADDR, false);
-        self.hang_up(key);
+        self.disconnect(key);
         self.changed();
         if self.me().master == key {
             self.follow_master();
@@ -227,24 +227,24 @@ impl Cluster {
     }
 
     /// Handles a pong, which shows that the node is reachable.
-    fn answered(&mut self, key: Key, now: i64) {
-        let twice = 2 * self.settings.timeout;
+    fn handle_pong(&mut self, key: Key, now: i64) {
+        let double_timeout = 2 * self.settings.timeout;
         let Some(node) = self.node_mut(key) else { return };
         (node.pong, node.ping) = (now, 0);
-        let was_doubted = node.is(flag::PFAIL);
+        let was_pfail = node.is(flag::PFAIL);
         node.set(flag::PFAIL, false);
         // A master with slots stays in FAIL until its replicas have had time to take over.
-        let returns = node.is(flag::FAIL) && (!node.votes() || now - node.failed > twice);
+        let returns = node.is(flag::FAIL) && (!node.votes() || now - node.failed > double_timeout);
         if returns {
             node.set(flag::FAIL, false);
         }
-        if was_doubted || returns {
+        if was_pfail || returns {
             self.changed();
         }
     }
 
     /// Updates a node's role and master from its message header.
-    fn take_role(&mut self, key: Key, header: &Header) {
+    fn apply_role(&mut self, key: Key, header: &Header) {
         let Some(node) = self.node(key) else { return };
         if header.master == NO_ID {
             if node.is(flag::REPLICA) || !node.is(flag::MASTER) {
@@ -258,7 +258,7 @@ impl Cluster {
         if was_master {
             for slot in 0..SLOTS {
                 if self.owners[slot as usize] == key {
-                    self.give(slot, NOBODY);
+                    self.set_owner(slot, NOBODY);
                 }
             }
         }
@@ -290,18 +290,18 @@ impl Cluster {
     }
 
     /// Applies a master's slot claims. If the sender claims slots that have a newer owner, sends it an UPDATE.
-    fn take_claims(&mut self, key: Key, header: &Header) {
+    fn apply_claims(&mut self, key: Key, header: &Header) {
         let Some(node) = self.node(key) else { return };
         let (is_master, my_epoch, my_id) = (node.is(flag::MASTER), self.me().epoch, self.me().id);
         let master = if is_master { Some(node) } else { self.node(node.master) };
         let differs = master.is_some_and(|master| master.slots != header.slots);
         if is_master && differs {
-            self.take_slots(key, header.own_epoch, &header.slots);
+            self.apply_slot_claim(key, header.config_epoch, &header.slots);
         }
         if differs {
             let newer = (0..SLOTS).filter(|&slot| header.slots.has(slot)).find_map(|slot| {
                 let owner = self.owner(slot)?;
-                (owner.key != key && owner.epoch > header.own_epoch && !self.unclaimed.has(slot)).then_some(owner)
+                (owner.key != key && owner.epoch > header.config_epoch && !self.unclaimed.has(slot)).then_some(owner)
             });
             let link = self.node(key).and_then(|node| node.link);
             if let Some((newer, link)) = newer.zip(link) {
@@ -310,7 +310,7 @@ impl Cluster {
             }
         }
         // Resolve a config epoch collision between masters: the one with the smaller id takes a new epoch.
-        if is_master && self.me().is(flag::MASTER) && header.own_epoch == my_epoch && header.sender > my_id {
+        if is_master && self.me().is(flag::MASTER) && header.config_epoch == my_epoch && header.sender > my_id {
             self.epoch = self.epoch.saturating_add(1);
             self.nodes[0].epoch = self.epoch;
             self.changed();
@@ -319,7 +319,7 @@ impl Cluster {
 
     /// Applies the claim of a master with this config epoch. It wins the slots that are unassigned or whose owner has
     /// an older epoch.
-    pub(super) fn take_slots(&mut self, key: Key, epoch: u64, slots: &SlotSet) {
+    pub(super) fn apply_slot_claim(&mut self, key: Key, epoch: u64, slots: &SlotSet) {
         let master = self.my_master().key;
         let (mut lost, mut taken) = (Vec::new(), 0);
         for slot in 0..SLOTS {
@@ -340,7 +340,7 @@ impl Cluster {
                     lost.push(slot);
                 }
                 taken += (owner == master) as usize;
-                self.give(slot, key);
+                self.set_owner(slot, key);
             }
         }
         if taken > 0 && self.my_master().count == 0 && key != ME && self.settings.migrates | self.is_sibling(key) {
@@ -356,7 +356,7 @@ impl Cluster {
         self.node(key).is_some_and(|node| node.shard == self.me().shard)
     }
 
-    fn take_update(&mut self, epoch: u64, id: NodeId, slots: SlotSet) {
+    fn apply_update(&mut self, epoch: u64, id: NodeId, slots: SlotSet) {
         let Some(node) = self.find(&id).filter(|node| node.epoch < epoch && node.key != ME) else { return };
         let key = node.key;
         if node.is(flag::REPLICA) {
@@ -366,10 +366,10 @@ impl Cluster {
             node.epoch = epoch;
         }
         self.changed();
-        self.take_slots(key, epoch, &slots);
+        self.apply_slot_claim(key, epoch, &slots);
     }
 
-    fn take_gossip(&mut self, key: Key, header: &Header, body: &[u8]) {
+    fn apply_gossip(&mut self, key: Key, header: &Header, body: &[u8]) {
         let now = self.facts.now;
         let Some((votes, sender)) = self.node(key).map(|node| (node.votes(), node.id)) else { return };
         for said in header.gossip(body) {
@@ -403,14 +403,14 @@ impl Cluster {
                     node.reports.push((sender, now));
                 }
             }
-            if !fails && node.ping == 0 && node.reports.is_empty() && said.pong <= now + AHEAD {
+            if !fails && node.ping == 0 && node.reports.is_empty() && said.pong <= now + MAX_CLOCK_SKEW_MS {
                 node.pong = node.pong.max(said.pong);
             }
             if has_moved {
-                self.readdress(other, &said.ip, said.port, said.bus);
+                self.update_address(other, &said.ip, said.port, said.bus);
             }
             if votes && fails {
-                self.judge(other);
+                self.check_failure_quorum(other);
             }
         }
     }
@@ -421,7 +421,7 @@ impl Cluster {
         if self.is_full() || self.nodes.iter().any(is_known) {
             return;
         }
-        let id = super::node::draw(&mut self.rng);
+        let id = super::node::random_id(&mut self.rng);
         let key = self.add(id, flag::HANDSHAKE | if meets { flag::MEET } else { 0 });
         if let Some(node) = self.node_mut(key) {
             (node.ip, node.port, node.bus) = (ip.into(), port, bus);

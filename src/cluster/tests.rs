@@ -3,27 +3,27 @@
 use super::*;
 
 #[test]
-fn a_configuration_is_read_as_it_was_written() {
+fn nodes_conf_round_trips() {
     let mut cluster = Cluster::new(1, Settings::default());
     cluster.set_ports(7000, 17000);
     cluster.assign(&[1, 2, 3, 100], true).unwrap();
     let other = cluster.add(*b"0123456789012345678901234567890123456789", flag::MASTER);
-    cluster.give(200, other);
-    cluster.move_slot(100, orders::Move::Out, b"0123456789012345678901234567890123456789", false).unwrap();
+    cluster.set_owner(200, other);
+    cluster.move_slot(100, commands::Move::Out, b"0123456789012345678901234567890123456789", false).unwrap();
     let text = cluster.save();
-    let mut again = Cluster::new(2, Settings::default());
-    again.set_ports(7000, 17000);
-    again.load(&text).unwrap();
-    assert_eq!(again.save(), text);
-    assert_eq!(again.load("nonsense"), Err(BadFile(1)));
-    assert_eq!(again.load(&text[..text.find(" myself").unwrap() + 7]), Err(BadFile(1)), "a line that was cut");
+    let mut reloaded = Cluster::new(2, Settings::default());
+    reloaded.set_ports(7000, 17000);
+    reloaded.load(&text).unwrap();
+    assert_eq!(reloaded.save(), text);
+    assert_eq!(reloaded.load("nonsense"), Err(BadFile(1)));
+    assert_eq!(reloaded.load(&text[..text.find(" myself").unwrap() + 7]), Err(BadFile(1)), "a line that was cut");
 }
 
 const ONE: NodeId = [b'a'; 40];
 const OTHER: NodeId = [b'b'; 40];
 
 /// Creates a node that knows masters with these ids.
-fn beside(ids: &[NodeId]) -> Cluster {
+fn with_masters(ids: &[NodeId]) -> Cluster {
     let mut cluster = Cluster::new(1, Settings::default());
     for &id in ids {
         let key = cluster.add(id, flag::MASTER);
@@ -33,80 +33,80 @@ fn beside(ids: &[NodeId]) -> Cluster {
 }
 
 #[test]
-fn a_replica_has_no_epoch_of_its_own_in_the_file() {
-    let mut cluster = beside(&[ONE, OTHER]);
+fn loaded_replica_does_not_inherit_its_masters_epoch() {
+    let mut cluster = with_masters(&[ONE, OTHER]);
     let (one, other) = (cluster.find(&ONE).unwrap().key, cluster.find(&OTHER).unwrap().key);
     cluster.node_mut(one).unwrap().epoch = 7;
     let replica = cluster.node_mut(other).unwrap();
     (replica.flags, replica.master) = (flag::REPLICA, one);
-    let mut again = Cluster::new(2, Settings::default());
-    again.load(&cluster.save()).unwrap();
-    assert_eq!([&ONE, &OTHER].map(|id| again.find(id).unwrap().epoch), [7, 0]);
+    let mut reloaded = Cluster::new(2, Settings::default());
+    reloaded.load(&cluster.save()).unwrap();
+    assert_eq!([&ONE, &OTHER].map(|id| reloaded.find(id).unwrap().epoch), [7, 0]);
 }
 
 #[test]
-fn who_follows_a_replica_goes_on_to_its_master() {
-    let mut cluster = beside(&[ONE, OTHER]);
+fn replica_of_a_replica_switches_to_the_master() {
+    let mut cluster = with_masters(&[ONE, OTHER]);
     let (one, other) = (cluster.find(&ONE).unwrap().key, cluster.find(&OTHER).unwrap().key);
     cluster.become_replica(one);
-    let mut sender = beside(&[OTHER]);
+    let mut sender = with_masters(&[OTHER]);
     sender.nodes[0].id = ONE;
     let key = sender.find(&OTHER).unwrap().key;
     sender.become_replica(key);
-    let packet = sender.greeting(Kind::Ping, false);
+    let packet = sender.heartbeat(Kind::Ping, false);
     cluster.receive(9, Ends { there: "127.0.0.1", here: "127.0.0.1" }, &packet);
     assert_eq!(cluster.me().master, other);
 }
 
 #[test]
-fn names_that_would_break_the_file_are_not_taken() {
+fn names_that_would_corrupt_nodes_conf_are_rejected() {
     let ends = Ends { there: "127.0.0.1", here: "127.0.0.1" };
     for (hostname, known) in [("a.b-1", "a.b-1"), ("a b", ""), ("a\nb", "")] {
-        let mut cluster = beside(&[ONE]);
-        let mut sender = beside(&[]);
+        let mut cluster = with_masters(&[ONE]);
+        let mut sender = with_masters(&[]);
         sender.nodes[0].id = ONE;
         sender.settings.hostname = hostname.into();
-        cluster.receive(9, ends, &sender.greeting(Kind::Ping, true));
+        cluster.receive(9, ends, &sender.heartbeat(Kind::Ping, true));
         assert_eq!(cluster.find(&ONE).unwrap().hostname, known);
     }
     for (id, ip) in [([b' '; 40], "127.0.0.1"), (OTHER, "a b"), (OTHER, "a,b"), (OTHER, "a\nb")] {
-        let mut cluster = beside(&[ONE]);
-        let mut sender = beside(&[id]);
+        let mut cluster = with_masters(&[ONE]);
+        let mut sender = with_masters(&[id]);
         sender.nodes[0].id = ONE;
         sender.nodes[1].ip = ip.into();
-        cluster.receive(9, ends, &sender.greeting(Kind::Ping, false));
+        cluster.receive(9, ends, &sender.heartbeat(Kind::Ping, false));
         assert_eq!(cluster.nodes.len(), 2, "{ip:?} is not gossiped on");
         sender.settings.ip = ip.into();
         sender.nodes[0].id = if ip == "127.0.0.1" { id } else { ONE };
-        cluster.receive(9, ends, &sender.greeting(Kind::Meet, false));
+        cluster.receive(9, ends, &sender.heartbeat(Kind::Meet, false));
         assert_eq!(cluster.counts[1], [1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0], "the packet is dropped");
     }
 }
 
 #[test]
-fn nobody_is_added_beyond_the_most() {
-    let mut cluster = beside(&[ONE]);
+fn node_count_is_limited() {
+    let mut cluster = with_masters(&[ONE]);
     while !cluster.is_full() {
         cluster.begin_handshake("127.0.0.1", 1, cluster.nodes.len() as u16, false);
     }
     assert!(cluster.meet("127.0.0.2", 1, 1).is_err());
-    let mut sender = beside(&[OTHER]);
+    let mut sender = with_masters(&[OTHER]);
     sender.nodes[0].id = ONE;
-    cluster.receive(9, Ends::default(), &sender.greeting(Kind::Ping, false));
-    assert_eq!(cluster.nodes.len(), MOST);
+    cluster.receive(9, Ends::default(), &sender.heartbeat(Kind::Ping, false));
+    assert_eq!(cluster.nodes.len(), MAX_NODES);
 }
 
 #[test]
-fn a_hand_over_begins_behind_the_masters_offset_too() {
-    let mut cluster = beside(&[ONE]);
+fn manual_failover_starts_when_the_replica_is_past_the_masters_offset() {
+    let mut cluster = with_masters(&[ONE]);
     let master = cluster.find(&ONE).unwrap().key;
     cluster.become_replica(master);
-    cluster.give(0, master);
+    cluster.set_owner(0, master);
     cluster.facts = Facts { now: 1_000_000, offset: 6, is_connected: true, ..Facts::default() };
-    cluster.begin_hand_over(false);
+    cluster.begin_manual_failover(false);
     cluster.tick_replica();
     assert_eq!(cluster.epoch, 0, "the master has not said where its stream ends");
-    cluster.election.master_holds(5);
+    cluster.election.master_paused(5);
     cluster.tick_replica();
     assert_eq!(cluster.epoch, 1, "it asks for votes");
 }

@@ -7,7 +7,7 @@
 
 use super::heap::{Fault, Heap};
 use super::number;
-use super::table::{take_walked, walk};
+use super::table::{charge_deferred, take_deferred_steps};
 use super::value::Value;
 use crate::memory::{self, RESERVE};
 
@@ -135,7 +135,7 @@ impl Heap {
         for count in [length, length / 16] {
             let count = count.max(additional);
             if self.check_limit(length.saturating_add(count).saturating_mul(size)).is_ok() && reserve(count).is_ok() {
-                walk(count * size / 64);
+                charge_deferred(count * size / 64);
                 return self.check_host(count * size);
             }
         }
@@ -174,13 +174,13 @@ impl Heap {
     /// Makes a temporary copy, and charges the steps for parsing it.
     pub fn copy(&self, bytes: &[u8]) -> Result<Vec<u8>, Fault> {
         self.room_for(bytes.len())?;
-        walk(bytes.len() / 4);
+        charge_deferred(bytes.len() / 4);
         Ok(bytes.to_vec())
     }
 
     /// Charges steps in an operation that cannot be suspended, and fails once it has taken too long.
     pub fn work(&mut self, steps: usize) -> Result<(), Fault> {
-        self.steps -= steps as i64 + take_walked();
+        self.steps -= steps as i64 + take_deferred_steps();
         if self.steps < -MAX_OVERRUN {
             return Err(Fault::Overrun);
         }

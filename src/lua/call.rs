@@ -5,12 +5,12 @@
 use super::heap::Fault;
 use super::libraries::{self, Task};
 use super::machine::{Failure, Machine, Outcome, MARGIN, WINDOW};
-use super::table::{take_walked, NONE};
+use super::table::{take_deferred_steps, NONE};
 use super::thread::{Entry, Frame, Status, Thread};
 use super::value::Value;
 
 /// The maximum call depth of a thread. An error handler may use up to twice as many frames.
-const FRAMES: u32 = 20_000;
+const MAX_FRAMES: u32 = 20_000;
 
 /// The arguments of a native: the `count` stack slots after `function`. Its results are written starting at `function`.
 #[derive(Clone, Copy)]
@@ -111,7 +111,7 @@ impl Machine {
         loop {
             let callee = self.thread.stack[function as usize];
             if entry.is_nested() {
-                self.descend()?;
+                self.enter_nested_call()?;
             }
             if callee.is_closure() {
                 return self.enter(function, count, want, entry);
@@ -230,8 +230,8 @@ impl Machine {
 
     #[cold]
     fn overflow(&mut self) -> Result<(), Fault> {
-        if self.thread.capacity > FRAMES {
-            self.hopeless = true;
+        if self.thread.capacity > MAX_FRAMES {
+            self.double_fault = true;
             return Err(Fault::Raised);
         }
         self.thread.capacity *= 2;
@@ -328,7 +328,7 @@ impl Machine {
     /// Continues the suspended native in the top frame.
     fn step(&mut self) -> Result<(), Fault> {
         // A library function that calls other library functions in a loop never reaches the checks in `execute`.
-        self.heap.steps -= take_walked();
+        self.heap.steps -= take_deferred_steps();
         if self.heap.steps < 0 {
             return Err(Fault::Stopped);
         }
@@ -346,7 +346,7 @@ impl Machine {
         let arguments = Arguments { function: frame.function, count: frame.base - frame.function - 1 };
         self.called_by_code = matches!(frame.entry, Entry::Call | Entry::Operation);
         self.in_native = true;
-        self.heap.give_back(task.size());
+        self.heap.uncharge(task.size());
         let next = libraries::step(self, arguments, task)?;
         if self.proceed(next, arguments, frame.want, frame.entry)? {
             self.heap.steps -= 1;
@@ -390,19 +390,19 @@ impl Machine {
                 }
                 Task::Load(.., depth) => {
                     self.thread.depth = depth;
-                    self.hopeless = false;
+                    self.double_fault = false;
                     self.catch(at, task, [Value::NIL, self.error], None)?;
                     return Ok(true);
                 }
                 Task::Handled(depth, handler) => {
-                    if !handler.is_function() || self.hopeless {
-                        self.hopeless = false;
+                    if !handler.is_function() || self.double_fault {
+                        self.double_fault = false;
                         self.thread.depth = depth;
                         let error = self.heap.string(b"error in error handling")?;
                         self.catch(at, task, [Value::FALSE, error], None)?;
                         return Ok(true);
                     }
-                    let free = self.free_place();
+                    let free = self.first_free_slot();
                     let start = free as usize;
                     self.ensure(start + WINDOW + MARGIN)?;
                     let frame = Frame {
@@ -425,8 +425,8 @@ impl Machine {
                 _ => {}
             }
         }
-        if self.hopeless {
-            self.hopeless = false;
+        if self.double_fault {
+            self.double_fault = false;
             self.error = self.heap.string(b"error in error handling")?;
         }
         if self.thread.resumer == NONE {
@@ -451,8 +451,8 @@ impl Machine {
         self.error = Value::NIL;
         self.thread.frames.truncate(at);
         self.thread.tasks.truncate(task);
-        if self.thread.capacity > FRAMES && at as u32 + 2 < FRAMES {
-            self.thread.capacity = FRAMES;
+        if self.thread.capacity > MAX_FRAMES && at as u32 + 2 < MAX_FRAMES {
+            self.thread.capacity = MAX_FRAMES;
         }
         self.close_upvalues(frame.function);
         let start = frame.function as usize;
@@ -516,7 +516,7 @@ impl Machine {
         let place = std::mem::replace(&mut self.thread.resumer, NONE);
         let other = std::mem::take(&mut self.heap.threads.slots[place as usize]);
         if self.thread.status == Status::Dead {
-            self.heap.give_back(self.thread.stack.len() * size_of::<Value>());
+            self.heap.uncharge(self.thread.stack.len() * size_of::<Value>());
             self.thread = Thread { status: Status::Dead, ..Thread::default() };
         }
         self.heap.threads.slots[self.current as usize] = std::mem::replace(&mut self.thread, other);

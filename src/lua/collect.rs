@@ -20,7 +20,7 @@ const CONTAINERS: [fn(u32) -> Value; 5] = [Value::table, Value::closure, Value::
 
 /// The work list: reached objects whose references are not marked yet.
 #[derive(Default)]
-struct Open {
+struct WorkList {
     pending: Vec<Value>,
     /// Some objects did not fit and are marked [`Mark::Deferred`].
     overflowed: bool,
@@ -47,7 +47,7 @@ impl Machine {
 
     /// Marks a value, and adds it to the work list if it can refer to other objects.
     #[inline(never)]
-    fn mark(&mut self, value: Value, open: &mut Open) {
+    fn mark(&mut self, value: Value, open: &mut WorkList) {
         if value.is_string() {
             self.heap.strings.texts.mark(value.place());
         } else if let Some(mark @ Mark::Unreached) = self.marks(value).get_mut(value.place() as usize) {
@@ -61,14 +61,14 @@ impl Machine {
         }
     }
 
-    fn drain(&mut self, open: &mut Open) {
+    fn drain(&mut self, open: &mut WorkList) {
         while let Some(value) = open.pending.pop() {
-            self.look_into(value, open);
+            self.mark_references(value, open);
         }
     }
 
     /// Marks everything that is reachable from the objects marked so far.
-    fn propagate(&mut self, open: &mut Open) {
+    fn propagate(&mut self, open: &mut WorkList) {
         self.drain(open);
         while std::mem::take(&mut open.overflowed) {
             for container in CONTAINERS {
@@ -86,7 +86,7 @@ impl Machine {
         }
     }
 
-    fn mark_place(&mut self, table: u32, open: &mut Open) {
+    fn mark_table_index(&mut self, table: u32, open: &mut WorkList) {
         if table != NONE {
             self.mark(Value::table(table), open);
         }
@@ -94,7 +94,7 @@ impl Machine {
 
     /// Marks a thread's references. Clears the stack above `used`, where stale values may refer to objects about to be
     /// freed.
-    fn mark_thread(&mut self, thread: &mut Thread, used: usize, open: &mut Open) {
+    fn mark_thread(&mut self, thread: &mut Thread, used: usize, open: &mut WorkList) {
         for at in 0..used.min(thread.stack.len()) {
             self.mark(thread.stack[at], open);
         }
@@ -114,7 +114,7 @@ impl Machine {
         for &upvalue in &thread.open {
             self.heap.upvalues.mark(upvalue);
         }
-        self.mark_place(thread.environment, open);
+        self.mark_table_index(thread.environment, open);
         if thread.resumer != NONE {
             self.mark(Value::thread(thread.resumer), open);
         }
@@ -135,13 +135,13 @@ impl Machine {
     }
 
     /// Marks the references of an object.
-    fn look_into(&mut self, value: Value, open: &mut Open) {
+    fn mark_references(&mut self, value: Value, open: &mut WorkList) {
         let place = value.place() as usize;
         if value.is_table() {
             let meta = self.heap.tables.slots[place].meta;
             let (mut weak_keys, mut weak_values) = (false, false);
             if meta != NONE {
-                self.mark_place(meta, open);
+                self.mark_table_index(meta, open);
                 let mode = self.metamethod(value, Event::Mode);
                 if mode.is_string() {
                     let mode = self.heap.strings.bytes(mode);
@@ -184,7 +184,7 @@ impl Machine {
                     }
                 }
             }
-            self.mark_place(self.heap.closures.slots[place].environment, open);
+            self.mark_table_index(self.heap.closures.slots[place].environment, open);
         } else if value.is_native() {
             for value in self.heap.natives.slots[place].data {
                 self.mark(value, open);
@@ -195,12 +195,12 @@ impl Machine {
             self.mark_thread(&mut thread, used, open);
             self.heap.threads.slots[place] = thread;
         } else {
-            self.mark_place(self.heap.proxies.slots[place].meta, open);
+            self.mark_table_index(self.heap.proxies.slots[place].meta, open);
         }
     }
 
     /// Marks the constants and variable names of a prototype and its nested prototypes, once per collection.
-    fn mark_proto(&mut self, root: &std::rc::Rc<Proto>, open: &mut Open) {
+    fn mark_proto(&mut self, root: &std::rc::Rc<Proto>, open: &mut WorkList) {
         if root.marked.get() == self.epoch {
             return;
         }
@@ -290,7 +290,7 @@ impl Machine {
         self.epoch = self.epoch.checked_add(1).unwrap_or(1);
         // Recounting the survivors prevents accounting errors from accumulating.
         self.heap.used = 0;
-        let mut open = Open::default();
+        let mut open = WorkList::default();
         let mut roots = vec![self.globals, self.error, self.next_function, self.index_function, Value::thread(MAIN)];
         roots.push(Value::thread(self.current));
         roots.extend_from_slice(&self.events);
@@ -301,7 +301,7 @@ impl Machine {
         for index in 0..self.pins().len() {
             self.mark(self.pins()[index], &mut open);
         }
-        self.mark_place(self.string_meta, &mut open);
+        self.mark_table_index(self.string_meta, &mut open);
         let mut thread = std::mem::take(&mut self.thread);
         let used = self.used_stack(&thread);
         self.mark_thread(&mut thread, used, &mut open);
@@ -339,7 +339,7 @@ impl Machine {
         let heap = &mut self.heap;
         heap.spare_arrays.refill(&mut heap.tables);
         heap.used += heap.strings.sweep()
-            + heap.tables.sweep(|table| table.held() + size_of_val(table) + OVERHEAD)
+            + heap.tables.sweep(|table| table.allocated_bytes() + size_of_val(table) + OVERHEAD)
             + heap.closures.sweep(|closure| closure.upvalues.len() * 4 + size_of_val(closure) + OVERHEAD)
             + heap.upvalues.sweep(|upvalue| size_of_val(upvalue) + 8)
             + heap.natives.sweep(|native| size_of_val(native) + OVERHEAD)

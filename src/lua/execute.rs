@@ -9,7 +9,7 @@ use super::function::{unpack_size, Code, Op, Proto, Upvalue, CONSTANT, LIST_CHUN
 use super::heap::Fault;
 use super::machine::{Machine, MARGIN, WINDOW};
 use super::number;
-use super::table::{take_walked, NONE};
+use super::table::{take_deferred_steps, NONE};
 use super::thread::Entry;
 use super::value::Value;
 use std::rc::Rc;
@@ -103,7 +103,7 @@ impl Machine {
                     let offset = $offset;
                     pc = (pc as i32 + offset) as usize;
                     if offset < 0 {
-                        self.heap.steps += offset as i64 - take_walked();
+                        self.heap.steps += offset as i64 - take_deferred_steps();
                         if self.heap.steps < 0 {
                             save!();
                             return Err(Fault::Stopped);
@@ -321,7 +321,7 @@ impl Machine {
                         if i.b == 0 {
                             self.ensure((function + count) as usize + MARGIN)?;
                         }
-                        self.heap.steps -= 1 + take_walked();
+                        self.heap.steps -= 1 + take_deferred_steps();
                         if self.heap.steps < 0 {
                             // Repeat this instruction in the next run.
                             pc -= 1;
@@ -364,7 +364,7 @@ impl Machine {
                         if let Some(entered) = self.thread.frames.last_mut() {
                             entered.tail_calls = frame.tail_calls.saturating_add(1);
                         }
-                        self.heap.steps -= 1 + pc as i64 + count as i64 / 8 + take_walked();
+                        self.heap.steps -= 1 + pc as i64 + count as i64 / 8 + take_deferred_steps();
                         continue 'frame;
                     }
                     Op::Return => {
@@ -373,7 +373,7 @@ impl Machine {
                         if !self.thread.open.is_empty() {
                             self.close_upvalues(base as u32);
                         }
-                        self.heap.steps -= pc as i64 + (count / 8) as i64 + take_walked();
+                        self.heap.steps -= pc as i64 + (count / 8) as i64 + take_deferred_steps();
                         self.leave(start, count)?;
                         continue 'frame;
                     }

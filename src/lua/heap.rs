@@ -8,7 +8,7 @@ use super::budget::try_reserve;
 use super::function::{Closure, Proto, Upvalue};
 use super::libraries::Native;
 use super::spare::SpareArrays;
-use super::table::{walk, Hops, Table, NONE};
+use super::table::{charge_deferred, ProbeCounter, Table, NONE};
 use super::thread::Thread;
 use super::value::Value;
 use crate::bytes::{copy_bytes, same};
@@ -93,7 +93,7 @@ fn hash(mut bytes: &[u8]) -> u32 {
 pub(crate) fn compare_bytes(mut a: &[u8], mut b: &[u8]) -> std::cmp::Ordering {
     const CHUNK: usize = 128;
     while a.len() > CHUNK && b.len() > CHUNK && a[..CHUNK] == b[..CHUNK] {
-        walk(CHUNK / 8);
+        charge_deferred(CHUNK / 8);
         (a, b) = (&a[CHUNK..], &b[CHUNK..]);
     }
     a.cmp(b)
@@ -156,7 +156,7 @@ impl Strings {
     pub fn hash(&self, value: Value) -> u32 {
         let text = &self.texts.slots[value.place() as usize];
         if text.hash.get() == 0 {
-            walk(text.bytes.len() / 4);
+            charge_deferred(text.bytes.len() / 4);
             text.hash.set(hash(self.bytes(value)));
         }
         text.hash.get()
@@ -180,9 +180,9 @@ impl Strings {
     #[inline(always)]
     fn find(&self, hash: u32, bytes: &[u8]) -> Option<u32> {
         let mut at = self.buckets[hash as usize & (self.buckets.len() - 1)];
-        let mut hops = Hops::default();
+        let mut probes = ProbeCounter::default();
         while at != NONE {
-            hops.count();
+            probes.count();
             let text = &self.texts.slots[at as usize];
             if text.hash.get() == hash && same(self.bytes_at(at as usize), bytes) {
                 return Some(at);
@@ -300,7 +300,7 @@ impl Heap {
     }
 
     #[inline]
-    pub fn give_back(&mut self, bytes: usize) {
+    pub fn uncharge(&mut self, bytes: usize) {
         self.used = self.used.saturating_sub(bytes);
     }
 
@@ -414,11 +414,11 @@ impl Heap {
 
     /// Resizes a table and accounts for the memory and steps.
     pub fn resize(&mut self, table: u32, array: usize, nodes: usize) -> Result<(), Fault> {
-        let before = self.tables.slots[table as usize].held();
+        let before = self.tables.slots[table as usize].allocated_bytes();
         self.take(Table::bytes(array, Table::node_count(nodes)))?;
         self.tables.slots[table as usize].resize(&self.strings, array, nodes);
         self.steps -= (before / 8) as i64;
-        self.give_back(before);
+        self.uncharge(before);
         self.work(0)
     }
 }

@@ -6,7 +6,7 @@ use super::clock::Clock;
 use super::compiler;
 use super::heap::{Fault, Heap};
 use super::libraries::{self, Native, Task};
-use super::table::{take_walked, NONE};
+use super::table::{take_deferred_steps, NONE};
 use super::thread::{Frame, Status, Thread};
 use super::value::{Kind, Value};
 
@@ -76,7 +76,7 @@ pub struct Machine {
     /// The error that is being raised.
     pub(crate) error: Value,
     /// Whether a stack overflowed again during error handling. No `xpcall` handler is called for such an error.
-    pub(crate) hopeless: bool,
+    pub(crate) double_fault: bool,
     /// Where the first unhandled error was raised.
     pub(crate) raised_at: Option<(Vec<u8>, u32)>,
     pub(crate) globals: Value,
@@ -104,7 +104,7 @@ pub struct Machine {
     pub(crate) index_function: Value,
     pub(crate) random: u64,
     /// Whether `pcall` returns error tables unchanged, as standard Lua does.
-    pub(crate) is_plain: bool,
+    pub(crate) plain_errors: bool,
     clock: Clock,
     /// The total steps granted to all runs. Subtracting the remaining steps gives the number of executed steps.
     granted: i64,
@@ -125,7 +125,7 @@ impl Machine {
             thread: Thread::default(),
             current: 0,
             error: Value::NIL,
-            hopeless: false,
+            double_fault: false,
             raised_at: None,
             globals: Value::NIL,
             string_meta: NONE,
@@ -141,7 +141,7 @@ impl Machine {
             next_function: Value::NIL,
             index_function: Value::NIL,
             random: 0x330E,
-            is_plain: false,
+            plain_errors: false,
             clock: Clock::default(),
             granted: 0,
             text: Vec::new(),
@@ -208,7 +208,7 @@ impl Machine {
         let frames = thread.frames.capacity().max(thread.tasks.capacity()).max(thread.open.capacity());
         let has_returned = thread.resumer == NONE && thread.frames.is_empty() && thread.open.is_empty();
         if has_returned && thread.stack.capacity() <= MAX_REUSED_STACK && frames <= MAX_REUSED_FRAMES {
-            self.heap.give_back(thread.stack.len() * size_of::<Value>());
+            self.heap.uncharge(thread.stack.len() * size_of::<Value>());
             self.thread.reset();
         } else {
             self.drop_threads();
@@ -220,10 +220,10 @@ impl Machine {
         self.next_task = Task::None;
         self.results = (0, 0);
         self.raised_at = None;
-        self.hopeless = false;
+        self.double_fault = false;
         self.heap.full = false;
         self.heap.steps = 0;
-        take_walked();
+        take_deferred_steps();
         self.delivered = (0, 0);
     }
 
@@ -232,7 +232,7 @@ impl Machine {
         loop {
             // Closures that outlive the program keep their variables.
             self.close_upvalues(0);
-            self.heap.give_back(
+            self.heap.uncharge(
                 self.thread.stack.len() * size_of::<Value>() + self.thread.frames.capacity() * size_of::<Frame>(),
             );
             match std::mem::take(&mut self.thread).resumer {
@@ -252,7 +252,7 @@ impl Machine {
 
     /// The steps that remain of the last run. Negative if it took more than it was given.
     pub fn steps_left(&mut self) -> i64 {
-        self.heap.steps -= take_walked();
+        self.heap.steps -= take_deferred_steps();
         self.heap.steps
     }
 
@@ -357,7 +357,7 @@ impl Machine {
     /// Converts any value to a string as `tostring` does, but without metamethods.
     pub fn text(&self, value: Value) -> Vec<u8> {
         let mut text = Vec::new();
-        self.push_any(&mut text, value);
+        self.push_tostring(&mut text, value);
         text
     }
 
@@ -475,7 +475,7 @@ impl Machine {
     /// Makes `pcall` return errors as standard Lua does instead of as Redis does, for comparison tests against standard
     /// Lua.
     pub fn set_plain_errors(&mut self) {
-        self.is_plain = true;
+        self.plain_errors = true;
     }
 
     /// Seeds `math.random`.

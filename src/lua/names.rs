@@ -3,7 +3,7 @@
 use super::budget::excerpt;
 use super::function::{Op, Proto, CONSTANT};
 use super::machine::Machine;
-use super::table::walk;
+use super::table::charge_deferred;
 use super::value::Value;
 
 /// Finds the last instruction before `last` that wrote to `register`.
@@ -62,7 +62,7 @@ fn local(proto: &Proto, register: u8, pc: usize) -> Option<Value> {
 /// Describes the value in a register: the kind of variable that it came from, and its name if known.
 pub(crate) fn describe(proto: &Proto, pc: usize, mut register: u8) -> Option<(&'static [u8], Option<Value>)> {
     loop {
-        walk(pc + proto.locals.len());
+        charge_deferred(pc + proto.locals.len());
         if let Some(name) = local(proto, register, pc) {
             return Some((b"local", Some(name)));
         }
@@ -101,7 +101,7 @@ impl Machine {
         if level == 0 {
             return Some(None);
         }
-        walk(self.thread.frames.len().min(level as usize));
+        charge_deferred(self.thread.frames.len().min(level as usize));
         let mut task = self.thread.tasks.len();
         for (at, frame) in self.thread.frames.iter().enumerate().rev() {
             if frame.is_native() {

@@ -6,7 +6,7 @@ use super::heap::{compare_bytes, Fault, SHORT};
 use super::libraries::Task;
 use super::machine::{Machine, MARGIN, WINDOW};
 use super::number;
-use super::table::{walk, NONE};
+use super::table::{charge_deferred, NONE};
 use super::thread::{Entry, Frame};
 use super::value::Value;
 use std::cmp::Ordering;
@@ -61,11 +61,11 @@ pub(crate) const EVENTS: [&[u8]; 18] = [
 ];
 
 /// The maximum length of an `__index` or `__newindex` chain.
-const CHAIN: usize = 100;
+const MAX_META_CHAIN: usize = 100;
 
 /// The maximum depth of nested C calls in Lua 5.1, and the higher limit for error handlers.
-const DEPTH: u32 = 200;
-const LAST_DEPTH: u32 = 225;
+const MAX_C_CALLS: u32 = 200;
+const MAX_HANDLER_C_CALLS: u32 = 225;
 
 fn event(op: Op) -> Event {
     match op {
@@ -134,7 +134,7 @@ impl Machine {
     }
 
     /// The first stack index above the top frame.
-    pub(crate) fn free_place(&self) -> u32 {
+    pub(crate) fn first_free_slot(&self) -> u32 {
         match self.thread.frames.last() {
             None => 0,
             Some(frame) if frame.is_native() => frame.base,
@@ -169,7 +169,7 @@ impl Machine {
 
     /// Calls a metamethod for the running instruction.
     pub(crate) fn call_event(&mut self, function: Value, arguments: &[Value], entry: Entry) -> Result<(), Fault> {
-        let free = self.free_place();
+        let free = self.first_free_slot();
         let start = free as usize;
         self.ensure(start + arguments.len() + WINDOW + MARGIN)?;
         self.thread.stack[start] = function;
@@ -184,7 +184,7 @@ impl Machine {
         key: Value,
         mut register: Option<u8>,
     ) -> Result<(Value, Option<Value>), Fault> {
-        for _ in 0..CHAIN {
+        for _ in 0..MAX_META_CHAIN {
             let handler;
             if object.is_table() {
                 let value = self.heap.get(object, key);
@@ -229,7 +229,7 @@ impl Machine {
         value: Value,
         mut register: Option<u8>,
     ) -> Result<bool, Fault> {
-        for link in 0..CHAIN {
+        for link in 0..MAX_META_CHAIN {
             let handler;
             if object.is_table() {
                 if self.heap.table(object).readonly {
@@ -290,7 +290,7 @@ impl Machine {
         } else if value.is_string() {
             let text = self.heap.strings.bytes_at(value.place() as usize);
             if value.is_long() {
-                walk(text.len() / 2);
+                charge_deferred(text.len() / 2);
             }
             number::read(text)
         } else {
@@ -441,7 +441,7 @@ impl Machine {
                     return self.type_error(b"concatenate", value, Some((at - base) as u8));
                 }
                 // Lua 5.1 has no equivalent of this continuation frame, so only the metamethod call adds to the depth.
-                let free = self.free_place();
+                let free = self.first_free_slot();
                 self.ensure(free as usize + WINDOW + MARGIN)?;
                 self.reserve_frame()?;
                 self.thread.frames.push(Frame {
@@ -492,14 +492,14 @@ impl Machine {
     }
 
     /// Counts one nested C call, and fails at the depth limit of Lua 5.1.
-    pub(crate) fn descend(&mut self) -> Result<(), Fault> {
+    pub(crate) fn enter_nested_call(&mut self) -> Result<(), Fault> {
         self.thread.depth += 1;
-        if self.thread.depth >= DEPTH {
-            if self.thread.depth == DEPTH {
+        if self.thread.depth >= MAX_C_CALLS {
+            if self.thread.depth == MAX_C_CALLS {
                 return self.fault(b"C stack overflow");
             }
-            if self.thread.depth >= LAST_DEPTH {
-                self.hopeless = true;
+            if self.thread.depth >= MAX_HANDLER_C_CALLS {
+                self.double_fault = true;
                 return Err(Fault::Raised);
             }
         }

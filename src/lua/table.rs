@@ -2,40 +2,40 @@
 //! with a free pointer. Scripts observe this layout through the order of `pairs`, the border that `#` finds and the
 //! timing of rehashes.
 //!
-//! Lookups are O(1) unless keys are crafted to collide, so [`walk`] charges steps for long chains.
+//! Lookups are O(1) unless keys are crafted to collide, so [`charge_deferred`] charges steps for long chains.
 
 use super::heap::Strings;
 use super::value::Value;
 use std::cell::Cell;
 
 thread_local! {
-    static WALKED: Cell<u32> = const { Cell::new(0) };
+    static DEFERRED_STEPS: Cell<u32> = const { Cell::new(0) };
 }
 
-/// Returns and resets the steps charged by [`walk`]. Keys can be crafted to collide, so scanning chains and empty slots
-/// must cost steps.
+/// Returns and resets the steps charged by [`charge_deferred`]. Keys can be crafted to collide, so scanning chains and
+/// empty slots must cost steps.
 #[inline(always)]
-pub(crate) fn take_walked() -> i64 {
-    WALKED.replace(0) as i64
+pub(crate) fn take_deferred_steps() -> i64 {
+    DEFERRED_STEPS.replace(0) as i64
 }
 
 /// Charges steps from code that has no mutable access to the heap.
 #[cold]
 #[inline(never)]
-pub(crate) fn walk(far: usize) {
-    WALKED.set(WALKED.get().saturating_add(far as u32));
+pub(crate) fn charge_deferred(steps: usize) {
+    DEFERRED_STEPS.set(DEFERRED_STEPS.get().saturating_add(steps as u32));
 }
 
 /// Counts the nodes visited in a chain, and charges steps for every 16 of them.
 #[derive(Default)]
-pub(crate) struct Hops(u32);
+pub(crate) struct ProbeCounter(u32);
 
-impl Hops {
+impl ProbeCounter {
     #[inline(always)]
     pub fn count(&mut self) {
         self.0 += 1;
         if self.0 & 15 == 0 {
-            walk(16);
+            charge_deferred(16);
         }
     }
 }
@@ -96,7 +96,7 @@ impl Table {
     }
 
     /// The size in bytes of the table's array and hash parts.
-    pub fn held(&self) -> usize {
+    pub fn allocated_bytes(&self) -> usize {
         Self::bytes(self.array.len(), self.nodes.len())
     }
 
@@ -131,13 +131,13 @@ impl Table {
         }
         let mask = self.nodes.len() - 1;
         let mut at = if mask <= 0xFFFF { key.hash16() } else { strings.hash(key) } as usize & mask;
-        let mut hops = Hops::default();
+        let mut probes = ProbeCounter::default();
         loop {
             let Some(node) = self.nodes.get(at) else { return Value::NIL };
             if node.key == key {
                 return node.value;
             }
-            hops.count();
+            probes.count();
             at = node.next as usize;
         }
     }
@@ -171,13 +171,13 @@ impl Table {
             true => 0,
             false => (bits as u32).wrapping_add((bits >> 32) as u32) as usize % ((self.nodes.len() - 1) | 1),
         };
-        let mut hops = Hops::default();
+        let mut probes = ProbeCounter::default();
         loop {
             let node = self.nodes.get(at)?;
             if node.key.is_number() && node.key.raw_number() == number {
                 return Some(at);
             }
-            hops.count();
+            probes.count();
             at = node.next as usize;
         }
     }
@@ -192,13 +192,13 @@ impl Table {
             return None;
         }
         let mut at = self.main_position(strings, key);
-        let mut hops = Hops::default();
+        let mut probes = ProbeCounter::default();
         loop {
             let node = self.nodes.get(at)?;
             if node.key == key || key.is_long() && strings.same(node.key, key) {
                 return Some(at);
             }
-            hops.count();
+            probes.count();
             at = node.next as usize;
         }
     }
@@ -253,9 +253,9 @@ impl Table {
             let mut other = self.main_position(strings, self.nodes[main].key);
             if other != main {
                 // The occupant is not in its main position, so move it to the free node and relink its chain.
-                let mut hops = Hops::default();
+                let mut probes = ProbeCounter::default();
                 while self.nodes[other].next as usize != main {
-                    hops.count();
+                    probes.count();
                     other = self.nodes[other].next as usize;
                 }
                 self.nodes[other].next = free as u32;
@@ -384,7 +384,7 @@ impl Table {
                 while !self.get_index(at).is_nil() {
                     at += 1;
                 }
-                walk(at as usize);
+                charge_deferred(at as usize);
                 return at - 1;
             }
             high *= 2;
@@ -432,7 +432,7 @@ impl Table {
             }
         };
         if position - start > 16 {
-            walk((position - start) / 2);
+            charge_deferred((position - start) / 2);
         }
         entry
     }

@@ -28,12 +28,12 @@ fn run(machine: &mut Machine, source: &str) -> String {
 }
 
 #[test]
-fn a_program_returns_values() {
+fn program_returns_values() {
     assert_eq!(run(&mut machine(), "return 1 + 1, 'a' .. 'b', nil, true"), "2 ab nil true");
 }
 
 #[test]
-fn a_variable_may_have_a_name_of_any_length() {
+fn variable_names_can_be_long() {
     let name = "n".repeat(100);
     let source =
         format!("local {name} = 1 local function f() {name} = {name} + 1 return {name} end return f() + {name}");
@@ -41,13 +41,13 @@ fn a_variable_may_have_a_name_of_any_length() {
 }
 
 #[test]
-fn errors_name_the_line() {
+fn errors_include_the_line_number() {
     let text = run(&mut machine(), "local a\nreturn a.b");
     assert_eq!(text, "user_script:2: attempt to index local 'a' (a nil value)");
 }
 
 #[test]
-fn a_run_ends_when_its_steps_do_and_goes_on() {
+fn run_suspends_when_out_of_steps_and_resumes() {
     let mut machine = machine();
     start(&mut machine, "local n = 0 for i = 1, 10000 do n = n + i end return n");
     let mut runs = 0;
@@ -60,7 +60,7 @@ fn a_run_ends_when_its_steps_do_and_goes_on() {
 }
 
 #[test]
-fn no_program_catches_the_end_of_its_steps() {
+fn programs_cannot_bypass_the_step_budget() {
     for source in [
         "while true do pcall(function() while true do end end) end",
         "local s = ('a'):rep(300000) while true do pcall(string.find, s, '.-.-.-b') end",
@@ -80,7 +80,7 @@ fn no_program_catches_the_end_of_its_steps() {
 }
 
 #[test]
-fn no_program_catches_the_end_of_its_memory() {
+fn programs_cannot_catch_out_of_memory() {
     for source in [
         "local s = 'x' while true do pcall(function() s = s .. s end) end",
         "local t = {} while true do pcall(function() t[#t + 1] = {} end) end",
@@ -97,7 +97,7 @@ fn no_program_catches_the_end_of_its_memory() {
 }
 
 #[test]
-fn the_host_answers_a_call_or_fails_it() {
+fn host_calls_return_values_or_raise_errors() {
     let mut machine = machine();
     let (globals, call) = (machine.globals(), machine.host_function(3));
     machine.set_field(globals, b"call", call);
@@ -117,7 +117,7 @@ fn the_host_answers_a_call_or_fails_it() {
 }
 
 #[test]
-fn an_error_says_where_it_was_raised() {
+fn failure_reports_its_source_location() {
     let mut machine = machine();
     start(&mut machine, "local function f()\n error({}) end\nf()");
     let Outcome::Failed(failure) = machine.run(1000) else { panic!("it fails") };
@@ -126,7 +126,7 @@ fn an_error_says_where_it_was_raised() {
 }
 
 #[test]
-fn protected_globals_are_as_in_redis() {
+fn protected_globals_behave_as_in_redis() {
     let mut machine = machine();
     let globals = machine.globals();
     machine.refuse_unknown(globals);

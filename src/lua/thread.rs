@@ -65,7 +65,7 @@ pub(crate) enum Status {
 
 /// The initial limit on call depth. Lua 5.1 doubles its frame array, and overflows only when doubling this size exceeds
 /// its limit of 20,000.
-const FRAMES: u32 = 16_384;
+const INITIAL_FRAME_LIMIT: u32 = 16_384;
 
 /// The stack, call frames and status of one thread.
 pub(crate) struct Thread {
@@ -96,7 +96,7 @@ impl Thread {
     pub fn reset(&mut self) {
         debug_assert!(self.tasks.is_empty());
         self.stack.clear();
-        (self.top, self.status, self.capacity) = (0, Status::Dead, FRAMES);
+        (self.top, self.status, self.capacity) = (0, Status::Dead, INITIAL_FRAME_LIMIT);
     }
 
     /// Bytes that the thread has allocated.
@@ -121,7 +121,7 @@ impl Default for Thread {
             resumer: NONE,
             depth: 0,
             start_depth: 0,
-            capacity: FRAMES,
+            capacity: INITIAL_FRAME_LIMIT,
             environment: 0,
         }
     }

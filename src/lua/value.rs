@@ -9,7 +9,7 @@
 pub struct Value(u64);
 
 /// The lowest bit pattern that is not a number.
-const FIRST: u64 = 0xFFF9 << 48;
+const FIRST_TAGGED: u64 = 0xFFF9 << 48;
 
 const SHORT: u64 = 0xFFFA;
 const LONG: u64 = 0xFFFB;
@@ -62,13 +62,13 @@ impl Kind {
 
 impl Value {
     /// `nil`
-    pub const NIL: Value = Value(FIRST);
+    pub const NIL: Value = Value(FIRST_TAGGED);
     /// `false`
-    pub const FALSE: Value = Value(FIRST | 1);
+    pub const FALSE: Value = Value(FIRST_TAGGED | 1);
     /// `true`
-    pub const TRUE: Value = Value(FIRST | 2);
+    pub const TRUE: Value = Value(FIRST_TAGGED | 2);
     /// Replaces a table key that was garbage collected. No value that a script can hold equals it.
-    pub(crate) const DEAD: Value = Value(FIRST | 3);
+    pub(crate) const DEAD: Value = Value(FIRST_TAGGED | 3);
     /// A null pointer, which represents `cjson.null`.
     pub const NULL: Value = Value(POINTER << 32);
 
@@ -90,7 +90,7 @@ impl Value {
     /// `true` or `false`
     #[inline(always)]
     pub fn boolean(yes: bool) -> Value {
-        Value(FIRST | (1 + yes as u64))
+        Value(FIRST_TAGGED | (1 + yes as u64))
     }
 
     #[inline(always)]
@@ -150,7 +150,7 @@ impl Value {
     /// Whether it is a number.
     #[inline(always)]
     pub fn is_number(self) -> bool {
-        self.0 < FIRST
+        self.0 < FIRST_TAGGED
     }
 
     /// The number, or `None` for other types.
@@ -168,13 +168,13 @@ impl Value {
     /// Whether it is `nil`.
     #[inline(always)]
     pub fn is_nil(self) -> bool {
-        self.0 == FIRST
+        self.0 == FIRST_TAGGED
     }
 
     /// Whether it is truthy: neither `nil` nor `false`.
     #[inline(always)]
     pub fn is_true(self) -> bool {
-        self.0.wrapping_sub(FIRST) > 1
+        self.0.wrapping_sub(FIRST_TAGGED) > 1
     }
 
     /// Whether it is a string.

@@ -69,7 +69,7 @@ impl Sentinel {
         if self.masters.iter().any(|master| master.name == name) {
             return Err("Duplicate master name.");
         }
-        if !self.core.settings.takes(host) {
+        if !self.core.settings.accepts_host(host) {
             return Err("Invalid IP address or hostname specified");
         }
         let core = &mut self.core;
@@ -132,7 +132,7 @@ impl Sentinel {
         if old != (master.options.user.clone(), master.options.password.clone()) {
             // Reconnect to authenticate with the new credentials.
             let servers: Vec<Who> = master.all().filter(|who| !matches!(who, Who::Sentinel(_))).collect();
-            servers.into_iter().for_each(|who| master.hang_up(core, who));
+            servers.into_iter().for_each(|who| master.disconnect(core, who));
         }
         if at > 0 {
             core.save();
@@ -171,7 +171,7 @@ impl Sentinel {
         self.core.settings = settings;
         if name.starts_with("sentinel-") {
             for master in &mut self.masters {
-                (0..master.sentinels.len()).for_each(|at| master.hang_up(&mut self.core, Who::Sentinel(at)));
+                (0..master.sentinels.len()).for_each(|at| master.disconnect(&mut self.core, Who::Sentinel(at)));
             }
         }
         self.core.save();

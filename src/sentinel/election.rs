@@ -30,7 +30,7 @@ impl Master {
         }
     }
 
-    pub(super) fn take_vote(&mut self, core: &mut Core, who: Who, parts: &[String]) {
+    pub(super) fn handle_vote(&mut self, core: &mut Core, who: Who, parts: &[String]) {
         let [is_down, leader, epoch] = parts else { return };
         let Ok(epoch) = epoch.parse() else { return };
         let id = self.node(who).run_id.clone();
@@ -49,15 +49,15 @@ impl Master {
     /// Votes for `candidate`, unless this sentinel has already voted in the epoch or knows a later one. Returns its
     /// latest vote and that vote's epoch.
     pub(super) fn vote(&mut self, core: &mut Core, epoch: u64, candidate: &str) -> (String, u64) {
-        core.see_epoch(epoch);
+        core.adopt_epoch(epoch);
         if self.leader_epoch < epoch && core.epoch <= epoch {
             (self.leader, self.leader_epoch) = (candidate.into(), core.epoch);
             // Persist the vote before sending it, so that a restarted sentinel cannot vote twice.
             core.save();
-            self.tell_all(core, WARNING, "+vote-for-leader", format!("{candidate} {epoch}"));
+            self.notify(core, WARNING, "+vote-for-leader", format!("{candidate} {epoch}"));
             // After voting for another sentinel, delay this one's own failover attempt.
             if candidate != core.id {
-                self.started = core.soon();
+                self.started = core.jittered_now();
             }
         }
         (self.leader.clone(), self.leader_epoch)

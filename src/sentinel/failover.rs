@@ -17,8 +17,8 @@ impl Master {
         }
         let left = self.options.failover_timeout.saturating_mul(2).saturating_sub(core.now - self.started);
         if left > 0 {
-            if !self.is_delay_told {
-                self.is_delay_told = true;
+            if !self.is_delay_logged {
+                self.is_delay_logged = true;
                 let seconds = left / 1000;
                 core.note(format!("Next failover of {} is delayed by {seconds} seconds", self.name));
             }
@@ -33,7 +33,7 @@ impl Master {
         core.event(WARNING, "+new-epoch", core.epoch.to_string());
         self.enter(core, Stage::WaitStart);
         self.event(core, WARNING, "+try-failover", Who::Master, "");
-        (self.failover_epoch, self.started, self.is_delay_told) = (core.epoch, core.soon(), false);
+        (self.failover_epoch, self.started, self.is_delay_logged) = (core.epoch, core.jittered_now(), false);
     }
 
     /// SENTINEL FAILOVER: starts a failover without agreement from other sentinels.
@@ -83,7 +83,7 @@ impl Master {
                 None => self.abort(core, "-failover-abort-no-good-slave"),
             },
             (Stage::SendNoOne, Some(at)) if self.replicas[at].commands.is_some() => {
-                self.have_follow(core, Who::Replica(at), None);
+                self.send_replicaof(core, Who::Replica(at), None);
                 self.enter(core, Stage::WaitPromotion);
             }
             (Stage::SendNoOne | Stage::WaitPromotion, _) if is_late => {
@@ -97,8 +97,8 @@ impl Master {
     fn wait_for_votes(&mut self, core: &mut Core) {
         let leader = self.elected(core, self.failover_epoch);
         if leader.as_ref() != Some(&core.id) && !self.is_forced {
-            let patience = core.time(time::ELECTION).min(self.options.failover_timeout);
-            if core.now - self.started > patience {
+            let timeout = core.time(time::ELECTION).min(self.options.failover_timeout);
+            if core.now - self.started > timeout {
                 self.abort(core, "-failover-abort-not-elected");
             }
             return;
@@ -134,7 +134,7 @@ impl Master {
 
     /// Makes an instance replicate `master`, or become a master if it is `None`. Also disconnects its clients, so that
     /// they look up the master again.
-    pub(super) fn have_follow(&mut self, core: &mut Core, who: Who, master: Option<&Address>) {
+    pub(super) fn send_replicaof(&mut self, core: &mut Core, who: Who, master: Option<&Address>) {
         let port = master.map_or("ONE".into(), |address| address.port.to_string());
         let host = master.map_or("NO", |address| address.shown(&core.settings));
         let host = host.to_owned();
@@ -162,7 +162,7 @@ impl Master {
         let (from, to) = (self.node.address.clone(), self.replicas[at].address.clone());
         self.enter(core, Stage::ReconfigureReplicas);
         self.run_script(core, "leader", &from, &to);
-        self.hasten_hellos(core);
+        self.force_hellos(core);
     }
 
     /// Runs the `client-reconfig-script`, which notifies clients of a new master.
@@ -194,7 +194,7 @@ impl Master {
             let is_waiting = replica.turn == Turn::No && !replica.is_disconnected;
             if is_waiting && (busy < self.options.parallel_syncs || is_late) {
                 busy += 1;
-                self.have_follow(core, Who::Replica(at), Some(&address));
+                self.send_replicaof(core, Who::Replica(at), Some(&address));
                 (self.replicas[at].turn, self.replicas[at].turn_since) = (Turn::Sent, core.now);
                 let name = if is_late { "+slave-reconf-sent-be" } else { "+slave-reconf-sent" };
                 self.event(core, NOTICE, name, Who::Replica(at), "");
@@ -228,7 +228,7 @@ impl Master {
     pub(super) fn switch_to(&mut self, core: &mut Core, address: Address) {
         let shown = |address: &Address| format!("{} {}", address.shown(&core.settings), address.port);
         let text = format!("{} {} {}", self.name, shown(&self.node.address), shown(&address));
-        self.tell_all(core, WARNING, "+switch-master", text);
+        self.notify(core, WARNING, "+switch-master", text);
         let old = self.node.address.clone();
         let mut replicas: Vec<Address> = self.replicas.iter().map(|replica| replica.address.clone()).collect();
         replicas.push(old);
@@ -243,7 +243,7 @@ impl Master {
     /// Starts monitoring a replica, unless it is already known.
     pub(super) fn add_replica(&mut self, core: &mut Core, address: Address) {
         let is_known = self.replicas.iter().any(|replica| replica.address.equals(&address));
-        if is_known || self.node.address.equals(&address) || !core.settings.takes(&address.host) {
+        if is_known || self.node.address.equals(&address) || !core.settings.accepts_host(&address.host) {
             return;
         }
         self.replicas.push(Node::new(Kind::Replica, address, core.now));
@@ -255,7 +255,7 @@ impl Master {
     pub(super) fn forget(&mut self, core: &mut Core, all: bool) {
         let count = if all { usize::MAX } else { 1 + self.replicas.len() };
         let gone: Vec<Who> = self.all().take(count).collect();
-        gone.into_iter().for_each(|who| self.hang_up(core, who));
+        gone.into_iter().for_each(|who| self.disconnect(core, who));
         self.replicas.clear();
         if all {
             self.sentinels.clear();

@@ -7,7 +7,7 @@ use super::{time, Address, Core, Kind, Master, Node, Sentinel, Who, HELLO, NOTIC
 
 impl Master {
     /// Publishes a hello with this sentinel's address and its current configuration of the master.
-    pub(super) fn say_hello(&mut self, core: &mut Core, who: Who) {
+    pub(super) fn send_hello(&mut self, core: &mut Core, who: Who) {
         let settings = &core.settings;
         let (host, port) = &settings.announced;
         let own = if host.is_empty() { &self.node(who).own_ip } else { host };
@@ -22,9 +22,9 @@ impl Master {
     }
 
     /// Makes the next hello to every instance due immediately.
-    pub(super) fn hasten_hellos(&mut self, core: &Core) {
+    pub(super) fn force_hellos(&mut self, core: &Core) {
         for who in self.all() {
-            self.node_mut(who).told -= core.time(time::PUBLISH) + 1;
+            self.node_mut(who).last_hello -= core.time(time::PUBLISH) + 1;
         }
     }
 
@@ -43,7 +43,7 @@ impl Master {
             let name = if is_moved { "+sentinel-address-switch" } else { "+sentinel-invalid-addr" };
             let more = format!(" ip {} port {} for {id}", address.ip, address.port);
             self.event(core, NOTICE, name, Who::Sentinel(at), &more);
-            self.hang_up(core, Who::Sentinel(at));
+            self.disconnect(core, Who::Sentinel(at));
             if is_moved {
                 self.sentinels.remove(at);
             } else {
@@ -68,16 +68,17 @@ impl Sentinel {
         let parts: Vec<&str> = hello.split(',').collect();
         let [ip, port, id, epoch, name, master_ip, master_port, config_epoch] = parts[..] else { return };
         let settings = &self.core.settings;
-        let is_sound =
-            id.bytes().all(|byte| byte.is_ascii_alphanumeric()) && settings.takes(ip) && settings.takes(master_ip);
-        if id == self.core.id || !is_sound {
+        let is_valid = id.bytes().all(|byte| byte.is_ascii_alphanumeric())
+            && settings.accepts_host(ip)
+            && settings.accepts_host(master_ip);
+        if id == self.core.id || !is_valid {
             return;
         }
         let numbers = (port.parse(), master_port.parse(), epoch.parse(), config_epoch.parse::<u64>());
         let (Ok(port), Ok(master_port), Ok(epoch), Ok(config_epoch)) = numbers else { return };
         let Some((master, core)) = self.master(name) else { return };
         let at = master.meet(core, id, Address::new(ip, port));
-        core.see_epoch(epoch);
+        core.adopt_epoch(epoch);
         master.sentinels[at].heard = core.now;
         if config_epoch <= master.config_epoch {
             return;

@@ -4,10 +4,10 @@ use super::node::Turn;
 use super::{time, Address, Core, Kind, Master, Stage, Who, NOTICE, WARNING};
 
 /// The maximum size in bytes of an INFO reply that is cached.
-const KEPT: usize = 64 << 10;
+const MAX_INFO_BYTES: usize = 64 << 10;
 
 impl Master {
-    pub(super) fn take_info(&mut self, core: &mut Core, who: Who, text: &str) {
+    pub(super) fn handle_info(&mut self, core: &mut Core, who: Who, text: &str) {
         let now = core.now;
         let node = self.node_mut(who);
         let mut is_master = None;
@@ -38,7 +38,7 @@ impl Master {
                 _ => {}
             }
         }
-        if text.len() <= KEPT {
+        if text.len() <= MAX_INFO_BYTES {
             text.clone_into(&mut node.info);
         }
         if rebooted {
@@ -65,14 +65,14 @@ impl Master {
         // Take no action in TILT mode, where times are unreliable.
         if let (Who::Replica(at), None) = (who, core.tilted) {
             match is_master {
-                true => self.see_other_master(core, at),
-                false => self.see_replica(core, at),
+                true => self.handle_master_role(core, at),
+                false => self.handle_replica_role(core, at),
             }
         }
     }
 
     /// Handles a replica that reports the master role: either the promoted replica, or an old master that has returned.
-    fn see_other_master(&mut self, core: &mut Core, at: usize) {
+    fn handle_master_role(&mut self, core: &mut Core, at: usize) {
         if self.promoted == Some(at) {
             if self.stage == Stage::WaitPromotion {
                 self.finish_promotion(core, at);
@@ -83,19 +83,23 @@ impl Master {
         let wait = 4 * core.time(time::PUBLISH);
         if self.is_sane(core) && self.was_up(core, at, wait) && core.now - self.replicas[at].role_since > wait {
             let address = self.node.address.clone();
-            self.have_follow(core, Who::Replica(at), Some(&address));
+            self.send_replicaof(core, Who::Replica(at), Some(&address));
             self.event(core, NOTICE, "+convert-to-slave", Who::Replica(at), "");
         }
     }
 
-    fn see_replica(&mut self, core: &mut Core, at: usize) {
+    fn handle_replica_role(&mut self, core: &mut Core, at: usize) {
         let replica = &self.replicas[at];
         let follows = |address: &Address| address.is(&replica.master_host, replica.master_port);
         let wait = self.options.failover_timeout;
-        let is_astray = !follows(&self.node.address) && self.promoted.is_none();
-        if is_astray && self.is_sane(core) && self.was_up(core, at, wait) && core.now - replica.master_since > wait {
+        let has_wrong_master = !follows(&self.node.address) && self.promoted.is_none();
+        if has_wrong_master
+            && self.is_sane(core)
+            && self.was_up(core, at, wait)
+            && core.now - replica.master_since > wait
+        {
             let address = self.node.address.clone();
-            self.have_follow(core, Who::Replica(at), Some(&address));
+            self.send_replicaof(core, Who::Replica(at), Some(&address));
             return self.event(core, NOTICE, "+fix-slave-config", Who::Replica(at), "");
         }
         let Some(promoted) = self.promoted else { return };

@@ -102,7 +102,7 @@ pub struct Master {
     pub is_forced: bool,
     /// The index of the replica selected for promotion.
     pub promoted: Option<usize>,
-    pub(super) is_delay_told: bool,
+    pub(super) is_delay_logged: bool,
 }
 
 impl Master {
@@ -133,7 +133,7 @@ impl Master {
             started: 0,
             is_forced: false,
             promoted: None,
-            is_delay_told: false,
+            is_delay_logged: false,
         }
     }
 
@@ -190,11 +190,11 @@ impl Master {
         if who != Who::Master {
             text = format!("{text} @ {} {}", self.name, shown(&self.node));
         }
-        self.tell_all(core, level, name, text + more);
+        self.notify(core, level, name, text + more);
     }
 
     /// Emits an event, and runs the notification script if it is a warning.
-    pub(super) fn tell_all(&self, core: &mut Core, level: u8, name: &'static str, text: String) {
+    pub(super) fn notify(&self, core: &mut Core, level: u8, name: &'static str, text: String) {
         let script = &self.options.scripts[0];
         if level == WARNING && !script.is_empty() {
             core.requests.push(Request::Script(vec![script.clone(), name.into(), text.clone()]));
@@ -222,29 +222,29 @@ impl Master {
     pub(super) fn connect(&mut self, core: &mut Core, who: Who) {
         let now = core.now;
         let node = self.node_mut(who);
-        if !node.is_disconnected || node.address.port == 0 || now - node.called < core.time(time::PING) {
+        if !node.is_disconnected || node.address.port == 0 || now - node.last_connect < core.time(time::PING) {
             return;
         }
-        node.called = now;
+        node.last_connect = now;
         node.is_disconnected = false;
         if node.commands.is_none() {
             let link = core.dial(&node.address);
             (node.commands, node.commands_since) = (Some(link), now);
-            self.greet(core, who, link, "cmd");
+            self.send_handshake(core, who, link, "cmd");
             self.ping(core, who);
         }
         let node = self.node_mut(who);
         if node.kind != Kind::Sentinel && node.channel.is_none() {
             let link = core.dial(&node.address);
             (node.channel, node.channel_since, node.channel_heard) = (Some(link), now, now);
-            node.channel_greetings = 0;
-            self.greet(core, who, link, "pubsub");
+            node.handshake_replies = 0;
+            self.send_handshake(core, who, link, "pubsub");
             self.send(core, who, link, &["SUBSCRIBE", HELLO]);
         }
     }
 
     /// Sends AUTH, if there is a password, and CLIENT SETNAME on a new link.
-    fn greet(&mut self, core: &mut Core, who: Who, link: u32, purpose: &str) {
+    fn send_handshake(&mut self, core: &mut Core, who: Who, link: u32, purpose: &str) {
         let settings = &core.settings;
         let (user, password) = match who {
             Who::Sentinel(_) if settings.password.is_empty() => (String::new(), settings.own_password.clone()),
@@ -265,13 +265,13 @@ impl Master {
             if node.commands == Some(link) {
                 node.expected.push_back(Expected::Anything);
             } else {
-                node.channel_greetings += 1;
+                node.handshake_replies += 1;
             }
         }
     }
 
     /// Closes both links to an instance.
-    pub(super) fn hang_up(&mut self, core: &mut Core, who: Who) {
+    pub(super) fn disconnect(&mut self, core: &mut Core, who: Who) {
         let node = self.node_mut(who);
         let links = [node.commands.take(), node.channel.take()];
         node.expected.clear();

@@ -115,7 +115,7 @@ mod time {
 }
 
 /// The maximum random delay in milliseconds that keeps sentinels from starting failovers at the same time.
-const APART: usize = 1000;
+const MAX_DESYNC_MS: usize = 1000;
 
 /// Global settings, which apply to all masters.
 #[derive(Clone, Debug, Default)]
@@ -158,7 +158,7 @@ pub struct Core {
     rng: Rng,
     next_link: u32,
     /// The minimum interval between ticks in milliseconds. A random delay of up to the same length is added.
-    rhythm: i64,
+    tick_interval: i64,
     last_tick: i64,
     next_tick: i64,
     requests: Vec<Request>,
@@ -198,12 +198,12 @@ impl Core {
     }
 
     /// A random time within the next second.
-    fn soon(&mut self) -> i64 {
-        self.now + self.rng.below(APART) as i64
+    fn jittered_now(&mut self) -> i64 {
+        self.now + self.rng.below(MAX_DESYNC_MS) as i64
     }
 
     /// Adopts an epoch if it is higher than the current one.
-    fn see_epoch(&mut self, epoch: u64) {
+    fn adopt_epoch(&mut self, epoch: u64) {
         if epoch > self.epoch {
             self.epoch = epoch;
             self.save();
@@ -214,7 +214,7 @@ impl Core {
 
 impl Settings {
     /// Whether a host is acceptable. Hostnames require `resolve-hostnames`.
-    fn takes(&self, host: &str) -> bool {
+    fn accepts_host(&self, host: &str) -> bool {
         address::is_ip(host) || self.resolves && !host.is_empty()
     }
 }
@@ -244,7 +244,7 @@ impl Sentinel {
             crashes: [false; 2],
             rng,
             next_link: 0,
-            rhythm: 50,
+            tick_interval: 50,
             last_tick: now,
             next_tick: now,
             requests: Vec::new(),
@@ -280,7 +280,7 @@ impl Sentinel {
         }
         core.last_tick = now;
         // Randomize the interval, so that sentinels do not request votes at the same time and split them.
-        core.next_tick = now + core.rhythm + core.rng.below(core.rhythm as usize) as i64;
+        core.next_tick = now + core.tick_interval + core.rng.below(core.tick_interval as usize) as i64;
         self.masters.iter_mut().for_each(|master| master.tick(core));
     }
 
@@ -332,8 +332,8 @@ impl Sentinel {
         let node = master.node_mut(who);
         if is_channel {
             node.channel_heard = now;
-            if node.channel_greetings > 0 {
-                node.channel_greetings -= 1;
+            if node.handshake_replies > 0 {
+                node.handshake_replies -= 1;
             } else if first.starts_with('-') {
                 // SUBSCRIBE was refused, usually because of a wrong password, so no hello would ever arrive.
                 (node.channel, node.is_disconnected) = (None, true);
@@ -347,10 +347,10 @@ impl Sentinel {
             return;
         }
         match node.expected.pop_front() {
-            Some(Expected::Pong) => master.take_pong(&mut self.core, who, first),
-            Some(Expected::Info) if !first.starts_with('-') => master.take_info(&mut self.core, who, first),
-            Some(Expected::Receivers) if !first.starts_with('-') => node.told = now,
-            Some(Expected::Vote) => master.take_vote(&mut self.core, who, &parts),
+            Some(Expected::Pong) => master.handle_pong(&mut self.core, who, first),
+            Some(Expected::Info) if !first.starts_with('-') => master.handle_info(&mut self.core, who, first),
+            Some(Expected::Receivers) if !first.starts_with('-') => node.last_hello = now,
+            Some(Expected::Vote) => master.handle_vote(&mut self.core, who, &parts),
             _ => {}
         }
     }

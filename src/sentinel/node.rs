@@ -52,7 +52,7 @@ pub struct Node {
     pub(super) channel: Option<u32>,
     pub(super) expected: VecDeque<Expected>,
     /// The number of replies on the Pub/Sub link that precede the reply to SUBSCRIBE.
-    pub(super) channel_greetings: u8,
+    pub(super) handshake_replies: u8,
     /// Whether the command link or the Pub/Sub link is missing.
     pub is_disconnected: bool,
     /// This sentinel's local IP address on the link to the instance.
@@ -60,7 +60,7 @@ pub struct Node {
     pub(super) commands_since: i64,
     pub(super) channel_since: i64,
     pub(super) channel_heard: i64,
-    pub(super) called: i64,
+    pub(super) last_connect: i64,
     /// When the oldest PING without a valid reply was sent, or 0 if there is none.
     pub awaited: i64,
     pub(super) pinged: i64,
@@ -69,7 +69,7 @@ pub struct Node {
     /// When it last gave any reply to PING.
     pub ponged: i64,
     /// When it last acknowledged a hello.
-    pub(super) told: i64,
+    pub(super) last_hello: i64,
     /// Since when it has been subjectively down (SDOWN).
     pub down: Option<i64>,
     /// When it last went down.
@@ -127,19 +127,19 @@ impl Node {
             commands: None,
             channel: None,
             expected: VecDeque::new(),
-            channel_greetings: 0,
+            handshake_replies: 0,
             is_disconnected: true,
             own_ip: String::new(),
             commands_since: 0,
             channel_since: 0,
             channel_heard: 0,
-            called: 0,
+            last_connect: 0,
             // Start the timeout now, so that an instance that never replies is also marked as down.
             awaited: now,
             pinged: 0,
             available: now,
             ponged: now,
-            told: now,
+            last_hello: now,
             down: None,
             last_down: 0,
             info_at: 0,

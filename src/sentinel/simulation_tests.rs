@@ -263,7 +263,7 @@ impl World {
         let sentinel = shared.files.get_mut(&at).map(|file| {
             let mut sentinel = Sentinel::new(self.net.rng.next_u64(), self.net.clock(at));
             sentinel.core.settings.port = 26379;
-            sentinel.core.rhythm = 150;
+            sentinel.core.tick_interval = 150;
             for words in file.iter() {
                 sentinel.configure(&words.iter().map(String::as_str).collect::<Vec<_>>()).unwrap();
             }
@@ -362,7 +362,7 @@ fn run(seed: u64) -> usize {
 }
 
 #[test]
-fn nobody_leads_beside_another_and_a_group_that_can_talk_settles_on_one_master() {
+fn each_epoch_has_one_leader_and_sentinels_converge_on_one_master() {
     let failovers: usize = seeds(150).map(run).sum();
     assert!(failovers > 0, "no failover happened");
 }

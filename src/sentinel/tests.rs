@@ -24,7 +24,7 @@ fn pass(sentinel: &mut Sentinel, from: i64, end: i64) -> Vec<&'static str> {
 }
 
 #[test]
-fn after_a_jump_of_the_clock_nothing_is_concluded_for_a_while() {
+fn clock_jump_enters_tilt_mode() {
     let mut sentinel = alone();
     assert_eq!(pass(&mut sentinel, 0, 800), ["+monitor"]);
     assert_eq!(pass(&mut sentinel, 60_000, 89_000), ["+tilt"]);
@@ -36,7 +36,7 @@ fn after_a_jump_of_the_clock_nothing_is_concluded_for_a_while() {
 }
 
 #[test]
-fn a_failover_without_a_good_replica_is_given_up() {
+fn failover_aborts_without_a_suitable_replica() {
     let mut sentinel = alone();
     let events = pass(&mut sentinel, 0, 5000);
     assert!(events.ends_with(&["+failover-state-select-slave", "-failover-abort-no-good-slave"]), "{events:?}");
@@ -45,7 +45,7 @@ fn a_failover_without_a_good_replica_is_given_up() {
 }
 
 #[test]
-fn hellos_that_make_no_sense_change_nothing() {
+fn invalid_hellos_are_ignored() {
     let mut sentinel = alone();
     sentinel.requests();
     let id = "a".repeat(40);

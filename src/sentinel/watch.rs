@@ -4,20 +4,20 @@ use super::node::Expected;
 use super::{time, Core, Kind, Master, Stage, Who, WARNING};
 
 /// The number of pending commands on a link at which no further periodic commands are sent.
-const PENDING: usize = 100;
+const MAX_PENDING_COMMANDS: usize = 100;
 
 impl Master {
     pub(super) fn tick(&mut self, core: &mut Core) {
         for who in self.all() {
             self.connect(core, who);
-            self.ask_regularly(core, who);
+            self.send_periodic_commands(core, who);
             if core.tilted.is_some() {
                 continue;
             }
             self.check_links(core, who);
-            self.check_down(core, who);
+            self.check_subjective_down(core, who);
             if who == Who::Master {
-                self.count_agreeing(core);
+                self.check_objective_down(core);
                 let begins = self.begin_if_needed(core);
                 self.ask_others(core, begins);
                 self.advance(core);
@@ -28,11 +28,11 @@ impl Master {
         }
     }
 
-    fn ask_regularly(&mut self, core: &mut Core, who: Who) {
+    fn send_periodic_commands(&mut self, core: &mut Core, who: Who) {
         let (now, down_after) = (core.now, self.options.down_after);
         let is_urgent = self.down.is_some() || self.stage != Stage::None;
         let node = self.node(who);
-        if node.commands.is_none() || node.expected.len() >= PENDING {
+        if node.commands.is_none() || node.expected.len() >= MAX_PENDING_COMMANDS {
             return;
         }
         let ping = down_after.min(core.time(time::PING));
@@ -49,12 +49,12 @@ impl Master {
             self.ping(core, who);
         }
         let node = self.node(who);
-        if now - node.told > core.time(time::PUBLISH) && !node.expects(Expected::Receivers) {
-            self.say_hello(core, who);
+        if now - node.last_hello > core.time(time::PUBLISH) && !node.expects(Expected::Receivers) {
+            self.send_hello(core, who);
         }
     }
 
-    pub(super) fn take_pong(&mut self, core: &mut Core, who: Who, answer: &str) {
+    pub(super) fn handle_pong(&mut self, core: &mut Core, who: Who, answer: &str) {
         let node = self.node_mut(who);
         node.ponged = core.now;
         if ["PONG", "-LOADING", "-MASTERDOWN"].iter().any(|start| answer.starts_with(start)) {
@@ -88,7 +88,7 @@ impl Master {
         }
     }
 
-    fn check_down(&mut self, core: &mut Core, who: Who) {
+    fn check_subjective_down(&mut self, core: &mut Core, who: Who) {
         let (now, down_after, info) = (core.now, self.options.down_after, core.time(time::INFO));
         let reboot = self.options.reboot_down_after;
         let node = self.node_mut(who);
@@ -113,7 +113,7 @@ impl Master {
     }
 
     /// Updates the objective down state: whether a quorum of sentinels considers the master down.
-    fn count_agreeing(&mut self, core: &mut Core) {
+    fn check_objective_down(&mut self, core: &mut Core) {
         let agreeing = 1 + self.sentinels.iter().filter(|sentinel| sentinel.agrees).count() as u64;
         let quorum = self.options.quorum;
         let is_down = self.node.down.is_some() && agreeing >= quorum;

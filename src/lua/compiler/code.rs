@@ -17,7 +17,7 @@ pub(super) const NO_JUMP: i32 = -1;
 const NO_REGISTER: u8 = 255;
 
 /// The limit on registers per function.
-const REGISTERS: u32 = 250;
+const MAX_REGISTERS: u32 = 250;
 
 /// The location of an expression's value, or the instruction that produces it.
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -162,7 +162,7 @@ impl Compiler<'_> {
             heap.reserve(&mut f.proto.code, HEADROOM)?;
             heap.reserve(&mut f.proto.lines, HEADROOM)?;
         }
-        let growth = (f.proto.size() + f.known.held()).saturating_sub(f.charged);
+        let growth = (f.proto.size() + f.known.allocated_bytes()).saturating_sub(f.charged);
         heap.adopt(growth)?;
         f.charged += growth;
         Ok(heap.work(0)?)
@@ -237,7 +237,7 @@ impl Compiler<'_> {
         }
     }
 
-    fn aim(&mut self, pc: i32, target: i32) {
+    fn set_jump_target(&mut self, pc: i32, target: i32) {
         self.at(pc).c = target - (pc + 1);
     }
 
@@ -254,12 +254,12 @@ impl Compiler<'_> {
         loop {
             let next = self.next_jump(one);
             if next == NO_JUMP {
-                return self.aim(one, other);
+                return self.set_jump_target(one, other);
             }
             one = next;
             let next = self.next_jump(two);
             if next == NO_JUMP {
-                self.aim(two, *list);
+                self.set_jump_target(two, *list);
                 *list = other;
                 return;
             }
@@ -313,7 +313,7 @@ impl Compiler<'_> {
         while list != NO_JUMP {
             let next = self.next_jump(list);
             let target = if self.patch_test(list, register) { with } else { without };
-            self.aim(list, target);
+            self.set_jump_target(list, target);
             list = next;
         }
     }
@@ -343,7 +343,7 @@ impl Compiler<'_> {
     pub fn check_registers(&mut self, count: u32) -> Done {
         let wanted = self.f().free + count;
         if wanted > self.f().proto.registers as u32 {
-            if wanted >= REGISTERS {
+            if wanted >= MAX_REGISTERS {
                 return self.lexer.unexpected(b"function or expression too complex");
             }
             self.f().proto.registers = wanted as u8;
@@ -508,7 +508,7 @@ impl Compiler<'_> {
         }
     }
 
-    pub fn settle(&mut self, e: &mut Expr) -> Done {
+    pub fn resolve_value(&mut self, e: &mut Expr) -> Done {
         if e.has_jumps() {
             self.put_anywhere(e)?;
         } else {
@@ -519,8 +519,8 @@ impl Compiler<'_> {
 
     /// Converts the value to an `RK` operand: a register, or one of the first 256 constants.
     pub fn operand(&mut self, e: &mut Expr) -> Result<u16, Syntax> {
-        self.settle(e)?;
-        let has_room = self.f().proto.constants.len() <= 255;
+        self.resolve_value(e)?;
+        let fits_operand = self.f().proto.constants.len() <= 255;
         let value = match e.place {
             Place::Number(number) => Some(Value::number(number)),
             Place::True => Some(Value::TRUE),
@@ -528,7 +528,7 @@ impl Compiler<'_> {
             Place::Nil => Some(Value::NIL),
             _ => None,
         };
-        if let Some(value) = value.filter(|_| has_room) {
+        if let Some(value) = value.filter(|_| fits_operand) {
             e.place = Place::Constant(self.constant(value)?);
         }
         match e.place {
@@ -702,7 +702,7 @@ impl Compiler<'_> {
 
     /// Emits `e .. other`, where `e` is in a register. A chain of concatenations becomes one instruction.
     pub fn concat(&mut self, e: &mut Expr, other: &mut Expr) -> Done {
-        self.settle(other)?;
+        self.resolve_value(other)?;
         if let (Place::Open(pc), Place::Register(first)) = (other.place, e.place) {
             if self.at(pc).op == Op::Concat {
                 self.release_expr(e);
@@ -737,7 +737,7 @@ impl Compiler<'_> {
     }
 
     /// Brings the next `count` declared variables into scope.
-    pub fn show(&mut self, count: usize) {
+    pub fn activate_locals(&mut self, count: usize) {
         let pc = self.pc() as u32;
         let f = self.f();
         for _ in 0..count {
@@ -747,7 +747,7 @@ impl Compiler<'_> {
         }
     }
 
-    pub fn hide(&mut self, level: usize) {
+    pub fn deactivate_locals(&mut self, level: usize) {
         let pc = self.pc() as u32;
         let f = self.f();
         while f.visible > level {
@@ -759,9 +759,9 @@ impl Compiler<'_> {
     }
 
     /// Fails if the `count` of a function exceeds a compiler limit.
-    pub fn limit(&mut self, function: usize, count: impl Fn(&Builder) -> usize, most: usize, what: &[u8]) -> Done {
+    pub fn limit(&mut self, function: usize, count: impl Fn(&Builder) -> usize, max: usize, what: &[u8]) -> Done {
         let f = &self.functions[function];
-        if count(f) <= most {
+        if count(f) <= max {
             return Ok(());
         }
         let mut text: Vec<u8>;
@@ -772,7 +772,7 @@ impl Compiler<'_> {
             crate::bytes::number::push_i64(&mut text, f.line as i64);
             text.extend_from_slice(b" has more than ");
         }
-        crate::bytes::number::push_i64(&mut text, most as i64);
+        crate::bytes::number::push_i64(&mut text, max as i64);
         text.push(b' ');
         text.extend_from_slice(what);
         self.lexer.error(&text, None)
@@ -784,7 +784,7 @@ impl Compiler<'_> {
         for level in (0..=innermost).rev() {
             let strings = &self.lexer.heap.strings;
             let f = &mut self.functions[level];
-            crate::lua::table::walk(f.visible / 4);
+            crate::lua::table::charge_deferred(f.visible / 4);
             let is = |at: &usize| strings.same(f.proto.locals[f.active[*at] as usize].name, name);
             let Some(register) = (0..f.visible).rev().find(is).map(|at| at as u8) else { continue };
             if level == innermost {

@@ -16,10 +16,10 @@ use statements::Statement;
 use std::rc::Rc;
 
 /// The maximum nesting depth of expressions and blocks, including the enclosing nested C calls.
-const LEVELS: u32 = 200;
+const MAX_LEVELS: u32 = 200;
 
 /// The precedence of unary operators.
-const UNARY: u8 = 8;
+const UNARY_PRECEDENCE: u8 = 8;
 
 #[derive(Clone, Copy, PartialEq)]
 enum Binary {
@@ -105,24 +105,24 @@ struct Parser<'a> {
 }
 
 /// The buffer sizes that limit a chunk's name in syntax errors and in runtime errors.
-const SYNTAX_NAME: usize = 80;
-const NAME: usize = 60;
+const SYNTAX_CHUNK_NAME_SIZE: usize = 80;
+const CHUNK_NAME_SIZE: usize = 60;
 
 /// Formats a chunk name for errors, like `luaO_chunkid`: `@file` and `=text` lose their prefix, and source code is
 /// shown by its first line.
-fn short_name(name: &[u8], room: usize) -> Vec<u8> {
+fn short_name(name: &[u8], size: usize) -> Vec<u8> {
     match name.first() {
-        Some(b'=') => name[1..].iter().copied().take(room - 1).collect(),
+        Some(b'=') => name[1..].iter().copied().take(size - 1).collect(),
         Some(b'@') => {
             let name = &name[1..];
-            match name.len().checked_sub(room - 8) {
+            match name.len().checked_sub(size - 8) {
                 Some(cut) if cut > 0 => [b"...", &name[cut..]].concat(),
                 _ => name.to_vec(),
             }
         }
         _ => {
             let line = name.iter().position(|byte| matches!(byte, b'\n' | b'\r')).unwrap_or(name.len());
-            let shown = line.min(room - 17);
+            let shown = line.min(size - 17);
             let rest: &[u8] = if shown < name.len() { b"..." } else { b"" };
             [b"[string \"", &name[..shown], rest, b"\"]"].concat()
         }
@@ -137,7 +137,7 @@ pub(super) fn compile(
     name: &[u8],
     depth: u32,
 ) -> Result<Rc<Proto>, Result<Vec<u8>, Fault>> {
-    let chunk = short_name(name, SYNTAX_NAME);
+    let chunk = short_name(name, SYNTAX_CHUNK_NAME_SIZE);
     heap.work(source.len()).map_err(Err)?;
     let lexer = Lexer::new(heap, source, &chunk).map_err(Err)?;
     let code = Compiler { lexer, functions: Vec::new() };
@@ -154,7 +154,7 @@ impl Parser<'_> {
     fn chunk(&mut self, name: &[u8]) -> Result<Rc<Proto>, Syntax> {
         let source = super::excerpt(name);
         self.code.lexer.heap.take(source.len())?;
-        let mut main = Builder::new(0, short_name(name, NAME).into(), source.into());
+        let mut main = Builder::new(0, short_name(name, CHUNK_NAME_SIZE).into(), source.into());
         main.proto.is_vararg = true;
         self.code.functions.push(main);
         self.code.lexer.advance()?;
@@ -233,7 +233,7 @@ impl Parser<'_> {
 
     fn enter(&mut self) -> Done {
         self.level += 1;
-        if self.level > LEVELS {
+        if self.level > MAX_LEVELS {
             return self.code.lexer.error(b"chunk has too many syntax levels", None);
         }
         Ok(())
@@ -266,7 +266,7 @@ impl Parser<'_> {
                 Ok(())
             }
             Step::Index(mut table) => {
-                self.code.settle(&mut self.e)?;
+                self.code.resolve_value(&mut self.e)?;
                 self.expect(Token::Char(b']'))?;
                 self.code.index(&mut table, &mut self.e)?;
                 self.e = table;
@@ -294,7 +294,7 @@ impl Parser<'_> {
             }
             Step::Constructor(constructor) => self.item(constructor),
             Step::Key(constructor) => {
-                self.code.settle(&mut self.e)?;
+                self.code.resolve_value(&mut self.e)?;
                 self.expect(Token::Char(b']'))?;
                 let key = self.e;
                 self.field(constructor, key)
@@ -330,7 +330,7 @@ impl Parser<'_> {
         };
         self.advance()?;
         self.steps.push(Step::Unary(unary));
-        self.steps.push(Step::Expression(UNARY));
+        self.steps.push(Step::Expression(UNARY_PRECEDENCE));
         Ok(())
     }
 
@@ -601,7 +601,7 @@ impl Parser<'_> {
         if is_method {
             let name = self.code.lexer.heap.string(b"self")?;
             self.code.declare(name)?;
-            self.code.show(1);
+            self.code.activate_locals(1);
         }
         if self.token() != Token::Char(b')') {
             loop {
@@ -628,7 +628,7 @@ impl Parser<'_> {
                 }
             }
         }
-        self.code.show(count);
+        self.code.activate_locals(count);
         let f = self.code.f();
         let visible = f.visible;
         f.proto.parameters = visible as u8 - f.proto.is_vararg as u8;
@@ -641,13 +641,13 @@ impl Parser<'_> {
     }
 
     fn close(&mut self) -> Result<(Proto, Vec<(bool, u8)>), Syntax> {
-        self.code.hide(0);
+        self.code.deactivate_locals(0);
         self.code.emit(Op::Return, 0, 1, 0);
         let Some(builder) = self.code.functions.pop() else { return Err(Syntax::Fault(Fault::Raised)) };
         let mut proto = builder.proto;
         proto.code.shrink_to_fit();
         proto.lines.shrink_to_fit();
-        self.code.lexer.heap.give_back(builder.charged);
+        self.code.lexer.heap.uncharge(builder.charged);
         self.code.lexer.heap.adopt(proto.size())?;
         // Specialize lookups with a constant short string key, which are the most common ones.
         for code in &mut proto.code {

@@ -70,7 +70,7 @@ impl Parser<'_> {
 
     fn leave_block(&mut self) {
         let Some(block) = self.code.f().blocks.pop() else { return };
-        self.code.hide(block.locals);
+        self.code.deactivate_locals(block.locals);
         if block.captured {
             self.code.emit(Op::Close, block.locals as u32, 0, 0);
         }
@@ -248,7 +248,7 @@ impl Parser<'_> {
             Statement::Local(variables) => {
                 let count = self.count;
                 self.adjust(variables, count)?;
-                self.code.show(variables as usize);
+                self.code.activate_locals(variables as usize);
                 Ok(())
             }
             Statement::LocalFunction(variable) => {
@@ -374,7 +374,7 @@ impl Parser<'_> {
         self.code.declare(name)?;
         let variable = Place::Local(self.code.f().free as u8).into();
         self.code.reserve(1)?;
-        self.code.show(1);
+        self.code.activate_locals(1);
         self.then(Statement::LocalFunction(variable));
         let line = self.code.lexer.line;
         self.function(line, false)
@@ -458,11 +458,11 @@ impl Parser<'_> {
     }
 
     fn for_body(&mut self, start: u32, line: u32, base: u32, variables: u32, numeric: bool) -> Done {
-        self.code.show(3);
+        self.code.activate_locals(3);
         self.expect(Token::Do)?;
         let prepare = if numeric { self.code.emit(Op::ForPrepare, base, 0, NO_JUMP) } else { self.code.jump() };
         self.enter_block(false);
-        self.code.show(variables as usize);
+        self.code.activate_locals(variables as usize);
         self.code.reserve(variables)?;
         let end = super::statements::ForEnd { line, start, base, variables, prepare, numeric };
         self.then(Statement::ForEnd(end));
@@ -522,8 +522,8 @@ impl Parser<'_> {
         }
         targets.push(self.e);
         if self.accept(Token::Char(b','))? {
-            let (count, most) = (targets.len(), super::LEVELS - self.level);
-            self.code.limit(self.code.functions.len() - 1, |_| count, most as usize, b"variables in assignment")?;
+            let (count, max) = (targets.len(), super::MAX_LEVELS - self.level);
+            self.code.limit(self.code.functions.len() - 1, |_| count, max as usize, b"variables in assignment")?;
             self.then(Statement::Targets(targets));
             return self.primary();
         }

@@ -82,7 +82,7 @@ fn collectgarbage(machine: &mut Machine, arguments: Arguments) -> Result {
             // The collection runs at the next instruction that checks the threshold.
             machine.heap.threshold.set(0);
             if option == b"step" {
-                return machine.give(arguments, Value::TRUE);
+                return machine.return_value(arguments, Value::TRUE);
             }
             0.0
         }
@@ -94,11 +94,11 @@ fn collectgarbage(machine: &mut Machine, arguments: Arguments) -> Result {
             return machine.bad_argument(1, &text);
         }
     };
-    machine.give_number(arguments, result)
+    machine.return_number(arguments, result)
 }
 
 fn gcinfo(machine: &mut Machine, arguments: Arguments) -> Result {
-    machine.give_number(arguments, (machine.heap.used >> 10) as f64)
+    machine.return_number(arguments, (machine.heap.used >> 10) as f64)
 }
 
 fn error(machine: &mut Machine, arguments: Arguments) -> Result {
@@ -149,7 +149,7 @@ fn getfenv(machine: &mut Machine, arguments: Arguments) -> Result {
     } else {
         machine.globals
     };
-    machine.give(arguments, environment)
+    machine.return_value(arguments, environment)
 }
 
 fn setfenv(machine: &mut Machine, arguments: Arguments) -> Result {
@@ -164,7 +164,7 @@ fn setfenv(machine: &mut Machine, arguments: Arguments) -> Result {
         return machine.fail(b"'setfenv' cannot change environment of given object");
     }
     machine.heap.closures.slots[function.place() as usize].environment = environment.place();
-    machine.give(arguments, function)
+    machine.return_value(arguments, function)
 }
 
 fn getmetatable(machine: &mut Machine, arguments: Arguments) -> Result {
@@ -176,7 +176,7 @@ fn getmetatable(machine: &mut Machine, arguments: Arguments) -> Result {
             shown => shown,
         },
     };
-    machine.give(arguments, meta)
+    machine.return_value(arguments, meta)
 }
 
 fn setmetatable(machine: &mut Machine, arguments: Arguments) -> Result {
@@ -192,7 +192,7 @@ fn setmetatable(machine: &mut Machine, arguments: Arguments) -> Result {
         return machine.fault(b"Attempt to modify a readonly table");
     }
     machine.heap.table_mut(table).meta = if meta.is_nil() { NONE } else { meta.place() };
-    machine.give(arguments, table)
+    machine.return_value(arguments, table)
 }
 
 fn next(machine: &mut Machine, arguments: Arguments) -> Result {
@@ -203,19 +203,19 @@ fn next(machine: &mut Machine, arguments: Arguments) -> Result {
         return machine.fault(b"invalid key to 'next'");
     };
     match table.entry(position) {
-        Some((key, value, _)) => machine.give_all(arguments, &[key, value]),
-        None => machine.give(arguments, Value::NIL),
+        Some((key, value, _)) => machine.return_values(arguments, &[key, value]),
+        None => machine.return_value(arguments, Value::NIL),
     }
 }
 
 fn pairs(machine: &mut Machine, arguments: Arguments) -> Result {
     let table = machine.table_argument(arguments, 1)?;
-    machine.give_all(arguments, &[machine.next_function, table, Value::NIL])
+    machine.return_values(arguments, &[machine.next_function, table, Value::NIL])
 }
 
 fn ipairs(machine: &mut Machine, arguments: Arguments) -> Result {
     let table = machine.table_argument(arguments, 1)?;
-    machine.give_all(arguments, &[machine.index_function, table, Value::calculated(0.0)])
+    machine.return_values(arguments, &[machine.index_function, table, Value::calculated(0.0)])
 }
 
 fn next_item(machine: &mut Machine, arguments: Arguments) -> Result {
@@ -224,21 +224,21 @@ fn next_item(machine: &mut Machine, arguments: Arguments) -> Result {
     let index = Value::calculated(index as f64);
     match machine.heap.get(table, index) {
         value if value.is_nil() => Ok(Next::Values(0)),
-        value => machine.give_all(arguments, &[index, value]),
+        value => machine.return_values(arguments, &[index, value]),
     }
 }
 
 fn rawequal(machine: &mut Machine, arguments: Arguments) -> Result {
     let (a, b) = (machine.any(arguments, 1)?, machine.any(arguments, 2)?);
     let same = machine.heap.strings.same(a, b);
-    machine.give(arguments, Value::boolean(same))
+    machine.return_value(arguments, Value::boolean(same))
 }
 
 fn rawget(machine: &mut Machine, arguments: Arguments) -> Result {
     let table = machine.table_argument(arguments, 1)?;
     let key = machine.any(arguments, 2)?;
     let value = machine.heap.get(table, key);
-    machine.give(arguments, value)
+    machine.return_value(arguments, value)
 }
 
 fn rawset(machine: &mut Machine, arguments: Arguments) -> Result {
@@ -246,13 +246,13 @@ fn rawset(machine: &mut Machine, arguments: Arguments) -> Result {
     let key = machine.any(arguments, 2)?;
     let value = machine.any(arguments, 3)?;
     machine.raw_set(table, key, value)?;
-    machine.give(arguments, table)
+    machine.return_value(arguments, table)
 }
 
 fn select(machine: &mut Machine, arguments: Arguments) -> Result {
     let first = machine.argument(arguments, 1);
     if first.is_string() && machine.heap.strings.bytes(first).first() == Some(&b'#') {
-        return machine.give_number(arguments, arguments.count as f64 - 1.0);
+        return machine.return_number(arguments, arguments.count as f64 - 1.0);
     }
     let mut from = machine.integer_argument(arguments, 1)? as i32 as i64;
     let count = arguments.count as i64;
@@ -274,7 +274,7 @@ fn tonumber(machine: &mut Machine, arguments: Arguments) -> Result {
     if base == 10 {
         let value = machine.any(arguments, 1)?;
         let number = machine.to_number(value);
-        return machine.give(arguments, number.map_or(Value::NIL, Value::number));
+        return machine.return_value(arguments, number.map_or(Value::NIL, Value::number));
     }
     let text = machine.string_argument(arguments, 1)?;
     if !(2..=36).contains(&base) {
@@ -282,7 +282,7 @@ fn tonumber(machine: &mut Machine, arguments: Arguments) -> Result {
     }
     machine.heap.work(machine.heap.strings.bytes(text).len())?;
     let number = in_base(machine.heap.strings.bytes(text), base as u32);
-    machine.give(arguments, number.map_or(Value::NIL, Value::number))
+    machine.return_value(arguments, number.map_or(Value::NIL, Value::number))
 }
 
 /// Parses like C's `strtoul`: accepts a sign and `0x` in base 16, and saturates on overflow. Allows trailing
@@ -328,17 +328,17 @@ fn tostring(machine: &mut Machine, arguments: Arguments) -> Result {
         return Ok(Next::Call);
     }
     if value.is_string() {
-        return machine.give(arguments, value);
+        return machine.return_value(arguments, value);
     }
     let mut text = Vec::new();
-    machine.push_any(&mut text, value);
-    machine.give_string(arguments, text)
+    machine.push_tostring(&mut text, value);
+    machine.return_string(arguments, text)
 }
 
 fn kind(machine: &mut Machine, arguments: Arguments) -> Result {
     let name = machine.any(arguments, 1)?.kind().name();
     let name = machine.heap.string(name)?;
-    machine.give(arguments, name)
+    machine.return_value(arguments, name)
 }
 
 fn unpack(machine: &mut Machine, arguments: Arguments) -> Result {
@@ -352,7 +352,7 @@ fn unpack(machine: &mut Machine, arguments: Arguments) -> Result {
         return Ok(Next::Values(0));
     }
     let count = last.wrapping_sub(first).wrapping_add(1);
-    if count <= 0 || !machine.has_room(arguments, count as usize) {
+    if count <= 0 || !machine.fits_stack_limit(arguments, count as usize) {
         return machine.fail(b"too many results to unpack");
     }
     let start = arguments.function as usize;
@@ -378,7 +378,7 @@ fn newproxy(machine: &mut Machine, arguments: Arguments) -> Result {
     };
     machine.heap.take(64)?;
     let proxy = machine.heap.proxies.add(Proxy { meta })?;
-    machine.give(arguments, Value::proxy(proxy))
+    machine.return_value(arguments, Value::proxy(proxy))
 }
 
 fn pcall(machine: &mut Machine, arguments: Arguments) -> Result {
@@ -403,9 +403,9 @@ fn compile(machine: &mut Machine, arguments: Arguments, source: &[u8], chunk: &[
                 // The function inherits the thread's environment.
                 machine.heap.closures.slots[function.place() as usize].environment = machine.thread.environment;
             }
-            machine.give(arguments, function)
+            machine.return_value(arguments, function)
         }
-        Err(Fault::Raised) => machine.give_all(arguments, &[Value::NIL, machine.error]),
+        Err(Fault::Raised) => machine.return_values(arguments, &[Value::NIL, machine.error]),
         Err(fault) => Err(fault),
     }
 }
@@ -446,7 +446,7 @@ pub(super) fn load_piece(machine: &mut Machine, arguments: Arguments, mut source
     let before = source.len();
     if !piece.is_nil() && !machine.retrying(start + count, |machine| machine.heap.append_value(&mut source, piece))? {
         let error = machine.heap.string(b"reader function must return a string")?;
-        return machine.give_all(arguments, &[Value::NIL, error]);
+        return machine.return_values(arguments, &[Value::NIL, error]);
     }
     if source.len() > before {
         return read_piece(machine, arguments, source, false);
@@ -475,13 +475,13 @@ impl Machine {
     }
 
     /// Whether `count` more values fit within Lua 5.1's limit on the stack size of a C function.
-    pub(super) fn has_room(&self, arguments: Arguments, count: usize) -> bool {
+    pub(super) fn fits_stack_limit(&self, arguments: Arguments, count: usize) -> bool {
         count + arguments.count as usize <= 8000
     }
 
     /// Appends any value as a string, without calling `__tostring`. Addresses are derived from arena indices, so they
     /// are the same on every platform.
-    pub(crate) fn push_any(&self, out: &mut Vec<u8>, value: Value) {
+    pub(crate) fn push_tostring(&self, out: &mut Vec<u8>, value: Value) {
         if self.push_text(out, value) {
             return;
         }

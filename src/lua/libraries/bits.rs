@@ -35,13 +35,13 @@ fn bits(machine: &mut Machine, arguments: Arguments, at: u32) -> std::result::Re
     Ok((number + 6_755_399_441_055_744.0).to_bits() as u32)
 }
 
-fn give(machine: &mut Machine, arguments: Arguments, bits: u32) -> Result {
-    machine.give(arguments, Value::calculated(bits as i32 as f64))
+fn return_value(machine: &mut Machine, arguments: Arguments, bits: u32) -> Result {
+    machine.return_value(arguments, Value::calculated(bits as i32 as f64))
 }
 
 fn unary(machine: &mut Machine, arguments: Arguments, calculate: fn(u32) -> u32) -> Result {
     let bits = bits(machine, arguments, 1)?;
-    give(machine, arguments, calculate(bits))
+    return_value(machine, arguments, calculate(bits))
 }
 
 fn fold(machine: &mut Machine, arguments: Arguments, calculate: fn(u32, u32) -> u32) -> Result {
@@ -49,12 +49,12 @@ fn fold(machine: &mut Machine, arguments: Arguments, calculate: fn(u32, u32) -> 
     for at in (2..=arguments.count).rev() {
         result = calculate(result, bits(machine, arguments, at)?);
     }
-    give(machine, arguments, result)
+    return_value(machine, arguments, result)
 }
 
 fn shift(machine: &mut Machine, arguments: Arguments, calculate: fn(u32, u32) -> u32) -> Result {
     let (value, by) = (bits(machine, arguments, 1)?, bits(machine, arguments, 2)?);
-    give(machine, arguments, calculate(value, by & 31))
+    return_value(machine, arguments, calculate(value, by & 31))
 }
 
 fn tohex(machine: &mut Machine, arguments: Arguments) -> Result {
@@ -63,5 +63,5 @@ fn tohex(machine: &mut Machine, arguments: Arguments) -> Result {
     let digits = if count < 0 { b"0123456789ABCDEF" } else { b"0123456789abcdef" };
     let count = count.unsigned_abs().min(8);
     let text = (0..count).rev().map(|at| digits[(value >> (4 * at) & 15) as usize]).collect();
-    machine.give_string(arguments, text)
+    machine.return_string(arguments, text)
 }

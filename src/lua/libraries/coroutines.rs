@@ -11,7 +11,7 @@ use crate::lua::value::Value;
 type Result = std::result::Result<Next, Fault>;
 
 /// The maximum depth of nested C calls in Lua 5.1. Each nested resume counts as one.
-const DEPTH: u32 = 200;
+const MAX_C_CALLS: u32 = 200;
 
 pub(super) fn open(machine: &mut Machine) -> std::result::Result<(), Fault> {
     machine.library(
@@ -43,13 +43,13 @@ fn new_thread(machine: &mut Machine, arguments: Arguments) -> std::result::Resul
 
 fn create(machine: &mut Machine, arguments: Arguments) -> Result {
     let thread = new_thread(machine, arguments)?;
-    machine.give(arguments, Value::thread(thread))
+    machine.return_value(arguments, Value::thread(thread))
 }
 
 fn wrap(machine: &mut Machine, arguments: Arguments) -> Result {
     let thread = Value::thread(new_thread(machine, arguments)?);
     let native = machine.heap.new_native(Native { run: call_wrapped, data: [thread, Value::NIL, Value::NIL] })?;
-    machine.give(arguments, native)
+    machine.return_value(arguments, native)
 }
 
 fn status_of(machine: &Machine, thread: Value) -> Status {
@@ -77,11 +77,11 @@ fn thread_argument(machine: &mut Machine, arguments: Arguments) -> std::result::
 }
 
 /// Resumes a coroutine with the arguments from position `first` on.
-fn go(machine: &mut Machine, arguments: Arguments, thread: Value, first: u32, wrapped: bool) -> Result {
+fn resume_thread(machine: &mut Machine, arguments: Arguments, thread: Value, first: u32, wrapped: bool) -> Result {
     let status = status_of(machine, thread);
     let error = if status != Status::Suspended {
         [b"cannot resume ", status_name(status), b" coroutine"].concat()
-    } else if machine.thread.depth >= DEPTH {
+    } else if machine.thread.depth >= MAX_C_CALLS {
         b"C stack overflow".to_vec()
     } else {
         machine.next_task = Task::Resumed { wrapped, failed: false };
@@ -89,13 +89,13 @@ fn go(machine: &mut Machine, arguments: Arguments, thread: Value, first: u32, wr
         return Ok(Next::Resume);
     };
     let error = machine.heap.string(&error)?;
-    refuse(machine, arguments, error, wrapped)
+    report_error(machine, arguments, error, wrapped)
 }
 
 /// Reports a failed resume: `coroutine.resume` returns the error, and a wrapped function raises it.
-fn refuse(machine: &mut Machine, arguments: Arguments, error: Value, wrapped: bool) -> Result {
+fn report_error(machine: &mut Machine, arguments: Arguments, error: Value, wrapped: bool) -> Result {
     if !wrapped {
-        return machine.give_all(arguments, &[Value::FALSE, error]);
+        return machine.return_values(arguments, &[Value::FALSE, error]);
     }
     machine.error = error;
     if error.is_string() || error.is_number() {
@@ -108,13 +108,13 @@ fn refuse(machine: &mut Machine, arguments: Arguments, error: Value, wrapped: bo
 
 fn resume(machine: &mut Machine, arguments: Arguments) -> Result {
     let thread = thread_argument(machine, arguments)?;
-    go(machine, arguments, thread, 2, false)
+    resume_thread(machine, arguments, thread, 2, false)
 }
 
 fn call_wrapped(machine: &mut Machine, arguments: Arguments) -> Result {
     let native = machine.thread.stack[arguments.function as usize];
     let thread = machine.heap.natives.slots[native.place() as usize].data[0];
-    go(machine, arguments, thread, 1, true)
+    resume_thread(machine, arguments, thread, 1, true)
 }
 
 /// Completes a resume after the coroutine has yielded, returned or failed.
@@ -122,7 +122,7 @@ pub(super) fn resumed(machine: &mut Machine, arguments: Arguments, wrapped: bool
     let (start, count) = machine.delivered;
     let (from, to) = (start as usize, arguments.function as usize);
     if failed {
-        return refuse(machine, arguments, machine.thread.stack[from], wrapped);
+        return report_error(machine, arguments, machine.thread.stack[from], wrapped);
     }
     let first = !wrapped as usize;
     machine.thread.stack.copy_within(from..from + count as usize, to + first);
@@ -141,11 +141,11 @@ fn yields(machine: &mut Machine, _: Arguments) -> Result {
 
 fn running(machine: &mut Machine, arguments: Arguments) -> Result {
     let thread = if machine.current == MAIN { Value::NIL } else { Value::thread(machine.current) };
-    machine.give(arguments, thread)
+    machine.return_value(arguments, thread)
 }
 
 fn status(machine: &mut Machine, arguments: Arguments) -> Result {
     let thread = thread_argument(machine, arguments)?;
     let name = machine.heap.string(status_name(status_of(machine, thread)))?;
-    machine.give(arguments, name)
+    machine.return_value(arguments, name)
 }

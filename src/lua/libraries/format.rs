@@ -152,7 +152,7 @@ pub(super) fn unsigned(value: f64) -> u64 {
 }
 
 fn push_quoted(heap: &Heap, out: &mut Vec<u8>, text: &[u8]) -> Result<(), Fault> {
-    crate::lua::table::walk(text.len());
+    crate::lua::table::charge_deferred(text.len());
     out.push(b'"');
     for &byte in text {
         heap.make_room(out, 0)?;
@@ -243,5 +243,5 @@ pub(super) fn format(machine: &mut Machine, arguments: Arguments) -> Result<Next
         }
         machine.heap.work(8)?;
     }
-    machine.give_string(arguments, out)
+    machine.return_string(arguments, out)
 }

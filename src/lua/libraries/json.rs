@@ -14,7 +14,7 @@ use crate::lua::value::{Kind, Value};
 type Result<T> = std::result::Result<T, Fault>;
 
 /// The number of Lua stack slots that the C implementation can use for nested tables.
-const PLACES: usize = 7990;
+const MAX_STACK_SLOTS: usize = 7990;
 
 /// A setting, as an index into the settings table.
 #[derive(Clone, Copy)]
@@ -52,16 +52,22 @@ fn new_library(machine: &mut Machine) -> Result<Value> {
         (b"encode", encode),
         (b"decode", decode),
         (b"encode_sparse_array", encode_sparse_array),
-        (b"encode_max_depth", |machine, arguments| whole(machine, arguments, Setting::EncodeDepth, 1, i32::MAX)),
-        (b"decode_max_depth", |machine, arguments| whole(machine, arguments, Setting::DecodeDepth, 1, i32::MAX)),
-        (b"encode_number_precision", |machine, arguments| whole(machine, arguments, Setting::Precision, 1, 14)),
+        (b"encode_max_depth", |machine, arguments| {
+            integer_setting(machine, arguments, Setting::EncodeDepth, 1, i32::MAX)
+        }),
+        (b"decode_max_depth", |machine, arguments| {
+            integer_setting(machine, arguments, Setting::DecodeDepth, 1, i32::MAX)
+        }),
+        (b"encode_number_precision", |machine, arguments| {
+            integer_setting(machine, arguments, Setting::Precision, 1, 14)
+        }),
         (b"encode_keep_buffer", |machine, arguments| choice(machine, arguments, Setting::KeepBuffer, 2)),
         (b"encode_invalid_numbers", |machine, arguments| choice(machine, arguments, Setting::EncodeInvalid, 3)),
         (b"decode_invalid_numbers", |machine, arguments| choice(machine, arguments, Setting::DecodeInvalid, 2)),
         (b"decode_array_with_array_mt", |machine, arguments| choice(machine, arguments, Setting::MarkArrays, 2)),
         (b"new", |machine, arguments| {
             let library = new_library(machine)?;
-            machine.give(arguments, library)
+            machine.return_value(arguments, library)
         }),
     ];
     for (name, run) in functions {
@@ -89,30 +95,30 @@ fn setting(machine: &Machine, settings: Value, setting: Setting) -> i32 {
     machine.heap.table(settings).get_index(setting as u32).as_number().unwrap_or(0.0) as i32
 }
 
-fn check_count(machine: &mut Machine, arguments: Arguments, most: u32) -> Result<()> {
-    if arguments.count > most {
-        return machine.bad_argument(most + 1, b"found too many arguments");
+fn check_count(machine: &mut Machine, arguments: Arguments, max: u32) -> Result<()> {
+    if arguments.count > max {
+        return machine.bad_argument(max + 1, b"found too many arguments");
     }
     Ok(())
 }
 
 /// Updates an integer setting if the argument is present, and returns the current value.
-fn set_whole(
+fn set_integer(
     machine: &mut Machine,
     arguments: Arguments,
     at: u32,
     which: Setting,
-    least: i32,
-    most: i32,
+    min: i32,
+    max: i32,
 ) -> Result<Value> {
     let settings = settings(machine, arguments);
     if !machine.argument(arguments, at).is_nil() {
         let value = machine.integer_argument(arguments, at)? as i32;
-        if value < least || value > most {
+        if value < min || value > max {
             let mut text = b"expected integer between ".to_vec();
-            crate::bytes::number::push_i64(&mut text, least as i64);
+            crate::bytes::number::push_i64(&mut text, min as i64);
             text.extend_from_slice(b" and ");
-            crate::bytes::number::push_i64(&mut text, most as i64);
+            crate::bytes::number::push_i64(&mut text, max as i64);
             return machine.bad_argument(1, &text);
         }
         machine.heap.set(settings, Value::calculated(which as i32 as f64), Value::calculated(value as f64))?;
@@ -145,26 +151,26 @@ fn set_choice(machine: &mut Machine, arguments: Arguments, at: u32, which: Setti
     }
 }
 
-fn whole(machine: &mut Machine, arguments: Arguments, which: Setting, least: i32, most: i32) -> Result<Next> {
+fn integer_setting(machine: &mut Machine, arguments: Arguments, which: Setting, min: i32, max: i32) -> Result<Next> {
     check_count(machine, arguments, 1)?;
-    let value = set_whole(machine, arguments, 1, which, least, most)?;
-    machine.give(arguments, value)
+    let value = set_integer(machine, arguments, 1, which, min, max)?;
+    machine.return_value(arguments, value)
 }
 
 fn choice(machine: &mut Machine, arguments: Arguments, which: Setting, count: usize) -> Result<Next> {
     check_count(machine, arguments, 1)?;
     let value = set_choice(machine, arguments, 1, which, count)?;
-    machine.give(arguments, value)
+    machine.return_value(arguments, value)
 }
 
 fn encode_sparse_array(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
     check_count(machine, arguments, 3)?;
     let values = [
         set_choice(machine, arguments, 1, Setting::SparseConvert, 2)?,
-        set_whole(machine, arguments, 2, Setting::SparseRatio, 0, i32::MAX)?,
-        set_whole(machine, arguments, 3, Setting::SparseSafe, 0, i32::MAX)?,
+        set_integer(machine, arguments, 2, Setting::SparseRatio, 0, i32::MAX)?,
+        set_integer(machine, arguments, 3, Setting::SparseSafe, 0, i32::MAX)?,
     ];
-    machine.give_all(arguments, &values)
+    machine.return_values(arguments, &values)
 }
 
 // Encoding.
@@ -179,7 +185,7 @@ enum Step {
 }
 
 #[cold]
-fn cannot<T>(machine: &mut Machine, value: Value, why: &[u8]) -> Result<T> {
+fn cannot_serialise<T>(machine: &mut Machine, value: Value, why: &[u8]) -> Result<T> {
     let text = [b"Cannot serialise ", value.kind().name(), b": ", why].concat();
     machine.fail(&text)
 }
@@ -224,7 +230,7 @@ fn push_number(machine: &mut Machine, out: &mut Vec<u8>, settings: Value, value:
     let number = value.raw_number();
     if !number.is_finite() {
         match setting(machine, settings, Setting::EncodeInvalid) {
-            0 => return cannot(machine, value, b"must not be NaN or Inf"),
+            0 => return cannot_serialise(machine, value, b"must not be NaN or Inf"),
             1 if number.is_nan() => out.extend_from_slice(b"nan"),
             1 => number::push_special(out, number),
             _ => out.extend_from_slice(b"null"),
@@ -257,7 +263,7 @@ fn list_length(machine: &mut Machine, settings: Value, table: Value) -> Result<i
     let ratio = setting(machine, settings, Setting::SparseRatio);
     if ratio > 0 && greatest > items.wrapping_mul(ratio) && greatest > setting(machine, settings, Setting::SparseSafe) {
         if setting(machine, settings, Setting::SparseConvert) == 0 {
-            return cannot(machine, table, b"excessively sparse array");
+            return cannot_serialise(machine, table, b"excessively sparse array");
         }
         return Ok(-1);
     }
@@ -276,7 +282,7 @@ fn encode(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
     let settings = settings(machine, arguments);
     let mut out = Vec::new();
     let mut steps = vec![Step::Value(machine.argument(arguments, 1))];
-    let (mut depth, mut places) = (0i32, 0);
+    let (mut depth, mut stack_slots) = (0i32, 0);
     while let Some(step) = steps.pop() {
         machine.heap.work(1)?;
         machine.heap.make_room(&mut out, 0)?;
@@ -289,7 +295,7 @@ fn encode(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
                 Kind::Nil => out.extend_from_slice(b"null"),
                 Kind::Table => {
                     depth += 1;
-                    if depth > setting(machine, settings, Setting::EncodeDepth) || places + 3 > PLACES {
+                    if depth > setting(machine, settings, Setting::EncodeDepth) || stack_slots + 3 > MAX_STACK_SLOTS {
                         let mut text = b"Cannot serialise, excessive nesting (".to_vec();
                         crate::bytes::number::push_i64(&mut text, depth as i64);
                         text.push(b')');
@@ -301,22 +307,22 @@ fn encode(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
                         false => list_length(machine, settings, value)?,
                     };
                     if is_marked || length > 0 {
-                        places += 1;
+                        stack_slots += 1;
                         out.push(b'[');
                         steps.push(Step::Items(value, 1, length));
                     } else {
-                        places += 2;
+                        stack_slots += 2;
                         out.push(b'{');
                         steps.push(Step::Entries(value, 0));
                     }
                 }
                 _ if value == Value::NULL => out.extend_from_slice(b"null"),
-                _ => return cannot(machine, value, b"type not supported"),
+                _ => return cannot_serialise(machine, value, b"type not supported"),
             },
             Step::Items(table, at, last) => {
                 if at > last {
                     out.push(b']');
-                    (depth, places) = (depth - 1, places - 1);
+                    (depth, stack_slots) = (depth - 1, stack_slots - 1);
                     continue;
                 }
                 if at > 1 {
@@ -328,7 +334,7 @@ fn encode(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
             Step::Entries(table, position) => {
                 let Some((key, value, next)) = machine.heap.table(table).entry(position) else {
                     out.push(b'}');
-                    (depth, places) = (depth - 1, places - 2);
+                    (depth, stack_slots) = (depth - 1, stack_slots - 2);
                     continue;
                 };
                 if out.last() != Some(&b'{') || position > 0 {
@@ -341,7 +347,7 @@ fn encode(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
                     push_number(machine, &mut out, settings, key)?;
                     out.push(b'"');
                 } else {
-                    return cannot(machine, key, b"table key must be a number or string");
+                    return cannot_serialise(machine, key, b"table key must be a number or string");
                 }
                 out.push(b':');
                 steps.push(Step::Entries(table, next));
@@ -349,7 +355,7 @@ fn encode(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
             }
         }
     }
-    machine.give_string(arguments, out)
+    machine.return_string(arguments, out)
 }
 
 // Decoding.
@@ -535,7 +541,7 @@ impl Reader {
 }
 
 /// An array or object that is being decoded.
-struct Open {
+struct Container {
     table: Value,
     /// The number of items in an array so far, or `None` for an object.
     items: Option<u32>,
@@ -562,11 +568,11 @@ fn decode(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
     }
     machine.heap.work(machine.heap.strings.bytes(text).len() / 4)?;
     let lenient = setting(machine, settings, Setting::DecodeInvalid) != 0;
-    let most = setting(machine, settings, Setting::DecodeDepth);
+    let max = setting(machine, settings, Setting::DecodeDepth);
     let marks_arrays = setting(machine, settings, Setting::MarkArrays) != 0;
     let mut reader = Reader { text, at: 0, start: 0, lenient };
-    let mut open: Vec<Open> = Vec::new();
-    let mut places = 0;
+    let mut open: Vec<Container> = Vec::new();
+    let mut stack_slots = 0;
     let mut token = reader.next(machine);
     let result = 'values: loop {
         machine.heap.work(1)?;
@@ -575,8 +581,8 @@ fn decode(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
             Token::Text(bytes) => machine.heap.own_string(bytes)?,
             Token::Mark(mark @ (b'{' | b'[')) => {
                 let is_list = mark == b'[';
-                places += if is_list { 1 } else { 2 };
-                if open.len() as i64 >= most as i64 || places + 1 > PLACES {
+                stack_slots += if is_list { 1 } else { 2 };
+                if open.len() as i64 >= max as i64 || stack_slots + 1 > MAX_STACK_SLOTS {
                     let mut text = b"Found too many nested data structures (".to_vec();
                     crate::bytes::number::push_i64(&mut text, open.len() as i64 + 1);
                     text.extend_from_slice(b") at character ");
@@ -590,13 +596,13 @@ fn decode(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
                 token = reader.next(machine);
                 if !matches!(token, Token::Mark(end) if end == mark + 2) {
                     machine.heap.reserve(&mut open, 1)?;
-                    open.push(Open { table, items: is_list.then_some(0), key: Value::NIL });
+                    open.push(Container { table, items: is_list.then_some(0), key: Value::NIL });
                     if !is_list {
                         token = key(machine, &mut reader, &mut open, token)?;
                     }
                     continue;
                 }
-                places -= if is_list { 1 } else { 2 };
+                stack_slots -= if is_list { 1 } else { 2 };
                 table
             }
             _ => return reader.fail(machine, b"value", &token),
@@ -622,8 +628,8 @@ fn decode(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
                     }
                     break;
                 }
-                Token::Mark(b']') if is_list => places -= 1,
-                Token::Mark(b'}') if !is_list => places -= 2,
+                Token::Mark(b']') if is_list => stack_slots -= 1,
+                Token::Mark(b'}') if !is_list => stack_slots -= 2,
                 _ => {
                     let expected: &[u8] = if is_list { b"comma or array end" } else { b"comma or object end" };
                     return reader.fail(machine, expected, &token);
@@ -637,11 +643,11 @@ fn decode(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
     if !matches!(end, Token::Mark(0)) {
         return reader.fail(machine, b"the end", &end);
     }
-    machine.give(arguments, result)
+    machine.return_value(arguments, result)
 }
 
 /// Parses an object key and its colon, and returns the next token.
-fn key(machine: &mut Machine, reader: &mut Reader, open: &mut [Open], token: Token) -> Result<Token> {
+fn key(machine: &mut Machine, reader: &mut Reader, open: &mut [Container], token: Token) -> Result<Token> {
     let Token::Text(bytes) = token else { return reader.fail(machine, b"object key string", &token) };
     let key = machine.heap.own_string(bytes)?;
     if let Some(top) = open.last_mut() {

@@ -14,7 +14,7 @@ macro_rules! functions {
         $(fn $name(machine: &mut Machine, arguments: Arguments) -> Result {
             let number = machine.number_argument(arguments, 1)?;
             let calculate: fn(f64) -> f64 = $calculate;
-            machine.give(arguments, Value::number(calculate(number)))
+            machine.return_value(arguments, Value::number(calculate(number)))
         })*
     };
 }
@@ -86,7 +86,7 @@ pub(super) fn open(machine: &mut Machine) -> std::result::Result<(), Fault> {
 
 fn clock(machine: &mut Machine, arguments: Arguments) -> Result {
     let seconds = machine.read_clock();
-    machine.give(arguments, Value::number(seconds))
+    machine.return_value(arguments, Value::number(seconds))
 }
 
 /// Reads two number arguments. Like the compiled C code, it checks the second one first, which determines the error if
@@ -98,17 +98,17 @@ fn two(machine: &mut Machine, arguments: Arguments) -> std::result::Result<(f64,
 
 fn atan2(machine: &mut Machine, arguments: Arguments) -> Result {
     let (y, x) = two(machine, arguments)?;
-    machine.give(arguments, Value::number(y.atan2(x)))
+    machine.return_value(arguments, Value::number(y.atan2(x)))
 }
 
 fn fmod(machine: &mut Machine, arguments: Arguments) -> Result {
     let (a, b) = two(machine, arguments)?;
-    machine.give(arguments, Value::number(a % b))
+    machine.return_value(arguments, Value::number(a % b))
 }
 
 fn pow(machine: &mut Machine, arguments: Arguments) -> Result {
     let (a, b) = two(machine, arguments)?;
-    machine.give(arguments, Value::number(crate::lua::number::power(a, b)))
+    machine.return_value(arguments, Value::number(crate::lua::number::power(a, b)))
 }
 
 /// Splits a number into a fraction with a magnitude in 0.5..1 and a binary exponent, like C's `frexp`.
@@ -127,7 +127,7 @@ pub(super) fn split(number: f64) -> (f64, i32) {
 
 fn frexp(machine: &mut Machine, arguments: Arguments) -> Result {
     let (fraction, exponent) = split(machine.number_argument(arguments, 1)?);
-    machine.give_all(arguments, &[Value::number(fraction), Value::number(exponent as f64)])
+    machine.return_values(arguments, &[Value::number(fraction), Value::number(exponent as f64)])
 }
 
 /// `number` × 2^`exponent`, rounded once.
@@ -149,13 +149,13 @@ pub(super) fn scale(number: f64, exponent: i32) -> f64 {
 fn ldexp(machine: &mut Machine, arguments: Arguments) -> Result {
     let (number, exponent) = two(machine, arguments)?;
     let exponent = integer(exponent) as i32;
-    machine.give(arguments, Value::number(scale(number, exponent)))
+    machine.return_value(arguments, Value::number(scale(number, exponent)))
 }
 
 fn modf(machine: &mut Machine, arguments: Arguments) -> Result {
     let number = machine.number_argument(arguments, 1)?;
     let fraction = if number.is_infinite() { 0f64.copysign(number) } else { (number % 1.0).copysign(number) };
-    machine.give_all(arguments, &[Value::number(number.trunc()), Value::number(fraction)])
+    machine.return_values(arguments, &[Value::number(number.trunc()), Value::number(fraction)])
 }
 
 fn extreme(machine: &mut Machine, arguments: Arguments, replaces: fn(f64, f64) -> bool) -> Result {
@@ -166,7 +166,7 @@ fn extreme(machine: &mut Machine, arguments: Arguments, replaces: fn(f64, f64) -
             best = number;
         }
     }
-    machine.give(arguments, Value::number(best))
+    machine.return_value(arguments, Value::number(best))
 }
 
 fn max(machine: &mut Machine, arguments: Arguments) -> Result {
@@ -201,7 +201,7 @@ fn random(machine: &mut Machine, arguments: Arguments) -> Result {
         }
         _ => return machine.fail(b"wrong number of arguments"),
     };
-    machine.give(arguments, Value::number(number))
+    machine.return_value(arguments, Value::number(number))
 }
 
 fn randomseed(machine: &mut Machine, arguments: Arguments) -> Result {

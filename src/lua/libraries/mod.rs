@@ -7,7 +7,7 @@ mod coroutines;
 mod format;
 mod json;
 mod math;
-mod messages;
+mod msgpack;
 mod pattern;
 mod strings;
 mod structs;
@@ -108,7 +108,7 @@ pub(super) fn step(machine: &mut Machine, arguments: Arguments, task: Task) -> R
                 Some(value) => {
                     // Completing this frame decrements the depth, which was not incremented for it.
                     machine.thread.depth += 1;
-                    machine.give(arguments, value)
+                    machine.return_value(arguments, value)
                 }
                 None => Ok(Next::Settled),
             }
@@ -127,9 +127,9 @@ pub(super) fn step(machine: &mut Machine, arguments: Arguments, task: Task) -> R
         Task::Resumed { wrapped, failed } => coroutines::resumed(machine, arguments, wrapped, failed),
         Task::ForEach(key, only_items) => tables::called(machine, arguments, key, only_items),
         Task::Load(source, at_end, _) => base::load_piece(machine, arguments, source, at_end),
-        Task::Sort(sort) => tables::sort_on(machine, arguments, sort),
-        Task::Insert(end) => tables::insert_on(machine, arguments, end),
-        Task::Search(search) => strings::search_on(machine, arguments, search),
+        Task::Sort(sort) => tables::resume_sort(machine, arguments, sort),
+        Task::Insert(end) => tables::resume_insert(machine, arguments, end),
+        Task::Search(search) => strings::resume_search(machine, arguments, search),
     }
 }
 
@@ -137,10 +137,10 @@ pub(super) fn step(machine: &mut Machine, arguments: Arguments, task: Task) -> R
 /// string, so a string or number in the `err` field replaces the table. Any other `err` value is returned after the
 /// table.
 pub(super) fn caught(machine: &mut Machine) -> Result<(Value, Option<Value>), Fault> {
-    if std::mem::take(&mut machine.hopeless) {
+    if std::mem::take(&mut machine.double_fault) {
         return Ok((machine.heap.string(b"error in error handling")?, None));
     }
-    if !machine.error.is_table() || machine.is_plain {
+    if !machine.error.is_table() || machine.plain_errors {
         return Ok((machine.error, None));
     }
     let text = machine.field(machine.error, b"err");
@@ -187,7 +187,7 @@ pub(super) fn open(machine: &mut Machine) -> Result<(), Fault> {
     coroutines::open(machine)?;
     json::open(machine)?;
     structs::open(machine)?;
-    messages::open(machine)?;
+    msgpack::open(machine)?;
     bits::open(machine)?;
     machine.collect();
     Ok(())
@@ -225,23 +225,23 @@ impl Machine {
 
     /// Returns one value.
     #[inline]
-    pub(crate) fn give(&mut self, arguments: Arguments, value: Value) -> Result<Next, Fault> {
+    pub(crate) fn return_value(&mut self, arguments: Arguments, value: Value) -> Result<Next, Fault> {
         self.thread.stack[arguments.function as usize] = value;
         Ok(Next::Values(1))
     }
 
     #[inline]
-    fn give_number(&mut self, arguments: Arguments, number: f64) -> Result<Next, Fault> {
-        self.give(arguments, Value::calculated(number))
+    fn return_number(&mut self, arguments: Arguments, number: f64) -> Result<Next, Fault> {
+        self.return_value(arguments, Value::calculated(number))
     }
 
-    fn give_string(&mut self, arguments: Arguments, bytes: Vec<u8>) -> Result<Next, Fault> {
+    fn return_string(&mut self, arguments: Arguments, bytes: Vec<u8>) -> Result<Next, Fault> {
         let value = self.heap.own_string(bytes)?;
-        self.give(arguments, value)
+        self.return_value(arguments, value)
     }
 
     /// Returns several values.
-    fn give_all(&mut self, arguments: Arguments, values: &[Value]) -> Result<Next, Fault> {
+    fn return_values(&mut self, arguments: Arguments, values: &[Value]) -> Result<Next, Fault> {
         let start = arguments.function as usize;
         self.ensure(start + values.len() + super::machine::MARGIN)?;
         self.thread.stack[start..start + values.len()].copy_from_slice(values);

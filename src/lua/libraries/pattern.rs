@@ -10,7 +10,7 @@ use crate::lua::heap::{Fault, Heap};
 const UNCHECKED_CHOICES: usize = 32;
 
 /// The maximum number of captures in a pattern.
-const CAPTURES: usize = 32;
+const MAX_CAPTURES: usize = 32;
 
 /// Special capture lengths: an unfinished capture, and a position capture.
 const OPEN: i64 = -1;
@@ -36,7 +36,7 @@ pub(super) enum Matched {
     /// The match ends at this offset.
     At(usize),
     No,
-    /// The step budget is used up. Call [`Matcher::go_on`] again to continue.
+    /// The step budget is used up. Call [`Matcher::resume`] again to continue.
     Later,
     /// The list of choices is full. Call [`Matcher::grow`] and continue.
     Full,
@@ -47,7 +47,7 @@ pub(super) struct Matcher {
     at: usize,
     item: usize,
     level: usize,
-    captures: [(u32, i64); CAPTURES],
+    captures: [(u32, i64); MAX_CAPTURES],
     choices: Vec<Choice>,
 }
 
@@ -153,7 +153,7 @@ fn item_end(pattern: &[u8], at: usize) -> Result<usize, &'static [u8]> {
 
 impl Matcher {
     pub fn new() -> Self {
-        Matcher { at: 0, item: 0, level: 0, captures: [(0, 0); CAPTURES], choices: Vec::new() }
+        Matcher { at: 0, item: 0, level: 0, captures: [(0, 0); MAX_CAPTURES], choices: Vec::new() }
     }
 
     /// Starts a match at subject offset `at` and pattern offset `item`.
@@ -163,7 +163,7 @@ impl Matcher {
     }
 
     /// The bytes allocated for the choice stack.
-    pub fn held(&self) -> usize {
+    pub fn allocated_bytes(&self) -> usize {
         self.choices.capacity() * size_of::<Choice>()
     }
 
@@ -173,7 +173,7 @@ impl Matcher {
     }
 
     /// Runs until the match succeeds or fails, or `steps` is used up. Exponential in the worst case, as in Lua 5.1.
-    pub fn go_on(&mut self, subject: &[u8], pattern: &[u8], steps: &mut i64) -> Result<Matched, &'static [u8]> {
+    pub fn resume(&mut self, subject: &[u8], pattern: &[u8], steps: &mut i64) -> Result<Matched, &'static [u8]> {
         loop {
             *steps -= 1;
             if *steps < 0 {
@@ -182,12 +182,12 @@ impl Matcher {
             if self.choices.len() >= UNCHECKED_CHOICES && self.choices.len() == self.choices.capacity() {
                 return Ok(Matched::Full);
             }
-            let goes_on = self.advance(subject, pattern, steps)?;
-            if !goes_on {
+            let advanced = self.advance(subject, pattern, steps)?;
+            if !advanced {
                 if self.item >= pattern.len() {
                     return Ok(Matched::At(self.at));
                 }
-                if !self.go_back(subject, pattern, steps) {
+                if !self.backtrack(subject, pattern, steps) {
                     return Ok(Matched::No);
                 }
             }
@@ -202,7 +202,7 @@ impl Matcher {
         match first {
             b'(' => {
                 let is_position = byte(pattern, item + 1) == b')';
-                if self.level >= CAPTURES {
+                if self.level >= MAX_CAPTURES {
                     return Err(b"too many captures");
                 }
                 self.captures[self.level] = (at as u32, if is_position { POSITION } else { OPEN });
@@ -288,20 +288,20 @@ impl Matcher {
                 if repeat == b'+' && !matches {
                     return Ok(false);
                 }
-                let least = at + (repeat == b'+') as usize;
-                let mut most = least.max(at + matches as usize);
-                while most < subject.len() && is_match(subject[most], pattern, item, end) {
-                    most += 1;
+                let min_end = at + (repeat == b'+') as usize;
+                let mut max_end = min_end.max(at + matches as usize);
+                while max_end < subject.len() && is_match(subject[max_end], pattern, item, end) {
+                    max_end += 1;
                     *steps -= set_cost;
                     if *steps < -MAX_OVERRUN {
                         return Err(b"pattern too complex");
                     }
                 }
-                *steps -= (most - at) as i64 / 4;
-                if most > least {
-                    self.choices.push(Choice::Fewer(least as u32, (most - least) as u32, end as u32 + 1));
+                *steps -= (max_end - at) as i64 / 4;
+                if max_end > min_end {
+                    self.choices.push(Choice::Fewer(min_end as u32, (max_end - min_end) as u32, end as u32 + 1));
                 }
-                self.at = most;
+                self.at = max_end;
                 self.item = end + 1;
                 Ok(true)
             }
@@ -342,7 +342,7 @@ impl Matcher {
     }
 
     /// Backtracks to the most recent untried alternative. Returns false if there is none.
-    fn go_back(&mut self, subject: &[u8], pattern: &[u8], steps: &mut i64) -> bool {
+    fn backtrack(&mut self, subject: &[u8], pattern: &[u8], steps: &mut i64) -> bool {
         while let Some(choice) = self.choices.pop() {
             match choice {
                 Choice::Opened => self.level -= 1,
@@ -351,11 +351,11 @@ impl Matcher {
                     (self.at, self.item) = (at as usize, item as usize);
                     return true;
                 }
-                Choice::Fewer(least, count, item) => {
+                Choice::Fewer(min_end, count, item) => {
                     if count > 1 {
-                        self.choices.push(Choice::Fewer(least, count - 1, item));
+                        self.choices.push(Choice::Fewer(min_end, count - 1, item));
                     }
-                    (self.at, self.item) = ((least + count - 1) as usize, item as usize);
+                    (self.at, self.item) = ((min_end + count - 1) as usize, item as usize);
                     return true;
                 }
                 Choice::More(at, item, end) => {

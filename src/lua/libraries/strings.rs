@@ -53,7 +53,7 @@ fn place(at: i64, length: usize) -> i64 {
 fn len(machine: &mut Machine, arguments: Arguments) -> Result {
     let text = machine.string_argument(arguments, 1)?;
     let length = bytes!(machine, text).len();
-    machine.give_number(arguments, length as f64)
+    machine.return_number(arguments, length as f64)
 }
 
 fn sub(machine: &mut Machine, arguments: Arguments) -> Result {
@@ -62,13 +62,13 @@ fn sub(machine: &mut Machine, arguments: Arguments) -> Result {
     let first = place(machine.integer_argument(arguments, 2)?, length).clamp(1, length as i64 + 1) as usize;
     let last = place(machine.optional_integer(arguments, 3, -1)?, length).min(length as i64) as usize;
     if first > last {
-        return machine.give_string(arguments, Vec::new());
+        return machine.return_string(arguments, Vec::new());
     }
     if first == 1 && last == length {
-        return machine.give(arguments, text);
+        return machine.return_value(arguments, text);
     }
     let part = machine.heap.part(text, first - 1, last)?;
-    machine.give(arguments, part)
+    machine.return_value(arguments, part)
 }
 
 fn dump(machine: &mut Machine, arguments: Arguments) -> Result {
@@ -81,7 +81,7 @@ fn mapped(machine: &mut Machine, arguments: Arguments, change: fn(&mut [u8])) ->
     let text = machine.string_argument(arguments, 1)?;
     let mut text = machine.heap.copy(bytes!(machine, text))?;
     change(&mut text);
-    machine.give_string(arguments, text)
+    machine.return_string(arguments, text)
 }
 
 fn lower(machine: &mut Machine, arguments: Arguments) -> Result {
@@ -102,7 +102,7 @@ fn rep(machine: &mut Machine, arguments: Arguments) -> Result {
     let length = bytes!(machine, text).len().checked_mul(count).ok_or(Fault::Memory)?;
     machine.heap.room_for(length)?;
     let text = bytes!(machine, text).repeat(if length == 0 { 0 } else { count });
-    machine.give_string(arguments, text)
+    machine.return_string(arguments, text)
 }
 
 fn byte(machine: &mut Machine, arguments: Arguments) -> Result {
@@ -115,7 +115,7 @@ fn byte(machine: &mut Machine, arguments: Arguments) -> Result {
         return Ok(Next::Values(0));
     }
     let count = (last - first + 1) as usize;
-    if !machine.has_room(arguments, count) {
+    if !machine.fits_stack_limit(arguments, count) {
         return machine.fail(b"stack overflow (string slice too long)");
     }
     let start = arguments.function as usize;
@@ -138,7 +138,7 @@ fn char(machine: &mut Machine, arguments: Arguments) -> Result {
         }
         text.push(code as u8);
     }
-    machine.give_string(arguments, text)
+    machine.return_string(arguments, text)
 }
 
 /// The library function that started a search.
@@ -170,7 +170,7 @@ pub(crate) struct Search {
     /// For `gsub`: the output so far, followed by the number of replacements and its limit.
     out: Vec<u8>,
     count: i64,
-    most: i64,
+    max_replacements: i64,
 }
 
 impl Search {
@@ -188,13 +188,13 @@ impl Search {
             matcher: Matcher::new(),
             out: Vec::new(),
             count: 0,
-            most: i64::MAX,
+            max_replacements: i64::MAX,
         }
     }
 
     /// Bytes that the search has allocated.
     pub fn size(&self) -> usize {
-        size_of::<Search>() + self.matcher.held() + self.out.capacity()
+        size_of::<Search>() + self.matcher.allocated_bytes() + self.out.capacity()
     }
 
     pub fn values(&self) -> [Value; 3] {
@@ -209,7 +209,7 @@ enum Found {
     /// The step budget is used up.
     Later,
     /// The function in `next_call` must be called for the replacement.
-    Ask,
+    NeedsCall,
 }
 
 /// Starts a search, and saves it as a task if it must be suspended.
@@ -223,7 +223,7 @@ fn run(machine: &mut Machine, arguments: Arguments, mut search: Search) -> Resul
             machine.next_task = Task::Search(Box::new(search));
             Ok(Next::Again)
         }
-        Found::Ask => {
+        Found::NeedsCall => {
             machine.heap.room_for(size_of::<Search>())?;
             machine.next_task = Task::Search(Box::new(search));
             Ok(Next::Call)
@@ -232,12 +232,12 @@ fn run(machine: &mut Machine, arguments: Arguments, mut search: Search) -> Resul
 }
 
 /// Continues a suspended search.
-pub(super) fn search_on(machine: &mut Machine, arguments: Arguments, mut search: Box<Search>) -> Result {
+pub(super) fn resume_search(machine: &mut Machine, arguments: Arguments, mut search: Box<Search>) -> Result {
     if search.purpose == Purpose::Replace && !search.matching {
         let (start, count) = machine.delivered;
         let value = if count > 0 { machine.thread.stack[start as usize] } else { Value::NIL };
         machine.retrying(start + count, |machine| replace(machine, &mut search, value))?;
-        behind(machine, &mut search, true);
+        advance_past(machine, &mut search, true);
     }
     match advance(machine, arguments, &mut search)? {
         Found::End(next) => Ok(next),
@@ -245,7 +245,7 @@ pub(super) fn search_on(machine: &mut Machine, arguments: Arguments, mut search:
             machine.next_task = Task::Search(search);
             Ok(Next::Again)
         }
-        Found::Ask => {
+        Found::NeedsCall => {
             machine.next_task = Task::Search(search);
             Ok(Next::Call)
         }
@@ -285,18 +285,18 @@ fn advance(machine: &mut Machine, arguments: Arguments, search: &mut Search) -> 
     if search.plain {
         return Ok(match find_plain(machine, search) {
             None => Found::Later,
-            Some(false) => Found::End(machine.give(arguments, Value::NIL)?),
+            Some(false) => Found::End(machine.return_value(arguments, Value::NIL)?),
             Some(true) => {
                 let end = search.start + bytes!(machine, search.pattern).len();
                 let place = [Value::calculated(search.start as f64 + 1.0), Value::calculated(end as f64)];
-                Found::End(machine.give_all(arguments, &place)?)
+                Found::End(machine.return_values(arguments, &place)?)
             }
         });
     }
     // A search that was suspended cannot start again, so it retries its own allocations.
     let top = arguments.function + arguments.count + 1;
     loop {
-        if search.purpose == Purpose::Replace && !search.matching && search.count >= search.most {
+        if search.purpose == Purpose::Replace && !search.matching && search.count >= search.max_replacements {
             return finish_replace(machine, arguments, search).map(Found::End);
         }
         if !search.matching {
@@ -305,7 +305,7 @@ fn advance(machine: &mut Machine, arguments: Arguments, search: &mut Search) -> 
         }
         let subject = machine.heap.strings.bytes(search.subject);
         let pattern = &bytes!(machine, search.pattern)[..search.pattern_length];
-        let matched = search.matcher.go_on(subject, pattern, &mut machine.heap.steps);
+        let matched = search.matcher.resume(subject, pattern, &mut machine.heap.steps);
         let length = subject.len();
         let end = match matched {
             Err(message) => return machine.fail(message),
@@ -323,17 +323,17 @@ fn advance(machine: &mut Machine, arguments: Arguments, search: &mut Search) -> 
                 search.count += 1;
                 search.end = end;
                 let written = search.out.len();
-                let asked = machine.retrying(top, |machine| {
+                let call = machine.retrying(top, |machine| {
                     search.out.truncate(written);
                     replacement(machine, arguments, search)
                 })?;
                 machine.heap.work(0)?;
-                if let Some(asked) = asked {
-                    return Ok(asked);
+                if let Some(call) = call {
+                    return Ok(call);
                 }
             }
             machine.retrying(top, |machine| machine.heap.make_room(&mut search.out, 1))?;
-            if !behind(machine, search, end.is_some()) {
+            if !advance_past(machine, search, end.is_some()) {
                 return finish_replace(machine, arguments, search).map(Found::End);
             }
             continue;
@@ -345,7 +345,7 @@ fn advance(machine: &mut Machine, arguments: Arguments, search: &mut Search) -> 
         if search.start > length || search.anchored {
             return match search.purpose {
                 Purpose::Each => Ok(Found::End(Next::Values(0))),
-                _ => machine.give(arguments, Value::NIL).map(Found::End),
+                _ => machine.return_value(arguments, Value::NIL).map(Found::End),
             };
         }
     }
@@ -416,7 +416,7 @@ fn gmatch(machine: &mut Machine, arguments: Arguments) -> Result {
     let pattern = machine.string_argument(arguments, 2)?;
     let native = Native { run: next_match, data: [subject, pattern, Value::calculated(0.0)] };
     let native = machine.heap.new_native(native)?;
-    machine.give(arguments, native)
+    machine.return_value(arguments, native)
 }
 
 fn next_match(machine: &mut Machine, arguments: Arguments) -> Result {
@@ -434,7 +434,7 @@ fn gsub(machine: &mut Machine, arguments: Arguments) -> Result {
     let pattern = machine.string_argument(arguments, 2)?;
     let with = machine.argument(arguments, 3);
     let length = bytes!(machine, subject).len();
-    let most = machine.optional_integer(arguments, 4, length as i64 + 1)? as i32 as i64;
+    let max_replacements = machine.optional_integer(arguments, 4, length as i64 + 1)? as i32 as i64;
     if !(with.is_string() || with.is_number() || with.is_table() || with.is_function()) {
         return machine.bad_argument(3, b"string/function/table expected");
     }
@@ -442,7 +442,7 @@ fn gsub(machine: &mut Machine, arguments: Arguments) -> Result {
         machine.string_argument(arguments, 3)?;
     }
     let mut search = Search::new(Purpose::Replace, subject, pattern, 0);
-    search.most = most;
+    search.max_replacements = max_replacements;
     search.anchored = crate::bytes::c_text(bytes!(machine, pattern)).first() == Some(&b'^');
     run(machine, arguments, search)
 }
@@ -477,7 +477,7 @@ fn replacement(
         }
         machine.next_call = (free as u32, count as u32);
     }
-    Ok(Some(Found::Ask))
+    Ok(Some(Found::NeedsCall))
 }
 
 /// Appends a replacement string, expanding `%0` to `%9`.
@@ -525,7 +525,7 @@ fn replace(machine: &mut Machine, search: &mut Search, value: Value) -> std::res
 }
 
 /// Advances `gsub` past a match, or past one unmatched byte. Returns whether to keep searching.
-fn behind(machine: &Machine, search: &mut Search, matched: bool) -> bool {
+fn advance_past(machine: &Machine, search: &mut Search, matched: bool) -> bool {
     let subject = bytes!(machine, search.subject);
     if matched && search.end > search.start {
         search.start = search.end;
@@ -533,11 +533,11 @@ fn behind(machine: &Machine, search: &mut Search, matched: bool) -> bool {
         search.out.push(subject[search.start]);
         search.start += 1;
     } else {
-        search.most = 0;
+        search.max_replacements = 0;
         return false;
     }
     if search.anchored {
-        search.most = 0;
+        search.max_replacements = 0;
     }
     !search.anchored
 }
@@ -548,5 +548,5 @@ fn finish_replace(machine: &mut Machine, arguments: Arguments, search: &mut Sear
         machine.heap.append(&mut text, bytes!(machine, search.subject).get(search.start..).unwrap_or_default())
     })?;
     let text = machine.heap.own_string(text)?;
-    machine.give_all(arguments, &[text, Value::calculated(search.count as f64)])
+    machine.return_values(arguments, &[text, Value::calculated(search.count as f64)])
 }

@@ -14,7 +14,7 @@ pub(super) fn open(machine: &mut Machine) -> Result<()> {
 }
 
 /// The maximum size of an integer in bytes.
-const MOST: usize = 32;
+const MAX_INTEGER_SIZE: usize = 32;
 
 /// A parser for format strings.
 struct Format {
@@ -57,7 +57,7 @@ impl Format {
             b'c' => self.number(machine, 1)?,
             b'i' | b'I' => {
                 let size = self.number(machine, 4)?;
-                if size > MOST {
+                if size > MAX_INTEGER_SIZE {
                     let mut text = b"integral size ".to_vec();
                     crate::bytes::number::push_i64(&mut text, size as i64);
                     text.extend_from_slice(b" is larger than limit of 32");
@@ -125,7 +125,7 @@ fn pack(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
                 let number = machine.number_argument(arguments, argument)?;
                 argument += 1;
                 let value = if number < 0.0 { integer(number) as u64 } else { super::format::unsigned(number) };
-                let mut bytes = [0; MOST];
+                let mut bytes = [0; MAX_INTEGER_SIZE];
                 bytes[..8].copy_from_slice(&value.to_le_bytes());
                 push(&mut out, &bytes[..size], format.big);
             }
@@ -157,7 +157,7 @@ fn pack(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
             _ => format.control(machine, option)?,
         }
     }
-    machine.give_string(arguments, out)
+    machine.return_string(arguments, out)
 }
 
 fn unpack(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
@@ -177,8 +177,8 @@ fn unpack(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
         if !fits(position, size) {
             return machine.bad_argument(2, b"data string too short");
         }
-        let mut bytes = [0; MOST];
-        if size <= MOST {
+        let mut bytes = [0; MAX_INTEGER_SIZE];
+        if size <= MAX_INTEGER_SIZE {
             bytes[..size].copy_from_slice(&machine.heap.strings.bytes(data)[position..position + size]);
             if format.big {
                 bytes[..size].reverse();
@@ -220,13 +220,13 @@ fn unpack(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
             }
             _ => format.control(machine, option)?,
         }
-        if !machine.has_room(arguments, values.len() + 2) {
+        if !machine.fits_stack_limit(arguments, values.len() + 2) {
             return machine.fail(b"stack overflow (too many results)");
         }
         position += size;
     }
     values.push(Value::calculated(position as f64 + 1.0));
-    machine.give_all(arguments, &values)
+    machine.return_values(arguments, &values)
 }
 
 fn size(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
@@ -242,5 +242,5 @@ fn size(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
         }
         position += size;
     }
-    machine.give_number(arguments, position as f64)
+    machine.return_number(arguments, position as f64)
 }

@@ -5,7 +5,7 @@ use super::Task;
 use crate::lua::call::{Arguments, Next};
 use crate::lua::heap::Fault;
 use crate::lua::machine::Machine;
-use crate::lua::table::take_walked;
+use crate::lua::table::take_deferred_steps;
 use crate::lua::value::Value;
 
 type Result = std::result::Result<Next, Fault>;
@@ -92,7 +92,7 @@ fn concat(machine: &mut Machine, arguments: Arguments) -> Result {
         }
         machine.heap.work(1)?;
     }
-    machine.give_string(arguments, text)
+    machine.return_string(arguments, text)
 }
 
 fn foreach(machine: &mut Machine, arguments: Arguments) -> Result {
@@ -112,7 +112,7 @@ pub(super) fn called(machine: &mut Machine, arguments: Arguments, key: Value, on
     let (start, count) = machine.delivered;
     let result = if count > 0 { machine.thread.stack[start as usize] } else { Value::NIL };
     if !result.is_nil() {
-        return machine.give(arguments, result);
+        return machine.return_value(arguments, result);
     }
     next_call(machine, arguments, key, only_items)
 }
@@ -146,7 +146,7 @@ fn next_call(machine: &mut Machine, arguments: Arguments, key: Value, only_items
 
 fn getn(machine: &mut Machine, arguments: Arguments) -> Result {
     let (_, length) = length(machine, arguments)?;
-    machine.give_number(arguments, length as f64)
+    machine.return_number(arguments, length as f64)
 }
 
 fn setn(machine: &mut Machine, arguments: Arguments) -> Result {
@@ -164,7 +164,7 @@ fn maxn(machine: &mut Machine, arguments: Arguments) -> Result {
         position = next;
     }
     machine.heap.steps -= position as i64 / 8;
-    machine.give_number(arguments, greatest)
+    machine.return_number(arguments, greatest)
 }
 
 fn insert(machine: &mut Machine, arguments: Arguments) -> Result {
@@ -177,7 +177,7 @@ fn insert(machine: &mut Machine, arguments: Arguments) -> Result {
         }
         3 => {
             let at = machine.integer_argument(arguments, 2)? as i32;
-            insert_on(machine, arguments, end.max(at))
+            resume_insert(machine, arguments, end.max(at))
         }
         _ => machine.fail(b"wrong number of arguments to 'insert'"),
     }
@@ -185,12 +185,12 @@ fn insert(machine: &mut Machine, arguments: Arguments) -> Result {
 
 /// Shifts items up, from `end` down to the insert position, then stores the new item. The position can be far below 1,
 /// so this can be suspended.
-pub(super) fn insert_on(machine: &mut Machine, arguments: Arguments, mut end: i32) -> Result {
+pub(super) fn resume_insert(machine: &mut Machine, arguments: Arguments, mut end: i32) -> Result {
     let table = machine.argument(arguments, 1);
     let at = machine.integer_argument(arguments, 2)? as i32;
     while end > at {
         if end & 1 == 0 {
-            machine.heap.steps -= 1 + take_walked();
+            machine.heap.steps -= 1 + take_deferred_steps();
             if machine.heap.steps < 0 {
                 machine.next_task = Task::Insert(end);
                 return Ok(Next::Again);
@@ -217,7 +217,7 @@ fn remove(machine: &mut Machine, arguments: Arguments) -> Result {
         store(machine, table, number(at), value)?;
     }
     store(machine, table, number(end), Value::NIL)?;
-    machine.give(arguments, removed)
+    machine.return_value(arguments, removed)
 }
 
 /// The pending comparison of a quicksort step.
@@ -251,7 +251,7 @@ pub(crate) struct Sort {
     a: Value,
     b: Value,
     /// Whether a function was called to compare them, so that its result is waiting.
-    asked: bool,
+    awaits_result: bool,
 }
 
 impl Sort {
@@ -259,7 +259,7 @@ impl Sort {
         [self.pivot, self.a, self.b]
     }
 
-    fn ask(&mut self, stage: Stage, a: Value, b: Value) -> bool {
+    fn request_comparison(&mut self, stage: Stage, a: Value, b: Value) -> bool {
         (self.stage, self.a, self.b) = (stage, a, b);
         true
     }
@@ -271,7 +271,7 @@ impl Sort {
             (self.low, self.high) = (low, high);
         }
         let (first, last) = (item(machine, self.table, self.low), item(machine, self.table, self.high));
-        self.ask(Stage::Ends, last, first)
+        self.request_comparison(Stage::Ends, last, first)
     }
 
     fn end_range(&mut self, machine: &Machine) -> bool {
@@ -296,17 +296,17 @@ impl Sort {
     fn up(&mut self, machine: &Machine) -> bool {
         self.i += 1;
         let value = item(machine, self.table, self.i);
-        self.ask(Stage::Up, value, self.pivot)
+        self.request_comparison(Stage::Up, value, self.pivot)
     }
 
     fn down(&mut self, machine: &Machine) -> bool {
         self.j -= 1;
         let value = item(machine, self.table, self.j);
-        self.ask(Stage::Down, self.pivot, value)
+        self.request_comparison(Stage::Down, self.pivot, value)
     }
 
     /// Continues with the result of the pending comparison. Returns false when the table is sorted.
-    fn answer(&mut self, machine: &mut Machine, less: bool) -> std::result::Result<bool, Fault> {
+    fn apply_comparison(&mut self, machine: &mut Machine, less: bool) -> std::result::Result<bool, Fault> {
         let (table, low, high) = (self.table, self.low, self.high);
         match self.stage {
             Stage::Ends => {
@@ -319,7 +319,7 @@ impl Sort {
                 }
                 self.i = (low + high) / 2;
                 let (middle, first) = (item(machine, table, self.i), item(machine, table, low));
-                Ok(self.ask(Stage::Middle, middle, first))
+                Ok(self.request_comparison(Stage::Middle, middle, first))
             }
             Stage::Middle => {
                 if less {
@@ -328,7 +328,7 @@ impl Sort {
                     return self.partition(machine);
                 }
                 let last = item(machine, table, high);
-                Ok(self.ask(Stage::Last, last, self.a))
+                Ok(self.request_comparison(Stage::Last, last, self.a))
             }
             Stage::Last => {
                 if less {
@@ -395,7 +395,7 @@ fn sort(machine: &mut Machine, arguments: Arguments) -> Result {
         stage: Stage::Ends,
         a: Value::NIL,
         b: Value::NIL,
-        asked: false,
+        awaits_result: false,
     });
     if !sort.begin(machine) {
         return Ok(Next::Values(0));
@@ -407,11 +407,11 @@ fn sort(machine: &mut Machine, arguments: Arguments) -> Result {
 fn compare(machine: &mut Machine, arguments: Arguments, mut sort: Box<Sort>) -> Result {
     loop {
         if machine.heap.steps < 0 {
-            sort.asked = false;
+            sort.awaits_result = false;
             machine.next_task = Task::Sort(sort);
             return Ok(Next::Again);
         }
-        machine.heap.steps -= 1 + take_walked();
+        machine.heap.steps -= 1 + take_deferred_steps();
         let (mut a, mut b) = (sort.a, sort.b);
         let mut function = sort.function;
         if function.is_nil() {
@@ -421,7 +421,7 @@ fn compare(machine: &mut Machine, arguments: Arguments, mut sort: Box<Sort>) -> 
                 machine.order(a, b).map(|order| order.is_lt())
             };
             if let Some(less) = less {
-                if !sort.answer(machine, less)? {
+                if !sort.apply_comparison(machine, less)? {
                     return Ok(Next::Values(0));
                 }
                 continue;
@@ -430,18 +430,18 @@ fn compare(machine: &mut Machine, arguments: Arguments, mut sort: Box<Sort>) -> 
         }
         let free = (arguments.function + arguments.count + 1) as usize;
         machine.thread.stack[free..free + 3].copy_from_slice(&[function, a, b]);
-        sort.asked = true;
+        sort.awaits_result = true;
         machine.next_task = Task::Sort(sort);
         machine.next_call = (free as u32, 2);
         return Ok(Next::Call);
     }
 }
 
-pub(super) fn sort_on(machine: &mut Machine, arguments: Arguments, mut sort: Box<Sort>) -> Result {
-    if sort.asked {
+pub(super) fn resume_sort(machine: &mut Machine, arguments: Arguments, mut sort: Box<Sort>) -> Result {
+    if sort.awaits_result {
         let (start, count) = machine.delivered;
         let less = count > 0 && machine.thread.stack[start as usize].is_true();
-        if !sort.answer(machine, less)? {
+        if !sort.apply_comparison(machine, less)? {
             return Ok(Next::Values(0));
         }
     }

@@ -1,14 +1,14 @@
 //! The state changes behind the CLUSTER subcommands.
 
 use super::message::Kind;
-use super::node::{draw, flag, NodeId};
+use super::node::{flag, random_id, NodeId};
 use super::{Action, Cluster, Key, ME, NOBODY};
 use crate::bytes::crc16::SLOTS;
 use crate::bytes::SlotSet;
 use crate::resp::Fault;
 
 /// How long gossip cannot add a forgotten node again, in milliseconds.
-const BAN: i64 = 60_000;
+const BAN_MS: i64 = 60_000;
 
 /// The action of CLUSTER SETSLOT.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,9 +46,9 @@ impl Cluster {
         }
         for &slot in slots {
             self.moving.retain(|moving| moving.0 != slot || !adds);
-            self.give(slot, if adds { ME } else { NOBODY });
+            self.set_owner(slot, if adds { ME } else { NOBODY });
         }
-        self.judge_state();
+        self.update_state();
         Ok(())
     }
 
@@ -56,10 +56,10 @@ impl Cluster {
     pub fn flush_slots(&mut self) {
         for slot in 0..SLOTS {
             if self.owners[slot as usize] == ME {
-                self.give(slot, NOBODY);
+                self.set_owner(slot, NOBODY);
             }
         }
-        self.judge_state();
+        self.update_state();
     }
 
     /// CLUSTER SETSLOT STABLE: clears a slot's migration state.
@@ -93,20 +93,20 @@ impl Cluster {
             );
             return Err(Fault::made(text));
         }
-        let came = key == ME && self.moves(slot).1.is_some();
+        let was_importing = key == ME && self.moves(slot).1.is_some();
         self.moving.retain(|moving| moving.0 != slot);
         let had = self.me().count;
-        self.give(slot, key);
+        self.set_owner(slot, key);
         if is_mine && key != ME && had == 1 && self.settings.migrates {
             self.note("Configuration change detected. Reconfiguring myself as a replica of the new owner".into());
             self.become_replica(key);
         }
         // Bump the config epoch without consensus, so that other nodes accept the new owner.
-        if came {
+        if was_importing {
             self.bump_epoch();
         }
-        self.judge_state();
-        if came {
+        self.update_state();
+        if was_importing {
             self.announce(false);
         }
         Ok(())
@@ -164,8 +164,8 @@ impl Cluster {
             return Err(Fault::Text("ERR Can't forget my master!"));
         }
         let id = self.node(key).map_or([0; 40], |node| node.id);
-        self.ban(id, self.facts.now + BAN);
-        self.judge_state();
+        self.ban(id, self.facts.now + BAN_MS);
+        self.update_state();
         Ok(())
     }
 
@@ -182,7 +182,7 @@ impl Cluster {
             return Err(Fault::Text("ERR To set a master the node must be empty and without assigned slots."));
         }
         self.become_replica(key);
-        self.judge_state();
+        self.update_state();
         Ok(())
     }
 
@@ -202,16 +202,16 @@ impl Cluster {
             self.bump_epoch();
             self.take_over();
         } else {
-            self.begin_hand_over(by_force);
+            self.begin_manual_failover(by_force);
         }
         Ok(())
     }
 
     /// CLUSTER COUNT-FAILURE-REPORTS: the number of unexpired failure reports about a node.
     pub fn count_reports(&self, id: &[u8]) -> Result<usize, Fault> {
-        let (now, twice) = (self.facts.now, 2 * self.settings.timeout);
+        let (now, double_timeout) = (self.facts.now, 2 * self.settings.timeout);
         let node = self.node(self.named(id)?);
-        Ok(node.map_or(0, |node| node.reports.iter().filter(|(_, at)| now - at <= twice).count()))
+        Ok(node.map_or(0, |node| node.reports.iter().filter(|(_, at)| now - at <= double_timeout).count()))
     }
 
     /// CLUSTER RESET: forgets all other nodes and slot assignments. A `hard` reset also replaces this node's id and
@@ -222,20 +222,20 @@ impl Cluster {
             self.actions.extend([Action::Lead, Action::Clear]);
         }
         for slot in 0..SLOTS {
-            self.give(slot, NOBODY);
+            self.set_owner(slot, NOBODY);
         }
         self.moving.clear();
         let others: Vec<Key> = self.nodes.iter().skip(1).map(|node| node.key).collect();
         others.into_iter().for_each(|key| self.remove(key));
         self.election = Default::default();
         if hard {
-            let ids: [NodeId; 2] = std::array::from_fn(|_| draw(&mut self.rng));
+            let ids: [NodeId; 2] = std::array::from_fn(|_| random_id(&mut self.rng));
             (self.epoch, self.voted) = (0, 0);
             let me = &mut self.nodes[0];
             (me.id, me.shard, me.epoch) = (ids[0], ids[1], 0);
         }
         self.changed();
-        self.judge_state();
+        self.update_state();
     }
 
     /// Forwards a Pub/Sub message to all other nodes, or only within this shard for a shard channel.

@@ -10,10 +10,10 @@ use crate::lua::value::{Kind, Value};
 type Result<T> = std::result::Result<T, Fault>;
 
 /// Tables nested deeper than this are encoded as `nil`.
-const NESTING: usize = 16;
+const MAX_NESTING: usize = 16;
 
 /// The number of Lua stack slots that the C implementation can use while decoding.
-const PLACES: usize = 7990;
+const MAX_STACK_SLOTS: usize = 7990;
 
 pub(super) fn open(machine: &mut Machine) -> Result<()> {
     let library = machine.library(
@@ -64,9 +64,9 @@ fn push_number(out: &mut Vec<u8>, number: f64) {
 
 /// Appends the header of a string, array or map. A short length is packed into the type byte. Longer ones use the
 /// 16-bit or 32-bit type in `types`.
-fn push_length(out: &mut Vec<u8>, length: usize, least: u8, most: usize, types: [u8; 2]) {
-    if length <= most {
-        out.push(least | length as u8);
+fn push_length(out: &mut Vec<u8>, length: usize, short_type: u8, max: usize, types: [u8; 2]) {
+    if length <= max {
+        out.push(short_type | length as u8);
     } else if length <= 0xFFFF {
         push(out, types[0], length as u64, 2);
     } else {
@@ -114,7 +114,7 @@ fn push_value(machine: &mut Machine, out: &mut Vec<u8>, value: Value) -> Result<
                 }
                 Kind::Boolean => out.push(0xC2 + value.is_true() as u8),
                 Kind::Number => push_number(out, value.raw_number()),
-                Kind::Table if depth < NESTING => {
+                Kind::Table if depth < MAX_NESTING => {
                     let (items, count) = measure(machine, value);
                     machine.heap.steps -= count as i64;
                     if let Some(items) = items {
@@ -154,11 +154,11 @@ fn pack(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
         let value = machine.argument(arguments, at);
         push_value(machine, &mut out, value)?;
     }
-    machine.give_string(arguments, out)
+    machine.return_string(arguments, out)
 }
 
 /// An array or map that is being decoded.
-struct Open {
+struct Container {
     table: Value,
     left: u32,
     /// The index of the next array item, or 0 for a map.
@@ -168,7 +168,7 @@ struct Open {
 }
 
 /// The error for truncated input.
-const SHORT: &[u8] = b"Missing bytes in input.";
+const TRUNCATED: &[u8] = b"Missing bytes in input.";
 
 /// A decoded scalar, or the header of a string, array or map.
 enum Read {
@@ -181,7 +181,7 @@ enum Read {
 
 /// Decodes a type byte and its fixed-size payload. Also returns the number of bytes consumed.
 fn read(data: &[u8]) -> std::result::Result<(Read, usize), &'static [u8]> {
-    let Some(&kind) = data.first() else { return Err(SHORT) };
+    let Some(&kind) = data.first() else { return Err(TRUNCATED) };
     let size = match kind {
         0xCC | 0xD0 | 0xD9 => 1,
         0xCD | 0xD1 | 0xDA | 0xDC | 0xDE => 2,
@@ -189,7 +189,7 @@ fn read(data: &[u8]) -> std::result::Result<(Read, usize), &'static [u8]> {
         0xCF | 0xD3 | 0xCB => 8,
         _ => 0,
     };
-    let Some(bytes) = data.get(1..1 + size) else { return Err(SHORT) };
+    let Some(bytes) = data.get(1..1 + size) else { return Err(TRUNCATED) };
     let number = bytes.iter().fold(0u64, |number, &byte| number << 8 | byte as u64);
     let whole = |number: i64| Read::Value(Value::calculated(number as f64));
     let read = match kind {
@@ -215,9 +215,9 @@ fn read(data: &[u8]) -> std::result::Result<(Read, usize), &'static [u8]> {
 
 /// Decodes one value at `at` and advances `at` past it.
 fn read_value(machine: &mut Machine, data: Value, at: &mut usize, values: usize) -> Result<Value> {
-    let mut open: Vec<Open> = Vec::new();
+    let mut open: Vec<Container> = Vec::new();
     loop {
-        if values + 2 * open.len() > PLACES {
+        if values + 2 * open.len() > MAX_STACK_SLOTS {
             let text = b"stack overflow (too many return values at once; use unpack_one or unpack_limit instead.)";
             return machine.fail(text);
         }
@@ -230,7 +230,7 @@ fn read_value(machine: &mut Machine, data: Value, at: &mut usize, values: usize)
             Read::Value(value) => Some(value),
             Read::Text(length) => {
                 if rest.len() - size < length {
-                    return machine.fail(SHORT);
+                    return machine.fail(TRUNCATED);
                 }
                 let start = *at + size;
                 *at += length;
@@ -239,7 +239,7 @@ fn read_value(machine: &mut Machine, data: Value, at: &mut usize, values: usize)
             Read::List(left) | Read::Map(left) => {
                 let table = Value::table(machine.heap.new_table(0, 0)?);
                 machine.heap.reserve(&mut open, 1)?;
-                open.push(Open { table, left, item: matches!(found, Read::List(_)) as u32, key: None });
+                open.push(Container { table, left, item: matches!(found, Read::List(_)) as u32, key: None });
                 None
             }
         };
@@ -298,8 +298,8 @@ fn unpack_from(machine: &mut Machine, arguments: Arguments, limit: i64, offset: 
     if !all {
         values.push(Value::NIL);
     }
-    let most = if all { usize::MAX } else { limit as usize + 1 };
-    while at < length && values.len() < most {
+    let max = if all { usize::MAX } else { limit as usize + 1 };
+    while at < length && values.len() < max {
         let value = read_value(machine, data, &mut at, values.len())?;
         machine.heap.reserve(&mut values, 1)?;
         values.push(value);
@@ -307,7 +307,7 @@ fn unpack_from(machine: &mut Machine, arguments: Arguments, limit: i64, offset: 
     if !all {
         values[0] = Value::calculated(if at == length { -1.0 } else { at as f64 });
     }
-    machine.give_all(arguments, &values)
+    machine.return_values(arguments, &values)
 }
 
 fn unpack(machine: &mut Machine, arguments: Arguments) -> Result<Next> {
